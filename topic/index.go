@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"bytes"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -11,13 +12,15 @@ import (
 //
 // Most filters have no wildcards. They are in hash maps, which are spread over shards
 // with one lock each. A topic name costs one look-up there. Filters with wildcards are in
-// one trie with one lock; Match does not take this lock while the trie is empty.
+// one trie with one lock. Match does not take this lock while the trie is empty, or if it
+// knows from the name before that the trie has nothing: see miss.
 // The index holds a lock only for a look-up or a change, never while it calls a callback.
 type Index[K comparable] struct {
 	seed   maphash.Seed
 	exact  [shards]shard[K]
-	n      atomic.Int64 // subscriptions
-	nWild  atomic.Int64 // the subscriptions that are in wild
+	n      atomic.Int64  // subscriptions
+	nWild  atomic.Int64  // the subscriptions that are in wild
+	adds   atomic.Uint64 // how many subscriptions were ever added to wild
 	wildMu sync.RWMutex
 	wild   trie[K] // guarded by wildMu
 }
@@ -40,6 +43,24 @@ type Matches[K comparable] struct {
 	Filters int
 
 	stack []frame[K]
+	miss  miss[K]
+}
+
+// miss describes names that no filter with wildcards matches. Messages that follow each other
+// often have similar names, so the filters about other topics cost them next to nothing.
+type miss[K comparable] struct {
+	in     *Index[K]
+	adds   uint64 // of the index; after the next one the miss may be wrong
+	prefix []byte // of these names
+	whole  bool   // the prefix is the only such name
+}
+
+// maxMiss is the length of the longest prefix that a miss keeps.
+const maxMiss = 256
+
+func (m *miss[K]) covers(ix *Index[K], name []byte) bool {
+	return m.in == ix && m.adds == ix.adds.Load() && bytes.HasPrefix(name, m.prefix) &&
+		(!m.whole || len(name) == len(m.prefix))
 }
 
 // Reset empties m. It keeps the memory of m for the next call, but no subscription and no group.
@@ -67,6 +88,7 @@ func (ix *Index[K]) Subscribe(filter string, s Subscription[K]) (added bool) {
 		ix.wildMu.Lock()
 		if added = ix.wild.add(to, s); added {
 			ix.nWild.Add(1)
+			ix.adds.Add(1)
 		}
 		ix.wildMu.Unlock()
 	} else {
@@ -153,11 +175,16 @@ func (ix *Index[K]) Match(name []byte, m *Matches[K]) {
 		e.appendTo(m)
 	}
 	sh.mu.RUnlock()
-	if ix.nWild.Load() == 0 {
+	if ix.nWild.Load() == 0 || m.miss.covers(ix, name) {
 		return
 	}
+	found := len(m.Subs) + len(m.Groups)
 	ix.wildMu.RLock()
-	ix.wild.match(name, m)
+	read := ix.wild.match(name, m)
+	if found == len(m.Subs)+len(m.Groups) && read <= maxMiss {
+		m.miss.in, m.miss.adds, m.miss.whole = ix, ix.adds.Load(), read > len(name)
+		m.miss.prefix = append(m.miss.prefix[:0], name[:min(read, len(name))]...)
+	}
 	ix.wildMu.RUnlock()
 }
 

@@ -98,6 +98,62 @@ func TestSharedSubscriptionNeedsNoPrefixInTheName(t *testing.T) {
 	}
 }
 
+// Matches remembers names that no wildcard has matched. That must never hide a subscription.
+func TestWhatDidNotMatchBeforeHidesNothing(t *testing.T) {
+	t.Parallel()
+	ix, other := NewIndex[int](), NewIndex[int]()
+	var m Matches[int]
+	expect := func(ix *Index[int], name string, want int) {
+		t.Helper()
+		m.Reset()
+		if ix.Match([]byte(name), &m); len(m.Subs)+len(m.Groups) != want {
+			t.Errorf("%s: got %v and %v, want %d", name, m.Subs, m.Groups, want)
+		}
+	}
+	ix.Subscribe("a/+/c", Subscription[int]{})
+	other.Subscribe("#", Subscription[int]{})
+	for _, names := range [][2]string{
+		{"a/b", "a/b/c"}, {"a/b/", "a/b/c"}, {"a/b/cc", "a/b/c"}, {"a/b/c/d", "a/b/c"}, {"a", "a/b/c"},
+	} {
+		expect(ix, names[0], 0)
+		expect(ix, names[1], 1)
+	}
+	expect(ix, "x/1", 0)
+	if !m.miss.covers(ix, []byte("x/2")) {
+		t.Errorf("the trie is asked about a similar name: %+v", m.miss)
+	}
+	expect(other, "x/1", 1)
+	ix.Subscribe("$share/g/x/+", Subscription[int]{})
+	expect(ix, "x/1", 1)
+	expect(ix, "x/1", 1)
+}
+
+// Only an index with few filters has many names that nothing matches.
+func TestOneResultServesManyNames(t *testing.T) {
+	t.Parallel()
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(seed, 0))
+	var m Matches[int]
+	for range 1000 {
+		ix, filters := NewIndex[int](), []string(nil)
+		for key := range 3 {
+			filters = append(filters, randomFilter(r))
+			ix.Subscribe(filters[key], Subscription[int]{Key: key})
+			for range 20 {
+				name := randomName(r)
+				m.Reset()
+				ix.Match([]byte(name), &m)
+				for key, filter := range filters {
+					if matchedKey(&m, key) != Match(filter, name) {
+						t.Fatalf("%q among %q: got %v", name, filters, m.Subs)
+					}
+				}
+			}
+		}
+	}
+}
+
 func TestResetDropsReferences(t *testing.T) {
 	t.Parallel()
 	ix := NewIndex[*int]()

@@ -159,8 +159,9 @@ func prune[K comparable](path []*node[K]) {
 }
 
 // match appends the subscriptions of all filters that match name to m. The stack never has
-// more frames than the name has levels.
-func (t *trie[K]) match(name []byte, m *Matches[K]) {
+// more frames than the name has levels. match returns how many bytes of the name the result
+// depends on, or len(name)+1 if it also depends on where the name ends.
+func (t *trie[K]) match(name []byte, m *Matches[K]) (read int) {
 	stack := m.stack[:0]
 	n, pos := &t.root, 0
 	hidden := len(name) > 0 && name[0] == '$' // [MQTT-4.7.2-1], at the root only
@@ -180,6 +181,7 @@ func (t *trie[K]) match(name []byte, m *Matches[K]) {
 			}
 			child = n.childBytes(name[pos:end])
 			pos = end + 1
+			read = max(read, pos)
 			if n.plus != nil && !hidden {
 				if child == nil {
 					child = n.plus
@@ -201,6 +203,7 @@ func (t *trie[K]) match(name []byte, m *Matches[K]) {
 		n = child
 	}
 	m.stack = stack
+	return read
 }
 
 func (n *node[K]) empty() bool {
