@@ -237,13 +237,14 @@ func (v Value) Get(key string) Value {
 		}
 		return Value{}
 	}
-	found, at := uint32(0), uint32(v.bits)+1
-	for range v.body.nodes[v.bits].count {
-		n := &v.body.nodes[at]
-		if (int(n.end-n.start) == len(key) || n.escaped) && v.body.isKey(at, key) {
+	b, found := v.body, uint32(0)
+	for at, end := uint32(v.bits)+1, b.nodes[v.bits].next; at < end; at = b.nodes[at+1].next {
+		n := &b.nodes[at]
+		// the length and the first byte tell most keys apart
+		similar := int(n.end-n.start) == len(key) && (key == "" || b.source[n.start] == key[0])
+		if (similar || n.escaped) && b.textOf(at) == key {
 			found = at + 1
 		}
-		at = v.body.nodes[at+1].next
 	}
 	if found == 0 {
 		return Value{}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -57,7 +58,7 @@ func TestWhatIsNotJSONIsRefused(t *testing.T) {
 		`[1] 2`:                            "byte 5: expected the end",
 		"\"a\nb\"":                         "byte 3: a control character must be escaped",
 		`"\x"`:                             "byte 2: JSON does not know this escape",
-		"\"\xff\"":                         "byte 1: it is not UTF-8",
+		"\"\xff\"":                         "byte 2: it is not UTF-8",
 		strings.Repeat("[", MaxDepth+1):    "byte 129: it is nested too deeply",
 		strings.Repeat(" ", MaxDocument+1): "byte 1: it is longer than 1 MiB",
 	} {
@@ -154,7 +155,7 @@ func TestADocumentUsesItsMemoryAgain(t *testing.T) {
 func FuzzDocument(f *testing.F) {
 	for _, seed := range []string{
 		payload, `[1, -0, 0.5e-3, "\u00e9\n", {"a" : null}]`, `{"a":{"a":[]},"a":1}`, `-`, `"\ud800"`,
-		`1e999`, "\x00", `[[[[`, `{"":""}`,
+		`1e999`, "\x00", `[[[[`, `{"":""}`, `["a long text with żółć in it"]`, "[\"a long \xc5 text\"]",
 	} {
 		f.Add(seed)
 	}
@@ -184,6 +185,20 @@ func FuzzDocument(f *testing.F) {
 		}
 		if !Equal(v, rebuilt(v)) {
 			t.Fatal("a value is not equal to the same one that was put together")
+		}
+	})
+}
+
+// FuzzShortDecimal compares the short way to a number with that of the standard library.
+func FuzzShortDecimal(f *testing.F) {
+	f.Add(int64(215), uint8(1))
+	f.Add(int64(-3), uint8(11))
+	f.Add(int64(99999999999999), uint8(7))
+	f.Fuzz(func(t *testing.T, digits int64, places uint8) {
+		text := strconv.FormatFloat(float64(digits)/math.Pow10(int(places%16)), 'f', int(places%16), 64)
+		want, err := strconv.ParseFloat(text, 64)
+		if got := OfDigits(text, false).Float(); err != nil || got != want {
+			t.Errorf("%s: got %v, want %v, %v", text, got, want, err)
 		}
 	})
 }
