@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"net/netip"
 	"sync"
 	"time"
 
@@ -31,8 +32,10 @@ type batch struct {
 	passage  Passage // what the Follower gets
 	grown    int64   // bytes that this batch has added to queues and outputs, see room.go
 
-	message    message // the message that is being routed
-	memo       Memo    // see MailboxOptions.Match
+	message    message       // the message that is being routed
+	memo       Memo          // see MailboxOptions.Match
+	lent       store.Message // what Match sees of a message that has no copy yet
+	address    *netip.Addr   // the last result of addressOf
 	matches    topic.Matches[*subscriber]
 	seen       map[*subscriber]int // index in matches.Subs, see once
 	frames     [frameKinds]frame

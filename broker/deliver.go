@@ -154,7 +154,8 @@ func (c *conn) sent(bt *batch, d *store.Delivery, size int) {
 		c.sess.Keep(d, nil, nil)
 		return
 	}
-	m := bt.message.lent(bt.now)
+	var m store.Message
+	bt.lend(&m)
 	c.sess.Keep(d, &m, bt.message.topic)
 }
 
@@ -410,7 +411,7 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 	p.QoS, p.Retain, p.PacketID = d.QoS, d.Retain, d.PacketID
 	p.Topic, p.Payload, p.Forwarded = bt.scratch, m.Payload, m.Properties
 	p.Properties.Reset()
-	if !m.Expires.IsZero() {
+	if m.Expires != 0 {
 		p.Properties.SetMessageExpiry(remaining(m, bt.now))
 	}
 	if fate := c.transmit(bt, d); fate != delivered { // the delivery then counts as finished

@@ -66,7 +66,7 @@ func (b *Broker) follow(bt *batch) int {
 	}
 	j := bt.o.Follower.Publish(p)
 	if !slices.Equal(p.Properties, m.forwarded) {
-		m.forwarded, m.stored, m.seen = p.Properties, nil, store.Message{}
+		m.forwarded, m.stored, m.matched = p.Properties, nil, false
 	}
 	*p = Passage{} // it refers to the read buffer
 	if j == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +54,14 @@ type Client struct {
 
 // ConnectedAt returns when the client was accepted, to the second.
 func (c *Client) ConnectedAt() time.Time { return time.Unix(int64(c.connected), 0) }
+
+// IP returns the IP address of the client, without a zone. It is not valid if the client has none.
+func (c *Client) IP() netip.Addr {
+	if tcp, ok := c.RemoteAddr.(*net.TCPAddr); ok {
+		return tcp.AddrPort().Addr().Unmap().WithZone("")
+	}
+	return netip.Addr{}
+}
 
 // Attributes that have the same meaning for all Authenticators and Authorizers.
 const (

@@ -117,8 +117,11 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 	if m.Accepted == 0 {
 		m.Accepted = bt.now.UnixMilli()
 	}
+	if bt.o.KeepAddresses && m.Address == nil {
+		m.Address = bt.addressOf(from.Client)
+	}
 	bt.message.use(&m, bt.now)
-	bt.message.outbox = from.outbox
+	bt.message.outbox, bt.message.publisher = from.outbox, from.Client
 	if from.Origin != store.OriginNode && bt.o.concerns(bt.message.topic) {
 		p, err := bt.message.packet()
 		if err != nil {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -299,10 +300,19 @@ func (m *mailbox) wants(bt *batch) bool {
 	if m.o.Match == nil {
 		return true
 	}
-	if !bt.message.matched {
-		bt.message.matched, bt.memo.Valid = true, false
+	msg := &bt.message
+	if !msg.matched {
+		msg.matched, bt.memo.Valid = true, false
+		if msg.stored == nil {
+			name := bt.lent.Topic // a publisher mostly repeats its topic
+			if name != string(msg.topic) {
+				name = string(msg.topic)
+			}
+			bt.lend(&bt.lent)
+			bt.lent.Topic = name
+		}
 	}
-	return m.o.Match(bt.message.view(bt.now), &bt.memo)
+	return m.o.Match(cmp.Or(msg.stored, &bt.lent), &bt.memo)
 }
 
 // limit returns the limit for what waits.

@@ -24,6 +24,8 @@ type Options struct {
 	Deliveries []DeliveryFunc
 	Events     Events
 	Follower   Follower // nil: nobody follows messages
+	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.
+	KeepAddresses bool
 	// Explain returns why the Authorizer denied something. A v5 client gets the text as reason
 	// string. Nil or "": no reason string.
 	Explain func(Access) string

@@ -143,7 +143,7 @@ func TestAFullMailboxTakesMessagesAgainAfterOthersHaveExpired(t *testing.T) {
 	b, _ := serve(t, broker.Options{})
 	link := openLink(t, b,
 		broker.MailboxOptions{Filters: toGet(1, "out"), MaxMessages: 1, Refuse: true})
-	old := &store.Message{Topic: "out", QoS: 1, Expires: time.Now()}
+	old := &store.Message{Topic: "out", QoS: 1, Expires: time.Now().UnixMilli()}
 	if err := b.Publish(old); err != nil {
 		t.Fatal(err)
 	}

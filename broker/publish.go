@@ -103,7 +103,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	if !code.Failed() && !taken {
 		bt.message = message{
 			from: c.sub, clientID: c.client.ID, username: c.client.Username,
-			listener: c.client.Listener,
+			listener: c.client.Listener, publisher: c.client,
 		}
 		bt.load(p)
 		if c.ln.peer != nil {

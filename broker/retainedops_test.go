@@ -41,7 +41,7 @@ func TestRetainedMessagesAreReadInPages(t *testing.T) {
 		keep(t, b, "a", "a/b", "a-b", "b", "$SYS/x")
 		if err := b.Publish(&store.Message{
 			Topic: "a/gone", Payload: []byte("x"), Retain: true,
-			Expires: time.Now().Add(time.Second),
+			Expires: time.Now().Add(time.Second).UnixMilli(),
 		}); err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/uniomq/unio/broker/internal/netio"
-	"github.com/uniomq/unio/store"
 )
 
 // SetRoom sets how many more bytes of memory the broker may use, until the next call, for messages
@@ -49,16 +48,6 @@ func (bt *batch) maxBuffered() int {
 		return min(bt.o.MaxBufferedBytes, netio.BlockSize)
 	}
 	return bt.o.MaxBufferedBytes
-}
-
-// kept returns a copy of bt.message that stays valid after the batch, see message.kept. It counts
-// the memory of the copy.
-func (bt *batch) kept() *store.Message {
-	m := &bt.message
-	if m.stored == nil {
-		bt.grown += int64(len(m.topic) + len(m.payload) + len(m.forwarded))
-	}
-	return m.kept(bt.now)
 }
 
 // waitingCost is about how many bytes one message needs in a queue, without the data that all

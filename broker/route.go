@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"math"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -21,55 +23,66 @@ type message struct {
 	hasExpiry bool
 	origin    store.Origin
 	hops      uint8
-	matched   bool // batch.memo is about this message
+	matched   bool // batch.memo and batch.lent are about this message
 	// the publisher's session; nil: the message is not from a connected client
-	from     *subscriber
-	clientID string
-	username string
-	listener string
+	from      *subscriber
+	clientID  string
+	username  string
+	listener  string
+	publisher *Client // nil: the message is not from a client
 	// the stored session whose shard has the message in its outbox first: see Cluster. 0: none
 	outbox store.Ref
 	stored *store.Message // the copy that kept has made; nil: there is none yet
-	seen   store.Message  // the result of view, if its Topic is set
 }
 
-// kept returns a copy of the message that stays valid after the batch. It makes the copy once.
-func (m *message) kept(now time.Time) *store.Message {
+// kept returns a copy of bt.message that stays valid after the batch. It makes the copy once, and
+// counts its memory.
+func (bt *batch) kept() *store.Message {
+	m := &bt.message
 	if m.stored == nil {
 		body := make([]byte, 0, len(m.payload)+len(m.forwarded))
 		body = append(append(body, m.payload...), m.forwarded...)
 		n := len(m.payload)
-		s := m.lent(now)
+		s := new(store.Message)
+		bt.lend(s)
 		s.Topic, s.Payload, s.Properties = string(m.topic), body[:n:n], body[n:]
-		m.stored = &s
+		m.stored = s
+		bt.grown += int64(len(m.topic) + len(body))
 	}
 	return m.stored
 }
 
-// lent returns the message without its topic, and without copying: the result is valid only as long
-// as the slices of m are.
-func (m *message) lent(now time.Time) store.Message {
-	s := store.Message{
+// lend sets s to bt.message without its topic, and without copying: s is valid only as long as the
+// slices of bt.message are.
+func (bt *batch) lend(s *store.Message) {
+	m := &bt.message
+	*s = store.Message{
 		Payload: m.payload, Properties: m.forwarded, ClientID: m.clientID, Username: m.username,
 		Listener: m.listener, QoS: m.qos, Retain: m.retain, Origin: m.origin, Hops: m.hops,
-		Accepted: now.UnixMilli(),
+		Accepted: bt.now.UnixMilli(),
 	}
 	if m.hasExpiry {
-		s.Expires = now.Add(time.Duration(m.expiry) * time.Second)
+		s.Expires = s.Accepted + 1000*int64(m.expiry)
 	}
-	return s
+	if bt.o.KeepAddresses {
+		s.Address = bt.addressOf(m.publisher)
+	}
 }
 
-// view returns the message for a look at it. It is valid only as long as the slices of m are.
-func (m *message) view(now time.Time) *store.Message {
-	if m.stored != nil {
-		return m.stored
+// addressOf returns the IP address of a client, or nil if it has none. c may be nil. Messages that
+// follow each other share the result.
+func (bt *batch) addressOf(c *Client) *netip.Addr {
+	if c == nil {
+		return nil
 	}
-	if m.seen.Topic == "" {
-		m.seen = m.lent(now)
-		m.seen.Topic = string(m.topic)
+	ip := c.IP()
+	if !ip.IsValid() {
+		return nil
 	}
-	return &m.seen
+	if bt.address == nil || *bt.address != ip {
+		bt.address = new(ip)
+	}
+	return bt.address
 }
 
 // resetRouting removes the encoded frames and the matches of the message that was routed before.
@@ -88,7 +101,7 @@ func (m *message) use(s *store.Message, now time.Time) {
 		clientID: s.ClientID, username: s.Username, listener: s.Listener, origin: s.Origin,
 		hops: s.Hops, stored: s,
 	}
-	if !s.Expires.IsZero() {
+	if s.Expires != 0 {
 		m.hasExpiry, m.expiry = true, remaining(s, now)
 	}
 }
@@ -96,11 +109,8 @@ func (m *message) use(s *store.Message, now time.Time) {
 // remaining returns how many seconds of the message's expiry interval are left, rounded up
 // [MQTT-3.3.2-6].
 func remaining(m *store.Message, now time.Time) uint32 {
-	left := m.Expires.Sub(now)
-	if left <= 0 {
-		return 0
-	}
-	return uint32((left + time.Second - 1) / time.Second)
+	left := m.Expires - now.UnixMilli()
+	return uint32(min(max(left+999, 0)/1000, math.MaxUint32)) // somebody may set the clock back
 }
 
 // publish routes bt.message, and returns how many subscriptions matched.

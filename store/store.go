@@ -27,6 +27,7 @@ package store
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"time"
 )
 
@@ -201,17 +202,20 @@ type Subscription struct {
 }
 
 // Message is an application message as the store keeps it. It is immutable, so all deliveries of a
-// message can share it.
+// message can share it. It fills a size class of the allocator: one more byte would cost each
+// retained and each queued message 16.
 type Message struct {
 	Topic   string
 	Payload []byte
 	// wire form of the properties that are forwarded unchanged (mqtt.Properties.AppendForwarded)
 	Properties []byte
-	// zero: never. The Message Expiry Interval continues while the broker is down
-	Expires  time.Time
+	// Expires is the end of the Message Expiry Interval, in milliseconds since 1970. 0: never. The
+	// interval continues while the broker is down.
+	Expires  int64
 	ClientID string // the publisher
 	Username string
-	Listener string // that received it
+	Listener string      // that received it
+	Address  *netip.Addr // of the publisher; nil: not known
 	QoS      byte
 	Retain   bool
 	// Origin is known in memory only: a store on a disk does not keep it, and returns zero.
@@ -223,11 +227,16 @@ type Message struct {
 }
 
 // AcceptedAt returns when the broker has accepted the message. It is zero if that is not known.
-func (m *Message) AcceptedAt() time.Time {
-	if m.Accepted == 0 {
+func (m *Message) AcceptedAt() time.Time { return timeOf(m.Accepted) }
+
+// ExpiresAt returns when the message expires. It is zero if the message never does.
+func (m *Message) ExpiresAt() time.Time { return timeOf(m.Expires) }
+
+func timeOf(milliseconds int64) time.Time {
+	if milliseconds == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(m.Accepted)
+	return time.UnixMilli(milliseconds)
 }
 
 // Origin says how a message has come into the broker.
@@ -253,7 +262,7 @@ func (m *Message) Size() int64 {
 
 // Expired reports whether the message's expiry interval has passed.
 func (m *Message) Expired(now time.Time) bool {
-	return !m.Expires.IsZero() && !now.Before(m.Expires)
+	return m.Expires != 0 && now.UnixMilli() >= m.Expires
 }
 
 // Waiting is how much waits in a queue.

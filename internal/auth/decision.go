@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"net"
 	"net/netip"
 	"strings"
 	"sync"
@@ -317,19 +316,11 @@ func Pause(ctx context.Context, d time.Duration, early <-chan struct{}) {
 
 // LoginOf returns the login attempt of a client, without its password.
 func LoginOf(c *broker.Client) Login {
-	login := Login{Client: c.ID, Address: addressOf(c), User: c.Username}
+	login := Login{Client: c.ID, Address: c.IP(), User: c.Username}
 	if t := c.Transport; t != nil {
 		login.Forwarded, login.Proved = t.Forwarded, t.Username != ""
 	}
 	return login
-}
-
-// addressOf returns the client's IP address.
-func addressOf(c *broker.Client) netip.Addr {
-	if tcp, ok := c.RemoteAddr.(*net.TCPAddr); ok {
-		return tcp.AddrPort().Addr().Unmap().WithZone("")
-	}
-	return netip.Addr{}
 }
 
 // Network returns the network that counts as one client address: the address itself for IPv4, and

@@ -97,7 +97,7 @@ func (g *Gate) enter(
 	ctx context.Context, c *broker.Client, memory uint32,
 ) (leave func(), err error) {
 	weight := min(max(g.minWeight, int64(memory)), gateMemory)
-	waited, err := g.turns.enter(ctx, Network(addressOf(c)), weight)
+	waited, err := g.turns.enter(ctx, Network(c.IP()), weight)
 	if err != nil {
 		return nil, fmt.Errorf("wait for the check of the password: %w", mqtt.ServerBusy)
 	}

@@ -66,7 +66,7 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 		fmt.Errorf("no answer within %v", r.o.Timeout))
 	defer cancel()
 	if r.turns != nil {
-		waited, err := r.turns.enter(ctx, Network(addressOf(q.Client)), 1)
+		waited, err := r.turns.enter(ctx, Network(q.Client.IP()), 1)
 		if err != nil {
 			return Answer{}, fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
 		}
@@ -132,5 +132,5 @@ func cacheKey(q *Request) [32]byte {
 	if q.Password != nil {
 		has += "p"
 	}
-	return tag(has, c.Username, string(q.Password), c.ID, addressOf(c).String(), c.Listener)
+	return tag(has, c.Username, string(q.Password), c.ID, c.IP().String(), c.Listener)
 }

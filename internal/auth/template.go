@@ -86,7 +86,7 @@ func ValueOf(letter byte, c *broker.Client, password []byte) string {
 	case 'c':
 		return c.ID
 	case 'a':
-		if a := addressOf(c); a.IsValid() {
+		if a := c.IP(); a.IsValid() {
 			return a.String()
 		}
 	case 'p':

@@ -110,7 +110,7 @@ var attributes = []attribute{
 	},
 	{
 		"peerhost",
-		"The IP address of the client, in events and validations. A message that waits for a flow has none.",
+		"The IP address of the publisher. While there are flows, the store keeps it with each message.",
 		(*Message).peer,
 	},
 	{"topic", "The topic.", func(m *Message) value.Value { return known(m.Topic) }},

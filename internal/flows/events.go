@@ -3,7 +3,6 @@ package flows
 import (
 	"encoding/hex"
 	"encoding/json"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -201,7 +200,7 @@ func (e *events) tell(k kind, c *broker.Client, fields Keys) {
 	}
 	if fields["event"] = eventNames[k].name; c != nil {
 		fields["clientid"], fields["username"] = c.ID, c.Username
-		if ip := addressOf(c); ip.IsValid() {
+		if ip := c.IP(); ip.IsValid() {
 			fields["peerhost"], fields["peername"] = ip.String(), c.RemoteAddr.String()
 		}
 	}
@@ -218,12 +217,3 @@ func (e *events) tellAWS(group, name string, c *broker.Client, fields Keys) {
 }
 
 func (e *events) wanted() *wanted { return e.s.current.Load().wanted }
-
-// addressOf returns the IP address of a client, if it has one.
-func addressOf(c *broker.Client) netip.Addr {
-	if c.RemoteAddr == nil {
-		return netip.Addr{}
-	}
-	to, _ := netip.ParseAddrPort(c.RemoteAddr.String())
-	return to.Addr()
-}

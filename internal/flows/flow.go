@@ -187,8 +187,11 @@ func (s *source) fill(to *flow.Message, m *store.Message, id string) {
 	to.Reset()
 	to.ID, to.Topic, to.Payload, to.QoS, to.Retain = id, m.Topic, m.Payload, m.QoS, m.Retain
 	to.ClientID, to.Username, to.Properties = m.ClientID, m.Username, m.Properties
-	to.Expires, to.Timestamp, to.Hops = m.Expires, m.AcceptedAt(), m.Hops
+	to.Expires, to.Timestamp, to.Hops = m.ExpiresAt(), m.AcceptedAt(), m.Hops
 	to.Event, to.Fields, to.Peer = "", value.Value{}, netip.Addr{}
+	if m.Address != nil {
+		to.Peer = *m.Address
+	}
 	to.Schemas, to.Node = s.Schemas, node
 	to.ReadEvent()
 }

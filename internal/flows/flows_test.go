@@ -6,18 +6,22 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -63,6 +67,17 @@ func (s *site) end() {
 	if err != nil {
 		s.t.Error(err)
 	}
+}
+
+// listen has the broker accept clients until it ends.
+func (s *site) listen() net.Addr {
+	s.t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	go func() { _ = s.broker.Serve(l) }() // the error says that the broker has ended
+	return l.Addr()
 }
 
 // load uses a file with flows, as a reload does.
@@ -297,6 +312,36 @@ payload = "${text}!"
 	if m.Topic != "b/X" || string(m.Payload) != "X!" || m.QoS != 1 || m.Hops != 1 {
 		t.Errorf("%+v", m)
 	}
+}
+
+// The address is known to WHERE, and to SELECT after a restart.
+func TestAFlowKnowsTheAddressOfThePublisher(t *testing.T) {
+	t.Parallel()
+	var up atomic.Bool
+	to := serve(t, func(string) int {
+		if !up.Load() {
+			return http.StatusBadGateway
+		}
+		return http.StatusOK
+	})
+	dir, file := t.TempDir(), fmt.Sprintf(`
+[connector.web]
+type = "http"
+url = "%s"
+
+[flow.from]
+sql = "SELECT peerhost FROM 'a' WHERE peerhost = '127.0.0.1'"
+action = [{connector = "web"}]
+`, to.URL)
+	s := begin(t, dir, file)
+	conn, _ := servertest.Connect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, ClientID: "c"})
+	servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{Topic: []byte("a"), QoS: 1, PacketID: 1})
+	servertest.Receive(t, conn, mqtt.V5)
+	s.end()
+	up.Store(true)
+	s = begin(t, dir, file)
+	defer s.end()
+	expect(t, to.got, `{"peerhost":"127.0.0.1"}`)
 }
 
 func TestAnotherFileReplacesTheFlows(t *testing.T) {

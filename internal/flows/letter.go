@@ -3,6 +3,7 @@ package flows
 import (
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -28,18 +29,19 @@ func (r *runner) isRetry(m *store.Message) bool {
 // Letter is a message that a target does not take. Error actions get it as JSON, with the names
 // that AWS IoT gives its parts.
 type Letter struct {
-	Flow       string    `json:"ruleName"`
-	Action     string    `json:"actionName"`
-	ID         string    `json:"cloudwatchTraceId"`
-	Topic      string    `json:"topic"`
-	ClientID   string    `json:"clientId,omitempty"`
-	Username   string    `json:"username,omitempty"`
-	QoS        byte      `json:"qos"`
-	Retain     bool      `json:"retain,omitempty"`
-	Accepted   int64     `json:"timestamp"` // milliseconds since 1970
-	Payload    []byte    `json:"base64OriginalPayload"`
-	Properties []byte    `json:"base64Properties,omitempty"`
-	Failures   []Failure `json:"failures"`
+	Flow       string      `json:"ruleName"`
+	Action     string      `json:"actionName"`
+	ID         string      `json:"cloudwatchTraceId"`
+	Topic      string      `json:"topic"`
+	ClientID   string      `json:"clientId,omitempty"`
+	Username   string      `json:"username,omitempty"`
+	Address    *netip.Addr `json:"sourceIp,omitempty"`
+	QoS        byte        `json:"qos"`
+	Retain     bool        `json:"retain,omitempty"`
+	Accepted   int64       `json:"timestamp"` // milliseconds since 1970
+	Payload    []byte      `json:"base64OriginalPayload"`
+	Properties []byte      `json:"base64Properties,omitempty"`
+	Failures   []Failure   `json:"failures"`
 }
 
 // Failure says why the target does not take the message.
@@ -62,7 +64,7 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 	letter, err := json.Marshal(Letter{
 		Flow: r.f.name, Action: r.a.Name, ID: j.id, Topic: j.m.Topic, ClientID: j.m.ClientID,
 		Username: j.m.Username, QoS: j.m.QoS, Retain: j.m.Retain, Accepted: j.m.Accepted,
-		Payload: append([]byte{}, j.m.Payload...), Properties: j.m.Properties,
+		Payload: append([]byte{}, j.m.Payload...), Properties: j.m.Properties, Address: j.m.Address,
 		Failures: []Failure{{Action: r.a.Connector, Time: time.Now(), Message: cause.Error()}},
 	})
 	if err != nil {
@@ -92,5 +94,6 @@ func (j *job) again() {
 	j.m = &store.Message{
 		Topic: l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
 		Username: l.Username, QoS: l.QoS, Retain: l.Retain, Accepted: l.Accepted,
+		Address: l.Address,
 	}
 }

@@ -36,14 +36,14 @@ func (e *events) connected(c *broker.Client) {
 		"proto_name": "MQTT", "proto_ver": int(c.Version), "keepalive": c.KeepAlive,
 		"clean_start": c.CleanStart, "is_bridge": c.Bridge, "connected_at": time.Now().UnixMilli(),
 	})
-	e.tellAWS("presence", "connected", c, Keys{"ipAddress": addressOf(c)})
+	e.tellAWS("presence", "connected", c, Keys{"ipAddress": c.IP()})
 }
 
 func (e *events) refused(c *broker.Client, cause error) {
 	why := e.s.o.Reasons.OfRefusal(cause).Cause
 	e.tell(connack, c, Keys{"reason_code": why})
 	e.tellAWS("presence", "connect_failed", c,
-		Keys{"ipAddress": addressOf(c), "connectFailureReason": why})
+		Keys{"ipAddress": c.IP(), "connectFailureReason": why})
 }
 
 func (e *events) disconnected(c *broker.Client, cause error) {

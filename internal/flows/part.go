@@ -265,6 +265,7 @@ func (s *Flows) AddHooks(o *broker.Options) {
 	for _, v := range now.validators {
 		o.Interceptors = append(o.Interceptors, v)
 	}
+	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
 	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
 	s.events.addHooks(o, now.wanted)
 }

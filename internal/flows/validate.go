@@ -56,7 +56,7 @@ func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
 		Properties: p.Properties.AppendForwarded(nil), Accepted: time.Now().UnixMilli(),
 	}, "")
 	if c := from.Client; c != nil {
-		m.ClientID, m.Username, m.Peer = c.ID, c.Username, addressOf(c)
+		m.ClientID, m.Username, m.Peer = c.ID, c.Username, c.IP()
 	}
 	payload, err := v.Check(m)
 	if err == nil {

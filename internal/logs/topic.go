@@ -60,7 +60,7 @@ func (s *topicSink) WriteLine(level slog.Level, line []byte) error {
 	}
 	m := store.Message{
 		Topic: topic, Payload: bytes.Clone(bytes.TrimSuffix(line, []byte("\n"))), QoS: 2,
-		Expires: time.Now().Add(topicExpiry),
+		Expires: time.Now().Add(topicExpiry).UnixMilli(),
 	}
 	select {
 	case s.lines <- m:

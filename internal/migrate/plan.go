@@ -95,7 +95,7 @@ func (p *plan) readMessages() error {
 			Listener: p.listener(in.Port), QoS: in.QoS, Retain: in.Retain,
 		}
 		if in.Expires != 0 {
-			m.Expires = time.Unix(in.Expires, 0)
+			m.Expires = time.Unix(in.Expires, 0).UnixMilli()
 		}
 		var err error
 		if m.Properties, err = forwarded(in.Properties); err != nil {

@@ -106,15 +106,12 @@ func (c *candidate) cause() string {
 	return reason.Word(broker.EndCauseOf(c.away.Cause))
 }
 
-// address returns the IP address, as bytes that sort in order, or "".
+// address returns the IP address. It is not valid if there is none.
 func (c *candidate) address() netip.Addr {
 	if c.client == nil {
 		return netip.Addr{}
 	}
-	if tcp, ok := c.client.RemoteAddr.(*net.TCPAddr); ok {
-		return tcp.AddrPort().Addr().Unmap()
-	}
-	return netip.Addr{}
+	return c.client.IP()
 }
 
 // queue returns what waits for the client. It returns zero if the store fails, which the log tells.

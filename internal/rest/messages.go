@@ -80,7 +80,7 @@ func (m *messages) mount(a *admin.API) {
 func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessage {
 	out := RetainedMessage{
 		Topic: r.Topic, Size: len(r.Payload), QoS: r.QoS, Published: r.AcceptedAt().UTC(),
-		Expires: r.Expires.UTC(), Client: r.ClientID, User: r.Username,
+		Expires: r.ExpiresAt().UTC(), Client: r.ClientID, User: r.Username,
 	}
 	if whole {
 		out.Payload = r.Payload

@@ -75,7 +75,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		Properties: p.AppendForwarded(nil),
 	}
 	if b.Expiry > 0 {
-		m.Expires = time.Now().Add(time.Duration(b.Expiry) * time.Second)
+		m.Expires = time.Now().Add(time.Duration(b.Expiry) * time.Second).UnixMilli()
 	}
 	err := s.Broker.Publish(m)
 	if code, refused := errors.AsType[mqtt.ReasonCode](err); refused {

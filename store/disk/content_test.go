@@ -22,7 +22,7 @@ var expires = time.Unix(1893456000, 0)
 func sample() *disk.Content {
 	shared := &store.Message{
 		Topic: "a/b", Payload: []byte("shared"), Properties: []byte("\x01\x01"), ClientID: "pub",
-		Username: "anna", Listener: "1883", QoS: 2, Expires: expires,
+		Username: "anna", Listener: "1883", QoS: 2, Expires: expires.UnixMilli(),
 	}
 	own := func(text string) *store.Message {
 		return &store.Message{Topic: "c", Payload: []byte(text), QoS: 1}

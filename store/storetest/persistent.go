@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -82,9 +83,9 @@ func testSurvives(t *testing.T, m Machine, end func(Machine) Machine) {
 	f, _ := begin(t, m)
 	message := &store.Message{
 		Topic: "a/b", Payload: []byte("payload"), Properties: []byte{1, 2},
-		Expires:  start.Add(time.Hour),
+		Expires:  start.Add(time.Hour).UnixMilli(),
 		ClientID: "publisher", Username: "user", Listener: "1883", QoS: 2, Retain: true,
-		Accepted: start.UnixMilli(), Hops: 2,
+		Accepted: start.UnixMilli(), Hops: 2, Address: new(netip.MustParseAddr("2001:db8::7")),
 	}
 	will := &store.Will{
 		Message: &store.Message{Topic: "will", Payload: []byte("gone"), QoS: 1}, Delay: 5,
@@ -165,13 +166,8 @@ func testSurvives(t *testing.T, m Machine, end func(Machine) Machine) {
 
 func same(t *testing.T, got, want *store.Message) {
 	t.Helper()
-	if got == nil || !got.Expires.Equal(want.Expires) {
+	if fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
 		t.Fatalf("got message %+v, want %+v", got, want)
-	}
-	g, w := *got, *want
-	g.Expires, w.Expires = time.Time{}, time.Time{}
-	if fmt.Sprintf("%+v", g) != fmt.Sprintf("%+v", w) {
-		t.Errorf("got message %+v, want %+v", g, w)
 	}
 }
 

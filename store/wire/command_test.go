@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/netip"
 	"os"
 	"reflect"
 	"strings"
@@ -23,8 +24,8 @@ var at = time.Unix(1767323045, 6)
 func samples(t testing.TB) []store.Command {
 	m := &store.Message{
 		Topic: "a/b", Payload: []byte("payload"), Properties: []byte("\x01\x01"), ClientID: "pub",
-		Username: "anna", Listener: "1883", QoS: 2, Retain: true, Expires: at,
-		Accepted: 1767323045000, Hops: 3,
+		Username: "anna", Listener: "1883", QoS: 2, Retain: true, Expires: at.UnixMilli(),
+		Accepted: 1767323045000, Hops: 3, Address: new(netip.MustParseAddr("192.0.2.7")),
 	}
 	ref := store.RefOf(7, 300)
 	var tx store.Tx
@@ -86,14 +87,17 @@ func read(t *testing.T, line string) store.Command {
 }
 
 // known returns what a version has written of a command. The first one did not know the hops of
-// messages.
+// messages, and the second one not their addresses.
 func known(c store.Command, version int) store.Command {
 	m := c.Delivery.Message
-	if m == nil || version > 1 {
+	if m == nil || version > 2 {
 		return c
 	}
 	old := *m
-	old.Hops, c.Delivery.Message = 0, &old
+	old.Address, c.Delivery.Message = nil, &old
+	if version == 1 {
+		old.Hops = 0
+	}
 	return c
 }
 
@@ -165,6 +169,14 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 		if _, ok := errors.AsType[*wire.UnknownError](err); !ok {
 			t.Errorf("%s: %v", p, err)
 		}
+	}
+}
+
+func TestAMessageWithAnUnknownFlagIsRefused(t *testing.T) {
+	p := wire.AppendMessage(nil, &store.Message{Topic: "a"})
+	p[0] |= 1 << 7
+	if m, err := wire.DecodeMessage(p); err == nil {
+		t.Errorf("got %+v", m)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // Whatever an earlier program would not understand, or would do in another way, begins with a new
 // level: a command, new fields of a command or of a member, a frame. The levels so far:
 //
-//	1  the first one
+//	1  that of the first release. Builds before it may differ from each other
 //
 // A test builds a program that knows one more, by the linker's flag -X.
 var newest = "1"

@@ -8,6 +8,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -106,10 +107,13 @@ const (
 	flagAcceptedSeconds = 1 << 3
 	flagAccepted        = 1 << 4 // the same in milliseconds
 	flagHops            = 1 << 5 // the message has come through other brokers or flows
+	flagAddress         = 1 << 6 // the IP address of the publisher is known
+	flagUnknown         = 1 << 7 // no version writes this yet
 )
 
 // AppendMessage appends the flags, the expiry time, when the message was accepted, its hops, the
-// lengths of its strings, the strings, and the payload. The payload is always the end of the value.
+// address of its publisher, the lengths of its strings, the strings, and the payload. The payload is
+// always the end of the value.
 func AppendMessage(b []byte, m *store.Message) []byte {
 	flags := m.QoS
 	if m.Retain {
@@ -121,12 +125,18 @@ func AppendMessage(b []byte, m *store.Message) []byte {
 	if m.Hops != 0 {
 		flags |= flagHops
 	}
-	b = AppendTime(append(b, flags), m.Expires)
+	if m.Address != nil {
+		flags |= flagAddress
+	}
+	b = AppendTime(append(b, flags), m.ExpiresAt())
 	if m.Accepted != 0 {
 		b = binary.AppendUvarint(b, uint64(m.Accepted))
 	}
 	if m.Hops != 0 {
 		b = append(b, m.Hops)
+	}
+	if m.Address != nil {
+		b = AppendText(b, m.Address.AsSlice())
 	}
 	for _, n := range [...]int{
 		len(m.Topic), len(m.ClientID), len(m.Username), len(m.Listener), len(m.Properties),
@@ -140,7 +150,10 @@ func AppendMessage(b []byte, m *store.Message) []byte {
 // Message reads a message, which goes on to the end of the value.
 func (d *Decoder) Message() *store.Message {
 	flags := d.Byte()
-	m := &store.Message{QoS: flags & 3, Retain: flags&FlagRetain != 0, Expires: d.Time()}
+	m := &store.Message{QoS: flags & 3, Retain: flags&FlagRetain != 0}
+	if at := d.Time(); !at.IsZero() {
+		m.Expires = at.UnixMilli()
+	}
 	switch {
 	case flags&flagAccepted != 0:
 		m.Accepted = int64(d.Uint())
@@ -150,9 +163,13 @@ func (d *Decoder) Message() *store.Message {
 	if flags&flagHops != 0 {
 		m.Hops = d.Byte()
 	}
+	if flags&flagAddress != 0 {
+		address, ok := netip.AddrFromSlice(d.Bytes(d.Uint()))
+		m.Address, d.Bad = &address, d.Bad || !ok
+	}
 	topic, client, user, listener, properties := d.Uint(), d.Uint(), d.Uint(), d.Uint(), d.Uint()
 	names := string(d.Bytes(topic + client + user + listener)) // one allocation for all strings
-	if properties > uint64(len(d.P)) {
+	if properties > uint64(len(d.P)) || flags&flagUnknown != 0 {
 		d.Bad = true
 	}
 	if d.Bad || topic+client+user+listener != uint64(len(names)) {

@@ -50,7 +50,7 @@ func stored(t *testing.T) string {
 	t.Helper()
 	at := time.Unix(1893456000, 0)
 	m := &store.Message{
-		Topic: "a/b", Payload: []byte("shared \"text\"\n"), QoS: 2, Retain: true, Expires: at,
+		Topic: "a/b", Payload: []byte("shared \"text\"\n"), QoS: 2, Retain: true, Expires: at.UnixMilli(),
 		ClientID: "pub", Username: "anna", Listener: "1883",
 		Properties: []byte("\x01\x01\x03\x00\x04text\x08\x00\x03r/t\x09\x00\x02\x00\xff\x26\x00\x01k\x00\x01v\x26\x00\x01k\x00\x01w"),
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -230,6 +231,7 @@ type content struct {
 	Publisher       string      `json:"publisher,omitempty"`
 	Username        string      `json:"username,omitempty"`
 	Listener        string      `json:"listener,omitempty"`
+	Address         *netip.Addr `json:"address,omitempty"`
 	PayloadFormat   *byte       `json:"payload_format,omitempty"`
 	ContentType     string      `json:"content_type,omitempty"`
 	ResponseTopic   string      `json:"response_topic,omitempty"`
@@ -239,8 +241,8 @@ type content struct {
 
 func contentOf(m *store.Message) content {
 	c := content{
-		Topic: m.Topic, AcceptedAt: instant(m.AcceptedAt()), ExpiresAt: instant(m.Expires),
-		Publisher: m.ClientID, Username: m.Username, Listener: m.Listener,
+		Topic: m.Topic, AcceptedAt: instant(m.AcceptedAt()), ExpiresAt: instant(m.ExpiresAt()),
+		Publisher: m.ClientID, Username: m.Username, Listener: m.Listener, Address: m.Address,
 	}
 	c.Payload, c.Binary = textOrBinary(m.Payload)
 	if len(m.Properties) == 0 {

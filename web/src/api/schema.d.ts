@@ -1842,6 +1842,8 @@ export interface components {
             qos: number;
             retain?: boolean;
             ruleName: string;
+            /** Format: ip */
+            sourceIp?: string;
             /** Format: int64 */
             timestamp: number;
             topic: string;
