@@ -36,21 +36,52 @@ func (l *lab) beforeReport(ctx context.Context) (err error) {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return l.write("before.md", fmt.Sprintf("# Beside an earlier build\n\nWritten by `make compare "+
-		"COMPARE=\"-before FILE\"`. Before: %s. Now: %s.\nFigures are medians, and less is better. "+
-		"The spread is the range of the earlier build's runs.\n\n%s\n"+
-		"| scenario | figure | before | now | change | spread |\n|---|---|--:|--:|--:|--:|\n%s\n"+
-		"Geometric mean of the changes: %+.1f %%. Rows that are worse by more than their spread: %d.\n",
-		firstLine(string(version)), now.version, l.machine(), &t.text,
-		100*math.Expm1(t.logs/float64(t.rows)), t.worse))
+	return l.write("before.md", fmt.Sprintf(beforePage, firstLine(string(version)), now.version,
+		l.machine(), &t.text, meanChange(t.ofMedians), meanChange(t.inPairs), t.worse))
 }
+
+const beforePage = `# Beside an earlier build
+
+Written by ` + "`make compare COMPARE=\"-before FILE\"`" + `. Before: %s. Now: %s.
+
+Figures are medians, and less is better. The spread is the range of the earlier build's runs. In each
+round both builds run one after the other, and "in pairs" is the median of the changes within the rounds.
+It depends less on a machine whose speed changes.
+
+%s
+| scenario | figure | before | now | change | in pairs | spread |
+|---|---|--:|--:|--:|--:|--:|
+%s
+Geometric mean of the changes: %+.1f %%, in pairs %+.1f %%. Rows that are worse by more than their
+spread: %d.
+`
 
 // changes is the table of before.md.
 type changes struct {
 	*lab
-	text        strings.Builder
-	logs        float64 // the sum of the logarithms of all ratios
-	rows, worse int
+	text               strings.Builder
+	ofMedians, inPairs []float64 // the ratios of all rows
+	worse              int
+}
+
+// meanChange returns the geometric mean of ratios, as a change in percent.
+func meanChange(ratios []float64) float64 {
+	var sum float64
+	for _, r := range ratios {
+		sum += math.Log(r)
+	}
+	return 100 * math.Expm1(sum/float64(len(ratios)))
+}
+
+// ratioInPairs returns the median of the ratios within the rounds in which both runs went well.
+func ratioInPairs(before, now []outcome, m metric) (float64, bool) {
+	var ratios []float64
+	for i := range min(len(before), len(now)) {
+		if v := valuesOf([]outcome{before[i], now[i]}, m); len(v) == 2 {
+			ratios = append(ratios, v[1]/v[0])
+		}
+	}
+	return medianOf(ratios)
 }
 
 // add measures a scenario with two builds. Each of them is the first one in every second round.
@@ -65,17 +96,17 @@ func (t *changes) add(ctx context.Context, sc *scenario, builds ...*peer) {
 	}
 	for _, m := range sc.metrics {
 		values := valuesOf(all[0], m)
-		before, ok := medianOf(values) // sorts them
-		now, also := median(all[1], m)
-		cells := "failed: " + troubleOf(append(all[0], all[1]...)) + " | | |"
-		if ok && also {
+		before, _ := medianOf(values) // sorts them
+		now, _ := median(all[1], m)
+		cells := "failed: " + troubleOf(append(all[0], all[1]...)) + " | | | |"
+		if paired, ok := ratioInPairs(all[0], all[1], m); ok {
 			spread := (values[len(values)-1] - values[0]) / before
-			t.logs, t.rows = t.logs+math.Log(now/before), t.rows+1
+			t.ofMedians, t.inPairs = append(t.ofMedians, now/before), append(t.inPairs, paired)
 			if now/before-1 > spread {
 				t.worse++
 			}
-			cells = fmt.Sprintf("%s | %s | %+.1f %% | %.0f %%",
-				figure(before), figure(now), 100*(now/before-1), 100*spread)
+			cells = fmt.Sprintf("%s | %s | %+.1f %% | %+.1f %% | %.0f %%",
+				figure(before), figure(now), 100*(now/before-1), 100*(paired-1), 100*spread)
 		}
 		row := fmt.Sprintf("| %s | %s, %s | %s |\n", sc.name, m.name, m.unit, cells)
 		t.text.WriteString(row)

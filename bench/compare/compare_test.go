@@ -22,15 +22,26 @@ func TestFiguresHaveThreeDigits(t *testing.T) {
 	}
 }
 
+func took(each float64, err error) outcome {
+	return outcome{
+		&bench.Report{Phases: []bench.Phase{{Name: "publish", BrokerMicrosEach: each}}}, err,
+	}
+}
+
+// The machine becomes half as fast in the middle of the second round.
+func TestPairsDoNotDependOnTheSpeedOfTheMachine(t *testing.T) {
+	t.Parallel()
+	before := []outcome{took(4, nil), took(4, nil), took(8, nil), took(1, errors.New("lost"))}
+	now := []outcome{took(5, nil), took(10, nil), took(10, nil), took(10, nil)}
+	if r, ok := ratioInPairs(before, now, cpu("", "publish")); !ok || r != 1.25 {
+		t.Errorf("%v, %v", r, ok)
+	}
+}
+
 func TestMedianLeavesOutWhatWentWrong(t *testing.T) {
 	t.Parallel()
-	run := func(each float64, err error) outcome {
-		return outcome{
-			&bench.Report{Phases: []bench.Phase{{Name: "publish", BrokerMicrosEach: each}}}, err,
-		}
-	}
 	all := []outcome{
-		run(9, nil), run(1, nil), run(2, nil), run(0, nil), run(100, errors.New("lost")),
+		took(9, nil), took(1, nil), took(2, nil), took(0, nil), took(100, errors.New("lost")),
 	}
 	if v, ok := median(all, cpu("", "publish")); !ok || v != 2 {
 		t.Errorf("%v, %v", v, ok)
