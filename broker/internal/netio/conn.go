@@ -139,7 +139,25 @@ func (c *Conn) Start() {
 	go c.begin()
 }
 
-func (c *Conn) begin() { c.runThenRead(c.owner.Begin) }
+func (c *Conn) begin() {
+	growStack()
+	c.runThenRead(c.owner.Begin)
+}
+
+// growStack gives a new goroutine the stack that it needs to begin or end a connection. Otherwise
+// the stack grows in several steps, deep in the calls, and the runtime moves all their frames.
+//
+//go:noinline
+func growStack() {
+	var frame [stackRoom]byte
+	keep(frame[:])
+}
+
+//go:noinline
+func keep([]byte) {}
+
+// stackRoom makes a stack of 8 KiB.
+const stackRoom = 4 << 10
 
 // Net returns the connection as a net.Conn, for Begin. Settle may replace it, so call Net again
 // after that.

@@ -88,7 +88,10 @@ func (c *Conn) ready(among int, r Round) {
 func (c *Conn) leaveLoop(work func() error, err error) {
 	c.socket.unwatch()
 	if err != nil {
-		go c.end(err)
+		go func() {
+			growStack()
+			c.end(err)
+		}()
 	} else {
 		go c.runThenRead(work)
 	}
