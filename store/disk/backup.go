@@ -197,16 +197,28 @@ func writeFile(path string, r io.Reader) error {
 
 // readBackup calls file for each of the store's files. At the end it checks the sums of all files.
 func readBackup(r io.Reader, file func(name string, r io.Reader) error) (m Manifest, err error) {
-	b := &backupReader{tar: tar.NewReader(r), sums: make(map[string]string)}
-	if err := b.manifest(&m); err != nil {
-		return m, err
+	in := &counted{r: r}
+	b := &backupReader{tar: tar.NewReader(in), sums: make(map[string]string)}
+	err = b.manifest(&m)
+	for done := false; err == nil && !done; {
+		done, err = b.next(file)
 	}
-	for {
-		done, err := b.next(file)
-		if err != nil || done {
-			return m, err
-		}
+	if errors.Is(err, ErrBackup) {
+		err = fmt.Errorf("%w (found at byte %d); take another backup", err, in.n)
 	}
+	return m, err
+}
+
+// counted counts the bytes that are read.
+type counted struct {
+	r io.Reader
+	n int64
+}
+
+func (c *counted) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n += int64(n)
+	return n, err
 }
 
 type backupReader struct {

@@ -157,5 +157,5 @@ func decodeValue(key, data []byte) (store.Value, error) {
 
 // damaged returns an error that also names the key of the damaged value.
 func damaged(key []byte, err error) error {
-	return fmt.Errorf("key %q: %w", key, err)
+	return fmt.Errorf("key %q: %w; %s", key, err, ifDamaged)
 }

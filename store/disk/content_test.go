@@ -414,8 +414,9 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	end := bytes.LastIndexByte(file, '\n') + 1 // the end of the sums; only padding follows
 	step := max(len(file)/200, 1)
 	for n := 0; n < end; n += step {
-		if _, err := disk.CheckBackup(bytes.NewReader(file[:n])); !errors.Is(err, disk.ErrBackup) {
-			t.Fatalf("cut off at %d: %v, want ErrBackup", n, err)
+		_, err := disk.CheckBackup(bytes.NewReader(file[:n]))
+		if !errors.Is(err, disk.ErrBackup) || !strings.Contains(err.Error(), fmt.Sprint("byte ", n)) {
+			t.Fatalf("cut off at %d: %v, want ErrBackup with the place", n, err)
 		}
 	}
 	harmless := 0

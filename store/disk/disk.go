@@ -65,14 +65,6 @@ import (
 // ErrInUse means that another process has the folder open.
 var ErrInUse = errors.New("the store is in use by another process")
 
-// ErrVersion means that the folder was written by a version with another format.
-var ErrVersion = errors.New("the store has a format that this version does not know")
-
-// ErrOldFormat means that the folder is from a version before the first release. Upgrade converts
-// it.
-var ErrOldFormat = errors.New(
-	"the store has an old format: stop the broker, and run 'unio db upgrade' once")
-
 // Sync says when written data is forced to the disk.
 type Sync uint8
 
@@ -176,6 +168,9 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
+	if err := checkFolder(o.FS, dir); err != nil {
+		return nil, fmt.Errorf("store: %s: %w", dir, err)
+	}
 	v := measure(o.FS, dir)
 	if o.Reserve == 0 {
 		o.Reserve = v.reserve()
@@ -225,41 +220,6 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, s.lock.Close()))
 	}
 	return s, nil
-}
-
-// checkFormat reads the version of the data and the counters. In a new folder it writes the
-// version.
-func (s *Store) checkFormat() error {
-	v, err := get(s.db, formatKey)
-	if err != nil {
-		return err
-	}
-	if len(v) != 1 || v[0] != format {
-		if err := s.otherFormat(v); err != nil {
-			return err
-		}
-		return s.db.Set(formatKey, []byte{format}, pebble.Sync)
-	}
-	return each(s.db, kindState, func(key, value []byte) (err error) {
-		s.machine.shards[key[0]].state, err = decodeState(value)
-		return err
-	})
-}
-
-// otherFormat returns the error for a folder whose version is not that of this program. A new
-// folder has none, and gets no error.
-func (s *Store) otherFormat(version []byte) error {
-	if len(version) == 1 && version[0] == hashFormat {
-		return ErrOldFormat
-	}
-	if version != nil {
-		return fmt.Errorf("%w: %v", ErrVersion, version)
-	}
-	old, err := get(s.db, []byte{oldFormatKey})
-	if err != nil || old == nil {
-		return err
-	}
-	return ErrOldFormat
 }
 
 // get returns a copy of a value, or nil if there is none.
@@ -393,7 +353,7 @@ func (l *logger) Errorf(format string, args ...any) {
 
 // damage returns the error for a file that Pebble has found damaged.
 func damage(i pebble.DataCorruptionInfo) error {
-	return fmt.Errorf("%w: %s: %w", ErrDamaged, i.Path, i.Details)
+	return fmt.Errorf("%w: %s: %w; %s", ErrDamaged, i.Path, i.Details, ifDamaged)
 }
 
 // Fatalf must not return. Pebble calls it when it cannot write the log or the list of files.

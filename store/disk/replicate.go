@@ -254,7 +254,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 	}
 	epoch, number := d.Uint(), d.Uint()
 	if d.Bad {
-		return d.Err()
+		return unreadable(0, d.Err())
 	}
 	if (number != 0 || epoch <= st.epoch) && (epoch != st.epoch || number != st.proposal+1) {
 		return nil // of an earlier owner; repeated; or too early, and then the owner repeats it
@@ -262,7 +262,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 	st.proposal = number
 	own := s.owned[shard]
 	if own == nil || own.epoch != epoch {
-		return s.applyUnits(g, &d)
+		return s.applyUnits(g, &d, len(entry))
 	}
 	p := own.proposed[0] // the first one: only this process proposes in this epoch
 	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
@@ -299,13 +299,15 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 }
 
 // applyUnits applies what another process has proposed, or this one before it was started again.
-func (s *Store) applyUnits(g *group, d *wire.Decoder) error {
+// size is that of the entry.
+func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 	for len(d.P) > 0 {
+		at := size - len(d.P)
 		switch kind := d.Byte(); kind {
 		case unitAttach:
 			a, err := d.Attach()
 			if err != nil {
-				return err
+				return unreadable(at, err)
 			}
 			if _, err := s.machine.attach(g, &a, new(store.Attached)); err != nil {
 				return err
@@ -313,16 +315,25 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder) error {
 		case unitCommands:
 			cs, err := d.Commands()
 			if err != nil {
-				return err
+				return unreadable(at, err)
 			}
 			if err := s.execute(g, cs, false, true); err != nil {
 				return err
 			}
 		default:
-			return &wire.UnknownError{Op: kind}
+			return unreadable(at, &wire.UnknownError{Op: kind})
 		}
 	}
 	return nil
+}
+
+// unreadable returns the error for a part of an entry, which begins at a byte.
+func unreadable(at int, err error) error {
+	remedy := ifDamaged
+	if _, newer := errors.AsType[*wire.UnknownError](err); newer {
+		remedy = "install the version that the other machines have"
+	}
+	return fmt.Errorf("from byte %d: %w; %s", at, err, remedy)
 }
 
 // lose ends the ownership of a shard, if there is one. What waits for it gets the error.

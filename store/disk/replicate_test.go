@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -146,4 +147,25 @@ func TestAnEntryOfANewerProgramStopsTheStore(t *testing.T) {
 		t.Errorf("the shard is at the entry %d, want 1", at)
 	}
 	closed(t, s)
+}
+
+func TestADamagedEntryStopsTheStore(t *testing.T) {
+	t.Parallel()
+	failed := make(chan error, 1)
+	s, err := disk.Open("store", disk.Options{
+		FS: vfs.NewMem(), Replicator: new(loopback), Failed: func(err error) { failed <- err },
+	})
+	if err == nil {
+		err = s.Start(func([]any) {}, store.Recovery{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }() // it has failed
+	const level, epoch, number, commands = 1, 1, 0, 0
+	s.Apply(3, 1, []byte{level, epoch, number, commands, 1, byte(store.Remove), 1, 0})
+	const want = "store has failed: entry 1 in the log of shard 3: from byte 3: malformed value; restore"
+	if err := <-failed; !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
 }

@@ -77,7 +77,7 @@ func convert(old *pebble.DB, folder string, o *NewFolder) (Counts, error) {
 	case version == nil:
 		return reshard(old, folder, o)
 	case len(version) != 1 || version[0] != oldFormat:
-		return Counts{}, fmt.Errorf("%w: %v", ErrVersion, version)
+		return Counts{}, unknownFormat(version)
 	}
 	db, err := pebble.Open(folder, &pebble.Options{
 		FS: &syncFS{FS: vfs.Default, now: true}, FormatMajorVersion: o.Sync.libraryFormat(),
@@ -109,7 +109,7 @@ func reshard(old *pebble.DB, folder string, o *NewFolder) (Counts, error) {
 	case len(version) == 1 && version[0] == format:
 		return Counts{}, ErrNotOld
 	case len(version) != 1 || version[0] != hashFormat:
-		return Counts{}, fmt.Errorf("%w: %v", ErrVersion, version)
+		return Counts{}, unknownFormat(version)
 	}
 	c, counts, err := (&Reader{s: Store{db: old}}).content()
 	if err == nil {

@@ -101,8 +101,8 @@ func verifyFile(fs vfs.FS, path string) error {
 	}
 	end := t.end(int(good - start))
 	if at, found := t.later(end); found {
-		return fmt.Errorf("%w: %s ends at byte %d, but the data at byte %d shows that more was written",
-			ErrDamaged, path, start+int64(end), start+int64(at))
+		return fmt.Errorf("%w: %s ends at byte %d, but the data at byte %d shows that more was "+
+			"written; %s", ErrDamaged, path, start+int64(end), start+int64(at), ifDamaged)
 	}
 	return nil
 }
