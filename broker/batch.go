@@ -290,6 +290,8 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 		limit = store.Limit{}
 	case box.o.Refuse && bt.arrival == nil: // Broker.overflows has decided already
 		limit = store.Limit{}
+	case box.o.Refuse: // it may be acknowledged already, so it is too late to refuse it
+		limit = closedLimit
 	default:
 		limit = box.limit(bt.o)
 	}

@@ -51,8 +51,8 @@ type MailboxOptions struct {
 	// accept the message from its publisher, who may send it again later. A v5 client gets the
 	// reason code QuotaExceeded, and an older one no acknowledgement. MaxBytes has no effect then.
 	//
-	// In a cluster, only the broker with the mailbox refuses messages. If the mailbox is full, it
-	// does not get those that other brokers have accepted.
+	// In a cluster, only the broker with the mailbox refuses messages. The mailbox also gets
+	// those that other brokers accept while it is full, until 4 GiB wait in it.
 	Refuse bool
 	// Match, if it is set, is asked about each message that the filters match, before the message
 	// is stored. The mailbox gets only messages for which Match returns true. Match is called while

@@ -1,6 +1,7 @@
 package clustering_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,9 +11,48 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
+
+// Only the machine with the action knows that its queue is full. The others acknowledge messages,
+// so these must not be dropped.
+func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, "flow_allow_hosts 127.0.0.1")
+	until(t, "the flow is made", func() bool {
+		keys := flows.Keys{"type": "http", "url": "http://127.0.0.1:1"}
+		return a.try("PUT", "/connectors/w", keys, nil) == nil &&
+			a.try("PUT", "/flows/f", flows.Definition{SQL: `SELECT * FROM "a"`, Actions: []flows.Keys{
+				{"connector": "w", "queue_full": "refuse", "max_queued_messages": 1},
+			}}, nil) == nil
+	})
+	action := func() flows.ActionStatus {
+		var list struct{ Items []flows.Status }
+		if a.do("GET", "/flows", nil, &list); len(list.Items) == 0 {
+			return flows.ActionStatus{}
+		}
+		return list.Items[0].Actions[0]
+	}
+	until(t, "the flow runs", func() bool { return action().State == flows.Running })
+	acknowledged := 0
+	for i, m := range []*machine{a, b, c, a, b, c, a, b, c} {
+		// a session that is not stored stays at its machine
+		conn, _ := servertest.Connect(t, m.Addrs()[0],
+			mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("pub", i), CleanStart: true})
+		servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a")})
+		if servertest.Receive(t, conn, mqtt.V5).(*mqtt.Ack).Reason == mqtt.Success {
+			acknowledged++
+		}
+	}
+	until(t, "all acknowledged messages wait", func() bool {
+		return int(action().Queue) >= acknowledged
+	})
+	if acknowledged < 3 {
+		t.Errorf("only %d messages were acknowledged", acknowledged)
+	}
+}
 
 // An operator makes a flow at one machine. Its message waits for the target, and the machine that
 // runs it stops.
