@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -24,6 +26,7 @@ import (
 
 	"github.com/uniomq/unio/internal/auth/servers"
 	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/servertest"
 )
 
 const messages = 300
@@ -66,6 +69,20 @@ func wait(t *testing.T, s *site, refused int64) {
 	s.until(func(a flows.ActionStatus, dead int) bool {
 		return a.Sent == messages-refused && int64(dead) == refused
 	})
+}
+
+// refuses expects that a result with a text of a size becomes a dead letter, and holds no other.
+// It is called after wait.
+func refuses(t *testing.T, s *site, size int, why string) {
+	t.Helper()
+	long := strings.Repeat("x", size)
+	s.publish("a", fmt.Sprintf(`{"n":1,"text":%q}`, long))
+	s.publish("a", `{"n":2,"text":"short"}`)
+	s.until(func(a flows.ActionStatus, dead int) bool { return a.Sent == messages+1 && dead == 1 })
+	if all, _, err := s.flows.Letters("all", 0, 1); err != nil ||
+		!strings.Contains(all[0].Failures[0].Message, why) {
+		t.Errorf("got %v, %v; want %s", all[0].Failures, err, why)
+	}
 }
 
 const insert = `
@@ -216,6 +233,7 @@ value = "${n}"
 			n++
 		}
 	}
+	refuses(t, s, 1<<20-100, "MESSAGE_TOO_LARGE")
 }
 
 func TestNATSGetsMessages(t *testing.T) {
@@ -249,7 +267,7 @@ jetstream = true
 	defer s.end()
 	// The messages wait until somebody has made the stream.
 	stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{
-		Name: "plant", Subjects: []string{"plant.*"},
+		Name: "plant", Subjects: []string{"plant.*"}, MaxMsgSize: 1000,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -258,10 +276,12 @@ jetstream = true
 	if info, err := stream.Info(t.Context()); err != nil || info.State.Msgs != messages {
 		t.Errorf("%+v, %v", info, err)
 	}
+	refuses(t, s, 2000, "size exceeds")
 }
 
 // It is not parallel, because its server takes its options from the environment.
 func TestRabbitMQGetsMessages(t *testing.T) {
+	t.Setenv("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "-rabbit max_message_size 1000")
 	at := servers.RabbitMQ(t)
 	s := put(t, `type = "amqp"
 url = "`+at+`"
@@ -293,4 +313,72 @@ routing_key = "plant"
 	if err != nil || q.Messages < messages {
 		t.Errorf("%+v, %v", q, err)
 	}
+	refuses(t, s, 2000, "larger than")
+}
+
+// ask sends a query to a database that speaks HTTP, and returns the answer.
+func ask(t *testing.T, to, body string) string {
+	t.Helper()
+	res, err := http.Post("http://mqtt:"+servers.Password+"@"+to, "", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	answer, err := io.ReadAll(res.Body)
+	if err != nil || res.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s, %v", res.Status, answer, err)
+	}
+	return string(answer)
+}
+
+// putByHTTP is put for a database that lacks its table. It returns after the first attempt.
+func putByHTTP(t *testing.T, format, to, action string) *site {
+	t.Helper()
+	s := put(t, fmt.Sprintf("type = 'http'\nformat = %q\nurl = 'http://%s'\nusername = 'mqtt'\n"+
+		"password_file = 'DIR/password'", format, to), action)
+	s.until(func(a flows.ActionStatus, dead int) bool { return a.Retries > 0 || dead > 3 })
+	return s
+}
+
+func TestInfluxDBGetsMessages(t *testing.T) {
+	t.Parallel()
+	at := servers.InfluxDB(t)
+	query := func(q string) string { return ask(t, at+"/query?db=t&q="+url.QueryEscape(q), "") }
+	query("CREATE USER mqtt WITH PASSWORD '" + servers.Password + "' WITH ALL PRIVILEGES")
+	s := putByHTTP(t, "influxdb", at+"/write?db=t", "body = 't,id=${id} n=${n}i ${timestamp}000000'")
+	defer s.end()
+	query("CREATE DATABASE t")
+	wait(t, s, 3)
+	if got := query("SELECT count(n) FROM t"); !strings.Contains(got, ",297]") {
+		t.Error(got)
+	}
+}
+
+func TestClickHouseGetsMessages(t *testing.T) {
+	t.Parallel()
+	at := servers.ClickHouse(t)
+	s := putByHTTP(t, "clickhouse", at+"/?query=INSERT+INTO+t+FORMAT+JSONEachRow", "")
+	defer s.end()
+	ask(t, at, "CREATE TABLE t (id String, n UInt32, text String, timestamp UInt64) ENGINE = Memory")
+	wait(t, s, 3)
+	if got := ask(t, at, "SELECT count() FROM t"); got != "297\n" {
+		t.Error(got)
+	}
+}
+
+func TestAConnectorUsesAProxyForSOCKS(t *testing.T) {
+	t.Parallel()
+	to, proxy, dir := serve(t, ok), servers.SOCKS(t), t.TempDir()
+	file := func(password string) string {
+		name := filepath.Join(dir, "password")
+		servertest.Write(t, name, password)
+		return strings.Replace(toWeb(to, `SELECT payload FROM "a"`), "\n", fmt.Sprintf(
+			"\nproxy = 'socks5://mqtt@%s'\nproxy_password_file = %q\n", proxy, name), 1)
+	}
+	s := begin(t, dir, file("wrong"))
+	defer s.end()
+	s.publish("a", "x")
+	s.until(func(a flows.ActionStatus, _ int) bool { return strings.Contains(a.Cause, "socks") })
+	s.load(file(servers.Password))
+	expect(t, to.got, `{"payload":"x"}`)
 }

@@ -152,19 +152,33 @@ func PostgreSQL(t testing.TB) string {
 // without the password.
 func MariaDB(t testing.TB) string {
 	t.Helper()
+	return SecureMariaDB(t, "")
+}
+
+// SecureMariaDB is MariaDB with TLS, unless pem is empty. pem has a certificate and its key. The
+// server shows this certificate, and the user needs one that it has signed.
+func SecureMariaDB(t testing.TB, pem string) string {
+	t.Helper()
 	server, install := testenv.Program(t, "mariadbd", "mariadb-server"),
 		testenv.Program(t, "mariadb-install-db", "mariadb-server")
 	dir, port := folder(t), freePort(t)
 	data := filepath.Join(dir, "data")
 	run(t, dir, install, "--no-defaults", "--datadir="+data,
 		"--auth-root-authentication-method=normal", "--skip-test-db")
+	args := []string{
+		"--no-defaults", "--datadir=" + data, "--bind-address=" + host, "--port=" + port,
+		"--socket=" + filepath.Join(dir, "s"), "--pid-file=" + filepath.Join(dir, "pid"),
+		"--skip-name-resolve", "--innodb-flush-log-at-trx-commit=0",
+	}
+	require := "NONE"
+	if pem != "" {
+		file := write(t, filepath.Join(dir, "pem"), pem)
+		args, require = append(args, "--ssl-ca="+file, "--ssl-cert="+file, "--ssl-key="+file), "X509"
+	}
 	users := write(t, filepath.Join(dir, "users.sql"),
-		"CREATE DATABASE mqtt;\nCREATE USER mqtt@'%' IDENTIFIED BY '"+Password+
-			"';\nGRANT ALL ON mqtt.* TO mqtt@'%';\n")
-	start(t, dir, port, syscall.SIGTERM, server, "--no-defaults", "--datadir="+data,
-		"--bind-address="+host, "--port="+port, "--init-file="+users,
-		"--socket="+filepath.Join(dir, "s"), "--pid-file="+filepath.Join(dir, "pid"),
-		"--skip-name-resolve", "--innodb-flush-log-at-trx-commit=0")
+		"CREATE DATABASE mqtt;\nCREATE USER mqtt@'%' IDENTIFIED BY '"+Password+"' REQUIRE "+require+
+			";\nGRANT ALL ON mqtt.* TO mqtt@'%';\n")
+	start(t, dir, port, syscall.SIGTERM, server, append(args, "--init-file="+users)...)
 	return fmt.Sprintf("mysql://mqtt@%s:%s/mqtt", host, port)
 }
 

@@ -51,3 +51,11 @@ func ClickHouse(t testing.TB) string {
 `, host, port, dir, Password)))
 	return net.JoinHostPort(host, port)
 }
+
+// SOCKS starts a proxy for SOCKS 5 with the user mqtt.
+func SOCKS(t testing.TB) string {
+	t.Helper()
+	server, port := testenv.Program(t, "microsocks", "microsocks"), freePort(t)
+	start(t, folder(t), port, os.Kill, server, "-i", host, "-p", port, "-u", "mqtt", "-P", Password)
+	return net.JoinHostPort(host, port)
+}

@@ -5,6 +5,7 @@ package flows
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"io"
 	"net"
 	"net/http"
@@ -22,11 +23,13 @@ import (
 type gate struct {
 	network *faultynet.Proxy // between the broker and the proxy
 	tls     *tls.Config      // of servers; it requires a client certificate
+	pem     string           // the certificate of all servers and clients, and its key
 	secured sync.Map         // by address: true for PostgreSQL, which asks before it begins TLS
 }
 
 func (w *world) openGate() {
 	made, err := pki.Issue(&x509.Certificate{
+		Subject:   pkix.Name{CommonName: "all"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
@@ -36,6 +39,7 @@ func (w *world) openGate() {
 	w.must(err)
 	w.must(os.WriteFile(filepath.Join(w.dir, "cert"), made.CertPEM(), 0o600))
 	w.must(os.WriteFile(filepath.Join(w.dir, "key"), key, 0o600))
+	w.pem = string(made.CertPEM()) + string(key)
 	pair, err := tls.X509KeyPair(made.CertPEM(), key)
 	w.must(err)
 	w.tls = &tls.Config{

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +30,7 @@ var (
 	seeds  = flag.Int("seeds", 1, "the number of runs")
 	first  = flag.Uint64("seed", 1, "the seed of the first run")
 	outage = flag.Duration("outage", time.Second, "how long all targets are away in the first run")
+	load   = flag.Int("load", 1, "how many messages are in flight; each makes up to 100 a second")
 )
 
 // unio is the path of the built command.
@@ -42,7 +44,7 @@ const patience = 3 * time.Minute
 // it has wrong passwords, and while the targets are slow or away. All connections go through a
 // proxy, most of them with TLS and a client certificate.
 func TestNoAcknowledgedMessageIsMissing(t *testing.T) {
-	w := &world{t: t, dir: t.TempDir(), port: testenv.FreePort(t), next: firstNumber}
+	w := &world{t: t, dir: t.TempDir(), port: testenv.FreePort(t)}
 	w.openGate()
 	w.configure(w.databases(), w.queues(), w.webServers(), w.aws())
 	w.life("not "+servers.Password, func(broker *testenv.Process) {
@@ -88,9 +90,11 @@ type world struct {
 	targets []target
 	gate
 
-	next         int // the number of the next message
+	stop func()       // ends the publisher
+	sent atomic.Int64 // how many messages were published
+
+	mu           sync.Mutex
 	acknowledged []int
-	stop         func() // ends the publisher
 }
 
 func (w *world) must(err error) {
@@ -141,11 +145,13 @@ func (w *world) life(password string, meanwhile func(*testenv.Process)) {
 		w.t.Fatalf("the broker takes no message\n%s", broker.Text())
 	}
 	var publishing sync.WaitGroup
-	publishing.Go(func() {
-		for w.publish(c) {
-			pause(10 * time.Millisecond)
-		}
-	})
+	for range *load {
+		publishing.Go(func() {
+			for w.publish(c) {
+				pause(10 * time.Millisecond)
+			}
+		})
+	}
 	w.stop = func() {
 		_ = c.Close()
 		publishing.Wait()
@@ -162,9 +168,9 @@ func (w *world) life(password string, meanwhile func(*testenv.Process)) {
 
 // publish publishes the next number, and reports whether the broker has acknowledged it.
 func (w *world) publish(c *client.Client) bool {
-	w.next++
+	n := firstNumber + int(w.sent.Add(1))
 	d, err := c.Publish(context.Background(), &mqtt.Publish{
-		Topic: []byte("a"), QoS: 1, Payload: fmt.Appendf(nil, `{"n":%d}`, w.next),
+		Topic: []byte("a"), QoS: 1, Payload: fmt.Appendf(nil, `{"n":%d}`, n),
 	})
 	if err != nil {
 		return false
@@ -175,7 +181,9 @@ func (w *world) publish(c *client.Client) bool {
 		return false
 	}
 	if !d.Reason().Failed() {
-		w.acknowledged = append(w.acknowledged, w.next)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.acknowledged = append(w.acknowledged, n)
 	}
 	return !d.Reason().Failed()
 }

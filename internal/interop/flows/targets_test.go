@@ -4,6 +4,7 @@ package flows
 
 import (
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"encoding/json"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql"
+	"github.com/go-sql-driver/mysql"
 	redigo "github.com/gomodule/redigo/redis"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/nats-io/nats-server/v2/server"
@@ -65,7 +66,10 @@ func (w *world) table(driver, source, query string) func() string {
 }
 
 func (w *world) databases() []target {
-	postgres, maria, redis := servers.PostgreSQL(w.t), servers.MariaDB(w.t), servers.Redis(w.t)
+	postgres, redis := servers.PostgreSQL(w.t), servers.Redis(w.t)
+	maria := servers.SecureMariaDB(w.t, w.pem)
+	w.must(mysql.RegisterTLSConfig("gate",
+		&tls.Config{RootCAs: w.tls.ClientCAs, Certificates: w.tls.Certificates}))
 	w.secured.Store(w.hostOf(postgres), true)
 	return []target{
 		{
@@ -75,9 +79,9 @@ func (w *world) databases() []target {
 				"SELECT string_agg(n::text, ' ') FROM t"),
 		},
 		{
-			"mariadb", connector("sql", maria) + password,
+			"mariadb", connector("sql", maria) + password + "\ntls = true",
 			"statement = 'INSERT IGNORE INTO t VALUES (${id}, ${n})'",
-			w.table("mysql", "mqtt:"+servers.Password+"@tcp("+w.hostOf(maria)+")/mqtt",
+			w.table("mysql", "mqtt:"+servers.Password+"@tcp("+w.hostOf(maria)+")/mqtt?tls=gate",
 				"SELECT group_concat(n) FROM t"),
 		},
 		{
@@ -289,7 +293,15 @@ func (w *world) aws() []target {
 		{"s3", service("s3", s3), "bucket = 't'\nkey = 'a b/${n}'", objects},
 		{"sqs", service("sqs", sqs), "queue_url = 't'", queue},
 		{"dynamodb", service("dynamodb", dynalite), "table = 'all'", func() string {
-			return string(dynamo("Scan", `{"TableName": "all"}`))
+			var got strings.Builder
+			for from := ""; ; {
+				var page struct{ Items, LastEvaluatedKey json.RawMessage }
+				w.must(json.Unmarshal(dynamo("Scan", `{"TableName": "all"`+from+"}"), &page))
+				if got.Write(page.Items); page.LastEvaluatedKey == nil {
+					return got.String()
+				}
+				from = `, "ExclusiveStartKey": ` + string(page.LastEvaluatedKey)
+			}
 		}},
 		{"kinesis", service("kinesis", kinesalite), "stream = 't'", func() string {
 			from := kinesis("GetShardIterator", `{"StreamName": "t",

@@ -36,6 +36,7 @@ type connector struct {
 type channel struct {
 	*amqp.Channel
 	returned chan amqp.Return
+	ended    chan *amqp.Error // why the server has ended it
 	conn     *amqp.Connection
 }
 
@@ -104,7 +105,30 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 	if err := ch.Confirm(false); err != nil {
 		return nil, errors.Join(err, ch.Close())
 	}
-	return &channel{ch, ch.NotifyReturn(make(chan amqp.Return, most)), c.conn}, nil
+	return &channel{
+		ch, ch.NotifyReturn(make(chan amqp.Return, most)), ch.NotifyClose(make(chan *amqp.Error, 1)),
+		c.conn,
+	}, nil
+}
+
+// cause returns why the server has ended the channel, or else err.
+func (ch *channel) cause(ctx context.Context, err error) error {
+	if !ch.IsClosed() {
+		return err
+	}
+	var why *amqp.Error
+	select {
+	case why = <-ch.ended: // the library marks the channel first, and tells the cause after that
+	case <-ctx.Done():
+	}
+	if why == nil || !why.Server {
+		return err
+	}
+	err = fmt.Errorf("the server answers: %s", why.Reason)
+	if why.Code == amqp.PreconditionFailed || why.Code == amqp.ContentTooLarge {
+		return sink.Permanent(err) // about a message, mostly about its size
+	}
+	return err
 }
 
 func (c *connector) release(ch *channel) {
@@ -193,7 +217,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	defer context.AfterFunc(ctx, func() { _ = ch.conn.CloseDeadline(time.Now()) })()
 	err = a.publish(ctx, ch, all)
 	if err != nil {
-		return errors.Join(err, ignoreClosed(ch.Close())) // answers may still come
+		return errors.Join(ch.cause(ctx, err), ignoreClosed(ch.Close())) // answers may still come
 	}
 	a.release(ch)
 	return nil
@@ -215,7 +239,7 @@ func (a *action) publish(ctx context.Context, ch *channel, all []sink.Record) er
 			return err
 		}
 		if !taken {
-			return errors.New("the server has refused a message, or has ended the channel")
+			return errors.New("the server has refused a message, or the connection has ended")
 		}
 	}
 	select {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -22,6 +23,8 @@ type format struct {
 	lines                  bool   // a result is no JSON, so the action needs a body
 	labels                 bool   // a result may have labels
 	scheme                 string // of the token in the header Authorization; "": Bearer
+	// aboutData finds the errors about results among those with any status
+	aboutData *regexp.Regexp
 	// wrap makes of a result what the server wants
 	wrap func(m *flow.Message, labels http.Header, result []byte) ([]byte, error)
 	// check returns an error if the answer says that the server has not taken all results
@@ -36,6 +39,8 @@ var formats = map[string]*format{
 	"influxdb": {kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true},
 	"clickhouse": {
 		kind: jsonType, between: "\n", most: 1000,
+		// it cannot parse a value, or a constraint is violated
+		aboutData: regexp.MustCompile(`^Code: (6|2[5-7]|38|41|72|117|469)\b`),
 	},
 	"elasticsearch": {
 		kind: "application/x-ndjson", most: 500, wrap: wrapElasticsearch,
@@ -46,6 +51,17 @@ var formats = map[string]*format{
 		wrap: wrapLoki,
 	},
 	"splunk": {kind: jsonType, between: "\n", most: 500, scheme: "Splunk ", wrap: wrapSplunk},
+}
+
+// judge is the function judge for a kind of server.
+func (f *format) judge(status int, answer []byte) error {
+	switch {
+	case f.kind != "" && status == http.StatusNotFound: // the database or the table is missing
+		return sink.StatusError(status, answer)
+	case f.aboutData != nil && status >= 400 && f.aboutData.Match(answer):
+		return sink.Permanent(sink.StatusError(status, answer))
+	}
+	return judge(status, answer)
 }
 
 // wrapElasticsearch gives the document the id of the message. So a document that is sent twice is

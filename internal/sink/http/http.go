@@ -257,7 +257,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	if err != nil {
 		return err
 	}
-	if err := judge(status, answer); err != nil || a.format.check == nil {
+	if err := a.format.judge(status, answer); err != nil || a.format.check == nil {
 		return err
 	}
 	return a.format.check(answer)

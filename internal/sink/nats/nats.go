@@ -179,5 +179,15 @@ func classify(err error) error {
 	if errors.Is(err, nats.ErrMaxPayload) || errors.Is(err, nats.ErrBadSubject) {
 		return sink.Permanent(err)
 	}
+	if e, ok := errors.AsType[*jetstream.APIError](err); ok &&
+		(e.ErrorCode == messageTooLarge || e.ErrorCode == headerTooLarge) {
+		return sink.Permanent(err)
+	}
 	return err
 }
+
+// Errors of a stream that are about a message.
+const (
+	messageTooLarge jetstream.ErrorCode = 10054
+	headerTooLarge  jetstream.ErrorCode = 10097
+)
