@@ -415,7 +415,8 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	step := max(len(file)/200, 1)
 	for n := 0; n < end; n += step {
 		_, err := disk.CheckBackup(bytes.NewReader(file[:n]))
-		if !errors.Is(err, disk.ErrBackup) || !strings.Contains(err.Error(), fmt.Sprint("byte ", n)) {
+		if !errors.Is(err, disk.ErrBackup) ||
+			!strings.Contains(err.Error(), fmt.Sprint("byte ", n)) {
 			t.Fatalf("cut off at %d: %v, want ErrBackup with the place", n, err)
 		}
 	}

@@ -24,7 +24,7 @@ var ErrForeign = errors.New("the folder is not a store of Unio")
 // What an operator can do about an error.
 const (
 	ifForeign = "move it away, or set persistence_location to another folder"
-	ifDamaged = "restore a backup with 'unio db restore --force', or in a cluster replace this machine"
+	ifDamaged = "move the folder away and run 'unio db restore', or in a cluster replace this machine"
 )
 
 // checkFormat reads the version of the data and the counters. In a new folder it writes the

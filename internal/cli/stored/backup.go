@@ -147,6 +147,8 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	switch {
 	case errors.Is(err, disk.ErrNotEmpty) && !force:
 		return fmt.Errorf("%w; it was not changed; --force replaces it", err)
+	case errors.Is(err, disk.ErrBackup) && path != "-":
+		return fmt.Errorf("%s: %w", path, err)
 	case err != nil:
 		return explain(err)
 	}

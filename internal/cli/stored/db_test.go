@@ -50,8 +50,8 @@ func stored(t *testing.T) string {
 	t.Helper()
 	at := time.Unix(1893456000, 0)
 	m := &store.Message{
-		Topic: "a/b", Payload: []byte("shared \"text\"\n"), QoS: 2, Retain: true, Expires: at.UnixMilli(),
-		ClientID: "pub", Username: "anna", Listener: "1883",
+		Topic: "a/b", Payload: []byte("shared \"text\"\n"), QoS: 2, Retain: true,
+		ClientID: "pub", Username: "anna", Listener: "1883", Expires: at.UnixMilli(),
 		Properties: []byte("\x01\x01\x03\x00\x04text\x08\x00\x03r/t\x09\x00\x02\x00\xff\x26\x00\x01k\x00\x01v\x26\x00\x01k\x00\x01w"),
 	}
 	c := &disk.Content{
@@ -156,7 +156,7 @@ func TestABackupRestoresEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, got := told(t, 1, "db", "restore", "--store", to, "--force",
-		backup); !strings.Contains(got, "the backup cannot be used: it ends too early") {
+		backup); !strings.Contains(got, backup+": the backup cannot be used: it ends too early") {
 		t.Errorf("half a backup: %s", got)
 	}
 	if got, _ := told(t, 0, "db", "dump", "--json", "--store", to); got != want {
