@@ -44,9 +44,9 @@ const beforePage = `# Beside an earlier build
 
 Written by ` + "`make compare COMPARE=\"-before FILE\"`" + `. Before: %s. Now: %s.
 
-Figures are medians, and less is better. The spread is the range of the earlier build's runs. In each
-round both builds run one after the other, and "in pairs" is the median of the changes within the rounds.
-It depends less on a machine whose speed changes.
+Figures are medians, and less is better. The spread is the range of the earlier build's runs. In
+each round both builds run one after the other, and "in pairs" is the median of the changes within
+the rounds. It depends less on a machine whose speed changes.
 
 %s
 | scenario | figure | before | now | change | in pairs | spread |

@@ -23,10 +23,11 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 	a, b, c := three(t, "flow_allow_hosts 127.0.0.1")
 	until(t, "the flow is made", func() bool {
 		keys := flows.Keys{"type": "http", "url": "http://127.0.0.1:1"}
+		f := flows.Definition{SQL: `SELECT * FROM "a"`, Actions: []flows.Keys{
+			{"connector": "w", "queue_full": "refuse", "max_queued_messages": 1},
+		}}
 		return a.try("PUT", "/connectors/w", keys, nil) == nil &&
-			a.try("PUT", "/flows/f", flows.Definition{SQL: `SELECT * FROM "a"`, Actions: []flows.Keys{
-				{"connector": "w", "queue_full": "refuse", "max_queued_messages": 1},
-			}}, nil) == nil
+			a.try("PUT", "/flows/f", f, nil) == nil
 	})
 	action := func() flows.ActionStatus {
 		var list struct{ Items []flows.Status }
@@ -47,7 +48,7 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 		}
 	}
 	until(t, "all acknowledged messages wait", func() bool {
-		return int(action().Queue) >= acknowledged
+		return action().Queue >= acknowledged
 	})
 	if acknowledged < 3 {
 		t.Errorf("only %d messages were acknowledged", acknowledged)

@@ -53,7 +53,8 @@ func newPair(b testing.TB, here, others int) *pair {
 	servertest.Send(b, p.sub, mqtt.V5,
 		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "plant/1/temp"}}})
 	servertest.Receive(b, p.sub, mqtt.V5)
-	if err := errors.Join(p.pub.SetDeadline(time.Time{}), p.sub.SetDeadline(time.Time{})); err != nil {
+	err := errors.Join(p.pub.SetDeadline(time.Time{}), p.sub.SetDeadline(time.Time{}))
+	if err != nil {
 		b.Fatal(err)
 	}
 	one := mqtt.Publish{Topic: []byte("plant/1/temp"), Payload: []byte(reading)}

@@ -112,8 +112,8 @@ const (
 )
 
 // AppendMessage appends the flags, the expiry time, when the message was accepted, its hops, the
-// address of its publisher, the lengths of its strings, the strings, and the payload. The payload is
-// always the end of the value.
+// address of its publisher, the lengths of its strings, the strings, and the payload. The payload
+// is always the end of the value.
 func AppendMessage(b []byte, m *store.Message) []byte {
 	flags := m.QoS
 	if m.Retain {

@@ -173,7 +173,8 @@ func SecureMariaDB(t testing.TB, pem string) string {
 	require := "NONE"
 	if pem != "" {
 		file := write(t, filepath.Join(dir, "pem"), pem)
-		args, require = append(args, "--ssl-ca="+file, "--ssl-cert="+file, "--ssl-key="+file), "X509"
+		args = append(args, "--ssl-ca="+file, "--ssl-cert="+file, "--ssl-key="+file)
+		require = "X509"
 	}
 	users := write(t, filepath.Join(dir, "users.sql"),
 		"CREATE DATABASE mqtt;\nCREATE USER mqtt@'%' IDENTIFIED BY '"+Password+"' REQUIRE "+require+

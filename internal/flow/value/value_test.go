@@ -195,7 +195,8 @@ func FuzzShortDecimal(f *testing.F) {
 	f.Add(int64(-3), uint8(11))
 	f.Add(int64(99999999999999), uint8(7))
 	f.Fuzz(func(t *testing.T, digits int64, places uint8) {
-		text := strconv.FormatFloat(float64(digits)/math.Pow10(int(places%16)), 'f', int(places%16), 64)
+		n := int(places % 16)
+		text := strconv.FormatFloat(float64(digits)/math.Pow10(n), 'f', n, 64)
 		want, err := strconv.ParseFloat(text, 64)
 		if got := OfDigits(text, false).Float(); err != nil || got != want {
 			t.Errorf("%s: got %v, want %v, %v", text, got, want, err)

@@ -106,8 +106,8 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 		return nil, errors.Join(err, ch.Close())
 	}
 	return &channel{
-		ch, ch.NotifyReturn(make(chan amqp.Return, most)), ch.NotifyClose(make(chan *amqp.Error, 1)),
-		c.conn,
+		Channel: ch, conn: c.conn, returned: ch.NotifyReturn(make(chan amqp.Return, most)),
+		ended: ch.NotifyClose(make(chan *amqp.Error, 1)),
 	}, nil
 }
 
