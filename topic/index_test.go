@@ -113,8 +113,11 @@ func TestWhatDidNotMatchBeforeHidesNothing(t *testing.T) {
 	ix.Subscribe("a/+/c", Subscription[int]{})
 	other.Subscribe("#", Subscription[int]{})
 	for _, names := range [][2]string{
-		{"a/b", "a/b/c"}, {"a/b/", "a/b/c"}, {"a/b/cc", "a/b/c"},
-		{"a/b/c/d", "a/b/c"}, {"a", "a/b/c"},
+		{"a/b", "a/b/c"},
+		{"a/b/", "a/b/c"},
+		{"a/b/cc", "a/b/c"},
+		{"a/b/c/d", "a/b/c"},
+		{"a", "a/b/c"},
 	} {
 		expect(ix, names[0], 0)
 		expect(ix, names[1], 1)

@@ -214,13 +214,13 @@ func (s *Flows) change(edit func(next *inForce)) {
 	}
 	all.Wait()
 	s.current.Store(&next)
+	s.o.Changed() // first, so that each message of a new flow has its address
 	for name, f := range next.flows {
 		if old.flows[name] != f {
 			all.Go(f.start)
 		}
 	}
 	all.Wait()
-	s.o.Changed()
 }
 
 // plan replaces the flows of next by those that its file and its made flows ask for.

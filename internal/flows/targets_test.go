@@ -359,11 +359,14 @@ func TestClickHouseGetsMessages(t *testing.T) {
 	at := servers.ClickHouse(t)
 	s := putByHTTP(t, "clickhouse", at+"/?query=INSERT+INTO+t+FORMAT+JSONEachRow", "")
 	defer s.end()
-	ask(t, at, "CREATE TABLE t (id String, n UInt32, text String, timestamp UInt64) ENGINE = Memory")
+	ask(t, at, "CREATE TABLE t (id String, n UInt32, text FixedString(9), timestamp UInt64) "+
+		"ENGINE = Memory")
 	wait(t, s, 3)
 	if got := ask(t, at, "SELECT count() FROM t"); got != "297\n" {
 		t.Error(got)
 	}
+	s.publish("a", `{"n":1,"text":"longer than the column"}`)
+	s.until(func(_ flows.ActionStatus, dead int) bool { return dead == 4 })
 }
 
 func TestAConnectorUsesAProxyForSOCKS(t *testing.T) {

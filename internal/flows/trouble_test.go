@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -183,6 +184,20 @@ func TestRetriedLettersNeedNoRoom(t *testing.T) {
 		t.Errorf("%d letters: %v", n, err)
 	}
 	s.until(func(a flows.ActionStatus, _ int) bool { return a.Queue == 5 })
+}
+
+// Elasticsearch tells of each document in an answer with the status 200.
+func TestAResultWaitsForItsIndex(t *testing.T) {
+	t.Parallel()
+	to := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"errors":true,"items":[{"create":{"status":404,"error":"no such index"}}]}`)
+	}))
+	defer to.Close()
+	file := toWeb(web{Server: to}, `SELECT * FROM "a"`)
+	s := begin(t, t.TempDir(), strings.Replace(file, "\n", "\nformat = 'elasticsearch'\n", 1))
+	defer s.end()
+	s.publish("a", "")
+	s.until(func(a flows.ActionStatus, dead int) bool { return a.Retries > 0 && dead == 0 })
 }
 
 func TestARedisThatAnnouncesTooMuchTakesNoMemory(t *testing.T) {

@@ -101,5 +101,6 @@ func checkFolder(fs vfs.FS, dir string) error {
 var (
 	ofData = regexp.MustCompile(`^\d+\.(sst|log|blob)$`)
 	// what a system puts into an empty folder, and what Pebble writes before the database exists
-	ofNewFolder = regexp.MustCompile(`^(\.|lost\+found$|LOCK$|MANIFEST-|marker\.|temporary\.)`)
+	ofNewFolder = regexp.MustCompile(`^(\.|lost\+found$|System Volume Information$|\$RECYCLE\.BIN$|` +
+		`desktop\.ini$|LOCK$|MANIFEST-|marker\.|temporary\.)`)
 )

@@ -39,8 +39,8 @@ var formats = map[string]*format{
 	"influxdb": {kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true},
 	"clickhouse": {
 		kind: jsonType, between: "\n", most: 1000,
-		// it cannot parse a value, or a constraint is violated
-		aboutData: regexp.MustCompile(`^Code: (6|2[5-7]|38|41|72|117|469)\b`),
+		// it cannot read a row, or a constraint is violated
+		aboutData: regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`),
 	},
 	"elasticsearch": {
 		kind: "application/x-ndjson", most: 500, wrap: wrapElasticsearch,
@@ -99,6 +99,9 @@ func checkElasticsearch(answer []byte) error {
 		for _, result := range item {
 			if result.Status == http.StatusConflict { // it has the document already
 				continue
+			}
+			if result.Status == http.StatusNotFound { // somebody may make the index
+				return sink.StatusError(result.Status, result.Error)
 			}
 			if err := judge(result.Status, result.Error); sink.IsPermanent(err) {
 				permanent = err
