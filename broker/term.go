@@ -22,6 +22,10 @@ type term struct {
 	end context.CancelCauseFunc
 }
 
+// Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
+// grows with each change of them.
+func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.shards.get() }
+
 func (h *shardsHere) get() (store.ShardSet, uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,10 +8,12 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/machines"
 	"github.com/uniomq/unio/internal/rest"
 	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/timeline"
@@ -77,6 +79,7 @@ type clientPage struct {
 	Next    string
 	Total   int
 	Missing []string
+	TookMs  float64 `json:"took_ms"`
 }
 
 func (m *machine) page(query ...string) (p clientPage) {
@@ -178,8 +181,16 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 		only := a.page("node", gone)
 		return only.Total > 0 && only.Total < clients && only.Items[0].Node == gone
 	})
-	b.stop()
-	until(t, "all sessions", func() bool { return a.page().Total == clients })
+	var stopping sync.WaitGroup
+	stopping.Go(b.stop)
+	until(t, "all sessions without "+gone, func() bool {
+		p := a.page()
+		if p.Total < clients && p.TookMs < float64(machines.Patience.Milliseconds()) {
+			t.Errorf("the list has %d sessions, and has not waited for the others", p.Total)
+		}
+		return p.Total == clients && len(p.Missing) > 0
+	})
+	stopping.Wait()
 	var problems struct{ Items []rest.Finding }
 	a.do("GET", "/problems", nil, &problems)
 	if len(problems.Items) == 0 || problems.Items[0].Text != gone+" does not answer" {

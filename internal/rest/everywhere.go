@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/machines"
+	"github.com/uniomq/unio/store"
 )
 
 // The machines of a cluster have different clients. What is about one client, the machine does that
@@ -88,12 +89,21 @@ type clientKeys struct {
 	Total   int
 	Facets  map[string]map[string]int
 	Refresh int
+	// the shards whose sessions the machine has looked at: see broker.Broker.Shards
+	Shards  store.ShardSet
+	Version uint64
+}
+
+// clientRows are rows of one machine, and the version of its shards after it has made them.
+type clientRows struct {
+	Rows    []Client
+	Version uint64
 }
 
 // clientsEverywhere has the questions for lists of the clients of all machines.
 type clientsEverywhere struct {
 	keys *machines.Question[clientQuery, *clientKeys]
-	rows *machines.Question[[]Which, []Client]
+	rows *machines.Question[[]Which, clientRows]
 	top  *machines.Question[struct{}, *TopClients]
 	one  *machines.Question[Which, *ClientDetail]
 }
@@ -118,13 +128,17 @@ func (l *clients) detail(ctx context.Context, w *Which) (*struct{ Body ClientDet
 }
 
 func (l *clients) keysHere(ctx context.Context, q clientQuery) (*clientKeys, error) {
+	shards, version := l.Broker.Shards()
 	p, refresh, err := l.look(ctx, &q)
 	if err != nil {
 		return nil, err
 	}
 	out := &clientKeys{
 		Keys: make([]key, 0, len(p.best.rows)), Later: p.later, Total: p.total,
-		Facets: p.facets(), Refresh: refresh,
+		Facets: p.facets(), Refresh: refresh, Version: version,
+	}
+	if _, now := l.Broker.Shards(); now == version {
+		out.Shards = shards
 	}
 	for i := range p.best.rows {
 		out.Keys = append(out.Keys, p.best.rows[i].key)
@@ -133,14 +147,15 @@ func (l *clients) keysHere(ctx context.Context, q clientQuery) (*clientKeys, err
 }
 
 // rowsHere returns the rows of those sessions that are still here.
-func (l *clients) rowsHere(_ context.Context, some []Which) ([]Client, error) {
+func (l *clients) rowsHere(_ context.Context, some []Which) (clientRows, error) {
 	now, all := time.Now(), make([]Client, 0, len(some))
 	for _, w := range some {
 		if s, ok := l.Broker.Session(w.ID, w.MountPoint); ok {
 			all = append(all, l.rowOf(newCandidate(s, now)))
 		}
 	}
-	return all, nil
+	_, version := l.Broker.Shards()
+	return clientRows{all, version}, nil
 }
 
 // place is where the row of a session comes from.
@@ -149,22 +164,48 @@ type place struct {
 	Which
 }
 
-// list returns a page of clients. In a cluster each machine first says where its rows are in the
-// order. Then only the rows of the page travel, however far down it is.
+// list returns a page of clients. No machine has the sessions of a shard while it moves, so list
+// waits for that, as long as for a machine.
 func (l *clients) list(ctx context.Context, q *clientQuery) (*clientPage, error) {
 	if q.Node == "" && len(l.Machines.Peers()) == 0 {
 		return l.here(ctx, q)
 	}
-	began := time.Now()
+	for began := time.Now(); ; {
+		out, whole, err := l.gather(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		took := time.Since(began)
+		// without most of the machines, no shard finds an owner
+		hopeless := 2*len(out.Body.Missing) >= len(l.Machines.Peers())
+		if whole || q.Node != "" || hopeless || took > machines.Patience {
+			out.Body.TookMs = float64(took.Microseconds()) / 1000
+			return out, nil
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// gather makes a page of the clients of a cluster. Each machine first says where its rows are in
+// the order. Then only the rows of the page travel, however far down it is. whole says that the
+// machines had all shards, and that none has moved meanwhile.
+func (l *clients) gather(
+	ctx context.Context, q *clientQuery,
+) (out *clientPage, whole bool, err error) {
 	found, err := l.all.keys.Ask(ctx, *q, q.Node)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	best, err := newTop[place](&q.Paging, strings.HasPrefix(q.Sort, "-"))
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	out, later := &clientPage{}, 0
+	unseen, versions := store.AllShards, map[string]uint64{}
 	b := &out.Body
 	b.Facets = map[string]map[string]int{"node": {}}
 	for _, a := range found.All {
@@ -176,12 +217,27 @@ func (l *clients) list(ctx context.Context, q *clientQuery) (*clientPage, error)
 		b.Refresh = max(b.Refresh, a.Value.Refresh)
 		b.Facets["node"][a.Node] = a.Value.Total
 		addFacets(b.Facets, a.Value.Facets)
+		versions[a.Node] = a.Value.Version
+		for shard := range a.Value.Shards.All {
+			unseen.Remove(shard)
+		}
 	}
 	places, next := best.page(q.Offset, later > best.most)
-	rows, missing, err := l.rowsOf(ctx, places)
-	b.Items, b.Next, b.Missing = rows, next, machines.Join(found.Missing, missing)
-	b.TookMs = float64(time.Since(began).Microseconds()) / 1000
-	return out, err
+	wanted := map[string][]Which{}
+	for _, p := range places {
+		wanted[p.node] = append(wanted[p.node], p.Which)
+	}
+	rows, err := l.all.rows.Each(ctx, wanted)
+	if err != nil {
+		return nil, false, err
+	}
+	b.Items, b.Next = inOrder(places, rows), next
+	b.Missing = machines.Join(found.Missing, rows.Missing)
+	whole = unseen.Empty() && len(rows.Missing) == 0
+	for _, a := range rows.All {
+		whole = whole && a.Value.Version == versions[a.Node]
+	}
+	return out, whole, nil
 }
 
 func addFacets(to, from map[string]map[string]int) {
@@ -195,22 +251,12 @@ func addFacets(to, from map[string]map[string]int) {
 	}
 }
 
-// rowsOf gets rows from their machines.
-func (l *clients) rowsOf(
-	ctx context.Context, places []place,
-) (rows []Client, missing []string, err error) {
-	wanted := map[string][]Which{}
-	for _, p := range places {
-		wanted[p.node] = append(wanted[p.node], p.Which)
-	}
-	found, err := l.all.rows.Each(ctx, wanted)
-	if err != nil {
-		return nil, nil, err
-	}
+// inOrder returns the rows that the machines have sent, in the order of their places.
+func inOrder(places []place, found *machines.Answers[clientRows]) []Client {
 	known := make(map[place]*Client, len(places))
 	for _, a := range found.All {
-		for i := range a.Value {
-			c := &a.Value[i]
+		for i := range a.Value.Rows {
+			c := &a.Value.Rows[i]
 			c.Node = a.Node
 			known[place{a.Node, Which{c.ID, c.MountPoint}}] = c
 		}
@@ -230,7 +276,7 @@ func (l *clients) rowsOf(
 			rows[i] = *c
 		}
 	}
-	return rows, found.Missing, nil
+	return rows
 }
 
 // top returns the first clients of all machines in several orders.
