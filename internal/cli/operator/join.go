@@ -305,5 +305,9 @@ func (m *machine) run(cmd *cobra.Command) error {
 	}
 	broker := exec.CommandContext(cmd.Context(), program, "-c", m.file, "-d")
 	broker.Stdout, broker.Stderr = cmd.ErrOrStderr(), cmd.ErrOrStderr()
-	return broker.Run()
+	if err := broker.Run(); err != nil {
+		return fmt.Errorf("the broker has not started (%w): its log says why, see log_dest in %s",
+			err, m.file)
+	}
+	return nil
 }

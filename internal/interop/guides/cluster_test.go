@@ -4,6 +4,7 @@ package guides
 
 import (
 	"fmt"
+	"net"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testenv"
@@ -38,9 +39,13 @@ func TestTheStepsForClustersWork(t *testing.T) {
 	}
 }
 
-// The trial is on one machine.
+// The trial is on one machine, and takes the first ports that are free. The brokers of other tests
+// take the default port for operators whenever they can. So this test is not parallel, and it keeps
+// that port from the trial.
 func TestTheTrialOfAClusterWorks(t *testing.T) {
-	t.Parallel()
+	if l, err := net.Listen("tcp", "127.0.0.1:9883"); err == nil {
+		defer l.Close()
+	}
 	all, err := blocks("../../../docs/cluster.md")
 	if err != nil {
 		t.Fatal(err)
