@@ -44,9 +44,9 @@ func (d *Document) next(s string, i int) (c byte, at int) {
 func (d *Document) readValue(s string, i, depth int) int {
 	switch c, i := d.next(s, i); c {
 	case '{':
-		return d.readContainer(s, i, Object, '}', depth+1)
+		return d.readObject(s, i, depth+1)
 	case '[':
-		return d.readContainer(s, i, Array, ']', depth+1)
+		return d.readArray(s, i, depth+1)
 	case '"':
 		return d.readText(s, i)
 	case 't':
@@ -60,39 +60,71 @@ func (d *Document) readValue(s string, i, depth int) int {
 	}
 }
 
-func (d *Document) readContainer(s string, i int, kind Kind, end byte, depth int) int {
+func (d *Document) readArray(s string, i, depth int) int {
 	if depth > MaxDepth {
 		return d.fail(i, tooDeep)
 	}
-	self, count := len(d.nodes), uint32(0)
-	d.add(kind, i, i)
+	self := len(d.nodes)
+	d.add(Array, i, i)
 	c, i := d.next(s, i+1)
-	for more := c != end; more; count++ {
+	if c == ']' {
+		return d.close(self, i, 0)
+	}
+	for count := uint32(1); ; count, i = count+1, i+1 {
 		d.makeRoom()
-		if kind == Object {
-			if c, i = d.next(s, i); c != '"' {
-				return d.fail(i, "expected a key in double quotes")
-			}
-			if i = d.readText(s, i); i == failed {
-				return failed
-			}
-			if c, i = d.next(s, i); c != ':' {
-				return d.fail(i, "expected a colon")
-			}
-			i++
-		}
 		if i = d.readValue(s, i, depth); i == failed {
 			return failed
 		}
-		switch c, i = d.next(s, i); c {
-		case ',':
-			i++
-		case end:
-			more = false
-		default:
-			return d.fail(i, "expected a comma or "+string(end))
+		if c, i = d.next(s, i); c == ']' {
+			return d.close(self, i, count)
+		} else if c != ',' {
+			return d.fail(i, "expected a comma or ]")
 		}
 	}
+}
+
+func (d *Document) readObject(s string, i, depth int) int {
+	if depth > MaxDepth {
+		return d.fail(i, tooDeep)
+	}
+	self := len(d.nodes)
+	d.add(Object, i, i)
+	c, i := d.next(s, i+1)
+	if c == '}' {
+		return d.close(self, i, 0)
+	}
+	for count := uint32(1); ; count, i = count+1, i+1 {
+		d.makeRoom()
+		if c, i = d.next(s, i); c != '"' {
+			return d.fail(i, "expected a key in double quotes")
+		}
+		if i = d.readText(s, i); i == failed {
+			return failed
+		}
+		if c, i = d.next(s, i); c != ':' {
+			return d.fail(i, "expected a colon")
+		}
+		switch c = peek(s, i+1); { // most values need no call of readValue
+		case c == '"':
+			i = d.readText(s, i+1)
+		case c-'0' <= 9:
+			i = d.readNumber(s, i+1)
+		default:
+			i = d.readValue(s, i+1, depth)
+		}
+		if i == failed {
+			return failed
+		}
+		if c, i = d.next(s, i); c == '}' {
+			return d.close(self, i, count)
+		} else if c != ',' {
+			return d.fail(i, "expected a comma or }")
+		}
+	}
+}
+
+// close completes the node of an array or an object whose last byte is at i.
+func (d *Document) close(self, i int, count uint32) int {
 	n := &d.nodes[self]
 	n.end, n.next, n.count = uint32(i+1), uint32(len(d.nodes)), count
 	return i + 1

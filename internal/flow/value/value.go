@@ -237,9 +237,9 @@ func (v Value) Get(key string) Value {
 		}
 		return Value{}
 	}
-	b, found := v.body, uint32(0)
-	for at, end := uint32(v.bits)+1, b.nodes[v.bits].next; at < end; at = b.nodes[at+1].next {
-		n := &b.nodes[at]
+	b, nodes, found := v.body, v.body.nodes[:v.body.nodes[v.bits].next], uint32(0)
+	for at := uint32(v.bits) + 1; int(at)+1 < len(nodes); at = nodes[at+1].next {
+		n := &nodes[at]
 		// the length and the first byte tell most keys apart
 		similar := int(n.end-n.start) == len(key) && (key == "" || b.source[n.start] == key[0])
 		if (similar || n.escaped) && b.textOf(at) == key {
