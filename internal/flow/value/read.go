@@ -83,6 +83,7 @@ func (d *Document) readArray(s string, i, depth int) int {
 	}
 }
 
+// readObject is like readArray. One loop for both needs about 8 % more instructions for a text.
 func (d *Document) readObject(s string, i, depth int) int {
 	if depth > MaxDepth {
 		return d.fail(i, tooDeep)
