@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/internal/timeline"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -87,10 +89,12 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 	if _, code := servertest.Login(t, s, "guest", "wrong"); code != mqtt.NotAuthorized {
 		t.Errorf("with a wrong password: %v", code)
 	}
-	if got := s.timeline.Events(timeline.Filter{Client: "id-guest"}, 1); got[0].Reason !=
-		"program: not the word of the day" {
-		t.Errorf("%+v", got)
-	}
+	testenv.Until(t, "the refusal is reported", func() bool { // CONNACK is sent before that
+		got := s.timeline.Events(timeline.Filter{Client: "id-guest"}, 9)
+		return slices.ContainsFunc(got, func(e timeline.Event) bool {
+			return e.Reason == "program: not the word of the day"
+		})
+	})
 
 	conn, _ := servertest.Login(t, s, "guest", "secret")
 	servertest.Send(t, conn, mqtt.V5, &mqtt.Subscribe{

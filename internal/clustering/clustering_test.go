@@ -141,7 +141,7 @@ func (m *machine) connect(id string) (conn net.Conn, present bool) {
 	p := mqtt.Connect{Version: mqtt.V5, ClientID: id}
 	p.Properties.SetSessionExpiry(3600)
 	var ack mqtt.Connack
-	until(m.t, "the session stays at a machine", func() bool {
+	testenv.Until(m.t, "the session stays at a machine", func() bool {
 		conn, ack = servertest.Connect(m.t, m.Addrs()[0], p)
 		return ack.Reason != mqtt.UseAnotherServer && ack.Reason != mqtt.ServerUnavailable
 	})
@@ -159,7 +159,8 @@ func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present boo
 		var conn net.Conn
 		conn, present = m.connect(id)
 		if p != nil {
-			servertest.Send(m.t, conn, mqtt.V5, p)
+			// If this fails, the machine has closed the connection, and its DISCONNECT says why.
+			_, _ = conn.Write(p.Append(nil, mqtt.V5))
 		}
 		answer = servertest.Receive(m.t, conn, mqtt.V5)
 		if d, ok := answer.(*mqtt.Disconnect); !ok || d.Reason != mqtt.UseAnotherServer {

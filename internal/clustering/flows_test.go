@@ -21,7 +21,7 @@ import (
 func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, "flow_allow_hosts 127.0.0.1")
-	until(t, "the flow is made", func() bool {
+	testenv.Until(t, "the flow is made", func() bool {
 		keys := flows.Keys{"type": "http", "url": "http://127.0.0.1:1"}
 		f := flows.Definition{SQL: `SELECT * FROM "a"`, Actions: []flows.Keys{
 			{"connector": "w", "queue_full": "refuse", "max_queued_messages": 1},
@@ -36,7 +36,7 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 		}
 		return list.Items[0].Actions[0]
 	}
-	until(t, "the flow runs", func() bool { return action().State == flows.Running })
+	testenv.Until(t, "the flow runs", func() bool { return action().State == flows.Running })
 	acknowledged := 0
 	for i, m := range []*machine{a, b, c, a, b, c, a, b, c} {
 		// a session that is not stored stays at its machine
@@ -47,7 +47,7 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 			acknowledged++
 		}
 	}
-	until(t, "all acknowledged messages wait", func() bool {
+	testenv.Until(t, "all acknowledged messages wait", func() bool {
 		return action().Queue >= acknowledged
 	})
 	if acknowledged < 3 {
@@ -71,7 +71,7 @@ func TestAFlowGoesOnAtAnotherMachine(t *testing.T) {
 	}))
 	defer web.Close()
 	a, b, c := three(t, "flow_allow_hosts 127.0.0.1")
-	until(t, "the flow is made", func() bool {
+	testenv.Until(t, "the flow is made", func() bool {
 		keys := flows.Keys{"type": "http", "url": web.URL}
 		return a.try("PUT", "/connectors/w", keys, nil) == nil &&
 			b.try("PUT", "/flows/f", flows.Definition{
@@ -85,9 +85,9 @@ func TestAFlowGoesOnAtAnotherMachine(t *testing.T) {
 			return len(list.Items) == 1 && list.Items[0].Actions[0].State == state
 		}
 	}
-	until(t, "the flow runs", is(flows.Running))
+	testenv.Until(t, "the flow runs", is(flows.Running))
 	c.ask("pub", &mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a"), Payload: []byte("x")})
-	until(t, "the flow has the message", is(flows.Failing))
+	testenv.Until(t, "the flow has the message", is(flows.Failing))
 	all := []*machine{a, b, c}
 	i := slices.IndexFunc(all, func(m *machine) bool {
 		return m.name() == list.Items[0].Actions[0].Node
@@ -96,7 +96,7 @@ func TestAFlowGoesOnAtAnotherMachine(t *testing.T) {
 	up.Store(true)
 	for _, m := range slices.Delete(all, i, i+1) {
 		defer m.stop()
-		until(t, "each machine shows the dead letter", func() bool {
+		testenv.Until(t, "each machine shows the dead letter", func() bool {
 			var dead struct{ Items []flows.Letter }
 			return m.try("GET", "/flows/f/dead-letters", nil, &dead) == nil && len(dead.Items) > 0
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/machines"
 	"github.com/uniomq/unio/internal/rest"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/internal/timeline"
 	"github.com/uniomq/unio/internal/trace"
 	"github.com/uniomq/unio/mqtt"
@@ -58,20 +59,6 @@ func (m *machine) guest(id string) net.Conn {
 		m.t.Fatalf("%s is refused: %v", id, ack.Reason)
 	}
 	return conn
-}
-
-// until asks again and again, until there is what a test wants.
-func until(t *testing.T, what string, there func() bool) {
-	t.Helper()
-	again, late := time.NewTicker(20*time.Millisecond), time.After(30*time.Second)
-	defer again.Stop()
-	for !there() {
-		select {
-		case <-again.C:
-		case <-late:
-			t.Fatalf("%s: not within 30 seconds", what)
-		}
-	}
 }
 
 type clientPage struct {
@@ -126,12 +113,12 @@ func TestAnOperatorActsOnAClientOfAnotherMachine(t *testing.T) {
 		t.Errorf("the records of operators are %+v", audit.Items)
 	}
 	for _, m := range []*machine{a, b} { // the trace is at a
-		until(t, "the trace", func() bool {
+		testenv.Until(t, "the trace", func() bool {
 			return strings.Contains(m.text(fmt.Sprintf("/traces/%d/records", begun.ID)),
 				"Received PUBLISH from lamp")
 		})
 	}
-	until(t, "why it has left", func() bool {
+	testenv.Until(t, "why it has left", func() bool {
 		var events struct{ Items []timeline.Event }
 		b.do("GET", "/timeline?client=lamp", nil, &events)
 		return len(events.Items) > 0 && events.Items[0].Node == c.name() &&
@@ -177,13 +164,13 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 		t.Errorf("the page at row 20 is %+v", last)
 	}
 	gone := b.name()
-	until(t, "sessions at "+gone, func() bool {
+	testenv.Until(t, "sessions at "+gone, func() bool {
 		only := a.page("node", gone)
 		return only.Total > 0 && only.Total < clients && only.Items[0].Node == gone
 	})
 	var stopping sync.WaitGroup
 	stopping.Go(b.stop)
-	until(t, "all sessions without "+gone, func() bool {
+	testenv.Until(t, "all sessions without "+gone, func() bool {
 		p := a.page()
 		if p.Total < clients && p.TookMs < float64(machines.Patience.Milliseconds()) {
 			t.Errorf("the list has %d sessions, and has not waited for the others", p.Total)
@@ -234,7 +221,7 @@ func TestManyClientsOfAllMachinesAreDisconnected(t *testing.T) {
 	selection["token"] = p.Token
 	var j rest.Job
 	b.do("POST", "/clients/jobs", selection, &j)
-	until(t, "the job", func() bool {
+	testenv.Until(t, "the job", func() bool {
 		c.do("GET", "/jobs/"+j.ID, nil, &j)
 		return j.State != "running"
 	})
@@ -303,7 +290,7 @@ func TestOperatorsSeeTopicsAndSubscriptionsOfAllMachines(t *testing.T) {
 	if len(who.Items) != 2 || who.Items[0].Node == who.Items[1].Node {
 		t.Errorf("the subscribers are %+v", who.Items)
 	}
-	until(t, "two messages to x/1", func() bool {
+	testenv.Until(t, "two messages to x/1", func() bool {
 		var levels rest.TopicLevels
 		a.do("GET", "/topics?prefix=x/", nil, &levels)
 		return len(levels.Items) == 1 && levels.Items[0].Messages == 2

@@ -61,6 +61,9 @@ func Missing(t testing.TB, format string, args ...any) {
 // on ::1. It is for programs that cannot choose a free port themselves. The port is not in the
 // range for outgoing connections (from 32768 on Linux, from 49152 on other systems), because a
 // connection of another test could take it in the meantime.
+//
+// Until the test ends, no other call returns the same port, also not in another process. For this
+// the test holds the UDP port with the same number.
 func FreePort(t testing.TB) int {
 	t.Helper()
 	addresses := []string{"127.0.0.1"}
@@ -69,6 +72,11 @@ func FreePort(t testing.TB) int {
 	}
 	for range 100 {
 		port := 10000 + rand.IntN(22000)
+		held, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = held.Close() })
 		if !slices.ContainsFunc(addresses, func(address string) bool {
 			return !free(address, port)
 		}) {

@@ -97,7 +97,7 @@ func (a *acme) fetchRoot(p *certificates, management int) {
 	}
 	defer web.CloseIdleConnections()
 	var root []byte
-	waitFor(a.t, "answer of the authority's management", func() bool {
+	testenv.Until(a.t, "answer of the authority's management", func() bool {
 		answer, err := web.Get(fmt.Sprintf("https://localhost:%d/roots/0", management))
 		if err != nil {
 			return false
@@ -163,7 +163,7 @@ func TestACMERenewsTheCertificate(t *testing.T) {
 	first := a.certificate()
 	tool := mosquitto(t, a.port, "--cafile", a.root, "--insecure")
 	sub := tool.subscribe("renewal")
-	waitFor(t, "new certificate", func() bool { return !a.certificate().Equal(first) })
+	testenv.Until(t, "new certificate", func() bool { return !a.certificate().Equal(first) })
 	if o := tool.publish("renewal", "after"); o.status != 0 {
 		t.Errorf("mosquitto_pub: status %d, %s", o.status, o.output)
 	}

@@ -127,18 +127,6 @@ func (c *load) start(stay, comeAndGo int) {
 	}
 }
 
-// waitFor waits until a condition is true.
-func waitFor(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for deadline := time.Now().Add(patience); !so(); <-look.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("no %s within %v", what, patience)
-		}
-	}
-}
-
 // stop ends the publishing, and checks that every message has arrived once.
 func (c *load) stop() {
 	c.t.Helper()
@@ -150,7 +138,7 @@ func (c *load) stop() {
 	}
 	c.publish(last, "last")
 	leave(last)
-	waitFor(c.t, "the last message", func() bool { // it arrives after all others
+	testenv.Until(c.t, "the last message", func() bool { // it arrives after all others
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.copies["last"] > 0
@@ -204,7 +192,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		}
 		current = next
 		// wait until clients have used the new certificate
-		waitFor(t, "progress", func() bool {
+		testenv.Until(t, "progress", func() bool {
 			return c.made.Load() >= made+4 && c.acked.Load() >= acked+100
 		})
 	}
