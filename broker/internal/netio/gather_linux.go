@@ -29,12 +29,9 @@ func (g *gather) add(p []byte) bool {
 
 func (g *gather) write(fd uintptr) (int, error) {
 	if g.n == 1 {
-		return rawRW(syscall.SYS_WRITE, fd, unsafe.Slice(g.pieces[0].Base, g.pieces[0].Len))
+		return Write(fd, unsafe.Slice(g.pieces[0].Base, g.pieces[0].Len))
 	}
 	n, _, errno := syscall.RawSyscall(syscall.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&g.pieces)),
 		uintptr(g.n))
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
+	return result(n, errno)
 }

@@ -9,24 +9,37 @@ import (
 const Raw = true
 
 // Read makes one attempt to read.
+//
+// Read and Write use the system calls for sockets, because read and write first go through the
+// kernel's code for files. These two serve only a descriptor that is not a socket.
 func Read(fd uintptr, p []byte) (int, error) {
-	if raced { // the race detector learns from package syscall that goroutines talk by sockets
-		return syscall.Read(int(fd), p)
+	if !raced { // the race detector learns from package syscall that goroutines talk by sockets
+		if n, errno := transfer(sysRECVFROM, fd, p); errno != syscall.ENOTSOCK {
+			return result(n, errno)
+		}
 	}
-	return rawRW(syscall.SYS_READ, fd, p)
+	return syscall.Read(int(fd), p)
 }
 
 // Write makes one attempt to write.
 func Write(fd uintptr, p []byte) (int, error) {
-	if raced {
-		return syscall.Write(int(fd), p)
+	if !raced {
+		if n, errno := transfer(sysSENDTO, fd, p); errno != syscall.ENOTSOCK {
+			return result(n, errno)
+		}
 	}
-	return rawRW(syscall.SYS_WRITE, fd, p)
+	return syscall.Write(int(fd), p)
 }
 
-func rawRW(call, fd uintptr, p []byte) (int, error) {
-	n, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))),
-		uintptr(len(p)))
+// transfer calls recvfrom or sendto, without flags and without an address.
+func transfer(call, fd uintptr, p []byte) (n uintptr, errno syscall.Errno) {
+	n, _, errno = syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))),
+		uintptr(len(p)), 0, 0, 0)
+	return n, errno
+}
+
+// result converts what a system call has returned.
+func result(n uintptr, errno syscall.Errno) (int, error) {
 	if errno != 0 {
 		return 0, errno
 	}
@@ -40,10 +53,7 @@ func sysAccept(l uintptr, from *syscall.RawSockaddrInet6) (fd int, err error) {
 	n, _, errno := syscall.RawSyscall6(sysACCEPT4, l, uintptr(unsafe.Pointer(from)),
 		uintptr(unsafe.Pointer(&size)),
 		syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0, 0)
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
+	return result(n, errno)
 }
 
 // sysLocal stores the local address of a socket in at.

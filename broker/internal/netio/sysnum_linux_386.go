@@ -4,5 +4,7 @@ package netio
 const (
 	sysACCEPT4     = 364
 	sysGETSOCKNAME = 367
+	sysRECVFROM    = 371
+	sysSENDTO      = 369
 	sysSETSOCKOPT  = 366
 )
