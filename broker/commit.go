@@ -297,9 +297,7 @@ func (c *conn) acknowledge(bt *batch, acks []ack) {
 		case mqtt.PINGRESP:
 			bt.packet(c, &mqtt.Pingresp{})
 		default:
-			bt.ack = mqtt.Ack{
-				Kind: a.kind, PacketID: a.id, Reason: a.reason, Properties: bt.ack.Properties,
-			}
+			bt.ack.Kind, bt.ack.PacketID, bt.ack.Reason = a.kind, a.id, a.reason
 			bt.ack.Properties.Reset()
 			c.explain(&bt.ack.Properties, a)
 			bt.packet(c, &bt.ack)

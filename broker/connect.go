@@ -544,7 +544,13 @@ func (b *Broker) checkTopic(name []byte) error {
 	if err := topic.ValidName(name); err != nil {
 		return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 	}
-	if topic.Levels(name) > b.options.Load().MaxTopicLevels {
+	return b.options.Load().checkLevels(name)
+}
+
+// checkLevels is checkTopic for a name that mqtt.Publish.Decode has already found valid.
+func (o *Options) checkLevels(name []byte) error {
+	// a name has at most one level more than it has bytes
+	if len(name) >= o.MaxTopicLevels && topic.Levels(name) > o.MaxTopicLevels {
 		return errTooDeep
 	}
 	return nil

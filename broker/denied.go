@@ -10,20 +10,20 @@ import (
 )
 
 // may asks the Authorizer, and reports a denial to the event Denied.
-func (o *Options) may(a Access) bool {
+func (o *Options) may(a *Access) bool {
 	allowed := false
 	if o.Authorizer == nil {
-		allowed = WithoutRules(a)
+		allowed = WithoutRules(*a)
 	} else {
-		allowed = a.Client.Trusted || o.Authorizer.Authorize(a)
+		allowed = a.Client.Trusted || o.Authorizer.Authorize(*a)
 	}
 	if allowed {
 		return true
 	}
 	if event := o.Events.Denied; event != nil {
-		event(a)
+		event(*a)
 	}
-	o.traceDenied(a)
+	o.traceDenied(*a)
 	return false
 }
 
@@ -31,7 +31,7 @@ func (o *Options) may(a Access) bool {
 func (c *conn) mayConnect() error {
 	o := c.b.options.Load()
 	a := Access{Client: c.client, Action: ActionConnect}
-	if !c.b.counters.judged(a.Action, o.may(a)) {
+	if !c.b.counters.judged(a.Action, o.may(&a)) {
 		return o.denial(a)
 	}
 	return nil
@@ -40,7 +40,7 @@ func (c *conn) mayConnect() error {
 // mayChange asks the Authorizer whether the client may subscribe or unsubscribe. After a denial,
 // bt.why is the reason string for the client.
 func (c *conn) mayChange(bt *batch, a Access) bool {
-	if bt.judged(a.Action, bt.o.may(a)) {
+	if bt.judged(a.Action, bt.o.may(&a)) {
 		return true
 	}
 	bt.why = c.why(bt.o, a)

@@ -187,7 +187,7 @@ func (c *conn) checkPublish(p *mqtt.Publish) error {
 	case c.version < mqtt.V5 && tooLong(c, p.Topic):
 		return errMountedTooLong
 	default:
-		return c.b.checkTopic(p.Topic)
+		return l.checkLevels(p.Topic)
 	}
 }
 
@@ -226,7 +226,7 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		Client: c.client, Action: ActionPublish, Topic: p.Topic, QoS: p.QoS, Retain: p.Retain,
 		Dup: p.Dup, Size: len(p.Payload),
 	}
-	if !bt.judged(a.Action, o.may(a)) {
+	if !bt.judged(a.Action, o.may(&a)) {
 		c.dismiss(DropUnauthorized, p.Topic)
 		if p.QoS > 0 {
 			bt.why = c.why(o, a)

@@ -63,7 +63,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 			Client: c.client, Action: ActionSubscribe, Topic: []byte(rest), Share: group,
 			QoS: mqtt.SubscribeOptions(s.Options).QoS(),
 		}
-		if !bt.judged(a.Action, bt.o.may(a)) && c.revoke(bt, filter) {
+		if !bt.judged(a.Action, bt.o.may(&a)) && c.revoke(bt, filter) {
 			ended++
 		}
 	}

@@ -168,7 +168,7 @@ func (bt *batch) mayStillPublish(m *store.Message) bool {
 	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
 		return true
 	}
-	return bt.judged(ActionPublish, bt.o.may(Access{
+	return bt.judged(ActionPublish, bt.o.may(&Access{
 		Client: bt.b.source(m), Action: ActionPublish, Topic: []byte(m.Topic),
 		QoS: m.QoS, Retain: true, Size: len(m.Payload), Source: true,
 	}))

@@ -157,7 +157,8 @@ func (b *Broker) spread(bt *batch, clientID string) int {
 		bt.matches.Subs = slices.DeleteFunc(bt.matches.Subs,
 			func(s topic.Subscription[*subscriber]) bool { return s.Key.clientID() != clientID })
 	}
-	if bt.matches.Filters > 1 && !bt.o.AllowDuplicates {
+	if bt.matches.Filters > 1 && !bt.o.AllowDuplicates &&
+		slices.ContainsFunc(bt.matches.Subs, beforeV5) {
 		bt.once()
 	}
 	for i := range bt.matches.Subs {
@@ -207,7 +208,7 @@ func (bt *batch) once() {
 	}
 	kept := subs[:0]
 	for _, s := range subs {
-		if s.Key.old.Load() {
+		if beforeV5(s) {
 			if i, ok := bt.seen[s.Key]; ok {
 				if mqtt.SubscribeOptions(s.Options).QoS() >
 					mqtt.SubscribeOptions(kept[i].Options).QoS() {
@@ -226,6 +227,9 @@ func (bt *batch) once() {
 	clear(subs[len(kept):])
 	bt.matches.Subs = kept
 }
+
+// beforeV5 reports whether the client of a subscription speaks MQTT 3.1 or 3.1.1.
+func beforeV5(s topic.Subscription[*subscriber]) bool { return s.Key.old.Load() }
 
 // manySeen is the number of entries above which the map bt.seen is not used again, because a map
 // never gives memory back.
@@ -335,7 +339,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 // mayReceive asks the Authorizer whether the client may get a message with this topic name and
 // payload size.
 func (c *conn) mayReceive(bt *batch, name []byte, size int, d *store.Delivery) bool {
-	return bt.judged(ActionReceive, bt.o.may(Access{
+	return bt.judged(ActionReceive, bt.o.may(&Access{
 		Client: c.client, Action: ActionReceive, Topic: name, QoS: d.QoS, Retain: d.Retain,
 		Size: size,
 	}))

@@ -48,7 +48,7 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 	switch {
 	case Reserved(a.Topic) || IsControl(a.Topic):
 		return nil, errWillReserved
-	case c.b.counters.judged(a.Action, l.may(a)):
+	case c.b.counters.judged(a.Action, l.may(&a)):
 	case isBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
 		return nil, nil
 	default:
@@ -107,7 +107,7 @@ func (b *Broker) publishWillIn(bt *batch, w *will, ref store.Ref) {
 		Size: len(m.Payload),
 	}
 	if Reserved(a.Topic) || IsControl(a.Topic) ||
-		!bt.judged(a.Action, bt.o.may(a)) {
+		!bt.judged(a.Action, bt.o.may(&a)) {
 		// checked again, because the rules or the broker may have changed since CONNECT
 		lose(b, w.client.ID, DropUnauthorized, m.Topic)
 		return
