@@ -64,7 +64,7 @@ func Put(object Value, path []string, v Value) Value {
 // decoded returns the value of a text that is JSON, and any other value as it is.
 func decoded(v Value) Value {
 	if v.kind == Text {
-		if inner, err := Parse(v.text); err == nil {
+		if inner, err := Parse(v.text()); err == nil {
 			return inner
 		}
 	}

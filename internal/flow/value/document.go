@@ -100,7 +100,7 @@ func (b *body) value(at uint32) Value {
 	case Text:
 		return OfText(b.textOf(at))
 	case Array, Object:
-		return Value{kind: n.kind, bits: uint64(at), body: b}
+		return withBody(n.kind, at, b)
 	default:
 		return Value{kind: n.kind, bits: uint64(n.count)}
 	}
@@ -111,14 +111,14 @@ func (b *body) value(at uint32) Value {
 func OfDigits(text string, whole bool) Value {
 	if whole {
 		if i, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return Value{kind: Int, bits: uint64(i), text: text}
+			return withText(Int, uint64(i), text)
 		}
 	}
 	f, ok := shortDecimal(text)
 	if !ok {
 		f, _ = strconv.ParseFloat(text, 64) // an error means that it is too large, and f infinite
 	}
-	return Value{kind: Float, bits: math.Float64bits(f), text: text}
+	return withText(Float, math.Float64bits(f), text)
 }
 
 // shortDecimal reads a number of JSON as sensors write them: with few digits, and without an

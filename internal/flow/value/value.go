@@ -13,6 +13,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"unsafe"
 )
 
 // Kind is the type of a value.
@@ -38,12 +39,37 @@ func (k Kind) String() string {
 	}[k]
 }
 
-// Value is a value of any kind. The zero Value is undefined.
+// Value is a value of any kind. The zero Value is undefined. Compare values with [Equal], not with
+// ==.
+//
+// A text and a body share one pointer, so that a Value has four words. The compiler keeps a struct
+// in registers only up to that size.
 type Value struct {
-	kind Kind
-	bits uint64 // of a Bool, an Int or a Float; the number of the node for a part of a Document
-	text string // a Text; of a number that was read, its digits as they were written
-	body *body  // what an Array or an Object contains
+	kind   Kind
+	bits   uint64         // of a Bool, an Int or a Float; the number of a node of a Document
+	data   unsafe.Pointer // the body of an Array or an Object; otherwise the bytes of the text
+	length int            // of the text
+}
+
+// withText returns a value that is neither an Array nor an Object.
+func withText(kind Kind, bits uint64, text string) Value {
+	return Value{kind, bits, unsafe.Pointer(unsafe.StringData(text)), len(text)}
+}
+
+// withBody returns an Array or an Object.
+func withBody(kind Kind, node uint32, b *body) Value {
+	return Value{kind: kind, bits: uint64(node), data: unsafe.Pointer(b)}
+}
+
+// text returns a Text, or the digits of a number that was read. For other values it returns "".
+func (v Value) text() string { return unsafe.String((*byte)(v.data), v.length) }
+
+// body returns what an Array or an Object contains, and nil for other kinds.
+func (v Value) body() *body {
+	if v.kind < Array {
+		return nil
+	}
+	return (*body)(v.data)
 }
 
 // body is what arrays and objects contain: either nodes of a Document, or values that were put
@@ -79,10 +105,10 @@ func OfFloat(f float64) Value {
 }
 
 // OfText returns a text.
-func OfText(s string) Value { return Value{kind: Text, text: s} }
+func OfText(s string) Value { return withText(Text, 0, s) }
 
 // OfArray returns an array. It keeps the slice.
-func OfArray(items []Value) Value { return Value{kind: Array, body: &body{items: items}} }
+func OfArray(items []Value) Value { return withBody(Array, 0, &body{items: items}) }
 
 // OfTexts returns an array of texts.
 func OfTexts(texts []string) Value {
@@ -96,7 +122,7 @@ func OfTexts(texts []string) Value {
 // OfObject returns an object. It keeps the slices, which have the same length. If a key is there
 // twice, its last value counts.
 func OfObject(keys []string, items []Value) Value {
-	return Value{kind: Object, body: &body{keys: keys, items: items}}
+	return withBody(Object, 0, &body{keys: keys, items: items})
 }
 
 // Kind returns the kind of the value.
@@ -136,18 +162,18 @@ func (v Value) Text() string {
 	if v.kind != Text {
 		return ""
 	}
-	return v.text
+	return v.text()
 }
 
 // Len returns the number of items of an Array, or of members of an Object, and 0 for other kinds.
 func (v Value) Len() int {
-	switch {
-	case v.body == nil:
+	switch b := v.body(); {
+	case b == nil:
 		return 0
-	case v.body.nodes != nil:
-		return int(v.body.nodes[v.bits].count)
+	case b.nodes != nil:
+		return int(b.nodes[v.bits].count)
 	default:
-		return len(v.body.items)
+		return len(b.items)
 	}
 }
 
@@ -157,8 +183,8 @@ func (v Value) Items() iter.Seq[Value] {
 		if v.kind != Array {
 			return
 		}
-		if v.body.nodes == nil {
-			for _, item := range v.body.items {
+		if v.body().nodes == nil {
+			for _, item := range v.body().items {
 				if !yield(item) {
 					return
 				}
@@ -166,11 +192,11 @@ func (v Value) Items() iter.Seq[Value] {
 			return
 		}
 		at := uint32(v.bits) + 1
-		for range v.body.nodes[v.bits].count {
-			if !yield(v.body.value(at)) {
+		for range v.body().nodes[v.bits].count {
+			if !yield(v.body().value(at)) {
 				return
 			}
-			at = v.body.nodes[at].next
+			at = v.body().nodes[at].next
 		}
 	}
 }
@@ -189,14 +215,14 @@ func (v Value) Index(i int64) Value {
 	if v.kind != Array || i < 0 || i >= int64(v.Len()) {
 		return Value{}
 	}
-	if v.body.nodes == nil {
-		return v.body.items[i]
+	if v.body().nodes == nil {
+		return v.body().items[i]
 	}
 	at := uint32(v.bits) + 1
 	for range i {
-		at = v.body.nodes[at].next
+		at = v.body().nodes[at].next
 	}
-	return v.body.value(at)
+	return v.body().value(at)
 }
 
 // Members returns the keys and values of an Object, and nothing for other kinds.
@@ -205,20 +231,20 @@ func (v Value) Members() iter.Seq2[string, Value] {
 		if v.kind != Object {
 			return
 		}
-		if v.body.nodes == nil {
-			for i, key := range v.body.keys {
-				if !yield(key, v.body.items[i]) {
+		if v.body().nodes == nil {
+			for i, key := range v.body().keys {
+				if !yield(key, v.body().items[i]) {
 					return
 				}
 			}
 			return
 		}
 		at := uint32(v.bits) + 1
-		for range v.body.nodes[v.bits].count {
-			if !yield(v.body.textOf(at), v.body.value(at+1)) {
+		for range v.body().nodes[v.bits].count {
+			if !yield(v.body().textOf(at), v.body().value(at+1)) {
 				return
 			}
-			at = v.body.nodes[at+1].next
+			at = v.body().nodes[at+1].next
 		}
 	}
 }
@@ -229,15 +255,16 @@ func (v Value) Get(key string) Value {
 	if v.kind != Object {
 		return Value{}
 	}
-	if v.body.nodes == nil {
-		for i, k := range slices.Backward(v.body.keys) {
+	b := v.body()
+	if b.nodes == nil {
+		for i, k := range slices.Backward(b.keys) {
 			if k == key {
-				return v.body.items[i]
+				return b.items[i]
 			}
 		}
 		return Value{}
 	}
-	b, nodes, found := v.body, v.body.nodes[:v.body.nodes[v.bits].next], uint32(0)
+	nodes, found := b.nodes[:b.nodes[v.bits].next], uint32(0)
 	for at := uint32(v.bits) + 1; int(at)+1 < len(nodes); at = nodes[at+1].next {
 		n := &nodes[at]
 		// the length and the first byte tell most keys apart
@@ -249,7 +276,7 @@ func (v Value) Get(key string) Value {
 	if found == 0 {
 		return Value{}
 	}
-	return v.body.value(found)
+	return b.value(found)
 }
 
 // Equal reports whether two values are the same. Numbers are compared by their value, so 1 is 1.0.
@@ -268,7 +295,7 @@ func Equal(a, b Value) bool {
 	case Bool:
 		return a.bits == b.bits
 	case Text:
-		return a.text == b.text
+		return a.text() == b.text()
 	case Array:
 		return equalArrays(a, b)
 	case Object:

@@ -40,10 +40,10 @@ func (w *writer) value(v Value) {
 	case Int, Float:
 		w.dst = v.appendNumber(w.dst)
 	case Text:
-		w.dst = appendQuoted(w.dst, v.text)
+		w.dst = appendQuoted(w.dst, v.text())
 	case Array, Object:
-		if v.body.nodes != nil {
-			w.node(v.body, uint32(v.bits))
+		if v.body().nodes != nil {
+			w.node(v.body(), uint32(v.bits))
 		} else {
 			w.built(v)
 		}
@@ -60,7 +60,7 @@ func (w *writer) built(v Value) {
 	}
 	w.dst = append(w.dst, open)
 	first := true
-	for i, item := range v.body.items {
+	for i, item := range v.body().items {
 		if v.kind == Object && item.kind == Undefined {
 			continue
 		}
@@ -69,7 +69,7 @@ func (w *writer) built(v Value) {
 		}
 		first = false
 		if v.kind == Object {
-			w.dst = append(appendQuoted(w.dst, v.body.keys[i]), ':')
+			w.dst = append(appendQuoted(w.dst, v.body().keys[i]), ':')
 		}
 		w.value(item)
 	}
@@ -106,8 +106,8 @@ func (w *writer) node(b *body, at uint32) {
 
 func (v Value) appendNumber(dst []byte) []byte {
 	switch {
-	case v.text != "":
-		return append(dst, v.text...)
+	case v.text() != "":
+		return append(dst, v.text()...)
 	case v.kind == Int:
 		return strconv.AppendInt(dst, int64(v.bits), 10)
 	default:
