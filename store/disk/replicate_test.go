@@ -80,14 +80,18 @@ func newReplicated() storetest.Machine {
 }
 
 func (m replicated) Open(t *testing.T) store.Store {
+	m.log.s = openReplica(t, m.fs, m.log)
+	return &onlyOwner{m.log.s, m.log}
+}
+
+func openReplica(t *testing.T, fs vfs.FS, r disk.Replicator) *disk.Store {
 	s, err := disk.Open("store", disk.Options{
-		FS: m.fs, Failed: func(err error) { t.Error(err) }, Replicator: m.log,
+		FS: fs, Failed: func(err error) { t.Error(err) }, Replicator: r,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.log.s = s
-	return &onlyOwner{s, m.log}
+	return s
 }
 
 func (m replicated) Crash(r *rand.Rand) storetest.Machine {
@@ -168,4 +172,22 @@ func TestADamagedEntryStopsTheStore(t *testing.T) {
 	if err := <-failed; !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}
+}
+
+// member is one of several machines with the same shards.
+type member struct{ machine }
+
+func (m member) Open(t *testing.T, r storetest.Replicator) storetest.Replica {
+	return openReplica(t, m.fs, r)
+}
+
+func (m member) Crash(r *rand.Rand) storetest.ReplicaMachine {
+	return member{m.machine.Crash(r).(machine)}
+}
+
+func TestReplicasBecomeEqual(t *testing.T) {
+	t.Parallel()
+	storetest.RunReplicas(t, func() storetest.ReplicaMachine {
+		return member{machine{fs: vfs.NewCrashableMem()}}
+	})
 }

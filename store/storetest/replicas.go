@@ -1,9 +1,11 @@
-package disk_test
+package storetest
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -11,12 +13,42 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/disk"
-	"github.com/uniomq/unio/store/storetest"
 )
+
+// A Replica is a store that gets its commands from a log for each shard. The methods are those of
+// the store in package disk.
+type Replica interface {
+	store.Store
+	Gain(shard byte, epoch uint64, at time.Time)
+	Lose(shard byte)
+	Apply(shard byte, index uint64, entry []byte)
+	Applied(shard byte) uint64
+	Export(w io.Writer, shard byte) error
+	Import(r io.Reader, shard byte) error
+	Hash(shard byte) (sum [sha256.Size]byte, index uint64, err error)
+}
+
+// A Replicator takes what a Replica proposes for the log of a shard.
+type Replicator interface {
+	Propose(shard byte, entry []byte)
+}
+
+// A ReplicaMachine is a Machine whose store is a Replica.
+type ReplicaMachine interface {
+	Open(t *testing.T, r Replicator) Replica
+	Crash(r *rand.Rand) ReplicaMachine
+}
+
+// RunReplicas gives random commands to three stores. Meanwhile shards move, shards are copied, and
+// processes and machines end. At the end the stores must be equal. The stores run in virtual time.
+func RunReplicas(t *testing.T, machine func() ReplicaMachine) {
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testReplicas(t, seed, machine) })
+		})
+	}
+}
 
 // replicas are three stores with the same shards. Their Replicator loses, repeats and reorders what
 // is proposed, and gives the stores their entries at different times.
@@ -29,18 +61,18 @@ type replicas struct {
 	epoch  uint64
 	owner  [store.Shards]*replica
 	losses *rand.Rand // of proposals
-	loads  int        // shards that were copied from another replica
 }
 
 type replica struct {
-	all *replicas
-	fs  *vfs.MemFS
-	s   *disk.Store
+	all     *replicas
+	machine ReplicaMachine
+	s       Replica
 	// up to where each shard has got its log
 	given [store.Shards]int
 	ready chan byte // shards that the store has told that it owns
 }
 
+// Propose implements Replicator.
 func (n *replica) Propose(shard byte, entry []byte) {
 	a := n.all
 	a.mu.Lock()
@@ -70,13 +102,7 @@ func (n *replica) Propose(shard byte, entry []byte) {
 
 // open opens the store of a replica.
 func (n *replica) open() {
-	var err error
-	n.s, err = disk.Open("store", disk.Options{
-		FS: n.fs, Failed: func(err error) { n.all.t.Error(err) }, Replicator: n,
-	})
-	if err != nil {
-		n.all.t.Fatal(err)
-	}
+	n.s = n.machine.Open(n.all.t, n)
 	gained := func(shard byte, _ uint64) { n.ready <- shard }
 	if err := n.s.Start(func([]any) {}, store.Recovery{Gained: gained}); err != nil {
 		n.all.t.Fatal(err)
@@ -90,12 +116,9 @@ func (n *replica) open() {
 func (n *replica) restart() {
 	n.all.disown(n)
 	if n.all.r.IntN(2) == 0 {
-		fs := n.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: n.all.r})
-		if err := n.s.Close(); err != nil {
-			n.all.t.Error(err)
-		}
-		n.fs = fs
-	} else if err := n.s.Close(); err != nil {
+		n.machine = n.machine.Crash(n.all.r)
+	}
+	if err := n.s.Close(); err != nil {
 		n.all.t.Error(err)
 	}
 	n.open()
@@ -162,9 +185,8 @@ func (a *replicas) load(shard byte) {
 	whole := b.Bytes()
 	if a.r.IntN(3) == 0 {
 		cut, before := a.r.IntN(len(whole)), to.s.Applied(shard)
-		err := to.s.Import(bytes.NewReader(whole[:cut]), shard)
-		if !errors.Is(err, disk.ErrExport) {
-			a.t.Errorf("%d of %d bytes are accepted: %v", cut, len(whole), err)
+		if to.s.Import(bytes.NewReader(whole[:cut]), shard) == nil {
+			a.t.Errorf("%d of %d bytes are accepted", cut, len(whole))
 		}
 		if to.s.Applied(shard) != before {
 			a.t.Error("a failed import has changed the shard")
@@ -174,7 +196,6 @@ func (a *replicas) load(shard byte) {
 		a.t.Fatal(err)
 	}
 	to.given[shard] = int(to.s.Applied(shard))
-	a.loads++
 }
 
 // commit commits the commands to the owners of their shards. It ignores what fails because a shard
@@ -224,27 +245,15 @@ func (a *replicas) attach(id string) store.Attached {
 	}
 }
 
-// Random commands on three stores, whose shards move and whose processes end, give equal stores.
-func TestReplicasBecomeEqual(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(30) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { testReplicas(t, seed) })
-		})
-	}
-}
-
-func testReplicas(t *testing.T, seed uint64) {
+func testReplicas(t *testing.T, seed uint64, machine func() ReplicaMachine) {
 	a := &replicas{
 		t: t, r: rand.New(rand.NewPCG(seed, 7)), losses: rand.New(rand.NewPCG(seed, 9)),
 	}
 	for i := range a.nodes {
-		a.nodes[i] = &replica{
-			all: a, fs: vfs.NewCrashableMem(), ready: make(chan byte, store.Shards),
-		}
+		a.nodes[i] = &replica{all: a, machine: machine(), ready: make(chan byte, store.Shards)}
 		a.nodes[i].open()
 	}
-	program := storetest.NewCommands(rand.New(rand.NewPCG(seed, 8)), a.attach)
+	program := NewCommands(rand.New(rand.NewPCG(seed, 8)), a.attach)
 	shards := program.Shards()
 	for _, shard := range shards {
 		a.move(shard)
