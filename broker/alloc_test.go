@@ -3,6 +3,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"runtime"
 	"testing"
 
@@ -53,5 +54,27 @@ func TestPacketsThatSpanReadsNeedNoNewBuffer(t *testing.T) {
 	if n := after.TotalAlloc - before.TotalAlloc; n > rounds*round*3/2 {
 		// the connection of the test itself allocates as many bytes
 		t.Errorf("%d bytes of memory were allocated for %d bytes that came", n, rounds*round)
+	}
+}
+
+// The metrics look at all sessions each second. If that made garbage, the process would never count
+// as idle, and would keep the memory of the handshakes: see package heap.
+func TestALookAtAllSessionsMakesNoGarbageForEach(t *testing.T) {
+	b, l := serve(t, broker.Options{})
+	const clients, looks = 1000, 100
+	for i := range clients {
+		connect(t, l, clean(fmt.Sprint("c", i)))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	seen := 0
+	for range looks {
+		for range b.Sessions() {
+			seen++
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; seen != clients*looks || n > 4*clients*looks {
+		t.Errorf("%d bytes were allocated to look at %d sessions", n, seen)
 	}
 }

@@ -82,17 +82,23 @@ func (c *conn) backlog() *backlog {
 	return c.waits.backlog
 }
 
+// withBacklog returns the backlog of c, and makes it first if necessary. The caller holds the lock
+// of c.
+func (c *conn) withBacklog() *backlog {
+	w := c.withWaits()
+	if w.backlog == nil {
+		w.backlog = &backlog{byFilter: make(map[string]*retainedCursor)}
+	}
+	return w.backlog
+}
+
 // expect starts the search for the retained messages of a subscription. rest is the filter without
 // $share and the group. If there is a search for this filter, it starts again. The caller holds the
 // lock of c.
 func (c *conn) expect(
 	filter, rest string, o mqtt.SubscribeOptions, id uint32,
 ) *retainedCursor {
-	w := c.withWaits()
-	if w.backlog == nil {
-		w.backlog = &backlog{byFilter: make(map[string]*retainedCursor)}
-	}
-	bl := w.backlog
+	bl := c.withBacklog()
 	cur := bl.byFilter[filter]
 	if cur == nil {
 		cur = new(retainedCursor)
@@ -199,6 +205,9 @@ func (c *conn) sendRetained(bt *batch) {
 		case !more:
 			c.b.remove(bl, i)
 		}
+	}
+	if len(bl.cursors) == 0 && bl.opening == 0 {
+		c.waits.backlog = nil // an idle connection does not keep its memory
 	}
 }
 

@@ -95,3 +95,20 @@ func TestMemoryReturnsAfterABurst(t *testing.T) {
 		t.Errorf("%d bytes of %d are left after the burst", left, grown)
 	}
 }
+
+// Most clients subscribe once, and stay. The search for retained messages must leave nothing.
+func TestASubscriptionKeepsNothingOfItsRetainedMessages(t *testing.T) {
+	_, l := serve(t, broker.Options{})
+	all := make([]*client, 1000)
+	for i := range all {
+		all[i], _ = connect(t, l, clean(fmt.Sprint("c", i)))
+	}
+	before := heapInUse()
+	for _, c := range all {
+		c.subscribe("t")
+		c.quiet()
+	}
+	if each := (heapInUse() - before) / int64(len(all)); each > 150 {
+		t.Errorf("a subscription takes %d bytes", each)
+	}
+}

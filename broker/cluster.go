@@ -413,7 +413,7 @@ func (c *conn) releaseClaim() {
 func (b *Broker) loseShard(shard byte) {
 	b.shards.lose(shard)
 	b.cluster.Lost(shard)
-	for _, sub := range b.registry.part(int(shard), registryShards) {
+	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 {
 			continue
 		}

@@ -122,13 +122,13 @@ func (r *registry) find(key string) *subscriber {
 }
 
 // part returns the sessions of each nth shard, from the given one on. It does not read them,
-// because that takes long: so some may have ended.
-func (r *registry) part(from, n int) []*subscriber {
+// because that takes long: so some may have ended. It uses the memory of buffer, which may be nil.
+func (r *registry) part(buffer []*subscriber, from, n int) []*subscriber {
 	size := 0
 	for i := from; i < len(r.shards); i += n {
 		size += r.shards[i].len()
 	}
-	all := make([]*subscriber, 0, size)
+	all := slices.Grow(buffer[:0], size)
 	for i := from; i < len(r.shards); i += n {
 		sh := &r.shards[i]
 		sh.mu.Lock()

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -35,7 +37,10 @@ func (b *Broker) SessionParts(n int) []iter.Seq[Session] {
 	parts := make([]iter.Seq[Session], n)
 	for part := range parts {
 		parts[part] = func(yield func(Session) bool) {
-			for _, sub := range byPlace(b.registry.part(part, n)) {
+			l := sessionLists.Get().(*sessionList)
+			defer l.free()
+			l.all = b.registry.part(l.all, part, n)
+			for _, sub := range l.byPlace() {
 				if !yield(Session{b, sub}) {
 					return
 				}
@@ -45,13 +50,27 @@ func (b *Broker) SessionParts(n int) []iter.Seq[Session] {
 	return parts
 }
 
+// sessionList is the memory for a loop over sessions. It is used again, because the metrics have
+// such a loop each second, and an idle broker must make no garbage.
+type sessionList struct{ all, sorted []*subscriber }
+
+var sessionLists = sync.Pool{New: func() any { return new(sessionList) }}
+
+// free returns l to the pool, where it keeps no session in memory.
+func (l *sessionList) free() {
+	clear(l.all)
+	clear(l.sorted)
+	sessionLists.Put(l)
+}
+
 // places is how many parts of the memory byPlace tells apart.
 const places = 4096
 
 // byPlace returns the sessions in the order of their places in memory, more or less. What belongs
 // to clients that have connected one after the other is mostly side by side there. So a loop over a
 // million of them needs half the time in this order.
-func byPlace(all []*subscriber) []*subscriber {
+func (l *sessionList) byPlace() []*subscriber {
+	all := l.all
 	first, last := ^uintptr(0), uintptr(0)
 	for _, sub := range all {
 		at := uintptr(unsafe.Pointer(sub))
@@ -68,13 +87,13 @@ func byPlace(all []*subscriber) []*subscriber {
 	for i := range places {
 		begins[i+1] += begins[i]
 	}
-	sorted := make([]*subscriber, len(all))
+	l.sorted = slices.Grow(l.sorted[:0], len(all))[:len(all)]
 	for _, sub := range all {
 		place := placeOf(sub)
-		sorted[begins[place]] = sub
+		l.sorted[begins[place]] = sub
 		begins[place]++
 	}
-	return sorted
+	return l.sorted
 }
 
 // Session returns the session of a client id. The mount point is that of the client's listener, and

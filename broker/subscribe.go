@@ -85,7 +85,7 @@ func lastOf(all []mqtt.Subscription) map[string]int {
 func (c *conn) begin(bt *batch) {
 	c.Lock()
 	defer c.Unlock()
-	c.backlog().opening++
+	c.withBacklog().opening++
 	if c.sub.ref() != 0 && c.phase < session.Closing {
 		c.sendRetained(bt)
 	}

@@ -107,7 +107,7 @@ func (b *Broker) runTimers() {
 
 // setTimers sets the times of the sessions of a shard that this broker has gained.
 func (b *Broker) setTimers(shard byte) {
-	for _, sub := range b.registry.part(int(shard), registryShards) {
+	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 || !b.registry.hold(sub) {
 			continue
 		}
