@@ -1,6 +1,8 @@
 package clustering_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio"
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/adminclient"
 	"github.com/uniomq/unio/internal/clustering"
@@ -71,7 +74,7 @@ func (m *machine) config() *config.Config {
 	return cfg
 }
 
-// start starts the machine. It joins the cluster if it is new.
+// start starts the machine. It joins the cluster if it is new, and stops at the end of the test.
 func (m *machine) start() {
 	m.t.Helper()
 	s, err := unio.New(m.config(), nil)
@@ -82,6 +85,11 @@ func (m *machine) start() {
 		m.t.Fatal(err)
 	}
 	m.Server = s
+	m.t.Cleanup(func() { // before its folder is removed
+		if err := s.Shutdown(context.Background()); err != nil && !errors.Is(err, broker.ErrClosed) {
+			m.t.Error(err)
+		}
+	})
 	m.admin, err = adminclient.New(adminclient.Options{Socket: filepath.Join(m.dir, "admin")})
 	if err != nil {
 		m.t.Fatal(err)

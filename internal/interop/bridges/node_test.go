@@ -145,6 +145,9 @@ func (n *node) awaitBridge() {
 
 func (s *station) connect() {
 	s.t.Helper()
+	if s.c != nil {
+		_ = s.c.Close() // it may still handle a packet, and only one client may use the session
+	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	for {

@@ -3,6 +3,7 @@
 package guides
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"testing"
@@ -39,22 +40,43 @@ func TestTheStepsForClustersWork(t *testing.T) {
 	}
 }
 
-// The trial is on one machine, and takes the first ports that are free. The brokers of other tests
-// take the default port for operators whenever they can. So this test is not parallel, and it keeps
-// that port from the trial.
+// The trial is on one machine, and takes the first ports that are free. These are default ports,
+// which a broker of another test may take before the trial's broker has started. Then the trial
+// begins again.
 func TestTheTrialOfAClusterWorks(t *testing.T) {
-	if l, err := net.Listen("tcp", "127.0.0.1:9883"); err == nil {
-		defer l.Close()
-	}
 	all, err := blocks("../../../docs/cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newReader(t)
+	for attempt := 1; ; attempt++ {
+		// most brokers of tests take this port whenever they can
+		if l, err := net.Listen("tcp", "127.0.0.1:9883"); err == nil {
+			t.Cleanup(func() { _ = l.Close() })
+		}
+		r := newReader(t)
+		err := r.try(all)
+		if err == nil {
+			return
+		}
+		logs, _ := r.shell("cat ?/unio.log").CombinedOutput() // an error is in the output
+		if attempt == 10 || !bytes.Contains(logs, []byte("already in use")) {
+			t.Fatalf("%v\n%s\n%s", err, r.screen, logs)
+		}
+		t.Logf("attempt %d has lost a port", attempt)
+	}
+}
+
+// try runs the blocks that are for one machine alone.
+func (r *reader) try(all []block) error {
 	r.words["cluster status"] = "cluster rebalance" // so that the others have the data
 	for _, b := range all {
-		if b.language == "sh" && len(b.machines) == 0 && !b.skip {
-			r.run(b, false)
+		if b.language != "sh" || len(b.machines) > 0 || b.skip {
+			continue
+		}
+		term := r.screen.open(r.t, r.shell(b.text), daemons.MatchString(b.text))
+		if err := term.failure(); err != nil {
+			return fmt.Errorf("%s: %w", b.where, err)
 		}
 	}
+	return nil
 }
