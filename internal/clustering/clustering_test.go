@@ -86,7 +86,8 @@ func (m *machine) start() {
 	}
 	m.Server = s
 	m.t.Cleanup(func() { // before its folder is removed
-		if err := s.Shutdown(context.Background()); err != nil && !errors.Is(err, broker.ErrClosed) {
+		err := s.Shutdown(context.Background())
+		if err != nil && !errors.Is(err, broker.ErrClosed) {
 			m.t.Error(err)
 		}
 	})

@@ -10,8 +10,8 @@ const Raw = true
 
 // Read makes one attempt to read.
 //
-// Read and Write use the system calls for sockets, because read and write first go through the
-// kernel's code for files. These two serve only a descriptor that is not a socket.
+// Read and Write call recvfrom and sendto, which are faster than read and write: they skip the
+// kernel's code for files. If the descriptor is not a socket, they call read and write.
 func Read(fd uintptr, p []byte) (int, error) {
 	if !raced { // the race detector learns from package syscall that goroutines talk by sockets
 		if n, errno := transfer(sysRECVFROM, fd, p); errno != syscall.ENOTSOCK {
