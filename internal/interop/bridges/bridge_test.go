@@ -54,7 +54,13 @@ func TestNothingIsLostIfTheNetworkAndTheBrokersFail(t *testing.T) {
 	for _, program := range []string{unio, mosquitto} {
 		t.Run(filepath.Base(program), func(t *testing.T) {
 			t.Parallel()
-			b := begin(t, program)
+			var lines []string
+			if program == mosquitto {
+				// Mosquitto 2.0.11 can have one message more in flight than its limit. After a
+				// restart it publishes that message again, even if it has sent PUBREL for it.
+				lines = []string{"max_inflight_messages 1000"}
+			}
+			b := begin(t, program, lines...)
 			w := newWire(t, b)
 			a := begin(t, unio, section(w.Port(), "topic out/# out 2", "topic in/# in 2")...)
 			e := &exchange{near: a.join("in/#", 2), far: b.join("out/#", 2)}
