@@ -94,7 +94,13 @@ func openReplica(t *testing.T, fs vfs.FS, r disk.Replicator) *disk.Store {
 	return s
 }
 
+// Crash first lets the store propose all that it has got. The suite expects one order for all
+// commands, but a crash between two proposals would keep a transaction in only some of its shards.
+// The simulator of package cluster has such crashes.
 func (m replicated) Crash(r *rand.Rand) storetest.Machine {
+	if m.log.s != nil {
+		_ = m.log.s.Settle() // if the store is closed, it proposes nothing any more
+	}
 	m.log.mu.Lock()
 	defer m.log.mu.Unlock()
 	log := &loopback{epoch: m.log.epoch}
