@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
@@ -90,10 +89,8 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 		t.Errorf("with a wrong password: %v", code)
 	}
 	testenv.Until(t, "the refusal is reported", func() bool { // CONNACK is sent before that
-		got := s.timeline.Events(timeline.Filter{Client: "id-guest"}, 9)
-		return slices.ContainsFunc(got, func(e timeline.Event) bool {
-			return e.Reason == "program: not the word of the day"
-		})
+		got := s.timeline.Events(timeline.Filter{Client: "id-guest"}, 1)
+		return got[0].Reason == "program: not the word of the day"
 	})
 
 	conn, _ := servertest.Login(t, s, "guest", "secret")

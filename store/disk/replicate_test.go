@@ -195,5 +195,5 @@ func TestReplicasBecomeEqual(t *testing.T) {
 	t.Parallel()
 	storetest.RunReplicas(t, func() storetest.ReplicaMachine {
 		return member{machine{fs: vfs.NewCrashableMem()}}
-	})
+	}, disk.ErrExport)
 }

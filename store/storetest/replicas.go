@@ -42,10 +42,11 @@ type ReplicaMachine interface {
 
 // RunReplicas gives random commands to three stores. Meanwhile shards move, shards are copied, and
 // processes and machines end. At the end the stores must be equal. The stores run in virtual time.
-func RunReplicas(t *testing.T, machine func() ReplicaMachine) {
+// If an export is cut short, the error of Import must wrap errCut.
+func RunReplicas(t *testing.T, machine func() ReplicaMachine, errCut error) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { testReplicas(t, seed, machine) })
+			synctest.Test(t, func(t *testing.T) { testReplicas(t, seed, machine, errCut) })
 		})
 	}
 }
@@ -61,6 +62,7 @@ type replicas struct {
 	epoch  uint64
 	owner  [store.Shards]*replica
 	losses *rand.Rand // of proposals
+	errCut error      // see RunReplicas
 }
 
 type replica struct {
@@ -185,8 +187,9 @@ func (a *replicas) load(shard byte) {
 	whole := b.Bytes()
 	if a.r.IntN(3) == 0 {
 		cut, before := a.r.IntN(len(whole)), to.s.Applied(shard)
-		if to.s.Import(bytes.NewReader(whole[:cut]), shard) == nil {
-			a.t.Errorf("%d of %d bytes are accepted", cut, len(whole))
+		err := to.s.Import(bytes.NewReader(whole[:cut]), shard)
+		if !errors.Is(err, a.errCut) {
+			a.t.Errorf("%d of %d bytes are accepted: %v", cut, len(whole), err)
 		}
 		if to.s.Applied(shard) != before {
 			a.t.Error("a failed import has changed the shard")
@@ -245,9 +248,10 @@ func (a *replicas) attach(id string) store.Attached {
 	}
 }
 
-func testReplicas(t *testing.T, seed uint64, machine func() ReplicaMachine) {
+func testReplicas(t *testing.T, seed uint64, machine func() ReplicaMachine, errCut error) {
 	a := &replicas{
 		t: t, r: rand.New(rand.NewPCG(seed, 7)), losses: rand.New(rand.NewPCG(seed, 9)),
+		errCut: errCut,
 	}
 	for i := range a.nodes {
 		a.nodes[i] = &replica{all: a, machine: machine(), ready: make(chan byte, store.Shards)}
