@@ -96,7 +96,6 @@ func openReplica(t *testing.T, fs vfs.FS, r disk.Replicator) *disk.Store {
 
 // Crash first lets the store propose all that it has got. The suite expects one order for all
 // commands, but a crash between two proposals would keep a transaction in only some of its shards.
-// The simulator of package cluster has such crashes.
 func (m replicated) Crash(r *rand.Rand) storetest.Machine {
 	if m.log.s != nil {
 		_ = m.log.s.Settle() // if the store is closed, it proposes nothing any more

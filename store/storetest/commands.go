@@ -9,10 +9,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Commands makes random transactions with all commands that a broker uses, for a few sessions in a
+// commands makes random transactions with all commands that a broker uses, for a few sessions in a
 // few shards. It is for stores that must become equal. It keeps to the contract of a store: it
 // commits nothing about a delivery that it cannot have got.
-type Commands struct {
+type commands struct {
 	r        *rand.Rand
 	attach   func(id string) store.Attached
 	sessions []*known
@@ -21,7 +21,7 @@ type Commands struct {
 	number   uint64
 }
 
-// known is what Commands knows of a session.
+// known is what commands knows of a session.
 type known struct {
 	id       string
 	ref      store.Ref
@@ -41,9 +41,9 @@ const (
 	sessionsInShard = 4
 )
 
-// NewCommands returns Commands that call attach for a session before they use it.
-func NewCommands(r *rand.Rand, attach func(id string) store.Attached) *Commands {
-	p := &Commands{r: r, attach: attach}
+// newCommands returns commands that call attach for a session before they use it.
+func newCommands(r *rand.Rand, attach func(id string) store.Attached) *commands {
+	p := &commands{r: r, attach: attach}
 	count := make(map[byte]int)
 	for i := 0; len(p.sessions) < commandShards*sessionsInShard; i++ {
 		id := fmt.Sprint("client", i)
@@ -60,17 +60,17 @@ func NewCommands(r *rand.Rand, attach func(id string) store.Attached) *Commands 
 }
 
 // Shards returns the shards of all commands.
-func (p *Commands) Shards() []byte { return p.shards }
+func (p *commands) Shards() []byte { return p.shards }
 
 // Forget says that no session is attached any more.
-func (p *Commands) Forget() {
+func (p *commands) Forget() {
 	for _, s := range p.sessions {
 		s.attached = false
 	}
 }
 
 // Step makes a transaction, and calls commit, which must wait until Done was called.
-func (p *Commands) Step(commit func(*store.Tx)) {
+func (p *commands) Step(commit func(*store.Tx)) {
 	s := p.sessions[p.r.IntN(len(p.sessions))]
 	if !s.attached {
 		at := p.attach(s.id)
@@ -107,7 +107,7 @@ func (p *Commands) Step(commit func(*store.Tx)) {
 	}
 }
 
-func (p *Commands) add(tx *store.Tx, s *known) {
+func (p *commands) add(tx *store.Tx, s *known) {
 	m := &store.Message{
 		Topic: p.topicIn(s.ref.Shard()), Payload: fmt.Appendf(nil, "%x", p.r.Uint64()), QoS: 2,
 	}
@@ -152,7 +152,7 @@ func (p *Commands) add(tx *store.Tx, s *known) {
 }
 
 // answer does something with a delivery that the client can have got.
-func (p *Commands) answer(tx *store.Tx, s *known) {
+func (p *commands) answer(tx *store.Tx, s *known) {
 	if len(s.queue) == 0 {
 		return
 	}
@@ -176,7 +176,7 @@ func (p *Commands) answer(tx *store.Tx, s *known) {
 }
 
 // topicIn returns one of a few topics in a shard.
-func (p *Commands) topicIn(shard byte) string {
+func (p *commands) topicIn(shard byte) string {
 	for i := p.r.IntN(2000); ; i++ {
 		if t := fmt.Sprint("t/", i); store.ShardOf(t) == shard {
 			return t

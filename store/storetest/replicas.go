@@ -257,7 +257,7 @@ func testReplicas(t *testing.T, seed uint64, machine func() ReplicaMachine, errC
 		a.nodes[i] = &replica{all: a, machine: machine(), ready: make(chan byte, store.Shards)}
 		a.nodes[i].open()
 	}
-	program := NewCommands(rand.New(rand.NewPCG(seed, 8)), a.attach)
+	program := newCommands(rand.New(rand.NewPCG(seed, 8)), a.attach)
 	shards := program.Shards()
 	for _, shard := range shards {
 		a.move(shard)

@@ -73,9 +73,8 @@ func (r *reader) try(all []block) error {
 		if b.language != "sh" || len(b.machines) > 0 || b.skip {
 			continue
 		}
-		term := r.screen.open(r.t, r.shell(b.text), daemons.MatchString(b.text))
-		if err := term.failure(); err != nil {
-			return fmt.Errorf("%s: %w", b.where, err)
+		if err := r.enter(b); err != nil {
+			return err
 		}
 	}
 	return nil

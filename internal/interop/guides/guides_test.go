@@ -179,10 +179,18 @@ var daemons = regexp.MustCompile(`systemctl|--start|unio -d`)
 
 // run runs the commands of a block. They may fail if the guide shows what they print.
 func (r *reader) run(b block, shown bool) {
-	term := r.screen.open(r.t, r.shell(b.text), daemons.MatchString(b.text))
-	if err := term.failure(); err != nil && !shown {
-		r.t.Fatalf("%s: %v\n%s", b.where, err, r.screen)
+	if err := r.enter(b); err != nil && !shown {
+		r.t.Fatalf("%v\n%s", err, r.screen)
 	}
+}
+
+// enter runs the commands of a block in a new terminal. It returns an error if they have failed.
+func (r *reader) enter(b block) error {
+	term := r.screen.open(r.t, r.shell(b.text), daemons.MatchString(b.text))
+	if err := term.failure(); err != nil {
+		return fmt.Errorf("%s: %w", b.where, err)
+	}
+	return nil
 }
 
 // keep writes the file that a block shows.
