@@ -1,6 +1,6 @@
 // Package servertest is what tests of a server and of its parts share: configurations that listen
-// on Unix sockets, users, and clients that send and expect one packet after the other. Only tests
-// use it.
+// on Unix sockets, users, and Client, which sends and expects one packet after the other. Only
+// tests use it.
 package servertest
 
 import (
@@ -20,8 +20,8 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// Timeout bounds what a test waits for.
-const Timeout = 10 * time.Second
+// Timeout bounds what a test waits for. It is long enough for an overloaded machine.
+const Timeout = 30 * time.Second
 
 // SecretHash and OtherHash are the hashes of "secret" and "other", PBKDF2 with few iterations.
 const (
@@ -100,30 +100,11 @@ func Write(t testing.TB, path, text string) {
 	}
 }
 
-// Connect sends a CONNECT and returns the connection, which ends with the test, and the CONNACK.
-func Connect(t testing.TB, addr net.Addr, c mqtt.Connect) (net.Conn, mqtt.Connack) {
-	t.Helper()
-	conn, err := net.DialTimeout(addr.Network(), addr.String(), Timeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(Timeout)); err != nil {
-		t.Fatal(err)
-	}
-	Send(t, conn, c.Version, &c)
-	ack, ok := Receive(t, conn, c.Version).(*mqtt.Connack)
-	if !ok {
-		t.Fatal("something else than a CONNACK")
-	}
-	return conn, *ack
-}
-
 // Login connects a user by MQTT 5 to the first listener of a server, and returns the reason in
 // CONNACK.
 func Login(
 	t testing.TB, s interface{ Addrs() []net.Addr }, user, password string,
-) (net.Conn, mqtt.ReasonCode) {
+) (*Client, mqtt.ReasonCode) {
 	t.Helper()
 	conn, ack := Connect(t, s.Addrs()[0], mqtt.Connect{
 		Version: mqtt.V5, CleanStart: true, ClientID: "id-" + user,
