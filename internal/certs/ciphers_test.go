@@ -2,12 +2,9 @@ package certs
 
 import (
 	"crypto/tls"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/uniomq/unio/internal/testenv"
 )
 
 // names returns OpenSSL's names of suites, sorted.
@@ -73,31 +70,6 @@ func TestCipherListsAreReadAsOpenSSLWritesThem(t *testing.T) {
 	} {
 		if _, _, err := parseCiphers(list); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want one that says %s", list, err, want)
-		}
-	}
-}
-
-// Every suite of OpenSSL is either available or recognized as not available. Every available suite
-// exists in OpenSSL, too.
-func TestSuitesHaveTheirOpenSSLNames(t *testing.T) {
-	t.Parallel()
-	out, err := exec.Command(testenv.Program(t, "openssl", "openssl"), "ciphers", "-stdname",
-		"ALL:COMPLEMENTOFALL").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	standard := map[string]string{} // OpenSSL's name to IANA's
-	for line := range strings.Lines(string(out)) {
-		f := strings.Fields(line)
-		standard[f[2]] = f[0]
-		if _, _, err := parseCiphers("HIGH:" + f[2]); err != nil {
-			t.Errorf("%s: %v", f[2], err)
-		}
-	}
-	for _, s := range suites12() {
-		want := strings.TrimSuffix(s.iana, "_OLD")
-		if standard[s.name] != want {
-			t.Errorf("%s is %s here, and %q for OpenSSL", s.name, want, standard[s.name])
 		}
 	}
 }

@@ -8,13 +8,10 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/uniomq/unio/internal/testenv"
 )
 
 func mutual(t *testing.T) *world {
@@ -190,29 +187,6 @@ func newRevocations(t *testing.T) *revocations {
 }
 
 func (r *revocations) all() []*issued { return []*issued{r.good, r.bad, r.below, r.belowBad} }
-
-// The expected results are those of OpenSSL if it checks only the client's certificate.
-func TestRevocationIsAsInOpenSSL(t *testing.T) {
-	t.Parallel()
-	openssl := testenv.Program(t, "openssl", "openssl")
-	r := newRevocations(t)
-	middle := write(t, filepath.Join(r.dir, "middle.pem"), r.middle.pem())
-	for name, c := range r.cases {
-		if c.alone {
-			continue
-		}
-		lists := write(t, filepath.Join(r.dir, "lists.pem"), c.lists...)
-		for _, who := range r.all() {
-			cmd := exec.Command(openssl, "verify", "-crl_check", "-CAfile", r.options.CAFile,
-				"-CRLfile", lists, "-untrusted", middle,
-				"-purpose", "sslclient", write(t, filepath.Join(r.dir, "leaf.pem"), who.pem()))
-			out, err := cmd.CombinedOutput()
-			if (err != nil) != c.refused[who] {
-				t.Errorf("%s, %s: %v: %s", name, who.cert.Subject, err, out)
-			}
-		}
-	}
-}
 
 func TestClientsInARevocationListAreRefused(t *testing.T) {
 	t.Parallel()

@@ -23,7 +23,7 @@ func FuzzHandle(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if strings.Contains(string(payload), "assword") {
-			t.Skip("hashes take long")
+			return // hashes take long
 		}
 		b := open(t, whole)
 		response, then := b.Handle(admin, payload)
