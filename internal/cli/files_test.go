@@ -119,7 +119,6 @@ func asNobody(t *testing.T, args ...string) string {
 // new file to that group, but must still be able to save the file.
 func TestAFileWithAGroupOfRootIsSaved(t *testing.T) {
 	t.Parallel()
-	chmod(t, filepath.Dir(clitest.Binary), 0o755) // so that the user nobody can run the command
 	uid, gid := nobody(t)
 	dir, port := openFolder(t), testenv.FreePort(t)
 	chown(t, dir, uid, gid)
@@ -162,7 +161,6 @@ func TestAFileWithAGroupOfRootIsSaved(t *testing.T) {
 // a new one.
 func TestAFileInAFolderOfRootIsSaved(t *testing.T) {
 	t.Parallel()
-	chmod(t, filepath.Dir(clitest.Binary), 0o755)
 	uid, _ := nobody(t)
 	dir := openFolder(t)
 	passwords := filepath.Join(dir, "passwd")

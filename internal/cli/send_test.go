@@ -20,14 +20,16 @@ import (
 // program has a name of its own, so that it finds no brokers of other tests.
 func sender(t *testing.T) (program string, run func(args ...string) (int, string)) {
 	t.Helper()
-	program = filepath.Join(openFolder(t), "unio-signal-test")
-	// A process of its own copies the file: if this one had the copy open for writing, a process
-	// that another test starts at the same time would keep it open, and it could not be run.
-	if out, err := exec.Command("cp", clitest.Binary, program).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	dir, err := os.MkdirTemp(filepath.Dir(clitest.Binary), "") // a hard link needs its file system
+	if err != nil {
+		t.Fatal(err)
+	}
+	program = filepath.Join(dir, fmt.Sprint("unio", os.Getpid()))
+	if err := os.Link(clitest.Binary, program); err != nil {
+		t.Fatal(err)
 	}
 	return program, func(args ...string) (int, string) {
-		cmd := exec.Command(program, append([]string{"signal"}, args...)...)
+		cmd := testenv.Command(t, program, append([]string{"signal"}, args...)...)
 		out, _ := cmd.CombinedOutput() // the exit status has the error
 		return cmd.ProcessState.ExitCode(), string(out)
 	}

@@ -1,24 +1,29 @@
+//go:build e2e
+
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/cli/clitest"
 )
+
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // TestNothingAcknowledgedIsLost is a short run; `make crash` makes long ones.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	t.Run("kill", func(t *testing.T) {
-		play(t, options{rounds: 4, unio: build(t), sync: "always"})
+		play(t, options{rounds: 4, unio: clitest.Binary, sync: "always"})
 	})
 	t.Run("kill without syncs", func(t *testing.T) {
-		play(t, options{rounds: 2, unio: build(t), sync: "never"})
+		play(t, options{rounds: 2, unio: clitest.Binary, sync: "never"})
 	})
 	t.Run("a cluster", func(t *testing.T) {
 		play(t, options{
-			rounds: 2, unio: build(t), cluster: true, sync: "always", only: kinds[0].name,
+			rounds: 2, unio: clitest.Binary, cluster: true, sync: "always", only: kinds[0].name,
 		})
 	})
 	t.Run("power cut", func(t *testing.T) {
@@ -63,7 +68,7 @@ func TestLossOfAcknowledgedMessagesIsReported(t *testing.T) {
 func TestALossInAClusterIsReported(t *testing.T) {
 	t.Parallel()
 	r, err := run(options{
-		rounds: 1, unio: build(t), cluster: true, sync: "always", only: brokenPromise,
+		rounds: 1, unio: clitest.Binary, cluster: true, sync: "always", only: brokenPromise,
 		round: 300 * time.Millisecond,
 	})
 	if err != nil {
@@ -72,13 +77,4 @@ func TestALossInAClusterIsReported(t *testing.T) {
 	if !strings.Contains(strings.Join(r.faults, "\n"), lost) {
 		t.Errorf("no message is missing after most disks were lost: %v", r)
 	}
-}
-
-func build(t *testing.T) string {
-	t.Helper()
-	path, err := testenv.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package interop
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -18,24 +21,31 @@ const patience = 30 * time.Second
 // brokerAddr is the address of the tested broker, as host:port. TestMain sets it.
 var brokerAddr string
 
-func TestMain(m *testing.M) { os.Exit(runTests(m)) }
+func TestMain(m *testing.M) { os.Exit(clitest.Main(withBroker{m})) }
 
-func runTests(m *testing.M) int {
-	brokerAddr = os.Getenv("UNIO_INTEROP_BROKER")
-	if brokerAddr != "" {
-		return m.Run()
+// withBroker runs tests that share one broker.
+type withBroker struct{ tests *testing.M }
+
+func (w withBroker) Run() int {
+	if brokerAddr = os.Getenv("UNIO_INTEROP_BROKER"); brokerAddr != "" {
+		return w.tests.Run()
 	}
-	dir, err := os.MkdirTemp("", "unio-interop-")
+	var ports testenv.Ports
+	defer ports.Release()
+	port, err := ports.Free()
 	if err != nil {
 		return complain(err)
 	}
-	defer os.RemoveAll(dir)
-	b, addr, err := startUnio(dir)
+	b, err := testenv.Launch(exec.Command(clitest.Binary, "-p", strconv.Itoa(port), "-v"))
 	if err != nil {
 		return complain(err)
 	}
-	brokerAddr = addr
-	status := m.Run()
+	defer b.Kill()
+	if _, err := b.Find(`version .*running$`); err != nil {
+		return complain(err)
+	}
+	brokerAddr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	status := w.tests.Run()
 	if err := b.Stop(); err != nil {
 		return complain(err)
 	}
@@ -45,49 +55,4 @@ func runTests(m *testing.M) int {
 func complain(err error) int {
 	fmt.Fprintln(os.Stderr, "interop:", err)
 	return 1
-}
-
-// startUnio builds the broker and starts it on a free port.
-func startUnio(dir string) (b *testenv.Process, addr string, err error) {
-	bin, err := testenv.Build(dir, testenv.RaceFlags...)
-	if err != nil {
-		return nil, "", err
-	}
-	for range 5 { // another process may take the port between the choice and its use
-		if b, addr, err = launch(bin); err == nil {
-			return b, addr, nil
-		}
-	}
-	return nil, "", err
-}
-
-// launch starts the broker, and waits until it accepts connections. The broker logs this with the
-// same line as Mosquitto.
-func launch(bin string) (b *testenv.Process, addr string, err error) {
-	port, err := freePort()
-	if err != nil {
-		return nil, "", err
-	}
-	if b, err = testenv.Launch(exec.Command(bin, "-p", strconv.Itoa(port), "-v")); err != nil {
-		return nil, "", err
-	}
-	if _, err := b.Find(`version .*running$`); err != nil {
-		b.Kill()
-		return nil, "", err
-	}
-	return b, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), nil
-}
-
-// freePort returns a free port of the loopback interface.
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	addr, ok := l.Addr().(*net.TCPAddr)
-	if !ok {
-		return 0, fmt.Errorf("a TCP listener at %v", l.Addr())
-	}
-	return addr.Port, nil
 }

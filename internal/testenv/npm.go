@@ -14,6 +14,7 @@ func NPM(t testing.TB, folder string) {
 	t.Helper()
 	Program(t, "node", "nodejs")
 	npm := Program(t, "npm", "npm")
+	Track(t, folder)
 	installing.Lock()
 	defer installing.Unlock()
 	if exec.Command(npm, "ls", "--prefix", folder).Run() == nil {

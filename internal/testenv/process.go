@@ -1,7 +1,8 @@
 package testenv
 
 import (
-	"bufio"
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,40 +17,36 @@ import (
 	"time"
 )
 
-// Patience limits each wait for a process. A process that works needs much less time.
+// Patience limits each wait. What works needs much less time, even on a busy machine.
 const Patience = time.Minute
-
-// longestLine is the longest line of output that can be read, in bytes.
-const longestLine = 16 << 20
 
 // Process is a running program. Its output is read line by line. Several goroutines may call its
 // methods, except Next and Rest, which share one position in the output.
 type Process struct {
-	Cmd   *exec.Cmd      // already started; Process also calls its Wait
-	Input io.WriteCloser // standard input; only set by Talk
+	Cmd     *exec.Cmd      // already started; Process also calls its Wait
+	Input   io.WriteCloser // standard input; only set by Talk
+	Timeout time.Duration  // limits each wait; Patience unless the caller changes it
 
 	t     testing.TB // nil if Launch has started the program
 	ended chan struct{}
 	err   error // the result of Cmd.Wait; set before ended is closed
 	next  int   // the number of the line at which Next continues
 
-	mu    sync.Mutex
-	lines []string
-	over  bool          // the output is complete
-	grown chan struct{} // closed and replaced for each new line, and at the end of the output
+	mu      sync.Mutex
+	lines   []string
+	partial []byte        // the output after the last complete line
+	over    bool          // the output is complete
+	grown   chan struct{} // closed and replaced when the output grows or ends
 }
 
 // Start starts a program and reads its standard error. Its standard output goes where cmd says. At
-// the end of the test the program is killed if it still runs.
+// the end of the test the program is killed if it still runs, and the test fails if the program has
+// reported a data race.
 func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
-	p, err := Launch(cmd)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.t = t
-	t.Cleanup(p.Kill)
-	return p
+	p := newProcess(cmd)
+	p.readStderr()
+	return p.startFor(t)
 }
 
 // Talk is like Start, but reads standard output and standard error together. The test can write to
@@ -60,65 +57,118 @@ func Talk(t testing.TB, cmd *exec.Cmd) *Process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd.Stderr = cmd.Stdout
-	p, err := launch(cmd, out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.t, p.Input = t, input
-	t.Cleanup(p.Kill)
-	return p
+	p := newProcess(cmd)
+	p.Input, cmd.Stdout, cmd.Stderr = input, output{p}, output{p}
+	return p.startFor(t)
 }
 
-// Launch is like Start, but without a test, for TestMain. The caller must end the program. It may
-// call only the methods that return an error, and Kill and Text.
+// Spawn is like Start, but reads no output. It is for a program that writes to a terminal.
+func Spawn(t testing.TB, cmd *exec.Cmd) *Process {
+	t.Helper()
+	return newProcess(cmd).startFor(t)
+}
+
+// Launch is like Start, but without a test, for TestMain and for programs. The caller must end the
+// program, and may not call the methods that fail a test.
 func Launch(cmd *exec.Cmd) (*Process, error) {
-	out, err := cmd.StderrPipe()
-	if err != nil {
+	p := newProcess(cmd)
+	p.readStderr()
+	if err := p.start(); err != nil {
 		return nil, err
 	}
-	return launch(cmd, out)
-}
-
-func launch(cmd *exec.Cmd, output io.Reader) (*Process, error) {
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
-	}
-	p := &Process{Cmd: cmd, ended: make(chan struct{}), grown: make(chan struct{})}
-	go p.read(output)
 	return p, nil
 }
 
-// read reads the output until the program ends.
-func (p *Process) read(output io.Reader) {
-	defer close(p.ended)
-	s := bufio.NewScanner(output)
-	s.Buffer(nil, longestLine)
-	for s.Scan() {
-		p.grow(s.Text())
-	}
-	p.grow()
-	p.err = p.Cmd.Wait()
+// Command is like exec.Command for a program that the test runs to its end. The program is killed
+// after Patience.
+func Command(t testing.TB, name string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.WaitDelay = Patience
+	return cmd
 }
 
-// grow adds a line. Without an argument it marks the end of the output.
-func (p *Process) grow(line ...string) {
+func newProcess(cmd *exec.Cmd) *Process {
+	return &Process{
+		Cmd: cmd, Timeout: Patience, ended: make(chan struct{}), grown: make(chan struct{}),
+	}
+}
+
+// readStderr makes standard error the output. A writer that the caller has set gets a copy.
+func (p *Process) readStderr() {
+	if p.Cmd.Stderr == nil {
+		p.Cmd.Stderr = output{p}
+		return
+	}
+	p.Cmd.Stderr = io.MultiWriter(p.Cmd.Stderr, output{p})
+}
+
+func (p *Process) startFor(t testing.TB) *Process {
+	t.Helper()
+	if err := p.start(); err != nil {
+		t.Fatal(err)
+	}
+	p.t = t
+	t.Cleanup(func() {
+		p.Kill()
+		if text := p.Text(); strings.Contains(text, "WARNING: DATA RACE") {
+			t.Errorf("%s has a data race:\n%s", p.name(), text)
+		}
+	})
+	return p
+}
+
+func (p *Process) start() error {
+	if p.Cmd.WaitDelay == 0 {
+		p.Cmd.WaitDelay = Patience // a child of the program may keep the output open
+	}
+	if err := p.Cmd.Start(); err != nil {
+		return fmt.Errorf("start %s: %w", p.Cmd.Path, err)
+	}
+	go func() {
+		defer close(p.ended)
+		p.err = p.Cmd.Wait()
+		p.grow(nil, true)
+	}()
+	return nil
+}
+
+// output is the writer for the output of a process.
+type output struct{ p *Process }
+
+func (o output) Write(text []byte) (int, error) {
+	o.p.grow(text, false)
+	return len(text), nil
+}
+
+// grow adds text to the output. over marks its end.
+func (p *Process) grow(text []byte, over bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lines, p.over = append(p.lines, line...), len(line) == 0
+	for part := range bytes.Lines(text) {
+		if p.partial = append(p.partial, part...); bytes.HasSuffix(part, []byte("\n")) {
+			p.endLine()
+		}
+	}
+	if p.over = over; over && len(p.partial) > 0 {
+		p.endLine()
+	}
 	close(p.grown)
 	p.grown = make(chan struct{})
+}
+
+// endLine makes a line of partial. The caller holds p.mu.
+func (p *Process) endLine() {
+	line := strings.TrimSuffix(strings.TrimSuffix(string(p.partial), "\n"), "\r")
+	p.lines, p.partial = append(p.lines, line), p.partial[:0]
 }
 
 // find waits for a line that matches pattern and has at least the number from. It returns the line
 // and its number.
 func (p *Process) find(from int, pattern string) (line string, number int, err error) {
 	re := regexp.MustCompile(pattern)
-	late := time.NewTimer(Patience)
+	late := time.NewTimer(p.Timeout)
 	defer late.Stop()
 	for number = from; ; {
 		p.mu.Lock()
@@ -202,13 +252,25 @@ func (p *Process) Text() string { return strings.Join(p.Since(0), "\n") }
 // Ended returns a channel that is closed when the program has ended and all its output was read.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
+var errHangs = errors.New("does not end")
+
+// Running reports whether the program has not ended.
+func (p *Process) Running() bool {
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return true
+	}
+}
+
 // Wait waits until the program ends. It returns an error if the exit status is not 0.
 func (p *Process) Wait() error {
 	select {
 	case <-p.ended:
-	case <-time.After(Patience):
+	case <-time.After(p.Timeout):
 		p.Kill()
-		return fmt.Errorf("%s does not end; it said:\n%s", p.name(), p.Text())
+		return fmt.Errorf("%s %w; it said:\n%s", p.name(), errHangs, p.Text())
 	}
 	if p.err != nil {
 		return fmt.Errorf("%s ends with %w; it said:\n%s", p.name(), p.err, p.Text())
@@ -219,7 +281,7 @@ func (p *Process) Wait() error {
 // Status waits until the program ends, and returns its exit status; -1 if a signal has ended it.
 func (p *Process) Status() int {
 	p.t.Helper()
-	if err := p.Wait(); p.Cmd.ProcessState == nil {
+	if err := p.Wait(); p.Cmd.ProcessState == nil || errors.Is(err, errHangs) {
 		p.t.Fatal(err)
 	}
 	return p.Cmd.ProcessState.ExitCode()
@@ -272,32 +334,4 @@ func Mosquitto(t testing.TB, program string, lines ...string) *Process {
 	p := Start(t, exec.Command(program, "-v", "-c", conf))
 	p.Await(" running$")
 	return p
-}
-
-// Build builds the command unio in a folder and returns its path. flags are passed to go build.
-func Build(folder string, flags ...string) (path string, err error) {
-	path = filepath.Join(folder, "unio")
-	args := append([]string{"build", "-o", path}, flags...)
-	out, err := exec.Command("go",
-		append(args, "github.com/uniomq/unio/cmd/unio")...).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("build cmd/unio: %w\n%s", err, out)
-	}
-	return path, nil
-}
-
-// Main builds the command unio, with the race detector if the tests have it. It sets program to the
-// path, and runs the tests of a TestMain. The result is for os.Exit.
-func Main(m *testing.M, program *string) int {
-	dir, err := os.MkdirTemp("", "unio-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	if *program, err = Build(dir, RaceFlags...); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
 }

@@ -1,25 +1,69 @@
 package testenv_test
 
 import (
+	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// shell returns a command of a POSIX shell.
-func shell(t *testing.T, script string) *exec.Cmd {
+// scriptEnv makes the test binary act as a program. It holds the name of one of the scripts.
+const scriptEnv = "TESTENV_SCRIPT"
+
+var scripts = map[string]func() int{
+	"lines": func() int {
+		fmt.Fprint(os.Stderr, "one\r\nt")
+		fmt.Println("other")
+		fmt.Fprint(os.Stderr, "wo\nthree")
+		return 4
+	},
+	"echo": func() int {
+		var word string
+		_, _ = fmt.Scan(&word)
+		fmt.Println("got", word)
+		_, _ = fmt.Scan(&word)
+		fmt.Fprintln(os.Stderr, word, "too")
+		return 0
+	},
+	"wait": func() int {
+		term := make(chan os.Signal, 1)
+		signal.Notify(term, syscall.SIGTERM)
+		fmt.Fprintln(os.Stderr, "ready")
+		<-term
+		fmt.Fprintln(os.Stderr, os.Args[1])
+		return 0
+	},
+}
+
+func TestMain(m *testing.M) {
+	if script := scripts[os.Getenv(scriptEnv)]; script != nil {
+		os.Exit(script())
+	}
+	os.Exit(m.Run())
+}
+
+func script(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	return exec.Command(testenv.Program(t, "sh", "dash"), "-c", script)
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(self, args...)
+	cmd.Env = append(os.Environ(), scriptEnv+"="+name)
+	return cmd
 }
 
 func TestProcessGivesLinesOfStandardError(t *testing.T) {
 	t.Parallel()
-	p := testenv.Start(t,
-		shell(t, "echo one >&2; echo other; echo two >&2; echo three >&2; exit 4"))
+	p := testenv.Start(t, script(t, "lines"))
 	if got := p.Await("^t"); got != "two" {
 		t.Errorf("Await: %q", got)
 	}
@@ -46,7 +90,7 @@ func TestProcessGivesLinesOfStandardError(t *testing.T) {
 
 func TestTalkWritesInputAndReadsBothOutputs(t *testing.T) {
 	t.Parallel()
-	p := testenv.Talk(t, shell(t, `read word; echo "got $word"; read word; echo "$word too" >&2`))
+	p := testenv.Talk(t, script(t, "echo"))
 	for _, word := range []string{"a", "b"} {
 		if _, err := io.WriteString(p.Input, word+"\n"); err != nil {
 			t.Fatal(err)
@@ -61,22 +105,39 @@ func TestTalkWritesInputAndReadsBothOutputs(t *testing.T) {
 
 func TestProcessIsStoppedOrKilled(t *testing.T) {
 	t.Parallel()
-	const waits = "trap 'echo %s >&2; exit 0' TERM; echo ready >&2; while :; do read -r _; done"
 	for said, want := range map[string]string{"bye": "", "a panic": "met a panic"} {
-		p := testenv.Talk(t, shell(t, strings.Replace(waits, "%s", said, 1)))
+		p := testenv.Talk(t, script(t, "wait", said))
 		p.Await("ready")
-		_ = p.Input.Close()
 		if err := p.Stop(); (err == nil) != (want == "") ||
 			err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", said, err)
 		}
 		p.Await("^" + said + "$")
 	}
-	p := testenv.Start(t, shell(t, "echo ready >&2; exec sleep 600"))
+	p := testenv.Start(t, script(t, "wait"))
 	p.Await("ready")
 	p.Kill()
 	if err := p.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("after Kill: %v", err)
 	}
 	p.Kill() // again
+}
+
+func TestLaunchCopiesStandardErrorAndGivesUpAfterTimeout(t *testing.T) {
+	t.Parallel()
+	var log testenv.Buffer
+	cmd := script(t, "wait")
+	cmd.Stderr = &log
+	p, err := testenv.Launch(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Kill()
+	if _, err := p.Find("ready"); err != nil || log.String() != "ready\n" || !p.Running() {
+		t.Fatalf("%v; the copy is %q", err, log.String())
+	}
+	p.Timeout = time.Millisecond
+	if err := p.Wait(); err == nil || !strings.Contains(err.Error(), "does not end") || p.Running() {
+		t.Errorf("Wait: %v", err)
+	}
 }

@@ -7,13 +7,14 @@
 package testenv
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"sync"
 	"testing"
 )
 
@@ -62,29 +63,54 @@ func Missing(t testing.TB, format string, args ...any) {
 // range for outgoing connections (from 32768 on Linux, from 49152 on other systems), because a
 // connection of another test could take it in the meantime.
 //
-// Until the test ends, no other call returns the same port, also not in another process. For this
-// the test holds the UDP port with the same number.
+// Until the test ends, no other call returns the same port, also not in another process.
 func FreePort(t testing.TB) int {
 	t.Helper()
-	addresses := []string{"127.0.0.1"}
-	if HasIPv6() {
-		addresses = append(addresses, "::1")
+	var ports Ports
+	t.Cleanup(ports.Release)
+	port, err := ports.Free()
+	if err != nil {
+		t.Fatal(err)
 	}
+	return port
+}
+
+// Ports is [FreePort] without a test, for TestMain and for programs. It reserves a TCP port by
+// holding the UDP port with the same number. The zero value is ready for use.
+type Ports struct {
+	mu   sync.Mutex
+	held []net.Conn
+}
+
+// Free reserves a free port until Release.
+func (p *Ports) Free() (int, error) {
+	ipv6 := HasIPv6()
 	for range 100 {
 		port := 10000 + rand.IntN(22000)
 		held, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
 		if err != nil {
 			continue
 		}
-		t.Cleanup(func() { _ = held.Close() })
-		if !slices.ContainsFunc(addresses, func(address string) bool {
-			return !free(address, port)
-		}) {
-			return port
+		if !free("127.0.0.1", port) || ipv6 && !free("::1", port) {
+			_ = held.Close()
+			continue
 		}
+		p.mu.Lock()
+		p.held = append(p.held, held)
+		p.mu.Unlock()
+		return port, nil
 	}
-	t.Fatal("no port is free")
-	return 0
+	return 0, errors.New("no port is free")
+}
+
+// Release ends all reservations.
+func (p *Ports) Release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, held := range p.held {
+		_ = held.Close()
+	}
+	p.held = nil
 }
 
 func free(address string, port int) bool {
@@ -124,4 +150,13 @@ func Loopback(t testing.TB) (server, client net.Conn) {
 		_ = client.Close()
 	})
 	return server, client
+}
+
+// Track makes Go's test cache notice changes of the files in a folder. The cache sees what the test
+// itself reads, but not what other processes read for it.
+func Track(t testing.TB, folder string) {
+	t.Helper()
+	if _, err := os.ReadDir(folder); err != nil {
+		t.Fatal(err)
+	}
 }

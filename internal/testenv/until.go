@@ -46,3 +46,14 @@ func Poll(timeout time.Duration, check func() error) error {
 		time.Sleep(pause)
 	}
 }
+
+// Receive returns the next value of a channel. After [Patience] the test fails.
+func Receive[T any](t testing.TB, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(Patience):
+		t.Fatalf("after %v: no %T has come", Patience, value)
+	}
+	return value
+}

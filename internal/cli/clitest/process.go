@@ -1,5 +1,5 @@
 // Package clitest helps to test the command unio. It runs the command as a process of its own, or
-// inside the test's process. A package that uses it has a TestMain that calls [Main].
+// inside the test's process. A package that starts processes has a TestMain that calls [Main].
 package clitest
 
 import (
@@ -19,30 +19,7 @@ import (
 )
 
 // Deadline is how long a test waits for something.
-const Deadline = 20 * time.Second
-
-// Binary is the path of the built command.
-var Binary string
-
-// Main builds the command, runs the tests of a package and returns the status of the process.
-func Main(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "unio")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	Binary, err = testenv.Build(dir, "-ldflags", "-X main.version=1.2.3-test")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	status := 1
-	// The tests must not read the options files of the user who runs them.
-	if err == nil && os.Setenv("XDG_CONFIG_HOME", dir) == nil {
-		status = m.Run()
-	}
-	_ = os.RemoveAll(dir)
-	return status
-}
+const Deadline = testenv.Patience
 
 // Process is a running command. Tests can read its standard error.
 type Process struct {

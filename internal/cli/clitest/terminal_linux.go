@@ -10,13 +10,15 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // Terminal is a pseudo-terminal in which the command runs.
 type Terminal struct {
+	*testenv.Process
 	t       *testing.T
 	control *os.File
-	Cmd     *exec.Cmd
 	Shown   []byte // the output so far
 }
 
@@ -41,11 +43,7 @@ func OnTerminal(t *testing.T, args ...string) *Terminal {
 	cmd.Env = append(os.Environ(), "TERM=xterm", "NO_COLOR=")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = side, side, side
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() })
-	return &Terminal{t: t, control: control, Cmd: cmd}
+	return &Terminal{Process: testenv.Spawn(t, cmd), t: t, control: control}
 }
 
 func ioctl(t *testing.T, f *os.File, request uintptr, value *int32) {

@@ -1,14 +1,14 @@
 package clitest
 
 import (
-	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/testenv"
@@ -22,12 +22,19 @@ func StartBroker(t *testing.T) string {
 	return port
 }
 
-// Unio runs the command in the test's process.
+// Unio runs the command in the test's process. The status is -1 if the command does not end.
 func Unio(args ...string) (status int, stdout, stderr string) {
-	var out, errs bytes.Buffer
-	status = cli.Main("1.2.3-test", args, &out, &errs)
-	return status, out.String(), errs.String()
+	b := inBackground(args)
+	select {
+	case <-b.finished:
+		return b.status, b.out.String(), b.errs.String()
+	case <-time.After(longestCommand):
+		return -1, b.out.String(), b.errs.String() + "the command does not end\n"
+	}
 }
+
+// longestCommand is longer than Deadline, because some commands wait while a cluster moves data.
+const longestCommand = 3 * Deadline
 
 // ExpectRun runs the command in the test's process, and compares its exit status and output.
 func ExpectRun(t *testing.T, wantStatus int, wantOut, wantErr string, args ...string) {
@@ -39,47 +46,26 @@ func ExpectRun(t *testing.T, wantStatus int, wantOut, wantErr string, args ...st
 	}
 }
 
-// growing is a buffer that grows while another goroutine waits for a text in it.
-type growing struct {
-	mu   sync.Mutex
-	more *sync.Cond
-	b    bytes.Buffer
-	end  bool
-}
-
-func newGrowing() *growing {
-	g := &growing{}
-	g.more = sync.NewCond(&g.mu)
-	return g
-}
-
-func (g *growing) Write(p []byte) (int, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.more.Broadcast()
-	return g.b.Write(p)
-}
-
 // Background is a command that runs in a goroutine of the test's process.
 type Background struct {
-	t        *testing.T
-	out      *growing
-	errs     bytes.Buffer
-	status   int
-	finished chan struct{}
+	t         *testing.T
+	out, errs testenv.Buffer
+	status    int // set before finished is closed
+	finished  chan struct{}
 }
 
 // InBackground starts the command in a goroutine.
 func InBackground(t *testing.T, args ...string) *Background {
-	t.Helper()
-	b := &Background{t: t, out: newGrowing(), finished: make(chan struct{})}
+	b := inBackground(args)
+	b.t = t
+	return b
+}
+
+func inBackground(args []string) *Background {
+	b := &Background{finished: make(chan struct{})}
 	go func() {
 		defer close(b.finished)
-		b.status = cli.Main("1.2.3-test", args, b.out, &b.errs)
-		b.out.mu.Lock()
-		b.out.end = true
-		b.out.more.Broadcast()
-		b.out.mu.Unlock()
+		b.status = cli.Main(version, args, &b.out, &b.errs)
 	}()
 	return b
 }
@@ -87,21 +73,20 @@ func InBackground(t *testing.T, args ...string) *Background {
 // WaitFor waits until standard output contains a text.
 func (b *Background) WaitFor(text string) {
 	b.t.Helper()
-	b.out.mu.Lock()
-	defer b.out.mu.Unlock()
-	for !strings.Contains(b.out.b.String(), text) {
-		if b.out.end {
-			b.t.Fatalf("no %q in %q; stderr %q", text, b.out.b.String(), b.errs.String())
+	testenv.Eventually(b.t, func() error {
+		if out := b.out.String(); !strings.Contains(out, text) {
+			return fmt.Errorf("no %q in %q; stderr %q", text, out, b.errs.String())
 		}
-		b.out.more.Wait()
-	}
+		return nil
+	})
 }
 
 // Result waits until the command has ended. It leaves out the lines that the flag -d prints.
 func (b *Background) Result() (status int, stdout, stderr string) {
-	<-b.finished
+	b.t.Helper()
+	testenv.Receive(b.t, b.finished)
 	var lines []string
-	for line := range strings.Lines(b.out.b.String()) {
+	for line := range strings.Lines(b.out.String()) {
 		if !strings.HasPrefix(line, "Client ") && !strings.HasPrefix(line, "Subscribed ") {
 			lines = append(lines, line)
 		}
@@ -109,11 +94,10 @@ func (b *Background) Result() (status int, stdout, stderr string) {
 	return b.status, strings.Join(lines, ""), b.errs.String()
 }
 
-// Command prepares a run of the built command. If input is not empty, that file is its standard
-// input.
+// Command prepares a run of the command. If input is not empty, that file is its standard input.
 func Command(t *testing.T, input string, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(Binary, args...)
+	cmd := testenv.Command(t, Binary, args...)
 	if input != "" {
 		f, err := os.Open(input)
 		if err != nil {
@@ -125,8 +109,8 @@ func Command(t *testing.T, input string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Links creates links to the built command with the names of Mosquitto's programs, and returns
-// their folder.
+// Links creates links to the command with the names of Mosquitto's programs, and returns their
+// folder.
 func Links(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

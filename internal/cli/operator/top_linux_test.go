@@ -41,7 +41,7 @@ func restored(t *testing.T, c *clitest.Terminal) {
 	t.Helper()
 	const leave = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 	c.Await(leave)
-	if err := c.Cmd.Wait(); err != nil {
+	if err := c.Wait(); err != nil {
 		t.Error(err)
 	}
 	if !c.Echoes() || !strings.HasSuffix(string(c.Shown), leave) {

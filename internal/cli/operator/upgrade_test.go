@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operator_test
 
 import (
@@ -9,11 +11,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/store/wire"
 )
 
 // node is a machine of a cluster, whose program can be replaced.
@@ -62,24 +64,34 @@ func (n *node) restart(program string) {
 // awaitLevel waits until all machines say that they know a level of the format.
 func (n *node) awaitLevel(level int) {
 	n.t.Helper()
-	for end := time.Now().Add(clitest.Deadline); ; {
-		known, out := 0, n.ask("cluster", "status", "--json")
+	testenv.Eventually(n.t, func() error {
+		out := n.ask("cluster", "status", "--json")
 		for line := range strings.Lines(out) {
 			var machine struct{ Level int }
 			if err := json.Unmarshal([]byte(line), &machine); err != nil {
 				n.t.Fatal(err)
 			}
-			if machine.Level == level {
-				known++
+			if machine.Level != level {
+				return fmt.Errorf("not all machines know the level %d:\n%s", level, out)
 			}
 		}
-		if known == strings.Count(out, "\n") {
-			return
-		}
-		if time.Now().After(end) {
-			n.t.Fatalf("not all machines know the level %d:\n%s", level, out)
-		}
+		return nil
+	})
+}
+
+// buildWithLevel builds a command that knows another level of the format. The test binary has the
+// same packages, so Go's test cache sees their changes.
+func buildWithLevel(t *testing.T, level int) string {
+	t.Helper()
+	const module = "github.com/uniomq/unio"
+	path := filepath.Join(t.TempDir(), "unio")
+	out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "-ldflags",
+		fmt.Sprintf("-s -w -X %s/store/wire.newest=%d", module, level),
+		module+"/cmd/unio").CombinedOutput()
+	if err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
 	}
+	return path
 }
 
 // A cluster is upgraded one machine after the other. Until the last one has the new version, each
@@ -87,11 +99,8 @@ func (n *node) awaitLevel(level int) {
 func TestAClusterIsUpgradedOneMachineAfterTheOther(t *testing.T) {
 	t.Parallel()
 	earlier := clitest.Binary
-	newer, err := testenv.Build(t.TempDir(),
-		"-ldflags", "-X github.com/uniomq/unio/store/wire.newest=2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	level := wire.Newest()
+	newer := buildWithLevel(t, level+1)
 	all := newNodes(t, 3)
 	for _, n := range all {
 		n.restart(earlier)
@@ -111,12 +120,12 @@ func TestAClusterIsUpgradedOneMachineAfterTheOther(t *testing.T) {
 	b.restart(newer)
 	publish(b)
 	c.restart(newer)
-	c.awaitLevel(2)
+	c.awaitLevel(level + 1)
 	publish(c)
 
 	c.Terminate()
 	old := clitest.Launch(t, exec.Command(earlier, "-c", c.conf))
-	old.Await("knows only 1: install the newer version again")
+	old.Await(fmt.Sprintf("knows only %d: install the newer version again", level))
 	if status := old.Status(); status == exit.OK {
 		t.Error("the earlier version has ended without an error")
 	}

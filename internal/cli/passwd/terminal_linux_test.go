@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 func TestPasswordIsNotShownOnATerminal(t *testing.T) {
@@ -21,7 +21,7 @@ func TestPasswordIsNotShownOnATerminal(t *testing.T) {
 		c.Enter("secret\n")
 	}
 	c.Await("Adding password for user joe\r\n")
-	if err := c.Cmd.Wait(); err != nil {
+	if err := c.Wait(); err != nil {
 		t.Errorf("unio passwd: %v", err)
 	}
 	if strings.Contains(string(c.Shown), "secret") || !c.Echoes() {
@@ -38,7 +38,7 @@ func TestInterruptedPasswordPromptRestoresTheTerminal(t *testing.T) {
 	hidden(t, c)
 	c.Enter("\x03") // Ctrl-C
 	c.Await("ended by interrupt\r\n")
-	if _ = c.Cmd.Wait(); c.Cmd.ProcessState.ExitCode() != exit.Failure {
+	if c.Status() != exit.Failure {
 		t.Errorf("unio passwd ended with %v", c.Cmd.ProcessState)
 	}
 	if !c.Echoes() {
@@ -53,9 +53,5 @@ func TestInterruptedPasswordPromptRestoresTheTerminal(t *testing.T) {
 // prints its prompt first.
 func hidden(t *testing.T, c *clitest.Terminal) {
 	t.Helper()
-	for end := time.Now().Add(clitest.Deadline); c.Echoes(); {
-		if time.Now().After(end) {
-			t.Fatal("the terminal shows what is typed")
-		}
-	}
+	testenv.Until(t, "the terminal hides what is typed", func() bool { return !c.Echoes() })
 }

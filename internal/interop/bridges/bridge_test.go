@@ -1,10 +1,9 @@
-//go:build unix
+//go:build e2e && unix
 
 package bridges
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 )
@@ -52,7 +51,7 @@ func TestASectionOfMosquittoWorksInBothDirections(t *testing.T) {
 func TestNothingIsLostIfTheNetworkAndTheBrokersFail(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{unio, mosquitto} {
-		t.Run(filepath.Base(program), func(t *testing.T) {
+		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			var lines []string
 			if program == mosquitto {

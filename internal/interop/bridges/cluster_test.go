@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package bridges
 
@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/client"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -64,20 +64,19 @@ func (m *machine) awaitCopies(machines int) {
 // command runs a command of unio about the machine.
 func (m *machine) command(args ...string) {
 	m.t.Helper()
-	out, err := exec.Command(unio, append(args, "-c", m.conf)...).CombinedOutput()
-	if err != nil {
-		m.t.Fatalf("unio %s: %v\n%s", strings.Join(args, " "), err, out)
+	if status, out, errs := clitest.Unio(append(args, "-c", m.conf)...); status != 0 {
+		m.t.Fatalf("unio %s: status %d\n%s%s", strings.Join(args, " "), status, out, errs)
 	}
 }
 
 // ask returns what a command of unio prints about the machine, as JSON.
 func ask[T any](m *machine, command ...string) (all []T) {
 	m.t.Helper()
-	out, err := exec.Command(unio, append(command, "-c", m.conf, "--json")...).Output()
-	if err != nil && len(out) == 0 {
-		m.t.Fatalf("unio %s: %v", strings.Join(command, " "), err)
+	status, out, errs := clitest.Unio(append(command, "-c", m.conf, "--json")...)
+	if status != 0 && out == "" {
+		m.t.Fatalf("unio %s: status %d\n%s", strings.Join(command, " "), status, errs)
 	}
-	for d := json.NewDecoder(strings.NewReader(string(out))); d.More(); {
+	for d := json.NewDecoder(strings.NewReader(out)); d.More(); {
 		var v T
 		if err := d.Decode(&v); err != nil {
 			m.t.Fatalf("%v in %s", err, out)

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package bridges
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/client"
 	"github.com/uniomq/unio/internal/faultynet"
 	"github.com/uniomq/unio/internal/testenv"
@@ -22,12 +23,18 @@ import (
 // patience is how long a test waits for an event. Correct brokers need only a small part of it.
 const patience = 30 * time.Second
 
-// unio is the path of the built command, and mosquitto that of Debian's broker.
-var unio string
+// The two brokers. pathOf returns their paths.
+const unio, mosquitto = "unio", "mosquitto"
 
-const mosquitto = "/usr/sbin/mosquitto"
+func pathOf(t *testing.T, broker string) string {
+	t.Helper()
+	if broker == unio {
+		return clitest.Binary
+	}
+	return testenv.Program(t, mosquitto, "mosquitto")
+}
 
-func TestMain(m *testing.M) { os.Exit(testenv.Main(m, &unio)) }
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // node is a broker that can be killed and started again with the same data.
 type node struct {
@@ -41,7 +48,6 @@ type node struct {
 // begin starts a broker with a listener and the given lines.
 func begin(t *testing.T, program string, lines ...string) *node {
 	t.Helper()
-	testenv.File(t, program, "mosquitto")
 	dir := t.TempDir()
 	n := &node{
 		t: t, program: program, port: testenv.FreePort(t), conf: filepath.Join(dir, "broker.conf"),
@@ -68,7 +74,7 @@ func (n *node) write(lines ...string) {
 
 func (n *node) start() {
 	n.t.Helper()
-	n.Process = testenv.Start(n.t, exec.Command(n.program, "-v", "-c", n.conf))
+	n.Process = testenv.Start(n.t, exec.Command(pathOf(n.t, n.program), "-v", "-c", n.conf))
 	n.Await(" running$")
 }
 

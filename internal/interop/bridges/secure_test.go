@@ -1,14 +1,14 @@
-//go:build unix
+//go:build e2e && unix
 
 package bridges
 
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -25,7 +25,7 @@ func TestBridgesUseCertificatesAndKeys(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, args := range [][]string{{"server", "localhost"}, {"client", "site"}} {
-		cmd := exec.Command(unio, append(append([]string{"cert"}, args...), "--dir", dir)...)
+		cmd := clitest.Command(t, "", append(append([]string{"cert"}, args...), "--dir", dir)...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package flows
 
@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/auth/servers"
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/client"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -33,10 +34,7 @@ var (
 	load   = flag.Int("load", 1, "how many messages are in flight; each makes up to 100 a second")
 )
 
-// unio is the path of the built command.
-var unio string
-
-func TestMain(m *testing.M) { os.Exit(testenv.Main(m, &unio)) }
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 const patience = 3 * time.Minute
 
@@ -133,7 +131,8 @@ func (w *world) life(password string, meanwhile func(*testenv.Process)) {
 	w.write("guest", strings.Replace(password, servers.Password, "guest", 1))
 	w.network.Cut(false)
 	w.network.Delay(0)
-	broker := testenv.Start(w.t, exec.Command(unio, "-c", filepath.Join(w.dir, "unio.conf")))
+	broker := testenv.Start(w.t,
+		exec.Command(clitest.Binary, "-c", filepath.Join(w.dir, "unio.conf")))
 	broker.Await(" running$")
 	nc, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", w.port))
 	w.must(err)

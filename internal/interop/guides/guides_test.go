@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package guides
 
@@ -13,29 +13,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// program is the path of the built command.
-var program string
-
-func TestMain(m *testing.M) { os.Exit(runTests(m)) }
-
-func runTests(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "unio-guides-")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		err = os.Chmod(dir, 0o755) // the broker may run as another user
-	}
-	if err == nil {
-		program, err = testenv.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // needs are programs that guides use, with their Debian packages.
 var needs = map[string]string{
@@ -223,7 +205,7 @@ func (r *reader) shell(commands string) *exec.Cmd {
 		"PATH="+bin+":"+os.Getenv("PATH")+":/usr/sbin",
 		"HOME="+cmd.Dir, "XDG_CONFIG_HOME="+cmd.Dir+"/.config",
 		"RUNTIME_DIRECTORY="+filepath.Join(r.root, "run"), // for the broker's admin socket
-		"NOTIFY_SOCKET="+r.notify(), "ROOT="+r.root, "UNIO="+program, "PORT="+r.local("1883"))
+		"NOTIFY_SOCKET="+r.notify(), "ROOT="+r.root, "UNIO="+clitest.Binary, "PORT="+r.local("1883"))
 	return cmd
 }
 

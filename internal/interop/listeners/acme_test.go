@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package listeners
 
@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -23,7 +24,7 @@ const domain = "mqtt.example.org"
 
 // authorityTools builds pebble, Let's Encrypt's small authority for tests, and its name server.
 var authorityTools = sync.OnceValues(func() (folder string, err error) {
-	folder = filepath.Dir(program)
+	folder = filepath.Dir(clitest.Binary)
 	build := exec.Command("go", "build", "-o", folder, "tool")
 	build.Dir = "authority"
 	if out, err := build.CombinedOutput(); err != nil {

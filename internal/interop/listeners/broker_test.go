@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package listeners
 
@@ -15,16 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
 // patience is how long a test waits for an event. A correct broker needs only a small part of it.
 const patience = 30 * time.Second
 
-// program is the path of the built command.
-var program string
-
-func TestMain(m *testing.M) { os.Exit(testenv.Main(m, &program)) }
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // broker is a process of unio.
 type broker struct {
@@ -45,7 +43,7 @@ func startCommand(t *testing.T, change func(*exec.Cmd), lines ...string) *broker
 	t.Helper()
 	b := &broker{t: t, conf: filepath.Join(t.TempDir(), "unio.conf")}
 	b.configure(lines...)
-	cmd := exec.Command(program, "-c", b.conf)
+	cmd := exec.Command(clitest.Binary, "-c", b.conf)
 	if change != nil {
 		change(cmd)
 	}

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package listeners
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -119,7 +120,7 @@ func TestAClusterBehindHAProxy(t *testing.T) {
 		t.Error("no machine knows the address of the client")
 	}
 
-	out, err := exec.Command(program, "cluster", "drain", first, "--over", "0s", "-c",
+	out, err := exec.Command(clitest.Binary, "cluster", "drain", first, "--over", "0s", "-c",
 		all[1].conf).CombinedOutput() // data moves, so it may take longer than other commands
 	if err != nil {
 		t.Fatalf("unio cluster drain: %v\n%s", err, out)

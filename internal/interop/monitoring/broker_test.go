@@ -1,3 +1,5 @@
+//go:build e2e
+
 package monitoring
 
 import (
@@ -10,13 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// program is the built command.
-var program string
-
-func TestMain(m *testing.M) { os.Exit(testenv.Main(m, &program)) }
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // node is a running broker that has something to tell in all its numbers.
 type node struct {
@@ -29,7 +29,7 @@ type node struct {
 // run runs the built command, and returns its standard output.
 func run(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd := exec.CommandContext(t.Context(), clitest.Binary, args...)
 	cmd.Stdin = strings.NewReader(input)
 	var said strings.Builder
 	cmd.Stderr = &said
@@ -80,7 +80,7 @@ func startBroker(t *testing.T) *node {
 		lines = append(lines, "user root") // the files of the test are root's
 	}
 	write(t, conf, strings.Join(lines, "\n")+"\n")
-	p := testenv.Start(t, exec.Command(program, "-c", conf))
+	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
 	t.Cleanup(func() { t.Log(p.Text()) })
 	p.Await(" running$")
 	n.key = strings.TrimSpace(run(t, "", "admin", "key", "add", "prometheus", "--scope",
@@ -88,7 +88,7 @@ func startBroker(t *testing.T) *node {
 
 	run(t, "", "sub", "-p", n.port, "-i", "away", "-c", "-q", "1", "-t", "#", "-E")
 	run(t, strings.Repeat("hello\n", 500), "pub", "-p", n.port, "-q", "1", "-t", "greeting", "-l")
-	wrong := exec.Command(program, "pub", "-p", n.port, "-u", "ann", "-P", "wrong", "-t", "a", "-n")
+	wrong := exec.Command(clitest.Binary, "pub", "-p", n.port, "-u", "ann", "-P", "wrong", "-t", "a", "-n")
 	if out, err := wrong.CombinedOutput(); err == nil {
 		t.Errorf("a wrong password was accepted\n%s", out)
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package monitoring
 
 import (
@@ -15,6 +17,7 @@ import (
 	collector "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -43,7 +46,7 @@ func TestACollectorGetsTheSpansOfAMessage(t *testing.T) {
 		lines = append(lines, "user root")
 	}
 	write(t, conf, strings.Join(lines, "\n")+"\n")
-	p := testenv.Start(t, exec.Command(program, "-c", conf))
+	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
 	t.Cleanup(func() { t.Log(p.Text()) })
 	p.Await(" running$")
 
