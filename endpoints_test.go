@@ -418,35 +418,15 @@ func TestTheBrokerTellsOfItselfOnItsTopic(t *testing.T) {
 	s := start(t, cfg, slog.New(slog.NewTextHandler(&out, nil)))
 	ann, _ := servertest.Login(t, s, "ann", "secret")
 	joe, _ := servertest.Login(t, s, "joe", "other")
-	for _, conn := range []net.Conn{ann, joe} {
-		p := mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: topic + "/#"}}}
-		if _, err := conn.Write(p.Append(nil, mqtt.V5)); err != nil {
-			t.Fatal(err)
-		}
-		ack, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Suback)
-		if !ok || ack.Reasons[0].Failed() {
-			t.Fatalf("SUBACK is %+v", ack)
-		}
-	}
-	ask := func(conn net.Conn) (reason mqtt.ReasonCode, answer string) {
+	ann.Subscribe(topic+"/#", 0)
+	joe.Subscribe(topic+"/#", 0)
+	ask := func(c *servertest.Client) (reason mqtt.ReasonCode, answer string) {
 		t.Helper()
-		p := mqtt.Publish{
-			Topic: []byte(topic), QoS: 1, PacketID: 1,
-			Payload: []byte(`{"commands":[{"command":"listListeners"}]}`),
+		reason = c.Publish(topic, `{"commands":[{"command":"listListeners"}]}`, 1)
+		for _, p := range c.Ping() {
+			answer = string(p.Topic) + " " + string(p.Payload)
 		}
-		if _, err := conn.Write(p.Append(nil, mqtt.V5)); err != nil {
-			t.Fatal(err)
-		}
-		for {
-			switch p := servertest.Receive(t, conn, mqtt.V5).(type) {
-			case *mqtt.Publish:
-				answer = string(p.Topic) + " " + string(p.Payload)
-			case *mqtt.Ack:
-				return p.Reason, answer
-			default:
-				t.Fatalf("came %T", p)
-			}
-		}
+		return reason, answer
 	}
 	unavailable := topic + `/response {"error":"endpoint not available"}`
 	if reason, answer := ask(ann); reason != mqtt.Success || answer != unavailable {

@@ -94,14 +94,14 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 	})
 
 	conn, _ := servertest.Login(t, s, "guest", "secret")
-	servertest.Send(t, conn, mqtt.V5, &mqtt.Subscribe{
+	conn.Send(&mqtt.Subscribe{
 		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}},
 	})
-	servertest.Receive(t, conn, mqtt.V5)
+	conn.Receive()
 	for _, topic := range []string{"rooms/9", "rooms/1"} {
-		servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{Topic: []byte(topic), Payload: []byte("x")})
+		conn.Send(&mqtt.Publish{Topic: []byte(topic), Payload: []byte("x")})
 	}
-	if p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish); !ok ||
+	if p, ok := conn.Receive().(*mqtt.Publish); !ok ||
 		string(p.Topic) != "rooms/1" || string(p.Payload) != "to guest in x" {
 		t.Errorf("got %+v", p)
 	}
@@ -114,15 +114,15 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	servertest.Send(t, conn, mqtt.V5, &mqtt.Pingreq{})
-	if _, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Pingresp); !ok {
+	conn.Send(&mqtt.Pingreq{})
+	if _, ok := conn.Receive().(*mqtt.Pingresp); !ok {
 		t.Error("a reload has disconnected the guest")
 	}
 	close(g.gone)
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if d, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if d, ok := conn.Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized {
 		t.Errorf("after the program has forgotten the guest: %+v", d)
 	}

@@ -2,7 +2,6 @@ package unio
 
 import (
 	"log/slog"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,34 +24,10 @@ func openLog(t *testing.T) *Log {
 	return log
 }
 
-// subscribe waits until a client has subscribed. Lines about it may come before SUBACK.
-func subscribe(t *testing.T, conn net.Conn, filter string) {
-	t.Helper()
-	servertest.Send(t, conn, mqtt.V5,
-		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
-	for {
-		switch p := servertest.Receive(t, conn, mqtt.V5).(type) {
-		case *mqtt.Publish:
-		case *mqtt.Suback:
-			if p.PacketID != 1 || p.Reasons[0].Failed() {
-				t.Fatalf("got %+v", p)
-			}
-			return
-		default:
-			t.Fatalf("got %+v", p)
-		}
-	}
-}
-
 // nextOf returns the next message of a topic.
-func nextOf(t *testing.T, conn net.Conn, topic string) *mqtt.Publish {
-	t.Helper()
+func nextOf(c *servertest.Client, topic string) *mqtt.Publish {
 	for {
-		p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish)
-		if !ok {
-			t.Fatal("something else than a PUBLISH")
-		}
-		if string(p.Topic) == topic {
+		if p := c.Message(); string(p.Topic) == topic {
 			return p
 		}
 	}
@@ -63,10 +38,10 @@ func TestTheLogIsPublishedByKind(t *testing.T) {
 	log := openLog(t)
 	s := start(t, servertest.OnSockets(t, "a"), log.Logger)
 	watcher, _ := servertest.Login(t, s, "watcher", "x")
-	subscribe(t, watcher, "$SYS/broker/log/#")
+	watcher.Subscribe("$SYS/broker/log/#", 0)
 	log.Debug("not published")
 	log.Warn("careful")
-	p := nextOf(t, watcher, "$SYS/broker/log/W")
+	p := nextOf(watcher, "$SYS/broker/log/W")
 	if string(p.Payload) != "Warning: careful" || p.Retain {
 		t.Errorf("got %q, retain %v", p.Payload, p.Retain)
 	}
@@ -85,12 +60,12 @@ func TestALineThatPublishingTheLogCausesIsPublished(t *testing.T) {
 	s := start(t, cfg, log.Logger)
 	ann, _ := servertest.Login(t, s, "ann", "x")
 	eve, _ := servertest.Login(t, s, "eve", "x")
-	subscribe(t, ann, "$SYS/broker/log/#")
-	subscribe(t, eve, "$SYS/broker/log/W")
+	ann.Subscribe("$SYS/broker/log/#", 0)
+	eve.Subscribe("$SYS/broker/log/W", 0)
 	log.Warn("careful")
 	for line := ""; !strings.HasPrefix(line,
 		"Denied delivery to client id-eve of '$SYS/broker/log/W'"); {
-		line = string(nextOf(t, ann, "$SYS/broker/log/N").Payload)
+		line = string(nextOf(ann, "$SYS/broker/log/N").Payload)
 	}
 }
 
@@ -105,11 +80,8 @@ func TestDenialsAreLoggedAndToldToClients(t *testing.T) {
 	s := start(t, cfg, slog.New(slog.NewTextHandler(&out, nil)))
 	why := "no rule matched, default deny"
 	conn, _ := servertest.Login(t, s, "ann", "x")
-	p := mqtt.Publish{Topic: []byte("b"), QoS: 1, PacketID: 1}
-	if _, err := conn.Write(p.Append(nil, mqtt.V5)); err != nil {
-		t.Fatal(err)
-	}
-	if ack, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Ack); !ok ||
+	conn.Send(&mqtt.Publish{Topic: []byte("b"), QoS: 1, PacketID: 1})
+	if ack, ok := conn.Receive().(*mqtt.Ack); !ok ||
 		ack.Reason != mqtt.NotAuthorized || string(ack.Properties.ReasonString) != why {
 		t.Errorf("PUBACK is %+v", ack)
 	}
@@ -125,7 +97,7 @@ func TestDenialsAreLoggedAndToldToClients(t *testing.T) {
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if d, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if d, ok := conn.Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized ||
 		string(d.Properties.ReasonString) != rules+":3: deny connect user=ann" {
 		t.Errorf("DISCONNECT is %+v", d)

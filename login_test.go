@@ -80,10 +80,9 @@ func TestAPreSharedKeyThatIsGoneAtTheEndOfTheLogin(t *testing.T) {
 				servertest.Write(t, file, "joe:00"+hex.EncodeToString(key)+"\n")
 			}
 			p.reload(t)
-			servertest.Send(t, client, mqtt.V5,
-				&mqtt.Connect{Version: mqtt.V5, ClientID: "c", CleanStart: true})
-			a, ok := servertest.Receive(t, client, mqtt.V5).(*mqtt.Connack)
-			if !ok || a.Reason != o.want {
+			a := servertest.NewClient(t, client, mqtt.V5).
+				Connect(mqtt.Connect{ClientID: "c", CleanStart: true})
+			if a.Reason != o.want {
 				t.Errorf("came %+v, want %v", a, o.want)
 			}
 		})
@@ -140,8 +139,8 @@ func TestACertificateThatIsGoneAtTheEndOfTheLogin(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				a, ok := servertest.Receive(t, client, mqtt.V5).(*mqtt.Connack)
-				if !ok || a.Reason != o.want {
+				a := servertest.Expect[*mqtt.Connack](servertest.NewClient(t, client, mqtt.V5))
+				if a.Reason != o.want {
 					t.Errorf("came %+v, want %v", a, o.want)
 				}
 			})

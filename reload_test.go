@@ -156,11 +156,11 @@ func TestSysTopicsAreThere(t *testing.T) {
 	defer cancel()
 	conn, _ := servertest.Connect(t, s.Addrs()[0],
 		mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"})
-	servertest.Send(t, conn, mqtt.V311, &mqtt.Subscribe{
+	conn.Send(&mqtt.Subscribe{
 		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$SYS/broker/version"}},
 	})
-	servertest.Receive(t, conn, mqtt.V311)
-	p, ok := servertest.Receive(t, conn, mqtt.V311).(*mqtt.Publish)
+	conn.Receive()
+	p, ok := conn.Receive().(*mqtt.Publish)
 	if !ok || string(p.Payload) != "unio version 1.2.3" {
 		t.Errorf("got %+v", p)
 	}
@@ -207,8 +207,8 @@ func TestReloadAsksTheDatabaseAgain(t *testing.T) {
 		!bytes.Equal(got, want) {
 		t.Errorf("bob, whose password changed, got %x, %v", got, err)
 	}
-	servertest.Send(t, ann, mqtt.V311, &mqtt.Pingreq{})
-	if _, ok := servertest.Receive(t, ann, mqtt.V311).(*mqtt.Pingresp); !ok {
+	ann.Send(&mqtt.Pingreq{})
+	if _, ok := ann.Receive().(*mqtt.Pingresp); !ok {
 		t.Error("ann was disconnected")
 	}
 	if _, code := servertest.Login(t, s, "bob", "secret"); code != mqtt.NotAuthorized {

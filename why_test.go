@@ -125,7 +125,7 @@ func TestTheOperatorIsNamedWhereverAClientWasDisconnected(t *testing.T) {
 		if err := act(client); err != nil {
 			t.Error(err)
 		}
-		if d, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Disconnect); !ok ||
+		if d, ok := conn.Receive().(*mqtt.Disconnect); !ok ||
 			d.Reason != mqtt.AdministrativeAction || len(d.Properties.ReasonString) > 0 {
 			t.Errorf("the client got %+v", d)
 		}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -105,9 +105,9 @@ func TestShutdownDoesNotWaitForSilentClients(t *testing.T) {
 	t.Parallel()
 	onSockets(t, plainOptions, func(t *testing.T, b *broker.Broker, dial func() *client) {
 		dial()
-		for b.Stats().Unaccepted == 0 {
-			runtime.Gosched()
-		}
+		testenv.Until(t, "the connection is counted", func() bool {
+			return b.Stats().Unaccepted > 0
+		})
 	})
 }
 

@@ -58,10 +58,9 @@ func TestNoEventLoopWaitsForAnInterceptor(t *testing.T) {
 	if _, err := asks.Write(sent); err != nil {
 		t.Fatal(err)
 	}
-	var in []byte
 	for range 2 { // one before each message that the Interceptor delays
 		<-w.entered
-		if m, ok := next(t, others[0], &in).(*mqtt.Publish); !ok {
+		if m, ok := next(t, others[0]).(*mqtt.Publish); !ok {
 			t.Errorf("the subscriber got %+v", m)
 		}
 		for _, nc := range others {
@@ -69,13 +68,12 @@ func TestNoEventLoopWaitsForAnInterceptor(t *testing.T) {
 		}
 		w.release <- struct{}{}
 	}
-	in = nil
 	for id := range uint16(4) {
-		if a, ok := next(t, asks, &in).(*mqtt.Ack); !ok || a.PacketID != id+1 || a.Reason.Failed() {
+		if a, ok := next(t, asks).(*mqtt.Ack); !ok || a.PacketID != id+1 || a.Reason.Failed() {
 			t.Errorf("got %+v, want the acknowledgement of %d", a, id+1)
 		}
 	}
-	if p, ok := next(t, asks, &in).(*mqtt.Pingresp); !ok {
+	if p, ok := next(t, asks).(*mqtt.Pingresp); !ok {
 		t.Errorf("got %+v, want PINGRESP", p)
 	}
 	n := b.Stats()

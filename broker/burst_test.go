@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -68,9 +69,10 @@ func comeAndGo(t *testing.T, b *broker.Broker, l *memnet.Listener, full func()) 
 		c.send(&mqtt.Disconnect{})
 		c.read() // the end
 	}
-	for s := b.Stats(); s.Connections+s.Sessions > 0; s = b.Stats() {
-		runtime.Gosched()
-	}
+	testenv.Until(t, "all clients are gone", func() bool {
+		s := b.Stats()
+		return s.Connections+s.Sessions == 0
+	})
 }
 
 // TestMemoryReturnsAfterABurst is not parallel, because it measures the heap of the whole process.

@@ -2,13 +2,13 @@ package broker_test
 
 import (
 	"context"
-	"io"
+	"errors"
 	"net"
-	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -50,7 +50,6 @@ type client struct {
 	t       testing.TB
 	nc      net.Conn
 	version mqtt.Version
-	in, out []byte
 }
 
 func dial(t testing.TB, l *memnet.Listener, v mqtt.Version) *client {
@@ -75,36 +74,20 @@ func connect(t testing.TB, l *memnet.Listener, p mqtt.Connect) (*client, *mqtt.C
 	return c, ack
 }
 
+// wire returns the client without a timeout: in virtual time a test may wait for hours.
+func (c *client) wire() *servertest.Client {
+	return &servertest.Client{Conn: c.nc, Version: c.version}
+}
+
 func (c *client) send(packets ...mqtt.Packet) {
-	c.out = c.out[:0]
-	for _, p := range packets {
-		c.out = p.Append(c.out, c.version)
-	}
-	_, _ = c.nc.Write(c.out) // if the connection is closed, read returns nil
+	_ = c.wire().TrySend(packets...) // if the connection is closed, read returns nil
 }
 
 // read returns the next packet, nil when the connection has ended.
 func (c *client) read() mqtt.Packet {
-	for {
-		frame, rest, err := mqtt.Split(c.in, 0)
-		if err != nil {
-			c.t.Errorf("the broker sent garbage: %v", err)
-			return nil
-		}
-		if frame != nil {
-			p, err := mqtt.Decode(c.version, frame)
-			if err != nil {
-				c.t.Errorf("the broker sent a bad packet: %v: %x", err, frame)
-				return nil
-			}
-			c.in = rest
-			return p
-		}
-		p := make([]byte, 4096)
-		n, err := c.nc.Read(p)
-		c.in = append(slices.Clip(c.in), p[:n]...)
-		if err == io.EOF || err != nil && n == 0 {
-			return nil
-		}
+	p, err := c.wire().TryReceive()
+	if _, bad := errors.AsType[*mqtt.Error](err); bad {
+		c.t.Errorf("the broker sent a bad packet: %v", err)
 	}
+	return p
 }

@@ -64,9 +64,8 @@ func TestRoundWritesOnceForSeveralPublishers(t *testing.T) {
 	}
 	publish("fourth", "t", "d")
 	publish("fifth", "patience", "")
-	var in []byte
 	for _, want := range []string{"a", "b", long, "d"} {
-		if m, ok := next(t, sub, &in).(*mqtt.Publish); !ok || string(m.Payload) != want {
+		if m, ok := next(t, sub).(*mqtt.Publish); !ok || string(m.Payload) != want {
 			t.Errorf("no message %.10s: %+v", want, m)
 		}
 	}
@@ -135,8 +134,7 @@ func TestConnectionsWorkWithoutEventLoops(t *testing.T) {
 	exchange(t, first, &mqtt.Pingreq{})
 	second := dial()
 	exchange(t, second, &mqtt.Connect{ClientID: "id"})
-	var in []byte
-	if d, ok := next(t, first, &in).(*mqtt.Disconnect); !ok || d.Reason != mqtt.SessionTakenOver {
+	if d, ok := next(t, first).(*mqtt.Disconnect); !ok || d.Reason != mqtt.SessionTakenOver {
 		t.Errorf("the first one got %+v", d)
 	}
 	exchange(t, second, &mqtt.Pingreq{})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -25,7 +26,7 @@ func TestPanicInSentEndsOnlyItsConnection(t *testing.T) {
 		bad := dial()
 		bad.begin(clean("bad"))
 		bad.send(&mqtt.Publish{QoS: 1, PacketID: 1, Topic: []byte("t"), Payload: []byte("x")})
-		_ = sub.nc.SetDeadline(time.Now().Add(3 * time.Second))
+		_ = sub.nc.SetDeadline(time.Now().Add(servertest.Timeout))
 		if m, ok := sub.read().(*mqtt.Publish); !ok || string(m.Payload) != "x" {
 			t.Error("the subscriber was never flushed")
 		}
@@ -49,7 +50,7 @@ func TestPanicInSentAtConnackEndsOnlyItsConnection(t *testing.T) {
 		bad := dial()
 		p := clean("bad")
 		bad.send(&p)
-		_ = bad.nc.SetDeadline(time.Now().Add(3 * time.Second))
+		_ = bad.nc.SetDeadline(time.Now().Add(servertest.Timeout))
 		for bad.read() != nil {
 		}
 		if n := b.Stats().Panics; n != 1 {

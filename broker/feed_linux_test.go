@@ -62,11 +62,10 @@ func TestStoreCanAddSessionsWhileTheBrokerRuns(t *testing.T) {
 	}).Append(nil, mqtt.V5)); err != nil {
 		t.Fatal(err)
 	}
-	var in []byte
-	if a, ok := next(t, nc, &in).(*mqtt.Suback); !ok {
+	if a, ok := next(t, nc).(*mqtt.Suback); !ok {
 		t.Errorf("got %+v", a)
 	}
-	if m, ok := next(t, nc, &in).(*mqtt.Publish); !ok || string(m.Payload) != "second" ||
+	if m, ok := next(t, nc).(*mqtt.Publish); !ok || string(m.Payload) != "second" ||
 		!m.Retain {
 		t.Errorf("got %+v", m)
 	}

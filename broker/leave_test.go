@@ -6,12 +6,12 @@ import (
 	"context"
 	"io"
 	"net"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -72,10 +72,9 @@ func TestShutdownWaitsForAWrite(t *testing.T) {
 	layer := <-l.accepted
 	exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
 	exchange(t, nc, &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}})
-	for c := b.registry.find("c").conn.Load(); c.Writing(); {
-		// SUBACK was written, but the writer may not have ended yet
-		runtime.Gosched()
-	}
+	testenv.Until(t, "the writer of SUBACK has ended", func() bool {
+		return !b.registry.find("c").conn.Load().Writing()
+	})
 	layer.stick.Store(true)
 	written := make(chan error, 1)
 	go func() { written <- b.Publish(&store.Message{Topic: "t"}) }()

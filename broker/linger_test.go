@@ -8,12 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -53,9 +54,9 @@ func TestClientThatIsSendingStillReadsTheReason(t *testing.T) {
 					if _, err := nc.Write(k.send[:2000]); err != nil {
 						t.Fatal(err)
 					}
-					for !b.Disconnect("c", mqtt.AdministrativeAction) {
-						runtime.Gosched()
-					}
+					testenv.Until(t, "the client is connected", func() bool {
+						return b.Disconnect("c", mqtt.AdministrativeAction)
+					})
 					k.send = k.send[2000:]
 				}
 				for p := range slices.Chunk(k.send, 64<<10) {
@@ -68,7 +69,7 @@ func TestClientThatIsSendingStillReadsTheReason(t *testing.T) {
 					t.Errorf("got %v, want %v", got, k.want)
 				}
 				_ = nc.Close()
-				waitLingering(b, 0)
+				waitLingering(t, b, 0)
 			})
 		}
 	}
@@ -77,34 +78,25 @@ func TestClientThatIsSendingStillReadsTheReason(t *testing.T) {
 // lastReason reads until the connection ends, and returns the reason code of the last packet.
 func lastReason(t *testing.T, nc net.Conn) (code mqtt.ReasonCode) {
 	t.Helper()
-	p, err := io.ReadAll(nc)
-	if err != nil {
-		t.Errorf("reading ended with %v", err)
-	}
-	for len(p) > 0 {
-		frame, rest, err := mqtt.Split(p, 0)
-		if err != nil || frame == nil {
-			t.Fatalf("%x: %v", p, err)
-		}
-		packet, err := mqtt.Decode(mqtt.V5, frame)
-		if err != nil {
-			t.Fatal(err)
-		}
-		switch packet := packet.(type) {
+	for c := (servertest.Client{Conn: nc, Version: mqtt.V5}); ; {
+		p, err := c.TryReceive()
+		switch p := p.(type) {
 		case *mqtt.Connack:
-			code = packet.Reason
+			code = p.Reason
 		case *mqtt.Disconnect:
-			code = packet.Reason
+			code = p.Reason
+		case nil:
+			if err != io.EOF {
+				t.Errorf("reading ended with %v", err)
+			}
+			return code
 		}
-		p = rest
 	}
-	return code
 }
 
-func waitLingering(b *Broker, n int) {
-	for b.engine.Lingering() != n {
-		runtime.Gosched()
-	}
+func waitLingering(t *testing.T, b *Broker, n int) {
+	t.Helper()
+	testenv.Until(t, "the connections linger", func() bool { return b.engine.Lingering() == n })
 }
 
 // TestLingeringEnds has clients that keep sending, or that do not close the connection. The broker
@@ -124,10 +116,10 @@ func TestLingeringEnds(t *testing.T) {
 				nc := connect()
 				exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
 				b.Disconnect("c", mqtt.AdministrativeAction)
-				waitLingering(b, 1)
-				for b.Stats().Connections != 0 || len(b.Clients()) != 0 { // its session has ended
-					runtime.Gosched()
-				}
+				waitLingering(t, b, 1)
+				testenv.Until(t, "the session has ended", func() bool {
+					return b.Stats().Connections == 0 && len(b.Clients()) == 0
+				})
 				if n := b.engine.Lingering(); n != 1 {
 					t.Errorf("%d linger", n)
 				}
@@ -140,7 +132,7 @@ func TestLingeringEnds(t *testing.T) {
 						break
 					}
 				}
-				waitLingering(b, 0)
+				waitLingering(t, b, 0)
 			})
 		}
 	}
@@ -157,7 +149,7 @@ func TestLingeringEndsWithTheBroker(t *testing.T) {
 			nc := connect()
 			exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
 			b.Disconnect("c", mqtt.AdministrativeAction)
-			waitLingering(b, 1)
+			waitLingering(t, b, 1)
 			if err := b.Shutdown(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -178,24 +170,23 @@ func TestNumberOfLingeringConnectionsIsLimited(t *testing.T) {
 			first := connect()
 			exchange(t, first, &mqtt.Connect{ClientID: "first", CleanStart: true})
 			b.Disconnect("first", mqtt.AdministrativeAction)
-			waitLingering(b, 1)
+			waitLingering(t, b, 1)
 			nc := connect()
 			exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
 			b.Disconnect("c", mqtt.AdministrativeAction)
 			if got := lastReason(t, nc); got != mqtt.AdministrativeAction {
 				t.Errorf("got %v", got)
 			}
-			for {
+			testenv.Until(t, "the socket is closed", func() bool {
 				if n := b.engine.Lingering(); n > 1 {
 					t.Errorf("%d linger", n)
 				}
-				if _, err := nc.Write([]byte{0xc0, 0}); err != nil {
-					if errors.Is(err, os.ErrDeadlineExceeded) {
-						t.Error("the socket stays open")
-					}
-					break
+				_, err := nc.Write([]byte{0xc0, 0})
+				if errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Error("the socket stays open")
 				}
-			}
+				return err != nil
+			})
 		})
 	}
 }

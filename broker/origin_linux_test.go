@@ -42,10 +42,9 @@ func TestInterceptorsAreAskedAboutMessagesOfEachOrigin(t *testing.T) {
 	nc := dial()
 	exchange(t, nc, &mqtt.Connect{ClientID: "sub", CleanStart: true})
 	exchange(t, nc, &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}}})
-	var in []byte
 	arrives := func(topic string) {
 		t.Helper()
-		if m, ok := next(t, nc, &in).(*mqtt.Publish); !ok || string(m.Topic) != topic {
+		if m, ok := next(t, nc).(*mqtt.Publish); !ok || string(m.Topic) != topic {
 			t.Errorf("got %+v, want %s", m, topic)
 		}
 	}

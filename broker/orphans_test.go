@@ -2,12 +2,12 @@ package broker_test
 
 import (
 	"context"
-	"runtime"
 	"sync"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -49,9 +49,7 @@ func TestLongQueueIsPassedOnInParts(t *testing.T) {
 	leave := func(c *client) {
 		n := b.Stats().Connections
 		_ = c.nc.Close()
-		for b.Stats().Connections == n {
-			runtime.Gosched()
-		}
+		testenv.Until(t, "the client is gone", func() bool { return b.Stats().Connections != n })
 	}
 	a, _ := connect(t, l, stored("a"))
 	a.subscribe("$share/g/t")
@@ -67,9 +65,7 @@ func TestLongQueueIsPassedOnInParts(t *testing.T) {
 	if _, ack := connect(t, l, p); ack.SessionPresent {
 		t.Error("the session is still there")
 	}
-	for kept.enqueues() < 2*messages {
-		runtime.Gosched()
-	}
+	testenv.Until(t, "all is enqueued", func() bool { return kept.enqueues() >= 2*messages })
 	if kept.enqueues() > 2*messages || kept.largest > 200 {
 		t.Errorf("%d messages were enqueued, want %d; the largest transaction has %d commands",
 			kept.enqueues(), 2*messages, kept.largest)
@@ -90,9 +86,7 @@ func TestShutdownPassesOnMessagesOfAMember(t *testing.T) {
 	away, _ := connect(t, l, stored("stored"))
 	away.subscribe("$share/g/t")
 	_ = away.nc.Close()
-	for b.Stats().Connections > 0 {
-		runtime.Gosched()
-	}
+	testenv.Until(t, "the client is gone", func() bool { return b.Stats().Connections == 0 })
 	here, _ := connect(t, l, clean("clean"))
 	here.subscribe("$share/g/t")
 	_ = b.Publish(&store.Message{Topic: "t", QoS: 1})

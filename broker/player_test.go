@@ -339,7 +339,7 @@ func (p *player) answer(a mqtt.Packet) {
 	p.link.write(a)
 }
 
-func (l *link) write(p mqtt.Packet) { _, _ = l.c.nc.Write(p.Append(nil, l.version)) }
+func (l *link) write(p mqtt.Packet) { l.c.send(p) }
 
 // read takes what comes until the connection ends.
 func (l *link) read() {

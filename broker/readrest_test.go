@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -165,19 +166,17 @@ func TestTakeoverFirstHandlesWhatTheOldConnectionSent(t *testing.T) {
 				nil {
 				t.Fatal(err)
 			}
-			for !was.EndRequested() {
-				runtime.Gosched()
-			}
+			testenv.Until(t, "the takeover begins", was.EndRequested)
 			close(h.stop)
-			if a, ok := next(t, again, new([]byte)).(*mqtt.Connack); !ok || a.SessionPresent {
+			if a, ok := next(t, again).(*mqtt.Connack); !ok || a.SessionPresent {
 				t.Errorf("the second one got %+v", a)
 			}
 			if n := h.seen("t"); n != 20 {
 				t.Errorf("%d of 20 messages were handled", n)
 			}
 			_ = b.Publish(&messageToEnd)
-			for in := []byte(nil); ; {
-				m, ok := next(t, watch, &in).(*mqtt.Publish)
+			for {
+				m, ok := next(t, watch).(*mqtt.Publish)
 				if !ok || string(m.Topic) == "will" {
 					t.Fatalf("a will of a client that had said goodbye: %+v", m)
 				}
@@ -227,7 +226,7 @@ func TestIdleConnectionGetsSessionTakenOver(t *testing.T) {
 			exchange(t, old, &mqtt.Connect{ClientID: "c", CleanStart: true})
 			again := connect()
 			exchange(t, again, &mqtt.Connect{ClientID: "c"})
-			p, ok := next(t, old, new([]byte)).(*mqtt.Disconnect)
+			p, ok := next(t, old).(*mqtt.Disconnect)
 			if !ok || p.Reason != mqtt.SessionTakenOver {
 				t.Errorf("the old one got %+v", p)
 			}
@@ -241,30 +240,15 @@ func exchange(t *testing.T, nc net.Conn, p mqtt.Packet) {
 	if _, err := nc.Write(p.Append(nil, mqtt.V5)); err != nil {
 		t.Fatal(err)
 	}
-	next(t, nc, new([]byte))
+	next(t, nc)
 }
 
-// next reads a packet. in is what has been read and not returned.
-func next(t *testing.T, nc net.Conn, in *[]byte) mqtt.Packet {
+// next reads a packet.
+func next(t *testing.T, nc net.Conn) mqtt.Packet {
 	t.Helper()
-	for {
-		frame, rest, err := mqtt.Split(*in, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if frame != nil {
-			*in = rest
-			p, err := mqtt.Decode(mqtt.V5, frame)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return p
-		}
-		buf := make([]byte, 4096)
-		n, err := nc.Read(buf)
-		if err != nil {
-			t.Fatal(err)
-		}
-		*in = append(*in, buf[:n]...)
+	p, err := (&servertest.Client{Conn: nc, Version: mqtt.V5}).TryReceive()
+	if err != nil {
+		t.Fatal(err)
 	}
+	return p
 }

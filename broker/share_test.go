@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -66,9 +66,9 @@ func TestNumberOfSharedSubscriptionsOfAClientIsLimited(t *testing.T) {
 			t.Errorf("%d copies, want one for each of the %d groups", got, limit)
 		}
 		_ = c.nc.Close()
-		for b.Stats().SharedSubscriptions > 0 {
-			runtime.Gosched()
-		}
+		testenv.Until(t, "the groups are gone", func() bool {
+			return b.Stats().SharedSubscriptions == 0
+		})
 	}
 }
 
@@ -237,9 +237,7 @@ func TestOfflineMemberThatStoresNothingIsPassedOver(t *testing.T) {
 		c.send(&mqtt.Disconnect{})
 		c.read()
 	}
-	for b.Stats().Connections > 0 {
-		runtime.Gosched()
-	}
+	testenv.Until(t, "the clients are gone", func() bool { return b.Stats().Connections == 0 })
 	for i := range messages {
 		_ = b.Publish(&store.Message{Topic: "t", Payload: []byte(fmt.Sprint(i)), QoS: 1})
 	}

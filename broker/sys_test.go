@@ -3,10 +3,10 @@ package broker_test
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -101,9 +101,9 @@ func TestOnlyBridgesAndUsersPublishTheStateOfABridge(t *testing.T) {
 			}
 			bridge.quiet()
 			_ = bridge.nc.Close()
-			for b.Stats().Sessions > 1 { // the will goes before
-				runtime.Gosched()
-			}
+			testenv.Until(t, "the session ends, after its will", func() bool {
+				return b.Stats().Sessions <= 1
+			})
 			var got []string
 			for _, m := range watch.messages() {
 				got = append(got, string(m.Topic)+string(m.Payload))
@@ -189,9 +189,7 @@ func TestRetainedStateOfABridgeOutlastsIt(t *testing.T) {
 		mqtt.Connect{Version: mqtt.V311, ClientID: "bridge", CleanStart: true, Bridge: true})
 	_ = bridge.publishOn("$SYS/broker/connection/x/state")
 	_ = bridge.nc.Close()
-	for b.Stats().Sessions > 0 {
-		runtime.Gosched()
-	}
+	testenv.Until(t, "the session ends", func() bool { return b.Stats().Sessions == 0 })
 	_ = b.Publish(&store.Message{Topic: "$SYS/broker/uptime", Payload: []byte("1"), Retain: true})
 	watch, _ := connect(t, l, clean("watch"))
 	watch.subscribe("$SYS/#")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -113,9 +114,7 @@ func TestTraceHasThePacketsOfSelectedClientsAlone(t *testing.T) {
 	if p := a2.read(); p != nil {
 		t.Errorf("got %+v after DISCONNECT", p)
 	}
-	for len(b.Clients()) > 2 {
-		other.quiet()
-	}
+	testenv.Until(t, "a2 is gone", func() bool { return len(b.Clients()) <= 2 })
 	if got := r.take(); len(got) < 3 ||
 		!reflect.DeepEqual(got[:3], []string{"a2<CONNECT", "a2>CONNACK", "a2<DISCONNECT"}) {
 		t.Errorf("traced %q", got)

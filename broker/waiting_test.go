@@ -1,12 +1,12 @@
 package broker_test
 
 import (
+	"fmt"
 	"io"
-	"runtime"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -39,14 +39,12 @@ func TestDataThatWaitsForSocketsIsCounted(t *testing.T) {
 		}
 		_ = gone.nc.Close()
 		go func() { _, _ = io.Copy(io.Discard, slow.nc) }()
-		n := b.Stats()
-		for until := time.Now().Add(20 * time.Second); n.PacketsWaiting != 0 ||
-			n.BytesWaiting != 0; n = b.Stats() {
-			if time.Now().After(until) {
-				t.Fatalf("%d packets, %d bytes wait although all is read",
+		testenv.Eventually(t, func() error {
+			if n := b.Stats(); n.PacketsWaiting != 0 || n.BytesWaiting != 0 {
+				return fmt.Errorf("%d packets, %d bytes wait although all is read",
 					n.PacketsWaiting, n.BytesWaiting)
 			}
-			runtime.Gosched()
-		}
+			return nil
+		})
 	})
 }

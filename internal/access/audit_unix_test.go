@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/audit"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // TestReplacingAnAuditLogDoesNotBlockEvents replaces an audit log that writes to a full pipe.
@@ -35,8 +36,7 @@ func TestReplacingAnAuditLogDoesNotBlockEvents(t *testing.T) {
 	}
 	replaced := make(chan error, 1)
 	go func() { replaced <- a.replace(nil) }()
-	for a.On() {
-	}
+	testenv.Until(t, "the log is off", func() bool { return !a.On() })
 	select {
 	case err := <-replaced:
 		t.Errorf("who asks for the log had to wait for the end of the old one: %v", err)

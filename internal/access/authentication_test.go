@@ -137,17 +137,18 @@ func TestOneWrongPasswordFromClosedSocketsIsBanned(t *testing.T) {
 		Password: []byte("wrong"), HasPassword: true,
 	}
 	packet := c.Append(nil, c.Version)
-	for end := time.Now().Add(servertest.Timeout); len(s.Bans()) == 0 && time.Now().Before(end); {
+	testenv.Until(t, "a ban", func() bool {
 		conn, err := net.Dial("unix", s.Addrs()[0].String())
 		if errors.Is(err, syscall.EAGAIN) {
-			continue // more wait than the socket takes
+			return false // more wait than the socket takes
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, _ = conn.Write(packet)
 		_ = conn.Close()
-	}
+		return len(s.Bans()) > 0
+	})
 	if bans := s.Bans(); len(bans) != 1 || bans[0].User != "ann" {
 		t.Errorf("bans %+v", bans)
 	}
@@ -190,7 +191,9 @@ func credentials(t *testing.T, password string) string {
 }
 
 // enhanced is a client that authenticates by SCRAM.
-func enhanced(t *testing.T, s *server, method, user, password string) (net.Conn, mqtt.ReasonCode) {
+func enhanced(
+	t *testing.T, s *server, method, user, password string,
+) (*servertest.Client, mqtt.ReasonCode) {
 	t.Helper()
 	return enhancedAfter(t, s, method, user, password, func() {})
 }
@@ -198,7 +201,7 @@ func enhanced(t *testing.T, s *server, method, user, password string) (net.Conn,
 // enhancedAfter is enhanced, and has something done before it answers the broker.
 func enhancedAfter(
 	t *testing.T, s *server, method, user, password string, before func(),
-) (net.Conn, mqtt.ReasonCode) {
+) (*servertest.Client, mqtt.ReasonCode) {
 	t.Helper()
 	hash := map[string]scram.HashGeneratorFcn{
 		"SCRAM-SHA-256": scram.SHA256, "SCRAM-SHA-512": scram.SHA512,
@@ -212,17 +215,13 @@ func enhancedAfter(
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := net.Dial("unix", s.Addrs()[0].String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
+	conn := servertest.Dial(t, s.Addrs()[0], mqtt.V5)
 	c := mqtt.Connect{Version: mqtt.V5, ClientID: "scram-" + user, CleanStart: true}
 	c.Properties.SetAuthMethod(method)
 	c.Properties.SetAuthData([]byte(first))
-	servertest.Send(t, conn, mqtt.V5, &c)
+	conn.Send(&c)
 	for {
-		switch p := servertest.Receive(t, conn, mqtt.V5).(type) {
+		switch p := conn.Receive().(type) {
 		case *mqtt.Auth:
 			before()
 			next, err := talk.Step(string(p.Properties.AuthData))
@@ -232,7 +231,7 @@ func enhancedAfter(
 			a := mqtt.Auth{Reason: mqtt.ContinueAuthentication}
 			a.Properties.SetAuthMethod(method)
 			a.Properties.SetAuthData([]byte(next))
-			servertest.Send(t, conn, mqtt.V5, &a)
+			conn.Send(&a)
 		case *mqtt.Connack:
 			if p.Reason == mqtt.Success {
 				if _, err := talk.Step(string(p.Properties.AuthData)); err != nil || !talk.Valid() {
@@ -252,7 +251,7 @@ func TestClientsAuthenticateBySCRAM(t *testing.T) {
 	servertest.Write(t, path, credentials(t, "JOE"))
 	cfg := servertest.Configure(t, "auth_scram_file "+path)
 	s := start(t, cfg, nil)
-	var conns []net.Conn
+	var conns []*servertest.Client
 	for _, method := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		conn, code := enhanced(t, s, method, "joe", "JOE")
 		if code != mqtt.Success {
@@ -271,15 +270,15 @@ func TestClientsAuthenticateBySCRAM(t *testing.T) {
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	servertest.Send(t, conns[1], mqtt.V5, &mqtt.Pingreq{})
-	if _, ok := servertest.Receive(t, conns[1], mqtt.V5).(*mqtt.Pingresp); !ok {
+	conns[1].Send(&mqtt.Pingreq{})
+	if _, ok := conns[1].Receive().(*mqtt.Pingresp); !ok {
 		t.Error("a reload that changes nothing disconnects")
 	}
 	servertest.Write(t, path, credentials(t, "NEW"))
 	if err := s.Reload(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if d, ok := servertest.Receive(t, conns[1], mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if d, ok := conns[1].Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized {
 		t.Errorf("joe, whose password changed, got %+v", d)
 	}

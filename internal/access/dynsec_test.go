@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,10 +63,8 @@ func withDynsec(t *testing.T, with string, names ...string) (*config.Config, str
 
 // peer is a client of 5.0.
 type peer struct {
-	t    *testing.T
-	conn net.Conn
-	got  []string // messages
-	id   uint16
+	*servertest.Client
+	t *testing.T
 }
 
 // enter connects a user with the password "secret".
@@ -84,65 +81,33 @@ func enter(t *testing.T, s *server, listener int, user string, keep bool) *peer 
 	if ack.Reason != mqtt.Success {
 		t.Fatalf("%s: %v", user, ack.Reason)
 	}
-	return &peer{t: t, conn: conn}
-}
-
-func (p *peer) send(q mqtt.Packet) {
-	p.t.Helper()
-	if _, err := p.conn.Write(q.Append(nil, mqtt.V5)); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-// next returns the next packet that is no message.
-func (p *peer) next() mqtt.Packet {
-	p.t.Helper()
-	for {
-		q := servertest.Receive(p.t, p.conn, mqtt.V5)
-		m, ok := q.(*mqtt.Publish)
-		if !ok {
-			return q
-		}
-		p.got = append(p.got, string(m.Topic)+" "+string(m.Payload))
-	}
+	return &peer{conn, t}
 }
 
 func (p *peer) subscribe(filter string) mqtt.ReasonCode {
 	p.t.Helper()
-	p.id++
-	p.send(&mqtt.Subscribe{
-		PacketID: p.id, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
-	})
-	ack, ok := p.next().(*mqtt.Suback)
-	if !ok {
-		p.t.Fatalf("no SUBACK for %s", filter)
+	reason, err := p.TrySubscribe(filter, 1)
+	if err != nil {
+		p.t.Fatal(err)
 	}
-	return ack.Reasons[0]
+	return reason
 }
 
 func (p *peer) publish(topic, payload string, retain bool) mqtt.ReasonCode {
 	p.t.Helper()
-	p.id++
-	p.send(&mqtt.Publish{
-		QoS: 1, PacketID: p.id, Topic: []byte(topic), Payload: []byte(payload), Retain: retain,
+	return p.PublishPacket(mqtt.Publish{
+		QoS: 1, Topic: []byte(topic), Payload: []byte(payload), Retain: retain,
 	})
-	ack, ok := p.next().(*mqtt.Ack)
-	if !ok {
-		p.t.Fatalf("no PUBACK for %s", topic)
-	}
-	return ack.Reason
 }
 
 // messages returns what has come.
 func (p *peer) messages() string {
 	p.t.Helper()
-	p.send(&mqtt.Pingreq{})
-	if q := p.next(); q.Type() != mqtt.PINGRESP {
-		p.t.Fatalf("got %+v", q)
+	var got []string
+	for _, m := range p.Ping() {
+		got = append(got, string(m.Topic)+" "+string(m.Payload))
 	}
-	got := strings.Join(p.got, ", ")
-	p.got = nil
-	return got
+	return strings.Join(got, ", ")
 }
 
 // do sends commands, which must succeed.
@@ -159,11 +124,18 @@ func (p *peer) do(commands ...string) {
 	}
 }
 
-func (p *peer) expectDisconnect(want mqtt.ReasonCode) {
+// expectDisconnect returns the messages that come before a DISCONNECT.
+func (p *peer) expectDisconnect(want mqtt.ReasonCode) (messages string) {
 	p.t.Helper()
-	if d, ok := p.next().(*mqtt.Disconnect); !ok || d.Reason != want {
-		p.t.Errorf("got %+v, want DISCONNECT %v", d, want)
+	q := p.Receive()
+	for m, ok := q.(*mqtt.Publish); ok; m, ok = q.(*mqtt.Publish) {
+		messages += string(m.Topic) + " " + string(m.Payload)
+		q = p.Receive()
 	}
+	if d, ok := q.(*mqtt.Disconnect); !ok || d.Reason != want {
+		p.t.Errorf("got %+v, want DISCONNECT %v", q, want)
+	}
+	return messages
 }
 
 func administrator(t *testing.T, s *server) *peer {
@@ -208,8 +180,7 @@ func TestCommandsTakeEffectOnLiveConnections(t *testing.T) {
 		false); code.Failed() {
 		t.Error(code)
 	}
-	admin.expectDisconnect(mqtt.AdministrativeAction)
-	if got := strings.Join(admin.got, ""); !strings.HasSuffix(got,
+	if got := admin.expectDisconnect(mqtt.AdministrativeAction); !strings.HasSuffix(got,
 		dynsec.Topic+`/response {"responses":[{"command":"setClientPassword"}]}`) {
 		t.Errorf("answered by %s", got)
 	}
@@ -230,8 +201,8 @@ func TestQueuedMessagesAreAskedAboutAgain(t *testing.T) {
 		t.Fatal(code)
 	}
 	_ = ann.messages()
-	ann.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: 1})
-	ann.send(&mqtt.Disconnect{})
+	ann.Send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: 1})
+	ann.Send(&mqtt.Disconnect{})
 	if code := admin.publish("a/queued", "for ann", false); code.Failed() {
 		t.Fatal(code)
 	}

@@ -45,8 +45,8 @@ func TestUsersComeFromThePasswordFileAndReloadFollowsIt(t *testing.T) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("bob, whose password changed, got %x, %v", got, err)
 	}
-	servertest.Send(t, ann, mqtt.V311, &mqtt.Pingreq{})
-	if _, ok := servertest.Receive(t, ann, mqtt.V311).(*mqtt.Pingresp); !ok {
+	ann.Send(&mqtt.Pingreq{})
+	if _, ok := ann.Receive().(*mqtt.Pingresp); !ok {
 		t.Error("ann was disconnected")
 	}
 	if _, code := servertest.Login(t, s, "bob", "other"); code != mqtt.Success {

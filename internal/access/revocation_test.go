@@ -1,7 +1,6 @@
 package access_test
 
 import (
-	"net"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -18,8 +17,6 @@ type revocation struct {
 	s    *server
 	cfg  *config.Config
 	path string
-
-	early []string // topics of messages that came before a SUBACK, as they may
 }
 
 // ruled starts a broker with a file of rules: "acl_file" or "rules_file".
@@ -47,7 +44,7 @@ func (r *revocation) change(rules string) {
 }
 
 // client connects with a session that is kept.
-func (r *revocation) client(id string) net.Conn {
+func (r *revocation) client(id string) *servertest.Client {
 	r.t.Helper()
 	c := mqtt.Connect{Version: mqtt.V5, ClientID: id}
 	c.Properties.SetSessionExpiry(1000)
@@ -58,37 +55,19 @@ func (r *revocation) client(id string) net.Conn {
 	return conn
 }
 
-func (r *revocation) sendV5(conn net.Conn, p mqtt.Packet) {
-	r.t.Helper()
-	if _, err := conn.Write(p.Append(nil, mqtt.V5)); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 // subscribe subscribes to filters, and returns the reasons.
-func (r *revocation) subscribe(conn net.Conn, filters ...string) []mqtt.ReasonCode {
+func (r *revocation) subscribe(
+	conn *servertest.Client, filters ...string,
+) (reasons []mqtt.ReasonCode) {
 	r.t.Helper()
-	p := &mqtt.Subscribe{PacketID: 9}
 	for _, f := range filters {
-		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{Filter: f, Options: 1})
-	}
-	r.sendV5(conn, p)
-	for {
-		switch p := servertest.Receive(r.t, conn, mqtt.V5).(type) {
-		case *mqtt.Publish:
-			r.take(conn, p)
-		case *mqtt.Suback:
-			return p.Reasons
-		default:
-			r.t.Fatalf("got %T", p)
+		reason, err := conn.TrySubscribe(f, 1)
+		if err != nil {
+			r.t.Fatal(err)
 		}
+		reasons = append(reasons, reason)
 	}
-}
-
-// take acknowledges a message that came.
-func (r *revocation) take(conn net.Conn, p *mqtt.Publish) {
-	r.early = append(r.early, string(p.Topic))
-	r.sendV5(conn, &mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})
+	return reasons
 }
 
 // publish is the broker's own message, which nobody is asked about.
@@ -102,22 +81,15 @@ func (r *revocation) publish(topic string, retain bool) {
 }
 
 // gets checks the topics of what has arrived, or arrives before the answer to PINGREQ.
-func (r *revocation) gets(conn net.Conn, want ...string) {
+func (r *revocation) gets(conn *servertest.Client, want ...string) {
 	r.t.Helper()
-	r.sendV5(conn, &mqtt.Pingreq{})
-	for {
-		switch p := servertest.Receive(r.t, conn, mqtt.V5).(type) {
-		case *mqtt.Publish:
-			r.take(conn, p)
-		case *mqtt.Pingresp:
-			if !slices.Equal(r.early, want) {
-				r.t.Errorf("got %q, want %q", r.early, want)
-			}
-			r.early = nil
-			return
-		default:
-			r.t.Fatalf("got %T", p)
-		}
+	var got []string
+	for _, p := range conn.Ping() {
+		got = append(got, string(p.Topic))
+		conn.Acknowledge(p)
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -128,9 +100,9 @@ func (r *revocation) subscriptions() int {
 }
 
 // leave ends a connection and waits until the session is on its own.
-func (r *revocation) leave(conn net.Conn) {
+func (r *revocation) leave(conn *servertest.Client) {
 	r.t.Helper()
-	r.sendV5(conn, &mqtt.Disconnect{})
+	conn.Send(&mqtt.Disconnect{})
 	for _, err := conn.Read(make([]byte, 1)); err == nil; _, err = conn.Read(make([]byte, 1)) {
 	}
 }
@@ -219,10 +191,10 @@ func TestARetainedMessageWhoseSourceMayNotPublishIsKeptBack(t *testing.T) {
 	} {
 		r := ruled(t, option, rules[0])
 		source, reader := r.client("source"), r.client("reader")
-		r.sendV5(source, &mqtt.Publish{
+		source.Send(&mqtt.Publish{
 			Topic: []byte("t"), Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true,
 		})
-		ack, ok := servertest.Receive(t, source, mqtt.V5).(*mqtt.Ack)
+		ack, ok := source.Receive().(*mqtt.Ack)
 		if !ok || ack.Reason.Failed() {
 			t.Fatalf("%s: %+v", option, ack)
 		}
@@ -260,7 +232,7 @@ func TestAWillIsAskedAboutWhenItIsPublished(t *testing.T) {
 			// the second one is there when the first one was decided
 			r.s.Broker().Disconnect(id, mqtt.AdministrativeAction)
 		}
-		p, ok := servertest.Receive(t, reader, mqtt.V5).(*mqtt.Publish)
+		p, ok := reader.Receive().(*mqtt.Publish)
 		if !ok || string(p.Topic) != "other" {
 			t.Errorf("%s: got %+v", option, p)
 		}

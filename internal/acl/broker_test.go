@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -26,7 +27,7 @@ func serve(t *testing.T, z *Authorizer) string {
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(l) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
 		defer cancel()
 		if err := b.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown: %v", err)

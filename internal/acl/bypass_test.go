@@ -50,7 +50,7 @@ func onBoth(
 			f.t = t
 			z := New(f.options(""))
 			address := serve(t, z)
-			test(t, f, z, address, dial(t, "tcp", address, named("admin")))
+			test(t, f, z, address, dial(t, address, named("admin")))
 		})
 	}
 }
@@ -74,7 +74,9 @@ func (p *peer) publishAll(topics ...string) {
 // mustRetain publishes a retained message.
 func (p *peer) mustRetain(name string) {
 	p.t.Helper()
-	code := p.publishPacket(&mqtt.Publish{Topic: []byte(name), Retain: true, Payload: []byte("x")})
+	code := p.PublishPacket(mqtt.Publish{
+		Topic: []byte(name), QoS: 1, Retain: true, Payload: []byte("x"),
+	})
 	if code.Failed() {
 		p.t.Fatalf("publish to %s: %v", name, code)
 	}
@@ -83,12 +85,12 @@ func (p *peer) mustRetain(name string) {
 func TestSubscriptionsDoNotBypassTheRules(t *testing.T) {
 	onBoth(t, func(t *testing.T, _ *frontEnd, _ *Authorizer, address string, admin *peer) {
 		admin.mustRetain("secret/retained")
-		joe := dial(t, "tcp", address, named("joe"))
+		joe := dial(t, address, named("joe"))
 		for _, filter := range []string{
 			"#", "+/#", "$share/g/+/shared", "$share/g/#", "secret/retained", "+/a", "secret/+",
 			"$SYS/#",
 		} {
-			joe.subscribe(filter, 1)
+			joe.Subscribe(filter, 1)
 		}
 		admin.publishAll("secret/a", "secret/shared", "open/x", "open")
 		got := joe.received()
@@ -103,11 +105,13 @@ func TestSubscriptionsDoNotBypassTheRules(t *testing.T) {
 
 func TestPublishingDoesNotBypassTheRules(t *testing.T) {
 	onBoth(t, func(t *testing.T, _ *frontEnd, _ *Authorizer, address string, admin *peer) {
-		joe := dial(t, "tcp", address, named("joe"))
-		aliased := &mqtt.Publish{Topic: []byte("secret/b"), Payload: []byte("x"), Retain: true}
+		joe := dial(t, address, named("joe"))
+		aliased := mqtt.Publish{
+			Topic: []byte("secret/b"), QoS: 1, Payload: []byte("x"), Retain: true,
+		}
 		aliased.Properties.SetTopicAlias(1)
 		for _, way := range []string{"with an alias", "by the alias alone"} {
-			if code := joe.publishPacket(aliased); code != mqtt.NotAuthorized {
+			if code := joe.PublishPacket(aliased); code != mqtt.NotAuthorized {
 				t.Errorf("publishing %s is answered by %v", way, code)
 			}
 			aliased.Topic = nil
@@ -125,10 +129,10 @@ func TestPublishingDoesNotBypassTheRules(t *testing.T) {
 		will := named("joe")
 		will.ClientID, will.Will =
 			"other", &mqtt.Will{Topic: "secret/d", Retain: true, Payload: []byte("x")}
-		if _, code := try(t, "tcp", address, will); code != mqtt.NotAuthorized {
+		if _, code := try(t, address, will); code != mqtt.NotAuthorized {
 			t.Errorf("a will is answered by %v", code)
 		}
-		admin.subscribe("#", 1)
+		admin.Subscribe("#", 1)
 		admin.want()
 	})
 }
@@ -148,9 +152,9 @@ func TestNamesOfClientsDoNotBypassTheRules(t *testing.T) {
 		} {
 			c := named(who.user)
 			c.ClientID = who.id
-			p := dial(t, "tcp", address, c)
+			p := dial(t, address, c)
 			for _, filter := range []string{"dev/#", "own/#", "victim/#", "$SYS/#"} {
-				p.subscribe(filter, 1)
+				p.Subscribe(filter, 1)
 			}
 			if code := p.publish("dev/victim/c/x"); code != mqtt.NotAuthorized {
 				t.Errorf("%q@%q publishes to the victim: %v", who.user, who.id, code)
@@ -174,13 +178,13 @@ func TestNULInNamesDoesNotBypassTheRules(t *testing.T) {
 				Username: "joe",
 			},
 		} {
-			if _, code := try(t, "tcp", address, c); code != mqtt.MalformedPacket {
+			if _, code := try(t, address, c); code != mqtt.MalformedPacket {
 				t.Errorf("a NUL in CONNECT is answered by %v", code)
 			}
 		}
-		joe := dial(t, "tcp", address, named("joe"))
-		joe.send(&mqtt.Publish{Topic: []byte("open/\x00/secret"), QoS: 1, PacketID: 1})
-		if d, ok := joe.next().(*mqtt.Disconnect); !ok || !d.Reason.Failed() {
+		joe := dial(t, address, named("joe"))
+		joe.Send(&mqtt.Publish{Topic: []byte("open/\x00/secret"), QoS: 1, PacketID: 1})
+		if d, ok := joe.Receive().(*mqtt.Disconnect); !ok || !d.Reason.Failed() {
 			t.Errorf("a NUL in a topic is answered by %+v", d)
 		}
 	})
@@ -197,20 +201,20 @@ func storedAs(user string) *mqtt.Connect {
 // leave disconnects and waits until the broker has closed the connection.
 func (p *peer) leave(d *mqtt.Disconnect) {
 	p.t.Helper()
-	p.send(d)
-	if _, err := p.conn.Read(make([]byte, 1)); err != io.EOF {
+	p.Send(d)
+	if _, err := p.Read(make([]byte, 1)); err != io.EOF {
 		p.t.Fatalf("the broker answers to DISCONNECT: %v", err)
 	}
 }
 
 func TestQueuedMessagesAreCheckedAgainstNewRules(t *testing.T) {
 	onBoth(t, func(t *testing.T, f *frontEnd, z *Authorizer, address string, admin *peer) {
-		joe := dial(t, "tcp", address, storedAs("joe"))
-		joe.subscribe("open/#", 1)
+		joe := dial(t, address, storedAs("joe"))
+		joe.Subscribe("open/#", 1)
 		joe.leave(&mqtt.Disconnect{})
 		admin.publishAll("open/a", "open/b")
 		z.Set(f.options(f.denyA))
-		joe = dial(t, "tcp", address, storedAs("joe"))
+		joe = dial(t, address, storedAs("joe"))
 		joe.want("open/b")
 		admin.publishAll("open/a", "open/b") // for the stored subscription
 		joe.want("open/b")
@@ -222,7 +226,7 @@ func TestQueuedMessagesAreCheckedAgainstNewRules(t *testing.T) {
 
 func TestRetainedMessagesAreCheckedAgainstNewRules(t *testing.T) {
 	onBoth(t, func(t *testing.T, f *frontEnd, z *Authorizer, address string, admin *peer) {
-		joe := dial(t, "tcp", address, named("joe"))
+		joe := dial(t, address, named("joe"))
 		joe.mustRetain("open/a")
 		admin.mustRetain("open/c")
 		for _, there := range []bool{true, false} { // whether joe, the publisher, is connected
@@ -230,8 +234,8 @@ func TestRetainedMessagesAreCheckedAgainstNewRules(t *testing.T) {
 				z.Set(f.options(denied))
 				other := named("admin")
 				other.ClientID = "reader"
-				reader := dial(t, "tcp", address, other)
-				reader.subscribe("open/#", 1)
+				reader := dial(t, address, other)
+				reader.Subscribe("open/#", 1)
 				got := reader.received()
 				slices.Sort(got)
 				want := []string{"open/a", "open/c"}
@@ -252,16 +256,16 @@ func TestRetainedMessagesAreCheckedAgainstNewRules(t *testing.T) {
 
 func TestWillsAreCheckedAgainstNewRules(t *testing.T) {
 	onBoth(t, func(t *testing.T, f *frontEnd, z *Authorizer, address string, admin *peer) {
-		admin.subscribe("open/#", 1)
+		admin.Subscribe("open/#", 1)
 		for _, denied := range []string{"", f.denyA} {
 			z.Set(f.options(""))
 			c := named("joe")
 			c.Will = &mqtt.Will{Topic: "open/a", QoS: 1, Payload: []byte("x")}
-			joe := dial(t, "tcp", address, c)
+			joe := dial(t, address, c)
 			z.Set(f.options(denied))
 			joe.leave(&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill})
 			// This CONNECT is handled after the end of the first connection.
-			dial(t, "tcp", address, named("joe")).leave(&mqtt.Disconnect{})
+			dial(t, address, named("joe")).leave(&mqtt.Disconnect{})
 			if denied == "" {
 				admin.want("open/a")
 			} else {
@@ -277,22 +281,18 @@ func TestRulesFilesRefuseTooWideSubscriptions(t *testing.T) {
 	z := New(Options{Rules: []*Rules{mustParseRules(t,
 		"deny read topic=open/secret/#\nallow read topic=open/#\nallow connect user!=ghost\ndefault deny connect").Compile()}})
 	address := serve(t, z)
-	joe := dial(t, "tcp", address, named("joe"))
+	joe := dial(t, address, named("joe"))
 	for filter, want := range map[string]mqtt.ReasonCode{
 		"open/a": mqtt.GrantedQoS1, "open/+": mqtt.NotAuthorized, "open/+/x": mqtt.NotAuthorized,
 		"open/#": mqtt.NotAuthorized, "#": mqtt.NotAuthorized,
 		"$share/g/open/#": mqtt.NotAuthorized, "$share/g/open/a": mqtt.GrantedQoS1,
 		"open/secret": mqtt.NotAuthorized,
 	} {
-		joe.id++
-		joe.send(&mqtt.Subscribe{
-			PacketID: joe.id, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
-		})
-		if ack, ok := joe.next().(*mqtt.Suback); !ok || ack.Reasons[0] != want {
-			t.Errorf("%s: %+v, want %v", filter, ack, want)
+		if got, err := joe.TrySubscribe(filter, 1); err != nil || got != want {
+			t.Errorf("%s: %v, %v, want %v", filter, got, err, want)
 		}
 	}
-	if _, code := try(t, "tcp", address, named("ghost")); code != mqtt.NotAuthorized {
+	if _, code := try(t, address, named("ghost")); code != mqtt.NotAuthorized {
 		t.Errorf("ghost connects: %v", code)
 	}
 }

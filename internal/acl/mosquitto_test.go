@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -53,7 +54,7 @@ func (m *mosquitto) connect(c *broker.Client) *peer {
 		p.client.HasUsername == c.HasUsername {
 		return p
 	}
-	p := dial(m.t, "unix", m.socket, &mqtt.Connect{
+	p := dial(m.t, m.socket, &mqtt.Connect{
 		Version: mqtt.V5, CleanStart: true, ClientID: c.ID, HasUsername: c.HasUsername,
 		Username: c.Username,
 	})
@@ -72,16 +73,13 @@ func (m *mosquitto) mayWrite(c *broker.Client, name string) bool {
 func (m *mosquitto) mayRead(c *broker.Client, name string) bool {
 	m.t.Helper()
 	p := m.connect(c)
-	p.subscribe(name, 0)
+	p.Subscribe(name, 0)
 	if reason := m.admin.publish(name); reason != mqtt.Success {
 		m.t.Fatalf("admin may not publish to %q: %v", name, reason)
 	}
 	got := len(p.received()) > 0
-	p.id++
-	p.send(&mqtt.Unsubscribe{PacketID: p.id, Filters: []string{name}})
-	if ack, ok := p.next().(*mqtt.Unsuback); !ok {
-		m.t.Fatalf("unsubscribe from %q: %+v", name, ack)
-	}
+	p.Send(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{name}})
+	servertest.Expect[*mqtt.Unsuback](p.Client)
 	return got
 }
 

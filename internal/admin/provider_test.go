@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 const (
@@ -237,9 +238,10 @@ func TestASessionEndsWhenTheProviderSaysSo(t *testing.T) {
 			p.set(func() { test.change(p) })
 			asked := p.asked("/token")
 			status := 200
-			for status == 200 && (test.ends || p.asked("/token") < asked+1) {
+			testenv.Until(t, "the provider is asked", func() bool {
 				status, _ = d.ask(c, "GET", "/api/v1/me", nil)
-			}
+				return status != 200 || !test.ends && p.asked("/token") > asked
+			})
 			if status, _ = d.ask(c, "GET", "/api/v1/me", nil); (status != 200) != test.ends {
 				t.Errorf("then the status is %d", status)
 			}

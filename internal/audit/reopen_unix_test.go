@@ -6,11 +6,12 @@ import (
 	"bufio"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // TestWriteDoesNotWaitForReopen reopens the log with a pipe. Opening a pipe blocks until another
@@ -27,15 +28,18 @@ func TestWriteDoesNotWaitForReopen(t *testing.T) {
 	}
 	reopened := make(chan error, 1)
 	go func() { reopened <- l.Reopen() }()
-	for l.mu.TryLock() {
-		l.mu.Unlock()
-		runtime.Gosched()
-	}
+	testenv.Until(t, "Reopen has the lock", func() bool {
+		free := l.mu.TryLock()
+		if free {
+			l.mu.Unlock()
+		}
+		return !free
+	})
 	written := make(chan struct{})
 	go func() { l.Write("meanwhile"); close(written) }()
 	select {
 	case <-written:
-	case <-time.After(10 * time.Second):
+	case <-time.After(testenv.Patience):
 		t.Error("Write waits for the file")
 	}
 	pipe, err := os.Open(path)

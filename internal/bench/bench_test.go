@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/listener/websocket"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -117,18 +119,13 @@ func TestOfflineQueuesAreDrained(t *testing.T) {
 			}
 		}
 	}
-	look := time.NewTicker(time.Millisecond) // the broker may still be handling the last DISCONNECT
-	defer look.Stop()
-	for end := time.Now().Add(10 * time.Second); ; <-look.C {
-		s := b.Stats()
-		if s.Sessions == 0 && s.Subscriptions == 0 {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%d sessions and %d subscriptions were left behind",
+	testenv.Eventually(t, func() error { // the broker may still be handling the last DISCONNECT
+		if s := b.Stats(); s.Sessions > 0 || s.Subscriptions > 0 {
+			return fmt.Errorf("%d sessions and %d subscriptions were left behind",
 				s.Sessions, s.Subscriptions)
 		}
-	}
+		return nil
+	})
 }
 
 func TestRetainedMessagesAreRemoved(t *testing.T) {

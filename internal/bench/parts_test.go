@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -262,7 +263,7 @@ func TestCPUTimeIsCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := uint64(1)
-	for start := time.Now(); time.Since(start) < 100*time.Millisecond; {
+	for start := testenv.CPUTime(t); testenv.CPUTime(t)-start < 100*time.Millisecond; {
 		x *= 3
 	}
 	after, err := CPUTime(os.Getpid())

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/client"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -99,12 +99,12 @@ func (s *site) reload(all ...config.Bridge) {
 func (s *site) await(state bridge.State) {
 	s.t.Helper()
 	other := func(b bridge.Status) bool { return b.State != state }
-	for slices.ContainsFunc(s.bridges.List(), other) {
-		if s.t.Context().Err() != nil {
-			s.t.Fatalf("the bridges are %+v", s.bridges.List())
+	testenv.Eventually(s.t, func() error {
+		if all := s.bridges.List(); slices.ContainsFunc(all, other) {
+			return fmt.Errorf("the bridges are %+v, want %v", all, state)
 		}
-		runtime.Gosched()
-	}
+		return nil
+	})
 }
 
 // to returns a bridge to another site.
@@ -253,9 +253,9 @@ func TestACleanSessionForgetsWhatWaits(t *testing.T) {
 		a.expect(fmt.Sprint("t ", n))
 		b.expect(fmt.Sprint("t ", n))
 		b.drop("remote.x")
-		for a.bridges.List()[0].Connections < int64(n+2) {
-			runtime.Gosched()
-		}
+		testenv.Until(t, "the next connection", func() bool {
+			return a.bridges.List()[0].Connections >= int64(n+2)
+		})
 	}
 }
 
@@ -263,12 +263,10 @@ func TestACleanSessionForgetsWhatWaits(t *testing.T) {
 // moment later than the other side.
 func (s *site) awaitEnd(id string) {
 	s.t.Helper()
-	for end := time.Now().Add(servertest.Timeout); time.Now().Before(end); runtime.Gosched() {
-		if session, ok := s.broker.Session(id, ""); !ok || session.Client() == nil {
-			return
-		}
-	}
-	s.t.Errorf("%s is still connected", id)
+	testenv.Until(s.t, "the end of "+id, func() bool {
+		session, ok := s.broker.Session(id, "")
+		return !ok || session.Client() == nil
+	})
 }
 
 func TestAReloadTouchesOnlyWhatHasChanged(t *testing.T) {

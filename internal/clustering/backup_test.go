@@ -8,7 +8,6 @@ import (
 
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/rest"
-	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -32,11 +31,11 @@ func (m *machine) backup() []byte {
 func (m *machine) expectRetained() {
 	m.t.Helper()
 	conn, _ := m.connect("new")
-	servertest.Send(m.t, conn, mqtt.V5, &mqtt.Subscribe{
+	conn.Send(&mqtt.Subscribe{
 		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", Options: 1}},
 	})
-	servertest.Receive(m.t, conn, mqtt.V5)
-	p := servertest.Receive(m.t, conn, mqtt.V5)
+	conn.Receive()
+	p := conn.Receive()
 	if p, ok := p.(*mqtt.Publish); !ok || !p.Retain {
 		m.t.Errorf("got %+v, want the retained message", p)
 	}

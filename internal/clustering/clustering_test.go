@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -145,7 +144,7 @@ func (m *machine) await(other *machine, wanted func(*rest.Node) bool) (id string
 }
 
 // connect connects a client with a stored session.
-func (m *machine) connect(id string) (conn net.Conn, present bool) {
+func (m *machine) connect(id string) (conn *servertest.Client, present bool) {
 	m.t.Helper()
 	p := mqtt.Connect{Version: mqtt.V5, ClientID: id}
 	p.Properties.SetSessionExpiry(3600)
@@ -165,13 +164,13 @@ func (m *machine) connect(id string) (conn net.Conn, present bool) {
 func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present bool) {
 	m.t.Helper()
 	for range 10 {
-		var conn net.Conn
+		var conn *servertest.Client
 		conn, present = m.connect(id)
 		if p != nil {
 			// If this fails, the machine has closed the connection, and its DISCONNECT says why.
-			_, _ = conn.Write(p.Append(nil, mqtt.V5))
+			_ = conn.TrySend(p)
 		}
-		answer = servertest.Receive(m.t, conn, mqtt.V5)
+		answer = conn.Receive()
 		if d, ok := answer.(*mqtt.Disconnect); !ok || d.Reason != mqtt.UseAnotherServer {
 			break
 		}

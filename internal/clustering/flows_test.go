@@ -42,8 +42,8 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 		// a session that is not stored stays at its machine
 		conn, _ := servertest.Connect(t, m.Addrs()[0],
 			mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("pub", i), CleanStart: true})
-		servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a")})
-		if servertest.Receive(t, conn, mqtt.V5).(*mqtt.Ack).Reason == mqtt.Success {
+		conn.Send(&mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a")})
+		if conn.Receive().(*mqtt.Ack).Reason == mqtt.Success {
 			acknowledged++
 		}
 	}

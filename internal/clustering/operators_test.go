@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -50,7 +49,7 @@ func (m *machine) name() string {
 }
 
 // guest connects a client whose session is not stored, so it is served where it connects.
-func (m *machine) guest(id string) net.Conn {
+func (m *machine) guest(id string) *servertest.Client {
 	m.t.Helper()
 	conn, ack := servertest.Connect(m.t, m.Addrs()[0], mqtt.Connect{
 		Version: mqtt.V5, ClientID: id, CleanStart: true,
@@ -96,11 +95,11 @@ func TestAnOperatorActsOnAClientOfAnotherMachine(t *testing.T) {
 
 	var begun trace.Info
 	a.do("POST", "/traces", map[string]any{"client": "lamp"}, &begun)
-	servertest.Send(t, lamp, mqtt.V5, &mqtt.Publish{Topic: []byte("x")})
-	servertest.Receive(t, lamp, mqtt.V5)
+	lamp.Send(&mqtt.Publish{Topic: []byte("x")})
+	lamp.Receive()
 
 	a.do("POST", "/client/disconnect?id=lamp", nil, nil)
-	if p, ok := servertest.Receive(t, lamp, mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if p, ok := lamp.Receive().(*mqtt.Disconnect); !ok ||
 		p.Reason != mqtt.AdministrativeAction {
 		t.Errorf("the client gets %+v", p)
 	}
@@ -208,7 +207,7 @@ func idsOf(all []rest.Client) (ids []string) {
 func TestManyClientsOfAllMachinesAreDisconnected(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
-	var conns []net.Conn
+	var conns []*servertest.Client
 	for i := range 6 {
 		conns = append(conns, []*machine{a, b, c}[i%3].guest(fmt.Sprintf("v-%d", i)))
 	}
@@ -229,7 +228,7 @@ func TestManyClientsOfAllMachinesAreDisconnected(t *testing.T) {
 		t.Errorf("the job is %+v", j)
 	}
 	for _, conn := range conns {
-		if p := servertest.Receive(t, conn, mqtt.V5); p.Type() != mqtt.DISCONNECT {
+		if p := conn.Receive(); p.Type() != mqtt.DISCONNECT {
 			t.Errorf("a client gets %v", p)
 		}
 	}
@@ -251,10 +250,10 @@ func TestSysHasTheNumbersOfTheMachineAndTheirSums(t *testing.T) {
 		{Filter: "$SYS/broker/cluster/clients/connected"},
 		{Filter: "$SYS/broker/cluster/machines/connected"},
 	}
-	servertest.Send(t, conn, mqtt.V5, &mqtt.Subscribe{PacketID: 1, Subscriptions: some})
+	conn.Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: some})
 	seen := map[string]string{}
 	for seen["cluster/clients/connected"] != "4" || seen["cluster/machines/connected"] != "3" {
-		if p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish); ok {
+		if p, ok := conn.Receive().(*mqtt.Publish); ok {
 			name := strings.TrimPrefix(string(p.Topic), "$SYS/broker/")
 			if seen[name] = string(p.Payload); name == "clients/connected" && seen[name] > "1" {
 				t.Errorf("%s clients are connected here", seen[name])
@@ -270,14 +269,14 @@ func TestOperatorsSeeTopicsAndSubscriptionsOfAllMachines(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
 	a.do("GET", "/topics", nil, nil) // messages count from the first question on
-	var conns []net.Conn
+	var conns []*servertest.Client
 	for i, m := range []*machine{b, c} {
 		conn := m.guest(fmt.Sprint("p", i))
-		servertest.Send(t, conn, mqtt.V5, &mqtt.Subscribe{
+		conn.Send(&mqtt.Subscribe{
 			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "y"}},
 		})
-		servertest.Receive(t, conn, mqtt.V5)
-		servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{Topic: []byte("x/1")})
+		conn.Receive()
+		conn.Send(&mqtt.Publish{Topic: []byte("x/1")})
 		conns = append(conns, conn)
 	}
 	var filters struct{ Items []rest.SubscribedFilter }
@@ -322,7 +321,7 @@ func TestOperatorsSeeTopicsAndSubscriptionsOfAllMachines(t *testing.T) {
 
 // tapped lets all clients publish until somebody who watches the topics of this machine has seen a
 // message of each.
-func (m *machine) tapped(conns []net.Conn) {
+func (m *machine) tapped(conns []*servertest.Client) {
 	m.t.Helper()
 	topic := url.Values{"topic": {"tap:z/+"}}
 	stream, err := m.admin.Open(m.t.Context(), "GET", "/events", topic, nil)
@@ -347,7 +346,7 @@ func (m *machine) tapped(conns []net.Conn) {
 		select {
 		case <-again.C:
 			for i, conn := range conns {
-				servertest.Send(m.t, conn, mqtt.V5, &mqtt.Publish{Topic: fmt.Append(nil, "z/", i)})
+				conn.Send(&mqtt.Publish{Topic: fmt.Append(nil, "z/", i)})
 			}
 		case line, open := <-lines:
 			if !open {

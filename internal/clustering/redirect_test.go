@@ -2,7 +2,6 @@ package clustering_test
 
 import (
 	"fmt"
-	"net"
 	"testing"
 
 	"github.com/uniomq/unio/internal/servertest"
@@ -10,7 +9,9 @@ import (
 )
 
 // visit connects a client, and returns the answer. Before MQTT 5.0 its session is stored.
-func (m *machine) visit(id string, v mqtt.Version, expiry uint32) (net.Conn, mqtt.Connack) {
+func (m *machine) visit(
+	id string, v mqtt.Version, expiry uint32,
+) (*servertest.Client, mqtt.Connack) {
 	m.t.Helper()
 	p := mqtt.Connect{Version: v, ClientID: id, CleanStart: v == mqtt.V5 && expiry == 0}
 	if expiry > 0 {
@@ -57,7 +58,7 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 		for _, v := range []mqtt.Version{mqtt.V5, mqtt.V311} {
 			var ack mqtt.Connack
 			for range 10 { // the session may move
-				var conn net.Conn
+				var conn *servertest.Client
 				conn, ack = m.visit(id, v, 3600*uint32(v/mqtt.V5))
 				_ = conn.Close()
 				if ack.Reason != mqtt.UseAnotherServer {
@@ -74,7 +75,8 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 	drain := func() {
 		b.do("POST", "/nodes/"+number+"/drain", map[string]any{"seconds": 0}, nil)
 	}
-	guest := func(wanted func(*mqtt.Connack) bool) net.Conn { // every machine serves such a client
+	// every machine serves such a client
+	guest := func(wanted func(*mqtt.Connack) bool) *servertest.Client {
 		for range 10_000 {
 			conn, ack := home.visit("guest", mqtt.V5, 0)
 			if wanted(&ack) {
@@ -97,7 +99,7 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 	there := guest(func(ack *mqtt.Connack) bool { return ack.Reason == mqtt.Success })
 	defer there.Close()
 	drain()
-	d, ok := servertest.Receive(t, there, mqtt.V5).(*mqtt.Disconnect)
+	d, ok := there.Receive().(*mqtt.Disconnect)
 	if !ok || d.Reason != mqtt.ServerMoved || !elsewhere(&d.Properties) {
 		t.Errorf("the client of a drained machine gets %+v", d)
 	}

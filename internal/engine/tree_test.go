@@ -30,12 +30,12 @@ func TestTheTreeOfSubscriptionsIsPrintedAsMosquittoDoes(t *testing.T) {
 		conn, _ := servertest.Connect(t, l.Addr(),
 			mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: id})
 		for i, filter := range filters {
-			servertest.Send(t, conn, mqtt.V311, &mqtt.Subscribe{
+			conn.Send(&mqtt.Subscribe{
 				PacketID:      uint16(i + 1),
 				Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
 			})
 			for {
-				if _, ok := servertest.Receive(t, conn, mqtt.V311).(*mqtt.Suback); ok {
+				if _, ok := conn.Receive().(*mqtt.Suback); ok {
 					break
 				}
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +28,7 @@ const burst = 100
 
 // pair is a publisher and a subscriber on sockets.
 type pair struct {
-	pub, sub net.Conn
+	pub, sub *servertest.Client
 	packets  []byte // a burst at QoS 0
 }
 
@@ -50,9 +49,7 @@ func newPair(b testing.TB, here, others int) *pair {
 	addr, p := s.listen(), new(pair)
 	p.pub, _ = servertest.Connect(b, addr, mqtt.Connect{Version: mqtt.V5, ClientID: "pub"})
 	p.sub, _ = servertest.Connect(b, addr, mqtt.Connect{Version: mqtt.V5, ClientID: "sub"})
-	servertest.Send(b, p.sub, mqtt.V5,
-		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "plant/1/temp"}}})
-	servertest.Receive(b, p.sub, mqtt.V5)
+	p.sub.Subscribe("plant/1/temp", 0)
 	err := errors.Join(p.pub.SetDeadline(time.Time{}), p.sub.SetDeadline(time.Time{}))
 	if err != nil {
 		b.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -104,13 +105,12 @@ func (s *site) publish(topic, payload string) {
 // until waits until the first action, and the number of its flow's dead letters, are as wanted.
 func (s *site) until(so func(a flows.ActionStatus, dead int) bool) {
 	s.t.Helper()
-	for late := time.Now().Add(time.Minute); ; <-time.After(5 * time.Millisecond) {
-		if f := s.flows.List()[0]; so(f.Actions[0], f.Letters) {
-			return
-		} else if time.Now().After(late) {
-			s.t.Fatalf("%+v", f)
+	testenv.Eventually(s.t, func() error {
+		if f := s.flows.List()[0]; !so(f.Actions[0], f.Letters) {
+			return fmt.Errorf("the flow is %+v", f)
 		}
-	}
+		return nil
+	})
 }
 
 // web is a web server that tells what it has got, and refuses what the test wants.
@@ -335,8 +335,8 @@ action = [{connector = "web"}]
 `, to.URL)
 	s := begin(t, dir, file)
 	conn, _ := servertest.Connect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, ClientID: "c"})
-	servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{Topic: []byte("a"), QoS: 1, PacketID: 1})
-	servertest.Receive(t, conn, mqtt.V5)
+	conn.Send(&mqtt.Publish{Topic: []byte("a"), QoS: 1, PacketID: 1})
+	conn.Receive()
 	s.end()
 	up.Store(true)
 	s = begin(t, dir, file)

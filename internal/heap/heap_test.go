@@ -2,7 +2,6 @@ package heap
 
 import (
 	"log/slog"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -13,9 +12,6 @@ import (
 	"github.com/uniomq/unio/internal/mosqlog"
 	"github.com/uniomq/unio/internal/testenv"
 )
-
-// deadline limits the time that a test waits.
-const deadline = 10 * time.Second
 
 // TestGoMemoryLimitIsSetOnlyIfThePartOwnsTheProcess restores the limit, because other tests run in
 // the same process.
@@ -48,11 +44,7 @@ func TestGoMemoryLimitIsSetOnlyIfThePartOwnsTheProcess(t *testing.T) {
 		if c.owns {
 			seen = func() bool { return debug.SetMemoryLimit(-1) != before }
 		}
-		for end := time.Now().Add(deadline); !seen(); runtime.Gosched() {
-			if time.Now().After(end) {
-				t.Fatalf("%s: memory is not looked at", c.name)
-			}
-		}
+		testenv.Until(t, c.name+" looks at the memory", seen)
 		if err := m.Close(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/httpapi"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -154,13 +154,12 @@ func TestMountPointSeparatesListeners(t *testing.T) {
 	s := serving(t, cfg)
 	conn, _ := servertest.Connect(t, s.Addrs()[0],
 		mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "all"})
-	servertest.Send(t, conn, mqtt.V311,
-		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}}})
-	servertest.Receive(t, conn, mqtt.V311)
+	conn.Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}}})
+	conn.Receive()
 	mounted, _ := servertest.Connect(t, s.Addrs()[1],
 		mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "one"})
-	servertest.Send(t, mounted, mqtt.V311, &mqtt.Publish{Topic: []byte("a"), Payload: []byte("x")})
-	p, ok := servertest.Receive(t, conn, mqtt.V311).(*mqtt.Publish)
+	mounted.Send(&mqtt.Publish{Topic: []byte("a"), Payload: []byte("x")})
+	p, ok := conn.Receive().(*mqtt.Publish)
 	if !ok || string(p.Topic) != "site/a" {
 		t.Errorf("got %+v", p)
 	}
@@ -179,15 +178,6 @@ func TestHTTPConnectionsHaveACountOfTheirOwn(t *testing.T) {
 	cfg.Listeners[1].Protocol, cfg.Listeners[1].MaxHTTPConnections = config.WebSockets, most
 	s := serving(t, cfg)
 	web := s.Addrs()[1]
-	await := func(what string, done func(broker.Stats) bool) {
-		t.Helper()
-		for end := time.Now().Add(servertest.Timeout); !done(
-			s.o.Broker.Stats()); runtime.Gosched() {
-			if time.Now().After(end) {
-				t.Fatalf("%s: %+v", what, s.o.Broker.Stats())
-			}
-		}
-	}
 	var silent []net.Conn
 	dial := func() net.Conn {
 		t.Helper()
@@ -207,8 +197,8 @@ func TestHTTPConnectionsHaveACountOfTheirOwn(t *testing.T) {
 		!strings.Contains(err.Error(), "reset") {
 		t.Errorf("one more: %v", err)
 	}
-	await("the refusal is counted", func(n broker.Stats) bool {
-		return n.RefusedBy[broker.RefuseUnaccepted] == 1
+	testenv.Until(t, "the refusal is counted", func() bool {
+		return s.o.Broker.Stats().RefusedBy[broker.RefuseUnaccepted] == 1
 	})
 	if _, code := servertest.Login(t, s, "", ""); code != mqtt.Success {
 		t.Errorf("MQTT: %v", code)
@@ -216,14 +206,12 @@ func TestHTTPConnectionsHaveACountOfTheirOwn(t *testing.T) {
 	// A place is given back when its connection ends, or is upgraded.
 	_ = silent[0].Close()
 	for i := range 2 * most {
-		for end := time.Now().Add(servertest.Timeout); ; {
+		testenv.Eventually(t, func() error {
 			status, reason, err := servertest.WebLogin(dial(), fmt.Sprint("user", i), "")
-			if err == nil && status == 101 && reason == mqtt.Success {
-				break
+			if err != nil || status != 101 || reason != mqtt.Success {
+				return fmt.Errorf("upgrade %d: status %d, %v, %v", i, status, reason, err)
 			}
-			if time.Now().After(end) {
-				t.Fatalf("upgrade %d: status %d, %v, %v", i, status, reason, err)
-			}
-		}
+			return nil
+		})
 	}
 }

@@ -1,24 +1,39 @@
 package metrics_test
 
 import (
+	"errors"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
-// client is an MQTT 5 client with the functions that a subscriber of $SYS needs. It counts the
-// packets and bytes of its connection.
+// client is an MQTT 5 client that receives in the background, as a subscriber of $SYS must.
 type client struct {
+	*servertest.Client
 	t        testing.TB
-	nc       net.Conn
+	nc       *counted
 	messages chan message // closed when the connection has ended
-	read     atomic.Int64
+}
 
-	mu    sync.Mutex // guards writing and wrote
-	wrote int64
+// counted counts the bytes of a connection.
+type counted struct {
+	net.Conn
+	read, wrote atomic.Int64
+}
+
+func (c *counted) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.read.Add(int64(n))
+	return n, err
+}
+
+func (c *counted) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.wrote.Add(int64(n))
+	return n, err
 }
 
 type message struct {
@@ -31,7 +46,8 @@ type message struct {
 func connect(t testing.TB, nc net.Conn, p mqtt.Connect) *client {
 	t.Helper()
 	p.Version = mqtt.V5
-	c := &client{t: t, nc: nc, messages: make(chan message, 4096)}
+	c := &client{t: t, nc: &counted{Conn: nc}, messages: make(chan message, 4096)}
+	c.Client = &servertest.Client{Conn: c.nc, Version: mqtt.V5}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -65,44 +81,20 @@ func (c *client) publish(topic, payload string, qos byte) {
 }
 
 func (c *client) send(p mqtt.Packet) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n, _ := c.nc.Write(p.Append(nil, mqtt.V5)) // if the connection has ended, messages is closed
-	c.wrote += int64(n)
+	_ = c.TrySend(p) // if the connection has ended, messages is closed
 }
 
 func (c *client) receive() {
 	defer close(c.messages)
-	var in []byte
-	buf := make([]byte, 16<<10)
 	for {
-		n, err := c.nc.Read(buf)
-		c.read.Add(int64(n))
-		in = append(in, buf[:n]...)
-		if in = c.handle(in); err != nil {
+		p, err := c.TryReceive()
+		if _, bad := errors.AsType[*mqtt.Error](err); bad {
+			c.t.Errorf("the broker sent a bad packet: %v", err)
+		}
+		if err != nil {
 			return
 		}
-	}
-}
-
-// handle handles complete packets, and returns the rest of the data.
-func (c *client) handle(in []byte) []byte {
-	for {
-		frame, rest, err := mqtt.Split(in, 0)
-		if err != nil {
-			c.t.Errorf("the broker sent garbage: %v", err)
-			return nil
-		}
-		if frame == nil {
-			return in
-		}
-		p, err := mqtt.Decode(mqtt.V5, frame)
-		if err != nil {
-			c.t.Errorf("the broker sent a bad packet: %v", err)
-			return nil
-		}
 		c.answer(p)
-		in = rest
 	}
 }
 

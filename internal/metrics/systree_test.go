@@ -215,7 +215,8 @@ func TestTrafficIsCounted(t *testing.T) {
 		}
 		pub.publish("nobody", "12345678", 0)
 		synctest.Wait()
-		wrote, read := sub.wrote+pub.wrote, sub.read.Load()+pub.read.Load()
+		wrote := sub.nc.wrote.Load() + pub.nc.wrote.Load()
+		read := sub.nc.read.Load() + pub.nc.read.Load()
 		time.Sleep(interval)
 		x.expect(x.tree(), map[string]string{
 			"messages/received": fmt.Sprint(2 + 1 + 4), // CONNECT, SUBSCRIBE, PUBLISH

@@ -129,7 +129,9 @@ func serve(t *testing.T, lines ...string) (at net.Addr, end func()) {
 	}
 }
 
-func connect(t *testing.T, at net.Addr, v mqtt.Version, id string, expiry uint32) net.Conn {
+func connect(
+	t *testing.T, at net.Addr, v mqtt.Version, id string, expiry uint32,
+) *servertest.Client {
 	t.Helper()
 	p := mqtt.Connect{Version: v, ClientID: id, KeepAlive: 60, CleanStart: true}
 	if v == mqtt.V5 && expiry > 0 {
@@ -140,14 +142,6 @@ func connect(t *testing.T, at net.Addr, v mqtt.Version, id string, expiry uint32
 		t.Fatal(ack.Reason)
 	}
 	return conn
-}
-
-func subscribe(t *testing.T, conn net.Conn, v mqtt.Version, qos byte) {
-	t.Helper()
-	servertest.Send(t, conn, v, &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
-		{Filter: "t", Options: mqtt.SubscribeOptions(qos)},
-	}})
-	servertest.Receive(t, conn, v)
 }
 
 const (
@@ -163,24 +157,24 @@ func TestAMessageHasASpanForEachStepWithinTheTraceOfItsPublisher(t *testing.T) {
 	publisher := connect(t, at, mqtt.V5, "p", 0)
 	new5, old := connect(t, at, mqtt.V5, "new", 0), connect(t, at, mqtt.V311, "old", 0)
 	stored := connect(t, at, mqtt.V5, "stored", 100)
-	subscribe(t, new5, mqtt.V5, 0)
-	subscribe(t, old, mqtt.V311, 0)
-	subscribe(t, stored, mqtt.V5, 1)
+	new5.Subscribe("t", 0)
+	old.Subscribe("t", 0)
+	stored.Subscribe("t", 1)
 
 	m := mqtt.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: []byte("x")}
-	servertest.Send(t, publisher, mqtt.V5, &m) // belongs to no trace
+	publisher.Send(&m) // belongs to no trace
 	m.Properties.AddUser("traceparent", ignored)
-	servertest.Send(t, publisher, mqtt.V5, &m) // its publisher does not want spans
+	publisher.Send(&m) // its publisher does not want spans
 	m.Properties.Reset()
 	m.Properties.AddUser("first", "1")
 	m.Properties.AddUser("traceparent", sampled)
 	m.Properties.AddUser("tracestate", "vendor=1")
-	servertest.Send(t, publisher, mqtt.V5, &m)
+	publisher.Send(&m)
 	var given string
-	for _, conn := range []net.Conn{new5, stored} {
+	for _, conn := range []*servertest.Client{new5, stored} {
 		var got *mqtt.Publish
 		for range 3 {
-			got = servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish)
+			got = conn.Receive().(*mqtt.Publish)
 		}
 		user := got.Properties.User
 		if len(user) != 3 || string(user[0].Name) != "first" ||
@@ -190,8 +184,8 @@ func TestAMessageHasASpanForEachStepWithinTheTraceOfItsPublisher(t *testing.T) {
 		given = string(user[1].Value)
 	}
 	for range 3 {
-		servertest.Receive(t, old, mqtt.V311)
-		servertest.Receive(t, publisher, mqtt.V5)
+		old.Receive()
+		publisher.Receive()
 	}
 	end()
 
@@ -233,12 +227,12 @@ func TestWithoutATraceTheRatioDecides(t *testing.T) {
 	servertest.Write(t, token, "Authorization: Bearer abc\nX-Tenant: 7\n")
 	at, end := serve(t, "otlp_endpoint "+c.URL+"/", "otlp_header_file "+token)
 	old, new5 := connect(t, at, mqtt.V311, "old", 0), connect(t, at, mqtt.V5, "new", 0)
-	subscribe(t, new5, mqtt.V5, 0)
+	new5.Subscribe("t", 0)
 	m := mqtt.Publish{Topic: []byte("$a")}
-	servertest.Send(t, old, mqtt.V311, &m)
+	old.Send(&m)
 	m.Topic = []byte("t")
-	servertest.Send(t, old, mqtt.V311, &m)
-	got := servertest.Receive(t, new5, mqtt.V5).(*mqtt.Publish)
+	old.Send(&m)
+	got := new5.Receive().(*mqtt.Publish)
 	if user := got.Properties.User; len(user) != 1 || string(user[0].Name) != "traceparent" {
 		t.Errorf("got %q", user)
 	}

@@ -33,7 +33,7 @@ func TestABannedClientIsDisconnectedAndStaysAway(t *testing.T) {
 	if b.Disconnected != 1 || b.By == "" || b.ID == "" {
 		t.Errorf("the ban is %+v", b)
 	}
-	if p, ok := servertest.Receive(t, bad, mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if p, ok := bad.Receive().(*mqtt.Disconnect); !ok ||
 		p.Reason != mqtt.AdministrativeAction {
 		t.Errorf("the client got %v", p)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -19,9 +19,12 @@ type job struct {
 // finish waits until a job has ended.
 func (d *desk) finish(j job) job {
 	d.t.Helper()
-	for j.State == "running" {
-		d.do("GET", "/jobs/"+j.ID, nil, &j)
-	}
+	testenv.Until(d.t, "the end of job "+j.ID, func() bool {
+		if j.State == "running" {
+			d.do("GET", "/jobs/"+j.ID, nil, &j)
+		}
+		return j.State != "running"
+	})
 	return j
 }
 
@@ -44,11 +47,11 @@ func TestManyRetainedMessagesAreDeletedAndRestored(t *testing.T) {
 	conn := d.connect("a")
 	const all = 8000
 	for i := range all {
-		servertest.Send(t, conn, mqtt.V5, &mqtt.Publish{
+		conn.Send(&mqtt.Publish{
 			Topic: fmt.Appendf(nil, "home/%d/state", i), Payload: []byte("on"), Retain: true,
 		})
 	}
-	d.publish(conn, "other", "") // what was sent before it is handled
+	conn.Publish("other", "", 1) // what was sent before it is handled
 	if n := d.countRetained("home/#"); n != all {
 		t.Fatalf("%d messages are retained", n)
 	}
@@ -128,9 +131,9 @@ func TestWhoGetsAMessage(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	a, b := d.connect("a"), d.connect("b")
-	d.subscribe(a, "home/+/light")
-	d.subscribe(b, "$share/g/home/#")
-	d.subscribe(b, "other")
+	a.Subscribe("home/+/light", 1)
+	b.Subscribe("$share/g/home/#", 1)
+	b.Subscribe("other", 1)
 	var filters struct {
 		Items []struct {
 			Filter      string
@@ -167,7 +170,7 @@ func TestTopicsAreATree(t *testing.T) {
 	}
 	d.do("GET", "/topics", nil, &page, "prefix", "home/") // from now on the tree is fed
 	conn := d.connect("a")
-	d.publish(conn, "home/a", "on")
+	conn.Publish("home/a", "on", 1)
 	for len(page.Items) == 0 { // until the tree has got it
 		d.do("GET", "/topics", nil, &page, "prefix", "home/")
 	}

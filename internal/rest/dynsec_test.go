@@ -44,7 +44,7 @@ func TestAnOperatorChangesDynamicSecurityAndItsClientsNotice(t *testing.T) {
 	}
 	command(map[string]any{"command": "createRole", "rolename": "guest"})
 	command(map[string]any{"command": "addClientRole", "username": "ann", "rolename": "guest"})
-	p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Disconnect)
+	p, ok := conn.Receive().(*mqtt.Disconnect)
 	if !ok || p.Reason != mqtt.AdministrativeAction {
 		t.Errorf("got %v", p)
 	}

@@ -2,17 +2,17 @@ package rest_test
 
 import (
 	"encoding/json"
-	"net"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -32,25 +32,25 @@ func withFlows(t *testing.T, file string) *desk {
 // shows asks until the answer has a text, and returns the answer.
 func (d *desk) shows(path, want string) string {
 	d.t.Helper()
-	for late := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
-		var got json.RawMessage
-		if d.do("GET", path, nil, &got); strings.Contains(string(got), want) {
-			return string(got)
-		} else if time.Now().After(late) {
-			d.t.Fatalf("%s has no %s: %s", path, want, got)
+	var got json.RawMessage
+	testenv.Eventually(d.t, func() error {
+		if d.do("GET", path, nil, &got); !strings.Contains(string(got), want) {
+			return fmt.Errorf("%s has no %s: %s", path, want, got)
 		}
-	}
+		return nil
+	})
+	return string(got)
 }
 
 // gets expects messages as "TOPIC PAYLOAD", acknowledges them, and returns the last one.
-func (d *desk) gets(conn net.Conn, all ...string) (p *mqtt.Publish) {
+func (d *desk) gets(conn *servertest.Client, all ...string) (p *mqtt.Publish) {
 	d.t.Helper()
 	for _, want := range all {
-		p = servertest.Receive(d.t, conn, mqtt.V5).(*mqtt.Publish)
+		p = conn.Receive().(*mqtt.Publish)
 		if got := string(p.Topic) + " " + string(p.Payload); got != want {
 			d.t.Fatalf("got %s, want %s", got, want)
 		}
-		servertest.Send(d.t, conn, mqtt.V5, &mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})
+		conn.Acknowledge(p)
 	}
 	return p
 }
@@ -65,12 +65,12 @@ func TestAFlowOfAnOperatorHasTheRightsOfItsUser(t *testing.T) {
 	d := withFlows(t, "")
 	d.setFlow("f", `SELECT payload FROM "in/#"`, flows.Keys{"topic": "out/${payload}"})
 	sub, pub := d.connect("sub"), d.connect("pub")
-	d.subscribe(sub, "out/#")
+	sub.Subscribe("out/#", 1)
 	if err := d.Broker().Publish(&store.Message{Topic: "in/secret", QoS: 1}); err != nil {
 		t.Fatal(err)
 	}
-	d.publish(pub, "in", "secret")
-	d.publish(pub, "in", "x")
+	pub.Publish("in", "secret", 1)
+	pub.Publish("in", "x", 1)
 	d.gets(sub, `out/x {"payload":"x"}`)
 	d.shows("/flows", `"dead_letters":1`)
 	d.shows("/flows", `"dropped":{"not_authorized":1}`)
@@ -117,7 +117,7 @@ func TestAConnectorOfAnOperatorIsConfinedAndKeepsItsSecret(t *testing.T) {
 	keys := flows.Keys{"type": "http", "url": web.URL + "/hush", "token": "hush"}
 	d.do("PUT", "/connectors/web", keys, nil)
 	d.setFlow("f", `SELECT * FROM "a"`, flows.Keys{"connector": "web"})
-	d.publish(d.connect("pub"), "a", "x")
+	d.connect("pub").Publish("a", "x", 1)
 	d.shows("/flows/f/trace", "unless flow_allow_hosts has it")
 	keys["url"] = strings.Replace(web.URL, "127.0.0.1", "localhost", 1) + "/hush"
 	d.do("PUT", "/connectors/web", keys, nil)
@@ -132,17 +132,20 @@ func TestEventsAreASourceOfFlows(t *testing.T) {
 	t.Parallel()
 	d := withFlows(t, "")
 	sub := d.connect("sub")
-	d.subscribe(sub, "out")
+	sub.Subscribe("out", 1)
 	d.setFlow("f", `SELECT * FROM "$events/#", "$events/client_connected"`,
 		flows.Keys{"topic": "out", "qos": 1, "payload": "${event} ${clientid} ${topic}"})
 	c := d.connect("c")
 	d.gets(sub, "out client.connack c undefined", "out client.connected c undefined")
-	d.publish(c, "$events/client/connected", `{"event":"made up"}`)
-	d.publish(c, "a/secret", "")
+	c.Publish("$events/client/connected", `{"event":"made up"}`, 1)
+	c.Publish("a/secret", "", 1)
 	d.gets(sub, "out client.check_authz_complete c a/secret", "out message.dropped c a/secret")
-	d.subscribe(c, "t")
+	c.Subscribe("t", 1)
 	d.gets(sub, "out session.subscribed c t")
-	d.publish(sub, "nobody", "") // no event is about the results, so the next packet is PUBACK
+	sub.Publish("nobody", "", 1)
+	if early := sub.Ping(); len(early) > 0 {
+		t.Errorf("an event is about the results: %+v", early[0])
+	}
 	if err := d.Broker().Publish(&store.Message{Topic: "t", QoS: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +162,7 @@ profile = "aws"
 sql = "SELECT clientId, eventType FROM '$aws/events/presence/+/c'"
 action = [{topic = "out"}]`)
 	sub := d.connect("sub")
-	d.subscribe(sub, "out")
+	sub.Subscribe("out", 1)
 	_ = d.connect("c").Close()
 	d.gets(sub, `out {"clientId":"c","eventType":"connected"}`,
 		`out {"clientId":"c","eventType":"disconnected"}`)
@@ -181,27 +184,26 @@ e = {sql = "SELECT VALUE schema_decode('proto', payload) FROM 'v/end'", transfor
 sql = "SELECT validation, topic, payload FROM '$events/schema_validation_failed'"
 action = [{topic = "told"}]`)
 	sub, pub, told := d.connect("sub"), d.connect("pub"), d.connect("told")
-	d.subscribe(sub, "v/#")
-	d.subscribe(sub, "$invalid/#")
-	d.subscribe(told, "told")
-	servertest.Send(t, pub, mqtt.V5,
-		&mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("v/reject"), Payload: []byte("{}")})
-	if a := servertest.Receive(t, pub, mqtt.V5).(*mqtt.Ack); a.Reason != mqtt.PayloadFormatInvalid {
+	sub.Subscribe("v/#", 1)
+	sub.Subscribe("$invalid/#", 1)
+	told.Subscribe("told", 1)
+	pub.Send(&mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("v/reject"), Payload: []byte("{}")})
+	if a := pub.Receive().(*mqtt.Ack); a.Reason != mqtt.PayloadFormatInvalid {
 		t.Errorf("got %v", a.Reason)
 	}
 	d.gets(told, `told {"validation":"a","topic":"v/reject","payload":"{}"}`)
 	d.shows("/validations", "missing property 'n'")
 	for _, name := range []string{"v/drop", "v/redirect", "v/tag"} {
-		d.publish(pub, name, "bad")
+		pub.Publish(name, "bad", 1)
 	}
 	if p := d.gets(sub, "$invalid/v/redirect bad", "v/tag bad"); len(p.Properties.User) != 1 {
 		t.Errorf("no tag: %+v", p.Properties)
 	}
-	d.publish(pub, "v/reject", `{"n":1}`)
-	d.publish(pub, "v/end", "\x08\x05")
+	pub.Publish("v/reject", `{"n":1}`, 1)
+	pub.Publish("v/end", "\x08\x05", 1)
 	d.gets(sub, `v/reject {"n":1}`, `v/end {"n":5}`)
-	servertest.Send(t, pub, mqtt.V5, &mqtt.Publish{Topic: []byte("v/end"), Payload: []byte("bad")})
-	if p := servertest.Receive(t, pub, mqtt.V5); p.(*mqtt.Disconnect).Reason != 0x99 {
+	pub.Send(&mqtt.Publish{Topic: []byte("v/end"), Payload: []byte("bad")})
+	if p := pub.Receive(); p.(*mqtt.Disconnect).Reason != 0x99 {
 		t.Errorf("got %+v", p)
 	}
 }
@@ -214,7 +216,7 @@ func TestBirthsOfSparkplugAreKeptIfTheRulesAllowIt(t *testing.T) {
 		"spBv1.0/open/NBIRTH/n": true, "spBv1.0/open/DBIRTH/n/d": true,
 		"spBv1.0/open/NDATA/n": false, "spBv1.0/closed/NBIRTH/n": false,
 	} {
-		d.publish(pub, name, "birth")
+		pub.Publish(name, "birth", 1)
 		if m := d.Broker().Retained().Get("$sparkplug/certificates/" + name); m != nil != kept {
 			t.Errorf("%s: %v", name, m)
 		}

@@ -3,18 +3,17 @@ package rest_test
 import (
 	"encoding/json"
 	"errors"
-	"net"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/adminclient"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -63,7 +62,7 @@ func (d *desk) client(key string) *adminclient.Client {
 }
 
 // connect connects a client by MQTT 5. Its session lasts for an hour.
-func (d *desk) connect(id string) net.Conn {
+func (d *desk) connect(id string) *servertest.Client {
 	d.t.Helper()
 	p := mqtt.Connect{Version: mqtt.V5, ClientID: id}
 	p.Properties.SetSessionExpiry(3600)
@@ -72,28 +71,6 @@ func (d *desk) connect(id string) net.Conn {
 		d.t.Fatalf("%s is refused: %v", id, ack.Reason)
 	}
 	return conn
-}
-
-// subscribe subscribes at QoS 1.
-func (d *desk) subscribe(conn net.Conn, filter string) {
-	d.t.Helper()
-	servertest.Send(d.t, conn, mqtt.V5, &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
-	})
-	if p := servertest.Receive(d.t, conn, mqtt.V5); p.Type() != mqtt.SUBACK {
-		d.t.Fatalf("got %v", p)
-	}
-}
-
-// publish publishes at QoS 1.
-func (d *desk) publish(conn net.Conn, topic, payload string) {
-	d.t.Helper()
-	servertest.Send(d.t, conn, mqtt.V5, &mqtt.Publish{
-		PacketID: 9, QoS: 1, Topic: []byte(topic), Payload: []byte(payload),
-	})
-	if p := servertest.Receive(d.t, conn, mqtt.V5); p.Type() != mqtt.PUBACK {
-		d.t.Fatalf("got %v", p)
-	}
 }
 
 // do sends a request, and fails if the broker refuses it. The query has names and values.
@@ -186,15 +163,12 @@ func TestClientsAreListedPageByPage(t *testing.T) {
 // away waits until the client is not connected any more, and returns its row.
 func (d *desk) away(id string) client {
 	d.t.Helper()
-	for end := time.Now().Add(servertest.Timeout); time.Now().Before(end); {
-		var p page
+	var p page
+	testenv.Until(d.t, id+" is offline", func() bool {
 		d.do("GET", "/clients", nil, &p, "id", id, "state", "offline")
-		if len(p.Items) > 0 {
-			return p.Items[0]
-		}
-	}
-	d.t.Fatalf("%s stays connected", id)
-	panic("not reached")
+		return len(p.Items) > 0
+	})
+	return p.Items[0]
 }
 
 func TestAListSaysWhyAClientHasLeft(t *testing.T) {
@@ -205,7 +179,7 @@ func TestAListSaysWhyAClientHasLeft(t *testing.T) {
 	d.connect("left")
 	_, _ = kicked, old
 	d.do("POST", "/client/disconnect", nil, nil, "id", "kicked")
-	if p, ok := servertest.Receive(t, kicked, mqtt.V5).(*mqtt.Disconnect); !ok ||
+	if p, ok := kicked.Receive().(*mqtt.Disconnect); !ok ||
 		p.Reason != mqtt.AdministrativeAction {
 		t.Errorf("the client got %v", p)
 	}
@@ -222,14 +196,14 @@ func TestAnOperatorChangesASession(t *testing.T) {
 	d := start(t, nil)
 	a, b := d.connect("a"), d.connect("b")
 	d.do("PUT", "/client/subscription", map[string]any{"filter": "x/#", "qos": 1}, nil, "id", "a")
-	d.publish(b, "x/1", "one")
-	p, ok := servertest.Receive(t, a, mqtt.V5).(*mqtt.Publish)
+	b.Publish("x/1", "one", 1)
+	p, ok := a.Receive().(*mqtt.Publish)
 	if !ok || string(p.Payload) != "one" {
 		t.Fatalf("got %v", p)
 	}
 	_ = a.Close()
 	d.away("a")
-	d.publish(b, "x/2", "two")
+	b.Publish("x/2", "two", 1)
 	var queue struct {
 		Items []struct {
 			Topic, State string
@@ -259,9 +233,9 @@ func TestAPayloadNeedsItsScope(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	a, b := d.connect("a"), d.connect("b")
-	d.subscribe(a, "x")
+	a.Subscribe("x", 1)
 	_ = a.Close()
-	d.publish(b, "x", "secret")
+	b.Publish("x", "secret", 1)
 	for scope, size := range map[string]int{"clients:read": 0, "*": 6} {
 		c := d.operator
 		if scope != "*" {

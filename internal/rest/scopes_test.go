@@ -73,7 +73,7 @@ func TestNoRequestIsAnErrorOfTheBroker(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	conn := d.connect("a")
-	d.subscribe(conn, "a/#")
+	conn.Subscribe("a/#", 1)
 	all, schemas := d.describe()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -18,12 +18,12 @@ func TestAnOperatorPublishes(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	conn := d.connect("a")
-	d.subscribe(conn, "x/#")
+	conn.Subscribe("x/#", 1)
 	d.do("POST", "/publish", map[string]any{
 		"topic": "x/y", "text": "hello", "content_type": "text/plain",
 		"user_properties": [][2]string{{"by", "me"}},
 	}, nil)
-	p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish)
+	p, ok := conn.Receive().(*mqtt.Publish)
 	if !ok || string(p.Payload) != "hello" || string(p.Properties.ContentType) != "text/plain" {
 		t.Errorf("got %v", p)
 	}
@@ -126,12 +126,12 @@ func TestProblemsNameTheirClient(t *testing.T) {
 		_ = d.connect("restless").Close()
 	}
 	conn := d.connect("slow")
-	d.subscribe(conn, "x")
+	conn.Subscribe("x", 1)
 	_ = conn.Close()
 	d.away("slow")
 	other := d.connect("other")
 	for range 12 {
-		d.publish(other, "x", "")
+		other.Publish("x", "", 1)
 	}
 	var found struct {
 		Items []struct {

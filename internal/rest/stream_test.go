@@ -79,7 +79,7 @@ func TestATraceIsReadAndFollowed(t *testing.T) {
 	var info struct{ ID int }
 	d.do("POST", "/traces", map[string]any{"client": "a", "payload": 10}, &info)
 	next := d.watch("topics", "trace:1")
-	d.publish(conn, "x/y", "secret")
+	conn.Publish("x/y", "secret", 1)
 	if data := next("trace"); !strings.Contains(data, "x/y") {
 		t.Errorf("the stream says %s", data)
 	}

@@ -33,7 +33,7 @@ func TestAnOperatorChangesTheUsersOfAPasswordFile(t *testing.T) {
 		if code != mqtt.Success {
 			t.Fatalf("%s: %v", name, code)
 		}
-		conns[name] = func() mqtt.Packet { return servertest.Receive(t, conn, mqtt.V5) }
+		conns[name] = func() mqtt.Packet { return conn.Receive() }
 	}
 	user := map[string]string{"file": path, "name": "ann", "password": "quite another"}
 	d.do("PUT", "/users", user, nil)

@@ -19,7 +19,7 @@ import (
 
 // visit opens the way for MQTT in a browser, by a URL or, if that is empty, by the Unix socket. It
 // returns the status of the answer if the broker refuses it.
-func (d *desk) visit(url, listener string, headers ...string) (net.Conn, int) {
+func (d *desk) visit(url, listener string, headers ...string) (*servertest.Client, int) {
 	d.t.Helper()
 	o := &websocket.DialOptions{Subprotocols: []string{"mqtt"}, HTTPHeader: http.Header{}}
 	for i := 0; i < len(headers); i += 2 {
@@ -41,43 +41,39 @@ func (d *desk) visit(url, listener string, headers ...string) (net.Conn, int) {
 		_ = answer.Body.Close()
 		return nil, answer.StatusCode
 	}
-	d.t.Cleanup(func() { _ = c.CloseNow() })
-	return websocket.NetConn(d.t.Context(), c, websocket.MessageBinary), 0
+	conn := websocket.NetConn(d.t.Context(), c, websocket.MessageBinary)
+	visitor := servertest.NewClient(d.t, conn, mqtt.V5)
+	d.t.Cleanup(func() { _ = c.CloseNow() }) // before Close, which would wait for an answer
+	return visitor, 0
 }
 
 // enter sends CONNECT, and returns the reason in CONNACK.
-func enter(t *testing.T, conn net.Conn, user, password string) mqtt.ReasonCode {
-	t.Helper()
-	servertest.Send(t, conn, mqtt.V5, &mqtt.Connect{
-		Version: mqtt.V5, CleanStart: true, ClientID: "visitor", HasUsername: true,
-		Username: user, HasPassword: true, Password: []byte(password),
-	})
-	ack, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Connack)
-	if !ok {
-		t.Fatal("no CONNACK")
-	}
-	return ack.Reason
+func enter(conn *servertest.Client, user, password string) mqtt.ReasonCode {
+	return conn.Connect(mqtt.Connect{
+		CleanStart: true, ClientID: "visitor", HasUsername: true, Username: user,
+		HasPassword: true, Password: []byte(password),
+	}).Reason
 }
 
 func TestAnOperatorMeetsTheRulesOfAListener(t *testing.T) {
 	t.Parallel()
 	d, _ := withUsers(t)
 	conn, _ := d.visit("", "")
-	if code := enter(t, conn, "ann", "guess"); code != mqtt.NotAuthorized {
+	if code := enter(conn, "ann", "guess"); code != mqtt.NotAuthorized {
 		t.Errorf("a wrong password: %v", code)
 	}
 	conn, _ = d.visit("", d.Addrs()[0].String())
-	if code := enter(t, conn, "ann", "secret"); code != mqtt.Success {
+	if code := enter(conn, "ann", "secret"); code != mqtt.Success {
 		t.Fatalf("ann: %v", code)
 	}
-	d.subscribe(conn, "x")
+	conn.Subscribe("x", 1)
 	d.do("POST", "/publish", map[string]any{"topic": "x", "text": "hello"}, nil)
-	p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish)
+	p, ok := conn.Receive().(*mqtt.Publish)
 	if !ok || string(p.Payload) != "hello" {
 		t.Errorf("got %v", p)
 	}
 	d.do("DELETE", "/client", nil, nil, "id", "visitor")
-	if p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Disconnect); !ok {
+	if p, ok := conn.Receive().(*mqtt.Disconnect); !ok {
 		t.Errorf("the client is not like others: %v", p)
 	}
 	var record struct{ Items []struct{ Operation string } }
@@ -130,7 +126,7 @@ func TestABrowserHasTheAddressOfItsOperator(t *testing.T) {
 	if conn == nil {
 		t.Fatalf("status %d", status)
 	}
-	if code := enter(t, conn, "ann", ""); code != mqtt.Success {
+	if code := enter(conn, "ann", ""); code != mqtt.Success {
 		t.Fatal(code)
 	}
 	var c struct{ Address string }

@@ -3,10 +3,10 @@ package rest_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -27,18 +27,17 @@ func TestEachEndHasItsReasonAndItsSide(t *testing.T) {
 	_ = d.connect("gone").Close()
 	silent, _ := servertest.Connect(t, d.Addrs()[0],
 		mqtt.Connect{Version: mqtt.V5, ClientID: "silent", KeepAlive: 1})
-	if p, ok := servertest.Receive(t, silent, mqtt.V5).(*mqtt.Disconnect); !ok {
+	if p, ok := silent.Receive().(*mqtt.Disconnect); !ok {
 		t.Errorf("the silent client got %v", p)
 	}
 	denied := d.connect("denied")
-	servertest.Send(t, denied, mqtt.V5,
-		&mqtt.Publish{PacketID: 9, QoS: 1, Topic: []byte("secret")})
-	servertest.Receive(t, denied, mqtt.V5)
+	denied.Send(&mqtt.Publish{PacketID: 9, QoS: 1, Topic: []byte("secret")})
+	denied.Receive()
 	for i, filter := range []string{"open/1", "open/2"} {
-		servertest.Send(t, denied, mqtt.V5, &mqtt.Subscribe{
+		denied.Send(&mqtt.Subscribe{
 			PacketID: uint16(i + 1), Subscriptions: []mqtt.Subscription{{Filter: filter}},
 		})
-		servertest.Receive(t, denied, mqtt.V5)
+		denied.Receive()
 	}
 	for _, want := range []struct{ client, event, cause, by string }{
 		{"kicked", "disconnected", "administrative_action", "broker"},
@@ -52,12 +51,10 @@ func TestEachEndHasItsReasonAndItsSide(t *testing.T) {
 			Items []struct{ Cause, By, Reason string }
 		}
 		// the end of a connection is told a moment later
-		for end := time.Now().Add(servertest.Timeout); len(found.Items) == 0; {
+		testenv.Until(t, want.client+" is "+want.event, func() bool {
 			d.do("GET", "/timeline", nil, &found, "client", want.client, "event", want.event)
-			if time.Now().After(end) {
-				t.Fatalf("%s has no event %s", want.client, want.event)
-			}
-		}
+			return len(found.Items) > 0
+		})
 		e := found.Items[0]
 		if e.Cause != want.cause || e.By != want.by || e.Reason == "" {
 			t.Errorf("%s: %+v; want %+v", want.client, e, want)
@@ -76,7 +73,7 @@ func TestTheLongestNamesFitIntoARequest(t *testing.T) {
 	d.do("GET", "/client", nil, nil, "id", name)
 	d.do("GET", "/subscriptions", nil, nil, "topic", name)
 	d.do("POST", "/publish", map[string]any{"topic": name, "text": "x", "retain": true}, nil)
-	if p, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Publish); !ok || len(p.Topic) != 65535 {
+	if p, ok := conn.Receive().(*mqtt.Publish); !ok || len(p.Topic) != 65535 {
 		t.Errorf("got %v", p.Type())
 	}
 	d.do("GET", "/retained/message", nil, nil, "topic", name)

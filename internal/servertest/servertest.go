@@ -6,17 +6,18 @@ package servertest
 import (
 	"bufio"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -64,11 +65,14 @@ func Configure(t testing.TB, lines ...string) *config.Config {
 // they are written by a goroutine.
 func Audited(t testing.TB, path string, n int) []string {
 	t.Helper()
-	for end := time.Now().Add(Timeout); ; runtime.Gosched() {
-		if all := events(t, path); len(all) >= n || time.Now().After(end) {
-			return all
+	var all []string
+	testenv.Eventually(t, func() error {
+		if all = events(t, path); len(all) < n {
+			return fmt.Errorf("the audit log has %q, want %d events", all, n)
 		}
-	}
+		return nil
+	})
+	return all
 }
 
 // events returns what an audit log has, as Audited does, but for a line that is not at its end.
@@ -146,36 +150,4 @@ func WebLogin(
 	var head [2 + 2 + 1 + 1]byte // of the frame; type and length; flags; reason
 	_, err = io.ReadFull(r, head[:])
 	return a.StatusCode, mqtt.ReasonCode(head[len(head)-1]), err
-}
-
-// Send writes one packet.
-func Send(t testing.TB, conn net.Conn, v mqtt.Version, p mqtt.Packet) {
-	t.Helper()
-	if _, err := conn.Write(p.Append(nil, v)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// Receive reads one packet, and nothing beyond it.
-func Receive(t testing.TB, conn net.Conn, v mqtt.Version) mqtt.Packet {
-	t.Helper()
-	var in []byte
-	for b := make([]byte, 1); ; {
-		if _, err := io.ReadFull(conn, b); err != nil {
-			t.Fatal(err)
-		}
-		in = append(in, b...)
-		frame, _, err := mqtt.Split(in, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if frame == nil {
-			continue
-		}
-		p, err := mqtt.Decode(v, frame)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p
-	}
 }

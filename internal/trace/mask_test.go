@@ -48,12 +48,12 @@ func TestNoFormatHasASecret(t *testing.T) {
 	p = mqtt.Connect{Version: mqtt.V5, ClientID: "auth"}
 	p.Properties.SetAuthMethod("echo")
 	p.Properties.SetAuthData([]byte(secret))
-	conn := dial(t, at)
-	servertest.Send(t, conn, mqtt.V5, &p)
-	servertest.Receive(t, conn, mqtt.V5)
+	conn := servertest.Dial(t, at, mqtt.V5)
+	conn.Send(&p)
+	conn.Receive()
 	a := mqtt.Auth{Reason: mqtt.ContinueAuthentication, Properties: p.Properties}
-	servertest.Send(t, conn, mqtt.V5, &a)
-	if ack, ok := servertest.Receive(t, conn, mqtt.V5).(*mqtt.Connack); !ok ||
+	conn.Send(&a)
+	if ack, ok := conn.Receive().(*mqtt.Connack); !ok ||
 		string(ack.Properties.AuthData) != secret {
 		t.Fatalf("got %+v, and the test needs the secret in CONNACK", ack)
 	}

@@ -57,12 +57,8 @@ func serveOn(
 	return traces, l.Addr()
 }
 
-// client is a connected client that sends and expects one packet after the other.
-type client struct {
-	t *testing.T
-	net.Conn
-	v mqtt.Version
-}
+// client is a connected client.
+type client struct{ *servertest.Client }
 
 func connect(t *testing.T, at net.Addr, p mqtt.Connect) client {
 	t.Helper()
@@ -70,20 +66,14 @@ func connect(t *testing.T, at net.Addr, p mqtt.Connect) client {
 	if ack.Reason != mqtt.Success {
 		t.Fatalf("%s is refused: %v", p.ClientID, ack.Reason)
 	}
-	return client{t, conn, p.Version}
-}
-
-func (c client) send(p mqtt.Packet) {
-	c.t.Helper()
-	servertest.Send(c.t, c.Conn, c.v, p)
+	return client{conn}
 }
 
 // ask sends a packet and receives n packets.
 func (c client) ask(p mqtt.Packet, n int) {
-	c.t.Helper()
-	c.send(p)
+	c.Send(p)
 	for range n {
-		servertest.Receive(c.t, c.Conn, c.v)
+		c.Receive()
 	}
 }
 
@@ -212,14 +202,4 @@ T Received CONNECT from a (MQTT 5.0, c1, k60, u'anna', password ***, will (q1, r
 T Denied connect of a: the rule for 
 T Sending CONNACK to a (not authorized (0x87))
 T a is refused: the rules do not let it connect`)
-}
-
-func dial(t *testing.T, at net.Addr) net.Conn {
-	t.Helper()
-	conn, err := net.Dial(at.Network(), at.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
 }

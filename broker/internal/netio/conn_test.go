@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -68,12 +67,8 @@ func (h *halfTaken) Write(p []byte) (int, error) {
 	return len(p) / 2, os.ErrDeadlineExceeded
 }
 
-// keepBusy runs for longer than the time after which a mutex counts as busy.
-func keepBusy() {
-	for began := time.Now(); time.Since(began) < 2*time.Millisecond; {
-		runtime.Gosched()
-	}
-}
+// keepBusy lets other goroutines run for longer than the time after which a mutex counts as busy.
+func keepBusy() { <-time.After(2 * time.Millisecond) }
 
 // TestAFailedWriteIsNotRepeated has a goroutine flush the output just after a write has failed,
 // which had sent a part of the data. The client must not get this part again.
