@@ -10,9 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -79,20 +82,18 @@ func TestARefusedPairIsNotHashedAgain(t *testing.T) {
 // queued waits until n callers wait at a gate.
 func queued(t *testing.T, g *Gate, n int) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; runtime.Gosched() {
+	testenv.Eventually(t, func() error {
 		g.turns.mu.Lock()
+		defer g.turns.mu.Unlock()
 		waiting := 0
 		for e := g.turns.order.Front(); e != nil; e = e.Next() {
 			waiting += e.Value.(*line).waiters.Len()
 		}
-		g.turns.mu.Unlock()
-		if waiting == n {
-			return
+		if waiting != n {
+			return fmt.Errorf("%d wait, want %d", waiting, n)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%d wait, want %d", waiting, n)
-		}
-	}
+		return nil
+	})
 }
 
 // occupy takes the whole capacity of a gate. leave gives it back.
@@ -194,24 +195,17 @@ func dial(t *testing.T, a broker.Authenticator) (connect func(user, password str
 	go func() { served <- b.Serve(l) }()
 	t.Cleanup(func() {
 		if err := errors.Join(b.Shutdown(context.Background()),
-			<-served); !errors.Is(err, broker.ErrClosed) {
+			testenv.Receive(t, served)); !errors.Is(err, broker.ErrClosed) {
 			t.Error(err)
 		}
 	})
 	return func(user, password string) net.Conn {
-		nc, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = nc.Close() })
-		c := mqtt.Connect{
+		c := servertest.Dial(t, l.Addr(), mqtt.V311)
+		c.Send(&mqtt.Connect{
 			Version: mqtt.V311, ClientID: "c", CleanStart: true, Username: user, HasUsername: true,
 			HasPassword: true, Password: []byte(password),
-		}
-		if _, err := nc.Write(c.Append(nil, mqtt.V311)); err != nil {
-			t.Fatal(err)
-		}
-		return nc
+		})
+		return c
 	}
 }
 
@@ -241,7 +235,7 @@ func TestNoHashIsComputedForAClosedConnection(t *testing.T) {
 	leave()
 	allowed := 0
 	for range len(gone) + 1 {
-		if d := <-decided; d.Allowed {
+		if d := testenv.Receive(t, decided); d.Allowed {
 			allowed++
 		} else if !strings.Contains(d.String(), ErrGone.Error()) {
 			t.Errorf("decided: %v", d)
@@ -271,10 +265,10 @@ func TestGuessesCountEvenIfTheClientHangsUp(t *testing.T) {
 	connect := dial(t, a)
 	for range 3 {
 		nc := connect("joe", "wrong")
-		<-asked
+		testenv.Receive(t, asked)
 		_ = nc.Close()
 		hungUp <- struct{}{}
-		<-decided
+		testenv.Receive(t, decided)
 	}
 	seen := map[uint64]bool{}
 	for _, l := range guard.logins {
@@ -304,6 +298,10 @@ func (bounded) Connections() int { return 1 }
 // hundred guesses.
 func TestAddressesTakeTurnsAtARemoteBackend(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, takeTurnsAtARemoteBackend)
+}
+
+func takeTurnsAtARemoteBackend(t *testing.T) {
 	asked, answer := make(chan struct{}), make(chan struct{})
 	b := Remote(bounded{func() { asked <- struct{}{}; <-answer }},
 		RemoteOptions{CacheSize: 1000, CacheTimeFailed: time.Hour}).(*remote)

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && linux
 
 package cli_test
 
@@ -16,6 +16,7 @@ import (
 
 func TestPUIDAloneGivesUpRootsGroups(t *testing.T) {
 	t.Parallel()
+	testenv.Root(t)
 	uid, gid := nobody(t)
 	for puid, want := range map[int]int{54321: 54321, uid: gid} {
 		cmd := exec.Command(clitest.Binary, "-p", strconv.Itoa(testenv.FreePort(t)))
@@ -23,10 +24,8 @@ func TestPUIDAloneGivesUpRootsGroups(t *testing.T) {
 		p := clitest.Launch(t, cmd)
 		p.Await("running$")
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-		if err != nil || !isRoot() {
-			t.Logf("only Linux tells, and only root changes: %v", err)
-			p.Terminate()
-			continue
+		if err != nil {
+			t.Fatal(err)
 		}
 		for _, line := range []string{
 			fmt.Sprintf("Uid:\t%[1]d\t%[1]d\t%[1]d\t%[1]d\n", puid),

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -39,34 +38,21 @@ func TestADaemonServesWhenItsStarterEnds(t *testing.T) {
 		t.Fatalf("the process id's file: %q", text)
 	}
 	t.Cleanup(func() { _ = syscall.Kill(daemon, syscall.SIGKILL) })
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"},
 		"20020000")
 	if err := syscall.Kill(daemon, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := conn.Read(make([]byte, 1)); err == nil {
+	if _, err := conn.TryReceive(); err == nil || os.IsTimeout(err) {
 		t.Error("the client is still connected")
 	}
-	awaitLine(t, log, "terminating\n")
-}
-
-// awaitLine waits until a file that another process writes ends with a text.
-func awaitLine(t *testing.T, path, end string) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for timeout := time.After(clitest.Deadline); ; {
-		select {
-		case <-tick.C:
-			if text, err := os.ReadFile(path); err == nil && strings.HasSuffix(string(text), end) {
-				return
-			}
-		case <-timeout:
-			text, err := os.ReadFile(path)
-			t.Fatalf("%s has %q, %v", path, text, err)
+	testenv.Eventually(t, func() error {
+		if text := contentOf(t, log); !strings.HasSuffix(text, "terminating\n") {
+			return fmt.Errorf("the log has %q", text)
 		}
-	}
+		return nil
+	})
 }
 
 func TestADaemonThatCannotListenSaysSoToItsStarter(t *testing.T) {

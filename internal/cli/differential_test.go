@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package cli_test
 
@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,8 +15,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -98,10 +99,7 @@ func excepted(lines []string, name string) bool {
 func generate(t *testing.T, r *rand.Rand) []string {
 	dir := t.TempDir()
 	passwords, rules := filepath.Join(dir, "passwd"), filepath.Join(dir, "acl")
-	// The users ann and bob have the password "secret". Its hash has few iterations, so that it is
-	// fast.
-	const hash = "$7$10$c2FsdHNhbHRzYWx0$OdxDgWbUtQ3rYBqrOnceLeJsCWSJOaQkrqenov92XcKlDDbZKJpjESlXxTkg6+23m/QslJwUPE1cq2uoOJN1JQ=="
-	rewrite(t, passwords, "ann:"+hash, "bob:"+hash)
+	rewrite(t, passwords, "ann:"+servertest.SecretHash, "bob:"+servertest.SecretHash)
 	rewrite(t, rules, "topic read a/#", "user bob", "topic readwrite a/#", "topic deny a/secret",
 		"pattern write own/%u/%c")
 	var lines []string
@@ -156,7 +154,7 @@ type interviewer struct {
 type testClient struct {
 	*interviewer
 	name string
-	conn net.Conn
+	conn *servertest.Client
 	gone bool
 	open int // packets of both sides that are not acknowledged yet
 }
@@ -166,7 +164,7 @@ func (i *interviewer) connect(name string, c mqtt.Connect) *testClient {
 	c.Version = i.version
 	g := &testClient{
 		interviewer: i, name: fmt.Sprintf("v%d %s", i.version, name),
-		conn: clitest.Dial(i.t, i.port),
+		conn: clitest.Dial(i.t, i.port, i.version),
 	}
 	g.send(&c)
 	if !g.gone {
@@ -185,7 +183,7 @@ func (g *testClient) send(p mqtt.Packet) {
 	case *mqtt.Subscribe:
 		g.open++
 	}
-	if _, err := g.conn.Write(p.Append(nil, g.version)); err != nil {
+	if err := g.conn.TrySend(p); err != nil {
 		g.end(err)
 	}
 }
@@ -204,7 +202,7 @@ func (g *testClient) end(err error) {
 // receive records and acknowledges packets, until last returns true for one.
 func (g *testClient) receive(last func(mqtt.Packet) bool) {
 	for !g.gone {
-		p, err := readPacket(g.conn, g.version)
+		p, err := g.conn.TryReceive()
 		if err != nil {
 			g.end(err)
 			return
@@ -260,6 +258,7 @@ func (g *testClient) settle() {
 func (g *testClient) leave() {
 	g.send(&mqtt.Disconnect{})
 	if !g.gone {
+		_ = g.conn.SetReadDeadline(time.Now().Add(clitest.Deadline))
 		_, _ = io.Copy(io.Discard, g.conn) // until the broker has closed the connection
 		_ = g.conn.Close()
 	}
@@ -298,32 +297,6 @@ func describe(p mqtt.Packet, v mqtt.Version) string {
 		return ""
 	}
 	return p.Type().String()
-}
-
-// readPacket reads one packet.
-func readPacket(r io.Reader, v mqtt.Version) (mqtt.Packet, error) {
-	frame := make([]byte, 1, 256)
-	if _, err := io.ReadFull(r, frame); err != nil {
-		return nil, err
-	}
-	length, shift := 0, 0
-	for {
-		b := make([]byte, 1)
-		if _, err := io.ReadFull(r, b); err != nil {
-			return nil, err
-		}
-		frame = append(frame, b[0])
-		length |= int(b[0]&0x7F) << shift
-		if shift += 7; b[0] < 0x80 {
-			break
-		}
-	}
-	head := len(frame)
-	frame = append(frame, make([]byte, length)...)
-	if _, err := io.ReadFull(r, frame[head:]); err != nil {
-		return nil, err
-	}
-	return mqtt.Decode(v, frame)
 }
 
 func user(name, password string) mqtt.Connect {
@@ -431,4 +404,9 @@ func TestBothRefuseTheConnectionOverTheLimit(t *testing.T) {
 		}
 		p.Terminate()
 	}
+}
+
+func TestMosquittoTakesAnEmptyUserNameForNone(t *testing.T) {
+	t.Parallel()
+	connectWithEmptyUserName(t, testenv.Program(t, "mosquitto", "mosquitto"))
 }

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package cli_test
 
@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -127,7 +127,7 @@ func startPair(t *testing.T, m mode) *pair {
 // caller is a client of one broker.
 type caller struct {
 	t    *testing.T
-	conn net.Conn
+	conn *servertest.Client
 	id   uint16
 	gone bool
 	got  []*mqtt.Publish
@@ -135,7 +135,7 @@ type caller struct {
 
 // call connects a client. It returns nil if the broker refuses it.
 func (b *dynsecBroker) call(user, id, password string) *caller {
-	c := &caller{t: b.t, conn: clitest.Dial(b.t, b.port)}
+	c := &caller{t: b.t, conn: clitest.Dial(b.t, b.port, mqtt.V5)}
 	connect := mqtt.Connect{Version: mqtt.V5, CleanStart: true, ClientID: id, KeepAlive: 600}
 	if user != "" {
 		connect.HasUsername, connect.Username, connect.HasPassword, connect.Password =
@@ -150,7 +150,7 @@ func (b *dynsecBroker) call(user, id, password string) *caller {
 }
 
 func (c *caller) send(p mqtt.Packet) {
-	if _, err := c.conn.Write(p.Append(nil, mqtt.V5)); err != nil {
+	if err := c.conn.TrySend(p); err != nil {
 		c.gone = true
 	}
 }
@@ -159,7 +159,7 @@ func (c *caller) send(p mqtt.Packet) {
 // connection has ended.
 func (c *caller) next(want mqtt.Type) mqtt.Packet {
 	for !c.gone {
-		p, err := readPacket(c.conn, mqtt.V5)
+		p, err := c.conn.TryReceive()
 		if err != nil {
 			c.gone = true
 			break

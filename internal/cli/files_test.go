@@ -5,7 +5,6 @@ package cli_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	osuser "os/user"
 	"path/filepath"
 	"strconv"
@@ -102,7 +101,7 @@ func contentOf(t *testing.T, path string) string {
 func asNobody(t *testing.T, args ...string) string {
 	t.Helper()
 	uid, gid := nobody(t)
-	cmd := exec.Command(clitest.Binary, args...)
+	cmd := testenv.Command(t, clitest.Binary, args...)
 	if isRoot() {
 		cmd.SysProcAttr = &syscall.SysProcAttr{
 			Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)},

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/illegal"
@@ -34,15 +33,12 @@ func TestIllegalPacketsOverASocket(t *testing.T) {
 			t.Errorf("%v: %v", v, err)
 		}
 	}
-	for giveUp := time.Now().Add(clitest.Deadline); descriptors(p) > before; {
-		// the command may still be closing some of them
-		if time.Now().After(giveUp) {
-			t.Fatalf("%d descriptors, %d before", descriptors(p), before)
+	testenv.Eventually(t, func() error { // the command may still be closing some of them
+		if now := descriptors(p); now > before {
+			return fmt.Errorf("%d descriptors, %d before", now, before)
 		}
-		if err := illegal.Play(dial, one, 1); err != nil {
-			t.Fatal(err)
-		}
-	}
+		return nil
+	})
 	for line := range strings.Lines(p.Text()) {
 		if strings.Contains(line, "Internal fault") {
 			t.Error(line)

@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 func TestNameOfTheProgramChoosesTheTool(t *testing.T) {
@@ -39,12 +39,12 @@ func TestLinksBehaveAsTheirNamesSay(t *testing.T) {
 		"mosquitto": "version 1.2.3-test",
 	} {
 		// the exit status depends on the tool
-		out, _ := exec.Command(filepath.Join(dir, name), "--version").CombinedOutput()
+		out, _ := testenv.Command(t, filepath.Join(dir, name), "--version").CombinedOutput()
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%s --version prints %q", name, out)
 		}
 	}
-	out, err := exec.Command(filepath.Join(dir, "mosquitto_passwd"), "-b", "-c",
+	out, err := testenv.Command(t, filepath.Join(dir, "mosquitto_passwd"), "-b", "-c",
 		filepath.Join(dir, "pw"), "u", "p").CombinedOutput()
 	if err != nil {
 		t.Errorf("mosquitto_passwd: %v, %s", err, out)

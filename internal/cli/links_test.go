@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -72,16 +71,25 @@ func TestALogThatIsALinkToStandardOutputOutlivesRoot(t *testing.T) {
 	conf := filepath.Join(dir, "unio.conf")
 	write(t, conf, fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)), "user nobody",
 		"log_dest file "+log, "audit_log "+log)
-	// The broker's standard output is the pipe that the test reads.
-	p := clitest.Launch(t, exec.Command("sh", "-c",
-		`exec 3>&2; exec 2>/dev/null; exec "$0" -c "$1" >&3`, clitest.Binary, conf))
-	p.Await("running$")
+	var out testenv.Buffer
+	p := clitest.RunTo(t, &out, "-c", conf)
+	await := func(text string) {
+		t.Helper()
+		testenv.Eventually(t, func() error {
+			if !strings.Contains(out.String(), text) {
+				return fmt.Errorf("no %q in\n%s\n%s", text, &out, p.Text())
+			}
+			return nil
+		})
+	}
+	await(" running\n")
 	p.Signal(syscall.SIGHUP)
-	p.Await("Reloading config")
-	p.Await(`"event":"reload"`)
+	await("Reloading config")
+	await(`"event":"reload"`)
 	p.Terminate()
-	if strings.Contains(p.Text(), "Error") || strings.Contains(p.Text(), "Warning: open") {
-		t.Errorf("got\n%s", p.Text())
+	if text := out.String(); strings.Contains(text, "Error") ||
+		strings.Contains(text, "Warning: open") {
+		t.Errorf("got\n%s", text)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 func TestTheServiceManagerIsToldWhenClientsAreServed(t *testing.T) {
@@ -49,7 +50,7 @@ func TestTheServiceManagerIsToldWhenClientsAreServed(t *testing.T) {
 		}
 	}
 	expect("READY=1")
-	clitest.Dial(t, port)
+	clitest.Dial(t, port, mqtt.V311)
 	p.Terminate()
 	expect("STOPPING=1")
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -32,7 +31,7 @@ func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
 	p := clitest.Run(t, "-c", path)
 	p.Await("running$")
 	hello := &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}
-	exchange(t, clitest.Dial(t, port), hello, "20020005")
+	exchange(t, clitest.Dial(t, port, mqtt.V311), hello, "20020005")
 
 	rewrite(t, path, listener, "allow_anonymous true", "max_qos 7", "nonsense")
 	p.Signal(syscall.SIGHUP)
@@ -40,13 +39,13 @@ func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
 	p.Await(`: Error: ` + path + `:3: max_qos: expected 0 to 2, not 7$`)
 	p.Await(`: Error: ` + path + `:4: expected an option, not "nonsense"$`)
 	p.Await(`: Error: The configuration was not reloaded`)
-	exchange(t, clitest.Dial(t, port), hello, "20020005")
+	exchange(t, clitest.Dial(t, port, mqtt.V311), hello, "20020005")
 
 	rewrite(t, path, listener, "allow_anonymous true", "log_type all",
 		"password_file /nowhere/passwd")
 	p.Signal(syscall.SIGHUP)
 	p.Await(path + `:4: password_file: the password file cannot be read`)
-	exchange(t, clitest.Dial(t, port), hello, "20020005")
+	exchange(t, clitest.Dial(t, port, mqtt.V311), hello, "20020005")
 
 	rewrite(t, path, listener, "allow_anonymous true", "log_timestamp_format now", "user root",
 		"listener 1 127.0.0.1")
@@ -54,12 +53,12 @@ func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
 	p.Await(`Warning: listener 127\.0\.0\.1:1 is new and is not opened; this needs a restart$`)
 	p.Signal(syscall.SIGUSR1)
 	p.Await(`^now: There is nothing to save`)
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, hello, "20020000")
 
 	rewrite(t, path, listener, "allow_anonymous false")
 	p.Signal(syscall.SIGHUP)
-	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+	if _, err := conn.TryReceive(); err != io.EOF {
 		t.Errorf("an anonymous client is still there: %v", err)
 	}
 	p.Await(`Client x disconnected, not authorised\. Cause: its login is not valid any more\.$`)
@@ -79,13 +78,7 @@ func TestSIGRTMINRotatesTheLogAndDoesNotEndIt(t *testing.T) {
 	const sigRTMin = 34
 	p.Signal(syscall.Signal(sigRTMin)) // a Go program cannot receive SIGRTMIN, and must ignore it
 	p.Signal(syscall.Signal(sigRTMin + 1))
-	for {
-		p.Signal(syscall.SIGUSR1) // signals of different kinds have no order
-		p.Await("There is nothing to save")
-		if _, err := os.Stat(log); err == nil {
-			break
-		}
-	}
+	awaitRotation(t, p, log)
 	p.Terminate()
 	text, err := os.ReadFile(log)
 	if err != nil || !strings.Contains(string(text), "terminating") {
@@ -93,32 +86,37 @@ func TestSIGRTMINRotatesTheLogAndDoesNotEndIt(t *testing.T) {
 	}
 }
 
+// awaitRotation waits until the broker has created a file again, and writes to the new one.
+func awaitRotation(t *testing.T, p *clitest.Process, path string) {
+	t.Helper()
+	testenv.Eventually(t, func() error {
+		_, err := os.Stat(path)
+		return err
+	})
+	p.Signal(syscall.SIGUSR1) // the broker handles one signal after the other
+	p.Await("There is nothing to save")
+}
+
 func TestSIGUSR2PrintsTheSubscriptions(t *testing.T) {
 	t.Parallel()
-	out := filepath.Join(t.TempDir(), "out")
-	stdout, err := os.Create(out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stdout.Close()
+	var out testenv.Buffer
 	port := testenv.FreePort(t)
-	p := clitest.RunTo(t, stdout, "-p", fmt.Sprint(port))
+	p := clitest.RunTo(t, &out, "-p", fmt.Sprint(port))
 	p.Await("running$")
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"},
 		"20020000")
 	exchange(t, conn, &mqtt.Subscribe{
 		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a/#", Options: 1}},
 	}, "9003000101")
 	p.Signal(syscall.SIGUSR2)
-	p.Signal(syscall.SIGTERM)
-	if status := p.Status(); status != exit.OK {
-		t.Errorf("status %d\n%s", status, p.Text())
-	}
-	text, err := os.ReadFile(out)
-	if err != nil || !strings.Contains(string(text), "        a\n          # (x, 1)\n") {
-		t.Errorf("got %q, %v", text, err)
-	}
+	testenv.Eventually(t, func() error {
+		if text := out.String(); !strings.Contains(text, "        a\n          # (x, 1)\n") {
+			return fmt.Errorf("got %q", text)
+		}
+		return nil
+	})
+	p.Terminate()
 }
 
 func TestAReloadWithoutAFileChangesNothing(t *testing.T) {
@@ -128,7 +126,7 @@ func TestAReloadWithoutAFileChangesNothing(t *testing.T) {
 	p.Await("running$")
 	p.Signal(syscall.SIGHUP)
 	p.Await("Reloading config")
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"},
 		"20020000")
 	p.Await("Sending CONNACK to x")
@@ -154,20 +152,14 @@ func TestTheAuditLogIsRotatedAndBelongsToTheUser(t *testing.T) {
 		"audit_log "+trail, "user nobody"))
 	p.Await("running$")
 	refused := &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}
-	exchange(t, clitest.Dial(t, port), refused, "20020005")
+	exchange(t, clitest.Dial(t, port, mqtt.V311), refused, "20020005")
 	if err := os.Rename(trail, trail+".1"); err != nil {
 		t.Fatal(err)
 	}
 	const rotate = 35 // SIGRTMIN+1
 	p.Signal(syscall.Signal(rotate))
-	for {
-		p.Signal(syscall.SIGUSR1) // signals of different kinds have no order
-		p.Await("(?i)nothing .*save")
-		if _, err := os.Stat(trail); err == nil {
-			break
-		}
-	}
-	exchange(t, clitest.Dial(t, port), refused, "20020005")
+	awaitRotation(t, p, trail)
+	exchange(t, clitest.Dial(t, port, mqtt.V311), refused, "20020005")
 	p.Terminate()
 	for _, path := range []string{trail + ".1", trail} {
 		text, err := os.ReadFile(path)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
@@ -44,8 +45,9 @@ func TestAReloadIsTakenThoughTheKeyCannotBeRead(t *testing.T) {
 	p.Signal(syscall.SIGHUP) // the broker handles it after the first reload
 	p.Await("^taken: Reloading config")
 	hello := &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}
-	exchange(t, clitest.Dial(t, port), hello, "20020005")
-	conn := tls.Client(clitest.Dial(t, secure), &tls.Config{InsecureSkipVerify: true})
+	exchange(t, clitest.Dial(t, port, mqtt.V311), hello, "20020005")
+	conn := tls.Client(clitest.Dial(t, secure, mqtt.V311), &tls.Config{InsecureSkipVerify: true})
+	_ = conn.SetDeadline(time.Now().Add(clitest.Deadline)) // if this fails, so does Handshake
 	if err := conn.Handshake(); err != nil {
 		t.Error(err)
 	}
@@ -96,7 +98,7 @@ func TestAReloadIsTakenThoughNoLogCanBeOpened(t *testing.T) {
 			}
 			chmod(t, dir, 0o555)
 			hello := &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}
-			exchange(t, clitest.Dial(t, port), hello, "20020000")
+			exchange(t, clitest.Dial(t, port, mqtt.V311), hello, "20020000")
 			var said []string
 			for n, anonymous := range []string{"false", "true"} { // a second reload must work, too
 				write(t, conf, append(lines, "allow_anonymous "+anonymous,
@@ -104,7 +106,7 @@ func TestAReloadIsTakenThoughNoLogCanBeOpened(t *testing.T) {
 				p.Signal(syscall.SIGHUP)
 				p.Await("Error: open the audit log: .*permission denied; security events go on to the file that is open")
 				said = append(said, p.Await(fmt.Sprintf("^reload %d: Error: open the log: .*permission denied; the log goes on where it went", n)))
-				exchange(t, clitest.Dial(t, port), hello,
+				exchange(t, clitest.Dial(t, port, mqtt.V311), hello,
 					map[string]string{"false": "20020005", "true": "20020000"}[anonymous])
 			}
 			p.Terminate()

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -34,7 +35,7 @@ func TestWithoutAFileOnlyThisMachineCanConnect(t *testing.T) {
 		p.Await(want)
 	}
 	// Without a configuration file, anonymous clients may connect.
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"},
 		"20020000")
 
@@ -57,16 +58,10 @@ func TestWithoutAFileOnlyThisMachineCanConnect(t *testing.T) {
 
 // exchange sends a packet, and compares the answer with the expected bytes, which are in
 // hexadecimal.
-func exchange(t *testing.T, conn net.Conn, p mqtt.Packet, want string) {
+func exchange(t *testing.T, c *servertest.Client, p mqtt.Packet, want string) {
 	t.Helper()
-	if _, err := conn.Write(p.Append(nil, mqtt.V311)); err != nil {
-		t.Fatal(err)
-	}
-	answer := make([]byte, len(want)/2)
-	if _, err := io.ReadFull(conn, answer); err != nil {
-		t.Fatalf("after %T: %v", p, err)
-	}
-	if got := fmt.Sprintf("%x", answer); got != want {
+	c.Send(p)
+	if got := fmt.Sprintf("%x", c.Receive().Append(nil, c.Version)); got != want {
 		t.Fatalf("after %T: got %s, want %s", p, got, want)
 	}
 }
@@ -79,7 +74,7 @@ func TestSignalsStopItCleanly(t *testing.T) {
 			port := testenv.FreePort(t)
 			p := clitest.Run(t, "-p", strconv.Itoa(port))
 			p.Await("running$")
-			conn := clitest.Dial(t, port)
+			conn := clitest.Dial(t, port, mqtt.V311)
 			exchange(t, conn, &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"},
 				"20020000")
 			p.Signal(signal)
@@ -87,7 +82,7 @@ func TestSignalsStopItCleanly(t *testing.T) {
 				t.Errorf("status %d\n%s", status, p.Text())
 			}
 			p.Await(`^\d+: unio version 1\.2\.3-test terminating$`)
-			if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+			if _, err := conn.TryReceive(); err != io.EOF {
 				t.Errorf("the client's connection: %v", err)
 			}
 		})
@@ -338,7 +333,7 @@ func TestAListenerRefusesAnonymousClientsByDefault(t *testing.T) {
 	port := testenv.FreePort(t)
 	p := clitest.Run(t, "-c", clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port)))
 	p.Await("running$")
-	exchange(t, clitest.Dial(t, port),
+	exchange(t, clitest.Dial(t, port, mqtt.V311),
 		&mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}, "20020005")
 	p.Await(`^\d+: Client x disconnected, not authorised\. Cause: .*allow_anonymous false`)
 }
@@ -349,7 +344,7 @@ func TestVerboseLogsPacketsAsMosquittoDoes(t *testing.T) {
 	p := clitest.Run(t, "-v", "-c", clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port),
 		"allow_anonymous true", "log_type none"))
 	p.Await("running$")
-	conn := clitest.Dial(t, port)
+	conn := clitest.Dial(t, port, mqtt.V311)
 	exchange(t, conn, &mqtt.Connect{
 		Version: mqtt.V311, CleanStart: true, ClientID: "x", KeepAlive: 42, HasUsername: true,
 		Username: "bob",

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build e2e && unix
 
 package cli_test
 
@@ -49,8 +49,13 @@ func TestEachOptionOfTheStockFilesStartsOrSaysWhatIsMissing(t *testing.T) {
 			}
 		}
 	}
-	for name, lines := range files {
-		for word, value := range lines {
+	tested := map[[2]string]bool{} // the files have many lines in common
+	for _, name := range []string{"2.0", "2.1", "others"} {
+		for word, value := range files[name] {
+			if tested[[2]string{word, value}] {
+				continue
+			}
+			tested[[2]string{word, value}] = true
 			t.Run(name+"/"+word, func(t *testing.T) {
 				t.Parallel()
 				switchOn(t, optionOf(word), word, value)
@@ -191,6 +196,8 @@ func companions(t *testing.T, option string, a *clitest.Authority) []string {
 			t.Fatal(err)
 		}
 		return []string{"psk_file " + path}
+	case "acme_domain": // the broker must not ask a real authority
+		return []string{"acme_directory https://127.0.0.1:1/directory"}
 	case "http_dir", "websockets_origin", "websockets_forwarded_for":
 		return []string{"protocol websockets"}
 	case "proxy_protocol_v2_require_tls":

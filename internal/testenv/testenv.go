@@ -160,3 +160,11 @@ func Track(t testing.TB, folder string) {
 		t.Fatal(err)
 	}
 }
+
+// Root fails the test unless it runs as root.
+func Root(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Fatal("this test must run as root")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // signer signs tokens with an EC key.
@@ -353,18 +355,16 @@ func TestKeysAreRefreshedFromTheURL(t *testing.T) {
 		t.Errorf("a token of the first key: %v, %s", got.Verdict, got.Reason)
 	}
 	publish(second)
-	for until := time.Now().Add(10 * time.Second); ; {
+	testenv.Eventually(t, func() error {
 		oldKey, newKey :=
 			ask(t, b, joe(), first.sign(t, with(nil))), ask(t, b, joe(), second.sign(t, with(nil)))
 		if newKey.Verdict == auth.Allow && oldKey.Verdict == auth.Deny &&
 			oldKey.Reason == "the token is signed with an unknown key" {
-			break
+			return nil
 		}
-		if time.Now().After(until) {
-			t.Fatalf("after a change of keys the new one gives %v, the old one %v, %s",
-				newKey.Verdict, oldKey.Verdict, oldKey.Reason)
-		}
-	}
+		return fmt.Errorf("after a change of keys the new one gives %v, the old one %v, %s",
+			newKey.Verdict, oldKey.Verdict, oldKey.Reason)
+	})
 }
 
 func TestTokensAreRefusedUntilKeysAreFetched(t *testing.T) {
@@ -376,7 +376,8 @@ func TestTokensAreRefusedUntilKeysAreFetched(t *testing.T) {
 	defer server.Close()
 	failed := make(chan error, 1)
 	b := backend(t, Options{JWKSURL: server.URL, FetchFailed: func(err error) { failed <- err }})
-	if err := <-failed; !strings.Contains(err.Error(), "expected status 200, not 502") {
+	err := testenv.Receive(t, failed)
+	if !strings.Contains(err.Error(), "expected status 200, not 502") {
 		t.Errorf("told %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -14,7 +14,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/auth/servers"
 )
 
 // hostile are user names that would do harm if they were inserted into a query as text.
@@ -156,39 +155,6 @@ func testRecheck(t *testing.T, db *sql.DB, b *Backend, proof any) {
 	if _, err := b.Recheck(canceled, client("joe"), proof); err == nil {
 		t.Error("no error for a query that was canceled")
 	}
-}
-
-func testServer(t *testing.T, url string) {
-	db, numbered, err := open(url, servers.Password)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	fill(t, db, numbered)
-	testBackend(t, db, Options{URL: url, Password: servers.Password})
-	wrong, err := New(Options{
-		URL: url, Password: "guess", Query: "SELECT hash FROM users WHERE name = %u",
-		Gate: auth.NewGate(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer wrong.Close()
-	a, err := wrong.Check(t.Context(),
-		&auth.Request{Client: client("joe"), Password: []byte("JOE")})
-	if err == nil || strings.Contains(err.Error(), "guess") {
-		t.Errorf("with a wrong password for the database: %v, %v", a.Verdict, err)
-	}
-}
-
-func TestUsersAreReadFromPostgreSQL(t *testing.T) {
-	t.Parallel()
-	testServer(t, servers.PostgreSQL(t))
-}
-
-func TestUsersAreReadFromMariaDB(t *testing.T) {
-	t.Parallel()
-	testServer(t, servers.MariaDB(t))
 }
 
 func TestUsersAreReadFromSQLite(t *testing.T) {

@@ -5,7 +5,6 @@ package clients_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -14,15 +13,23 @@ import (
 
 	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// dynsecFile creates a dynamic security file with unio ctrl, and returns its path.
+// dynsecFile creates a dynamic security file with unio ctrl, and returns its path. The
+// administrator's password gets a cheap hash, because each command logs in again.
 func dynsecFile(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "dynsec.json")
 	clitest.ExpectRun(t, 0, path+" is made, with the client admin, who may administer the broker but publish to no other topics.\n", "",
 		"ctrl", "dynsec", "init", path, "admin", "secret")
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	servertest.Write(t, path, regexp.MustCompile(`\$argon2id\$[^"]+`).
+		ReplaceAllLiteralString(string(text), servertest.SecretHash))
 	return path
 }
 
@@ -107,50 +114,6 @@ func TestCtrlCommandsWorkOnABrokerAndOnAFile(t *testing.T) {
 			clitest.PlainWarning+c.error, append(online, args...)...)
 		if args[0] != "getDetails" { // its change index begins again when the broker starts
 			clitest.ExpectRun(t, status, c.want, c.error, append(offline, args...)...)
-		}
-	}
-}
-
-// TestCtrlPrintsWhatMosquittosDoes compares the output with that of Debian's mosquitto_ctrl 2.0.
-// The test ignores some differences: 2.0 has narrower columns and no full stop after an error, and
-// it prints the labels of empty lists. The exit status is the same, because unio is called by the
-// name mosquitto_ctrl.
-func TestCtrlPrintsWhatMosquittosDoes(t *testing.T) {
-	t.Parallel()
-	testenv.File(t, "/usr/bin/mosquitto_ctrl", "mosquitto")
-	link := filepath.Join(t.TempDir(), "mosquitto_ctrl")
-	if err := os.Symlink(clitest.Binary, link); err != nil {
-		t.Fatal(err)
-	}
-	path, port := dynsecFile(t), testenv.FreePort(t)
-	clitest.Run(t, "-c", clitest.File(t, "user root", fmt.Sprintf("listener %d 127.0.0.1", port),
-		"plugin mosquitto_dynamic_security", "plugin_opt_config_file "+path)).Await("running$")
-	said := func(program, command string) string {
-		args := append([]string{
-			"-h", "127.0.0.1", "-p", strconv.Itoa(port), "-u", "admin", "-P", "secret", "dynsec",
-		}, strings.Fields(command)...)
-		out, err := exec.Command(program, args...).CombinedOutput()
-		_, text, _ := strings.Cut(string(out), "\n\n") // the text after the warning
-		var lines []string
-		for line := range strings.Lines(text) {
-			words := strings.Join(strings.Fields(strings.TrimSuffix(line, ".\n")), " ")
-			if words != "Roles:" && words != "Groups:" {
-				lines = append(lines, words)
-			}
-		}
-		return fmt.Sprint(strings.Join(lines, "\n"), err)
-	}
-	for _, c := range ctrlCommands {
-		switch {
-		case c.want == "" && c.error == "":
-			said(link, c.command)
-		case strings.Contains(c.command, "getDetails"), strings.Contains(c.want, "Disabled"):
-			// only 2.1 has them
-		default:
-			ours, theirs := said(link, c.command), said("mosquitto_ctrl", c.command)
-			if ours != theirs {
-				t.Errorf("%s: %q, mosquitto_ctrl %q", c.command, ours, theirs)
-			}
 		}
 	}
 }
@@ -261,7 +224,7 @@ func TestCtrlAsksForPasswords(t *testing.T) {
 		},
 	} {
 		var errs strings.Builder
-		cmd := exec.Command(clitest.Binary, append([]string{"ctrl"},
+		cmd := clitest.Command(t, "", append([]string{"ctrl"},
 			strings.Fields(strings.Replace(c.args, "FILE", path, 1))...)...)
 		cmd.Stdin, cmd.Stderr = strings.NewReader(c.input), &errs
 		if _ = cmd.Run(); cmd.ProcessState.ExitCode() != c.status || errs.String() != c.error {
@@ -276,7 +239,7 @@ func TestCtrlAsksForPasswords(t *testing.T) {
 	clitest.Run(t, "-c", clitest.File(t, "user root", fmt.Sprintf("listener %d 127.0.0.1", port),
 		"plugin mosquitto_dynamic_security", "plugin_opt_config_file "+path)).Await("running$")
 	var errs strings.Builder
-	cmd := exec.Command(clitest.Binary, "ctrl", "-h", "127.0.0.1", "-p", strconv.Itoa(port), "-u",
+	cmd := clitest.Command(t, "", "ctrl", "-h", "127.0.0.1", "-p", strconv.Itoa(port), "-u",
 		"admin", "dynsec", "listClients")
 	cmd.Stdin, cmd.Stderr = strings.NewReader("a\n"), &errs
 	if out, err := cmd.Output(); err != nil || string(out) != "admin\njoe\nnone\n" ||

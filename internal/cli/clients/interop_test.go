@@ -1,3 +1,5 @@
+//go:build e2e
+
 package clients_test
 
 import (
@@ -12,14 +14,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// needMosquitto returns the path of Debian's broker. If the broker or its clients are missing, it
-// skips the test or lets it fail.
+// needMosquitto returns the path of Debian's broker. The test fails if the broker or its clients
+// are missing.
 func needMosquitto(t *testing.T) (broker string) {
 	t.Helper()
 	testenv.Program(t, "mosquitto_sub", "mosquitto-clients")
@@ -51,12 +52,9 @@ var changing = regexp.MustCompile(`"tst":(\t?)"[^"]*"|auto-[-0-9A-Fa-f]+|mosq-[A
 func outcomeOf(t *testing.T, input, program string, args ...string) outcome {
 	t.Helper()
 	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Stdin, cmd.WaitDelay =
-		&out, &errs, strings.NewReader(input), time.Second
-	timeout := time.AfterFunc(clitest.Deadline, func() { _ = cmd.Process.Kill() })
+	cmd := testenv.Command(t, program, args...)
+	cmd.Stdout, cmd.Stderr, cmd.Stdin = &out, &errs, strings.NewReader(input)
 	err := cmd.Run()
-	timeout.Stop()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("%s: %v", program, err)
@@ -220,8 +218,8 @@ func TestRequestsOfDebiansAndOursAreTheSame(t *testing.T) {
 				_, request, _ := server.Result()
 				clitest.ExpectRun(t, 0, "", "", "pub", "-p", port, "-t", "answer", "-m", "reply",
 					"-q", "1")
-				requests, answers =
-					append(requests, request), append(answers, fmt.Sprint(<-answered))
+				requests = append(requests, request)
+				answers = append(answers, fmt.Sprint(testenv.Receive(t, answered)))
 			}
 			if requests[0] != requests[1] || answers[0] != answers[1] {
 				t.Errorf("MQTT %s:\ntheirs %q %s\nours   %q %s",

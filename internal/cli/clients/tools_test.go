@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -25,6 +27,7 @@ func TestMessagesGoFromPubToSub(t *testing.T) {
 			sub.WaitFor("Subscribed")
 			clitest.ExpectRun(t, 0, "", "", "pub", "-p", port, "-V", version, "-t", topic, "-q",
 				qos, "-m", "one")
+			sub.WaitFor(" one\n") // the messages of two connections have no order
 			clitest.ExpectRun(t, 0, "", "", "pub", "-p", port, "-V", version, "-t", topic, "-q",
 				qos, "-m", "two", "--repeat", "2", "--repeat-delay", "0.01")
 			status, out, errs := sub.Result()
@@ -43,7 +46,7 @@ func TestRequestIsAnswered(t *testing.T) {
 		"-F", "%R|%D|%p")
 	server.WaitFor("Subscribed")
 	client := clitest.InBackground(t, "rr", "-p", port, "-t", "ask", "-e", "answer", "-m",
-		"question", "-v", "-W", "20",
+		"question", "-v", "-W", "60",
 		"-D", "publish", "correlation-data", "id")
 	if status, out, errs := server.Result(); status != 0 || out != "answer|id|question\n" {
 		t.Errorf("request: status %d, %q, %q", status, out, errs)
@@ -55,7 +58,7 @@ func TestRequestIsAnswered(t *testing.T) {
 	// Here rr receives its own request as the answer. --latency prints the time that this takes.
 	status, out, errs := clitest.Unio("rr", "-p", port, "-t", "self", "-e", "self", "-m", "x",
 		"--latency")
-	if status != 0 || !strings.HasPrefix(out, "Latency: 0.") || !strings.HasSuffix(out, " s\nx\n") {
+	if status != 0 || !regexp.MustCompile(`^Latency: \d+\.\d+ s\nx\n$`).MatchString(out) {
 		t.Errorf("latency: status %d, %q, %q", status, out, errs)
 	}
 }
@@ -69,15 +72,27 @@ func TestRetainedMessagesArePrintedHiddenAndRemoved(t *testing.T) {
 	}
 	clitest.ExpectRun(t, 0, "r/a a\nr/c c\n", "", "sub", "-p", port, "-t", "r/+", "-T", "r/b", "-v",
 		"-C", "2")
-	clitest.ExpectRun(t, 27, "", "Timed out\n", "sub", "-p", port, "-t", "r/+", "-R", "-W", "1")
-	clitest.ExpectRun(t, 27, "", "", "sub", "-p", port, "-t", "r/+", "-R", "-W", "1", "--quiet")
-	clitest.ExpectRun(t, 27, "", "Timed out\n", "sub", "-p", port, "-t", "r/+", "-V", "5",
-		"--retain-handling", "never", "-W", "1")
+	var hiding sync.WaitGroup // each of them waits for a second
+	for flags, said := range map[string]string{
+		"-R": "Timed out\n", "-R --quiet": "", "-V 5 --retain-handling never": "Timed out\n",
+	} {
+		hiding.Go(func() {
+			clitest.ExpectRun(t, 27, "", said, append([]string{
+				"sub", "-p", port, "-t", "r/+", "-W", "1",
+			}, strings.Fields(flags)...)...)
+		})
+	}
+	hiding.Wait()
 
 	// --retained-only ends the command at the first message without the retain flag. The messages
 	// by which the command removes retained messages arrive without that flag.
+	removals := clitest.InBackground(t, "sub", "-p", port, "-t", "r/+", "-R", "-C", "3", "-d")
+	removals.WaitFor("Subscribed")
 	clitest.ExpectRun(t, 0, "a\nb\nc\n", "", "sub", "-p", port, "-t", "r/+", "--remove-retained",
 		"-C", "3")
+	if status, out, errs := removals.Result(); status != 0 { // sub may end before they arrive
+		t.Errorf("removals: status %d, %q, %q", status, out, errs)
+	}
 	clitest.ExpectRun(t, 27, "", "Timed out\n", "sub", "-p", port, "-t", "r/+", "-W", "1")
 	only := clitest.InBackground(t, "sub", "-p", port, "-t", "r/+", "--retained-only", "-d")
 	only.WaitFor("Subscribed")
@@ -144,8 +159,9 @@ func TestConnectionErrorsHaveMosquittosWordsAndStatus(t *testing.T) {
 	absent := filepath.Join(t.TempDir(), "absent")
 	clitest.ExpectRun(t, 1, "", "Error: No such file or directory\n", "pub", "--unix", absent, "-t",
 		"a", "-m", "x")
+	// The resolver refuses this name without asking a server.
 	clitest.ExpectRun(t, 1, "", "Unable to connect (Lookup error.).\n", "pub", "-h",
-		"nobody.invalid", "-t", "a", "-m", "x")
+		"no..body", "-t", "a", "-m", "x")
 
 	refusing := strconv.Itoa(testenv.FreePort(t))
 	clitest.Run(t, "-c", clitest.File(t, "listener "+refusing+" 127.0.0.1",

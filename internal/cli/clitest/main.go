@@ -65,6 +65,8 @@ func run(m Tests, main func()) (status int, err error) {
 		install(self, Binary), os.Chmod(dir, 0o755),
 		// The tests must not read the options files of the user who runs them.
 		os.Setenv("XDG_CONFIG_HOME", dir),
+		// Nor may their brokers take the admin socket of a real one.
+		os.Setenv("RUNTIME_DIRECTORY", dir),
 		// With the race detector, each process would sleep for a second before it ends.
 		os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE")),
 	); err != nil {

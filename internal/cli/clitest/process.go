@@ -5,17 +5,17 @@ package clitest
 import (
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // Deadline is how long a test waits for something.
@@ -63,18 +63,10 @@ func File(t *testing.T, lines ...string) string {
 	return path
 }
 
-// Dial connects to a port of this machine.
-func Dial(t *testing.T, port int) net.Conn {
+// Dial connects a client to a port of this machine. The client has sent nothing yet.
+func Dial(t *testing.T, port int, v mqtt.Version) *servertest.Client {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", fmt.Sprintf("127.0.0.1:%d", port), Deadline)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	if err := c.SetDeadline(time.Now().Add(Deadline)); err != nil {
-		t.Fatal(err)
-	}
-	return c
+	return servertest.Dial(t, servertest.Addr(fmt.Sprint("127.0.0.1:", port)), v)
 }
 
 // Terminate ends the process with SIGTERM, as an operator does. The test fails unless the exit

@@ -3,7 +3,6 @@ package operator_test
 import (
 	"encoding/json"
 	"net/http"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // typed runs a command with a line on its standard input, and returns what it prints.
 func (s *site) typed(status int, line string, args ...string) string {
 	s.t.Helper()
-	cmd := exec.Command(clitest.Binary, append(args, "-c", s.conf)...)
+	cmd := clitest.Command(s.t, "", append(args, "-c", s.conf)...)
 	cmd.Stdin = strings.NewReader(line + "\n")
 	out, err := cmd.CombinedOutput()
 	if got := cmd.ProcessState.ExitCode(); got != status {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testenv"
@@ -20,11 +19,11 @@ func TestABannedClientSeesWhyInItsEvents(t *testing.T) {
 	shows(t, s.ask("ban"), `^ID +BANNED +ENDS IN +BY +WHY$`, `^\w+ +client bad +1d23h +\w+ +too loud$`,
 		`^\w+ +user eve, address 10.1.0.0/16 +never `)
 	shows(t, s.fail(5, "pub", "-p", s.port, "-i", "bad", "-t", "x", "-m", "x"), `refused|authori`)
-	events := s.ask("clients", "bad")
-	for end := time.Now().Add(testenv.Patience); !strings.Contains(events, "refused") &&
-		time.Now().Before(end); { // the client hears of it a little earlier than the timeline
+	var events string // the client hears of the refusal a little earlier than the timeline
+	testenv.Until(t, "the refusal is an event", func() bool {
 		events = s.ask("clients", "bad")
-	}
+		return strings.Contains(events, "refused")
+	})
 	shows(t, events, `refused +ban: banned by the operator \w+ until .*too loud`)
 	var b struct{ ID string }
 	text := s.ask("ban", "bad", "--json") // the same one, now for ever

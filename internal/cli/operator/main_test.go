@@ -87,8 +87,9 @@ func (s *site) leave(id string, messages ...string) {
 // awaitEnd waits until the broker has seen the end of a connection.
 func (s *site) awaitEnd(id string) {
 	s.t.Helper()
-	for s.ask("clients", "--state", "connected", "-q", id) != "None.\n" {
-	}
+	testenv.Until(s.t, id+" has left", func() bool {
+		return s.ask("clients", "--state", "connected", "-q", id) == "None.\n"
+	})
 }
 
 // run runs a command of a client.

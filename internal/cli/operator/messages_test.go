@@ -21,7 +21,7 @@ func TestRetainedMessagesAreShownDeletedAndRestored(t *testing.T) {
 		s.awaitEnd("source")
 	}
 	shows(t, s.ask("retained"), `^TOPIC +SIZE +FOR +CLIENT +MESSAGE$`,
-		`^home/1 +3 B +\ds +source \(gone\) +"on\\a"$`, `^home/2`, `^other`)
+		`^home/1 +3 B +\d+s +source \(gone\) +"on\\a"$`, `^home/2`, `^other`)
 	shows(t, s.ask("retained", "--limit", "2"), `^home/2`, `--limit N`)
 	shows(t, s.typed(exit.Failure, "y", "retained", "home/#", "--delete"), `^  home/1$`, `--yes`)
 	shows(t, s.ask("retained", "home/#", "--delete", "--yes"), `^2 deleted\.$`, `--undo \w+$`)
@@ -52,12 +52,19 @@ func TestManyClientsAreDisconnectedAtOnce(t *testing.T) {
 	}
 }
 
+// awaitTrace waits until a trace has begun.
+func (s *site) awaitTrace() {
+	s.t.Helper()
+	testenv.Until(s.t, "a trace has begun", func() bool {
+		return s.ask("trace", "--list") != "None.\n"
+	})
+}
+
 func TestTraceShowsPacketsUntilItIsInterrupted(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	p := testenv.Talk(t, exec.Command(clitest.Binary, "trace", "-c", s.conf, "--payload", "2"))
-	for s.ask("trace", "--list") == "None.\n" { // until it has begun
-	}
+	s.awaitTrace()
 	shows(t, s.ask("trace", "--list"), `^TRACE +BEGAN +STATE`, `^ +1 +2.* goes on .* all clients$`)
 	s.run("pub", "-i", "sensor", "-q", "1", "-t", "a", "-m", "hello")
 	p.Await(`Received PUBLISH from sensor .*: he\.\.\.`)
@@ -76,8 +83,7 @@ func TestATraceIsAFileForWireshark(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "trace")
 	s.connect("here")
 	p := clitest.Run(t, "trace", "here", "-c", s.conf, "--format", "pcapng", "-o", file, "-n", "1")
-	for s.ask("trace", "--list") == "None.\n" { // until it has begun
-	}
+	s.awaitTrace()
 	s.run("pub", "-q", "1", "-t", "a", "-m", "hello")
 	if status := p.Status(); status != exit.OK {
 		t.Errorf("status %d\n%s", status, p.Text())

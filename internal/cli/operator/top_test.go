@@ -14,7 +14,7 @@ func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {
 	s.leave("away", "one")
 	shows(t, s.ask("top"), `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 away, 0/s refused$`,
 		`^in +0/s, `, `^waiting +1 message, `, `^dropped +0/s, 0 since the start$`,
-		`^ +IN/S +OUT/S +QUEUED .* CLIENT`, `^ .* \ds  here +- +127`)
+		`^ +IN/S +OUT/S +QUEUED .* CLIENT`, `^ .* \d+s  here +- +127`)
 	var v struct {
 		Broker  struct{ Connected, Queued float64 }
 		Clients []struct{ ID string }

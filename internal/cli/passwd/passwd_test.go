@@ -7,19 +7,15 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/auth/scram"
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/testenv"
 )
 
 // unioPasswd runs "unio passwd" in this process, without input.
@@ -37,7 +33,7 @@ func withoutOwner(stderr string) string {
 func typed(t *testing.T, input string, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	cmd := exec.Command(clitest.Binary, append([]string{"passwd"}, args...)...)
+	cmd := clitest.Command(t, "", append([]string{"passwd"}, args...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
 	var exit *exec.ExitError
 	if err := cmd.Run(); err != nil && !errors.As(err, &exit) {
@@ -228,66 +224,6 @@ func TestPasswdMistakesHaveStatus1(t *testing.T) {
 	}
 }
 
-func TestFilesOfMosquittoPasswdAreRead(t *testing.T) {
-	t.Parallel()
-	tool := testenv.Program(t, "mosquitto_passwd", "mosquitto")
-	file := filepath.Join(t.TempDir(), "passwd")
-	theirs := func(args ...string) {
-		t.Helper()
-		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
-			t.Fatalf("mosquitto_passwd %q: %v\n%s", args, err, out)
-		}
-	}
-	theirs("-c", "-b", file, "joe", "óne")
-	theirs("-H", "sha512", "-b", file, "anne", "two")
-	theirs("-H", "sha512-pbkdf2", "-b", file, "bob", "three")
-	accepts(t, file, map[string]string{"joe": "óne", "anne": "two", "bob": "three"})
-	// mosquitto_passwd can also change a file that unio passwd has created.
-	if status, _, errs := unioPasswd("-b", file, "eve", "four"); status != exit.OK {
-		t.Fatal(errs)
-	}
-	theirs("-D", file, "anne")
-	theirs("-b", file, "joe", "five")
-	accepts(t, file, map[string]string{"joe": "five", "bob": "three", "eve": "four"})
-}
-
-func TestMosquittoAcceptsFilesOfPasswd(t *testing.T) {
-	t.Parallel()
-	mosquitto := testenv.Program(t, "mosquitto", "mosquitto")
-	pub := testenv.Program(t, "mosquitto_pub", "mosquitto-clients")
-	dir, err := os.MkdirTemp("", "unio-passwd") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	file, socket := filepath.Join(dir, "passwd"), filepath.Join(dir, "socket")
-	for user, hash := range map[string]string{"joe": "sha512-pbkdf2", "anne": "sha512"} {
-		args := []string{"-H", hash, "-b", file, user, user + "'s pässword"}
-		if _, err := os.Stat(file); err != nil {
-			args = append([]string{"-c"}, args...)
-		}
-		if status, _, errs := unioPasswd(args...); status != exit.OK {
-			t.Fatal(errs)
-		}
-	}
-	testenv.Mosquitto(t, mosquitto, "listener 0 "+socket, "password_file "+file)
-	for _, c := range []struct {
-		user, password string
-		want           bool
-	}{
-		{"joe", "joe's pässword", true},
-		{"anne", "anne's pässword", true},
-		{"joe", "anne's pässword", false},
-		{"anne", "", false},
-	} {
-		out, err := exec.Command(pub, "--unix", socket, "-u", c.user, "-P", c.password, "-t", "t",
-			"-m", "m", "-q", "1").CombinedOutput()
-		if (err == nil) != c.want {
-			t.Errorf("user %s, password %q: %v\n%s", c.user, c.password, err, out)
-		}
-	}
-}
-
 func TestPasswdMakesCredentialsForSCRAM(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "scram")
@@ -320,60 +256,5 @@ func TestPasswdMakesCredentialsForSCRAM(t *testing.T) {
 	}
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(text) {
 		t.Errorf("-U changes credentials: %v", err)
-	}
-}
-
-func TestTheBrokerCanReadAFileThatRootCreates(t *testing.T) {
-	t.Parallel()
-	if os.Geteuid() != 0 {
-		return // the file belongs to the user who runs the command
-	}
-	stat := func(path string) (uid, gid uint32, mode os.FileMode) {
-		t.Helper()
-		info, err := os.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := info.Sys().(*syscall.Stat_t)
-		return s.Uid, s.Gid, info.Mode().Perm()
-	}
-	dir := t.TempDir()
-	plain, shared := filepath.Join(dir, "passwd"), filepath.Join(dir, "shared", "passwd")
-	const group = 65533
-	err := os.Mkdir(filepath.Dir(shared), 0o750)
-	if err == nil {
-		err = os.Chown(filepath.Dir(shared), 0, group)
-	}
-	if err == nil {
-		err = os.Chmod(filepath.Dir(shared), 0o750|os.ModeSetgid)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if status, _, errs := unioPasswd("-b", "-c", shared, "ann", "x"); status != 0 || errs != "" {
-		t.Errorf("status %d, %s", status, errs)
-	}
-	if uid, gid, mode := stat(shared); uid != 0 || gid != group || mode != 0o640 {
-		t.Errorf("in a folder with a group: %d:%d, %o", uid, gid, mode)
-	}
-
-	status, _, errs := unioPasswd("-b", "-c", plain, "ann", "x")
-	uid, _, mode := stat(plain)
-	if u, err := user.Lookup("mosquitto"); err != nil {
-		if status != 0 || uid != 0 || !strings.Contains(errs, "chown USER "+plain) {
-			t.Errorf("without a user mosquitto: status %d, owner %d, %q", status, uid, errs)
-		}
-	} else if status != 0 || strconv.Itoa(int(uid)) != u.Uid || mode != 0o600 || errs != "" {
-		t.Errorf("status %d, owner %d, mode %o, %q", status, uid, mode, errs)
-	}
-	if err := os.Chown(plain, 65532, group); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(plain, 0o440); err != nil {
-		t.Fatal(err)
-	}
-	unioPasswd("-b", plain, "joe", "x")
-	if uid, gid, mode := stat(plain); uid != 65532 || gid != group || mode != 0o440 {
-		t.Errorf("an existing file: %d:%d, %o", uid, gid, mode)
 	}
 }

@@ -83,6 +83,29 @@ func TestRunningBrokerIsBackedUp(t *testing.T) {
 	broker.Terminate()
 }
 
+func TestAcknowledgedMessagesSurviveAKill(t *testing.T) {
+	t.Parallel()
+	port := testenv.FreePort(t)
+	conf := clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port), "allow_anonymous true",
+		"user root", "persistence true", "persistence_location "+t.TempDir())
+	broker := clitest.Run(t, "-c", conf)
+	broker.Await("running$")
+	away := talk(t, port, connect3("away", false), false)
+	away.subscribe("q", 1, 0)
+	away.drop()
+	broker.Await("Client away closed its connection")
+	talk(t, port, connect3("pub", true), false).publish(&mqtt.Publish{
+		QoS: 1, Topic: []byte("q"), Payload: []byte("kept"), Retain: true,
+	})
+	broker.Kill()
+
+	clitest.Run(t, "-c", conf).Await("running$")
+	talk(t, port, connect3("away", false), true).expect(`PUBLISH 1 q1 q "kept"`)
+	late := talk(t, port, connect3("late", true), false)
+	late.subscribe("q", 0, 0)
+	late.expect(`PUBLISH 0 q0 q "kept" retain`)
+}
+
 // A broker that root starts changes its user. The restored store must belong to that user.
 func TestRestoredStoreIsTheBrokers(t *testing.T) {
 	t.Parallel()
