@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/bench"
 	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -26,20 +27,16 @@ type node struct {
 	program, dir string
 	persistence  bool
 	port         int
-	cmd          *exec.Cmd
+	ports        testenv.Ports
+	process      *testenv.Process
 }
 
 // start starts the broker, with more lines for its configuration. It returns when clients can
 // connect.
-func (n *node) start(lines string) error {
+func (n *node) start(lines string) (err error) {
 	conf := filepath.Join(n.dir, "broker.conf")
 	if n.port == 0 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		n.port = l.Addr().(*net.TCPAddr).Port
-		if err := l.Close(); err != nil {
+		if n.port, err = n.ports.Free(); err != nil {
 			return err
 		}
 		if err := os.MkdirAll(n.dir, 0o700); err != nil {
@@ -52,34 +49,31 @@ func (n *node) start(lines string) error {
 			return err
 		}
 	}
-	n.cmd = exec.Command(n.program, "-c", conf)
-	n.cmd.Stderr = os.Stderr
-	if err := n.cmd.Start(); err != nil {
+	cmd := exec.Command(n.program, "-c", conf)
+	cmd.Stderr = os.Stderr
+	if n.process, err = testenv.Launch(cmd); err != nil {
 		return err
 	}
-	for end := time.Now().Add(patience); ; {
+	return testenv.Poll(patience, func() error {
 		nc, err := net.Dial("tcp", n.address())
-		if err == nil {
-			return nc.Close()
-		}
-		if time.Now().After(end) {
+		if err != nil {
 			return err
 		}
-	}
+		return nc.Close()
+	})
 }
 
 func (n *node) address() string { return fmt.Sprint("127.0.0.1:", n.port) }
 
 func (n *node) stop() {
-	if n.cmd.ProcessState == nil {
-		_ = n.cmd.Process.Signal(os.Interrupt) // it may have ended
-		_ = n.cmd.Wait()                       // the measurement does not depend on the status
+	if n.process != nil {
+		_ = n.process.Stop() // the measurement does not depend on the status
 	}
 }
 
 // cpu returns the processor time that the broker has used. It is 0 if the system cannot tell.
 func (n *node) cpu() time.Duration {
-	d, err := bench.CPUTime(n.cmd.Process.Pid)
+	d, err := bench.CPUTime(n.process.Cmd.Process.Pid)
 	if err != nil {
 		return 0
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,20 +18,22 @@ import (
 
 	"github.com/uniomq/unio/internal/adminclient"
 	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
 // fleet is some brokers.
 type fleet struct {
-	dir  string
-	all  []*machine
-	door string // where clients reach the first one
-	seed string // and where other machines do
+	dir   string
+	all   []*machine
+	door  string // where clients reach the first one
+	seed  string // and where other machines do
+	ports testenv.Ports
 }
 
 type machine struct {
-	cmd     *exec.Cmd
+	*testenv.Process
 	dir     string
 	address string // of its cluster_listener
 }
@@ -45,32 +46,32 @@ func withFleet(fn func(*fleet) error) error {
 	}
 	defer os.RemoveAll(dir)
 	fl := &fleet{dir: dir}
+	defer fl.ports.Release()
 	err = os.WriteFile(filepath.Join(dir, "secret"), []byte(rand.Text()+rand.Text()), 0o600)
 	if err == nil {
 		err = fn(fl)
 	}
 	for _, m := range fl.all {
-		_ = m.cmd.Process.Kill()
-		_ = m.cmd.Wait() // it says that the process was killed
+		m.Kill()
 	}
 	return err
 }
 
 func (fl *fleet) folder(n int) string { return filepath.Join(fl.dir, strconv.Itoa(n)) }
 
-// firstPort is that of the first broker's listener. The next ones are for its cluster_listener, and
-// for the other brokers.
-const firstPort = 21830
-
 // join starts one more machine of the cluster.
 func (fl *fleet) join(lines string) error {
-	address := fmt.Sprint("127.0.0.1:", firstPort+2*len(fl.all)+1)
+	port, err := fl.ports.Free()
+	if err != nil {
+		return err
+	}
+	address := fmt.Sprint("127.0.0.1:", port)
 	if fl.seed == "" {
 		fl.seed = address
 	}
-	err := fl.start(fmt.Sprintf("cluster_name bench\ncluster_listener %d 127.0.0.1\n"+
+	err = fl.start(fmt.Sprintf("cluster_name bench\ncluster_listener %d 127.0.0.1\n"+
 		"cluster_seed %s\ncluster_secret_file %s/secret\n%s",
-		firstPort+2*len(fl.all)+1, fl.seed, fl.dir, lines))
+		port, fl.seed, fl.dir, lines))
 	if err == nil {
 		fl.all[len(fl.all)-1].address = address
 	}
@@ -79,64 +80,58 @@ func (fl *fleet) join(lines string) error {
 
 // start starts one more broker, and waits until it serves clients.
 func (fl *fleet) start(lines string) error {
-	dir, port := fl.folder(len(fl.all)), strconv.Itoa(firstPort+2*len(fl.all))
+	port, err := fl.ports.Free()
+	if err != nil {
+		return err
+	}
+	dir := fl.folder(len(fl.all))
 	conf := filepath.Join(dir, "unio.conf")
-	err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(conf, fmt.Appendf(nil,
-		"listener %s 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence true\n"+
+	err = errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(conf, fmt.Appendf(nil,
+		"listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence true\n"+
 			"persistence_location %s/\nmax_queued_messages 0\nuser root\nconnection_messages false\n"+
 			"%sadmin_listener 0 %[2]s/admin\n", port, dir, lines), 0o600))
-	log, also := os.Create(filepath.Join(dir, "log"))
-	if err := errors.Join(err, also); err != nil {
+	if err != nil {
 		return err
 	}
-	defer log.Close()
-	m := &machine{cmd: exec.Command(*unio, "-c", conf), dir: dir}
-	m.cmd.Stderr, m.cmd.Env = log, append(os.Environ(), "GODEBUG=gctrace=1")
-	if err := m.cmd.Start(); err != nil {
+	cmd := exec.Command(*unio, "-c", conf)
+	cmd.Env = append(os.Environ(), "GODEBUG=gctrace=1")
+	p, err := testenv.Launch(cmd)
+	if err != nil {
 		return err
 	}
-	if fl.all = append(fl.all, m); len(fl.all) == 1 {
-		fl.door = net.JoinHostPort("127.0.0.1", port)
+	if fl.all = append(fl.all, &machine{Process: p, dir: dir}); len(fl.all) == 1 {
+		fl.door = fmt.Sprint("127.0.0.1:", port)
 	}
-	if !await(func() bool { return running.Match(m.log()) }) {
-		return fmt.Errorf("a broker does not start: %s", m.log())
-	}
-	return nil
+	p.Timeout = 3 * time.Minute // a large store takes long to open
+	_, err = p.Find(" running$")
+	return err
 }
 
-var (
-	running    = regexp.MustCompile(` running\n`)
-	collection = regexp.MustCompile(`->\d+->(\d+) MB`)
-)
-
-func (m *machine) log() []byte {
-	text, _ := os.ReadFile(filepath.Join(m.dir, "log")) // start has made it
-	return text
-}
+var collection = regexp.MustCompile(`->\d+->(\d+) MB`)
 
 // live returns the bytes of the heap that the next collection of garbage leaves. Go makes one every
 // two minutes.
 func (m *machine) live() float64 {
-	all := collection.FindAllSubmatch(m.log(), -1)
+	all := collection.FindAllStringSubmatch(m.Text(), -1)
 	before := len(all)
 	if !await(func() bool {
-		all = collection.FindAllSubmatch(m.log(), -1)
+		all = collection.FindAllStringSubmatch(m.Text(), -1)
 		return len(all) > before
 	}) {
 		return math.NaN()
 	}
-	mb, _ := strconv.ParseFloat(string(all[len(all)-1][1]), 64) // they are digits
+	mb, _ := strconv.ParseFloat(all[len(all)-1][1], 64) // they are digits
 	return mb * (1 << 20)
 }
 
 func (m *machine) resident() float64 {
-	n, _ := bench.ResidentBytes(m.cmd.Process.Pid) // if it has ended, the next load fails
+	n, _ := bench.ResidentBytes(m.Cmd.Process.Pid) // if it has ended, the next load fails
 	return float64(n)
 }
 
 func (fl *fleet) cpu() (sum time.Duration) {
 	for _, m := range fl.all {
-		d, _ := bench.CPUTime(m.cmd.Process.Pid) // as above
+		d, _ := bench.CPUTime(m.Cmd.Process.Pid) // as above
 		sum += d
 	}
 	return sum

@@ -32,6 +32,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // settings are the values of the flags.
@@ -50,7 +52,8 @@ type lab struct {
 	work  string // a temporary folder
 	unio  string // the binary of unio, which is a broker and also the load program
 	peers []*peer
-	gone  []string // the missing brokers, each with the reason
+	gone  []string      // the missing brokers, each with the reason
+	ports testenv.Ports // reserved until the program ends
 }
 
 func main() {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // peer is a broker that is measured.
@@ -33,13 +33,12 @@ type peer struct {
 
 // running is a running broker.
 type running struct {
-	cmd   *exec.Cmd
-	addr  string
-	dir   string
-	ended chan struct{}
-	log   bytes.Buffer
-	pid   int
-	peer  *peer
+	*testenv.Process
+	addr string
+	dir  string
+	log  testenv.Buffer // both outputs
+	pid  int
+	peer *peer
 }
 
 const (
@@ -51,13 +50,13 @@ const (
 // connections.
 func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
 	if p.life != nil {
-		return p.life, proceed(p.life.cmd.Process)
+		return p.life, proceed(p.life.Cmd.Process)
 	}
 	dir, err := os.MkdirTemp(l.work, p.name)
 	if err != nil {
 		return nil, err
 	}
-	port, err := freePort()
+	port, err := l.ports.Free()
 	if err != nil {
 		return nil, err
 	}
@@ -65,25 +64,17 @@ func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.name, err)
 	}
-	r := &running{
-		dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)),
-		ended: make(chan struct{}), peer: p,
-	}
-	r.cmd = exec.CommandContext(context.WithoutCancel(ctx), "taskset",
-		append([]string{"-c", strconv.Itoa(l.brokerCore)}, args...)...)
-	r.cmd.Env, r.cmd.Dir = append(os.Environ(), env...), dir
-	r.cmd.Stdout, r.cmd.Stderr = &r.log, &r.log
-	if err := r.cmd.Start(); err != nil {
+	r := &running{dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), peer: p}
+	cmd := exec.Command("taskset", append([]string{"-c", strconv.Itoa(l.brokerCore)}, args...)...)
+	cmd.Env, cmd.Dir = append(os.Environ(), env...), dir
+	cmd.Stdout, cmd.Stderr = &r.log, &r.log
+	if r.Process, err = testenv.Launch(cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.name, err)
 	}
-	r.pid = r.cmd.Process.Pid // taskset replaces itself with the broker
-	go func() {
-		_ = r.cmd.Wait()
-		close(r.ended)
-	}()
+	r.pid, r.Timeout = cmd.Process.Pid, stopTimeout // taskset replaces itself with the broker
 	if err := r.ready(ctx); err != nil {
 		r.end()
-		return nil, fmt.Errorf("start %s: %w\n%s", p.name, err, r.log.Bytes())
+		return nil, fmt.Errorf("start %s: %w\n%s", p.name, err, &r.log)
 	}
 	if p.kept {
 		p.life = r
@@ -99,7 +90,7 @@ func (r *running) ready(ctx context.Context) error {
 			return nc.Close()
 		}
 		select {
-		case <-r.ended:
+		case <-r.Ended():
 			return errors.New("it ended at once")
 		case <-ctx.Done():
 			return ctx.Err()
@@ -112,7 +103,7 @@ func (r *running) ready(ctx context.Context) error {
 // halt ends a broker. If the broker is kept, halt only pauses it.
 func (r *running) halt() {
 	if r.peer.life == r {
-		_ = pause(r.cmd.Process)
+		_ = pause(r.Cmd.Process)
 		return
 	}
 	r.end()
@@ -120,14 +111,8 @@ func (r *running) halt() {
 
 // end ends the broker and removes its folder.
 func (r *running) end() {
-	_ = proceed(r.cmd.Process)
-	_ = r.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-r.ended:
-	case <-time.After(stopTimeout):
-		_ = r.cmd.Process.Kill()
-		<-r.ended
-	}
+	_ = proceed(r.Cmd.Process)
+	_ = r.Stop() // the measurement does not depend on the status
 	if r.peer.stop != nil {
 		r.peer.stop(r)
 	}
@@ -140,15 +125,6 @@ func (p *peer) end() {
 		p.life.end()
 		p.life = nil
 	}
-}
-
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
 // configFile writes a broker's configuration and returns its path.

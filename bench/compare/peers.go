@@ -115,8 +115,8 @@ func natsPeer() *peer {
 		prepare: func(ctx context.Context, l *lab, p *peer) error {
 			return buildPeer(ctx, l, p, module, module)
 		},
-		command: func(_ *lab, p *peer, dir string, port int) ([]string, []string, error) {
-			clients, err := freePort()
+		command: func(l *lab, p *peer, dir string, port int) ([]string, []string, error) {
+			clients, err := l.ports.Free()
 			if err != nil {
 				return nil, nil, err
 			}
@@ -188,18 +188,18 @@ func rabbitPeer() *peer {
 		command: rabbitCommand,
 		stop: func(r *running) { // the port mapper epmd still runs after RabbitMQ has ended
 			cmd := exec.Command("epmd", "-kill")
-			cmd.Env = r.cmd.Env
+			cmd.Env = r.Cmd.Env
 			_ = cmd.Run()
 		},
 	}
 }
 
-func rabbitCommand(_ *lab, p *peer, dir string, port int) (args, env []string, err error) {
-	mapper, err := freePort()
+func rabbitCommand(l *lab, p *peer, dir string, port int) (args, env []string, err error) {
+	mapper, err := l.ports.Free()
 	if err != nil {
 		return nil, nil, err
 	}
-	distribution, err := freePort()
+	distribution, err := l.ports.Free()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -55,7 +55,7 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 	f := &fleet{o: o, r: r, random: rand.New(rand.NewPCG(o.seed, 9))}
 	f.net.place = f.placeOf
 	for i := range f.all {
-		port, err := freePort()
+		port, err := o.ports.Free()
 		if err != nil {
 			return nil, err
 		}
@@ -194,7 +194,7 @@ func (f *fleet) crash(*world) error {
 func (f *fleet) recovers() error {
 	for _, m := range f.members() {
 		if !m.runs() {
-			return fmt.Errorf("machine %d has ended by itself: %w", m.place, m.err)
+			return fmt.Errorf("machine %d has ended by itself: %w", m.place, m.life.Wait())
 		}
 	}
 	if !f.w.serves() {

@@ -26,6 +26,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 type options struct {
@@ -42,7 +44,8 @@ type options struct {
 	unio    string
 	sync    string
 	round   time.Duration
-	logs    bool // keep the logs of the brokers after a fault
+	logs    bool           // keep the logs of the brokers after a fault
+	ports   *testenv.Ports // set by run; they stay reserved while a broker is down
 }
 
 func main() {
@@ -89,6 +92,8 @@ func run(o options) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.ports = new(testenv.Ports)
+	defer o.ports.Release()
 	r := newReport(o.seed)
 	defer func() { clean(dir, o.logs && len(r.faults) > 0) }()
 	random := rand.New(rand.NewPCG(o.seed, 0))

@@ -1,17 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // process is the real command. A crash kills it with SIGKILL.
@@ -21,10 +19,9 @@ type process struct {
 	lines string   // more lines for the configuration
 	env   []string // more variables of the environment
 	port  int
-	quiet bool // do not show the errors that the broker logs
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when the process has ended; nil: it has never run
-	err   error         // how it has ended
+	quiet bool             // do not show the errors that the broker logs
+	life  *testenv.Process // its latest run; nil if it has never run
+	began int              // the number of lines that it had logged when it was ready
 }
 
 func (p *process) start(w *world) error {
@@ -40,22 +37,10 @@ func (p *process) address() string { return fmt.Sprint("127.0.0.1:", p.port) }
 // data returns the folder with all that the broker keeps.
 func (p *process) data() string { return filepath.Join(p.dir, "data") }
 
-// freePort returns a port that no outgoing connection gets, so that a broker finds it free again
-// after a crash.
-func freePort() (int, error) {
-	for range 100 {
-		port := 10000 + rand.IntN(22000)
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			return port, l.Close()
-		}
-	}
-	return 0, errors.New("no port is free")
-}
-
 // boot starts the process, and waits until clients can connect.
 func (p *process) boot() (err error) {
 	if p.port == 0 {
-		if p.port, err = freePort(); err != nil {
+		if p.port, err = p.o.ports.Free(); err != nil {
 			return err
 		}
 	}
@@ -70,68 +55,44 @@ func (p *process) boot() (err error) {
 		os.WriteFile(path, []byte(conf), 0o600)); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(p.dir, "log"),
-		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	cmd := exec.Command(p.o.unio, "-c", path)
+	cmd.Env, cmd.Stderr = append(os.Environ(), p.env...), logFile(filepath.Join(p.dir, "log"))
+	life, err := testenv.Launch(cmd)
 	if err != nil {
 		return err
 	}
-	p.cmd = exec.Command(p.o.unio, "-c", path)
-	p.cmd.Env = append(os.Environ(), p.env...)
-	out, err := p.cmd.StderrPipe()
-	if err == nil {
-		err = p.cmd.Start()
+	p.life, life.Timeout = life, startTime
+	if _, err := life.Find(" running$"); err != nil {
+		life.Kill()
+		return fmt.Errorf("the broker does not start: %w", err)
 	}
-	if err != nil {
-		return errors.Join(err, log.Close())
-	}
-	running, said := make(chan struct{}), new(strings.Builder)
-	p.ended = make(chan struct{})
-	go func() {
-		p.listen(io.TeeReader(out, log), running, said)
-		_ = log.Close()
-		p.err = p.cmd.Wait()
-		close(p.ended)
-	}()
-	select {
-	case <-running:
-		return nil
-	case <-p.ended:
-		return fmt.Errorf("the broker does not start: %w: %s", p.err, said)
-	case <-time.After(startTime):
-		return fmt.Errorf("the broker is not ready after %v", startTime)
-	}
+	p.began, life.Timeout = life.Mark(), stopTime
+	return nil
 }
 
-// listen reads what the process says, until it ends.
-func (p *process) listen(out io.Reader, running chan struct{}, said *strings.Builder) {
-	started := false
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		switch line := lines.Text(); {
-		case started:
-			if !p.quiet && strings.Contains(line, "Error") {
-				fmt.Println(line)
-			}
-		case strings.HasSuffix(line, " running"):
-			started = true
-			close(running)
-		default:
-			said.WriteString(line + "\n")
+// logFile is the path of a file that has the logs of all runs of a broker.
+type logFile string
+
+func (path logFile) Write(text []byte) (int, error) {
+	f, err := os.OpenFile(string(path), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.Write(text)
+	return n, errors.Join(err, f.Close())
+}
+
+// showErrors prints the errors that the broker has logged while it served clients.
+func (p *process) showErrors() {
+	for _, line := range p.life.Since(p.began) {
+		if !p.quiet && strings.Contains(line, "Error") {
+			fmt.Println(line)
 		}
 	}
 }
 
 // runs reports whether the process has not ended.
-func (p *process) runs() bool {
-	if p.ended == nil {
-		return false
-	}
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return true
-	}
-}
+func (p *process) runs() bool { return p.life != nil && p.life.Running() }
 
 func (p *process) crash(w *world) error {
 	err := p.kill()
@@ -140,8 +101,9 @@ func (p *process) crash(w *world) error {
 }
 
 func (p *process) kill() error {
-	err := p.cmd.Process.Kill()
-	<-p.ended
+	err := p.life.Cmd.Process.Kill() // it is an error if it has ended by itself
+	<-p.life.Ended()
+	p.showErrors()
 	return err
 }
 
@@ -157,13 +119,9 @@ const (
 )
 
 func (p *process) stop() error {
-	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
+	if err := p.life.Cmd.Process.Signal(os.Interrupt); err != nil {
 		return err
 	}
-	select {
-	case <-p.ended:
-		return p.err
-	case <-time.After(stopTime):
-		return errors.Join(fmt.Errorf("the broker has not ended within %v", stopTime), p.kill())
-	}
+	defer p.showErrors()
+	return p.life.Wait()
 }

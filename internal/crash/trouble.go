@@ -117,11 +117,11 @@ func (f *fleet) remove(m *member, id string) (err error) {
 // fill makes the writes of a machine fail. It must end then, because it cannot keep its promises.
 func (f *fleet) fill() error {
 	victim := f.any()
-	if err := fillDisk(victim.cmd.Process); err != nil {
+	if err := fillDisk(victim.life.Cmd.Process); err != nil {
 		return err
 	}
 	select {
-	case <-victim.ended:
+	case <-victim.life.Ended():
 	case <-time.After(stopTime):
 		return fmt.Errorf("machine %d still runs", victim.place)
 	}
@@ -132,9 +132,9 @@ func (f *fleet) fill() error {
 // freeze halts a machine for some time. It does not know what it has lost meanwhile.
 func (f *fleet) freeze() error {
 	victim := f.any()
-	err := freeze(victim.cmd.Process)
+	err := freeze(victim.life.Cmd.Process)
 	f.last(5 * time.Second)
-	return errors.Join(err, thaw(victim.cmd.Process))
+	return errors.Join(err, thaw(victim.life.Cmd.Process))
 }
 
 // starve lets each machine run for a sixth of the time, as a limit of a container does.
@@ -142,11 +142,11 @@ func (f *fleet) starve() (err error) {
 	all := f.members()
 	for range 50 {
 		for _, m := range all {
-			err = errors.Join(err, freeze(m.cmd.Process))
+			err = errors.Join(err, freeze(m.life.Cmd.Process))
 		}
 		time.Sleep(100 * time.Millisecond)
 		for _, m := range all {
-			err = errors.Join(err, thaw(m.cmd.Process))
+			err = errors.Join(err, thaw(m.life.Cmd.Process))
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -1,15 +1,12 @@
 // Package servers starts the servers that authentication tests need, from Debian's packages. Each
 // server keeps its data in a temporary folder. It listens on a free port of the loopback interface,
-// and is stopped when the test ends. If a server is not installed, the test is skipped. With
-// UNIO_REQUIRE_INTEROP=1 the test fails instead.
+// and is stopped when the test ends. If a server is not installed, the test fails.
 //
-// Only tests use this package. Each server is a separate process. If the tests run as root, the
-// servers run as nobody, because some servers refuse to run as root. For each server, one goroutine
-// waits until the process ends.
+// Only tests with the build tag e2e use this package. Each server is a separate process. If the
+// tests run as root, the servers run as nobody, because some servers refuse to run as root.
 package servers
 
 import (
-	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -22,9 +19,6 @@ import (
 
 	"github.com/uniomq/unio/internal/testenv"
 )
-
-// patience is how long a server may take to start or to stop.
-const patience = 60 * time.Second
 
 // host is the address that the servers listen on.
 const host = "127.0.0.1"
@@ -58,23 +52,21 @@ func write(t testing.TB, path, text string) string {
 	return path
 }
 
-func command(t testing.TB, dir, program string, args ...string) (*exec.Cmd, *bytes.Buffer) {
+func command(t testing.TB, dir, program string, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(program, args...)
-	var out bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
+	cmd.Dir = dir
 	cmd.WaitDelay = time.Second // a process that it leaves behind may keep its output open
 	cmd.Env = append(os.Environ(), "HOME="+dir, "TZ=UTC", "LC_ALL=C")
 	asNobody(t, cmd)
-	return cmd, &out
+	return cmd
 }
 
 // run runs a program until it ends. The test fails if the program fails.
 func run(t testing.TB, dir, program string, args ...string) {
 	t.Helper()
-	cmd, out := command(t, dir, program, args...)
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s: %v\n%s", program, err, out)
+	if err := testenv.Talk(t, command(t, dir, program, args...)).Wait(); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -82,40 +74,23 @@ func run(t testing.TB, dir, program string, args ...string) {
 // connections.
 func start(t testing.TB, dir, port string, stop os.Signal, program string, args ...string) {
 	t.Helper()
-	cmd, out := command(t, dir, program, args...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	p := testenv.Talk(t, command(t, dir, program, args...))
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(stop)
-		select {
-		case err := <-ended:
-			if err != nil && cmd.ProcessState.ExitCode() > 0 {
-				t.Logf("%s ended: %v", program, err)
-			}
-		case <-time.After(patience):
-			_ = cmd.Process.Kill()
-			t.Logf("%s was killed: %v", program, <-ended)
+		_ = p.Cmd.Process.Signal(stop) // fails if it has ended already
+		if err := p.Wait(); err != nil && stop != os.Kill {
+			t.Log(err)
 		}
 	})
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for until := time.Now().Add(patience); time.Now().Before(until); <-tick.C {
-		select {
-		case err := <-ended:
-			ended <- err
-			t.Fatalf("%s ended: %v\n%s", program, err, out)
-		default:
+	testenv.Eventually(t, func() error {
+		if !p.Running() {
+			t.Fatalf("%s has ended: %v\n%s", program, p.Cmd.ProcessState, p.Text())
 		}
 		c, err := net.Dial("tcp", net.JoinHostPort(host, port))
-		if err == nil {
-			_ = c.Close()
-			return
+		if err != nil {
+			return fmt.Errorf("%s: %w\n%s", program, err, p.Text())
 		}
-	}
-	t.Fatalf("%s does not listen on port %s\n%s", program, port, out)
+		return c.Close()
+	})
 }
 
 // Password is the password of all users of these servers.
@@ -135,16 +110,9 @@ func PostgreSQL(t testing.TB) string {
 	ready := testenv.Program(t, "pg_isready", "postgresql", folders)
 	start(t, dir, port, os.Interrupt, server, "-D", data, "-k", dir, "-h", host, "-p", port, "-F")
 	// The server listens before it can answer, so wait until it is ready.
-	run(
-		t,
-		dir,
-		"sh",
-		"-c",
-		`n=600; until "$0" -q -h "$1" -p "$2"; do n=$((n-1)); [ $n -gt 0 ] || exit 1; sleep 0.1; done`,
-		ready,
-		host,
-		port,
-	)
+	testenv.Eventually(t, func() error {
+		return command(t, dir, ready, "-q", "-h", host, "-p", port).Run()
+	})
 	return fmt.Sprintf("postgres://mqtt@%s:%s/postgres?sslmode=disable", host, port)
 }
 

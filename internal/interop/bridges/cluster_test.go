@@ -4,6 +4,7 @@ package bridges
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -90,14 +91,13 @@ func ask[T any](m *machine, command ...string) (all []T) {
 // message.
 func (m *machine) until(what string, ok func() bool) {
 	m.t.Helper()
-	t := time.NewTicker(100 * time.Millisecond)
-	defer t.Stop()
-	for late := time.After(4 * patience); !ok(); {
-		select {
-		case <-t.C:
-		case <-late:
-			m.t.Fatalf("not in time: %s\n%s", what, m.Text())
+	if err := testenv.Poll(2*patience, func() error {
+		if ok() {
+			return nil
 		}
+		return errors.New(what)
+	}); err != nil {
+		m.t.Fatalf("not in time: %v\n%s", err, m.Text())
 	}
 }
 
@@ -131,12 +131,7 @@ func (n *node) visit() *station {
 	}
 	s.connect()
 	n.t.Cleanup(func() { _ = s.c.Close() })
-	_, err := s.c.Subscribe(n.t.Context(), &mqtt.Subscribe{
-		Subscriptions: []mqtt.Subscription{{Filter: "in/#", Options: 2}},
-	})
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	s.subscribe("in/#", 2)
 	return s
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 // patience is how long a test waits for an event. Correct brokers need only a small part of it.
-const patience = 30 * time.Second
+const patience = testenv.Patience
 
 // The two brokers. pathOf returns their paths.
 const unio, mosquitto = "unio", "mosquitto"
@@ -119,12 +119,7 @@ func (n *node) join(filter string, qos byte) *station {
 		OnPublish: func(p *mqtt.Publish) { s.got <- fmt.Sprintf("%s %s", p.Topic, p.Payload) },
 	}
 	s.connect()
-	_, err := s.c.Subscribe(n.t.Context(), &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{
-		{Filter: filter, Options: mqtt.SubscribeOptions(qos)},
-	}})
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	s.subscribe(filter, qos)
 	n.t.Cleanup(func() { _ = s.c.Close() })
 	return s
 }
@@ -156,23 +151,33 @@ func (s *station) connect() {
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	for {
+	testenv.Eventually(s.t, func() error {
 		nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", s.node.port))
 		if err == nil {
-			if s.c, err = client.Connect(ctx, nc, s.o); err == nil {
-				return
-			}
+			s.c, err = client.Connect(ctx, nc, s.o)
 		}
-		if ctx.Err() != nil {
-			s.t.Fatal(err)
-		}
+		return err
+	})
+}
+
+func (s *station) subscribe(filter string, qos byte) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	_, err := s.c.Subscribe(ctx, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{
+		{Filter: filter, Options: mqtt.SubscribeOptions(qos)},
+	}})
+	if err != nil {
+		s.t.Fatal(err)
 	}
 }
 
 // publish publishes a message, and waits for the acknowledgement.
 func (s *station) publish(name, payload string, qos byte) {
 	s.t.Helper()
-	d, err := s.c.Publish(s.t.Context(),
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*patience) // a machine may have been killed
+	defer cancel()
+	d, err := s.c.Publish(ctx,
 		&mqtt.Publish{Topic: []byte(name), Payload: []byte(payload), QoS: qos})
 	if err != nil {
 		s.t.Fatal(err)
@@ -181,6 +186,8 @@ func (s *station) publish(name, payload string, qos byte) {
 	case <-d.Done():
 	case <-s.c.Done():
 		s.t.Fatal(s.c.Err())
+	case <-ctx.Done():
+		s.t.Fatalf("%s %s is not acknowledged", name, payload)
 	}
 }
 

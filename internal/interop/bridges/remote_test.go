@@ -8,6 +8,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -61,7 +62,7 @@ func badBroker(t *testing.T, version mqtt.Version, packets ...[]byte) (port int,
 	}()
 	t.Cleanup(func() {
 		_ = l.Close()
-		<-done
+		testenv.Receive(t, done)
 	})
 	return l.Addr().(*net.TCPAddr).Port, seen
 }
@@ -85,6 +86,6 @@ func TestAWrongBrokerHarmsNobody(t *testing.T) {
 	for n := range 7 {
 		local.publish("out/x", fmt.Sprint(n), 1)
 		local.expect(fmt.Sprint("out/x ", n))
-		<-seen // the bridge has ended this connection, and connects again
+		testenv.Receive(t, seen) // the bridge has ended this connection, and connects again
 	}
 }

@@ -136,7 +136,9 @@ func (w *world) life(password string, meanwhile func(*testenv.Process)) {
 	broker.Await(" running$")
 	nc, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", w.port))
 	w.must(err)
-	c, err := client.Connect(w.t.Context(), nc, client.Options{
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	c, err := client.Connect(ctx, nc, client.Options{
 		Connect: mqtt.Connect{Version: mqtt.V5, ClientID: "device", CleanStart: true},
 	})
 	w.must(err)
@@ -178,6 +180,9 @@ func (w *world) publish(c *client.Client) bool {
 	case <-d.Done():
 	case <-c.Done():
 		return false
+	case <-time.After(patience):
+		w.t.Errorf("message %d is not acknowledged", n)
+		return false
 	}
 	if !d.Reason().Failed() {
 		w.mu.Lock()
@@ -194,24 +199,32 @@ var number = regexp.MustCompile(`\b7\d{5}\b`)
 
 // check waits until all targets have all acknowledged messages.
 func (w *world) check(broker *testenv.Process) {
-	late := time.Now().Add(patience)
 	for _, to := range w.targets {
-		for ; ; pause(200 * time.Millisecond) {
-			got := make(map[string]int)
-			for _, n := range number.FindAllString(to.content(), -1) {
-				if got[n]++; got[n] > 1 && strings.Contains(to.action, "INSERT") {
-					w.t.Fatalf("%s has message %s with two ids", to.name, n)
-				}
+		if err := testenv.Poll(patience, func() error {
+			err := w.complete(to)
+			if err != nil && strings.Contains(broker.Text(), "gives up") {
+				w.t.Fatalf("%v\n%s", err, broker.Text())
 			}
-			missing := slices.DeleteFunc(slices.Clone(w.acknowledged),
-				func(n int) bool { return got[strconv.Itoa(n)] > 0 })
-			if len(missing) == 0 {
-				break
-			}
-			if time.Now().After(late) || strings.Contains(broker.Text(), "gives up") {
-				w.t.Fatalf("%s lacks %d of %d acknowledged messages\n%s",
-					to.name, len(missing), len(w.acknowledged), broker.Text())
-			}
+			return err
+		}); err != nil {
+			w.t.Fatalf("%v\n%s", err, broker.Text())
 		}
 	}
+}
+
+// complete returns an error if a target lacks acknowledged messages.
+func (w *world) complete(to target) error {
+	got := make(map[string]int)
+	for _, n := range number.FindAllString(to.content(), -1) {
+		if got[n]++; got[n] > 1 && strings.Contains(to.action, "INSERT") {
+			w.t.Fatalf("%s has message %s with two ids", to.name, n)
+		}
+	}
+	missing := slices.DeleteFunc(slices.Clone(w.acknowledged),
+		func(n int) bool { return got[strconv.Itoa(n)] > 0 })
+	if len(missing) > 0 {
+		return fmt.Errorf("%s lacks %d of %d acknowledged messages",
+			to.name, len(missing), len(w.acknowledged))
+	}
+	return nil
 }

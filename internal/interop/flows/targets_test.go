@@ -152,12 +152,11 @@ func (w *world) nats() target {
 
 func (w *world) rabbitMQ() target {
 	host := w.hostOf(servers.RabbitMQ(w.t))
-	c, err := amqp.Dial("amqp://" + host)
-	for late := time.Now().Add(patience); err != nil && time.Now().Before(late); {
-		pause(100 * time.Millisecond) // the server listens before it can answer
+	var c *amqp.Connection
+	w.must(testenv.Poll(patience, func() (err error) { // the server listens before it can answer
 		c, err = amqp.Dial("amqp://" + host)
-	}
-	w.must(err)
+		return err
+	}))
 	w.t.Cleanup(func() { _ = c.Close() })
 	ch, err := c.Channel()
 	w.must(err)

@@ -80,6 +80,7 @@ func newReader(t *testing.T) *reader {
 			t.Fatal(err)
 		}
 	}
+	testenv.Track(t, "testdata/programs")
 	r.screen = newScreen(t, r.notify())
 	// These files have default options of clients, of Unio's and of Mosquitto's.
 	for _, tool := range []string{"pub", "sub", "rr"} {
@@ -141,19 +142,28 @@ func (r *reader) follow(all []block) {
 		case b.language == "sh":
 			r.run(b, i+1 < len(all) && all[i+1].language == "text")
 		case b.language == "text":
-			if !r.screen.shows(pattern(r.local(b.text))) {
-				r.t.Fatalf("%s: no terminal shows this:\n%s%s", b.where, r.local(b.text), r.screen)
-			}
+			r.await(b)
 		default:
 			r.keep(b)
 		}
 	}
 	for file, where := range r.confs {
-		out, err := r.shell("unio --test-config -c " + file).CombinedOutput()
-		if err != nil {
-			r.t.Errorf("%s: %v\n%s", where, err, out)
+		if err := testenv.Talk(r.t, r.shell("unio --test-config -c "+file)).Wait(); err != nil {
+			r.t.Errorf("%s: %v", where, err)
 		}
 	}
+}
+
+// await waits until a terminal shows the text of a block.
+func (r *reader) await(b block) {
+	text := r.local(b.text)
+	want := pattern(text)
+	testenv.Eventually(r.t, func() error {
+		if r.screen.shows(want) {
+			return nil
+		}
+		return fmt.Errorf("%s: no terminal shows this:\n%s%s", b.where, text, r.screen)
+	})
 }
 
 // daemons finds commands that return when a broker runs. More commands may follow.

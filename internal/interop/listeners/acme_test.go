@@ -25,7 +25,7 @@ const domain = "mqtt.example.org"
 // authorityTools builds pebble, Let's Encrypt's small authority for tests, and its name server.
 var authorityTools = sync.OnceValues(func() (folder string, err error) {
 	folder = filepath.Dir(clitest.Binary)
-	build := exec.Command("go", "build", "-o", folder, "tool")
+	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", folder, "tool")
 	build.Dir = "authority"
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the authority: %w\n%s", err, out)
@@ -47,9 +47,10 @@ type acme struct {
 // startACME starts an authority. Its certificates are valid for a given time.
 func startACME(t *testing.T, lifetime time.Duration) *acme {
 	t.Helper()
+	testenv.Track(t, "authority")
 	folder, err := authorityTools()
 	if err != nil {
-		testenv.Missing(t, "%v", err)
+		t.Fatal(err)
 	}
 	p, dir := newPKI(t), t.TempDir()
 	names, web, management := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
@@ -98,14 +99,14 @@ func (a *acme) fetchRoot(p *certificates, management int) {
 	}
 	defer web.CloseIdleConnections()
 	var root []byte
-	testenv.Until(a.t, "answer of the authority's management", func() bool {
+	testenv.Eventually(a.t, func() error {
 		answer, err := web.Get(fmt.Sprintf("https://localhost:%d/roots/0", management))
 		if err != nil {
-			return false
+			return err
 		}
 		defer answer.Body.Close()
 		root, err = io.ReadAll(answer.Body)
-		return err == nil
+		return err
 	})
 	writeFile(a.t, a.root, root)
 	a.pool = x509.NewCertPool()

@@ -18,7 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // mqttConnect is a CONNECT packet of MQTT 3.1.1 with an empty client id.
@@ -52,24 +54,21 @@ func clientHello(t *testing.T) string {
 	}()
 	_ = tls.Client(a, &tls.Config{ServerName: "localhost"}).Handshake()
 	_ = a.Close()
-	return <-hello
+	return testenv.Receive(t, hello)
 }
 
 // bystander starts a client that sends messages to itself. The returned function ends it, and
 // returns the longest time that a message took.
 func bystander(t *testing.T, port int) (stop func() time.Duration) {
 	t.Helper()
-	c := dial(t, port)
-	_, _ = c.Write([]byte(mqttConnect + "\x82\x06\x00\x01\x00\x01b\x00"))
-	if _, err := io.ReadFull(c, make([]byte, 4+5)); err != nil {
-		t.Fatal(err)
-	}
+	c := clitest.Dial(t, port, mqtt.V311)
+	c.Connect(mqtt.Connect{CleanStart: true})
+	c.Subscribe("b", 0)
 	var wg sync.WaitGroup
 	var longest time.Duration
 	quit, pace := make(chan struct{}), time.NewTicker(5*time.Millisecond)
 	wg.Go(func() {
 		defer pace.Stop()
-		packet := []byte("\x30\x08\x00\x01bhello")
 		for {
 			select {
 			case <-quit:
@@ -77,11 +76,11 @@ func bystander(t *testing.T, port int) (stop func() time.Duration) {
 			case <-pace.C:
 			}
 			began := time.Now()
-			if _, err := c.Write(packet); err != nil {
-				t.Errorf("bystander: %v", err)
-				return
+			err := c.TrySend(&mqtt.Publish{Topic: []byte("b"), Payload: []byte("hello")})
+			if err == nil {
+				_, err = c.TryReceive()
 			}
-			if _, err := io.ReadFull(c, make([]byte, len(packet))); err != nil {
+			if err != nil {
 				t.Errorf("bystander: %v", err)
 				return
 			}

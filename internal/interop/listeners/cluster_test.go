@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/testenv"
@@ -120,19 +119,17 @@ func TestAClusterBehindHAProxy(t *testing.T) {
 		t.Error("no machine knows the address of the client")
 	}
 
-	out, err := exec.Command(clitest.Binary, "cluster", "drain", first, "--over", "0s", "-c",
-		all[1].conf).CombinedOutput() // data moves, so it may take longer than other commands
-	if err != nil {
-		t.Fatalf("unio cluster drain: %v\n%s", err, out)
+	status, out, errs := clitest.Unio("cluster", "drain", first, "--over", "0s", "-c", all[1].conf)
+	if status != 0 {
+		t.Fatalf("unio cluster drain: status %d\n%s%s", status, out, errs)
 	}
-	late := time.Now().Add(4 * patience)
-	for accepted := 0; accepted < 6; accepted++ { // then HAProxy has noticed it
-		if o := writer.publish("other", ""); o.status != 0 {
-			accepted = -1
+	testenv.Eventually(t, func() error {
+		for range 6 { // then HAProxy has noticed it
+			if o := writer.publish("other", ""); o.status != 0 {
+				return fmt.Errorf("clients still come to the drained machine: %+v", o)
+			}
 		}
-		if time.Now().After(late) {
-			t.Fatal("clients still come to the drained machine")
-		}
-	}
+		return nil
+	})
 	exchange("b")
 }

@@ -259,7 +259,7 @@ func TestHealthChecksOfHAProxyAreSilent(t *testing.T) {
 // from X-Forwarded-For or from a PROXY header.
 func TestWebSocketClientsBehindHAProxyKeepTheirAddress(t *testing.T) {
 	t.Parallel()
-	needJS(t)
+	testenv.NPM(t, "js")
 	p := newPKI(t)
 	both := writeFile(t, filepath.Join(p.dir, "both.pem"),
 		slices.Concat(p.server.text(), p.server.keyText()))

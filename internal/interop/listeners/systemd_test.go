@@ -94,7 +94,7 @@ func TestASocketWithoutListenerIsAnError(t *testing.T) {
 	stray, at := socket(t, "tcp4", "127.0.0.1:0")
 	conf := writeFile(t, filepath.Join(t.TempDir(), "unio.conf"),
 		[]byte(listen(testenv.FreePort(t))+"\n"))
-	cmd := exec.Command(clitest.Binary, "-c", conf)
+	cmd := clitest.Command(t, "", "-c", conf)
 	activate(stray)(cmd)
 	out, err := cmd.CombinedOutput()
 	want := "Error: the service manager passes a socket at " + at.String() + ": expected a listener"

@@ -13,38 +13,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-// installJS installs the packages in js/package-lock.json, unless they are installed already. It
-// runs at most once.
-var installJS = sync.OnceValues(func() (string, error) {
-	if exec.Command("npm", "ls", "--prefix", "js", "mqtt", "playwright-core").Run() == nil {
-		return "", nil
-	}
-	out, err := exec.Command("npm", "ci", "--prefix", "js", "--ignore-scripts", "--no-audit",
-		"--no-fund").CombinedOutput()
-	return string(out), err
-})
-
-func needJS(t *testing.T) {
-	t.Helper()
-	testenv.Program(t, "node", "nodejs")
-	testenv.Program(t, "npm", "npm")
-	if out, err := installJS(); err != nil {
-		testenv.Missing(t,
-			"MQTT.js cannot be installed (npm ci in internal/interop/listeners/js): %v\n%s", err,
-			out)
-	}
-}
-
 // mqttJS runs MQTT.js in Node.js.
 func mqttJS(t *testing.T, url string, options map[string]any) outcome {
 	t.Helper()
-	needJS(t)
+	testenv.NPM(t, "js")
 	text, err := json.Marshal(options)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +31,7 @@ func mqttJS(t *testing.T, url string, options map[string]any) outcome {
 
 func TestMQTTJSOverWebSocket(t *testing.T) {
 	t.Parallel()
-	needJS(t)
+	testenv.NPM(t, "js")
 	p := newPKI(t)
 	plain, secure := testenv.FreePort(t), testenv.FreePort(t)
 	startBroker(t,
@@ -74,7 +51,7 @@ func TestMQTTJSOverWebSocket(t *testing.T) {
 
 func TestOnlyConfiguredWebSocketOriginsAreAccepted(t *testing.T) {
 	t.Parallel()
-	needJS(t)
+	testenv.NPM(t, "js")
 	port := testenv.FreePort(t)
 	b := startBroker(t, listen(port), "allow_anonymous true", "protocol websockets",
 		"websockets_origin https://good.example", "websockets_origin http://127.0.0.1:8000")
@@ -99,7 +76,7 @@ func TestOnlyConfiguredWebSocketOriginsAreAccepted(t *testing.T) {
 // The broker uses the address in X-Forwarded-For only if websockets_forwarded_for names the proxy.
 func TestForwardedForIsUsedOnlyFromConfiguredProxies(t *testing.T) {
 	t.Parallel()
-	needJS(t)
+	testenv.NPM(t, "js")
 	trusting, wary := testenv.FreePort(t), testenv.FreePort(t)
 	b := startBroker(t, listen(trusting), "allow_anonymous true", "protocol websockets",
 		"websockets_forwarded_for 127.0.0.0/8", listen(wary), "protocol websockets")
@@ -118,7 +95,7 @@ func TestForwardedForIsUsedOnlyFromConfiguredProxies(t *testing.T) {
 // The broker serves a page to a browser, and the page connects to the broker.
 func TestAPageInABrowserConnects(t *testing.T) {
 	t.Parallel()
-	needJS(t)
+	testenv.NPM(t, "js")
 	testenv.Program(t, "chromium", "chromium")
 	needMosquitto(t)
 	p := newPKI(t)

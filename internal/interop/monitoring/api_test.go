@@ -4,10 +4,12 @@ package monitoring
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // answer decodes an answer of the API.
@@ -49,9 +51,7 @@ func TestTheAPIHasTheNumbersAndTheirHistory(t *testing.T) {
 		t.Errorf("%d numbers in /api/v1/stats", compared)
 	}
 
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	for end := time.After(patience); ; {
+	testenv.Eventually(t, func() error {
 		var chart struct {
 			Step   float64
 			Series map[string][]*float64
@@ -64,12 +64,8 @@ func TestTheAPIHasTheNumbersAndTheirHistory(t *testing.T) {
 		}
 		// the client that is away, the bridge, and the two mailboxes of the flow
 		if last := all[len(all)-1]; last != nil && *last == 4 {
-			return
+			return nil
 		}
-		select {
-		case <-again.C:
-		case <-end:
-			t.Fatal("the history does not show the client that is away")
-		}
-	}
+		return errors.New("the history does not show the client that is away")
+	})
 }

@@ -3,6 +3,7 @@
 package monitoring
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,10 +27,10 @@ type node struct {
 	key   string // for the admin listener
 }
 
-// run runs the built command, and returns its standard output.
+// run runs the command, and returns its standard output.
 func run(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), clitest.Binary, args...)
+	cmd := clitest.Command(t, "", args...)
 	cmd.Stdin = strings.NewReader(input)
 	var said strings.Builder
 	cmd.Stderr = &said
@@ -88,7 +89,8 @@ func startBroker(t *testing.T) *node {
 
 	run(t, "", "sub", "-p", n.port, "-i", "away", "-c", "-q", "1", "-t", "#", "-E")
 	run(t, strings.Repeat("hello\n", 500), "pub", "-p", n.port, "-q", "1", "-t", "greeting", "-l")
-	wrong := exec.Command(clitest.Binary, "pub", "-p", n.port, "-u", "ann", "-P", "wrong", "-t", "a", "-n")
+	wrong := clitest.Command(t, "", "pub", "-p", n.port, "-u", "ann", "-P", "wrong",
+		"-t", "a", "-n")
 	if out, err := wrong.CombinedOutput(); err == nil {
 		t.Errorf("a wrong password was accepted\n%s", out)
 	}
@@ -98,7 +100,9 @@ func startBroker(t *testing.T) *node {
 // get reads a page of the admin listener.
 func (n *node) get(path string) string {
 	n.t.Helper()
-	r, err := http.NewRequestWithContext(n.t.Context(), http.MethodGet, "http://"+n.admin+path, nil)
+	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.admin+path, nil)
 	if err != nil {
 		n.t.Fatal(err)
 	}

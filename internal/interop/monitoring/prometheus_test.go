@@ -94,15 +94,7 @@ func (p *prometheus) finds(expression string) bool {
 // await asks until done returns true.
 func (p *prometheus) await(what string, done func() bool) {
 	p.t.Helper()
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
-	for end := time.After(patience); !done(); {
-		select {
-		case <-again.C:
-		case <-end:
-			p.t.Fatalf("Prometheus does not find %s", what)
-		}
-	}
+	testenv.Until(p.t, "Prometheus finds "+what, done)
 }
 
 // expressions returns all expressions of the dashboard, as Grafana sends them.
@@ -189,13 +181,13 @@ func TestPrometheusAcceptsTheNamesOfAllMetrics(t *testing.T) {
 	n := startBroker(t)
 	promtool := testenv.Program(t, "promtool", "prometheus")
 	for _, page := range []string{"/metrics", "/metrics/clients?prefix="} {
-		check := exec.Command(promtool, "check", "metrics")
+		check := testenv.Command(t, promtool, "check", "metrics")
 		check.Stdin = strings.NewReader(n.get(page))
 		if out, err := check.CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("%s: %v\n%s", page, err, out)
 		}
 	}
-	if out, err := exec.Command(promtool, "check", "rules",
+	if out, err := testenv.Command(t, promtool, "check", "rules",
 		filepath.Join(files, "alerts.yml")).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
