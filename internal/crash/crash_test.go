@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // TestNothingAcknowledgedIsLost is a short run; `make crash` makes long ones.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
+	t.Parallel()
 	t.Run("kill", func(t *testing.T) {
 		play(t, options{rounds: 4, unio: clitest.Binary, sync: "always"})
 	})
@@ -55,7 +57,10 @@ func play(t *testing.T, o options) {
 
 // In this test the broker loses messages that it has acknowledged.
 func TestLossOfAcknowledgedMessagesIsReported(t *testing.T) {
-	r, err := run(options{rounds: 6, power: true, sync: "never", round: 300 * time.Millisecond})
+	r, err := run(options{
+		rounds: 6, power: true, sync: "never", round: 300 * time.Millisecond,
+		expected: regexp.MustCompile("."),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +74,7 @@ func TestALossInAClusterIsReported(t *testing.T) {
 	t.Parallel()
 	r, err := run(options{
 		rounds: 1, unio: clitest.Binary, cluster: true, sync: "always", only: brokenPromise,
-		round: 300 * time.Millisecond,
+		round: 300 * time.Millisecond, expected: regexp.MustCompile(lost),
 	})
 	if err != nil {
 		t.Fatal(err)

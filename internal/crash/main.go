@@ -25,6 +25,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/uniomq/unio/internal/testenv"
@@ -46,6 +47,8 @@ type options struct {
 	round   time.Duration
 	logs    bool           // keep the logs of the brokers after a fault
 	ports   *testenv.Ports // set by run; they stay reserved while a broker is down
+	// expected matches the fault that a test provokes on purpose; it may be nil
+	expected *regexp.Regexp
 }
 
 func main() {
@@ -144,7 +147,7 @@ func run(o options) (*report, error) {
 	if err := t.start(w); err != nil {
 		return nil, err
 	}
-	w.drain()
+	w.drain(o.expected)
 	return r, t.end(w)
 }
 

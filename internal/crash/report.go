@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -73,6 +74,13 @@ func (r *report) fault(format string, args ...any) {
 		fmt.Println(time.Now().Format(time.TimeOnly), f)
 	}
 	r.faults = append(r.faults, f)
+}
+
+// has reports whether a fault matches a pattern.
+func (r *report) has(fault *regexp.Regexp) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.faults, fault.MatchString)
 }
 
 // String returns the results in one line, with the number of faults of each kind. Before that, a

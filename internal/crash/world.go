@@ -4,10 +4,14 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"os"
+	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -210,20 +214,21 @@ func (w *world) serves() bool {
 
 // await waits until something is so. It returns false if that takes longer than a minute.
 func await(so func() bool) bool {
-	t := time.NewTicker(20 * time.Millisecond)
-	defer t.Stop()
-	for late := time.After(time.Minute); !so(); {
-		select {
-		case <-t.C:
-		case <-late:
-			return false
-		}
-	}
-	return true
+	return holdsWithin(time.Minute, so)
 }
 
-// drain makes publishers send no new messages, and waits until all messages have arrived.
-func (w *world) drain() {
+func holdsWithin(timeout time.Duration, so func() bool) bool {
+	return testenv.Poll(timeout, func() error {
+		if so() {
+			return nil
+		}
+		return os.ErrDeadlineExceeded
+	}) == nil
+}
+
+// drain makes publishers send no new messages, and waits until all messages have arrived. Messages
+// that are lost never do, so it also ends when the report has an expected fault.
+func (w *world) drain(expected *regexp.Regexp) {
 	w.mu.Lock()
 	w.draining = true
 	for nc := range w.conns { // every client then connects again, and sees that the run is draining
@@ -231,17 +236,17 @@ func (w *world) drain() {
 	}
 	clear(w.conns)
 	w.mu.Unlock()
-	done := make(chan struct{})
+	var done atomic.Bool
 	go func() {
 		w.running.Wait()
-		close(done)
+		done.Store(true)
 	}()
+	over := func() bool { return done.Load() || expected != nil && w.r.has(expected) }
 	for before := -1; before != w.r.deliveries(); { // a long queue may take its time
 		before = w.r.deliveries()
-		select {
-		case <-done:
+		if holdsWithin(3*patience/2, over) {
+			w.stop()
 			return
-		case <-time.After(3 * patience / 2):
 		}
 	}
 	w.r.fault("not all clients have come to their end")

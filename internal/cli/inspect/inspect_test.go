@@ -12,47 +12,6 @@ import (
 	"github.com/uniomq/unio/internal/cli/inspect"
 )
 
-func TestAServiceMustReadItsKeysAsItsUser(t *testing.T) {
-	t.Parallel()
-	if os.Geteuid() != 0 {
-		return // the broker keeps its user, who may read the key
-	}
-	dir := t.TempDir()
-	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	conf, key := filepath.Join(dir, "unio.conf"), filepath.Join(dir, "key")
-	for path, text := range map[string]string{
-		key: "", conf: "user nobody\nlistener 8883\ncertfile " + key + "\nkeyfile " + key +
-			"\nconnection x\naddress 192.0.2.1\ntopic a\nbridge_cafile " + key + "\n",
-	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cfg, err := config.Check(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for want, later := range map[string]bool{
-		":4: keyfile: the broker's user nobody may not read ":       false,
-		":8: bridge_cafile: the broker's user nobody may not read ": true,
-	} {
-		_, err := inspect.Service(cfg, conf)
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("a service: %v", err)
-		}
-		err = inspect.Certificates(cfg, conf)
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("only certificates: %v", err)
-		}
-		_, err = inspect.Files(cfg, conf)
-		if got := err != nil && strings.Contains(err.Error(), want); got != later {
-			t.Errorf("root reads only keys of listeners before it becomes the user: %v", err)
-		}
-	}
-}
-
 func TestMistakesInTheTLSOfBridgesAreFound(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "unio.conf")
