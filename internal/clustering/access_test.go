@@ -1,35 +1,32 @@
+//go:build e2e
+
 package clustering_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
-
-// patience is for machines that have little time for a test.
-const patience = 6 * servertest.Timeout
 
 // lets waits until a machine answers a login in a way.
 func (m *machine) lets(user, password string, want mqtt.ReasonCode) {
 	m.t.Helper()
-	for began := time.Now(); ; {
+	testenv.Eventually(m.t, func() error {
 		conn, code := servertest.Login(m.t, m, user, password)
 		_ = conn.Close()
-		if code == want {
-			m.t.Logf("%s: %v after %v", user, want, time.Since(began).Round(time.Millisecond))
-			return
+		if code != want {
+			return fmt.Errorf("%s on %s: %v, want %v", user, m.address(), code, want)
 		}
-		if time.Since(began) > patience {
-			m.t.Fatalf("%s on %s: %v, want %v", user, m.address(), code, want)
-		}
-	}
+		return nil
+	})
 }
 
 func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
@@ -79,9 +76,10 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 		"name": "olga", "password": "long enough", "role": "operator",
 	}, nil)
 	var operators struct{ Items []struct{ Name string } }
-	for began := time.Now(); len(operators.Items) == 0 && time.Since(began) < patience; {
+	testenv.Until(t, "the operator is at another machine", func() bool {
 		c.do(http.MethodGet, "/accounts", nil, &operators)
-	}
+		return len(operators.Items) > 0
+	})
 	if len(operators.Items) != 1 || operators.Items[0].Name != "olga" {
 		t.Errorf("the operators of another machine are %v", operators.Items)
 	}
@@ -139,13 +137,10 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 func (m *machine) refusesChanges() {
 	m.t.Helper()
 	var err error
-	for began := time.Now(); time.Since(began) < patience; {
+	testenv.Until(m.t, "the machine knows that it is alone", func() bool {
 		err = m.try(http.MethodPost, "/bans", map[string]any{"user": "zoe"}, nil)
-		// at first the machine may not have noticed yet that it is alone
-		if err == nil || !strings.Contains(err.Error(), "in time") {
-			break
-		}
-	}
+		return err == nil || !strings.Contains(err.Error(), "in time")
+	})
 	if err == nil || !strings.Contains(err.Error(), "too few machines") {
 		m.t.Errorf("a ban at the last of three machines: %v", err)
 	}

@@ -37,16 +37,27 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// The times of a cluster.
-const (
-	grace      = 1500 * time.Millisecond // see cluster.Options; the mesh needs less
-	ackTime    = 20 * time.Second        // how long a publisher waits for other machines
-	readyTime  = 30 * time.Second        // how long clients wait at the start until all is known
-	agreeTime  = 10 * time.Second        // for files that all machines share
-	leaveTime  = 3 * time.Second         // for others to take over the sessions
-	joinRetry  = time.Second
-	seedsFirst = 3 * time.Second // how long the first seed looks for a cluster before it begins one
-)
+// Timeouts are the times of a cluster.
+type Timeouts struct {
+	Grace     time.Duration // see cluster.Options; the mesh needs less
+	Ack       time.Duration // how long a publisher waits for other machines
+	Ready     time.Duration // how long clients wait at the start until all is known
+	Agree     time.Duration // for files that all machines share
+	Ask       time.Duration // how long a machine may take to say something of itself
+	Leave     time.Duration // for others to take over the sessions
+	JoinRetry time.Duration
+	Found     time.Duration // how long the first seed looks for a cluster before it begins one
+	Tick      time.Duration // see replica.Options
+	CareEvery int           // see replica.Options
+}
+
+// defaultTimeouts are those of a new Part. Only this package's tests change them: they start whole
+// servers, which do not show their parts.
+var defaultTimeouts = Timeouts{
+	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
+	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
+	JoinRetry: time.Second, Found: 3 * time.Second,
+}
 
 // Part is the part of a server that connects it with the others of its cluster. Without
 // cluster_name it does nothing.
@@ -58,6 +69,8 @@ type Part struct {
 	// Answer gets a connection that Ask of another machine has made. The connection is closed when
 	// it returns. Set it before Start.
 	Answer func(net.Conn)
+	// Timeouts may be changed before Open.
+	Timeouts Timeouts
 
 	log    *slog.Logger
 	b      *broker.Broker
@@ -91,6 +104,7 @@ func New(
 	log *slog.Logger, b *broker.Broker, user documents.User, failed func(error),
 ) *Part {
 	p := &Part{log: log, b: b, failed: failed, Files: documents.New(log, user)}
+	p.Timeouts = defaultTimeouts
 	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
 	p.Files.NameOf = p.nameOf
 	p.stop, p.end = context.WithCancel(context.Background())
@@ -225,6 +239,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		ID: p.id.Machine, Dir: logsFolder(p.cfg), Log: p.log,
 		Send:  func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		Fetch: p.fetch, Changed: p.membersChanged, Document: p.Files.Document, Failed: p.failed,
+		Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
@@ -244,7 +259,9 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		}
 	}
 	p.self.Init()
-	p.node = cluster.New(p.b, cluster.Options{Mesh: p, Grace: grace, Timeout: ackTime})
+	p.node = cluster.New(p.b, cluster.Options{
+		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
+	})
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
 	p.meshOptions = o
 	return nil
@@ -318,14 +335,14 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 			}
 			last = err
 		}
-		if founds && time.Since(began) > seedsFirst {
+		if founds && time.Since(began) > p.Timeouts.Found {
 			break
 		}
 		p.log.Info(
 			fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v", o.Cluster, last),
 		)
 		select {
-		case <-time.After(joinRetry):
+		case <-time.After(p.Timeouts.JoinRetry):
 		case <-p.stop.Done():
 			return nil, errors.New("stopped while it waited for the cluster to let it in")
 		}
@@ -417,7 +434,7 @@ func (p *Part) Start() error {
 	select {
 	case <-p.node.Ready():
 		return p.agree()
-	case <-time.After(readyTime):
+	case <-time.After(p.Timeouts.Ready):
 		p.log.Warn(
 			fmt.Sprintf(
 				"cluster %s: too few machines are there. Until more come, clients get no stored sessions here",
@@ -440,14 +457,14 @@ func (p *Part) Start() error {
 
 // agree makes this machine have the same files as all others.
 func (p *Part) agree() error {
-	ctx, cancel := context.WithTimeout(p.stop, agreeTime)
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()
 	return p.Files.Agree(ctx)
 }
 
 // announce tells the others what has changed about this machine since its last start.
 func (p *Part) announce() {
-	t := time.NewTicker(joinRetry)
+	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
 	for {
 		all := p.replica.Members()
@@ -493,7 +510,7 @@ func (p *Part) Close(ctx context.Context) error {
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
 	p.replica.HandOver(func(byte) bool { return true })
-	until := time.Now().Add(leaveTime)
+	until := time.Now().Add(p.Timeouts.Leave)
 	for len(p.replica.Members()) > 1 && p.replica.Leads() > 0 &&
 		time.Now().Before(until) && ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)

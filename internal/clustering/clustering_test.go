@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/broker"
@@ -125,22 +125,17 @@ func (m *machine) try(method, path string, body, answer any) error {
 // await waits until the machine says of another one what is wanted.
 func (m *machine) await(other *machine, wanted func(*rest.Node) bool) (id string) {
 	m.t.Helper()
-	t := time.NewTicker(20 * time.Millisecond)
-	defer t.Stop()
-	late := time.After(5 * time.Minute)
-	for {
+	testenv.Eventually(m.t, func() error {
 		all := m.nodes()
 		for i := range all {
 			if all[i].Address == other.address() && wanted(&all[i]) {
-				return all[i].ID
+				id = all[i].ID
+				return nil
 			}
 		}
-		select {
-		case <-t.C:
-		case <-late:
-			m.t.Fatalf("%s is not as expected: %+v", other.address(), all)
-		}
-	}
+		return fmt.Errorf("%s is not as expected: %+v", other.address(), all)
+	})
+	return id
 }
 
 // connect connects a client with a stored session.
@@ -207,17 +202,19 @@ func TestAStrangerIsNotLetIn(t *testing.T) {
 	a.start()
 	defer a.stop()
 	b := newMachine(t, a.address(), clustering.NewSecret())
-	s, err := unio.New(b.config(), nil)
+	var log testenv.Buffer
+	s, err := unio.New(b.config(), slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	started := make(chan error, 1)
 	go func() { started <- s.Start() }()
-	select {
-	case err := <-started:
-		t.Errorf("a machine with another secret is in the cluster: %v", err)
-	case <-time.After(2 * time.Second):
-	}
+	testenv.Until(t, "two attempts to join have failed", func() bool {
+		if len(started) > 0 {
+			t.Fatalf("a machine with another secret is in the cluster: %v", <-started)
+		}
+		return strings.Count(log.String(), "nobody has let this machine in") >= 2
+	})
 	if all := a.nodes(); len(all) != 1 {
 		t.Errorf("the cluster has %d machines", len(all))
 	}
@@ -270,5 +267,66 @@ func TestSessionsAreBalancedAtOnce(t *testing.T) {
 	}
 	for _, m := range []*machine{a, b, c} {
 		m.stop()
+	}
+}
+
+func TestAMachineWithoutDataBeginsNoCluster(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "", "")
+	m.lines = []string{"cluster_data false"}
+	s, err := unio.New(m.config(), nil)
+	if err == nil {
+		err = s.Start()
+	}
+	if err == nil || !strings.Contains(err.Error(), "cannot begin a cluster") {
+		t.Errorf("it begins one: %v", err)
+	}
+}
+
+// trio starts a cluster of three machines, and waits until all have the data.
+func trio(t *testing.T, secret string) (a, b, c *machine) {
+	t.Helper()
+	a = newMachine(t, "", secret)
+	b, c = newMachine(t, a.address(), secret), newMachine(t, a.address(), secret)
+	for _, m := range []*machine{a, b, c} {
+		m.start()
+	}
+	for _, m := range []*machine{b, c} {
+		a.await(m, hasAll)
+	}
+	return a, b, c
+}
+
+// subscribe makes a session that has subscribed to the topic "t".
+func (m *machine) subscribe(id string) {
+	m.t.Helper()
+	p, _ := m.ask(id, &mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", Options: 1}},
+	})
+	if _, ok := p.(*mqtt.Suback); !ok {
+		m.t.Fatalf("got %+v, want a SUBACK", p)
+	}
+}
+
+// publish publishes a message to the topic "t", and retains it.
+func (m *machine) publish() {
+	m.t.Helper()
+	p, _ := m.ask("publisher", &mqtt.Publish{
+		PacketID: 1, QoS: 1, Retain: true, Topic: []byte("t"), Payload: []byte("p"),
+	})
+	if _, ok := p.(*mqtt.Ack); !ok {
+		m.t.Fatalf("got %+v, want a PUBACK", p)
+	}
+}
+
+// expect checks that a session is there, and gets the message of publish.
+func (m *machine) expect(id string) {
+	m.t.Helper()
+	p, present := m.ask(id, nil)
+	if !present {
+		m.t.Error("the session is lost")
+	}
+	if p, ok := p.(*mqtt.Publish); !ok || string(p.Topic) != "t" {
+		m.t.Errorf("got %+v, want the message that was sent before", p)
 	}
 }

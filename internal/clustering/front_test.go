@@ -1,10 +1,10 @@
+//go:build e2e
+
 package clustering_test
 
 import (
-	"strings"
 	"testing"
 
-	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/rest"
 	"github.com/uniomq/unio/mqtt"
@@ -44,18 +44,5 @@ func TestAMachineWithoutDataTakesClients(t *testing.T) {
 	a.await(front, func(n *rest.Node) bool { return n.Copies > 0 })
 	for _, m := range []*machine{front, a, b, c} {
 		m.stop()
-	}
-}
-
-func TestAMachineWithoutDataBeginsNoCluster(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t, "", "")
-	m.lines = []string{"cluster_data false"}
-	s, err := unio.New(m.config(), nil)
-	if err == nil {
-		err = s.Start()
-	}
-	if err == nil || !strings.Contains(err.Error(), "cannot begin a cluster") {
-		t.Errorf("it begins one: %v", err)
 	}
 }

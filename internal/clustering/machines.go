@@ -34,16 +34,13 @@ type About struct {
 // Groups is how many groups of shards there are.
 const Groups = replica.Groups
 
-// askTime is how long a machine may take to say something of itself.
-const askTime = 2 * time.Second
-
 // Machines returns the machines of the cluster, in the order of their names. It is empty without a
 // cluster.
 func (p *Part) Machines(ctx context.Context) []Machine {
 	if p.replica == nil || p.store == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 	defer cancel()
 	members := p.replica.Members()
 	all := make([]Machine, len(members))
@@ -193,7 +190,7 @@ func (p *Part) Resume(id uint64) error {
 // Remove removes a machine that is lost, or that was drained.
 func (p *Part) Remove(ctx context.Context, id uint64) error {
 	return p.change(id, func(m *replica.Member, _ []replica.Member) error {
-		ctx, cancel := context.WithTimeout(ctx, askTime)
+		ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 		defer cancel()
 		if a := p.ask(ctx, id); a != nil && (!m.Leaving || a.Copies > 0) {
 			return fmt.Errorf("%w: it is there, and has copies of data. Drain it first, and wait for that",
@@ -212,7 +209,7 @@ func (p *Part) Balance(ctx context.Context) error {
 		return fmt.Errorf("%w: the broker is alone, because cluster_name is missing", ErrUnknown)
 	}
 	p.replica.Balance()
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 	defer cancel()
 	var asked sync.WaitGroup
 	for _, m := range p.replica.Members() {
@@ -279,7 +276,7 @@ func (p *Part) nameOf(id uint64) string {
 
 // Settle makes files and documents equal, after the broker has read its files again.
 func (p *Part) Settle() {
-	ctx, cancel := context.WithTimeout(p.stop, agreeTime)
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()
 	p.Files.Settle(ctx)
 }

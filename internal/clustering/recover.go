@@ -97,7 +97,7 @@ func answering(
 	if k != nil {
 		o.TLS = k.TLS
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeouts.Ask)
 	defer cancel()
 	there := make([]bool, len(all))
 	var asked sync.WaitGroup

@@ -1,59 +1,12 @@
+//go:build e2e
+
 package clustering_test
 
 import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/mqtt"
 )
-
-// trio starts a cluster of three machines, and waits until all have the data.
-func trio(t *testing.T, secret string) (a, b, c *machine) {
-	t.Helper()
-	a = newMachine(t, "", secret)
-	b, c = newMachine(t, a.address(), secret), newMachine(t, a.address(), secret)
-	for _, m := range []*machine{a, b, c} {
-		m.start()
-	}
-	for _, m := range []*machine{b, c} {
-		a.await(m, hasAll)
-	}
-	return a, b, c
-}
-
-// subscribe makes a session that has subscribed to the topic "t".
-func (m *machine) subscribe(id string) {
-	m.t.Helper()
-	p, _ := m.ask(id, &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", Options: 1}},
-	})
-	if _, ok := p.(*mqtt.Suback); !ok {
-		m.t.Fatalf("got %+v, want a SUBACK", p)
-	}
-}
-
-// publish publishes a message to the topic "t", and retains it.
-func (m *machine) publish() {
-	m.t.Helper()
-	p, _ := m.ask("publisher", &mqtt.Publish{
-		PacketID: 1, QoS: 1, Retain: true, Topic: []byte("t"), Payload: []byte("p"),
-	})
-	if _, ok := p.(*mqtt.Ack); !ok {
-		m.t.Fatalf("got %+v, want a PUBACK", p)
-	}
-}
-
-// expect checks that a session is there, and gets the message of publish.
-func (m *machine) expect(id string) {
-	m.t.Helper()
-	p, present := m.ask(id, nil)
-	if !present {
-		m.t.Error("the session is lost")
-	}
-	if p, ok := p.(*mqtt.Publish); !ok || string(p.Topic) != "t" {
-		m.t.Errorf("got %+v, want the message that was sent before", p)
-	}
-}
 
 // When two of three machines are lost for ever, the third one begins a new cluster with all data.
 func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package clustering_test
 
 import (
@@ -5,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -40,17 +43,17 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 
 	var id string
 	var home *machine
-	for n := 0; home == nil; n++ { // most sessions are at a, and b knows its address soon
-		if n == 10_000 {
-			t.Fatal("no client is sent to another machine")
-		}
+	n := 0 // most sessions are at a, and b knows its address soon
+	testenv.Until(t, "a client is sent to another machine", func() bool {
+		n++
 		id = fmt.Sprint("client", n)
 		conn, ack := b.visit(id, mqtt.V5, 3600)
 		_ = conn.Close()
 		if ack.Reason == mqtt.UseAnotherServer {
 			home = all[string(ack.Properties.ServerReference)]
 		}
-	}
+		return home != nil
+	})
 	if home == b {
 		t.Fatal("the client is sent to the same machine")
 	}
@@ -76,16 +79,16 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 		b.do("POST", "/nodes/"+number+"/drain", map[string]any{"seconds": 0}, nil)
 	}
 	// every machine serves such a client
-	guest := func(wanted func(*mqtt.Connack) bool) *servertest.Client {
-		for range 10_000 {
-			conn, ack := home.visit("guest", mqtt.V5, 0)
-			if wanted(&ack) {
-				return conn
+	guest := func(wanted func(*mqtt.Connack) bool) (conn *servertest.Client) {
+		testenv.Eventually(t, func() error {
+			var ack mqtt.Connack
+			if conn, ack = home.visit("guest", mqtt.V5, 0); !wanted(&ack) {
+				_ = conn.Close()
+				return fmt.Errorf("the machine answers %v", ack.Reason)
 			}
-			_ = conn.Close()
-		}
-		t.Fatal("the machine does not answer as expected")
-		return nil
+			return nil
+		})
+		return conn
 	}
 	elsewhere := func(p *mqtt.Properties) bool {
 		m := all[string(p.ServerReference)]

@@ -271,14 +271,14 @@ func (r *Replica) balance(g *group, wanted []uint64) {
 		g.patience = 0
 		return
 	}
-	if g.patience++; g.patience > balanceAfter || r.ticks < r.hurry {
+	if g.patience += r.o.CareEvery; g.patience > balanceAfter || r.ticks < r.hurry {
 		g.patience = 0
 		g.node.TransferLeader(to)
 	}
 }
 
-// balanceAfter is how often care must find that another machine should lead.
-const balanceAfter = 10
+// balanceAfter is for how many ticks care must find that another machine should lead.
+const balanceAfter = 100
 
 // hurryTicks is for how long Balance has an effect.
 const hurryTicks = 600

@@ -72,6 +72,9 @@ type Options struct {
 	Tick     time.Duration // a tenth of the time after which a silent leader is replaced; 0: 100 ms
 	// CheckEvery is the number of ticks after which the copies of a shard are compared; 0: 600.
 	CheckEvery int
+	// CareEvery is the number of ticks after which a group takes its next step towards the members
+	// that it should have, and its log is trimmed; 0: 10.
+	CareEvery int
 }
 
 // Replica is this machine's part of all groups.
@@ -137,6 +140,9 @@ func Open(o Options) (*Replica, error) {
 	}
 	if o.CheckEvery == 0 {
 		o.CheckEvery = 600
+	}
+	if o.CareEvery == 0 {
+		o.CareEvery = 10
 	}
 	if o.Document == nil {
 		o.Document = func(string, Document, uint64) {}
@@ -328,15 +334,12 @@ func (r *Replica) tick() {
 	if r.ticks%r.o.CheckEvery == 0 {
 		r.proposeCheck()
 	}
-	if r.ticks%careEvery == 0 {
+	if r.ticks%r.o.CareEvery == 0 {
 		for _, g := range r.groups {
 			r.care(g)
 		}
 	}
 }
-
-// careEvery is the number of ticks after which groups are looked after.
-const careEvery = 10
 
 func (r *Replica) takeInbox() {
 	r.mu.Lock()
