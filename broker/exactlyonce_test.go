@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -27,7 +28,7 @@ func TestExactlyOnceThroughBrokenConnections(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for range 5 {
+			for range testenv.Size(2, 5) {
 				seed := rand.Uint64()
 				t.Logf("seed %d", seed)
 				synctest.Test(t, func(t *testing.T) { exactlyOnce(t, seed, delay) })

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -176,7 +177,8 @@ func (w *world) checkRetained() {
 
 // TestRandomClientsAgreeWithTheOracle plays random programs. The fuzzer does the same for longer.
 func TestRandomClientsAgreeWithTheOracle(t *testing.T) {
-	for seed := range uint64(200) {
+	t.Parallel()
+	for seed := range testenv.Size[uint64](50, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { play(t, randomProgram(seed)) })
 	}
 }

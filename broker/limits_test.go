@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -156,7 +157,7 @@ func TestQueueIsLimitedWhileNothingIsAcknowledged(t *testing.T) {
 
 // TestManyRetainedMessagesAllArrive has more messages than fit into any queue or buffer.
 func TestManyRetainedMessagesAllArrive(t *testing.T) {
-	const count = 20_000
+	count := testenv.Size(4000, 20_000)
 	_, l := serve(t,
 		broker.Options{Limits: broker.Limits{MaxQueuedMessages: 10, MaxBufferedBytes: 10_000}})
 	pub, _ := connect(t, l, clean("pub"))

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -103,39 +104,40 @@ func waitLingering(t *testing.T, b *Broker, n int) {
 // must not wait for them longer than the limits allow.
 func TestLingeringEnds(t *testing.T) {
 	t.Parallel()
+	var all sync.WaitGroup // the cases mostly wait, so they run at once, whatever -parallel says
 	for _, d := range sockets {
-		for _, floods := range []bool{false, true} {
-			name := d.name + ", silent"
-			if floods {
-				name = d.name + ", flooding"
-			}
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				b, connect := d.open(t, d.o)
-				b.engine.LingerTime = 5 * time.Second // a busy machine must not miss it
-				nc := connect()
-				exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
-				b.Disconnect("c", mqtt.AdministrativeAction)
-				waitLingering(t, b, 1)
-				testenv.Until(t, "the session has ended", func() bool {
-					return b.Stats().Connections == 0 && len(b.Clients()) == 0
-				})
-				if n := b.engine.Lingering(); n != 1 {
-					t.Errorf("%d linger", n)
-				}
-				chunk := make([]byte, 64<<10)
-				for floods {
-					if _, err := nc.Write(chunk); err != nil {
-						if !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
-							t.Error(err)
-						}
-						break
-					}
-				}
-				waitLingering(t, b, 0)
+		for name, floods := range map[string]bool{"silent": false, "flooding": true} {
+			all.Go(func() {
+				t.Run(d.name+", "+name, func(t *testing.T) { lingerToTheEnd(t, d, floods) })
 			})
 		}
 	}
+	all.Wait()
+}
+
+func lingerToTheEnd(t *testing.T, d doorway, floods bool) {
+	b, connect := d.open(t, d.o)
+	b.engine.LingerTime = 5 * time.Second // a busy machine must not miss it
+	nc := connect()
+	exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
+	b.Disconnect("c", mqtt.AdministrativeAction)
+	waitLingering(t, b, 1)
+	testenv.Until(t, "the session has ended", func() bool {
+		return b.Stats().Connections == 0 && len(b.Clients()) == 0
+	})
+	if n := b.engine.Lingering(); n != 1 {
+		t.Errorf("%d linger", n)
+	}
+	chunk := make([]byte, 64<<10)
+	for floods {
+		if _, err := nc.Write(chunk); err != nil {
+			if !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+				t.Error(err)
+			}
+			break
+		}
+	}
+	waitLingering(t, b, 0)
 }
 
 // TestLingeringEndsWithTheBroker checks that Shutdown does not wait for a client that does not

@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/mqttscript"
 	"github.com/uniomq/unio/store"
@@ -22,6 +23,7 @@ import (
 // TestScripts runs every script of testdata in memory and in virtual time: once with the store that
 // answers at once, and once with it made slow, so that acknowledgements wait as they do for a disk.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	scripts, err := mqttscript.Load(os.DirFS("../testdata"), "v3", "v5")
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +41,9 @@ func TestScripts(t *testing.T) {
 	}
 	for name, open := range stores {
 		for _, s := range scripts {
+			if s.Name == "v5/session_never_expires.mqtt" && !testenv.Full {
+				continue // it waits for eleven years, in which the broker wakes up each minute
+			}
 			for _, v := range s.Versions {
 				t.Run(fmt.Sprint(name, "/", s.Name, "/", v), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { runScript(t, s, v, open) })

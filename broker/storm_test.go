@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -21,7 +22,7 @@ func TestEveryClientIsAcceptedInATakeoverStorm(t *testing.T) {
 		for w := range 8 {
 			wg.Go(func() {
 				random := rand.New(rand.NewPCG(1, uint64(w)))
-				for range 150 {
+				for range testenv.Size(50, 150) {
 					fight(t, dial().nc, fmt.Sprint("id", random.IntN(3)), random)
 				}
 			})

@@ -63,11 +63,17 @@ func TestAClientIsDisconnectedWhenItsTokenEnds(t *testing.T) {
 		map[string]any{"sub": "joe", "exp": time.Now().Unix() + 100})); code != mqtt.NotAuthorized {
 		t.Errorf("a token that another secret signed: %v", code)
 	}
-	joe, code := servertest.Login(t, s, "joe", token(t, secret,
-		map[string]any{"sub": "joe", "exp": time.Now().Unix() + 2, "groups": []string{"g"}}))
-	if code != mqtt.Success {
-		t.Fatalf("joe: %v", code)
-	}
+	var joe *servertest.Client
+	testenv.Until(t, "joe logs in before his token ends", func() bool {
+		end := time.Now().Unix() + 2
+		var code mqtt.ReasonCode
+		joe, code = servertest.Login(t, s, "joe", token(t, secret,
+			map[string]any{"sub": "joe", "exp": end, "groups": []string{"g"}}))
+		if code != mqtt.Success && time.Now().Unix() < end {
+			t.Fatalf("joe: %v", code)
+		}
+		return code == mqtt.Success
+	})
 	for _, c := range s.Broker().Clients() {
 		if c.Username == "joe" &&
 			!slices.Equal(c.Attributes[broker.AttributeGroup], []string{"g"}) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -247,7 +248,7 @@ func TestCompiledRulesDecideLikeASimpleLoop(t *testing.T) {
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"", "a", "b", "a/b", "+", "a#", "$x", "a%", "v"}
-	for range 1500 {
+	for range testenv.Size(400, 1500) {
 		rules := mustParseRules(t, randomRulesFile(r)).Compile()
 		for range 20 {
 			c := &broker.Client{

@@ -364,10 +364,18 @@ func TestBrokerThatClosesIsReported(t *testing.T) {
 
 func TestInterruptEndsTheMeasurementAndReports(t *testing.T) {
 	t.Parallel()
-	_, addr := serve(t, broker.Options{}, nil)
 	for _, rate := range []float64{0, 500} {
+		b, addr := serve(t, broker.Options{}, nil)
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(300*time.Millisecond, cancel)
+		go func() { // if no messages flow, the check of the report fails
+			defer cancel()
+			_ = testenv.Poll(testenv.Patience, func() error {
+				if b.Stats().Sent < 100 {
+					return errors.New("the measurement has not begun")
+				}
+				return nil
+			})
+		}()
 		r, err := Run(ctx, Options{
 			Scenario: OneToOne, Broker: addr, Pairs: 2, QoS: 1, Rate: rate, For: time.Hour,
 			WarmUp: -1,

@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -27,8 +28,8 @@ var (
 	seeds = flag.Uint64("seeds", 0, "number of simulations, each with another seed; 0: a few")
 	first = flag.Uint64("first", 0, "the first seed")
 
-	defaultSeeds uint64 = 6
-	stride              = 1 // of the steps at which a test kills a broker
+	defaultSeeds = testenv.Size[uint64](1, 6)
+	stride       = testenv.Size(19, 1) // of the steps at which a test kills a broker
 )
 
 // TestNothingIsLostOrDoubled simulates three brokers in virtual time. Their processes are killed,
@@ -37,7 +38,9 @@ var (
 func TestNothingIsLostOrDoubled(t *testing.T) {
 	t.Parallel()
 	t.Run("loopback", func(t *testing.T) { simulateAll(t, false) })
-	t.Run("raft", func(t *testing.T) { simulateAll(t, true) })
+	if testenv.Full {
+		t.Run("raft", func(t *testing.T) { simulateAll(t, true) })
+	}
 }
 
 func simulateAll(t *testing.T, byRaft bool) {
@@ -356,7 +359,7 @@ func simulate(t *testing.T, seed uint64, byRaft bool, total *account) {
 	w := newWorld(t, seed, byRaft)
 	w.runPrograms()
 	clients := w.clients()
-	for range 12 {
+	for range testenv.Size(5, 12) {
 		time.Sleep(w.within(2 * time.Second))
 		w.disturb()
 	}

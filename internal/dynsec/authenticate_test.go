@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/dynsec"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // anonymousClient is a client without a user name.
@@ -19,7 +20,8 @@ var anonymousClient broker.Client
 
 func TestCheckAcceptsOnlyEnabledClientsWithTheRightPassword(t *testing.T) {
 	t.Parallel()
-	b := open(t, empty)
+	const cheap = `{"clients": [{"username": "admin", ` + triple + `}]}` // PBKDF2, not Argon2
+	b := open(t, testenv.Size(cheap, empty))
 	b.do(
 		"createClient username=joe password=JOE",
 		"createClient username=bound password=B clientid=b-1",
