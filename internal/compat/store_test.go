@@ -1,0 +1,108 @@
+//go:build e2e
+
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// filled returns a running broker of a version with data of every kind, and the check of the data.
+func filled(t *testing.T, v *version) (*node, check) {
+	t.Helper()
+	n := newNode(t)
+	fill := prepare(t, n, v, kinds)
+	n.start(t, v)
+	return n, fill(t, n, v)
+}
+
+// expectWhole starts a version, checks the data, and stops the broker.
+func expectWhole(t *testing.T, n *node, v *version, check check) {
+	t.Helper()
+	n.start(t, v)
+	check(t, n, v)
+	n.stop(t)
+}
+
+func TestStoreOpensWholeAfterSIGTERM(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, old *version) {
+		n, check := filled(t, old)
+		n.stop(t)
+		expectWhole(t, n, current(), check)
+	})
+}
+
+func TestStoreOpensWholeAfterACrash(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, old *version) {
+		n, check := filled(t, old)
+		n.process.Kill()
+		expectWhole(t, n, current(), check)
+	})
+}
+
+// A backup has the store. The files beside it, such as the accounts, stay where they are.
+func TestBackupIsRestoredWhole(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, old *version) {
+		n, check := filled(t, old)
+		backup := filepath.Join(n.dir, "backup.tar")
+		run(t, old.command("db", "backup", "-c", n.conf, backup))
+		n.process.Kill()
+		store := filepath.Join(n.dir, "data", "mosquitto.db.unio")
+		_, err := os.Stat(store)
+		must(t, err)
+		must(t, os.RemoveAll(store))
+		n.configure(t, current())
+		run(t, current().command("db", "restore", "-c", n.conf, backup))
+		expectWhole(t, n, current(), check)
+	})
+}
+
+// The first release cannot read later stores. If it started on one, it would write into it.
+func TestFirstReleaseRefusesLaterStores(t *testing.T) {
+	t.Parallel()
+	refuse := func(t *testing.T, n *node, check check) {
+		n.stop(t)
+		n.launch(t, release(t, first))
+		if _, err := n.process.Find(running); err == nil {
+			t.Fatal("the first release runs on the store")
+		}
+		if said := n.process.Text(); n.process.Status() == 0 || !strings.Contains(said, "format") ||
+			strings.Contains(said, "panic") {
+			t.Fatalf("the first release does not refuse the store's format:\n%s", said)
+		}
+		expectWhole(t, n, current(), check)
+	}
+	t.Run("written", func(t *testing.T) {
+		t.Parallel()
+		n, check := filled(t, current())
+		refuse(t, n, check)
+	})
+	t.Run("upgraded", func(t *testing.T) {
+		t.Parallel()
+		n, check := filled(t, release(t, first))
+		n.stop(t)
+		n.start(t, current())
+		refuse(t, n, check)
+	})
+}
+
+// The second release does not keep the first one out, which then leaves keys of its own behind.
+func TestStoreOpensWholeAfterTheFirstReleaseHasRunOnIt(t *testing.T) {
+	t.Parallel()
+	n, check := filled(t, release(t, second))
+	n.stop(t)
+	n.start(t, release(t, first))
+	n.stop(t)
+	expectWhole(t, n, current(), check)
+}
+
+func TestSingleBrokerCanGoBackToTheSecondRelease(t *testing.T) {
+	t.Parallel()
+	n, check := filled(t, release(t, second))
+	n.stop(t)
+	n.start(t, current())
+	n.stop(t)
+	expectWhole(t, n, release(t, second), check)
+}
