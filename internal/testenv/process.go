@@ -318,20 +318,3 @@ func (p *Process) Kill() {
 	_ = p.Cmd.Process.Kill() // fails if it has ended already
 	<-p.ended
 }
-
-// Mosquitto starts Debian's mosquitto with the given lines as its configuration, and waits until it
-// accepts connections. If the tests run as root, mosquitto does so, too, so that it can read their
-// files.
-func Mosquitto(t testing.TB, program string, lines ...string) *Process {
-	t.Helper()
-	if os.Geteuid() == 0 {
-		lines = append([]string{"user root"}, lines...)
-	}
-	conf := filepath.Join(t.TempDir(), "mosquitto.conf")
-	if err := os.WriteFile(conf, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p := Start(t, exec.Command(program, "-v", "-c", conf))
-	p.Await(" running$")
-	return p
-}

@@ -137,7 +137,8 @@ func TestLaunchCopiesStandardErrorAndGivesUpAfterTimeout(t *testing.T) {
 		t.Fatalf("%v; the copy is %q", err, log.String())
 	}
 	p.Timeout = time.Millisecond
-	if err := p.Wait(); err == nil || !strings.Contains(err.Error(), "does not end") || p.Running() {
+	err = p.Wait()
+	if err == nil || !strings.Contains(err.Error(), "does not end") || p.Running() {
 		t.Errorf("Wait: %v", err)
 	}
 }

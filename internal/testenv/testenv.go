@@ -1,9 +1,11 @@
-// Package testenv provides what tests need from the machine that they run on: programs and files of
-// other projects, processes, free ports, and TCP connections.
+// Package testenv provides what tests need from the machine that they run on: processes, free
+// ports, TCP connections, and a way to wait.
 //
-// If a program or file is missing, the test is skipped. If UNIO_REQUIRE_INTEROP is set, the test
-// fails instead, so that no test is skipped unnoticed. Only tests use the package. It starts one
-// goroutine for each Process, which ends with the program.
+// The functions that find programs and files of other projects exist only with the build tag e2e,
+// so go test ./... needs Go alone. If such a program or file is missing, the test fails.
+//
+// Only tests, and programs that test or measure, use the package. Each Process has goroutines that
+// end with its program.
 package testenv
 
 import (
@@ -12,51 +14,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"testing"
 )
-
-const notInstalled = "%s is not installed: apt-get install %s"
-
-// Program returns the path of a program. It looks in PATH, in /usr/sbin and in the given folders,
-// which may be patterns. If the program is missing, the test is skipped or fails.
-func Program(t testing.TB, name, debianPackage string, folders ...string) string {
-	t.Helper()
-	if path, err := exec.LookPath(name); err == nil {
-		return path
-	}
-	for _, folder := range append([]string{"/usr/sbin"}, folders...) {
-		matches, err := filepath.Glob(filepath.Join(folder, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(matches) > 0 {
-			return matches[len(matches)-1]
-		}
-	}
-	Missing(t, notInstalled, name, debianPackage)
-	return ""
-}
-
-// File checks that a file of a Debian package exists. If it is missing, the test is skipped or
-// fails.
-func File(t testing.TB, path, debianPackage string) {
-	t.Helper()
-	if _, err := os.Stat(path); err != nil {
-		Missing(t, notInstalled, path, debianPackage)
-	}
-}
-
-// Missing skips the test or lets it fail, because something that it needs is missing.
-func Missing(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("UNIO_REQUIRE_INTEROP") != "" {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf(format, args...)
-}
 
 // FreePort returns a port on which no process was listening a moment ago, neither on 127.0.0.1 nor
 // on ::1. It is for programs that cannot choose a free port themselves. The port is not in the
@@ -158,13 +118,5 @@ func Track(t testing.TB, folder string) {
 	t.Helper()
 	if _, err := os.ReadDir(folder); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// Root fails the test unless it runs as root.
-func Root(t testing.TB) {
-	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("this test must run as root")
 	}
 }

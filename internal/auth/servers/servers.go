@@ -1,9 +1,5 @@
-// Package servers starts the servers that authentication tests need, from Debian's packages. Each
-// server keeps its data in a temporary folder. It listens on a free port of the loopback interface,
-// and is stopped when the test ends. If a server is not installed, the test fails.
-//
-// Only tests with the build tag e2e use this package. Each server is a separate process. If the
-// tests run as root, the servers run as nobody, because some servers refuse to run as root.
+//go:build e2e
+
 package servers
 
 import (
@@ -92,9 +88,6 @@ func start(t testing.TB, dir, port string, stop os.Signal, program string, args 
 		return c.Close()
 	})
 }
-
-// Password is the password of all users of these servers.
-const Password = "s3cret"
 
 // PostgreSQL starts a PostgreSQL server. It returns the URL for the superuser, without the
 // password.

@@ -78,6 +78,3 @@ func (p *Process) Terminate() {
 		p.t.Errorf("status %d\n%s", status, p.Text())
 	}
 }
-
-// Mosquitto is the path of the broker in Debian's package mosquitto.
-const Mosquitto = "/usr/sbin/mosquitto"

@@ -215,7 +215,8 @@ func (r *reader) shell(commands string) *exec.Cmd {
 		"PATH="+bin+":"+os.Getenv("PATH")+":/usr/sbin",
 		"HOME="+cmd.Dir, "XDG_CONFIG_HOME="+cmd.Dir+"/.config",
 		"RUNTIME_DIRECTORY="+filepath.Join(r.root, "run"), // for the broker's admin socket
-		"NOTIFY_SOCKET="+r.notify(), "ROOT="+r.root, "UNIO="+clitest.Binary, "PORT="+r.local("1883"))
+		"NOTIFY_SOCKET="+r.notify(), "ROOT="+r.root, "UNIO="+clitest.Binary,
+		"PORT="+r.local("1883"))
 	return cmd
 }
 

@@ -36,7 +36,7 @@ func TestListenersAcceptOnlyTheirSocketDomainAndInterface(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
 	if !testenv.HasIPv6() {
-		testenv.Missing(t, "there is no IPv6")
+		t.Fatal("this test needs the address ::1")
 	}
 	four, six, both, bound :=
 		testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
