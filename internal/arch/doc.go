@@ -1,8 +1,8 @@
 // Package arch has tests of the architecture, and no other code. They check which package may
 // import which (imports.txt), which external modules are used where and why (deps.txt), that the
 // protocol core is pure, that the code is tidy apart from the listed exceptions (exceptions.txt),
-// that the statements of the specification are covered (docs/spec), and that the documents name the
-// packages that exist.
+// that no test sleeps or spins and none of the quick tier skips or builds, that the statements of
+// the specification are covered (docs/spec), and that the documents name the packages that exist.
 //
 // The lists are complete lists of what is allowed. A test fails if something is missing in a list,
 // and also if a line is no longer needed. A change that has to break a rule must edit a list, so

@@ -60,9 +60,7 @@ func (tr *tree) findings() []finding {
 				})
 			}
 			all = append(all, tr.functionFindings(f)...)
-			if f.test {
-				all = append(all, tr.sleepFindings(f)...)
-			}
+			all = append(all, tr.testFindings(f)...)
 		}
 	}
 	return all
@@ -121,24 +119,6 @@ func (tr *tree) tableLines(fn *ast.FuncDecl) (lines int) {
 	return lines
 }
 
-// sleepFindings returns the calls of time.Sleep in a test file. Files that import testing/synctest
-// may sleep, because that is how virtual time advances.
-func (tr *tree) sleepFindings(f *file) []finding {
-	if slices.Contains(f.imports, "testing/synctest") {
-		return nil
-	}
-	var all []finding
-	ast.Inspect(f.ast, func(n ast.Node) bool {
-		if isCallOf(f, n, "time", "Sleep") {
-			detail := fmt.Sprintf("line %d: a test waits for an event, never for time",
-				tr.fset.Position(n.Pos()).Line)
-			all = append(all, finding{"sleep", f.path, detail})
-		}
-		return true
-	})
-	return all
-}
-
 // machinePath finds paths that exist only on the machine of the author.
 var machinePath = regexp.MustCompile(`(^|[\s"'(=:` + "`" +
 	`])/(work|root|Users|home/[a-z][a-z0-9]*)/`)
@@ -148,6 +128,9 @@ func TestNoFileNamesAMachinesPath(t *testing.T) {
 	tr := loadTree(t)
 	check := func(path, text string) {
 		for i, line := range strings.Split(text, "\n") {
+			if !strings.Contains(line, "/") { // the expression is slow
+				continue
+			}
 			if m := machinePath.FindString(line); m != "" {
 				t.Errorf("%s:%d: %q is a path of one machine", path, i+1, strings.TrimSpace(m))
 			}

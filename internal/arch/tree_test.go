@@ -56,12 +56,16 @@ func loadTree(t *testing.T) *tree {
 	return tr
 }
 
+func newTree(root string) *tree {
+	return &tree{root: root, fset: token.NewFileSet(), packages: map[string]*pkg{}}
+}
+
 func load() (*tree, error) {
 	root, err := findRoot()
 	if err != nil {
 		return nil, err
 	}
-	tr := &tree{root: root, fset: token.NewFileSet(), packages: map[string]*pkg{}}
+	tr := newTree(root)
 	nested := ""
 	err = filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -123,6 +127,10 @@ func (tr *tree) add(rel string) error {
 	if err != nil {
 		return err
 	}
+	return tr.parse(rel, src)
+}
+
+func (tr *tree) parse(rel string, src []byte) error {
 	parsed, err := parser.ParseFile(tr.fset, rel, src,
 		parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
