@@ -45,7 +45,7 @@ func TestManyRetainedMessagesAreDeletedAndRestored(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	conn := d.connect("a")
-	const all = 8000
+	all := testenv.Size(2500, 8000)
 	for i := range all {
 		conn.Send(&mqtt.Publish{
 			Topic: fmt.Appendf(nil, "home/%d/state", i), Payload: []byte("on"), Retain: true,

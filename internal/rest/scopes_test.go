@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // viewers may ask for these, although they are not GET. They change nothing.
@@ -84,7 +85,7 @@ func TestNoRequestIsAnErrorOfTheBroker(t *testing.T) {
 		},
 	}}
 	for _, o := range all {
-		for range 40 {
+		for range testenv.Size(8, 40) {
 			r := f.request(t, &o)
 			a, err := client.Do(r)
 			if err != nil {
