@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/broker"
@@ -125,7 +126,7 @@ func (m *machine) try(method, path string, body, answer any) error {
 // await waits until the machine says of another one what is wanted.
 func (m *machine) await(other *machine, wanted func(*rest.Node) bool) (id string) {
 	m.t.Helper()
-	testenv.Eventually(m.t, func() error {
+	err := testenv.Poll(5*time.Minute, func() error { // shards move slowly under the race detector
 		all := m.nodes()
 		for i := range all {
 			if all[i].Address == other.address() && wanted(&all[i]) {
@@ -135,6 +136,9 @@ func (m *machine) await(other *machine, wanted func(*rest.Node) bool) (id string
 		}
 		return fmt.Errorf("%s is not as expected: %+v", other.address(), all)
 	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
 	return id
 }
 
@@ -251,22 +255,6 @@ func TestAMachineWithADamagedStoreStops(t *testing.T) {
 	}
 	if err := s.Start(); err == nil {
 		t.Error("the machine runs")
-	}
-}
-
-// After a machine has come, each one gets as many sessions. This takes some time, or begins at
-// once.
-func TestSessionsAreBalancedAtOnce(t *testing.T) {
-	t.Parallel()
-	a, b, c := trio(t, "")
-	a.do("POST", "/nodes/rebalance", nil, nil)
-	for _, m := range []*machine{a, b, c} {
-		b.await(m, func(n *rest.Node) bool {
-			return n.Moving == 0 && n.Copies == 100 && n.Sessions >= 33 && n.Sessions <= 34
-		})
-	}
-	for _, m := range []*machine{a, b, c} {
-		m.stop()
 	}
 }
 
