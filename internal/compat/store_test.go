@@ -89,13 +89,30 @@ func TestFirstReleaseRefusesLaterStores(t *testing.T) {
 }
 
 // The second release does not keep the first one out, which then leaves keys of its own behind.
-func TestStoreOpensWholeAfterTheFirstReleaseHasRunOnIt(t *testing.T) {
+func TestStoreOpensWholeAfterTheFirstReleaseWasStartedOnIt(t *testing.T) {
 	t.Parallel()
-	n, check := filled(t, release(t, second))
-	n.stop(t)
-	n.start(t, release(t, first))
-	n.stop(t)
-	expectWhole(t, n, current(), check)
+	t.Run("large", func(t *testing.T) {
+		t.Parallel()
+		n, check := filled(t, release(t, second))
+		n.stop(t)
+		// It writes its format. Then it fails if it takes a key of some shard for one of its own.
+		n.launch(t, release(t, first))
+		n.process.Await(running + "|Error: store: ")
+		n.process.Kill()
+		expectWhole(t, n, current(), check)
+	})
+	t.Run("small", func(t *testing.T) {
+		t.Parallel()
+		n := newNode(t)
+		n.start(t, release(t, second))
+		check := fillShared(t, n, release(t, second))
+		n.stop(t)
+		n.start(t, release(t, first))
+		subscribe(t, n.addr, durable("stray"), "stray")
+		publish(t, n.addr, "stray", "queued")
+		n.stop(t)
+		expectWhole(t, n, current(), check)
+	})
 }
 
 func TestSingleBrokerCanGoBackToTheSecondRelease(t *testing.T) {
