@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 	"github.com/uniomq/unio/store/storetest"
@@ -28,9 +30,13 @@ type loopback struct {
 	s       *disk.Store
 	epoch   uint64
 	entries [store.Shards][][]byte
+	before  atomic.Pointer[func()] // is called before each proposal
 }
 
 func (l *loopback) Propose(shard byte, entry []byte) {
+	if fn := l.before.Load(); fn != nil {
+		(*fn)()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries[shard] = append(l.entries[shard], entry)
@@ -94,17 +100,20 @@ func openReplica(t *testing.T, fs vfs.FS, r disk.Replicator) *disk.Store {
 	return s
 }
 
-// Crash first lets the store propose all that it has got. The suite expects one order for all
-// commands, but a crash between two proposals would keep a transaction in only some of its shards.
+var _ storetest.ShardedMachine = replicated{}
+
+func (m replicated) BeforeProposal(fn func()) { m.log.before.Store(&fn) }
+
 func (m replicated) Crash(r *rand.Rand) storetest.Machine {
-	if m.log.s != nil {
-		_ = m.log.s.Settle() // if the store is closed, it proposes nothing any more
-	}
 	m.log.mu.Lock()
 	defer m.log.mu.Unlock()
 	log := &loopback{epoch: m.log.epoch}
 	for shard, entries := range m.log.entries {
 		log.entries[shard] = slices.Clone(entries)
+	}
+	if !testenv.Full { // Pebble searches a torn record for a flipped bit, and these records are long
+		all := vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * r.IntN(2), RNG: r}
+		return replicated{machine{fs: m.fs.CrashClone(all)}, log}
 	}
 	return replicated{m.machine.Crash(r).(machine), log}
 }

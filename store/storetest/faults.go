@@ -109,7 +109,7 @@ func testCrashAtEveryWrite(t *testing.T, m FaultyMachine) {
 		}
 		found := false
 		for _, state := range p.states[c.acked:] {
-			found = found || state == got
+			found = found || state == got.String()
 		}
 		if !found {
 			t.Fatalf("crash %d, before %+v, with %d commands acknowledged, leaves\n%s\nwant\n%s\nor later",
@@ -348,5 +348,8 @@ func look(t *testing.T, m FaultyMachine) (string, error) {
 		return "", errors.Join(err, s.Close())
 	}
 	got, err := observe(f, rec)
-	return got, errors.Join(err, s.Close())
+	if err = errors.Join(err, s.Close()); got == nil {
+		return "", err
+	}
+	return got.String(), err
 }

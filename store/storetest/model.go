@@ -74,9 +74,36 @@ func (m *model) String() string {
 	return b.String()
 }
 
-// observe reads everything from a store that has just been started, and returns it as the text of a
-// model.
-func observe(f *fixture, r *recovered) (string, error) {
+// add adds what another model has in the shards that in selects, and returns m.
+func (m *model) add(from *model, in func(shard byte) bool) *model {
+	for id, s := range from.clone().sessions {
+		if in(store.ShardOf(id)) {
+			m.sessions[id] = s
+		}
+	}
+	for topic, payload := range from.retained {
+		if in(store.ShardOf(topic)) {
+			m.retained[topic] = payload
+		}
+	}
+	for name, data := range from.values {
+		if _, key, _ := strings.Cut(name, "/"); in(store.ShardOf(key)) {
+			m.values[name] = data
+		}
+	}
+	return m
+}
+
+// shards adds the shards in which the model has something to a set.
+func (m *model) shards(set map[byte]bool) {
+	newModel().add(m, func(shard byte) bool {
+		set[shard] = true
+		return false
+	})
+}
+
+// observe reads everything from a store that has just been started.
+func observe(f *fixture, r *recovered) (*model, error) {
 	m := newModel()
 	for t, msg := range r.retained {
 		m.retained[t] = string(msg.Payload)
@@ -87,13 +114,13 @@ func observe(f *fixture, r *recovered) (string, error) {
 			return true
 		})
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 	for id, s := range r.sessions {
 		at, err := f.tryAttach(store.Attach{ClientID: id})
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		ms := &modelSession{subscriptions: make(map[string]byte), received: make(map[uint16]bool)}
 		if s.Will != nil {
@@ -107,7 +134,7 @@ func observe(f *fixture, r *recovered) (string, error) {
 		}
 		queue, err := f.queue(at.Ref)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		for _, d := range queue {
 			ms.queue = append(ms.queue, modelDelivery{
@@ -117,7 +144,7 @@ func observe(f *fixture, r *recovered) (string, error) {
 		}
 		m.sessions[id] = ms
 	}
-	return m.String(), nil
+	return m, nil
 }
 
 // program executes random commands on a store and on a model.
@@ -128,6 +155,7 @@ type program struct {
 	states []string // the model as text, after each command
 	models []*model
 	acked  atomic.Int64 // this command and all before it are durable
+	noted  atomic.Int64 // the length of states, for other goroutines
 	wg     sync.WaitGroup
 }
 
@@ -232,6 +260,7 @@ func (p *program) attach(id string) {
 func (p *program) note() {
 	p.states = append(p.states, p.model.String())
 	p.models = append(p.models, p.model.clone())
+	p.noted.Store(int64(len(p.states)))
 }
 
 func (p *program) commit(tx *store.Tx) {
