@@ -91,8 +91,8 @@ type Limits struct {
 	AllowDuplicates bool
 	QueueQoS0       bool // queue messages at QoS 0, too, for stored sessions that are offline
 	// MaxSubscriptions limits the subscriptions of one session; 10,000. MaxSharedSubscriptions
-	// limits the shared ones among them, because any number of these can match one message; 100. A
-	// session keeps the subscriptions that it has, and may replace them.
+	// limits the shared ones among them, because any number of these can match one message; 1,000.
+	// A session keeps the subscriptions that it has, and may replace them.
 	MaxSubscriptions, MaxSharedSubscriptions int
 }
 
@@ -108,7 +108,7 @@ func (l *Limits) setDefaults() {
 	def(&l.MaxQueuedMessages, 1000)
 	l.MaxQueuedMessages = max(l.MaxQueuedMessages, 0)
 	def(&l.MaxSubscriptions, 10_000)
-	def(&l.MaxSharedSubscriptions, 100)
+	def(&l.MaxSharedSubscriptions, 1000)
 	def(&l.MaxBufferedBytes, 1<<20)
 	def(&l.MaxKeepAlive, 65535)
 	def(&l.MaxTopicLevels, 200)
@@ -194,12 +194,19 @@ type ListenerOptions struct {
 	// returns an error, the broker refuses the client, with the error's reason code or else with
 	// NotAuthorized.
 	Verify func(net.Conn) error
+	// RefuseQoS refuses messages at this QoS and above: 1 or 2; none.
+	//
+	// Deprecated: Use MaxQoS.
+	RefuseQoS byte
 }
 
 func (l *ListenerOptions) setDefaults() {
 	def(&l.MaxTopicAlias, 10)
 	def(&l.MaxTopicAliasBroker, 10)
 	def(&l.MaxQoS, 2)
+	if l.RefuseQoS == 1 || l.RefuseQoS == 2 {
+		l.MaxQoS = min(l.MaxQoS, int(l.RefuseQoS)-1)
+	}
 	for _, n := range []*int{&l.MaxTopicAlias, &l.MaxTopicAliasBroker, &l.MaxQoS} {
 		*n = min(max(*n, 0), math.MaxUint16)
 	}

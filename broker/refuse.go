@@ -155,7 +155,8 @@ func addressOf(a net.Addr) (netip.Addr, bool) {
 // has counted and reported the refusal, and the caller closes the connection.
 func (b *Broker) admit(nc net.Conn, lo *ListenerOptions) bool {
 	var err error
-	if limit := b.options.Load().MaxUnaccepted; !countUp(&b.counters.unaccepted, limit) {
+	limit := b.options.Load().MaxUnaccepted
+	if !lo.Admitted && b.crowded(limit) || !countUp(&b.counters.unaccepted, limit) {
 		err = byOption("max_unauthenticated_connections", limit, ErrUnaccepted)
 	} else {
 		if lo.Admitted || lo.Proxied {

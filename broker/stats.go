@@ -98,6 +98,7 @@ const PacketTypes = 16
 
 type counters struct {
 	connections, connectionsMax, sessions, unaccepted atomic.Int64
+	waiting                                           atomic.Int64 // see Broker.AddWaiting
 	accepted, connects, refused, probes               atomic.Int64
 	expired, panics, tapLost                          atomic.Int64
 	shared, retainedBytes, retainedPending            atomic.Int64

@@ -217,8 +217,5 @@ func (p *parser) failBridge(option string, err error) {
 
 // warnBridge records a warning about an option of the current bridge.
 func (p *parser) warnBridge(option, text string) {
-	at := p.cfg.originIn(p.bridge.number, option)
-	p.cfg.Warnings = append(p.cfg.Warnings, Warning{
-		File: at.File, Line: at.Line, Option: option, Msg: text,
-	})
+	p.warnAt(p.cfg.originIn(p.bridge.number, option), option, text)
 }

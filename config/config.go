@@ -179,6 +179,9 @@ type Listener struct {
 	// ForwardedFor are the proxies that are trusted to say a WebSocket client's address in
 	// X-Forwarded-For; empty for none.
 	ForwardedFor []netip.Prefix
+	// ForwardedForAll trusts every peer of a WebSocket listener, and takes the last entry of the
+	// header. It is safe only if nobody but a proxy can connect.
+	ForwardedForAll bool
 	// MaxHTTPConnections limits the connections of a WebSocket listener that are not upgraded yet;
 	// 0 for no limit.
 	MaxHTTPConnections int

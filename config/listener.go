@@ -72,13 +72,18 @@ func setVersions(t *target, v value) error {
 
 // setForwardedFor handles websockets_forwarded_for.
 func setForwardedFor(t *target, v value) (err error) {
-	t.section.ForwardedFor = nil
+	t.section.ForwardedFor, t.section.ForwardedForAll = nil, false
 	switch word, _ := cutWord(v.text); word {
 	case "false", "0":
 	case "true", "1":
-		return expected("the addresses and networks of the proxies whose X-Forwarded-For is to "+
-			"be believed, such as 10.0.0.0/8, or false. %s would believe everybody, and anybody "+
-			"can write the header", word)
+		if t.section.admin {
+			return expected("the addresses and networks of the proxies whose X-Forwarded-For is to "+
+				"be believed, such as 10.0.0.0/8, or false. %s would believe everybody, and anybody "+
+				"can write the header", word)
+		}
+		t.section.ForwardedForAll = true
+		t.warn("true is deprecated: it trusts X-Forwarded-For from everybody, so a client that " +
+			"connects directly can claim any address. Name the proxies instead, such as 10.0.0.0/8")
 	default:
 		t.section.ForwardedFor, err = readNetworks(v.text)
 	}

@@ -179,7 +179,7 @@ var globalOptions = []Option{
 		"The number of messages that may wait for one client, in addition to those in flight; 0 "+
 			"for no limit. Messages above the limit are dropped.",
 		func(c *Config) *int { return &c.MaxQueuedMessages }).lowest(),
-	brokerNumber("max_shared_subscriptions", 0, 1<<31-1, "subscriptions", "100",
+	brokerNumber("max_shared_subscriptions", 0, 1<<31-1, "subscriptions", "1000",
 		"The number of shared subscriptions ($share) that one session may have; 0 for no limit. "+
 			"They also count for max_subscriptions. Each group gets every matching message, so a "+
 			"client in many groups makes each message expensive. Further ones are refused with "+

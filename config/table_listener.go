@@ -76,9 +76,9 @@ var listenerOptions = []Option{
 	listenerBool("disable_client_cert_date_checks", "false",
 		"Accepts client certificates that are expired or not valid yet.",
 		func(l *Listener) *bool { return &l.TLS.NoDateChecks }),
-	listenerNumber("enable_proxy_protocol", 1, 2, "", "", "The version of the PROXY header, 1 or "+
+	listenerNumber("enable_proxy_protocol", 0, 2, "", "", "The version of the PROXY header, 1 or "+
 		"2, that a load balancer sends at the beginning of each connection. Connections without "+
-		"this header are refused. Without this option no header is expected.",
+		"this header are refused. With 0, or without this option, no header is expected.",
 		func(l *Listener) *int { return &l.ProxyProtocol }).fixed(),
 	listenerText("http_dir",
 		"A folder with files that a listener for WebSocket or for the HTTP API serves to browsers.",
@@ -230,8 +230,8 @@ var listenerOptions = []Option{
 		Syntax: "false, or a list of addresses and networks, such as 10.0.0.0/8",
 		Doc: "The proxies that are trusted to say the address of a WebSocket client, or of an " +
 			"operator of an admin_listener, in X-Forwarded-For. The header from other addresses is ignored, because anybody can " +
-			"write it. On a Unix socket every client counts as such a proxy. true, which " +
-			"Mosquitto allows, is an error: name the proxies instead.",
+			"write it. On a Unix socket every client counts as such a proxy. true trusts " +
+			"everybody, as Mosquitto does. It is deprecated, and an error for an admin_listener.",
 		set: setForwardedFor, Fixed: true,
 	},
 	{

@@ -85,11 +85,6 @@ func (p *parser) checkListeners(cfg *Config) {
 			{l.SocketMode != 0 && l.Port != 0, "unix_socket_mode", expected(
 				"a listener on a Unix socket above it")},
 			{t.PSKHint != "" && t.PSKFile == "", "psk_hint", expected("psk_file as well")},
-			{
-				t.PSKHint != "" &&
-					t.Version == "tlsv1.3", "tls_version",
-				expectedTLS("tlsv1.2 with psk_hint: pre-shared keys are for TLS 1.2 alone"),
-			},
 			{certificates && acme, "acme_domain", expected(
 				"no certfile for the same listener: its certificate comes from one of the two")},
 			{t.RequireCertificate && !t.On() && !proxyTLS, "require_certificate", expected(
@@ -114,8 +109,6 @@ func (p *parser) checkListeners(cfg *Config) {
 					l.SubjectAsUsername, "use_subject_as_username",
 				expected("only one of it and use_identity_as_username"),
 			},
-			{l.SubjectAsUsername && proxyTLS && !t.On(), "use_subject_as_username", expected(
-				"use_identity_as_username: enable_proxy_protocol 2 tells the common name alone")},
 			{(l.IdentityAsUsername || l.SubjectAsUsername) && !t.On() &&
 				!proxyTLS, firstSet(l), expected(
 				"TLS, or enable_proxy_protocol 2: without it there is no identity to take")},
@@ -136,6 +129,10 @@ func (p *parser) checkListeners(cfg *Config) {
 			{t.PSKHint != "" &&
 				t.Ciphers13 != "", "ciphers_tls1.3", "pre-shared keys are for TLS 1.2 alone"},
 			{
+				t.PSKHint != "" && t.Version == "tlsv1.3", "tls_version",
+				"the listener speaks TLS 1.2, the only version with pre-shared keys. Write tlsv1.2",
+			},
+			{
 				l.Protocol == MQTT &&
 					l.HTTPDir != "", "http_dir",
 				"without protocol websockets or http_api nobody asks for it",
@@ -144,14 +141,20 @@ func (p *parser) checkListeners(cfg *Config) {
 				len(l.WebSocketOrigins) > 0, "websockets_origin", noWebSocket},
 		} {
 			if idle.on {
-				at := cfg.Origin(idle.option, i)
-				p.cfg.Warnings = append(p.cfg.Warnings, Warning{
-					File: at.File, Line: at.Line, Option: idle.option,
-					Msg: "has no effect: " + idle.why,
-				})
+				p.warnAt(cfg.Origin(idle.option, i), idle.option, "has no effect: "+idle.why)
 			}
 		}
+		if l.SubjectAsUsername && proxyTLS && !t.On() {
+			p.warnAt(cfg.Origin("use_subject_as_username", i), "use_subject_as_username",
+				"refuses every client: enable_proxy_protocol 2 tells the common name alone. "+
+					"Write use_identity_as_username")
+		}
 	}
+}
+
+func (p *parser) warnAt(at Origin, option, text string) {
+	p.cfg.Warnings = append(p.cfg.Warnings,
+		Warning{File: at.File, Line: at.Line, Option: option, Msg: text})
 }
 
 // firstSet returns the name of the option that makes an identity the user name.

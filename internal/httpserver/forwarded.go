@@ -15,11 +15,18 @@ const ForwardedFor = "X-Forwarded-For"
 // Proxies are the proxies in front of a listener that are trusted to say who the client is.
 type Proxies []netip.Prefix
 
+// AnyPeer returns Proxies that trust every peer, and take no entry of the header for a proxy. So
+// the client is the last entry, which a proxy has written if there is one.
+func AnyPeer() Proxies { return Proxies{anyPeer} }
+
+// anyPeer is a network in which contain finds no address.
+var anyPeer = netip.MustParsePrefix("::ffff:0.0.0.0/128")
+
 // Trust reports whether the other side of a connection is a trusted proxy. On a Unix socket
 // everybody is, if there are any.
 func (p Proxies) Trust(peer net.Addr) bool {
 	tcp, hasIP := peer.(*net.TCPAddr)
-	return len(p) > 0 && (!hasIP || p.contain(tcp.AddrPort().Addr()))
+	return len(p) > 0 && (!hasIP || p[0] == anyPeer || p.contain(tcp.AddrPort().Addr()))
 }
 
 func (p Proxies) contain(a netip.Addr) bool {

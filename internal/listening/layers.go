@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/certs"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/httpserver"
 	"github.com/uniomq/unio/internal/listener/proxyproto"
 	"github.com/uniomq/unio/internal/listener/tlsconn"
 	"github.com/uniomq/unio/internal/listener/websocket"
@@ -286,7 +287,7 @@ func (ls *layerStack) wrap(
 		return websocket.New(l, websocket.Options{
 			Origins: conf.WebSocketOrigins, HTTPDir: conf.HTTPDir,
 			HandshakeTimeout: cfg.ConnectTimeout,
-			MaxFrame:         int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: conf.ForwardedFor,
+			MaxFrame:         int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
 			UntrustedProxy: func(peer net.Addr) {
 				log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
 					"believed. If it is a proxy of yours, name it in websockets_forwarded_for: "+
@@ -555,4 +556,12 @@ func uncountHTTP(nc net.Conn) {
 		}
 		nc = below.NetConn()
 	}
+}
+
+// proxiesOf returns the proxies that a WebSocket listener trusts.
+func proxiesOf(l *config.Listener) httpserver.Proxies {
+	if l.ForwardedForAll {
+		return httpserver.AnyPeer()
+	}
+	return l.ForwardedFor
 }
