@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store"
 )
 
@@ -12,6 +13,9 @@ import (
 
 // table is the table of the store with the local client ids of all bridges.
 const table = "bridge/mailboxes"
+
+// nameVersion is that of the values in table. Version 1 is the bare name of the bridge.
+const nameVersion format.Version = 1
 
 // remember notes that the bridge has a mailbox, or that it has none any more. The note is in the
 // shard of the mailbox.
@@ -52,6 +56,10 @@ func (s *Bridges) forgetOld() error {
 	})
 	errs := []error{err}
 	for id, name := range old {
+		if err := nameVersion.Check([]byte(name)); err != nil {
+			errs = append(errs, fmt.Errorf("the mailbox %s in the store: %w", id, err))
+			continue
+		}
 		if s.clustered {
 			s.log.Warn(fmt.Sprintf("The cluster has a bridge %s, which the configuration of this "+
 				"machine lacks: add it, because this machine may have to run it. If no machine needs "+

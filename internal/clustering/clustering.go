@@ -182,7 +182,10 @@ func (p *Part) open() error {
 			l.Close(),
 		)
 	}
-	if p.id, err = readIdentity(folder); err != nil {
+	if p.id, err = readIdentity(folder); err == nil {
+		err = documents.CheckRecords(p.cfg)
+	}
+	if err != nil {
 		return errors.Join(err, l.Close())
 	}
 	if err := p.connect(l, k); err != nil {

@@ -1,7 +1,6 @@
 package clustering
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
 )
 
 // identity is what a machine keeps about itself: who it is, and which cluster it belongs to. If the
@@ -24,6 +24,8 @@ type identity struct {
 
 const identityFile = "machine.json"
 
+const identityVersion format.Version = 1
+
 // readIdentity returns the identity of this machine, or nil if it belongs to no cluster yet.
 func readIdentity(folder string) (*identity, error) {
 	path := filepath.Join(folder, identityFile)
@@ -35,17 +37,22 @@ func readIdentity(folder string) (*identity, error) {
 		return nil, err
 	}
 	id := new(identity)
-	if err := json.Unmarshal(data, id); err != nil || id.Machine == 0 || id.Cluster == "" {
-		return nil, fmt.Errorf(
-			"%s is damaged: restore it, or remove the whole folder of persistence_location, so that the machine joins as a new one",
-			path,
-		)
+	err = identityVersion.Unmarshal(data, id)
+	if errors.Is(err, format.ErrNewer) {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if err == nil && (id.Machine == 0 || id.Cluster == "") {
+		err = errors.New("it has no machine or no cluster; restore it")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w, or remove the whole folder of persistence_location, "+
+			"so that the machine joins as a new one", path, err)
 	}
 	return id, nil
 }
 
 func (id *identity) write(folder string) error {
-	data, err := json.Marshal(id)
+	data, err := identityVersion.Marshal(id)
 	if err != nil {
 		return err
 	}

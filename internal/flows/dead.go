@@ -2,12 +2,13 @@ package flows
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store"
 )
 
@@ -89,9 +90,12 @@ func (l *letters) take(
 }
 
 // readLetter returns the letter in a message, unless a client has made it up.
-func readLetter(m *store.Message) (l Letter, ok bool) {
-	ok = m.ClientID == "" && json.Unmarshal(m.Payload, &l) == nil
-	return l, ok
+func readLetter(m *store.Message) (l Letter, err error) {
+	if m.ClientID != "" {
+		return l, errors.New("a client has published it")
+	}
+	err = letterVersion.Unmarshal(m.Payload, &l)
+	return l, err
 }
 
 // Letters returns the dead letters of a flow, up to limit, after the one with a number. last is the
@@ -107,8 +111,10 @@ func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, las
 	}
 	found, err := session.Peek(after, make([]store.Delivery, 0, limit))
 	for i := range found {
-		if letter, ok := readLetter(found[i].Message); ok {
+		if letter, err := readLetter(found[i].Message); err == nil {
 			all = append(all, letter)
+		} else if errors.Is(err, format.ErrNewer) {
+			return nil, 0, Mistake{fmt.Errorf("dead letter %d of %s: %w", found[i].Ordinal, flow, err)}
 		}
 		last = found[i].Ordinal
 	}
@@ -116,19 +122,19 @@ func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, las
 }
 
 // Retry gives the messages of all dead letters of a flow to their actions again, and returns their
-// number. A letter whose action is gone stays.
+// number. A letter stays if its action is gone, or if a newer version has written it.
 func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 	f, err := s.find(flow)
 	if err != nil {
 		return 0, err
 	}
 	return f.dead.take(ctx, func(m *store.Message) []*store.Message {
-		letter, ok := readLetter(m)
-		if !ok {
+		letter, err := readLetter(m)
+		if err != nil && !errors.Is(err, format.ErrNewer) {
 			return nil
 		}
 		to := m.Topic
-		if f.keeps(f.dead.id + "/" + letter.Action) {
+		if err == nil && f.keeps(f.dead.id+"/"+letter.Action) {
 			to = retryTopics + flow + "/" + letter.Action
 		}
 		return []*store.Message{{Topic: to, Payload: m.Payload, QoS: 1, Origin: store.OriginFlow}}

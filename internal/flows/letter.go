@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/store"
 )
@@ -44,6 +45,9 @@ type Letter struct {
 	Failures   []Failure   `json:"failures"`
 }
 
+// letterVersion is that of a stored Letter.
+const letterVersion format.Version = 1
+
 // Failure says why the target does not take the message.
 type Failure struct {
 	Action  string    `json:"failedAction"`
@@ -61,18 +65,19 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 		w.settle(j)
 		return
 	}
-	letter, err := json.Marshal(Letter{
+	letter := Letter{
 		Flow: r.f.name, Action: r.a.Name, ID: j.id, Topic: j.m.Topic, ClientID: j.m.ClientID,
 		Username: j.m.Username, QoS: j.m.QoS, Retain: j.m.Retain, Accepted: j.m.Accepted,
 		Payload: append([]byte{}, j.m.Payload...), Properties: j.m.Properties, Address: j.m.Address,
 		Failures: []Failure{{Action: r.a.Connector, Time: time.Now(), Message: cause.Error()}},
-	})
+	}
+	plain, err := json.Marshal(letter) // an error action may have a column for each field
 	if err != nil {
 		w.fail(err)
 		return
 	}
 	dead := &store.Message{
-		Topic: deadTopics + r.f.name, Payload: letter, QoS: 1, Origin: store.OriginFlow,
+		Topic: deadTopics + r.f.name, Payload: plain, QoS: 1, Origin: store.OriginFlow,
 		Hops: min(j.m.Hops+1, store.MaxHops), Accepted: time.Now().UnixMilli(),
 	}
 	if a := r.f.Failed; a != nil && !unread {
@@ -81,13 +86,15 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 			return
 		}
 	}
-	w.settle(j, dead)
+	stored := *dead
+	stored.Payload = letterVersion.Add(plain)
+	w.settle(j, &stored)
 }
 
 // again makes of a letter that an operator sends again the message that it is about.
 func (j *job) again() {
-	l, ok := readLetter(j.m)
-	if !ok {
+	l, err := readLetter(j.m)
+	if err != nil {
 		return // the statement does not take the topic, so nothing happens
 	}
 	j.id = l.ID

@@ -2,7 +2,6 @@ package flows
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +12,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/store"
 )
@@ -22,6 +22,8 @@ import (
 const (
 	Document  = "flows"
 	madeTable = "flow/made"
+
+	madeVersion format.Version = 1
 )
 
 // Keys are the keys of a connector or of an action, as in flow_file.
@@ -56,7 +58,7 @@ func parseMade(text []byte) (*made, error) {
 	if len(text) == 0 {
 		return m, nil
 	}
-	return m, json.Unmarshal(text, m)
+	return m, madeVersion.Unmarshal(text, m)
 }
 
 // stored returns the Document. Until a cluster has one, that of the store counts: the broker may
@@ -96,7 +98,7 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(m)
+		return madeVersion.Marshal(m)
 	}
 	if shared, err := s.o.Shared.Change(Document, apply); shared {
 		return err

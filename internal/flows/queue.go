@@ -3,10 +3,13 @@ package flows
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store"
 )
 
@@ -61,10 +64,16 @@ func (s *Flows) host(
 // again. The table also tells which mailboxes there are.
 const table = "flow/mailboxes"
 
+// nameVersion is that of the values in table. Version 1 is the bare name.
+const nameVersion format.Version = 1
+
 // nameOf returns the name of a mailbox, and makes one if the mailbox is new.
 func (s *Flows) nameOf(id string) (string, error) {
 	b := s.o.Broker
 	name, found, err := b.Store().Get(table, id)
+	if err == nil {
+		err = checkName(id, name)
+	}
 	if _, old := b.Session(id, ""); err != nil || found && old {
 		return string(name), err
 	}
@@ -92,11 +101,22 @@ func forget(s store.Store, id string) error {
 // remembered returns the ids of all mailboxes with a name, and whether a cluster has made it.
 func remembered(s store.Store) (map[string]bool, error) {
 	all := make(map[string]bool)
+	var newer error
 	err := s.Scan(store.Range{Table: table}, func(id string, name []byte) bool {
-		all[id] = len(name) > 0 && name[0] == clusterMark
-		return true
+		all[id], newer = len(name) > 0 && name[0] == clusterMark, checkName(id, name)
+		return newer == nil
 	})
-	return all, err
+	if err = errors.Join(err, newer); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+func checkName(id string, name []byte) error {
+	if err := nameVersion.Check(name); err != nil {
+		return fmt.Errorf("the mailbox %s in the store: %w", id, err)
+	}
+	return nil
 }
 
 // commit commits a transaction, and waits for it.

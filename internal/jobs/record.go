@@ -1,11 +1,12 @@
 package jobs
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store"
 )
 
@@ -41,7 +42,7 @@ func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
 	if err := u.makeRoom(r, now.Bytes+size); err != nil {
 		return err
 	}
-	data, err := json.Marshal(part)
+	data, err := encodePart(part)
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
 	now.Parts++
 	now.Messages += len(part)
 	now.Bytes += size
-	head, err := json.Marshal(now)
+	head, err := recordVersion.Marshal(now)
 	if err != nil {
 		return err
 	}
@@ -123,15 +124,18 @@ func (u *Undo) load() error {
 		return nil
 	}
 	var all []*Record
+	var newer error
 	err := u.b.Store().Scan(store.Range{Table: recordTable}, func(key string, data []byte) bool {
 		r := new(Record)
-		if json.Unmarshal(data, r) != nil {
+		if err := recordVersion.Unmarshal(data, r); errors.Is(err, format.ErrNewer) {
+			newer = fmt.Errorf("deletion %s in the store: %w", key, err)
+		} else if err != nil {
 			*r = Record{ID: key} // it has expired, so that it is removed
 		}
 		all = append(all, r)
-		return true
+		return newer == nil
 	})
-	if err != nil {
+	if err = errors.Join(err, newer); err != nil {
 		return err
 	}
 	slices.SortFunc(all, func(a, b *Record) int { return a.At.Compare(b.At) })

@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -183,7 +182,7 @@ func (u *Undo) messages(r Record) iter.Seq[kept] {
 				err = ErrNoRecord
 			}
 			if err == nil {
-				err = json.Unmarshal(data, &some)
+				some, err = decodePart(data)
 			}
 			if err != nil {
 				yield(kept{err: fmt.Errorf("part %d of deletion %s: %w", i, r.ID, err)})

@@ -108,7 +108,10 @@ const (
 	flagAccepted        = 1 << 4 // the same in milliseconds
 	flagHops            = 1 << 5 // the message has come through other brokers or flows
 	flagAddress         = 1 << 6 // the IP address of the publisher is known
-	flagUnknown         = 1 << 7 // no version writes this yet
+	// The last bit is kept for the extension, and never names a field: more flags follow as a
+	// varint, and their fields after the address. The first version that writes it needs a new
+	// format of the store and a new level (ADR 68). Until then it is damage.
+	flagExtended = 1 << 7
 )
 
 // AppendMessage appends the flags, the expiry time, when the message was accepted, its hops, the
@@ -169,7 +172,7 @@ func (d *Decoder) Message() *store.Message {
 	}
 	topic, client, user, listener, properties := d.Uint(), d.Uint(), d.Uint(), d.Uint(), d.Uint()
 	names := string(d.Bytes(topic + client + user + listener)) // one allocation for all strings
-	if properties > uint64(len(d.P)) || flags&flagUnknown != 0 {
+	if properties > uint64(len(d.P)) || flags&flagExtended != 0 {
 		d.Bad = true
 	}
 	if d.Bad || topic+client+user+listener != uint64(len(names)) {

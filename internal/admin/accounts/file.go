@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,10 @@ import (
 
 	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
 )
+
+const fileVersion format.Version = 1
 
 // Prepare reads a file. use puts its content in force. A file that does not exist has no accounts.
 // An empty path stands for memory.
@@ -89,7 +93,9 @@ func Check(path string, text []byte) error {
 }
 
 func parse(path string, text []byte) (c content, err error) {
-	if err := json.Unmarshal(text, &c); err != nil {
+	if err := fileVersion.Unmarshal(text, &c); errors.Is(err, format.ErrNewer) {
+		return c, fmt.Errorf("%s: %w", path, err)
+	} else if err != nil {
 		return c, fmt.Errorf("%s is not a file of accounts: %w", path, err)
 	}
 	for i := range c.Users {
@@ -139,8 +145,12 @@ func (a *Accounts) change(f func(*content) error) error {
 }
 
 func (c *content) text() ([]byte, error) {
-	text, err := json.MarshalIndent(c, "", "  ")
-	return append(text, '\n'), err
+	text, err := fileVersion.Marshal(c)
+	var indented bytes.Buffer
+	if err == nil {
+		err = json.Indent(&indented, append(text, '\n'), "", "  ")
+	}
+	return indented.Bytes(), err
 }
 
 // share is change for a file that all machines of a cluster share. Use is called before it returns.

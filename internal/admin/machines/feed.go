@@ -27,7 +27,7 @@ type Feed[I, O any] struct {
 func AddFeed[I, O any](
 	m *Machines, name string, tell func(ctx context.Context, in I, say func(O) error) error,
 ) *Feed[I, O] {
-	handle(m, name, func(w http.ResponseWriter, r *http.Request, in I) error {
+	handle[I, O](m, name, func(w http.ResponseWriter, r *http.Request, in I) error {
 		c, e, begun := http.NewResponseController(w), json.NewEncoder(w), false
 		err := tell(r.Context(), in, func(v O) error {
 			begun = true

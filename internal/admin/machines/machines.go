@@ -27,6 +27,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"reflect"
 	"strconv"
 	"sync"
 	"time"
@@ -68,6 +69,7 @@ type Machines struct {
 	api    *admin.API
 	mux    *http.ServeMux
 	client *http.Client
+	types  map[string]reflect.Type
 	server *httpserver.Server
 	door   door
 	served sync.WaitGroup
@@ -79,7 +81,7 @@ func New(a *admin.API, n Network) *Machines {
 	if n == nil {
 		n = alone{}
 	}
-	m := &Machines{Network: n, api: a, mux: http.NewServeMux()}
+	m := &Machines{Network: n, api: a, mux: http.NewServeMux(), types: make(map[string]reflect.Type)}
 	m.door = door{arrived: make(chan net.Conn), closed: make(chan struct{})}
 	m.server = httpserver.New(httpserver.Options{
 		Handler: m.mux, MaxConnections: maxConnections, Timeout: 2 * Patience,
@@ -178,9 +180,10 @@ type asked[I any] struct {
 
 // handle adds the handler of a question from another machine. An error of answer before its first
 // write reaches the one who asks.
-func handle[I any](
+func handle[I, O any](
 	m *Machines, name string, answer func(http.ResponseWriter, *http.Request, I) error,
 ) {
+	m.types[name+" asks"], m.types[name+" answers"] = reflect.TypeFor[asked[I]](), reflect.TypeFor[O]()
 	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
@@ -242,3 +245,7 @@ func send[I any](
 	}
 	return nil, p
 }
+
+// Types returns the types whose JSON the nodes send, by the name of their question or feed. A test
+// holds them to the cluster's level.
+func (m *Machines) Types() map[string]reflect.Type { return m.types }

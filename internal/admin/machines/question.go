@@ -35,7 +35,7 @@ type Question[I, O any] struct {
 func Add[I, O any](
 	m *Machines, name string, answer func(context.Context, I) (O, error),
 ) *Question[I, O] {
-	handle(m, name, func(w http.ResponseWriter, r *http.Request, in I) error {
+	handle[I, O](m, name, func(w http.ResponseWriter, r *http.Request, in I) error {
 		out, err := answer(r.Context(), in)
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store"
 )
 
@@ -67,6 +67,9 @@ var ErrFull = fmt.Errorf("there are %d bans already: lift some, ban a network, o
 // imposedTable is the table of the store with the bans. The key is Imposed.ID.
 const imposedTable = "bans"
 
+// banVersion is that of one ban, and of the list that a cluster shares.
+const banVersion format.Version = 1
+
 // entry is a ban in a List.
 type entry struct {
 	Imposed
@@ -96,7 +99,7 @@ func (l *List) Load(s store.Store) error {
 	var wrong error
 	err := s.Scan(store.Range{Table: imposedTable}, func(key string, data []byte) bool {
 		var b Imposed
-		if err := json.Unmarshal(data, &b); err != nil {
+		if err := banVersion.Unmarshal(data, &b); err != nil {
 			wrong = fmt.Errorf("ban %s: %w", key, err)
 			return false
 		}
@@ -107,7 +110,11 @@ func (l *List) Load(s store.Store) error {
 		return fmt.Errorf("load the bans: %w", err)
 	}
 	l.store = s
-	if !l.join(all) {
+	joined, err := l.join(all)
+	if err != nil {
+		return err
+	}
+	if !joined {
 		l.inForce.CompareAndSwap(nil, &all) // others in a cluster may have been faster
 	}
 	return nil
@@ -164,7 +171,7 @@ func (l *List) Impose(b Imposed) (Imposed, error) {
 	if err != nil {
 		return b, err
 	}
-	data, err := json.Marshal(b)
+	data, err := banVersion.Marshal(b)
 	if err == nil {
 		err = tx.Put(imposedTable, b.ID, data)
 	}

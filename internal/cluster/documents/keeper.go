@@ -126,7 +126,7 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool) {
 	if len(all) == 0 {
 		return
 	}
-	records := k.readRecords()
+	records, _ := readRecords(k.folder) // see CheckRecords
 	for _, f := range all {
 		e := &entry{File: f, record: records[f.Name]}
 		text, err := os.ReadFile(filepath.Join(k.folder, f.Name))

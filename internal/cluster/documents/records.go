@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
 )
 
 // record is what a machine keeps about one of its files. So it knows later whether somebody has
@@ -35,18 +37,34 @@ func (r *record) knows(text []byte) bool { return slices.Contains(r.Sums, sumOf(
 // recordsFile has the records of all files, by name.
 const recordsFile = "records.json"
 
-func (k *Keeper) readRecords() map[string]record {
-	all := make(map[string]record)
-	path := filepath.Join(k.folder, recordsFile)
+// recordsVersion is that of recordsFile. Version 1 has no field for it, because its readers take
+// each field for a record.
+const recordsVersion format.Version = 1
+
+func readRecords(folder string) (all map[string]record, err error) {
+	path := filepath.Join(folder, recordsFile)
 	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	if err == nil {
-		err = json.Unmarshal(text, &all)
+		err = recordsVersion.Unmarshal(text, &all)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		k.log.Warn(fmt.Sprintf("cluster: %s: %v; if files that all machines share were changed on "+
-			"this one while it was off, they are set aside", path, err))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return all
+	return all, nil
+}
+
+// CheckRecords returns an error if this node cannot read what it has noted about its shared files.
+// Without the notes it would set aside the files that were changed while it was off.
+func CheckRecords(cfg *config.Config) error {
+	_, err := readRecords(FolderOf(cfg))
+	if err != nil && !errors.Is(err, format.ErrNewer) {
+		err = fmt.Errorf("%w, or remove it: shared files that were changed on this node while it was "+
+			"off are then set aside", err)
+	}
+	return err
 }
 
 // note notes that the file of an entry has a text, or gets it. The text is that of a version.

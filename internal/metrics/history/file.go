@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
 )
 
 // The file of a history begins with a line that names the series. Rows follow, in the order in
@@ -20,6 +22,8 @@ import (
 // file is old, it is written anew.
 
 const (
+	version format.Version = 1
+
 	magic   = "unio history 1"
 	rowHead = 4 + 4 + 8 // the checksum, the step in seconds, and the index
 )
@@ -32,7 +36,7 @@ type file struct {
 
 // Open reads a file that an earlier process has saved, and uses it for Save from now on. If there
 // is none, Save makes it. Open must be called before the first Add. After an error, Save replaces
-// the file.
+// the file, unless a newer version has written it.
 func (h *History) Open(path string) error {
 	h.file = file{path: path, rows: math.MaxInt} // write it anew
 	f, err := files.Open(path)
@@ -45,6 +49,11 @@ func (h *History) Open(path string) error {
 	defer func() { _ = f.Close() }()
 	r := bufio.NewReader(f)
 	line, err := r.ReadString('\n')
+	var found int
+	if _, err := fmt.Sscanf(line, "unio history %d", &found); err == nil && found > int(version) {
+		h.file.path = ""
+		return fmt.Errorf("%s is left as it is, and nothing is saved: %w", path, version.Reads(found))
+	}
 	names, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), magic+" ")
 	if err != nil || !ok {
 		return errors.New(path + " is not the history of a broker, and is replaced")

@@ -1,0 +1,17 @@
+package accounts
+
+import (
+	"testing"
+
+	"github.com/uniomq/unio/internal/format/golden"
+)
+
+func TestTheFileKeepsItsFormat(t *testing.T) {
+	golden.Document(t, "admin", fileVersion, func(text []byte) ([]byte, error) {
+		c, err := parse("admin.json", text)
+		if err != nil {
+			return nil, err
+		}
+		return c.text()
+	})
+}

@@ -1,0 +1,27 @@
+package bridge
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
+)
+
+func TestMailboxesKeepTheirFormat(t *testing.T) {
+	s := memory.New()
+	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := remember(s, "local.cloud", "cloud", true); err != nil {
+		t.Fatal(err)
+	}
+	value, _, err := s.Get(table, "local.cloud")
+	now := fmt.Sprintf("%s local.cloud %s\n", table, value)
+	was := golden.Read(t, fmt.Sprintf("mailboxes-%d.txt", nameVersion), []byte(now))
+	if err != nil || string(was) != now {
+		t.Errorf("got %q, %v; want %q", now, err, was)
+	}
+}

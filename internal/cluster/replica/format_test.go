@@ -1,0 +1,39 @@
+package replica
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/uniomq/unio/internal/format/golden"
+)
+
+func TestTheLogsKeepTheirLevel(t *testing.T) {
+	var parts []part
+	for kind := Nothing; kind <= Condense; kind++ {
+		parts = append(parts, part{
+			Change: Change{Kind: kind, Name: "bans", Version: 3, Data: []byte("text")},
+			after:  4, more: kind == Append,
+		})
+	}
+	r := &Replica{members: members{7: {ID: 7, Name: "a", Address: "a:1", Level: 1}}, documents: &documents{
+		all: map[string]Document{
+			"bans": {Version: 3, Start: 2, Data: []byte("text"), Commands: [][]byte{{1}}},
+		},
+		last: map[uint64]proposed{7: {number: 8, refused: 2, begun: []byte("te")}},
+	}}
+	snapshot, err := r.encodeMeta()
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden.Level(t, "logs", slices.Concat(golden.Shape("change", reflect.TypeFor[memberChange]()), []string{
+		fmt.Sprint("groups ", Groups, ", meta ", meta),
+		fmt.Sprintf("documents %x", entryOf(7, 8, parts)),
+		fmt.Sprintf("snapshot %x", snapshot),
+		fmt.Sprintf("message %x", (&group{number: 5, loading: true}).appendPart(nil, []byte("raft"))),
+		fmt.Sprint("own messages ", checked, goodbye),
+		fmt.Sprintf("keys %x %c", entryKey(5, 9),
+			[]byte{kindBase, kindHard, kindConf, kindMembers, kindDocuments, kindLoad}),
+	}))
+}
