@@ -75,6 +75,9 @@ type Server struct {
 	// Otherwise it does not change settings of the process. It still enforces memory_limit, for the
 	// heap of the whole process. Set it before Start.
 	OwnsProcess bool
+	// Progress is called from time to time while Start upgrades the store, which may take longer
+	// than a service manager waits. It may be nil. Set it before Start.
+	Progress func()
 
 	// ReadConfig reads the configuration again, for operators who ask what a reload would change.
 	// ReloadConfig reads and uses it: it must call Reload. Without them operators cannot do so. Set
@@ -171,6 +174,11 @@ func (s *Server) make() {
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail,
 		Answers: map[string]func(io.Writer) error{bridge.Question: s.bridges.WriteList},
 		Cluster: s.openCluster, Opened: s.cluster.Use,
+		Progress: func(int, int) {
+			if s.Progress != nil {
+				s.Progress()
+			}
+		},
 	})
 	s.flows = s.newFlows()
 	s.memory = heap.New(log, b)

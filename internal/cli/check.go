@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
+	"github.com/uniomq/unio/internal/engine"
 )
 
 // check tests the configuration, with every file and folder that the broker will need. It writes no
@@ -23,6 +24,9 @@ func check(cmd *cobra.Command, f *flags) error {
 	useEnvironment(cfg)
 	cfg.UsePorts(f.ports...)
 	warnings, err := inspect.Files(cfg, f.configFile)
+	mistakes = mistakes.Add(err, "", 0, "")
+	upgrade, err := engine.CheckStore(cfg)
+	warnings = append(warnings, upgrade...)
 	if mistakes = mistakes.Add(err, "", 0, ""); len(mistakes) > 0 {
 		mistakes.Sort()
 		return complain(exit.OfConfig(mistakes), mistakes)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"sync"
 	"time"
 
@@ -15,6 +16,12 @@ import (
 func notify(state string) error {
 	_, err := daemon.SdNotify(false, state)
 	return err
+}
+
+// extendStart asks the service manager for another hour until READY=1. The last step of an upgrade
+// reads the whole store, and reports no progress.
+func extendStart() {
+	_ = notify(fmt.Sprint("EXTEND_TIMEOUT_USEC=", time.Hour.Microseconds())) // READY=1 fails, too
 }
 
 // takeSockets gives the server the sockets that the service manager has opened, see

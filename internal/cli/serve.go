@@ -95,6 +95,7 @@ func (p *process) start() error {
 	p.server.Version, p.server.OwnsProcess = p.version, true
 	p.server.ReadConfig = func() (*config.Config, error) { return configure(p.flags) }
 	p.server.ReloadConfig = p.reload
+	p.server.Progress = extendStart
 	if p.flags.keyLog != "" {
 		keys, _, err := files.Append(p.flags.keyLog, 0o600)
 		if err != nil {

@@ -29,6 +29,8 @@ type Options struct {
 	Opened  func(*disk.Store)
 	// Answers are what other processes may ask, see disk.Options.
 	Answers map[string]func(io.Writer) error
+	// Progress is called from time to time while Start upgrades the store. It may be nil.
+	Progress func(written, all int)
 }
 
 // Engine is the part of a server that is the broker itself, with its store.

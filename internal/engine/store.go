@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"syscall"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/store"
@@ -30,7 +31,8 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	st, err := disk.Open(path, disk.Options{
 		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: e.o.Log, Failed: e.o.Failed,
 		Reserve: uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
-		Replicator: e.replicator,
+		Replicator: e.replicator, MountPoints: MountPoints(cfg),
+		Progress: e.o.Progress,
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, or set persistence_location to another folder",
@@ -93,4 +95,43 @@ func CheckSpace(cfg *config.Config) []config.Warning {
 		Msg: err.Error() + "; the broker will refuse what it must store. Free some space, set " +
 			"persistence_location to another volume, or persistence_reserve to a lower value",
 	}}
+}
+
+// MountPoints returns what the upgrade of a store needs to know of the listeners.
+func MountPoints(cfg *config.Config) disk.MountPoints {
+	m := disk.MountPoints{Listeners: make(map[string]string)}
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.Protocol != config.HTTPAPI {
+			m.Listeners[l.Name()] = l.MountPoint
+		}
+	}
+	return m
+}
+
+// CheckStore says what a start would do to the store of a configuration. The error is a
+// config.Errors if the start would refuse the store. A broker may have the store open.
+func CheckStore(cfg *config.Config) (warnings []config.Warning, _ error) {
+	if !cfg.Persistence {
+		return nil, nil
+	}
+	path, at := cfg.StorePath(), cfg.Origin("persistence", -1)
+	notes, err := disk.Check(path, MountPoints(cfg))
+	for try := 0; err != nil && try < 2; try++ { // a running broker may have replaced a file
+		notes, err = disk.Check(path, MountPoints(cfg))
+	}
+	switch {
+	case errors.Is(err, syscall.ENOTDIR): // the check of folders reports it
+	case errors.Is(err, fs.ErrPermission):
+		notes = []string{"its format was not checked: " + err.Error()}
+	case err != nil:
+		return nil, config.Errors{{
+			File: at.File, Line: at.Line, Option: "persistence", Msg: path + ": " + err.Error(),
+		}}
+	}
+	for _, note := range notes {
+		warnings = append(warnings, config.Warning{
+			File: at.File, Line: at.Line, Option: "persistence", Msg: path + ": " + note,
+		})
+	}
+	return warnings, nil
 }

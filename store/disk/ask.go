@@ -137,7 +137,7 @@ func (b *backupServer) answer(c net.Conn) {
 		if _, err := w.WriteString(accepted); err != nil {
 			return err
 		}
-		if err := writeBackup(w, b.s.fs, folder); err != nil {
+		if err := writeBackup(w, b.s.fs, folder, format); err != nil {
 			return err
 		}
 		return w.Flush()

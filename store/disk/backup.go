@@ -3,6 +3,7 @@ package disk
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -48,7 +49,7 @@ const checkpointName = "checkpoint"
 // Backup writes a copy of the store as it is now to w. The store stays in use. Only one backup can
 // be made at a time. With a Gatherer it also has the shards that other machines have.
 func (s *Store) Backup(w io.Writer) error {
-	return s.backup(func(folder string) error { return writeBackup(w, s.fs, folder) })
+	return s.backup(func(folder string) error { return writeBackup(w, s.fs, folder, format) })
 }
 
 // backup calls fn with a folder that has a copy of the store as it is now.
@@ -84,25 +85,28 @@ func (s *Store) backup(fn func(folder string) error) (err error) {
 // BackupFolder writes a copy of a store that no process has open to w. The error may wrap ErrInUse
 // or ErrNoStore.
 func BackupFolder(w io.Writer, dir string) error {
-	r, err := OpenReader(dir) // checks that dir has a store of this format
+	lock, err := lockStore(dir)
 	if err != nil {
 		return err
 	}
-	lock, err := r.release()
-	if err != nil {
-		return err
+	db, l, err := openToRead(vfs.Default, dir)
+	if err == nil {
+		err = db.Close()
 	}
-	return errors.Join(writeBackup(w, vfs.Default, dir), lock.Close())
+	if err != nil {
+		return fmt.Errorf("store: %s: %w", dir, errors.Join(err, lock.Close()))
+	}
+	return errors.Join(writeBackup(w, vfs.Default, dir, cmp.Or(l.version, format)), lock.Close())
 }
 
 // writeBackup writes the backup of a folder that does not change meanwhile.
-func writeBackup(w io.Writer, fs vfs.FS, folder string) error {
+func writeBackup(w io.Writer, fs vfs.FS, folder string, version int) error {
 	names, err := fs.List(folder)
 	if err != nil {
 		return err
 	}
 	b := &backup{tar: tar.NewWriter(w), at: time.Now().UTC().Truncate(time.Second)}
-	manifest, err := json.Marshal(Manifest{Format: backupFormat, Store: format, Created: b.at})
+	manifest, err := json.Marshal(Manifest{Format: backupFormat, Store: version, Created: b.at})
 	if err != nil {
 		return err
 	}
@@ -164,8 +168,8 @@ func CheckBackup(r io.Reader) (Manifest, error) {
 	return readBackup(r, func(string, io.Reader) error { return nil })
 }
 
-// Restore creates the store dir from a backup, in the same way as Import. It checks the backup. It
-// also opens the new store and reads everything in it once.
+// Restore creates the store dir from a backup, in the same way as Import. It checks the backup, and
+// converts a store of an earlier format. It also reads everything in the new store once.
 func Restore(dir string, r io.Reader, o NewFolder) (m Manifest, err error) {
 	err = o.build(dir, func(folder string) error {
 		m, err = readBackup(r, func(name string, r io.Reader) error {
@@ -174,7 +178,15 @@ func Restore(dir string, r io.Reader, o NewFolder) (m Manifest, err error) {
 		if err != nil {
 			return err
 		}
-		db, err := OpenReader(folder)
+		u := upgrade{fs: vfs.Default, dir: folder, name: "the backup", o: o}
+		u.o.Finish = nil // build calls it
+		var db *Reader
+		if _, _, err = u.run(); err == nil {
+			db, err = OpenReader(folder)
+		}
+		if errors.Is(err, ErrNoRoom) {
+			return err
+		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrBackup, err)
 		}
@@ -203,7 +215,7 @@ func readBackup(r io.Reader, file func(name string, r io.Reader) error) (m Manif
 	for done := false; err == nil && !done; {
 		done, err = b.next(file)
 	}
-	if errors.Is(err, ErrBackup) {
+	if errors.Is(err, ErrBackup) && !errors.Is(err, ErrVersion) {
 		err = fmt.Errorf("%w (found at byte %d); take another backup", err, in.n)
 	}
 	return m, err
@@ -254,9 +266,10 @@ func (b *backupReader) manifest(m *Manifest) error {
 	if err := json.Unmarshal(text, m); err != nil {
 		return unusable(fmt.Errorf("%s: %w", manifestName, err))
 	}
-	if m.Format != backupFormat || m.Store != format {
-		return unusable(fmt.Errorf("expected format %d of a store of format %d, not %d of %d: it is from another version",
-			backupFormat, format, m.Format, m.Store))
+	if m.Format != backupFormat || m.Store < firstFormat || m.Store > format {
+		return unusable(fmt.Errorf("%w: it is a backup of format %d with a store of format %d, and "+
+			"this version reads %d with 1 to %d; %s",
+			ErrVersion, m.Format, m.Store, backupFormat, format, ifNewer))
 	}
 	b.note(h.Name, sum)
 	return nil

@@ -250,7 +250,7 @@ func hashes(t *testing.T, dir string) map[string][32]byte {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		if e.Type().IsRegular() {
+		if e.Type().IsRegular() && e.Name() != "LOCK" { // it is empty, and stays after its use
 			text, err := os.ReadFile(filepath.Join(dir, e.Name()))
 			if err != nil {
 				t.Fatal(err)
@@ -426,7 +426,9 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		bad[n] ^= 1 << (n % 8)
 		if _, err := disk.CheckBackup(bytes.NewReader(bad)); err == nil {
 			harmless++ // padding between files
-			if file[n] != 0 {
+			// The checksum in the header of a file may be padded with blanks or zeros.
+			padding := n%512 >= 148 && n%512 < 156 && file[n]|0x10 == '0' && bad[n]|0x10 == '0'
+			if file[n] != 0 && !padding {
 				t.Fatalf("bit %d of byte %d: no error", n%8, n)
 			}
 		}

@@ -48,7 +48,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"runtime"
 	"sync"
@@ -103,6 +102,9 @@ type Options struct {
 	// Answers are what other processes may ask the broker, by the question: see Ask. Each function
 	// writes the answer, and may be called at any time.
 	Answers map[string]func(io.Writer) error
+	// MountPoints and Progress are used if Open converts the store: see NewFolder.
+	MountPoints MountPoints
+	Progress    func(written, all int)
 }
 
 // Store implements store.Store.
@@ -153,11 +155,10 @@ const (
 	cacheSize = 16 << 20
 	readers   = 2
 	pipeline  = 4 // groups that may wait for their syncs at once
-	format    = 3
 )
 
-// Open opens the store in a folder. It creates the folder if it does not exist. The caller must
-// then call Start.
+// Open opens the store in a folder. It creates the folder if it does not exist, and converts a
+// store of an earlier format as Upgrade does. The caller must then call Start.
 func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -186,14 +187,14 @@ func Open(dir string, o Options) (*Store, error) {
 	s.reads.Init()
 	s.changes.Init()
 	var err error
-	s.lock, err = pebble.LockDirectory(dir, s.fs)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("store: %w", err)
+	if s.lock, err = lockFolder(s.fs, dir); err != nil {
+		return nil, err
 	}
+	u := upgrade{fs: o.FS, dir: dir, o: NewFolder{
+		Sync: o.Sync, MountPoints: o.MountPoints, Progress: o.Progress, Log: o.Log,
+	}}
+	l, _, err := u.run()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
-	}
-	if err := verify(s.fs, dir); err != nil {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, s.lock.Close()))
 	}
 	cache := pebble.NewCache(cacheSize)
@@ -211,7 +212,7 @@ func Open(dir string, o Options) (*Store, error) {
 	})
 	s.machine.db = s.db
 	if err == nil {
-		err = s.checkFormat()
+		err = s.begin(l)
 	}
 	if err != nil {
 		if s.db != nil {
@@ -220,6 +221,20 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, s.lock.Close()))
 	}
 	return s, nil
+}
+
+// begin writes the format if the store lacks it, and reads the states of the shards.
+func (s *Store) begin(l layout) error {
+	if !l.marked {
+		b := s.db.NewBatch()
+		if err := errors.Join(mark(b), b.Commit(pebble.Sync), b.Close()); err != nil {
+			return err
+		}
+	}
+	return each(s.db, kindState, func(key, value []byte) (err error) {
+		s.machine.shards[key[0]].state, err = decodeState(value)
+		return err
+	})
 }
 
 // get returns a copy of a value, or nil if there is none.

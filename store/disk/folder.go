@@ -12,25 +12,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
+// Parts of the names of the new folder, and of the one that it replaces.
+const (
+	newInfix  = ".new-"
+	oldSuffix = ".old"
+)
+
 // build creates dir. It calls fill with a new folder next to dir. When everything in this folder is
 // on the disk, build renames it to dir.
-func (o *NewFolder) build(dir string, fill func(folder string) error) error {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
+func (o *NewFolder) build(dir string, fill func(folder string) error) (err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
 	old, err := lockOld(dir, o.Replace)
 	if err != nil {
 		return err
 	}
-	return o.replace(dir, old, fill)
-}
-
-// replace is the second half of build. old is the lock of the folder that is at dir now, or nil.
-// replace closes it.
-func (o *NewFolder) replace(
-	dir string, old *pebble.Lock, fill func(folder string) error,
-) (err error) {
 	defer func() {
 		if old != nil {
 			err = errors.Join(err, old.Close())
@@ -40,7 +37,7 @@ func (o *NewFolder) replace(
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return err
 	}
-	folder, err := os.MkdirTemp(parent, filepath.Base(dir)+".new-")
+	folder, err := os.MkdirTemp(parent, filepath.Base(dir)+newInfix)
 	if err != nil {
 		return err
 	}
@@ -87,7 +84,7 @@ func lockOld(dir string, replace bool) (*pebble.Lock, error) {
 	if len(entries) == 0 {
 		return nil, nil
 	}
-	if is, err := isStore(dir); err != nil || !is {
+	if is, err := isStore(dir); !is && !errors.Is(err, ErrVersion) {
 		return nil, errors.Join(fmt.Errorf("%s: %w: it is not a store at all", dir, ErrNotEmpty),
 			err)
 	}
@@ -96,11 +93,7 @@ func lockOld(dir string, replace bool) (*pebble.Lock, error) {
 		return nil, err
 	}
 	if err != nil { // for example damaged, which is a reason to replace it
-		lock, lockErr := pebble.LockDirectory(dir, vfs.Default)
-		if lockErr != nil {
-			return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, lockErr)
-		}
-		return lock, nil
+		return lockFolder(vfs.Default, dir)
 	}
 	empty, err := r.empty()
 	if err == nil && !empty && !replace {
@@ -112,15 +105,40 @@ func lockOld(dir string, replace bool) (*pebble.Lock, error) {
 	return r.release()
 }
 
-// isStore reports whether the folder has a Pebble database.
+// isStore reports whether the folder has a Pebble database, or gets one by finishSwap.
 func isStore(dir string) (bool, error) {
-	d, err := pebble.Peek(dir, vfs.Default)
-	return err == nil && d.Exists, err
+	is, err := hasDatabase(vfs.Default, dir)
+	return is || isReady(vfs.Default, dir), err
+}
+
+func hasDatabase(fsys vfs.FS, dir string) (bool, error) {
+	d, err := pebble.Peek(dir, fsys)
+	return err == nil && d.Exists, newerLibrary(err)
+}
+
+// lockFolder keeps other processes from opening a store.
+func lockFolder(fsys vfs.FS, dir string) (*pebble.Lock, error) {
+	lock, err := pebble.LockDirectory(dir, fsys)
+	if err != nil && !errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
+	}
+	return lock, err
+}
+
+// lockStore is lockFolder for a store that must exist. The error may wrap ErrNoStore.
+func lockStore(dir string) (*pebble.Lock, error) {
+	switch is, err := isStore(dir); {
+	case errors.Is(err, fs.ErrNotExist) || err == nil && !is:
+		return nil, fmt.Errorf("%s: %w", dir, ErrNoStore)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	return lockFolder(vfs.Default, dir)
 }
 
 // putInPlace renames folder to dir. It first renames an old dir, and removes it at the end.
 func putInPlace(folder, dir string) error {
-	old := folder + ".old"
+	old := folder + oldSuffix
 	err := os.Rename(dir, old)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -134,7 +152,7 @@ func putInPlace(folder, dir string) error {
 		}
 		return err
 	}
-	if err := syncDirectory(filepath.Dir(dir)); err != nil {
+	if err := syncNames(vfs.Default, filepath.Dir(dir)); err != nil {
 		return err
 	}
 	if old != "" {
@@ -161,19 +179,7 @@ func syncFolder(folder string) error {
 			return err
 		}
 	}
-	return syncDirectory(folder)
-}
-
-// syncDirectory forces the names in a folder to the disk. On Windows this is not possible.
-func syncDirectory(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return syncNames(vfs.Default, folder)
 }
 
 // CheckEmpty checks whether Import and Restore would create dir without Replace. It returns nil if

@@ -1,10 +1,12 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -13,10 +15,9 @@ import (
 // ErrVersion means that the folder was written by a version with another format.
 var ErrVersion = errors.New("the store has a format that this version does not know")
 
-// ErrOldFormat means that the folder is from a version before the first release. Upgrade converts
-// it.
+// ErrOldFormat means that a Reader cannot read the folder yet. Open and Upgrade convert it.
 var ErrOldFormat = errors.New(
-	"the store has an old format: stop the broker, and run 'unio db upgrade' once")
+	"the store has an old format: start the broker once, or run 'unio db upgrade'")
 
 // ErrForeign means that a folder has something else than a store.
 var ErrForeign = errors.New("the folder is not a store of Unio")
@@ -24,45 +25,60 @@ var ErrForeign = errors.New("the folder is not a store of Unio")
 // What an operator can do about an error.
 const (
 	ifForeign = "move it away, or set persistence_location to another folder"
+	ifNewer   = "install the version of Unio that has written it, or restore an earlier backup"
 	ifDamaged = "move the folder away and run 'unio db restore', or in a cluster replace this machine"
 )
 
-// checkFormat reads the version of the data and the counters. In a new folder it writes the
-// version.
-func (s *Store) checkFormat() error {
-	v, err := get(s.db, formatKey)
-	if err != nil {
-		return err
-	}
-	if len(v) != 1 || v[0] != format {
-		if err := s.otherFormat(v); err != nil {
-			return err
-		}
-		return s.db.Set(formatKey, []byte{format}, pebble.Sync)
-	}
-	return each(s.db, kindState, func(key, value []byte) (err error) {
-		s.machine.shards[key[0]].state, err = decodeState(value)
-		return err
-	})
+// The versions of the store's format. docs/formats.md says which build has written which.
+const (
+	firstFormat = 1
+	hashFormat  = 2 // keys as in the current format, but in other shards
+	format      = 3
+)
+
+// layout is the format that a store has.
+type layout struct {
+	version int  // 0: the store is new
+	marked  bool // it has firstFormatKey, with its version
+	// The release of format 1 has taken the store for a new one, and has added keys of its own.
+	mixed bool
 }
 
-// otherFormat returns the error for a folder whose version is not that of this program. A new
-// folder has none, and gets no error.
-func (s *Store) otherFormat(version []byte) error {
-	if len(version) == 1 && version[0] == hashFormat {
-		return ErrOldFormat
-	}
-	if version != nil {
-		return unknownFormat(version)
-	}
-	old, err := get(s.db, []byte{oldFormatKey})
+// old reports whether the store must be converted before it can be used.
+func (l layout) old() bool { return l.mixed || l.version != 0 && l.version < format }
+
+// readLayout finds out the format of a store, and refuses one that this version cannot convert.
+func readLayout(db pebble.Reader) (l layout, err error) {
+	version, err := get(db, formatKey)
 	if err != nil {
-		return err
+		return l, err
 	}
-	if old != nil {
-		return ErrOldFormat
+	first, err := get(db, firstFormatKey)
+	if err != nil {
+		return l, err
 	}
-	it, err := s.db.NewIter(nil)
+	l.marked = version != nil && bytes.Equal(first, version)
+	byFirst := bytes.Equal(first, []byte{firstFormat})
+	switch {
+	case version == nil && byFirst:
+		return layout{version: firstFormat}, nil
+	case version == nil:
+		return l, checkNoKeys(db)
+	case len(version) != 1 || version[0] < hashFormat || version[0] > format:
+		return l, unknownFormat(version)
+	}
+	if l.version = int(version[0]); byFirst {
+		strays, err := strayKeys(db)
+		if l.mixed = len(strays) > 0; l.mixed || err != nil {
+			return l, err
+		}
+	}
+	return l, checkKinds(db)
+}
+
+// checkNoKeys returns an error if a database without a format is not empty.
+func checkNoKeys(db pebble.Reader) error {
+	it, err := db.NewIter(nil)
 	if err != nil {
 		return err
 	}
@@ -72,19 +88,63 @@ func (s *Store) otherFormat(version []byte) error {
 	return errors.Join(err, it.Close())
 }
 
+// checkKinds checks the first key of each kind in each shard. Cursors check the keys that they read.
+func checkKinds(db pebble.Reader) error {
+	it, err := db.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok && err == nil; {
+		key := it.Key()
+		if k := string(key); k == string(formatKey) || k == string(firstFormatKey) ||
+			k == string(fenceKey) {
+			ok = it.Next()
+		} else if err = checkKey(key); err == nil {
+			ok = it.SeekGE([]byte{key[0], key[1] + 1})
+		}
+	}
+	return errors.Join(err, it.Close())
+}
+
+// mark adds the keys that say the format to a batch.
+func mark(b *pebble.Batch) error {
+	version := []byte{format}
+	return errors.Join(b.Set(formatKey, version, nil), b.Set(fenceKey, nil, nil),
+		b.Set(firstFormatKey, version, nil))
+}
+
 // unknownFormat returns the error for a store of a newer program.
 func unknownFormat(version []byte) error {
-	return fmt.Errorf("%w: %v, and the newest one here is %d; install the version of Unio that has "+
-		"written it, or restore a backup of this version", ErrVersion, version, format)
+	found := fmt.Sprintf("%x", version)
+	if len(version) == 1 {
+		found = fmt.Sprint(version[0])
+	}
+	return fmt.Errorf("%w: it has format %s, and this version reads 1 to %d; %s",
+		ErrVersion, found, format, ifNewer)
+}
+
+// newerLibrary turns Pebble's error about files of a newer Pebble into ErrVersion. Pebble has no
+// value for that error.
+func newerLibrary(err error) error {
+	if err != nil && strings.Contains(err.Error(), "unknown format major version") {
+		return fmt.Errorf("%w: %w; %s", ErrVersion, err, ifNewer)
+	}
+	return err
 }
 
 // checkFolder returns an error for a folder that has no database, but is not new either. Pebble
 // would begin an empty one there, and delete the tables and logs that it finds.
 func checkFolder(fs vfs.FS, dir string) error {
-	if desc, err := pebble.Peek(dir, fs); err != nil || desc.Exists {
+	if is, err := hasDatabase(fs, dir); err != nil || is {
+		return err
+	}
+	if err := checkReplaced(fs, dir); err != nil {
 		return err
 	}
 	names, err := fs.List(dir)
+	if slices.Contains(names, readyName) {
+		return nil // see finishSwap
+	}
 	slices.Sort(names)
 	for _, name := range names {
 		switch {
@@ -96,6 +156,20 @@ func checkFolder(fs vfs.FS, dir string) error {
 		}
 	}
 	return err
+}
+
+// checkReplaced returns an error if a process has ended between the two renames of putInPlace. Then
+// there is no store in dir, but it must not begin empty.
+func checkReplaced(fs vfs.FS, dir string) error {
+	parent := fs.PathDir(dir)
+	names, _ := fs.List(parent) // the broker's user need not be able to list it
+	for _, name := range names {
+		if strings.HasPrefix(name, fs.PathBase(dir)+newInfix) && strings.HasSuffix(name, oldSuffix) {
+			return fmt.Errorf("%w: a command that replaces it was interrupted; rename %s to %s, and "+
+				"run the command again", ErrDamaged, fs.PathJoin(parent, name), dir)
+		}
+	}
+	return nil
 }
 
 var (

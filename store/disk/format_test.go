@@ -1,20 +1,33 @@
 package disk_test
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
-// refused expects that Open refuses a folder, with an error that names it and has a text.
+// refused expects that Open refuses a folder, with an error that names it and has a text, and that
+// it changes nothing.
 func refused(t *testing.T, dir string, want error, text string) {
 	t.Helper()
+	before := hashes(t, dir)
+	defer func() {
+		if !maps.Equal(hashes(t, dir), before) {
+			t.Errorf("%s was changed", dir)
+		}
+	}()
 	s, err := disk.Open(dir, disk.Options{})
 	if err == nil {
 		closed(t, s)
@@ -25,23 +38,9 @@ func refused(t *testing.T, dir string, want error, text string) {
 	}
 }
 
-// withKey makes a database of Pebble with one key.
-func withKey(t *testing.T, key, value string) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	db, err := pebble.Open(dir, &pebble.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(db.Set([]byte(key), []byte(value), nil), db.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
 func TestAForeignFolderIsRefused(t *testing.T) {
 	t.Parallel()
-	refused(t, withKey(t, "key", "value"), disk.ErrForeign, "persistence_location")
+	refused(t, changed(t, t.TempDir(), "key", "value"), disk.ErrForeign, "persistence_location")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "letter.txt"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -67,7 +66,8 @@ func TestTheRootOfANewVolumeIsNotForeign(t *testing.T) {
 
 func TestAFormatFromTheFutureIsRefused(t *testing.T) {
 	t.Parallel()
-	refused(t, withKey(t, "\x00\x00", "\x63"), disk.ErrVersion, "install the version")
+	refused(t, changed(t, t.TempDir(), "\x00\x00", "\x63"), disk.ErrVersion,
+		"format 99, and this version reads 1 to 3; install the version")
 }
 
 // A copy may lack the empty file that names the list of tables. A new store would delete the data.
@@ -85,4 +85,147 @@ func TestAStoreWithoutItsMarkerIsNotNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(t, dir, disk.ErrDamaged, "unio db restore")
+}
+
+// keysOf returns the keys and the values of a store.
+func keysOf(t *testing.T, dir string) (lines []string) {
+	t.Helper()
+	db, err := pebble.Open(dir, &pebble.Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	it, err := db.NewIter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ok := it.First(); ok; ok = it.Next() {
+		lines = append(lines, fmt.Sprintf("%x %x", it.Key(), it.Value()))
+	}
+	if err := errors.Join(it.Close(), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return lines
+}
+
+func TestKeysAndValuesKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	c := sample()
+	c.Sessions[0].MountPoint = "tenant/"
+	c.Sessions[0].Will = &store.Will{Message: c.Retained[0], Delay: 5, At: expires}
+	c.Sessions[1].Queue[0].Group = "$share/g/a/#"
+	c.Sessions[1].Queue = append(c.Sessions[1].Queue, c.Sessions[1].Queue[0]) // one body for both
+	lines := keysOf(t, made(t, c))
+	version := strings.TrimPrefix(lines[0], "0000 0")
+	now := strings.Join(lines, "\n") + "\n"
+	if was := string(golden.Read(t, "keys-"+version+".txt", []byte(now))); was != now {
+		t.Errorf("got\n%swant\n%s", now, was)
+	}
+}
+
+func TestEntriesAndExportsKeepTheirLevel(t *testing.T) {
+	t.Parallel()
+	m := newReplicated().(replicated)
+	s := m.Open(t)
+	if err := s.Start(func([]any) {}, store.Recovery{Now: expires}); err != nil {
+		t.Fatal(err)
+	}
+	defer closed(t, m.log.s)
+	done := make(chan error)
+	s.Attach(t.Context(), store.Attach{
+		ClientID: "dev", MountPoint: "tenant/", Keep: true, Expiry: 60, Now: expires,
+		Will: &store.Will{Message: sample().Retained[0], Delay: 5, Expiry: 6, HasExpiry: true},
+	}, func(_ store.Attached, err error) { done <- err })
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	shard := store.ShardOf(store.Key("dev", "tenant/"))
+	committed(t, m.log.s, func(tx *store.Tx) {
+		tx.Send(shard, []byte("parcel"))
+		tx.Once(shard, 7, 8)
+	})
+	var export bytes.Buffer
+	if err := m.log.s.Export(&export, shard); err != nil {
+		t.Fatal(err)
+	}
+	lines := []string{fmt.Sprintf("shard %d %x", shard, export.Bytes())}
+	m.log.mu.Lock()
+	defer m.log.mu.Unlock()
+	for _, entry := range slices.CompactFunc(slices.Clone(m.log.entries[shard]), bytes.Equal) {
+		lines = append(lines, fmt.Sprintf("entry %x", entry))
+	}
+	golden.Level(t, "shard", lines)
+}
+
+// changed sets keys of a store.
+func changed(t *testing.T, dir string, keysAndValues ...string) string {
+	t.Helper()
+	db, err := pebble.Open(dir, &pebble.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pair := range slices.Chunk(keysAndValues, 2) {
+		err = errors.Join(err, db.Set([]byte(pair[0]), []byte(pair[1]), nil))
+	}
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestAnUnknownKeyIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"", "x", "\xff", "\x07Z", "\x00\x00\x00", "\x07Sshort", "\x07\xff"} {
+		refused(t, changed(t, made(t, sample()), key, ""), disk.ErrDamaged, "unio db restore")
+	}
+	// after a good key of its kind, only the cursor comes to it
+	key := string([]byte{store.ShardOf("one"), 'U', 0xFF})
+	s, err := disk.Open(changed(t, made(t, sample()), key, ""), disk.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = s.Start(func([]any) {}, store.Recovery{Session: func(store.Session) error { return nil }})
+	if !errors.Is(err, disk.ErrDamaged) {
+		t.Errorf("got %v", err)
+	}
+	closed(t, s)
+}
+
+func TestFilesOfANewerLibraryAreRefused(t *testing.T) {
+	t.Parallel()
+	dir := made(t, sample())
+	if err := os.WriteFile(filepath.Join(dir, "marker.format-version.000099.999"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	refused(t, dir, disk.ErrVersion, "install the version")
+}
+
+// Restore renames the old store away, and then the new one into its place.
+func TestAStoreThatWasBeingReplacedDoesNotBeginEmpty(t *testing.T) {
+	t.Parallel()
+	dir := made(t, sample())
+	if err := os.Rename(dir, dir+".new-123.old"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := disk.Open(dir, disk.Options{}); !errors.Is(err, disk.ErrDamaged) ||
+		!strings.Contains(err.Error(), "rename "+dir+".new-123.old") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAStoreWithAFileThatIsCutShortIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"MANIFEST-000001", "000005.sst"} {
+		for _, name := range []string{"format1", "format2"} {
+			dir := oldStore(t, name)
+			path := filepath.Join(dir, file)
+			info, err := os.Stat(path)
+			if err == nil { // the table has the data of this log, so Pebble may reuse it at any time
+				err = errors.Join(os.Remove(dir+"/000002.log"), os.Truncate(path, info.Size()-9))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			refused(t, dir, disk.ErrDamaged, file)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -30,7 +31,7 @@ type Session struct {
 	LastID uint16 // if nothing was sent: the packet id before that of the first delivery
 }
 
-// NewFolder has the options of Import and Restore.
+// NewFolder has the options of Import, Restore and Upgrade.
 type NewFolder struct {
 	Sync Sync // the same as in the Options with which the store will be opened
 	// Replace allows the new folder to replace a store that has content.
@@ -38,9 +39,13 @@ type NewFolder struct {
 	// Finish is called with the complete folder before it is renamed. It can give the folder to its
 	// owner, for example. It may be nil.
 	Finish func(folder string) error
-	// Progress is called from time to time during Import, with the number of sessions, retained
-	// messages and values that are written, and with that of all. It may be nil.
+	// Progress is called from time to time while a store is imported or converted, with the number
+	// of records that are written, and with that of all. It may be nil.
 	Progress func(written, all int)
+	// MountPoints are needed to convert a store of format 1 whose broker had mount points.
+	MountPoints MountPoints
+	// Log is told when a store is converted, and how far that has come. It may be nil.
+	Log *slog.Logger
 }
 
 // ErrNotEmpty means that the folder already has content. The folder was not changed.
@@ -51,27 +56,39 @@ var ErrNotEmpty = errors.New("the store has content already")
 // dir has a store with content, the error wraps ErrNotEmpty, unless o.Replace is set. If a process
 // has the store open, the error wraps ErrInUse.
 func Import(dir string, c *Content, o NewFolder) error {
-	return o.build(dir, func(folder string) error { return fillFolder(folder, c, o) })
+	return o.build(dir, func(folder string) error {
+		w := &importer{progress: o.Progress}
+		return w.create(vfs.Default, folder, o.Sync, measure(vfs.Default, folder).memTableSize(),
+			func() error { return w.write(c) })
+	})
 }
 
-func fillFolder(folder string, c *Content, o NewFolder) error {
-	db, err := pebble.Open(folder, &pebble.Options{
-		FS: &syncFS{FS: vfs.Default, now: true}, FormatMajorVersion: o.Sync.libraryFormat(),
-		MemTableSize: measure(vfs.Default, folder).memTableSize(), Logger: silent{},
+// create makes a store in a folder, and calls fill to write its keys. The store needs no log,
+// because nobody uses it before it is complete.
+func (w *importer) create(
+	fsys vfs.FS, folder string, s Sync, memTable uint64, fill func() error,
+) (err error) {
+	w.db, err = pebble.Open(folder, &pebble.Options{
+		FS: &syncFS{FS: fsys, now: true}, FormatMajorVersion: s.libraryFormat(),
+		MemTableSize: memTable, DisableWAL: true, Logger: silent{},
 	})
 	if err != nil {
 		return err
 	}
-	w := &importer{
-		db: db, batch: db.NewBatch(), shared: make(map[sharedMessage]store.Ref),
-		all: len(c.Sessions) + len(c.Retained) + len(c.Values), progress: o.Progress,
+	w.batch = w.db.NewBatch()
+	w.room = func() error { return measure(fsys, folder).holds(memTables * memTable) }
+	if err = errors.Join(mark(w.batch), fill()); err == nil {
+		err = w.commit(0)
 	}
-	err = w.write(c)
 	if err == nil {
-		err = db.Flush()
+		err = w.db.Flush()
 	}
-	return errors.Join(err, w.batch.Close(), db.Close())
+	return errors.Join(err, w.batch.Close(), w.db.Close())
 }
+
+// memTables is how many memory tables must fit on the volume while a store is written. On a full
+// volume Pebble would try for ever to flush them.
+const memTables = 3
 
 // silent ignores Pebble's messages. Pebble's functions also return the errors.
 type silent struct{}
@@ -90,8 +107,9 @@ type importer struct {
 	// ids of the bodies of messages that several deliveries of a shard share; 0: not written yet
 	shared map[sharedMessage]store.Ref
 	value  []byte
+	room   func() error
 
-	written, all int // sessions, retained messages and values
+	written, all int // records
 	progress     func(written, all int)
 }
 
@@ -111,7 +129,8 @@ func (w *importer) newID(shard byte) store.Ref {
 const importBatch = 1 << 20
 
 func (w *importer) write(c *Content) error {
-	w.set(formatKey, []byte{format})
+	w.shared = make(map[sharedMessage]store.Ref)
+	w.all = len(c.Sessions) + len(c.Retained) + len(c.Values)
 	w.findShared(c)
 	for i := range c.Sessions {
 		if err := w.session(&c.Sessions[i]); err != nil {
@@ -123,14 +142,14 @@ func (w *importer) write(c *Content) error {
 		w.written++
 		w.value = wire.AppendMessage(w.value[:0], m)
 		w.set(retainedKey(nil, m.Topic), w.value)
-		if err := w.commit(importBatch, pebble.NoSync); err != nil {
+		if err := w.commit(importBatch); err != nil {
 			return err
 		}
 	}
 	for _, v := range c.Values {
 		w.written++
 		w.set(valueKey(nil, store.ShardOf(v.Key), v.Table, v.Key), v.Data)
-		if err := w.commit(importBatch, pebble.NoSync); err != nil {
+		if err := w.commit(importBatch); err != nil {
 			return err
 		}
 	}
@@ -139,7 +158,7 @@ func (w *importer) write(c *Content) error {
 			w.set(stateKey(byte(shard)), (&shardState{counter: n}).append(nil))
 		}
 	}
-	return w.commit(0, pebble.Sync)
+	return nil
 }
 
 // findShared finds the messages that several deliveries of a shard share.
@@ -161,11 +180,14 @@ func (w *importer) findShared(c *Content) {
 func (w *importer) set(key, value []byte) { _ = w.batch.Set(key, value, nil) }
 
 // commit writes the batch if it has more than size bytes.
-func (w *importer) commit(size int, o *pebble.WriteOptions) error {
+func (w *importer) commit(size int) error {
 	if w.batch.Len() <= size {
 		return nil
 	}
-	if err := w.db.Apply(w.batch, o); err != nil {
+	if err := w.room(); err != nil {
+		return err
+	}
+	if err := w.db.Apply(w.batch, pebble.NoSync); err != nil {
 		return err
 	}
 	w.batch.Reset()
@@ -208,20 +230,20 @@ func (w *importer) session(in *Session) error {
 			sent = at
 		}
 		w.delivery(s.ref, at, d)
-		if err := w.commit(importBatch, pebble.NoSync); err != nil {
+		if err := w.commit(importBatch); err != nil {
 			return err
 		}
 	}
 	if sent != (progress{}) {
 		w.set(refKey(nil, kindProgress, s.ref), appendProgress(nil, sent))
 	}
-	return w.commit(importBatch, pebble.NoSync)
+	return w.commit(importBatch)
 }
 
 func (w *importer) delivery(ref store.Ref, at progress, d *store.Delivery) {
 	e := entry{
 		ordinal: at.ordinal, total: at.total, id: at.id, message: d.Message,
-		subID: d.SubscriptionID, qos: d.QoS, retain: d.Retain,
+		subID: d.SubscriptionID, qos: d.QoS, retain: d.Retain, group: d.Group,
 	}
 	m := sharedMessage{d.Message, ref.Shard()}
 	if id, ok := w.shared[m]; ok {

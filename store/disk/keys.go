@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 
 	"github.com/uniomq/unio/store"
 )
@@ -35,6 +36,43 @@ const (
 )
 
 var formatKey = []byte{0, kindFormat}
+
+// Format 1 has its version in firstFormatKey, and its release takes a store without that key for a
+// new one. So every store has the key. It is too short to have a kind: fenceKey comes just before
+// it, so that the cursor of release d502664f seeks over it. Neither belongs to a shard.
+var (
+	firstFormatKey = []byte{'F'}
+	fenceKey       = []byte{'F' - 1, 0xFF}
+)
+
+// checkKey returns an error for a key of an unknown kind, or of the wrong length for its kind.
+func checkKey(key []byte) error {
+	ok := false
+	if len(key) >= headSize {
+		switch key[1] {
+		case kindState:
+			ok = len(key) == headSize
+		case kindSession, kindProgress, kindBody, kindGarbage:
+			ok = len(key) == refSize
+		case kindEntry, kindReleased:
+			ok = len(key) == entrySize
+		case kindReceived:
+			ok = len(key) == refSize+2
+		case kindParcel, kindSource:
+			ok = len(key) == headSize+8
+		case kindSubscription:
+			ok = len(key) >= refSize
+		case kindRetained, kindValue:
+			ok = true
+		default:
+			ok = bytes.Equal(key, formatKey) || bytes.Equal(key, fenceKey)
+		}
+	}
+	if !ok {
+		return fmt.Errorf("%w: format %d has no key like %.40q; %s", ErrDamaged, format, key, ifDamaged)
+	}
+	return nil
+}
 
 // ofSession has the kinds of keys that an ended session may have left, in the order of their
 // deletion. kindProgress comes after kindEntry, because the cleaner needs to know how far the queue

@@ -4,8 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"math"
+	"os"
+	"strings"
+	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -23,47 +27,73 @@ type Reader struct {
 	lock *pebble.Lock
 }
 
-// OpenReader opens the store in a folder for reading. The error may wrap ErrNoStore, ErrInUse or
-// ErrVersion, or describe damage.
+// OpenReader opens the store in a folder for reading. The error may wrap ErrNoStore, ErrInUse,
+// ErrOldFormat or ErrVersion, or describe damage.
 func OpenReader(dir string) (*Reader, error) {
-	is, err := isStore(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && !is:
-		return nil, fmt.Errorf("%s: %w", dir, ErrNoStore)
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w", dir, err)
+	lock, err := lockStore(dir)
+	if err != nil {
+		return nil, err
 	}
-	r := &Reader{s: Store{dir: dir}}
-	if r.lock, err = pebble.LockDirectory(dir, vfs.Default); err != nil {
-		if errors.Is(err, fs.ErrPermission) {
-			return nil, err
-		}
-		return nil, fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
-	}
-	cache := pebble.NewCache(cacheSize)
-	defer cache.Unref()
-	r.s.db, err = pebble.Open(dir, &pebble.Options{
-		FS: vfs.Default, Lock: r.lock, Cache: cache, ReadOnly: true, Logger: silent{},
-	})
-	if err == nil {
-		err = r.checkFormat()
+	db, l, err := openToRead(vfs.Default, dir)
+	if err == nil && l.old() {
+		err = errors.Join(ErrOldFormat, db.Close())
 	}
 	if err != nil {
-		if r.s.db != nil {
-			err = errors.Join(err, r.s.db.Close())
-		}
-		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, r.lock.Close()))
+		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, lock.Close()))
 	}
-	return r, nil
+	return &Reader{s: Store{dir: dir, db: db}, lock: lock}, nil
 }
 
-func (r *Reader) checkFormat() error {
-	v, err := get(r.s.db, formatKey)
-	if err != nil || len(v) == 1 && v[0] == format {
+// openToRead opens a store of any known format. It writes nothing, and takes no lock.
+func openToRead(fsys vfs.FS, dir string) (*pebble.DB, layout, error) {
+	cache := pebble.NewCache(cacheSize)
+	defer cache.Unref()
+	db, err := pebble.Open(dir, &pebble.Options{
+		FS: unlocked{fsys}, Cache: cache, ReadOnly: true, Logger: silent{},
+		// Without a listener Pebble panics. The read returns the error, too.
+		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
+	})
+	if errors.Is(err, pebble.ErrDBDoesNotExist) && isReady(fsys, dir) {
+		err = ErrOldFormat // its upgrade was interrupted
+	}
+	if err != nil {
+		return nil, layout{}, unopened(err)
+	}
+	l, err := readLayout(db)
+	if err != nil {
+		return nil, l, errors.Join(corrupt(err), db.Close())
+	}
+	return db, l, nil
+}
+
+// unopened adds the remedy to an error with which Pebble has refused a folder. Pebble does not mark
+// all damage as such, for example not a table that is missing or too short.
+func unopened(err error) error {
+	err = corrupt(newerLibrary(err))
+	errno, ofSystem := errors.AsType[syscall.Errno](err)
+	if ofSystem && !errno.Is(os.ErrNotExist) || errors.Is(err, ErrVersion) ||
+		errors.Is(err, ErrOldFormat) || errors.Is(err, ErrDamaged) {
 		return err
 	}
-	return r.s.otherFormat(v) // every store has a format from the beginning
+	return fmt.Errorf("%w: %w; %s", ErrDamaged, err, ifDamaged)
 }
+
+// corrupt turns an error of Pebble about a damaged file into ErrDamaged.
+func corrupt(err error) error {
+	if !pebble.IsCorruptionError(err) || strings.Contains(err.Error(), ifDamaged) {
+		return err
+	}
+	if i := pebble.ExtractDataCorruptionInfo(err); i != nil {
+		return damage(*i)
+	}
+	return fmt.Errorf("%w: %w; %s", ErrDamaged, err, ifDamaged)
+}
+
+// unlocked is a file system on which Pebble does not lock the folder.
+type unlocked struct{ vfs.FS }
+
+// Lock implements vfs.FS.
+func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // Close closes the store.
 func (r *Reader) Close() error {
@@ -86,7 +116,7 @@ func (r *Reader) empty() (bool, error) {
 			return false, err
 		}
 		some := c.valid
-		if err := c.it.Close(); err != nil || some {
+		if err := c.close(); err != nil || some {
 			return false, err
 		}
 	}
@@ -171,7 +201,7 @@ func (r *Reader) of(kind byte, ref store.Ref, fn func(key, value []byte) error) 
 		return err
 	}
 	c.seek(refKey(nil, kind, ref))
-	return errors.Join(c.of(ref, fn), c.it.Close())
+	return errors.Join(c.of(ref, fn), c.close())
 }
 
 // Queue calls fn for each delivery of a session, in order.
@@ -222,4 +252,31 @@ func (r *Reader) verify() error {
 	}
 	return errors.Join(r.Retained(func(*store.Message) error { return nil }),
 		r.Values(func(*store.Value) error { return nil }))
+}
+
+// content reads everything that a store has.
+func (r *Reader) content() (c *Content, err error) {
+	c = new(Content)
+	err = r.Sessions(func(s *Stored) error {
+		if s.Attached { // its connection has ended with the old process
+			ended := session{expiry: s.Expiry, will: s.Will}
+			ended.abandon(time.Now())
+			s.ExpiresAt, s.Will = ended.expires, ended.will
+		}
+		in := Session{Session: s.Session, Received: s.Received}
+		err := r.Queue(s.Ref, func(d *store.Delivery) error {
+			in.Queue = append(in.Queue, *d)
+			return nil
+		})
+		c.Sessions = append(c.Sessions, in)
+		return err
+	})
+	err = errors.Join(err, r.Retained(func(m *store.Message) error {
+		c.Retained = append(c.Retained, m)
+		return nil
+	}), r.Values(func(v *store.Value) error {
+		c.Values = append(c.Values, *v)
+		return nil
+	}))
+	return c, err
 }

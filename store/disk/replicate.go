@@ -443,7 +443,7 @@ func (s *Store) feed(c *change) error {
 			}
 		}
 	}
-	if err := errors.Join(err, subscriptions.it.Close()); err != nil {
+	if err := errors.Join(err, subscriptions.close()); err != nil {
 		return err
 	}
 	var retained []*store.Message

@@ -217,6 +217,9 @@ func (w *scribe) content() map[string]string {
 	}
 	all := make(map[string]string)
 	for ok := it.First(); ok; ok = it.Next() {
+		if string(it.Key()) == "F" { // the format, for the first release
+			continue
+		}
 		switch value := it.Value(); it.Key()[1] {
 		case 'B':
 		case 'N':

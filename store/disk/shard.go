@@ -164,11 +164,11 @@ func (s *Store) loadSessions(n byte, r *store.Recovery) error {
 	}
 	subscriptions, err := newShardCursor(s.db, n, kindSubscription)
 	if err != nil {
-		return errors.Join(err, sessions.it.Close())
+		return errors.Join(err, sessions.close())
 	}
 	received, err := newShardCursor(s.db, n, kindReceived)
 	if err != nil {
-		return errors.Join(err, sessions.it.Close(), subscriptions.it.Close())
+		return errors.Join(err, sessions.close(), subscriptions.close())
 	}
 	err = sessions.each(func(key, value []byte) error {
 		sess, err := decodeSession(refOf(key), value)
@@ -192,7 +192,7 @@ func (s *Store) loadSessions(n byte, r *store.Recovery) error {
 		}
 		return r.Session(out)
 	})
-	return errors.Join(err, subscriptions.it.Close(), received.it.Close())
+	return errors.Join(err, subscriptions.close(), received.close())
 }
 
 // restore reads the subscriptions of a session. The cursor is at the subscriptions of the shard.

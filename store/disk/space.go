@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,6 +57,18 @@ func CheckSpace(dir string, size, reserve uint64) error {
 			"persistence_reserve", dir, megabytes(v.free), megabytes(size), megabytes(reserve))
 	}
 	return v.full(reserve)
+}
+
+// ErrNoRoom means that a volume is too full for a new store.
+var ErrNoRoom = errors.New("there is not enough room")
+
+// holds returns an error if the volume has less than size bytes free.
+func (v volume) holds(size uint64) error {
+	if v.size == 0 || v.free >= size {
+		return nil
+	}
+	return fmt.Errorf("%w: the volume has %s free, and at least %s are needed; free some space, or "+
+		"move the store to a larger volume", ErrNoRoom, megabytes(v.free), megabytes(size))
 }
 
 // full describes a volume with less free space than the reserve.

@@ -1,17 +1,21 @@
 package disk
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/store/wire"
 )
 
 // ErrDamaged means that the store's files are not as they were written. Acknowledged data might be
@@ -76,14 +80,19 @@ func verifyFile(fs vfs.FS, path string) error {
 	defer func() { _ = f.Close() }()
 	number := logNumber(fs.PathBase(path))
 	r := newReader(record.NewReader, f, number)
-	good := int64(0)
+	good, oldest := int64(0), uint64(0)
+	var data bytes.Buffer
 	for err == nil {
 		var rec io.Reader
 		if rec, err = r.Next(); err == nil {
-			_, err = io.Copy(io.Discard, rec)
+			data.Reset()
+			_, err = data.ReadFrom(rec)
 		}
 		if err == nil {
 			good = r.Offset()
+		}
+		if err == nil && number == 0 {
+			oldest = max(oldest, oldestLog(data.Bytes()))
 		}
 	}
 	if !errors.Is(err, io.EOF) && !record.IsInvalidRecord(err) {
@@ -104,7 +113,41 @@ func verifyFile(fs vfs.FS, path string) error {
 		return fmt.Errorf("%w: %s ends at byte %d, but the data at byte %d shows that more was "+
 			"written; %s", ErrDamaged, path, start+int64(end), start+int64(at), ifDamaged)
 	}
+	if number == 0 && good < info.Size() {
+		return checkTornList(fs, path, oldest)
+	}
 	return nil
+}
+
+// oldestLog returns the oldest log that is needed after a record of the list of tables, or 0 if the
+// record does not say it. See VersionEdit.Encode in Pebble's package manifest.
+func oldestLog(record []byte) uint64 {
+	const tagComparator, tagLogNumber = 1, 2
+	d := wire.Decoder{P: record}
+	tag := d.Uint()
+	if tag == tagComparator {
+		d.Text()
+		tag = d.Uint()
+	}
+	if tag != tagLogNumber {
+		return 0
+	}
+	return d.Uint()
+}
+
+// checkTornList checks a list of tables that ends within a record. After a power cut the log that
+// this record would replace is still there. If it is gone, the list was cut later, and Pebble would
+// delete the table that has the log's data.
+func checkTornList(fs vfs.FS, path string, oldest uint64) error {
+	if oldest == 0 && fs.PathBase(path) == "MANIFEST-000001" {
+		oldest = 2 // the first log of a new database
+	}
+	log := fs.PathJoin(fs.PathDir(path), fmt.Sprintf("%06d.log", oldest))
+	if _, err := fs.Stat(log); oldest == 0 || !errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s is cut short, and the data of %s is not in it; %s",
+		ErrDamaged, path, log, ifDamaged)
 }
 
 // newReader calls record.NewReader. It is generic because the type of the number has no name

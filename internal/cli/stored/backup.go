@@ -96,11 +96,12 @@ func writeWhole(path string, fill func(io.Writer) error) (err error) {
 func restoreCommand(f *storeFlags) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:   "restore {-c FILE | --store FOLDER} [--force] BACKUP",
+		Use:   "restore {-c FILE | --store FOLDER} [--force] [--unmounted CLIENT]... BACKUP",
 		Short: "Make a store of a backup",
 		Long: `Restore makes the store that the file BACKUP, - for standard input, is a copy of, checks
 that it is complete, and then gives it its name. The broker must be stopped. A store that has
-content is left as it is, unless --force says that it is to be replaced.
+content is left as it is, unless --force says that it is to be replaced. A backup of an earlier
+format is converted.
 
 If the configuration has cluster_name, the machine begins a new cluster with the backup, and other
 machines join it by 'unio cluster join --force'.`,
@@ -110,6 +111,7 @@ machines join it by 'unio cluster join --force'.`,
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace a store that has content")
+	f.addUnmounted(cmd)
 	return cmd
 }
 
@@ -127,7 +129,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 		defer func() { _ = file.Close() }() // it was only read
 		in = file
 	}
-	o := f.newFolder(cfg)
+	o := f.converting(cmd, cfg)
 	o.Replace = force
 	begins := cfg != nil && cfg.Cluster.Name != "" && dir == cfg.StorePath()
 	if begins {

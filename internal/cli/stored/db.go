@@ -29,6 +29,7 @@ type storeFlags struct {
 	load       Load
 	configFile string
 	folder     string
+	unmounted  []string // see disk.MountPoints
 }
 
 // resolve returns the configuration and the folder of the store. Without a configuration file the

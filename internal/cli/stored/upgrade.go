@@ -1,20 +1,25 @@
 package stored
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/store/disk"
 )
 
 func upgradeCommand(f *storeFlags) *cobra.Command {
-	return &cobra.Command{
-		Use:   "upgrade {-c FILE | --store FOLDER}",
-		Short: "Convert a store from before the first release",
-		Long: `Upgrade converts a store that a version before the first release has written. The broker
+	cmd := &cobra.Command{
+		Use:   "upgrade {-c FILE | --store FOLDER} [--unmounted CLIENT]...",
+		Short: "Convert a store of an earlier format",
+		Long: `Upgrade converts a store of an earlier format, as the broker does at its start. The broker
 must be stopped. The new store takes the place of the old one when it is complete and checked.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -22,7 +27,7 @@ must be stopped. The new store takes the place of the old one when it is complet
 			if err != nil {
 				return err
 			}
-			n, err := disk.Upgrade(dir, f.newFolder(cfg))
+			n, err := disk.Upgrade(dir, f.converting(cmd, cfg))
 			if errors.Is(err, disk.ErrNotOld) {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s needs no upgrade.\n", dir)
 				return nil
@@ -36,4 +41,34 @@ must be stopped. The new store takes the place of the old one when it is complet
 			return nil
 		},
 	}
+	f.addUnmounted(cmd)
+	return cmd
+}
+
+func (f *storeFlags) addUnmounted(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.unmounted, "unmounted", nil,
+		"in a store of format 1, the session of this `CLIENT` id belongs to no mount point")
+}
+
+// converting is newFolder for a command that may convert a store.
+func (f *storeFlags) converting(cmd *cobra.Command, cfg *config.Config) disk.NewFolder {
+	o := f.newFolder(cfg)
+	o.Log = slog.New(plainLog{cmd.ErrOrStderr()})
+	if cfg != nil {
+		o.MountPoints = engine.MountPoints(cfg)
+	}
+	o.MountPoints.Unmounted = f.unmounted
+	return o
+}
+
+// plainLog is a slog.Handler that prints only messages.
+type plainLog struct{ io.Writer }
+
+func (plainLog) Enabled(context.Context, slog.Level) bool { return true }
+func (l plainLog) WithAttrs([]slog.Attr) slog.Handler     { return l }
+func (l plainLog) WithGroup(string) slog.Handler          { return l }
+
+func (l plainLog) Handle(_ context.Context, r slog.Record) error {
+	_, err := fmt.Fprintln(l, r.Message)
+	return err
 }
