@@ -1,10 +1,10 @@
 //go:build e2e && unix
 
-package passwd_test
+package cli_test
 
 import (
 	"os"
-	"os/user"
+	osuser "os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -109,7 +109,7 @@ func TestTheBrokerCanReadAFileThatRootCreates(t *testing.T) {
 
 	status, _, errs := unioPasswd("-b", "-c", plain, "ann", "x")
 	uid, _, mode := stat(plain)
-	if u, err := user.Lookup("mosquitto"); err != nil {
+	if u, err := osuser.Lookup("mosquitto"); err != nil {
 		if status != 0 || uid != 0 || !strings.Contains(errs, "chown USER "+plain) {
 			t.Errorf("without a user mosquitto: status %d, owner %d, %q", status, uid, errs)
 		}

@@ -1,4 +1,4 @@
-package passwd_test
+package cli_test
 
 import (
 	"os"

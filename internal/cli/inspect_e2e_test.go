@@ -1,6 +1,6 @@
 //go:build e2e && unix
 
-package inspect_test
+package cli_test
 
 import (
 	"os"
