@@ -214,10 +214,10 @@ func TestUnusableTLSHasMosquittosStatus(t *testing.T) {
 			exit.Invalid, ":4: tls_version: expected tlsv1.2 or tlsv1.3",
 		},
 		{
-			"pre-shared keys for TLS 1.3 alone",
-			[]string{"-c", clitest.File(t, "listener 8883", "psk_hint x", "psk_file /z",
-				"tls_version tlsv1.3")},
-			exit.Failure, ":4: tls_version: expected tlsv1.2 with psk_hint",
+			"pre-shared keys for TLS 1.3 alone, which is only a warning",
+			[]string{"--test-config", "-c", clitest.File(t, "listener 8883", "psk_hint x",
+				"psk_file "+clitest.File(t, "joe:0123"), "tls_version tlsv1.3")},
+			exit.OK, ":4: tls_version: has no effect",
 		},
 		{
 			"cipher suites that there are not",
