@@ -1,37 +1,48 @@
 # Unio. `make` lists the targets. Tools come from tools/go.mod; nothing needs to be installed but
-# Go, and for the interoperability tests the packages that CONTRIBUTING.md lists.
+# Go, and for the tests with the build tag e2e the packages that CONTRIBUTING.md lists.
 
 TOOL = go tool -modfile=tools/go.mod
 RELEASE_TOOL = go tool -modfile=tools/release/go.mod
 FUZZTIME ?= 20s
-GO_PACKAGES = $$(go list -f '{{.Dir}}' ./...)
+# The other modules with Go code. What they had in this commit is not linted.
+SIDE_MODULES = bench/peers deploy tools
+SIDE_SINCE = d502664ff45c5fe6a53ff92dbdefd628be994d50
 
 .DEFAULT_GOAL := help
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
-.PHONY: help build test race lint platforms types fmt fuzz benchcheck compare growth durable second \
+.PHONY: help build test e2e race compat lint platforms types fmt fuzz benchcheck compare growth durable second \
 	conformance interop windows crash chaos simulate release installtest web webtest check
 
 help: ## list the targets
-	@sed -n 's/^\([a-z]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
+	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
 
 build: ## build bin/unio
 	CGO_ENABLED=0 go build -trimpath -o bin/unio ./cmd/unio
 
-test: ## run all tests
+test: ## run the quick tests, which need only Go
 	go test ./...
 
-race: ## run all tests with the race detector, the interoperability tests against a broker that has it too
+e2e: ## run all tests with the race detector, also those with other programs and many processes
+	go test -race -tags e2e -timeout 20m $$(go list -tags e2e ./... | grep -v /internal/compat)
+
+race: ## run the quick tests with the race detector
 	go test -race ./...
 
+compat: ## install the last commit as users do, and try each release against the checkout (needs the whole git history)
+	go test -count=1 -tags e2e -timeout 20m ./internal/compat
+
 lint: ## look for formatting, vet, and linter findings
-	@out=$$($(TOOL) gofumpt -l $(GO_PACKAGES)); test -z "$$out" || { echo "not gofumpt-clean:"; echo "$$out"; exit 1; }
+	@out=$$($(TOOL) gofumpt -l $$(git ls-files --cached --others --exclude-standard '*.go')); test -z "$$out" || { echo "not gofumpt-clean:"; echo "$$out"; exit 1; }
 	@other=$$(git ls-files '*node_modules/*' | head -1); test -z "$$other" || { echo "other people's files are committed: $$other"; exit 1; }
-	go vet ./...
-	$(TOOL) golangci-lint run ./...
+	go vet -tags e2e ./...
+	$(TOOL) golangci-lint run --build-tags e2e ./...
+	$(TOOL) golangci-lint run ./internal/testenv
+	@lint=$$($(TOOL) -n golangci-lint) && for m in $(SIDE_MODULES); do echo "lint $$m"; \
+		(cd $$m && $$lint run --config $(CURDIR)/.golangci.yml --new-from-rev $(SIDE_SINCE) ./...) || exit 1; done
 
 platforms: ## vet what is built for other systems and processors
-	@for p in $(PLATFORMS); do echo "go vet for $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0 go vet -trimpath ./... || exit 1; done
+	@for p in $(PLATFORMS); do echo "go vet for $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0 go vet -tags e2e -trimpath ./... || exit 1; done
 
 types: ## check only the types for those systems, which is much faster
 	go build -C tools -o ../bin/typecheck ./typecheck
@@ -61,8 +72,8 @@ second: ## have mosquitto_pub, mosquitto_sub and tsung (Debian's) measure Unio a
 conformance: build ## run the .mqtt scripts over a socket against bin/unio
 	tools/conformance.sh
 
-interop: ## drive other people's clients against unio; a missing tool is a failure
-	UNIO_REQUIRE_INTEROP=1 go test -count=1 ./internal/interop/...
+interop: ## drive other projects' clients and servers against unio: a part of e2e
+	go test -count=1 -tags e2e ./internal/interop/...
 
 windows: ## run the Windows build and its service under Wine (Debian's wine and gcc-mingw-w64-x86-64)
 	tools/windows.sh
@@ -99,4 +110,4 @@ web: ## build the web console, web/dist (Node.js and npm)
 webtest: build ## test the web console: its code, and bin/unio in a browser (Node.js, npm and Chromium)
 	cd web && npm run lint && npm test && npm run walk
 
-check: lint types race conformance interop web webtest ## everything that .ci/run asks for besides go test ./... and installtest
+check: lint types test e2e compat conformance web webtest ## what .ci/run asks for, without installtest and the short runs of crash, chaos and fuzz

@@ -35,7 +35,7 @@ func check(platform string) error {
 		Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedSyntax |
 			packages.NeedTypes | packages.NeedTypesSizes,
 		Env:   append(os.Environ(), "GOOS="+system, "GOARCH="+processor, "CGO_ENABLED=0"),
-		Tests: true,
+		Tests: true, BuildFlags: []string{"-tags=e2e"},
 		ParseFile: func(set *token.FileSet, name string, text []byte) (*ast.File, error) {
 			f, err := parser.ParseFile(set, name, text, parser.SkipObjectResolution)
 			if err != nil || strings.HasPrefix(name, here+string(os.PathSeparator)) {
