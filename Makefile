@@ -24,7 +24,8 @@ test: ## run the quick tests, which need only Go
 	go test ./...
 
 e2e: ## run all tests with the race detector, also those with other programs and many processes
-	go test -race -tags e2e -timeout 20m $$(go list -tags e2e ./... | grep -v /internal/compat)
+	go test -count=1 -race -tags e2e -timeout 20m -parallel 4 $$(go list -tags e2e ./... | grep -v /internal/compat)
+	go test -count=1 -tags e2e ./internal/cluster # with the race detector its simulations have fewer seeds
 
 race: ## run the quick tests with the race detector
 	go test -race ./...
@@ -79,7 +80,7 @@ windows: ## run the Windows build and its service under Wine (Debian's wine and 
 	tools/windows.sh
 
 simulate: ## run SEEDS (1000) simulations of three brokers that are killed, cut off, and change their shards
-	go test -count=1 -timeout 0 ./internal/cluster -run NothingIsLost -v -seeds $(or $(SEEDS),1000)
+	go test -count=1 -tags e2e -timeout 0 ./internal/cluster -run NothingIsLost -v -seeds $(or $(SEEDS),1000)
 
 crash: build ## kill the broker ROUNDS (100) times, then cut its power as often: nothing acknowledged may be lost
 	go run ./internal/crash -rounds $(ROUNDS)

@@ -119,7 +119,9 @@ func hasDatabase(fsys vfs.FS, dir string) (bool, error) {
 // lockFolder keeps other processes from opening a store.
 func lockFolder(fsys vfs.FS, dir string) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(dir, fsys)
-	if err != nil && !errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("store: %w", err)
+	} else if err != nil {
 		err = fmt.Errorf("%s: %w (%w)", dir, ErrInUse, err)
 	}
 	return lock, err
