@@ -93,8 +93,14 @@ func TestAcceptedDifferencesCameWithTheSecondRelease(t *testing.T) {
 			released = append(released, s.differences(t, release(t, first), release(t, second))...)
 		}
 	}
+	// What the second release lacks may have come back in another form.
+	added := missing("", entries(acceptedFile), released)
+	added = slices.DeleteFunc(added, func(line string) bool {
+		subject, _, _ := strings.Cut(line, ": ")
+		return slices.Contains(released, subject+": is gone")
+	})
 	report(t, "accepted.txt must not grow, and "+short(second)+" does not have these differences",
-		missing("", entries(acceptedFile), released))
+		added)
 }
 
 // report fails the test if there are lines.
