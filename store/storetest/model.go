@@ -157,6 +157,8 @@ type program struct {
 	acked  atomic.Int64 // this command and all before it are durable
 	noted  atomic.Int64 // the length of states, for other goroutines
 	wg     sync.WaitGroup
+
+	attached map[store.Ref]bool // by this program
 }
 
 var (
@@ -167,7 +169,7 @@ var (
 // step executes one command. It waits for the store only when it attaches a session.
 func (p *program) step() {
 	if len(p.models) == 0 {
-		p.models = []*model{p.model.clone()}
+		p.models, p.attached = []*model{p.model.clone()}, make(map[store.Ref]bool)
 	}
 	id := programClients[p.r.IntN(len(programClients))]
 	s := p.model.sessions[id]
@@ -252,6 +254,7 @@ func (p *program) attach(id string) {
 		a.Will = &store.Will{Message: &store.Message{Topic: "w", Payload: []byte(s.will)}}
 	}
 	s.ref = p.f.attach(a).Ref
+	p.attached[s.ref] = true
 	p.note()
 	p.acked.Store(int64(len(p.states) - 1))
 }
@@ -331,6 +334,9 @@ func (p *program) settle(tx *store.Tx, s *modelSession) {
 		tx.SetSent(s.ref, d.ordinal)
 	case 1:
 		if d.qos == 2 {
+			if !p.attached[s.ref] {
+				p.wait() // a store finds what Next has not returned only on its disk
+			}
 			sent()
 			tx.SetSent(s.ref, d.ordinal)
 			if d.state == store.Released {
