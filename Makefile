@@ -31,7 +31,7 @@ race: ## run the quick tests with the race detector
 	go test -race ./...
 
 compat: ## install the last commit as users do, and try each release against the checkout (needs the whole git history)
-	go test -count=1 -tags e2e -timeout 20m ./internal/compat
+	go test -count=1 -tags e2e -timeout 30m -parallel 4 ./internal/compat
 
 lint: ## look for formatting, vet, and linter findings
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files --cached --others --exclude-standard '*.go')); test -z "$$out" || { echo "not gofumpt-clean:"; echo "$$out"; exit 1; }

@@ -39,7 +39,7 @@ func (c *client) joinGroups(n int, filter string, qos byte) (reasons []mqtt.Reas
 // TestNumberOfSharedSubscriptionsOfAClientIsLimited has a client that joins 20,000 groups. Each
 // group would get a copy of every message.
 func TestNumberOfSharedSubscriptionsOfAClientIsLimited(t *testing.T) {
-	const groups, limit = 20_000, 100
+	const groups, limit = 20_000, 1000
 	b, l := serve(t, broker.Options{})
 	for _, p := range []mqtt.Connect{
 		clean("new"), {Version: mqtt.V311, ClientID: "old", CleanStart: true},

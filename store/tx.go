@@ -1,6 +1,9 @@
 package store
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Op is what a Command does.
 type Op uint8
@@ -64,13 +67,21 @@ type Command struct {
 	// whether PUBREC has come in Delivery.State.
 	Total uint64 // bytes of all messages up to this one since the beginning of the queue
 	Body  Ref    // where the message is kept for several queues; 0: nowhere
+
+	// Message is the message of Retain, if Delivery.Message is nil. Tx.Retain sets both.
+	//
+	// Deprecated: Use Delivery.Message.
+	Message *Message
 }
+
+// Retained returns the message of a Retain.
+func (c *Command) Retained() *Message { return cmp.Or(c.Delivery.Message, c.Message) }
 
 // Shard returns the shard that the command belongs to.
 func (c *Command) Shard() byte {
 	switch c.Op {
 	case Retain:
-		return ShardOf(c.Delivery.Message.Topic)
+		return ShardOf(c.Retained().Topic)
 	case Put, Delete:
 		return ShardOf(c.Value.Key)
 	default:
@@ -152,7 +163,10 @@ func (tx *Tx) Unsubscribe(ref Ref, filter string) {
 
 // Retain stages m as the retained message of its topic. An empty payload clears the retained
 // message.
-func (tx *Tx) Retain(m *Message) { tx.add(Retain, 0).Delivery.Message = m }
+func (tx *Tx) Retain(m *Message) {
+	c := tx.add(Retain, 0)
+	c.Delivery.Message, c.Message = m, m
+}
 
 // Detach stages that the connection has ended at the time at. The session expires
 // expiry seconds later. If its will is still pending, the will is due at willAt.

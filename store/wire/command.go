@@ -45,7 +45,7 @@ func appendCommand(b []byte, c *store.Command, last *store.Message) []byte {
 	b = append(b, byte(c.Op), version)
 	switch c.Op {
 	case store.Retain:
-		return AppendSized(b, c.Delivery.Message)
+		return AppendSized(b, c.Retained())
 	case store.Put, store.Delete:
 		return AppendText(AppendText(AppendText(b, c.Value.Table), c.Value.Key), c.Value.Data)
 	default:

@@ -60,6 +60,8 @@ func samples(t testing.TB) []store.Command {
 		case store.Settle, store.Forget:
 			c.Total, c.PacketID, c.Body = 1<<33, 44, store.RefOf(7, 299)
 			c.Delivery.State = store.Released
+		case store.Retain:
+			*c = store.Command{Op: c.Op, Delivery: c.Delivery} // without the deprecated field
 		case store.Delete:
 			c.Value.Data = []byte{}
 		default:
