@@ -9,10 +9,10 @@ time=${1:-20s}
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
-go list -f '{{.Dir}}' ./... | while read -r dir; do
+go list -tags e2e -f '{{.Dir}}' ./... | while read -r dir; do
 	for target in $(grep -hoE '^func Fuzz[A-Za-z0-9_]*' "$dir"/*_test.go 2>/dev/null | sed 's/func //'); do
 		echo "${dir##*/} $target"
-		if go test -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 10x "$dir" >"$log" 2>&1; then
+		if go test -tags e2e -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 10x "$dir" >"$log" 2>&1; then
 			tail -n 3 "$log" | grep '^fuzz: elapsed' | tail -n 1
 		elif grep -q 'context deadline exceeded' "$log" && ! grep -q 'Failing input written' "$log"; then
 			echo "ended in the middle of an input"

@@ -173,8 +173,6 @@ func read(fs vfs.FS, name string) []byte {
 	return content
 }
 
-func TestStoreLosesNothingOnAFaultyDisk(t *testing.T) { storetest.RunFaults(t, newFaultyMachine) }
-
 // TestFolderIsLockedWhileAStoreIsOpen opens a store twice.
 func TestFolderIsLockedWhileAStoreIsOpen(t *testing.T) {
 	dir := t.TempDir()

@@ -187,21 +187,3 @@ func TestADamagedEntryStopsTheStore(t *testing.T) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
-
-// member is one of several machines with the same shards.
-type member struct{ machine }
-
-func (m member) Open(t *testing.T, r storetest.Replicator) storetest.Replica {
-	return openReplica(t, m.fs, r)
-}
-
-func (m member) Crash(r *rand.Rand) storetest.ReplicaMachine {
-	return member{m.machine.Crash(r).(machine)}
-}
-
-func TestReplicasBecomeEqual(t *testing.T) {
-	t.Parallel()
-	storetest.RunReplicas(t, func() storetest.ReplicaMachine {
-		return member{machine{fs: vfs.NewCrashableMem()}}
-	}, disk.ErrExport)
-}

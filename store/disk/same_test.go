@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -23,7 +24,7 @@ func TestTheSameCommandsGiveTheSameStore(t *testing.T) {
 	for seed := range uint64(4) {
 		calm, hasty := newScribe(t), newScribe(t)
 		one, two := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 1))
-		for round := range 300 {
+		for round := range testenv.Size(60, 300) {
 			calm.write(one)
 			calm.await()
 			hasty.write(two)
