@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
+	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/engine"
 )
 
@@ -25,6 +26,7 @@ func check(cmd *cobra.Command, f *flags) error {
 	cfg.UsePorts(f.ports...)
 	warnings, err := inspect.Files(cfg, f.configFile)
 	mistakes = mistakes.Add(err, "", 0, "")
+	mistakes = mistakes.Add(clustering.CheckState(cfg), f.configFile, 0, "cluster_name")
 	upgrade, err := engine.CheckStore(cfg)
 	warnings = append(warnings, upgrade...)
 	if mistakes = mistakes.Add(err, "", 0, ""); len(mistakes) > 0 {

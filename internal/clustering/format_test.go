@@ -1,12 +1,15 @@
 package clustering
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"testing"
 
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/internal/format/golden"
 )
 
@@ -26,6 +29,19 @@ func TestTheIdentityKeepsItsFormat(t *testing.T) {
 		}
 		return os.ReadFile(path)
 	})
+}
+
+func TestTheCheckOfANodeFindsALaterIdentity(t *testing.T) {
+	cfg := config.Default()
+	cfg.Cluster.Name, cfg.PersistenceLocation = "c", t.TempDir()
+	err := errors.Join(CheckState(cfg), os.MkdirAll(cfg.ClusterFolder(), 0o700),
+		os.WriteFile(filepath.Join(cfg.ClusterFolder(), identityFile), []byte(`{"version":2}`), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckState(cfg); !errors.Is(err, format.ErrNewer) {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestRequestsKeepTheirLevel(t *testing.T) {

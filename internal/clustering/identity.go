@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/format"
@@ -60,4 +62,20 @@ func (id *identity) write(folder string) error {
 		return err
 	}
 	return files.Replace(filepath.Join(folder, identityFile), data)
+}
+
+// CheckState returns the error with which a start would refuse what this node keeps about itself.
+// It says nothing about files that the caller may not read.
+func CheckState(cfg *config.Config) error {
+	if cfg.Cluster.Name == "" {
+		return nil
+	}
+	_, err := readIdentity(cfg.ClusterFolder())
+	if err == nil {
+		err = documents.CheckRecords(cfg)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return err
 }

@@ -172,6 +172,7 @@ func CheckBackup(r io.Reader) (Manifest, error) {
 // converts a store of an earlier format. It also reads everything in the new store once.
 func Restore(dir string, r io.Reader, o NewFolder) (m Manifest, err error) {
 	err = o.build(dir, func(folder string) error {
+		var err error
 		m, err = readBackup(r, func(name string, r io.Reader) error {
 			return writeFile(filepath.Join(folder, name), r)
 		})
@@ -181,7 +182,11 @@ func Restore(dir string, r io.Reader, o NewFolder) (m Manifest, err error) {
 		u := upgrade{fs: vfs.Default, dir: folder, name: "the backup", o: o}
 		u.o.Finish = nil // build calls it
 		var db *Reader
-		if _, _, err = u.run(); err == nil {
+		l, _, err := u.run()
+		if err == nil && !l.marked && l.version != 0 {
+			err = markFolder(folder)
+		}
+		if err == nil {
 			db, err = OpenReader(folder)
 		}
 		if errors.Is(err, ErrNoRoom) {

@@ -226,8 +226,7 @@ func Open(dir string, o Options) (*Store, error) {
 // begin writes the format if the store lacks it, and reads the states of the shards.
 func (s *Store) begin(l layout) error {
 	if !l.marked {
-		b := s.db.NewBatch()
-		if err := errors.Join(mark(b), b.Commit(pebble.Sync), b.Close()); err != nil {
+		if err := markDatabase(s.db); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,10 @@ func (o *NewFolder) build(dir string, fill func(folder string) error) (err error
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
+	if target, err := os.Readlink(dir); err == nil {
+		return fmt.Errorf("%s is a link, which the new store would replace: name its target %s instead",
+			dir, target)
+	}
 	old, err := lockOld(dir, o.Replace)
 	if err != nil {
 		return err
@@ -107,8 +111,10 @@ func lockOld(dir string, replace bool) (*pebble.Lock, error) {
 
 // isStore reports whether the folder has a Pebble database, or gets one by finishSwap.
 func isStore(dir string) (bool, error) {
-	is, err := hasDatabase(vfs.Default, dir)
-	return is || isReady(vfs.Default, dir), err
+	if swapping(vfs.Default, dir) {
+		return true, nil
+	}
+	return hasDatabase(vfs.Default, dir)
 }
 
 func hasDatabase(fsys vfs.FS, dir string) (bool, error) {

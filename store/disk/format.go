@@ -113,6 +113,22 @@ func mark(b *pebble.Batch) error {
 		b.Set(firstFormatKey, version, nil))
 }
 
+// markFolder calls mark for a store that no process has open.
+func markFolder(dir string) error {
+	db, err := pebble.Open(dir, &pebble.Options{
+		FS: &syncFS{FS: vfs.Default, now: true}, Logger: silent{},
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(markDatabase(db), db.Close())
+}
+
+func markDatabase(db *pebble.DB) error {
+	b := db.NewBatch()
+	return errors.Join(mark(b), b.Commit(pebble.Sync), b.Close())
+}
+
 // unknownFormat returns the error for a store of a newer program.
 func unknownFormat(version []byte) error {
 	found := fmt.Sprintf("%x", version)
@@ -135,6 +151,9 @@ func newerLibrary(err error) error {
 // checkFolder returns an error for a folder that has no database, but is not new either. Pebble
 // would begin an empty one there, and delete the tables and logs that it finds.
 func checkFolder(fs vfs.FS, dir string) error {
+	if swapping(fs, dir) {
+		return nil
+	}
 	if is, err := hasDatabase(fs, dir); err != nil || is {
 		return err
 	}
@@ -142,9 +161,6 @@ func checkFolder(fs vfs.FS, dir string) error {
 		return err
 	}
 	names, err := fs.List(dir)
-	if slices.Contains(names, readyName) {
-		return nil // see finishSwap
-	}
 	slices.Sort(names)
 	for _, name := range names {
 		switch {

@@ -75,6 +75,14 @@ func (m MountPoints) assign(old pebble.Reader, note func(string)) (map[store.Ref
 	if err != nil {
 		return nil, err
 	}
+	unknown := slices.Clone(m.Unmounted)
+	for _, t := range traces {
+		unknown = slices.DeleteFunc(unknown, func(id string) bool { return id == t.id })
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("%q is to stay without a mount point, but has no session: check the id",
+			unknown[0])
+	}
 	assigned, guesses := make(map[store.Ref]string), 0
 	for _, ref := range slices.Sorted(maps.Keys(traces)) {
 		t := traces[ref]

@@ -46,6 +46,9 @@ func OpenReader(dir string) (*Reader, error) {
 
 // openToRead opens a store of any known format. It writes nothing, and takes no lock.
 func openToRead(fsys vfs.FS, dir string) (*pebble.DB, layout, error) {
+	if swapping(fsys, dir) {
+		return nil, layout{}, ErrOldFormat // its upgrade was interrupted
+	}
 	cache := pebble.NewCache(cacheSize)
 	defer cache.Unref()
 	db, err := pebble.Open(dir, &pebble.Options{
@@ -53,9 +56,6 @@ func openToRead(fsys vfs.FS, dir string) (*pebble.DB, layout, error) {
 		// Without a listener Pebble panics. The read returns the error, too.
 		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
 	})
-	if errors.Is(err, pebble.ErrDBDoesNotExist) && isReady(fsys, dir) {
-		err = ErrOldFormat // its upgrade was interrupted
-	}
 	if err != nil {
 		return nil, layout{}, unopened(err)
 	}
@@ -72,7 +72,7 @@ func unopened(err error) error {
 	err = corrupt(newerLibrary(err))
 	errno, ofSystem := errors.AsType[syscall.Errno](err)
 	if ofSystem && !errno.Is(os.ErrNotExist) || errors.Is(err, ErrVersion) ||
-		errors.Is(err, ErrOldFormat) || errors.Is(err, ErrDamaged) {
+		errors.Is(err, ErrDamaged) {
 		return err
 	}
 	return fmt.Errorf("%w: %w; %s", ErrDamaged, err, ifDamaged)

@@ -2,10 +2,9 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"runtime"
-	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -13,106 +12,80 @@ import (
 // An upgrade replaces a database inside its folder. The folder itself cannot be renamed: it may be
 // the root of a volume, and the broker's user may have no right to write beside it.
 //
-// The new database is built in stagingName, which becomes readyName when it is checked. A folder
-// has a database as long as it has Pebble's manifest marker. swap removes the old marker first, and
-// adds the new one last. So after a crash the folder has the whole old database, the whole new one,
-// or none, and only in the last case readyName is needed.
+// The new database is built and checked in stagingName. The file swapMarker is the commit point.
+// While it exists, stagingName has the data, and the files in the folder do not count. Without it
+// the folder has a whole database, the old or the new one. To Pebble the marker names an unknown
+// format, so earlier releases refuse a folder that has it.
 const (
-	stagingName    = "upgrade.tmp"
-	readyName      = "upgrade.ready"
-	manifestMarker = "marker.manifest."
+	stagingName = "upgrade.tmp"
+	swapMarker  = "marker.format-version.999999.998"
 )
 
 var ofDatabase = regexp.MustCompile(
 	`^(\d+\.(sst|log|blob)|(MANIFEST|OPTIONS)-\d+|(marker|temporary)\..*)$`)
 
-// databaseFiles returns the names of Pebble's files in a folder, in order.
-func databaseFiles(fsys vfs.FS, dir string) ([]string, error) {
+// eachFile calls fn with the name of each of Pebble's files in a folder.
+func eachFile(fsys vfs.FS, dir string, fn func(name string) error) error {
 	names, err := fsys.List(dir)
-	slices.Sort(names)
-	return slices.DeleteFunc(names, func(n string) bool { return !ofDatabase.MatchString(n) }), err
+	for _, name := range names {
+		if err == nil && name != swapMarker && ofDatabase.MatchString(name) {
+			err = fn(name)
+		}
+	}
+	return err
 }
 
-func isReady(fsys vfs.FS, dir string) bool {
-	_, err := fsys.Stat(fsys.PathJoin(dir, readyName))
+// swapping reports whether a swap has begun in a folder, and is not complete.
+func swapping(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(fsys.PathJoin(dir, swapMarker))
 	return err == nil
 }
 
 // swap replaces the database in dir by the one in its folder stagingName.
 func swap(fsys vfs.FS, dir string) error {
-	staging := fsys.PathJoin(dir, stagingName)
-	if err := syncNames(fsys, staging); err != nil {
+	err := errors.Join(syncNames(fsys, fsys.PathJoin(dir, stagingName)), syncNames(fsys, dir))
+	if err != nil {
 		return err
 	}
-	if err := fsys.Rename(staging, fsys.PathJoin(dir, readyName)); err != nil {
+	f, err := fsys.Create(fsys.PathJoin(dir, swapMarker), vfs.WriteCategoryUnspecified)
+	if err != nil {
 		return err
 	}
-	if err := syncNames(fsys, dir); err != nil {
-		return err
-	}
-	if err := removeFiles(fsys, dir, true); err != nil {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return finishSwap(fsys, dir)
 }
 
-// finishSwap completes a swap that has removed the old database, and removes what an upgrade has
-// left. It does nothing in other folders.
+// finishSwap completes a swap that has begun, and removes what an upgrade has left. It does nothing
+// in other folders.
 func finishSwap(fsys vfs.FS, dir string) error {
-	if isReady(fsys, dir) {
-		is, err := hasDatabase(fsys, dir)
-		if err == nil && !is {
-			err = removeFiles(fsys, dir, false)
-			for _, markers := range [...]bool{false, true} {
-				if err == nil {
-					err = linkFiles(fsys, dir, markers)
-				}
-			}
+	staging := fsys.PathJoin(dir, stagingName)
+	if !swapping(fsys, dir) {
+		return fsys.RemoveAll(staging)
+	}
+	if is, err := hasDatabase(fsys, staging); !is {
+		return errors.Join(
+			fmt.Errorf("%w: the new store is not in %s; %s", ErrDamaged, staging, ifDamaged), err)
+	}
+	remove := func(name string) error { return fsys.Remove(fsys.PathJoin(dir, name)) }
+	link := func(name string) error {
+		return vfs.LinkOrCopy(fsys, fsys.PathJoin(staging, name), fsys.PathJoin(dir, name))
+	}
+	for _, step := range []func() error{
+		func() error { return eachFile(fsys, dir, remove) },
+		func() error { return eachFile(fsys, staging, link) },
+		func() error { return remove(swapMarker) },
+		func() error { return fsys.RemoveAll(staging) },
+	} {
+		if err := syncNames(fsys, dir); err != nil { // what the step before has done
+			return err
 		}
-		if err == nil { // a folder with this name is always complete
-			err = fsys.Rename(fsys.PathJoin(dir, readyName), fsys.PathJoin(dir, stagingName))
-		}
-		if err == nil {
-			err = syncNames(fsys, dir)
-		}
-		if err != nil {
+		if err := step(); err != nil {
 			return err
 		}
 	}
-	return fsys.RemoveAll(fsys.PathJoin(dir, stagingName))
-}
-
-// removeFiles removes the manifest markers of a database, the oldest first, or its other files.
-func removeFiles(fsys vfs.FS, dir string, markers bool) error {
-	return withFiles(fsys, dir, dir, markers, func(name string) error {
-		if err := fsys.Remove(fsys.PathJoin(dir, name)); err != nil || !markers {
-			return err
-		}
-		return syncNames(fsys, dir) // an older marker must not outlive a newer one
-	})
-}
-
-// linkFiles gives dir the manifest markers of the database in readyName, or its other files.
-func linkFiles(fsys vfs.FS, dir string, markers bool) error {
-	ready := fsys.PathJoin(dir, readyName)
-	return withFiles(fsys, ready, dir, markers, func(name string) error {
-		return vfs.LinkOrCopy(fsys, fsys.PathJoin(ready, name), fsys.PathJoin(dir, name))
-	})
-}
-
-// withFiles calls change for the manifest markers in from, or for its other files. Then it syncs
-// the folder that has changed.
-func withFiles(fsys vfs.FS, from, changed string, markers bool, change func(string) error) error {
-	names, err := databaseFiles(fsys, from)
-	for _, name := range names {
-		if err == nil && strings.HasPrefix(name, manifestMarker) == markers {
-			err = change(name)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return syncNames(fsys, changed)
+	return nil
 }
 
 // syncNames forces the names in a folder to the disk. On Windows this is not possible.

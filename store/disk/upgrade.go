@@ -46,12 +46,12 @@ func Check(dir string, m MountPoints) (notes []string, err error) {
 	u := upgrade{fs: vfs.Default, dir: dir}
 	is, err := hasDatabase(u.fs, dir)
 	switch {
+	case swapping(u.fs, dir):
+		return []string{"the next start completes an upgrade that was interrupted"}, nil
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, checkReplaced(u.fs, dir)
 	case err != nil:
 		return nil, err
-	case !is && isReady(u.fs, dir):
-		return []string{"the next start completes an upgrade that was interrupted"}, nil
 	case !is:
 		return nil, checkFolder(u.fs, dir)
 	}
@@ -65,7 +65,7 @@ func Check(dir string, m MountPoints) (notes []string, err error) {
 	}
 	room, _, err := u.room()
 	notes = append(notes, fmt.Sprintf("the next start upgrades it from %s to format %d, which needs "+
-		"about %s of free space; earlier versions cannot open it then", l, format, megabytes(room)))
+		"about %s of free space; release 5660b317 cannot open it then", l, format, megabytes(room)))
 	if err == nil && l.version == firstFormat {
 		_, err = m.assign(old, func(note string) { notes = append(notes, note) })
 	}
@@ -134,12 +134,12 @@ func (u *upgrade) say(text string, args ...any) {
 // room returns an estimate of the bytes that the conversion needs, and the size of its memory
 // tables. The error says that the volume does not have them.
 func (u *upgrade) room() (room, memTable uint64, err error) {
-	names, err := databaseFiles(u.fs, u.dir)
-	for _, name := range names {
+	err = eachFile(u.fs, u.dir, func(name string) error {
 		if info, err := u.fs.Stat(u.fs.PathJoin(u.dir, name)); err == nil {
 			room += uint64(info.Size())
 		}
-	}
+		return nil
+	})
 	v := measure(u.fs, u.dir)
 	memTable = min(max(room/16, importBatch*2), v.memTableSize())
 	room += memTables * memTable
@@ -175,7 +175,12 @@ func (u *upgrade) convert(old *pebble.DB, l layout, folder string) (want Counts,
 		}
 		want, fill = c.counts(), func() error { return w.write(c) }
 	}
-	if err := w.create(u.fs, folder, u.o.Sync, memTable, fill); err != nil {
+	free := measure(u.fs, u.dir).free
+	if err := w.create(u.fs, folder, u.o.Sync, memTable, fill); errors.Is(err, ErrNoRoom) {
+		return want, fmt.Errorf("%w: the %s that are free have held only %d of %d records, because the "+
+			"new store has a shared message once in each shard; free more space, or move the store to "+
+			"a larger volume", ErrNoRoom, megabytes(free), w.written, w.all)
+	} else if err != nil {
 		return want, err
 	}
 	u.say("upgrading: checking the new store")

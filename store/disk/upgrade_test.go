@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -259,6 +260,20 @@ func TestBackupsOfAllReleasesAreRestored(t *testing.T) {
 		if got := summary(t, dir); got != c.want {
 			t.Errorf("backup %d: got\n%s\nwant\n%s", i, got, c.want)
 		}
+		if !slices.Contains(keysOf(t, dir), "46 03") {
+			t.Errorf("backup %d: the release of format 1 would take the store for a new one", i)
+		}
+	}
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(t.TempDir(), link); err != nil {
+		t.Fatal(err)
+	}
+	o.MountPoints.Unmounted = []string{"typo"}
+	for dir, want := range map[string]string{link: "is a link", t.TempDir(): `"typo"`} {
+		_, err := disk.Restore(dir, bytes.NewReader(file("backup1-format1.tar")), o)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 	later := bytes.Replace(file("backup1-format3.tar"), []byte(`"store":3`), []byte(`"store":9`), 1)
 	_, err := disk.Restore(t.TempDir(), bytes.NewReader(later), o)
@@ -304,8 +319,11 @@ func TestAnUpgradeSurvivesAPowerCutAtEachStep(t *testing.T) {
 	between := 0
 	for i, cut := range cuts {
 		names, _ := cut.List("store")
-		if !slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, "marker.manifest") }) {
+		// An earlier release opens the folder with Pebble alone. It must not begin an empty store.
+		if d, err := pebble.Peek("store", cut); err != nil {
 			between++
+		} else if !d.Exists {
+			t.Fatalf("cut %d of %v has no store, and is not refused", i, names)
 		}
 		s, waiting := open(t, cut), 0
 		var refs []store.Ref
