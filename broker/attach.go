@@ -257,7 +257,12 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 		w = nil
 	}
 	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
-	left.tally.Store(c.sess.Tally())
+	if t := c.sess.Tally(); t != nil {
+		left.tally.Store(t)
+		c.Lock()
+		left.counted = countedOf(t)
+		c.Unlock()
+	}
 	if c.expiry != store.ExpiryNever {
 		left.due = now.Add(time.Duration(c.expiry) * time.Second)
 	}

@@ -55,6 +55,9 @@ type away struct {
 
 	// what the session has counted; nil: nothing
 	tally atomic.Pointer[session.Tally]
+	// counted is what tally had when the client left, or nil. Its next connection writes to tally,
+	// perhaps while an operator still looks at it.
+	counted *counted
 	timer
 }
 
@@ -402,4 +405,11 @@ func (f *filterSet) list() []string {
 		all = append(all, s)
 	}
 	return all
+}
+
+// counted are the numbers of a session.Tally that the lock of a connection guards.
+type counted struct{ received, receivedBytes, sent, sentBytes uint64 }
+
+func countedOf(t *session.Tally) *counted {
+	return &counted{t.In.Messages, t.In.Bytes, t.Out.Messages, t.Out.Bytes}
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,22 +201,22 @@ func (s Session) Traffic(now time.Time) Traffic {
 		}
 		c.Lock()
 		defer c.Unlock()
-		out := trafficOf(t)
+		out := trafficOf(t, countedOf(t))
 		out.ReceivedRate, out.SentRate = t.In.Rate(now), t.Out.Rate(now)
 		return out
 	}
 	if away := s.sub.away.Load(); away != nil {
 		if t := away.tally.Load(); t != nil {
-			return trafficOf(t) // nothing counts messages now, so no lock is needed
+			return trafficOf(t, cmp.Or(away.counted, &counted{}))
 		}
 	}
 	return Traffic{}
 }
 
-func trafficOf(t *session.Tally) Traffic {
+func trafficOf(t *session.Tally, n *counted) Traffic {
 	return Traffic{
-		Received: t.In.Messages, ReceivedBytes: t.In.Bytes, Refused: t.In.Dropped.Load(),
-		Sent: t.Out.Messages, SentBytes: t.Out.Bytes, Dropped: t.Out.Dropped.Load(),
+		Received: n.received, ReceivedBytes: n.receivedBytes, Refused: t.In.Dropped.Load(),
+		Sent: n.sent, SentBytes: n.sentBytes, Dropped: t.Out.Dropped.Load(),
 	}
 }
 
