@@ -42,6 +42,8 @@ linters:
         - (net.Listener).Close
         - (*os.File).Close
         - os.RemoveAll
+        # it fails the test itself, and returns a reason code
+        - (*github.com/uniomq/unio/internal/servertest.Client).Publish
     exhaustive:
       default-signifies-exhaustive: true
       # large sets of which a switch picks a few

@@ -28,7 +28,8 @@ func TestAdmitCountsThoseThatWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ack, err := servertest.NewClient(t, nc, mqtt.V5).TryConnect(mqtt.Connect{Version: mqtt.V5}); err == nil {
+	c := servertest.NewClient(t, nc, mqtt.V5)
+	if ack, err := c.TryConnect(mqtt.Connect{Version: mqtt.V5}); err == nil {
 		t.Errorf("a client of a listener gets %+v", ack)
 	}
 	b.AddWaiting(-1)
@@ -41,7 +42,8 @@ func TestRefuseQoSAndNoAliasesAreInCONNACK(t *testing.T) {
 	t.Parallel()
 	b, _ := serve(t, broker.Options{})
 	for _, refuse := range []byte{1, 2} {
-		l := listenWith(t, b, broker.ListenerOptions{RefuseQoS: refuse, MaxTopicAlias: broker.NoAliases})
+		o := broker.ListenerOptions{RefuseQoS: refuse, MaxTopicAlias: broker.NoAliases}
+		l := listenWith(t, b, o)
 		_, ack := connect(t, l, mqtt.Connect{Version: mqtt.V5})
 		if p := &ack.Properties; !p.Has(mqtt.PropMaximumQoS) || p.MaximumQoS != refuse-1 ||
 			p.Has(mqtt.PropTopicAliasMaximum) {

@@ -38,7 +38,8 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	var shards store.ShardSet
 	shards.Add(200)
 	sent := &sentFrame{places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
-		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true}, source: 5, number: 6,
+		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
+		source: 5, number: 6,
 	}}
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{

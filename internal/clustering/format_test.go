@@ -34,8 +34,9 @@ func TestTheIdentityKeepsItsFormat(t *testing.T) {
 func TestTheCheckOfANodeFindsALaterIdentity(t *testing.T) {
 	cfg := config.Default()
 	cfg.Cluster.Name, cfg.PersistenceLocation = "c", t.TempDir()
+	path := filepath.Join(cfg.ClusterFolder(), identityFile)
 	err := errors.Join(CheckState(cfg), os.MkdirAll(cfg.ClusterFolder(), 0o700),
-		os.WriteFile(filepath.Join(cfg.ClusterFolder(), identityFile), []byte(`{"version":2}`), 0o600))
+		os.WriteFile(path, []byte(`{"version":2}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

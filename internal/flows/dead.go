@@ -114,7 +114,8 @@ func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, las
 		if letter, err := readLetter(found[i].Message); err == nil {
 			all = append(all, letter)
 		} else if errors.Is(err, format.ErrNewer) {
-			return nil, 0, Mistake{fmt.Errorf("dead letter %d of %s: %w", found[i].Ordinal, flow, err)}
+			err = fmt.Errorf("dead letter %d of %s: %w", found[i].Ordinal, flow, err)
+			return nil, 0, Mistake{err}
 		}
 		last = found[i].Ordinal
 	}

@@ -77,7 +77,7 @@ func TryConnect(t testing.TB, addr net.Addr, p mqtt.Connect) (*Client, mqtt.Conn
 	c := NewClient(t, conn, p.Version)
 	ack, err := c.TryConnect(p)
 	if err == nil && ack.Reason != mqtt.Success {
-		err = fmt.Errorf("client %q is refused: %v", p.ClientID, ack.Reason)
+		err = fmt.Errorf("client %q is refused: %w", p.ClientID, ack.Reason)
 	}
 	if err != nil {
 		_ = conn.Close()

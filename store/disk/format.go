@@ -88,7 +88,7 @@ func checkNoKeys(db pebble.Reader) error {
 	return errors.Join(err, it.Close())
 }
 
-// checkKinds checks the first key of each kind in each shard. Cursors check the keys that they read.
+// checkKinds checks the first key of each kind in each shard. Cursors check the others.
 func checkKinds(db pebble.Reader) error {
 	it, err := db.NewIter(nil)
 	if err != nil {
@@ -180,7 +180,8 @@ func checkReplaced(fs vfs.FS, dir string) error {
 	parent := fs.PathDir(dir)
 	names, _ := fs.List(parent) // the broker's user need not be able to list it
 	for _, name := range names {
-		if strings.HasPrefix(name, fs.PathBase(dir)+newInfix) && strings.HasSuffix(name, oldSuffix) {
+		if strings.HasPrefix(name, fs.PathBase(dir)+newInfix) &&
+			strings.HasSuffix(name, oldSuffix) {
 			return fmt.Errorf("%w: a command that replaces it was interrupted; rename %s to %s, and "+
 				"run the command again", ErrDamaged, fs.PathJoin(parent, name), dir)
 		}

@@ -174,7 +174,8 @@ func changed(t *testing.T, dir string, keysAndValues ...string) string {
 
 func TestAnUnknownKeyIsRefused(t *testing.T) {
 	t.Parallel()
-	for _, key := range []string{"", "x", "\xff", "\x07Z", "\x00\x00\x00", "\x07Sshort", "\x07\xff"} {
+	keys := []string{"", "x", "\xff", "\x07Z", "\x00\x00\x00", "\x07Sshort", "\x07\xff"}
+	for _, key := range keys {
 		refused(t, changed(t, made(t, sample()), key, ""), disk.ErrDamaged, "unio db restore")
 	}
 	// after a good key of its kind, only the cursor comes to it
@@ -193,7 +194,8 @@ func TestAnUnknownKeyIsRefused(t *testing.T) {
 func TestFilesOfANewerLibraryAreRefused(t *testing.T) {
 	t.Parallel()
 	dir := made(t, sample())
-	if err := os.WriteFile(filepath.Join(dir, "marker.format-version.000099.999"), nil, 0o600); err != nil {
+	marker := filepath.Join(dir, "marker.format-version.000099.999")
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	refused(t, dir, disk.ErrVersion, "install the version")
@@ -219,7 +221,7 @@ func TestAStoreWithAFileThatIsCutShortIsRefused(t *testing.T) {
 			dir := oldStore(t, name)
 			path := filepath.Join(dir, file)
 			info, err := os.Stat(path)
-			if err == nil { // the table has the data of this log, so Pebble may reuse it at any time
+			if err == nil { // the table has the data of this log, so Pebble may reuse it
 				err = errors.Join(os.Remove(dir+"/000002.log"), os.Truncate(path, info.Size()-9))
 			}
 			if err != nil {

@@ -69,7 +69,8 @@ func checkKey(key []byte) error {
 		}
 	}
 	if !ok {
-		return fmt.Errorf("%w: format %d has no key like %.40q; %s", ErrDamaged, format, key, ifDamaged)
+		return fmt.Errorf("%w: format %d has no key like %.40q; %s",
+			ErrDamaged, format, key, ifDamaged)
 	}
 	return nil
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // The release of format 1 takes a store without firstFormatKey for a new one. It writes that key,
-// and ends with an error if the shards 'R' or 'S' have keys. In a small store it runs, and puts what
-// its clients store between the keys that are there.
+// and ends with an error if the shards 'R' or 'S' have keys. In a small store it runs, and puts
+// what its clients store between the keys that are there.
 
 // strayKeys returns the keys of format 1 in a store of a later format, without firstFormatKey.
 func strayKeys(db pebble.Reader) (map[string]bool, error) {

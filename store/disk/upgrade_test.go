@@ -132,7 +132,8 @@ func TestAnUpgradeThatFailsChangesNothing(t *testing.T) {
 	if _, err := disk.Upgrade(dir, o); !errors.Is(err, failure) {
 		t.Fatalf("got %v", err)
 	}
-	if all, err := os.ReadDir(dir); !maps.Equal(hashes(t, dir), before) || len(all) != len(before)+1 {
+	all, err := os.ReadDir(dir)
+	if !maps.Equal(hashes(t, dir), before) || len(all) != len(before)+1 {
 		t.Errorf("the folder has %v: %v", all, err) // it may only have got LOCK
 	}
 	if _, err := disk.Upgrade(dir, disk.NewFolder{}); err != nil {
@@ -201,7 +202,7 @@ retained a/1=old a/2=new b/1=new tenant/1=new`
 func TestOpenTakesTheStoresOfAllReleases(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ dir, want, logged string }{
-		"format 1": {oldStore(t, "format1-mounts"), withMounts, `\"watcher\" goes to the mount point`},
+		"format 1": {oldStore(t, "format1-mounts"), withMounts, `\"watcher\" goes to the mount`},
 		"format 3": {oldStore(t, "format3"), ofFormat3, ""},
 		"mixed":    {oldStore(t, "format3-mixed"), ofBothFormats, "a mix of the formats 1 and 3"},
 		"only begun by the first release": {
@@ -210,7 +211,8 @@ func TestOpenTakesTheStoresOfAllReleases(t *testing.T) {
 	} {
 		before := hashes(t, c.dir)
 		notes, err := disk.Check(c.dir, listeners)
-		if err != nil || (len(notes) > 0) != (c.logged != "") || !maps.Equal(hashes(t, c.dir), before) {
+		if err != nil || (len(notes) > 0) != (c.logged != "") ||
+			!maps.Equal(hashes(t, c.dir), before) {
 			t.Errorf("%s: Check says %q, %v, or has changed the store", name, notes, err)
 		}
 		if c.logged == "" && summary(t, c.dir) != c.want {
@@ -227,7 +229,8 @@ func TestOpenTakesTheStoresOfAllReleases(t *testing.T) {
 		if got := summary(t, c.dir); got != c.want || !strings.Contains(log.String(), c.logged) {
 			t.Errorf("%s: got\n%s\nwant\n%s\nand the log has\n%s", name, got, c.want, &log)
 		}
-		if keys := keysOf(t, c.dir); !slices.Contains(keys, "46 03") || !slices.Contains(keys, "45ff ") {
+		keys := keysOf(t, c.dir)
+		if !slices.Contains(keys, "46 03") || !slices.Contains(keys, "45ff ") {
 			t.Errorf("%s: the release of format 1 would take the store for a new one", name)
 		}
 	}
@@ -312,7 +315,8 @@ func TestAnUpgradeSurvivesAPowerCutAtEachStep(t *testing.T) {
 		over = over || op.Kind == errorfs.OpCreate && strings.HasPrefix(op.Path, "store/MANIFEST")
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !over {
 			percent := []int{0, 50, 100}[len(cuts)%3]
-			cuts = append(cuts, fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: r}))
+			how := vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: r}
+			cuts = append(cuts, fs.CrashClone(how))
 		}
 		return nil
 	}))))
@@ -339,7 +343,8 @@ func TestAnUpgradeSurvivesAPowerCutAtEachStep(t *testing.T) {
 		}
 		closed(t, s)
 		left, _ := cut.List("store")
-		if err != nil || len(refs) != 40 || waiting != 160 || strings.Contains(fmt.Sprint(left), "upgrade") {
+		if err != nil || len(refs) != 40 || waiting != 160 ||
+			strings.Contains(fmt.Sprint(left), "upgrade") {
 			t.Fatalf("cut %d of %v: %d sessions, %d messages, %v, and the files %v",
 				i, names, len(refs), waiting, err, left)
 		}

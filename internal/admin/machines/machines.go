@@ -81,7 +81,8 @@ func New(a *admin.API, n Network) *Machines {
 	if n == nil {
 		n = alone{}
 	}
-	m := &Machines{Network: n, api: a, mux: http.NewServeMux(), types: make(map[string]reflect.Type)}
+	m := &Machines{Network: n, api: a, mux: http.NewServeMux()}
+	m.types = make(map[string]reflect.Type)
 	m.door = door{arrived: make(chan net.Conn), closed: make(chan struct{})}
 	m.server = httpserver.New(httpserver.Options{
 		Handler: m.mux, MaxConnections: maxConnections, Timeout: 2 * Patience,
@@ -183,7 +184,8 @@ type asked[I any] struct {
 func handle[I, O any](
 	m *Machines, name string, answer func(http.ResponseWriter, *http.Request, I) error,
 ) {
-	m.types[name+" asks"], m.types[name+" answers"] = reflect.TypeFor[asked[I]](), reflect.TypeFor[O]()
+	m.types[name+" asks"] = reflect.TypeFor[asked[I]]()
+	m.types[name+" answers"] = reflect.TypeFor[O]()
 	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {

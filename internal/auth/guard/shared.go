@@ -54,7 +54,7 @@ func (l *List) share(change func([]entry) ([]entry, error)) (shared bool, err er
 	})
 }
 
-// textOf returns the list that a cluster shares. Version 1 is an array, so each ban has the version.
+// textOf returns the list that a cluster shares. It is an array, so each ban has the version.
 func textOf(all []entry) (_ []byte, err error) {
 	bans := make([]json.RawMessage, len(all))
 	for i := range all {

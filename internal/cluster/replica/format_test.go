@@ -17,7 +17,8 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 			after:  4, more: kind == Append,
 		})
 	}
-	r := &Replica{members: members{7: {ID: 7, Name: "a", Address: "a:1", Level: 1}}, documents: &documents{
+	all := members{7: {ID: 7, Name: "a", Address: "a:1", Level: 1}}
+	r := &Replica{members: all, documents: &documents{
 		all: map[string]Document{
 			"bans": {Version: 3, Start: 2, Data: []byte("text"), Commands: [][]byte{{1}}},
 		},
@@ -27,7 +28,8 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden.Level(t, "logs", slices.Concat(golden.Shape("change", reflect.TypeFor[memberChange]()), []string{
+	changes := golden.Shape("change", reflect.TypeFor[memberChange]())
+	golden.Level(t, "logs", slices.Concat(changes, []string{
 		fmt.Sprint("groups ", Groups, ", meta ", meta),
 		fmt.Sprintf("documents %x", entryOf(7, 8, parts)),
 		fmt.Sprintf("snapshot %x", snapshot),

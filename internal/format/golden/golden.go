@@ -74,10 +74,12 @@ func Document(t *testing.T, name string, v format.Version, rewrite func([]byte) 
 		t.Errorf("it is written as\n%s\nwant\n%s", now, text)
 	}
 	_, err := rewrite(fmt.Appendf(nil, `{"version":%d}`, v+1))
-	if !errors.Is(err, format.ErrNewer) || !strings.Contains(err.Error(), fmt.Sprint("version ", v+1)) {
+	if !errors.Is(err, format.ErrNewer) ||
+		!strings.Contains(err.Error(), fmt.Sprint("version ", v+1)) {
 		t.Errorf("a later version: %v", err)
 	}
-	if _, err := rewrite(text[:len(text)/2]); err == nil || !strings.Contains(err.Error(), "cut short") {
+	_, err = rewrite(text[:len(text)/2])
+	if err == nil || !strings.Contains(err.Error(), "cut short") {
 		t.Errorf("half of it: %v", err)
 	}
 }
