@@ -2,12 +2,17 @@ package clustering
 
 import (
 	"time"
+
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 // The tests shorten the times that machines wait in any case, and lengthen those after which a
 // machine gives up, so that an overloaded computer changes no result. Raft keeps its tick: with a
 // shorter one, leaders would be replaced whenever the process has to wait for a processor.
 func init() {
+	if testenv.Full {
+		return // it tries the times that users have
+	}
 	t := &defaultTimeouts
 	t.Grace, t.Leave = 300*time.Millisecond, 500*time.Millisecond
 	t.JoinRetry, t.CareEvery = 100*time.Millisecond, 2
