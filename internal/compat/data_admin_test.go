@@ -153,9 +153,9 @@ func fillFlows(t *testing.T, n *node, _ *version) check {
 		}
 		leave(c)
 	}
-	measure(t, n, "waiting", 0, 1, 2)
 	measure(t, n, "rejected", 0, 1, 2)
 	letters := deadLetters(t, n, 3)
+	measure(t, n, "waiting", 0, 1, 2) // a letter is listed before it is synced, and this syncs it
 
 	return func(t *testing.T, n *node, _ *version) {
 		web.results()

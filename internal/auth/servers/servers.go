@@ -77,7 +77,8 @@ func start(t testing.TB, dir, port string, stop os.Signal, program string, args 
 			t.Log(err)
 		}
 	})
-	testenv.Eventually(t, func() error {
+	// On a busy machine RabbitMQ takes more than a minute.
+	err := testenv.Poll(5*testenv.Patience, func() error {
 		if !p.Running() {
 			t.Fatalf("%s has ended: %v\n%s", program, p.Cmd.ProcessState, p.Text())
 		}
@@ -87,6 +88,9 @@ func start(t testing.TB, dir, port string, stop os.Signal, program string, args 
 		}
 		return c.Close()
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // PostgreSQL starts a PostgreSQL server. It returns the URL for the superuser, without the
