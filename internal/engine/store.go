@@ -124,9 +124,6 @@ func CheckStore(cfg *config.Config) (warnings []config.Warning, _ error) {
 	}
 	path, at := cfg.StorePath(), cfg.Origin("persistence", -1)
 	notes, err := disk.Check(path, MountPoints(cfg))
-	for try := 0; err != nil && try < 2; try++ { // a running broker may have replaced a file
-		notes, err = disk.Check(path, MountPoints(cfg))
-	}
 	switch {
 	case errors.Is(err, syscall.ENOTDIR): // the check of folders reports it
 	case errors.Is(err, fs.ErrPermission):

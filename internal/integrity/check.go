@@ -38,32 +38,38 @@ type Options struct {
 
 // Open checks the database in a folder, and opens it for reading. It writes nothing, and takes no
 // lock. The error may be a Damage, or wrap format.ErrNewer.
-func Open(fsys vfs.FS, dir string, o Options) (*pebble.DB, error) {
-	f, err := examine(fsys, dir)
+func Open(fsys vfs.FS, dir string, o Options) (*pebble.DB, *Folder, error) {
+	f, err := examineWhole(fsys, dir)
 	if err != nil {
-		return nil, err
-	}
-	if len(f.damage) > 0 {
-		return nil, f.damage[0]
+		return nil, nil, err
 	}
 	db, err := openToRead(cutLog{fsys, f}, dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(f.gaps) > 0 && (o.Ingests == nil || !o.Ingests(db)) {
-		return nil, errors.Join(f.gaps[0], db.Close())
+		return nil, nil, errors.Join(f.gaps[0], db.Close())
 	}
 	if err := checkTables(fsys, dir, db, o.Whole); err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, nil, errors.Join(err, db.Close())
 	}
-	return db, nil
+	return db, f, nil
+}
+
+// examineWhole is examine for a folder that must not be damaged.
+func examineWhole(fsys vfs.FS, dir string) (*Folder, error) {
+	f, err := examine(fsys, dir)
+	if err == nil && len(f.damage) > 0 {
+		return nil, f.damage[0]
+	}
+	return f, err
 }
 
 // cutLog is a file system in which the newest log ends with its last whole chunk. Pebble would
 // search a torn one for a flipped bit, which can take a second.
 type cutLog struct {
 	vfs.FS
-	f *folder
+	f *Folder
 }
 
 // Open implements vfs.FS.
@@ -83,25 +89,32 @@ type cutFile struct {
 // Read implements vfs.File.
 func (f cutFile) Read(p []byte) (int, error) { return f.r.Read(p) }
 
+// Retry repeats a check that fails, because a broker that has the database open may have replaced
+// a file meanwhile. It returns the last error.
+func Retry(check func() error) (err error) {
+	for range 5 {
+		if err = check(); err == nil {
+			break
+		}
+	}
+	return err
+}
+
 // CheckInUse returns the damage to the manifest or the logs of a database that may be written
 // meanwhile.
 func CheckInUse(fsys vfs.FS, dir string) error {
-	for try := 1; ; try++ { // a file may have been replaced
-		f, err := examine(fsys, dir)
-		if err == nil && len(f.damage) > 0 {
-			err = f.damage[0]
-		}
-		if err == nil || try == 5 {
-			return err
-		}
-	}
+	return Retry(func() error {
+		_, err := examineWhole(fsys, dir)
+		return err
+	})
 }
 
-// Check returns the error of Open, or nil for a folder that is missing or has no data yet.
-func Check(fsys vfs.FS, dir string) error {
+// Check is Open without the database. It returns nothing for a folder that is missing or has no
+// data yet.
+func Check(fsys vfs.FS, dir string) (*Folder, error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil, nil
 	}
 	synced, _ := readProgress(fsys, dir) // Open reports the error
 	for _, e := range synced {
@@ -110,18 +123,18 @@ func Check(fsys vfs.FS, dir string) error {
 	if err != nil || !slices.ContainsFunc(names, func(name string) bool {
 		return logNumber(name) != 0 || strings.HasSuffix(name, tableSuffix)
 	}) {
-		return err
+		return nil, err
 	}
-	db, err := Open(fsys, dir, Options{})
+	db, f, err := Open(fsys, dir, Options{})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return db.Close()
+	return f, db.Close()
 }
 
 func openToRead(fsys vfs.FS, dir string) (*pebble.DB, error) {
 	db, err := pebble.Open(dir, &pebble.Options{
-		FS: unlocked{fsys}, ReadOnly: true, Logger: silent{},
+		FS: unlocked{fsys}, ReadOnly: true, Logger: Silent{},
 		// Without a listener Pebble panics. The read returns the error, too.
 		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
 	})
@@ -147,9 +160,14 @@ type unlocked struct{ vfs.FS }
 // Lock implements vfs.FS.
 func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
-// silent ignores Pebble's messages. Pebble's functions also return the errors.
-type silent struct{}
+// Silent ignores Pebble's messages. Pebble's functions also return the errors.
+type Silent struct{}
 
-func (silent) Infof(string, ...any)            {}
-func (silent) Errorf(string, ...any)           {}
-func (silent) Fatalf(text string, args ...any) { panic(fmt.Sprintf(text, args...)) }
+// Infof implements pebble.Logger.
+func (Silent) Infof(string, ...any) {}
+
+// Errorf implements pebble.Logger.
+func (Silent) Errorf(string, ...any) {}
+
+// Fatalf implements pebble.Logger. It panics.
+func (Silent) Fatalf(text string, args ...any) { panic(fmt.Sprintf(text, args...)) }

@@ -15,11 +15,12 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// folder is what the manifest and the logs of a folder say.
-type folder struct {
+// Folder is what the manifest and the logs of a folder say.
+type Folder struct {
 	fs  vfs.FS
 	dir string
 
+	synced   []extent // from PROGRESS; nil: it is missing or damaged
 	manifest string   // its name; empty: there is none
 	oldest   uint32   // the first log that is not in a table yet
 	whole    []extent // the manifest and the logs from oldest on, up to their first gaps
@@ -35,19 +36,19 @@ type folder struct {
 }
 
 // examine reads the manifest and the logs of a folder.
-func examine(fsys vfs.FS, dir string) (*folder, error) {
-	f := &folder{fs: fsys, dir: dir, unlisted: true}
+func examine(fsys vfs.FS, dir string) (*Folder, error) {
 	synced, err := readProgress(fsys, dir) // first, because a broker may be writing
 	if err != nil && !errors.Is(err, errUnreadable) {
 		return nil, err
 	}
+	f := &Folder{fs: fsys, dir: dir, synced: synced, unlisted: true}
 	desc, err := pebble.Peek(dir, fsys)
 	if err != nil {
 		return nil, err
 	}
 	if desc.Exists {
 		f.manifest = fsys.PathBase(desc.ManifestFilename)
-		if err := f.read(f.manifest, synced); err != nil {
+		if err := f.read(f.manifest); err != nil {
 			return nil, err
 		}
 		f.unlisted = len(f.damage) > 0
@@ -66,15 +67,24 @@ func examine(fsys vfs.FS, dir string) (*folder, error) {
 	})
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(logNumber(a), logNumber(b)) })
 	for _, name := range slices.Compact(names) {
-		if err := f.read(name, synced); err != nil {
+		if err := f.read(name); err != nil {
 			return nil, err
 		}
 	}
 	return f, nil
 }
 
+// Doubt returns a warning if the folder lacks what a full check needs, and else nothing.
+func (f *Folder) Doubt() string {
+	if f.synced != nil || f.manifest == "" {
+		return ""
+	}
+	return f.fs.PathJoin(f.dir, ProgressName) + " is missing or damaged, so the end of the newest " +
+		"log was not checked; this is normal once after an upgrade"
+}
+
 // read reads the manifest or a log, and notes its damage.
-func (f *folder) read(name string, synced []extent) error {
+func (f *Folder) read(name string) error {
 	path := f.fs.PathJoin(f.dir, name)
 	size, damage, err := f.scan(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,8 +92,8 @@ func (f *folder) read(name string, synced []extent) error {
 		return nil
 	}
 	f.whole = append(f.whole, extent{name: name, size: size})
-	if i := indexOf(synced, name); err == nil && damage == nil && i >= 0 {
-		damage, err = synced[i].check(f.fs, path)
+	if i := indexOf(f.synced, name); err == nil && damage == nil && i >= 0 {
+		damage, err = f.synced[i].check(f.fs, path)
 	}
 	if damage != nil {
 		f.damage = append(f.damage, damage)
@@ -93,7 +103,7 @@ func (f *folder) read(name string, synced []extent) error {
 
 // scan returns where the whole chunks of a file end. It finds damage without PROGRESS, which
 // earlier releases have not written: a later chunk may prove that this is not the end.
-func (f *folder) scan(name string) (end int64, damage, err error) {
+func (f *Folder) scan(name string) (end int64, damage, err error) {
 	path, listing, gap := f.fs.PathJoin(f.dir, name), name == f.manifest, false
 	var r record
 	size, err := eachChunk(f.fs, path, func(c *chunk) {
@@ -122,7 +132,7 @@ func (f *folder) scan(name string) (end int64, damage, err error) {
 }
 
 // follow notes a batch of a log. Each one begins with the sequence number after the one before.
-func (f *folder) follow(path string, batch []byte) {
+func (f *Folder) follow(path string, batch []byte) {
 	h, ok := batchrepr.ReadHeader(batch)
 	if !ok {
 		return
@@ -136,7 +146,7 @@ func (f *folder) follow(path string, batch []byte) {
 
 // tornManifest checks a manifest that ends within a record. After a power cut the log that this
 // record would replace is still there. If it is gone, the manifest was cut later.
-func (f *folder) tornManifest(end int64) error {
+func (f *Folder) tornManifest(end int64) error {
 	oldest := f.oldest
 	if oldest == 0 {
 		oldest = 2 // the first log of a new database

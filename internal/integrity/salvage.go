@@ -35,7 +35,7 @@ func Salvage(
 	if f.unlisted { // the first damage is that of the manifest
 		harmless++
 	}
-	s := &salvage{folder: f, batch: scratch.NewBatch(), room: room}
+	s := &salvage{Folder: f, batch: scratch.NewBatch(), room: room}
 	tables, err := s.tables()
 	if err != nil {
 		return nil, false, err
@@ -63,7 +63,7 @@ func Salvage(
 // salvage collects all versions of all keys. In scratch a key is followed by its inverted sequence
 // number, so the newest version comes first. A value begins with its kind.
 type salvage struct {
-	*folder
+	*Folder
 	batch      *pebble.Batch
 	room       func() error
 	deleted    []span

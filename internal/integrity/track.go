@@ -29,16 +29,17 @@ type Tracker struct {
 }
 
 // Track returns the file system for the database in a folder, which must exist. The caller has the
-// lock of the folder, and has checked it by Open. It closes the Tracker after the database.
-func Track(fsys vfs.FS, dir string, log *slog.Logger) (*Tracker, error) {
+// lock of the folder, and closes the Tracker after the database. f is the result of Open or Check,
+// or nil for a database that is new or was just built.
+func Track(fsys vfs.FS, dir string, f *Folder, log *slog.Logger) (_ *Tracker, err error) {
 	t := &Tracker{FS: fsys, dir: dir, log: log}
-	f, err := examine(fsys, dir)
-	if err != nil {
-		return nil, err
+	if f == nil {
+		if f, err = examine(fsys, dir); err != nil {
+			return nil, err
+		}
 	}
-	if synced, _ := readProgress(fsys, dir); synced == nil && f.manifest != "" {
-		log.Warn(fsys.PathJoin(dir, ProgressName) + " is missing or damaged, so the end of the newest " +
-			"log was not checked; this is normal once after an upgrade")
+	if doubt := f.Doubt(); doubt != "" {
+		log.Warn(doubt)
 	}
 	for _, e := range f.whole {
 		file, err := fsys.OpenReadWrite(fsys.PathJoin(dir, e.name), vfs.WriteCategoryUnspecified)

@@ -95,7 +95,14 @@ func (s *Store) backup(fn func(folder string) error) (err error) {
 
 // findDamage returns the error with which the next start would refuse the files, if there is one.
 func (s *Store) findDamage() error {
-	if err := corrupt(integrity.Check(s.o.FS, s.dir)); errors.Is(err, ErrDamaged) {
+	err := integrity.Retry(func() error {
+		db, _, err := openToRead(s.o.FS, s.dir)
+		if err != nil {
+			return err
+		}
+		return db.Close()
+	})
+	if errors.Is(err, ErrDamaged) {
 		return err
 	}
 	return nil
@@ -106,7 +113,8 @@ func (s *Store) checkCopy(folder string) error {
 	if err := integrity.CheckInUse(s.o.FS, s.dir); err != nil {
 		return corrupt(err)
 	}
-	db, err := integrity.Open(s.o.FS, folder, integrity.Options{Whole: true, Ingests: replicated})
+	db, _, err := integrity.Open(s.o.FS, folder,
+		integrity.Options{Whole: true, Ingests: replicated})
 	if err != nil {
 		return corrupt(err)
 	}

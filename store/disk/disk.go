@@ -203,7 +203,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}}
 	l, _, err := u.run()
 	if err == nil {
-		s.progress, err = integrity.Track(s.fs.FS, dir, o.Log)
+		s.progress, err = integrity.Track(s.fs.FS, dir, l.files, o.Log)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, s.lock.Close()))

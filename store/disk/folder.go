@@ -73,7 +73,7 @@ func (o *NewFolder) build(dir string, fill func(folder string) error) (err error
 
 // finish notes how long the files of a new store are, and calls Finish.
 func (o *NewFolder) finish(fsys vfs.FS, folder string) error {
-	progress, err := integrity.Track(fsys, folder, slog.New(slog.DiscardHandler))
+	progress, err := integrity.Track(fsys, folder, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}

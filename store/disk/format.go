@@ -51,6 +51,7 @@ type layout struct {
 	marked  bool // it has firstFormatKey, with its version
 	// The release of format 1 has taken the store for a new one, and has added keys of its own.
 	mixed bool
+	files *integrity.Folder // nil: they were not checked
 }
 
 // old reports whether the store must be converted before it can be used.
@@ -156,7 +157,7 @@ func mark(b *pebble.Batch) error {
 // markFolder calls mark for a store that no process has open.
 func markFolder(dir string) error {
 	db, err := pebble.Open(dir, &pebble.Options{
-		FS: &syncFS{FS: vfs.Default, now: true}, Logger: silent{},
+		FS: &syncFS{FS: vfs.Default, now: true}, Logger: integrity.Silent{},
 	})
 	if err != nil {
 		return err
@@ -217,7 +218,8 @@ func checkFolder(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	return corrupt(newerLibrary(integrity.Check(fs, dir))) // PROGRESS may know of a log
+	_, err = integrity.Check(fs, dir) // PROGRESS may know of a log
+	return corrupt(newerLibrary(err))
 }
 
 // checkReplaced returns an error if a process has ended between the two renames of putInPlace. Then

@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/uniomq/unio/internal/integrity"
 )
 
 // A Gatherer is a Replicator whose store has perhaps not all shards, or is behind others. A backup
@@ -35,7 +37,7 @@ func (s *Store) complete(folder string, absent []byte) error {
 	if len(absent) == 0 {
 		return nil
 	}
-	db, err := pebble.Open(folder, &pebble.Options{FS: s.fs, Logger: silent{}})
+	db, err := pebble.Open(folder, &pebble.Options{FS: s.fs, Logger: integrity.Silent{}})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/integrity"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -79,7 +80,7 @@ func (w *importer) open(
 ) (err error) {
 	w.db, err = pebble.Open(folder, &pebble.Options{
 		FS: &syncFS{FS: fsys, now: true}, FormatMajorVersion: s.libraryFormat(),
-		MemTableSize: memTable, DisableWAL: true, Logger: silent{},
+		MemTableSize: memTable, DisableWAL: true, Logger: integrity.Silent{},
 	})
 	if err != nil {
 		return err
@@ -98,15 +99,6 @@ func (w *importer) open(
 // memTables is how many memory tables must fit on the volume while a store is written. On a full
 // volume Pebble would try for ever to flush them.
 const memTables = 3
-
-// silent ignores Pebble's messages. Pebble's functions also return the errors.
-type silent struct{}
-
-func (silent) Infof(string, ...any)  {}
-func (silent) Errorf(string, ...any) {}
-func (silent) Fatalf(format string, args ...any) {
-	panic(fmt.Sprintf("store: "+format, args...))
-}
 
 // importer writes a whole store.
 type importer struct {

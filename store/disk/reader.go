@@ -47,7 +47,7 @@ func openToRead(fsys vfs.FS, dir string) (*pebble.DB, layout, error) {
 	if swapping(fsys, dir) {
 		return nil, layout{}, ErrOldFormat // its upgrade was interrupted
 	}
-	db, err := integrity.Open(fsys, dir, integrity.Options{Ingests: replicated})
+	db, files, err := integrity.Open(fsys, dir, integrity.Options{Ingests: replicated})
 	if err != nil {
 		return nil, layout{}, corrupt(newerLibrary(err))
 	}
@@ -58,6 +58,7 @@ func openToRead(fsys vfs.FS, dir string) (*pebble.DB, layout, error) {
 	if err != nil {
 		return nil, l, errors.Join(corrupt(err), db.Close())
 	}
+	l.files = files
 	return db, l, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/integrity"
 	"github.com/uniomq/unio/store"
 )
 
@@ -112,7 +113,7 @@ func Discard(dir string, shards []byte) error {
 	if err != nil {
 		return err
 	}
-	db, err := pebble.Open(dir, &pebble.Options{Lock: lock, Logger: silent{}})
+	db, err := pebble.Open(dir, &pebble.Options{Lock: lock, Logger: integrity.Silent{}})
 	if err != nil {
 		return errors.Join(fmt.Errorf("store: %s: %w", dir, err), lock.Close())
 	}

@@ -92,7 +92,7 @@ func (s *Salvaged) merge(from, to string) error {
 
 // copy makes a store of the keys in a database, some of which may lack what they refer to.
 func (s *Salvaged) copy(from, to string, o NewFolder) (err error) {
-	db, err := pebble.Open(from, &pebble.Options{DisableWAL: true, Logger: silent{}})
+	db, err := pebble.Open(from, &pebble.Options{DisableWAL: true, Logger: integrity.Silent{}})
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/internal/integrity"
 )
 
 // ErrNotOld means that a folder needs no upgrade.
@@ -43,19 +45,27 @@ func Upgrade(dir string, o NewFolder) (Counts, error) {
 // error with which Open would refuse the store or its upgrade. If Open would convert the
 // store, the notes say what will happen.
 func Check(dir string, m MountPoints) (notes []string, err error) {
-	u := upgrade{fs: vfs.Default, dir: dir}
-	is, err := hasDatabase(u.fs, dir)
+	u := upgrade{fs: vfs.Default, dir: dir, o: NewFolder{MountPoints: m}}
+	err = integrity.Retry(func() (err error) {
+		notes, err = u.check()
+		return err
+	})
+	return notes, err
+}
+
+func (u *upgrade) check() (notes []string, err error) {
+	is, err := hasDatabase(u.fs, u.dir)
 	switch {
-	case swapping(u.fs, dir):
+	case swapping(u.fs, u.dir):
 		return []string{"the next start completes an upgrade that was interrupted"}, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, checkReplaced(u.fs, dir)
+		return nil, checkReplaced(u.fs, u.dir)
 	case err != nil:
 		return nil, err
 	case !is:
-		return nil, checkFolder(u.fs, dir)
+		return nil, checkFolder(u.fs, u.dir)
 	}
-	old, l, err := openToRead(u.fs, dir)
+	old, l, err := openToRead(u.fs, u.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +77,7 @@ func Check(dir string, m MountPoints) (notes []string, err error) {
 	notes = append(notes, fmt.Sprintf("the next start upgrades it from %s to format %d, which needs "+
 		"about %s of free space; release 5660b317 cannot open it then", l, format, megabytes(room)))
 	if err == nil && l.version == firstFormat {
-		_, err = m.assign(old, func(note string) { notes = append(notes, note) })
+		_, err = u.o.MountPoints.assign(old, func(note string) { notes = append(notes, note) })
 	}
 	return notes, err
 }
@@ -103,6 +113,9 @@ func (u *upgrade) run() (layout, *Counts, error) {
 	}
 	if !l.old() {
 		return l, nil, old.Close()
+	}
+	if doubt := l.files.Doubt(); doubt != "" && u.name == "" { // a backup has checksums
+		u.note(doubt)
 	}
 	folder := u.fs.PathJoin(u.dir, stagingName)
 	counts, err := u.convert(old, l, folder)

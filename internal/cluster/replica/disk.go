@@ -18,10 +18,11 @@ import (
 
 // openDisk opens the database of the logs.
 func (r *Replica) openDisk() (err error) {
-	if err := cmp.Or(checkFiles(r.o.FS, r.o.Dir), r.o.FS.MkdirAll(r.o.Dir, 0o755)); err != nil {
+	found, err := checkFiles(r.o.FS, r.o.Dir)
+	if err := cmp.Or(err, r.o.FS.MkdirAll(r.o.Dir, 0o755)); err != nil {
 		return err
 	}
-	if r.progress, err = integrity.Track(r.o.FS, r.o.Dir, r.o.Log); err != nil {
+	if r.progress, err = integrity.Track(r.o.FS, r.o.Dir, found, r.o.Log); err != nil {
 		return err
 	}
 	r.disk = spool.New(r.progress, r.o.Dir, "cluster: "+r.o.Dir, r.o.Log)
@@ -73,23 +74,21 @@ func (r *Replica) receive(g *group, m *raftpb.Message) {
 }
 
 // Check returns the error with which Open would refuse the logs in a folder. They may be in use.
-func Check(dir string) (err error) {
-	for range 3 { // a running broker may have replaced a file
-		if err = checkFiles(vfs.Default, dir); err == nil {
-			break
-		}
-	}
-	return err
+func Check(dir string) error {
+	return integrity.Retry(func() error {
+		_, err := checkFiles(vfs.Default, dir)
+		return err
+	})
 }
 
 // checkFiles returns an error if the logs are damaged. A node that has forgotten its votes or
 // entries must not take part in Raft.
-func checkFiles(fsys vfs.FS, dir string) error {
-	err := integrity.Check(fsys, dir)
+func checkFiles(fsys vfs.FS, dir string) (*integrity.Folder, error) {
+	found, err := integrity.Check(fsys, dir)
 	if _, damaged := errors.AsType[integrity.Damage](err); damaged {
-		return fmt.Errorf("the Raft logs are damaged: %w; %s", err, IfLost)
+		return nil, fmt.Errorf("the Raft logs are damaged: %w; %s", err, IfLost)
 	}
-	return err
+	return found, err
 }
 
 // fail reports that the logs cannot be used any more.
@@ -103,7 +102,7 @@ func (r *Replica) fail(err error) {
 
 // fatal makes the Replica fail where Pebble cannot go on.
 type fatal struct {
-	silent
+	integrity.Silent
 	r *Replica
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/internal/integrity"
 )
 
 // Standing is what the logs of a stopped machine have. If most machines of a cluster are lost for
@@ -47,7 +49,7 @@ func openStopped(dir string, id uint64, readOnly bool) (*stopped, error) {
 	}
 	s := &stopped{id: id, lock: lock, members: make(members)}
 	s.db, err = pebble.Open(dir, &pebble.Options{
-		Lock: lock, ReadOnly: readOnly, ErrorIfNotExists: true, Logger: silent{},
+		Lock: lock, ReadOnly: readOnly, ErrorIfNotExists: true, Logger: integrity.Silent{},
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), lock.Close())

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/uniomq/unio/internal/integrity"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -98,7 +99,7 @@ func (m *alone) ownAll() {
 // machine has no copy of one group.
 func (m *alone) loseOthers(missing byte) {
 	m.t.Helper()
-	db, err := pebble.Open(m.logs(), &pebble.Options{Logger: silent{}})
+	db, err := pebble.Open(m.logs(), &pebble.Options{Logger: integrity.Silent{}})
 	if err != nil {
 		m.t.Fatal(err)
 	}

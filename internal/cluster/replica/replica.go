@@ -197,13 +197,6 @@ func (r *Replica) Close() error {
 	return r.db.Close()
 }
 
-// silent ignores Pebble's messages. Its functions also return the errors.
-type silent struct{}
-
-func (silent) Infof(string, ...any)              {}
-func (silent) Errorf(string, ...any)             {}
-func (silent) Fatalf(format string, args ...any) { panic(fmt.Sprintf("cluster: "+format, args...)) }
-
 // post gives something to the loop.
 func (r *Replica) post(fn func(*inbox)) {
 	r.mu.Lock()
