@@ -30,19 +30,23 @@ const (
 	_ // middle
 	last
 	positions
+
+	trailer = positions // no part of a record: it says that the log was closed
 )
 
 var headers = [...]int{plainHeader, logHeader, syncedHeader}
 
-// chunk is a part of a record whose checksum is right.
+// chunk is a part of a record whose checksum is right, or a trailer.
 type chunk struct {
 	start, end int64 // in the file
 	header     int
 	position   byte
 	synced     uint64 // how far the log was synced when the chunk was written; 0: unknown
 	data       []byte // valid until the next chunk
-	afterGap   bool   // something unreadable lies between it and the chunk before
+	expected   int64  // where it would begin if nothing unreadable lay before it
 }
+
+func (c *chunk) afterGap() bool { return c.start != c.expected }
 
 // record joins chunks.
 type record struct {
@@ -54,7 +58,7 @@ type record struct {
 func (r *record) add(c *chunk) bool {
 	if c.position == full || c.position == first {
 		r.data, r.begun = r.data[:0], true
-	} else if c.afterGap {
+	} else if c.afterGap() {
 		r.begun = false
 	}
 	r.data = append(r.data, c.data...)
@@ -85,13 +89,15 @@ func eachChunk(fsys vfs.FS, path string, fn func(*chunk)) (size int64, err error
 	for next := int64(0); ; { // where the next chunk begins, if there is no gap
 		n, err := io.ReadFull(f, block)
 		for at := 0; at+plainHeader <= n; {
-			if !c.parse(block[at:n], number) {
+			// A trailer has no checksum, so a payload could pass for one in other places.
+			mayEnd := size+int64(at) == next || n < blockSize && at+logHeader == n
+			if p := block[at:n]; !c.parse(p, number) && (!mayEnd || !c.parseTrailer(p, number)) {
 				at++
 				continue
 			}
 			c.start = size + int64(at)
 			at += c.header + len(c.data)
-			c.end, c.afterGap = size+int64(at), c.start != next
+			c.end, c.expected = size+int64(at), next
 			if blockSize-at < c.header { // too little for another chunk
 				at = blockSize
 			}
@@ -123,6 +129,18 @@ func (c *chunk) parse(p []byte, number uint32) bool {
 	c.data = p[c.header:end]
 	sum := crc32.Checksum(p[6:end], castagnoli) // Pebble rotates it, and adds a constant
 	return (sum>>15|sum<<17)+0xa282ead8 == binary.LittleEndian.Uint32(p)
+}
+
+// parseTrailer reports whether p begins with the trailer of a log: an empty chunk without a checksum
+// that has the next number. See LogWriter.emitEOFTrailer.
+func (c *chunk) parseTrailer(p []byte, number uint32) bool {
+	const head = "\x00\x00\x00\x00\x00\x00\x05"
+	if number == 0 || len(p) < logHeader || string(p[:plainHeader]) != head ||
+		binary.LittleEndian.Uint32(p[plainHeader:]) != number+1 {
+		return false
+	}
+	*c = chunk{header: logHeader, position: trailer}
+	return true
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,6 +16,12 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// What a new database of Pebble begins with.
+const (
+	firstLog    = 2
+	firstSeqNum = 10
+)
+
 // Folder is what the manifest and the logs of a folder say.
 type Folder struct {
 	fs  vfs.FS
@@ -23,14 +30,17 @@ type Folder struct {
 	synced   []extent // from PROGRESS; nil: it is missing or damaged
 	manifest string   // its name; empty: there is none
 	oldest   uint32   // the first log that is not in a table yet
+	torn     bool     // the manifest ends within a record
 	whole    []extent // the manifest and the logs from oldest on, up to their first gaps
 	damage   []error
 	// The manifest is missing or damaged, so it may not list all tables.
 	unlisted bool
 
 	last string        // the log with the last batch so far
-	next pebble.SeqNum // the sequence number after that batch
-	gaps []error       // sequence numbers that are missing between two logs
+	next pebble.SeqNum // the sequence number after that batch; at first, after the manifest's
+	gaps []error       // sequence numbers that are missing before a log
+	// The first batch of the logs leaves no gap after the manifest.
+	joined bool
 
 	holes []error // in logs, where a power cut may have made them
 }
@@ -41,7 +51,7 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 	if err != nil && !errors.Is(err, errUnreadable) {
 		return nil, err
 	}
-	f := &Folder{fs: fsys, dir: dir, synced: synced, unlisted: true}
+	f := &Folder{fs: fsys, dir: dir, synced: synced, unlisted: true, next: firstSeqNum}
 	desc, err := pebble.Peek(dir, fsys)
 	if err != nil {
 		return nil, err
@@ -70,6 +80,12 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 		if err := f.read(name); err != nil {
 			return nil, err
 		}
+	}
+	if f.torn && !f.unlisted {
+		f.checkTornManifest()
+	}
+	if f.unlisted && !f.joined && f.last != "" {
+		f.gaps = f.gaps[1:] // it only repeats that the manifest is behind
 	}
 	return f, nil
 }
@@ -106,14 +122,20 @@ func (f *Folder) read(name string) error {
 func (f *Folder) scan(name string) (end int64, damage, err error) {
 	path, listing, gap := f.fs.PathJoin(f.dir, name), name == f.manifest, false
 	var r record
+	var hole, closed chunk // the first one after a gap, and the trailer
 	size, err := eachChunk(f.fs, path, func(c *chunk) {
-		switch gap = gap || c.afterGap; {
+		if !gap && c.afterGap() {
+			gap, hole = true, *c
+		}
+		switch {
+		case c.position == trailer:
+			closed = *c
 		case !gap:
 			end = c.end
 			if !r.add(c) {
 				break
 			} else if listing {
-				f.oldest = max(f.oldest, oldestLog(r.data))
+				f.edit(r.data)
 			} else {
 				f.follow(path, r.data)
 			}
@@ -121,14 +143,45 @@ func (f *Folder) scan(name string) (end int64, damage, err error) {
 			// The manifest is synced after each record. In a log, each chunk says how far it was.
 			damage = damagef("%s ends at byte %d, but the data at byte %d shows that more was written",
 				path, end, c.start)
-		case c.afterGap && !listing:
-			f.holes = append(f.holes, damagef("%s is unreadable before byte %d", path, c.start))
 		}
 	})
-	if err == nil && damage == nil && listing && (end < size || end == 0) {
-		damage = f.tornManifest(end)
+	if listing {
+		f.torn = end < size || end == 0
 	}
-	return end, damage, err
+	if err != nil || damage != nil || !gap {
+		return end, damage, err
+	}
+	damage = damagef("%s is unreadable from byte %d to %d", path, hole.expected, hole.start)
+	if f.synced == nil && (closed.end > 0 || !f.mayBeUnwritten(name, hole.expected, hole.start)) {
+		return end, damage, nil
+	}
+	f.holes = append(f.holes, damage)
+	return end, nil, nil
+}
+
+// sector is the least that a disk writes as a whole.
+const sector = 512
+
+// mayBeUnwritten reports whether a power cut can have left a hole in a log. Sectors that were not
+// synced reach the disk in any order. One that has not has its earlier content up to its end. In
+// the first log that is zeros, and later logs may reuse the file of an earlier one.
+func (f *Folder) mayBeUnwritten(name string, from, to int64) bool {
+	if logNumber(name) != firstLog {
+		return from/sector != to/sector
+	}
+	file, err := f.fs.Open(f.fs.PathJoin(f.dir, name))
+	if err != nil {
+		return true
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	var buffer, zeros [sector]byte
+	for ; from < to; from += sector - from%sector {
+		rest := buffer[from%sector:]
+		if n, _ := file.ReadAt(rest, from); bytes.Equal(rest[:n], zeros[:n]) {
+			return true
+		}
+	}
+	return false
 }
 
 // follow notes a batch of a log. Each one begins with the sequence number after the one before.
@@ -137,41 +190,52 @@ func (f *Folder) follow(path string, batch []byte) {
 	if !ok {
 		return
 	}
-	if f.last != "" && f.last != path && h.SeqNum > f.next {
+	if f.last == "" {
+		f.joined = h.SeqNum <= f.next
+	}
+	if f.last != path && h.SeqNum > f.next {
 		f.gaps = append(f.gaps, damagef("%d changes are missing between %s and %s: a log is cut short "+
-			"or deleted", uint64(h.SeqNum-f.next), f.last, path))
+			"or deleted", uint64(h.SeqNum-f.next), cmp.Or(f.last, "the tables"), path))
 	}
 	f.last, f.next = path, h.SeqNum+pebble.SeqNum(h.Count)
 }
 
-// tornManifest checks a manifest that ends within a record. After a power cut the log that this
-// record would replace is still there. If it is gone, the manifest was cut later.
-func (f *Folder) tornManifest(end int64) error {
-	oldest := f.oldest
-	if oldest == 0 {
-		oldest = 2 // the first log of a new database
+// checkTornManifest checks a manifest that ends within a record. After a power cut the log that
+// this record would replace is still there. If it is gone, the manifest was cut later. After a
+// restart the manifest names a log that never existed, so only the sequence numbers can tell.
+func (f *Folder) checkTornManifest() {
+	oldest := fmt.Sprintf("%06d%s", max(f.oldest, firstLog), logSuffix)
+	if end := f.whole[0].size; end == 0 || indexOf(f.whole, oldest) < 0 && !f.joined {
+		f.unlisted = true
+		f.damage = slices.Insert(f.damage, 0,
+			damagef("%s is cut short or damaged at byte %d", f.fs.PathJoin(f.dir, f.manifest), end))
 	}
-	_, err := f.fs.Stat(f.fs.PathJoin(f.dir, fmt.Sprintf("%06d%s", oldest, logSuffix)))
-	if end > 0 && !errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return damagef("%s is cut short or damaged at byte %d", f.fs.PathJoin(f.dir, f.manifest), end)
 }
 
-// oldestLog returns the oldest log that is needed after a record of the manifest, or 0 if the
-// record does not say it. See VersionEdit.Encode in Pebble's package manifest.
-func oldestLog(record []byte) uint32 {
-	const tagComparator, tagLogNumber = 1, 2
-	d := wire.Decoder{P: record}
-	tag := d.Uint()
-	if tag == tagComparator {
-		d.Text()
-		tag = d.Uint()
+// edit notes the oldest log and the last sequence number of a record of the manifest. No table has
+// a higher one. See VersionEdit.Encode in Pebble's package manifest.
+func (f *Folder) edit(record []byte) {
+	const (
+		tagComparator, tagLog, tagNextFile, tagLastSeqNum    = 1, 2, 3, 4
+		tagPreviousLog, tagCreatedBacking, tagRemovedBacking = 9, 105, 106
+	)
+	for d := (wire.Decoder{P: record}); len(d.P) > 0; {
+		switch d.Uint() {
+		case tagComparator:
+			d.Text()
+		case tagLog:
+			f.oldest = max(f.oldest, uint32(d.Uint()))
+		case tagCreatedBacking:
+			d.Uint()
+			d.Uint()
+		case tagNextFile, tagPreviousLog, tagRemovedBacking:
+			d.Uint()
+		case tagLastSeqNum:
+			f.next = max(f.next, pebble.SeqNum(d.Uint())+1)
+		default: // the tables follow
+			return
+		}
 	}
-	if tag != tagLogNumber {
-		return 0
-	}
-	return uint32(d.Uint())
 }
 
 func isManifest(name string) bool { return strings.HasPrefix(name, "MANIFEST-") }

@@ -1,9 +1,11 @@
 package disk_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -279,6 +281,79 @@ func TestSalvageReportsAHoleInALog(t *testing.T) {
 	}
 }
 
+func remove([]byte) []byte { return nil }
+
+// withOneLog returns a store without PROGRESS whose newest log has 20 commits, after Close and as
+// kill -9 leaves it.
+func withOneLog(t *testing.T, dir string) (stopped, killed, log string) {
+	t.Helper()
+	s := opened(t, dir, store.Recovery{Now: expires})
+	for i := range 20 {
+		committed(t, s, func(tx *store.Tx) {
+			tx.Retain(&store.Message{Topic: fmt.Sprint(i), Payload: bytes.Repeat([]byte("x"), 600)})
+		})
+	}
+	logs, _ := filepath.Glob(dir + "/*.log")
+	killed = harmed(t, dir, "PROGRESS", remove)
+	closed(t, s)
+	return harmed(t, dir, "PROGRESS", remove), killed, filepath.Base(slices.Max(logs))
+}
+
+func TestAFlippedBitInTheFirstLogIsFoundWithoutProgress(t *testing.T) {
+	t.Parallel()
+	stopped, killed, log := withOneLog(t, t.TempDir())
+	r := rand.New(rand.NewPCG(1, 1))
+	for _, dir := range []string{stopped, killed} {
+		for range 5 {
+			refused(t, harmed(t, dir, log, func(p []byte) []byte {
+				return flip(r, p, r.IntN(len(p)*9/10))
+			}), disk.ErrDamaged, log)
+		}
+	}
+	inLastCommit := func(p []byte) []byte { return flip(r, p, len(p)-20) }
+	refused(t, harmed(t, stopped, log, inLastCommit), disk.ErrDamaged, log)
+}
+
+func TestAPowerCutIsNoDamageWithoutProgress(t *testing.T) {
+	t.Parallel()
+	_, killed, log := withOneLog(t, t.TempDir())
+	for _, harm := range []func([]byte) []byte{
+		func(p []byte) []byte { return p[:len(p)-100] },
+		func(p []byte) []byte { clear(p[len(p)-100:]); return p },
+		func(p []byte) []byte { clear(p[8192:8704]); return p }, // later sectors were faster
+	} {
+		closed(t, opened(t, harmed(t, killed, log, harm), store.Recovery{}))
+	}
+}
+
+func TestATornManifestAfterARestartIsNoDamage(t *testing.T) {
+	t.Parallel()
+	stopped, _, _ := withOneLog(t, t.TempDir())
+	_, killed, _ := withOneLog(t, stopped)
+	manifests, _ := filepath.Glob(killed + "/MANIFEST-*")
+	torn := func(p []byte) []byte { return append(p, p[:9]...) }
+	closed(t, opened(t, harmed(t, killed, filepath.Base(slices.Max(manifests)), torn),
+		store.Recovery{}))
+}
+
+func TestTheUpgradeWarnsOfWhatItCannotCheck(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{"format1", "format3"} {
+		var log bytes.Buffer
+		dir := oldStore(t, format)
+		for range 2 {
+			s, err := disk.Open(dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+			if err != nil {
+				t.Fatal(err)
+			}
+			closed(t, s)
+		}
+		if strings.Count(log.String(), "the newest log was not checked") != 1 {
+			t.Errorf("%s: %s", format, &log)
+		}
+	}
+}
+
 // A release that does not know PROGRESS leaves an old one behind.
 func TestAStoreThatIsAheadOfItsProgressOpens(t *testing.T) {
 	t.Parallel()
@@ -327,17 +402,20 @@ func withLogs(t *testing.T, o disk.Options) (s *disk.Store, dir string, logs []s
 	return s, dir, logs
 }
 
-func TestALostLogInTheMiddleIsFoundWithoutProgress(t *testing.T) {
+func TestALostLogBeforeTheNewestIsFoundWithoutProgress(t *testing.T) {
 	t.Parallel()
 	s, dir, logs := withLogs(t, disk.Options{})
 	closed(t, s)
-	dir = harmed(t, dir, "PROGRESS", func([]byte) []byte { return nil })
-	for _, harm := range []string{"deleted", "cut"} {
-		dir := harmed(t, dir, filepath.Base(logs[1]),
-			func(p []byte) []byte { return harms[harm](rand.New(rand.NewPCG(1, 1)), p) })
-		refused(t, dir, disk.ErrDamaged, "unio db salvage")
-		if s, _ := salvaged(t, dir); s.Whole || !strings.Contains(fmt.Sprint(s.Damage), "missing") {
-			t.Errorf("%s: %+v", harm, s)
+	dir = harmed(t, dir, "PROGRESS", remove)
+	for _, log := range logs[:2] {
+		for _, harm := range []string{"deleted", "emptied", "cut"} {
+			dir := harmed(t, dir, filepath.Base(log),
+				func(p []byte) []byte { return harms[harm](rand.New(rand.NewPCG(1, 1)), p) })
+			refused(t, dir, disk.ErrDamaged, "unio db salvage")
+			s, _ := salvaged(t, dir)
+			if s.Whole || !strings.Contains(fmt.Sprint(s.Damage), "missing") {
+				t.Errorf("%s %s: %+v", log, harm, s)
+			}
 		}
 	}
 }
