@@ -25,7 +25,7 @@ type calendar struct {
 }
 
 // The place of the history in the store.
-const clockTable, clockKey = "clock", "jumps"
+const clockTable, clockKey = clock.Table, "jumps"
 
 func (c *calendar) init() {
 	now := time.Now()

@@ -12,10 +12,10 @@ import (
 // configuration any more is removed at the next start, and does not collect messages for ever.
 
 // table is the table of the store with the local client ids of all bridges.
-const table = "bridge/mailboxes"
+const table = format.BridgeMailboxTable
 
 // nameVersion is that of the values in table. Version 1 is the bare name of the bridge.
-const nameVersion format.Version = 1
+const nameVersion = format.BridgeMailbox
 
 // remember notes that the bridge has a mailbox, or that it has none any more. The note is in the
 // shard of the mailbox.

@@ -27,7 +27,9 @@ type History struct {
 
 const (
 	// Version is that of a History as JSON.
-	Version format.Version = 1
+	Version = format.Clock
+	// Table is the table of the store that has it.
+	Table = format.ClockTable
 
 	maxJumps = 32
 	// unset is the beginning of 2025. A clock that shows an earlier date was never set.

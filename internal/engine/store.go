@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/internal/quota"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -33,7 +34,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: e.o.Log, Failed: e.o.Failed,
 		Reserve: uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
 		Replicator: e.replicator, MountPoints: MountPoints(cfg),
-		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit,
+		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, or set persistence_location to another folder",
@@ -123,7 +124,7 @@ func CheckStore(cfg *config.Config) (warnings []config.Warning, _ error) {
 		return nil, nil
 	}
 	path, at := cfg.StorePath(), cfg.Origin("persistence", -1)
-	notes, err := disk.Check(path, MountPoints(cfg))
+	notes, err := disk.Check(path, MountPoints(cfg), format.Tables())
 	switch {
 	case errors.Is(err, syscall.ENOTDIR): // the check of folders reports it
 	case errors.Is(err, fs.ErrPermission):

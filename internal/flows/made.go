@@ -21,9 +21,9 @@ import (
 // cluster shares it. A broker that is alone has it in the store, in madeTable.
 const (
 	Document  = "flows"
-	madeTable = "flow/made"
+	madeTable = format.FlowTable
 
-	madeVersion format.Version = 1
+	madeVersion = format.Flows
 )
 
 // Keys are the keys of a connector or of an action, as in flow_file.

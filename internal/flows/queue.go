@@ -62,10 +62,10 @@ func (s *Flows) host(
 // table has a name for each mailbox of a flow that the store has. The name is a part of the ids of
 // its messages. It is another one after the mailbox was removed, because the ordinals then begin
 // again. The table also tells which mailboxes there are.
-const table = "flow/mailboxes"
+const table = format.FlowMailboxTable
 
 // nameVersion is that of the values in table. Version 1 is the bare name.
-const nameVersion format.Version = 1
+const nameVersion = format.FlowMailbox
 
 // nameOf returns the name of a mailbox, and makes one if the mailbox is new.
 func (s *Flows) nameOf(id string) (string, error) {

@@ -131,8 +131,8 @@ func (c *chunk) parse(p []byte, number uint32) bool {
 	return (sum>>15|sum<<17)+0xa282ead8 == binary.LittleEndian.Uint32(p)
 }
 
-// parseTrailer reports whether p begins with the trailer of a log: an empty chunk without a checksum
-// that has the next number. See LogWriter.emitEOFTrailer.
+// parseTrailer reports whether p begins with the trailer of a log: an empty chunk without a
+// checksum that has the next number. See LogWriter.emitEOFTrailer.
 func (c *chunk) parseTrailer(p []byte, number uint32) bool {
 	const head = "\x00\x00\x00\x00\x00\x00\x05"
 	if number == 0 || len(p) < logHeader || string(p[:plainHeader]) != head ||

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -90,13 +91,12 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 	return f, nil
 }
 
-// Doubt returns a warning if the folder lacks what a full check needs, and else nothing.
-func (f *Folder) Doubt() string {
-	if f.synced != nil || f.manifest == "" {
-		return ""
+// Warn logs a warning if the folder lacks what a full check needs. log may be nil.
+func (f *Folder) Warn(log *slog.Logger) {
+	if f.synced == nil && f.manifest != "" && log != nil {
+		log.Warn(f.fs.PathJoin(f.dir, ProgressName) + " is missing or damaged, so the end of the " +
+			"newest log was not checked; this is normal once after an upgrade")
 	}
-	return f.fs.PathJoin(f.dir, ProgressName) + " is missing or damaged, so the end of the newest " +
-		"log was not checked; this is normal once after an upgrade"
 }
 
 // read reads the manifest or a log, and notes its damage.

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"strconv"
@@ -23,13 +24,14 @@ import (
 // newer value is lost, an older value comes back. Salvage changes nothing in dir. It sorts in
 // scratch, an empty database without a log, and stops if room returns an error before a write.
 func Salvage(
-	fsys vfs.FS, dir string, scratch *pebble.DB, room func() error,
+	fsys vfs.FS, dir string, scratch *pebble.DB, room func() error, log *slog.Logger,
 	set func(key, value []byte) error,
 ) (damage []error, lost bool, err error) {
 	f, err := examine(fsys, dir)
 	if err != nil {
 		return nil, false, err
 	}
+	f.Warn(log)
 	f.damage = slices.Concat(f.damage, f.gaps, f.holes)
 	harmless := 0
 	if f.unlisted { // the first damage is that of the manifest

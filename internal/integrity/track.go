@@ -38,9 +38,7 @@ func Track(fsys vfs.FS, dir string, f *Folder, log *slog.Logger) (_ *Tracker, er
 			return nil, err
 		}
 	}
-	if doubt := f.Doubt(); doubt != "" {
-		log.Warn(doubt)
-	}
+	f.Warn(log)
 	for _, e := range f.whole {
 		file, err := fsys.OpenReadWrite(fsys.PathJoin(dir, e.name), vfs.WriteCategoryUnspecified)
 		if err != nil {

@@ -152,7 +152,7 @@ func TestADamagedStoreHasEverythingOrIsRefused(t *testing.T) {
 
 func checkWholeOrRefused(t *testing.T, dir string, want []string) {
 	before := hashes(t, dir)
-	_, checked := disk.Check(dir, disk.MountPoints{})
+	_, checked := disk.Check(dir, disk.MountPoints{}, nil)
 	s, err := disk.Open(dir, disk.Options{})
 	if (err == nil) != (checked == nil) {
 		t.Errorf("Open says %v, and Check %v", err, checked)

@@ -108,6 +108,8 @@ type Options struct {
 	// MountPoints and Progress are used if Open converts the store: see NewFolder.
 	MountPoints MountPoints
 	Progress    func(written, all int)
+	// Tables are checked by Open.
+	Tables Tables
 	// MemoryLimit is how many bytes the whole process may use. The store takes an eighth of them
 	// for its memory tables and its cache, from 1 to 64 MiB. 0 means no limit, and 16 MiB.
 	MemoryLimit int64
@@ -200,6 +202,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	u := upgrade{fs: o.FS, dir: dir, o: NewFolder{
 		Sync: o.Sync, MountPoints: o.MountPoints, Progress: o.Progress, Log: o.Log,
+		Tables: o.Tables,
 	}}
 	l, _, err := u.run()
 	if err == nil {

@@ -45,6 +45,8 @@ type NewFolder struct {
 	Progress func(written, all int)
 	// MountPoints are needed to convert a store of format 1 whose broker had mount points.
 	MountPoints MountPoints
+	// Tables are checked by Restore and Upgrade.
+	Tables Tables
 	// Log is told when a store is converted, and how far that has come. It may be nil.
 	Log *slog.Logger
 }

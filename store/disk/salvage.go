@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -49,7 +50,7 @@ func Salvage(from, to string, o NewFolder) (s Salvaged, err error) {
 	}
 	err = o.build(to, func(folder string) error {
 		merged := filepath.Join(folder, "merged")
-		if err := s.merge(from, merged); err != nil {
+		if err := s.merge(from, merged, o.Log); err != nil {
 			return newerLibrary(err)
 		}
 		return errors.Join(s.copy(merged, folder, o), os.RemoveAll(merged))
@@ -70,13 +71,13 @@ func inside(path, folder string) bool {
 }
 
 // merge writes the newest readable version of each key to a new database.
-func (s *Salvaged) merge(from, to string) error {
+func (s *Salvaged) merge(from, to string, log *slog.Logger) error {
 	memTable := measure(vfs.Default, filepath.Dir(to)).memTableSize()
 	scratch, w := new(importer), new(importer)
 	err := scratch.open(vfs.Default, to+".sort", SyncAlways, memTable, func() error {
 		return w.open(vfs.Default, to, SyncAlways, memTable, func() error {
 			damage, lost, err := integrity.Salvage(vfs.Default, from, scratch.db, scratch.room,
-				func(key, value []byte) error {
+				log, func(key, value []byte) error {
 					w.set(key, value)
 					return w.commit(importBatch)
 				})

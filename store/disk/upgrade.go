@@ -44,8 +44,8 @@ func Upgrade(dir string, o NewFolder) (Counts, error) {
 // Check looks at the store in a folder, which may be in use, and changes nothing. It returns the
 // error with which Open would refuse the store or its upgrade. If Open would convert the
 // store, the notes say what will happen.
-func Check(dir string, m MountPoints) (notes []string, err error) {
-	u := upgrade{fs: vfs.Default, dir: dir, o: NewFolder{MountPoints: m}}
+func Check(dir string, m MountPoints, t Tables) (notes []string, err error) {
+	u := upgrade{fs: vfs.Default, dir: dir, o: NewFolder{MountPoints: m, Tables: t}}
 	err = integrity.Retry(func() (err error) {
 		notes, err = u.check()
 		return err
@@ -65,7 +65,7 @@ func (u *upgrade) check() (notes []string, err error) {
 	case !is:
 		return nil, checkFolder(u.fs, u.dir)
 	}
-	old, l, err := openToRead(u.fs, u.dir)
+	old, l, err := u.open()
 	if err != nil {
 		return nil, err
 	}
@@ -98,6 +98,18 @@ type upgrade struct {
 	o    NewFolder
 }
 
+// open checks the store, and opens it for reading.
+func (u *upgrade) open() (*pebble.DB, layout, error) {
+	db, l, err := openToRead(u.fs, u.dir)
+	if err != nil {
+		return nil, l, err
+	}
+	if err := u.o.Tables.check(db, l); err != nil {
+		return nil, l, errors.Join(err, db.Close())
+	}
+	return db, l, nil
+}
+
 // run checks the store, and converts it if it is old. It returns the layout that the store has at
 // the end, and counts if it has converted it.
 func (u *upgrade) run() (layout, *Counts, error) {
@@ -107,15 +119,15 @@ func (u *upgrade) run() (layout, *Counts, error) {
 	if is, err := hasDatabase(u.fs, u.dir); err != nil || !is {
 		return layout{}, nil, err
 	}
-	old, l, err := openToRead(u.fs, u.dir)
+	old, l, err := u.open()
 	if err != nil {
 		return l, nil, err
 	}
 	if !l.old() {
 		return l, nil, old.Close()
 	}
-	if doubt := l.files.Doubt(); doubt != "" && u.name == "" { // a backup has checksums
-		u.note(doubt)
+	if u.name == "" { // a backup has checksums
+		l.files.Warn(u.o.Log)
 	}
 	folder := u.fs.PathJoin(u.dir, stagingName)
 	counts, err := u.convert(old, l, folder)

@@ -211,7 +211,7 @@ func TestOpenTakesTheStoresOfAllReleases(t *testing.T) {
 		},
 	} {
 		before := hashes(t, c.dir)
-		notes, err := disk.Check(c.dir, listeners)
+		notes, err := disk.Check(c.dir, listeners, nil)
 		if err != nil || (len(notes) > 0) != (c.logged != "") ||
 			!maps.Equal(hashes(t, c.dir), before) {
 			t.Errorf("%s: Check says %q, %v, or has changed the store", name, notes, err)
@@ -240,7 +240,7 @@ func TestOpenTakesTheStoresOfAllReleases(t *testing.T) {
 func TestASessionInDoubtIsNamedAndCanBeCorrected(t *testing.T) {
 	t.Parallel()
 	dir, o := oldStore(t, "format1-mounts"), disk.NewFolder{MountPoints: listeners}
-	notes, err := disk.Check(dir, listeners)
+	notes, err := disk.Check(dir, listeners, nil)
 	if !strings.Contains(fmt.Sprint(notes), `"backend" stays without a mount point, because`) {
 		t.Errorf("got %q, %v", notes, err)
 	}

@@ -2,7 +2,13 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/uniomq/unio/store"
 )
@@ -61,6 +67,30 @@ func (s *Store) scan(r store.Range, fn func(key string, data []byte) bool) error
 		return nil
 	}
 	return err
+}
+
+// Tables has a check for the values of some tables, by the name of the table. An error refuses the
+// store before anything is written.
+type Tables map[string]func(data []byte) error
+
+func (t Tables) check(db *pebble.DB, l layout) error {
+	if l.version < hashFormat { // no later release writes there
+		return nil
+	}
+	s := &Store{db: db}
+	for _, table := range slices.Sorted(maps.Keys(t)) {
+		var wrong error
+		err := s.scan(store.Range{Table: table}, func(key string, data []byte) bool {
+			if err := t[table](data); err != nil {
+				wrong = fmt.Errorf("%q in the table %s: %w", key, table, err)
+			}
+			return wrong == nil
+		})
+		if err = cmp.Or(corrupt(err), wrong); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // errEnough ends a loop because its caller needs no more.

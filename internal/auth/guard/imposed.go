@@ -64,10 +64,10 @@ var ErrFull = fmt.Errorf("there are %d bans already: lift some, ban a network, o
 	MaxImposed)
 
 // imposedTable is the table of the store with the bans. The key is Imposed.ID.
-const imposedTable = "bans"
+const imposedTable = format.BanTable
 
 // banVersion is that of one ban, and of the list that a cluster shares.
-const banVersion format.Version = 1
+const banVersion = format.Ban
 
 // entry is a ban in a List.
 type entry struct {

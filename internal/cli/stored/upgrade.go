@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -69,6 +70,7 @@ func (m mounted) Set(text string) error {
 // converting is newFolder for a command that may convert a store.
 func (f *storeFlags) converting(cmd *cobra.Command, cfg *config.Config) disk.NewFolder {
 	o := f.newFolder(cfg)
+	o.Tables = format.Tables()
 	o.Log = slog.New(plainLog{cmd.ErrOrStderr()})
 	if cfg != nil {
 		o.MountPoints = engine.MountPoints(cfg)

@@ -1,0 +1,30 @@
+package format
+
+// The tables of the store that a start reads, and the versions of their values.
+const (
+	BanTable = "bans"
+	Ban      = Version(1)
+
+	ClockTable = "clock"
+	Clock      = Version(1)
+
+	FlowTable = "flow/made"
+	Flows     = Version(1)
+
+	FlowMailboxTable = "flow/mailboxes"
+	FlowMailbox      = Version(1)
+
+	BridgeMailboxTable = "bridge/mailboxes"
+	BridgeMailbox      = Version(1)
+)
+
+// Tables returns a check for the values of each table that a start reads. With them a store is
+// refused before anything is written.
+func Tables() map[string]func(data []byte) error {
+	return map[string]func([]byte) error{
+		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
+		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
+	}
+}
+
+func (v Version) checkJSON(data []byte) error { return v.Unmarshal(data, new(any)) }
