@@ -12,9 +12,9 @@ import (
 
 // compiler turns the tree of a statement into functions, and decides what its names mean.
 type compiler struct {
+	needs
 	text      string
 	profile   Profile
-	slots     int // that the statement needs
 	names     []alias
 	variables map[string]variable
 	// element is the item of an array or the object that a nested SELECT is about; nil outside of

@@ -38,6 +38,22 @@ type place struct {
 	at   int
 }
 
+// needs is what the evaluation of a statement or of a template needs.
+type needs struct {
+	slots int
+}
+
+// begin prepares the evaluation of a template for a result.
+func (t *Template) begin(o Output) *env {
+	e := &o.m.templates
+	e.begin(o.m, t.profile, t.needs.slots, maxSteps)
+	e.output = o.value
+	return e
+}
+
+// hand counts a value that a target gets as it is.
+func (e *env) hand(v value.Value) { e.m.written += len(v.Text()) + 16*v.Len() }
+
 // begin prepares the evaluation of a statement.
 func (m *Message) begin(s *Statement, steps int) *env {
 	m.env.begin(m, s.profile, s.slots, steps)

@@ -16,7 +16,7 @@ import (
 type Template struct {
 	profile Profile
 	parts   []part
-	slots   int
+	needs   needs
 }
 
 // part is some text, or what a placeholder stands for.
@@ -62,7 +62,7 @@ func parseTemplate(
 		}
 		t.parts, at = append(t.parts, p), end
 	}
-	t.slots = c.slots
+	t.needs = c.needs
 	return t, nil
 }
 
@@ -96,9 +96,7 @@ func (c *compiler) placeholder(at int) (p part, end int, err error) {
 
 // Append appends the text for a result.
 func (t *Template) Append(dst []byte, o Output) ([]byte, error) {
-	e := &o.m.templates
-	e.begin(o.m, t.profile, t.slots, maxSteps)
-	e.output = o.value
+	e := t.begin(o)
 	start := len(dst)
 	var err error
 	for _, p := range t.parts {
@@ -137,9 +135,7 @@ func (t *Template) Texts() []string {
 // Values calls fn with the value of each placeholder for a result. A value is valid until fn
 // returns. Values stops at the first error.
 func (t *Template) Values(o Output, fn func(value.Value) error) error {
-	e := &o.m.templates
-	e.begin(o.m, t.profile, t.slots, maxSteps)
-	e.output = o.value
+	e := t.begin(o)
 	for _, p := range t.parts {
 		if p.read == nil {
 			continue
@@ -148,7 +144,7 @@ func (t *Template) Values(o Output, fn func(value.Value) error) error {
 		if err := e.err(); err != nil {
 			return err
 		}
-		o.m.written += len(v.Text()) + 16*v.Len()
+		e.hand(v)
 		if err := fn(v); err != nil {
 			return err
 		}
