@@ -409,8 +409,9 @@ func (b *Broker) feedSession(s store.Session) error {
 		m := s.Will.Message
 		owner := &Client{
 			ID: s.ClientID, Username: m.Username, HasUsername: m.Username != "", HasWill: true,
-			Listener: m.Listener, Partial: true,
+			Partial: true,
 		}
+		owner.Listener, owner.Granted = listenerOf(m.Listener)
 		left.will = &will{client: owner, Will: *s.Will}
 		left.resumeWill(s.Will.At)
 	}

@@ -279,7 +279,8 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 // wants reports whether the subscription gets a retained message, and at which QoS.
 func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos byte, ok bool) {
 	m, o := r.message, cur.options
-	if r.serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key {
+	if r.serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
+		hides(c.lo.MountPoint, cur.filter, m.Topic) {
 		return 0, false
 	}
 	if qos = c.ln.peer.lower(bt.o.deliveryQoS(m.QoS, o)); cur.unqueued && qos > 0 {

@@ -42,7 +42,10 @@ type Client struct {
 	Attributes map[string][]string
 	// Partial says that only ID, Username and Listener are known. Examples are the publisher of a
 	// retained message that is no longer connected, and the client of a will after a restart.
-	Partial   bool
+	Partial bool
+	// Granted says that rights came with the login, for example in a token. The Authenticator sets
+	// it. It is also known of a Partial client, though the rights are not.
+	Granted   bool
 	connected uint32 // time of CONNACK, in seconds since 1970
 	// Rights is for the Authorizer, which may keep there what it has computed about the client. Any
 	// goroutine may use it. It is nil at first.

@@ -65,8 +65,9 @@ func (b *Broker) connsOf(clientID string) []*conn {
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
 func (b *Broker) sessionOf(m *store.Message) string {
+	listener, _ := listenerOf(m.Listener)
 	for _, mount := range b.mounts.load() {
-		if mount.listener == m.Listener && strings.HasPrefix(m.Topic, mount.point) {
+		if mount.listener == listener && strings.HasPrefix(m.Topic, mount.point) {
 			return store.Key(m.ClientID, mount.point)
 		}
 	}
@@ -106,4 +107,65 @@ func mountFilter(point, filter string) string {
 		return point + filter
 	}
 	return strings.TrimSuffix(filter, rest) + point + rest
+}
+
+// forges reports whether the client may not publish to a topic below its mount point, because the
+// clients there would take the message for one of the broker. name has the mount point.
+func (c *conn) forges(name []byte) bool {
+	if c.lo.MountPoint == "" {
+		return false
+	}
+	name = c.unmount(name)
+	return Reserved(name) || IsControl(name) ||
+		!WithoutRules(Access{Client: c.client, Action: ActionPublish, Topic: name})
+}
+
+// seesDollar reports whether a topic name begins with $ for the clients of a mount point.
+func seesDollar[S string | []byte](point string, name S) bool {
+	return point != "" && len(name) > len(point) && name[len(point)] == '$'
+}
+
+// hides reports whether a filter that matches a topic name does not match it for the clients of a
+// mount point: they see a wildcard at the start of one, and $ at that of the other. [MQTT-4.7.2-1]
+func hides[S string | []byte](point, filter string, name S) bool {
+	if !seesDollar(point, name) {
+		return false
+	}
+	_, rest, _ := topic.SplitShare(filter)
+	return !seesDollar(point, rest)
+}
+
+// mountPoint returns the mount point of the session's client.
+func (s *subscriber) mountPoint() string {
+	_, point := store.SplitKey(s.key)
+	return point
+}
+
+// match sets bt.matches to the subscriptions that match bt.message.
+func (b *Broker) match(bt *batch) {
+	name := bt.message.topic
+	b.index.Match(name, &bt.matches)
+	if b.mounts.all.Load() == nil || !bytes.Contains(name, []byte("/$")) {
+		return
+	}
+	// A match does not tell its filter, so those of the sessions in question are found again.
+	again := make(map[*subscriber]bool)
+	subs := slices.DeleteFunc(bt.matches.Subs, func(s topic.Subscription[*subscriber]) bool {
+		if seesDollar(s.Key.mountPoint(), name) {
+			again[s.Key] = true
+		}
+		return again[s.Key]
+	})
+	for sub := range again {
+		for _, filter := range sub.filters.all() {
+			_, _, shared := topic.SplitShare(filter)
+			if shared || hides(sub.mountPoint(), filter, name) || !topic.Match(filter, name) {
+				continue
+			}
+			if s, ok := b.index.Get(filter, sub); ok {
+				subs = append(subs, s)
+			}
+		}
+	}
+	bt.matches.Subs = subs
 }

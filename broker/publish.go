@@ -105,6 +105,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 			from: c.sub, clientID: c.client.ID, username: c.client.Username,
 			listener: c.client.Listener, publisher: c.client,
 		}
+		if p.Retain {
+			bt.message.listener = c.client.StoredListener()
+		}
 		bt.load(p)
 		if c.ln.peer != nil {
 			bt.message.origin = store.OriginBridge
@@ -214,7 +217,7 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		c.dismiss(DropRefused, p.Topic)
 		return mqtt.TopicNameInvalid, false
 	}
-	if Reserved(p.Topic) {
+	if Reserved(p.Topic) || c.forges(p.Topic) {
 		c.dismiss(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
 	}

@@ -154,7 +154,7 @@ func (b *Broker) route(bt *batch) int {
 // the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
 func (b *Broker) spread(bt *batch, clientID string) int {
 	bt.resetRouting()
-	b.index.Match(bt.message.topic, &bt.matches)
+	b.match(bt)
 	if clientID != "" {
 		bt.matches.Subs = slices.DeleteFunc(bt.matches.Subs,
 			func(s topic.Subscription[*subscriber]) bool { return s.Key.clientID() != clientID })
@@ -187,7 +187,7 @@ func (b *Broker) mustStore(bt *batch) bool {
 		return true
 	}
 	bt.matches.Reset()
-	b.index.Match(m.topic, &bt.matches)
+	b.match(bt)
 	stored := func(s topic.Subscription[*subscriber]) bool {
 		return s.Key.ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
 			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS)
@@ -303,6 +303,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	m, sub, o := &bt.message, s.Key, mqtt.SubscribeOptions(s.Options)
 	if o.NoLocal() && sub == m.from {
 		return skipped // [MQTT-3.8.3-3]
+	}
+	if group != "" && hides(sub.mountPoint(), group, m.topic) {
+		return skipped
 	}
 	switch {
 	case bt.arrival != nil:

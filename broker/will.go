@@ -45,7 +45,9 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 		Size: len(w.Payload),
 	}
 	switch {
-	case Reserved(a.Topic) || IsControl(a.Topic):
+	case c.forges(a.Topic) && isBridgeState(c.unmount(a.Topic)): // as below
+		return nil, nil
+	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic):
 		return nil, errWillReserved
 	case c.b.counters.judged(a.Action, l.may(&a)):
 	case isBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
@@ -60,8 +62,8 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 			Message: &store.Message{
 				Topic: w.Topic, Payload: append([]byte(nil), w.Payload...),
 				Properties: p.AppendForwarded(nil),
-				ClientID:   c.client.ID, Username: c.client.Username, Listener: c.client.Listener,
-				QoS: w.QoS, Retain: w.Retain,
+				ClientID:   c.client.ID, Username: c.client.Username,
+				Listener: c.client.StoredListener(), QoS: w.QoS, Retain: w.Retain,
 			},
 			Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
 		},

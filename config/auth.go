@@ -49,6 +49,7 @@ type AuthJWT struct {
 	Issuer, Audience, UsernameClaim       string
 	RequireExpiry                         bool
 	Checks, Attributes                    [][2]string // claim and value; name and claim
+	ACLClaim                              string
 }
 
 // AuthHTTP are the options auth_http_...

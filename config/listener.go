@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -172,6 +173,22 @@ func (p *parser) finish() {
 		}
 		p.cfg.Listeners = append(p.cfg.Listeners, p.listener(s, false))
 		p.cfg.sectionOf = append(p.cfg.sectionOf, s.number)
+	}
+	p.checkMountPoints()
+}
+
+// checkMountPoints warns about a mount point whose clients can reach the topics of another one.
+func (p *parser) checkMountPoints() {
+	for i, inner := range p.cfg.Listeners {
+		for _, outer := range p.cfg.Listeners {
+			point := outer.MountPoint
+			if point != "" && point != inner.MountPoint && strings.HasPrefix(inner.MountPoint, point) {
+				p.warnAt(p.cfg.Origin("mount_point", i), "mount_point", fmt.Sprintf(
+					"%q is inside the mount point %q, whose clients can reach its topics",
+					inner.MountPoint, point))
+				break
+			}
+		}
 	}
 }
 

@@ -91,6 +91,8 @@ var authOptions = []Option{
 		[]string{"json", "status"}, func(a *Auth) *string { return &a.HTTP.Reply }),
 	authText("auth_http_url", "The URL of a web server that decides whether a client may connect.",
 		func(a *Auth) *string { return &a.HTTP.URL }),
+	authText("auth_jwt_acl_claim", "The claim with the rights of the client. Without it: acl.",
+		func(a *Auth) *string { return &a.JWT.ACLClaim }),
 	authWords("auth_jwt_algorithms", "a list of algorithms, such as ES256 RS256",
 		"The allowed signature algorithms. Without it, those that fit the keys. The algorithm "+
 			"none is never allowed.",

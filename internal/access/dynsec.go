@@ -206,7 +206,8 @@ func (s *security) discard() {
 // rules returns the current rules of all listeners, from the files and from dynamic security. All
 // rules of a listener must allow an action.
 func (s *security) rules() acl.Options {
-	o := acl.Options{Listeners: make(map[string][]*acl.Rules, len(s.acl.Listeners))}
+	o := s.acl
+	o.Listeners = make(map[string][]*acl.Rules, len(s.acl.Listeners))
 	for listener, rules := range s.acl.Listeners {
 		if d := s.dynsec[listener]; d != nil {
 			rules = append(slices.Clip(rules), d.Rules())

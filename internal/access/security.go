@@ -36,7 +36,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 			Listener:  auth.Listener{RefuseAnonymous: true}, // for clients without a known listener
 			Listeners: map[string]auth.Listener{},
 		},
-		acl: acl.Options{Listeners: map[string][]*acl.Rules{}},
+		acl: acl.Options{Listeners: map[string][]*acl.Rules{}, MountPoints: map[string]string{}},
 	}
 	passwords, rules := map[string]*auth.Passwords{}, ruleFiles{}
 	s.users, s.files = passwords, rules
@@ -72,6 +72,9 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		}
 		s.auth.Listeners[l.Name()] = listener
 		s.acl.Listeners[l.Name()] = rules.of(l)
+		if l.Protocol != config.HTTPAPI {
+			s.acl.MountPoints[l.Name()] = l.MountPoint
+		}
 	}
 	if build != nil {
 		mistakes = append(mistakes, build.Mistakes()...)
@@ -168,5 +171,5 @@ func shared(o acl.Options) acl.Options {
 			return o
 		}
 	}
-	return acl.Options{Rules: first}
+	return acl.Options{Rules: first, MountPoints: o.MountPoints}
 }

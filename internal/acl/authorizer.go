@@ -7,10 +7,12 @@ import (
 )
 
 // Options configures an Authorizer. A client may do what all Rules of its listener allow. If the
-// listener has no Rules, broker.WithoutRules decides.
+// listener has no Rules, broker.WithoutRules decides. A client's Grant is asked before them.
 type Options struct {
 	Rules     []*Rules            // for the listeners that are not in Listeners
 	Listeners map[string][]*Rules // by broker.ListenerOptions.Name, for per_listener_settings
+	// MountPoints has those of the listeners, by their names.
+	MountPoints map[string]string
 }
 
 // An Authorizer decides by the rules of the client's listener. It does not enforce that only the
@@ -53,6 +55,7 @@ func (o *inForce) rules(listener string) []*Rules {
 type rights struct {
 	self    any // a *rights, because Rights needs a pointer to an any
 	options *inForce
+	granted *granted
 	sets    []set
 	one     [1]set // memory for sets in the usual case of one element
 }
@@ -77,10 +80,10 @@ func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 		}
 	}
 	all := o.rules(c.Listener)
-	if len(all) == 0 {
+	if len(all) == 0 && !c.Granted {
 		return &o.none
 	}
-	r := &rights{options: o}
+	r := &rights{options: o, granted: o.grantedTo(c)}
 	r.sets = r.one[:0]
 	for _, rules := range all {
 		r.sets = append(r.sets, rules.setOf(c))
@@ -93,15 +96,27 @@ func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 // Authorize reports whether the client may do what q describes.
 func (a *Authorizer) Authorize(q broker.Access) bool {
 	r := a.rightsOf(q.Client)
-	if len(r.sets) == 0 {
+	if len(r.sets) == 0 && !q.Client.Granted {
 		return broker.WithoutRules(q)
 	}
-	for i := range r.sets {
-		if allow, _ := r.sets[i].decide(&q); !allow {
-			return false
+	by, _ := r.denies(&q)
+	return by == nil
+}
+
+// denies returns the rules that deny a request, or nil. rule is nil if none of them matched.
+func (r *rights) denies(q *broker.Access) (by *set, rule *Rule) {
+	says := saysNothing
+	if q.Client.Granted {
+		if says, rule = r.login(q); says == saysNo {
+			return &r.granted.set, rule
 		}
 	}
-	return true
+	for i := range r.sets {
+		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || says != saysYes) {
+			return &r.sets[i], rule
+		}
+	}
+	return nil, nil
 }
 
 // Authorize decides by these rules alone. It stores nothing in the client.

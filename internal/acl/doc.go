@@ -14,6 +14,8 @@
 // client's own values. Therefore [Authorizer.Authorize] checks every message without allocation.
 // [Authorizer.Explain] uses the same search.
 //
+// A [Grant] is a list of such rules that comes with a login.
+//
 // The package does not check passwords and does not disconnect clients. It has no goroutines. Its
 // only state that changes is what [Authorizer.Set] stores and the views in use.
 //

@@ -76,13 +76,10 @@ func (r *Rules) Explain(q broker.Access) Explanation {
 // client's listener. The listener may have none.
 func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 	r := a.rightsOf(q.Client)
-	allow = len(r.sets) > 0 || broker.WithoutRules(q)
 	for i := range r.sets {
-		e := r.sets[i].explain(&q)
-		allow = allow && e.Allow
-		why = append(why, e)
+		why = append(why, r.sets[i].explain(&q))
 	}
-	return allow, why
+	return a.Authorize(q), why
 }
 
 // Reason returns a short text that says why a client may not do something. It is "FILE:LINE: TEXT",
@@ -96,19 +93,15 @@ func (a *Authorizer) Reason(q broker.Access) string {
 // the file. Both are empty if no file denies the request.
 func (a *Authorizer) Denial(q broker.Access) (text, option, file string) {
 	r := a.rightsOf(q.Client)
-	for i := range r.sets {
-		allow, rule := r.sets[i].decide(&q)
-		if allow {
-			continue
-		}
-		m := &r.sets[i].rules.model
+	if by, rule := r.denies(&q); by != nil {
+		m := &by.rules.model
 		switch {
 		case rule != nil:
 			text = rule.String()
-		case len(r.sets) > 1:
-			text = m.Name + ": " + r.sets[i].reason(&q)
+		case len(r.sets) > 1 || r.granted != nil:
+			text = m.Name + ": " + by.reason(&q)
 		default:
-			text = r.sets[i].reason(&q)
+			text = by.reason(&q)
 		}
 		return text, m.Option, m.Name
 	}

@@ -127,7 +127,7 @@ func (a *Authenticator) use() *generation {
 // Authenticate accepts a client if a backend of the listener's chain accepts it, or if the client
 // needs no authentication. Its error is a *Refusal.
 func (a *Authenticator) Authenticate(ctx context.Context, c *broker.Client, password []byte) error {
-	c.Auth = nil
+	c.Auth, c.Granted = nil, false
 	g := a.use()
 	defer g.users.Done()
 	login := LoginOf(c)

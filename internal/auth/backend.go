@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -30,8 +31,9 @@ type Answer struct {
 	// Attributes are for broker.Client.Attributes. "groups" and "roles" are renamed to "group" and
 	// "role".
 	Attributes map[string][]string
-	Expires    time.Time // for broker.Client.Expires
-	Proof      any       // passed to Valid and Recheck of the same Backend
+	Expires    time.Time  // for broker.Client.Expires
+	Proof      any        // passed to Valid and Recheck of the same Backend
+	Grant      *acl.Grant // the rights that come with the login; may be nil
 }
 
 // Denied returns the answer Deny.
@@ -91,7 +93,11 @@ type Exchange interface {
 type proof struct {
 	backend string // the backend that accepted the client; empty if allow_anonymous did
 	value   any
+	grant   *acl.Grant
 }
+
+// Grant implements acl.Granter.
+func (p proof) Grant() *acl.Grant { return p.grant }
 
 // TransportName is the name of the chain link that accepts clients that the transport has
 // authenticated.

@@ -157,7 +157,7 @@ func (d *Decision) add(backend string, a Answer, err error) bool {
 		d.Code = mqtt.NotAuthorized
 		return true
 	}
-	d.Allowed, d.answer, d.proof = true, a, proof{backend, a.Proof}
+	d.Allowed, d.answer, d.proof = true, a, proof{backend, a.Proof, a.Grant}
 	return true
 }
 
@@ -176,7 +176,7 @@ func (d *Decision) settle(c *broker.Client) {
 	}
 	c.Attributes, c.Expires = usualNames(a.Attributes), a.Expires
 	if d.proof.backend != "" {
-		c.Auth, c.LoggedIn = d.proof, true
+		c.Auth, c.LoggedIn, c.Granted = d.proof, true, a.Grant != nil
 	}
 }
 

@@ -46,7 +46,7 @@ func (b Births) Intercept(from broker.Source, p *mqtt.Publish) error {
 			b.Denied(a)
 			return nil
 		}
-		m.ClientID, m.Username, m.Listener = c.ID, c.Username, c.Listener
+		m.ClientID, m.Username, m.Listener = c.ID, c.Username, c.StoredListener()
 	}
 	if b.Broker.HasRoom() {
 		_ = b.Broker.Publish(m) // the topic may be too long now, or a validation refuses the copy

@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/internal/auth"
 )
 
@@ -51,7 +52,7 @@ var DefaultFields = [][2]string{
 const DefaultConnections = 32
 
 // maxBody is the maximum length of an answer, in bytes.
-const maxBody = 64 << 10
+const maxBody = 256 << 10
 
 // Backend asks a web server.
 type Backend struct {
@@ -228,6 +229,7 @@ type reply struct {
 	Groups    []string        `json:"groups"`
 	Expires   json.Number     `json:"expire_at"` // seconds since 1970
 	Attrs     json.RawMessage `json:"client_attrs"`
+	ACL       json.RawMessage `json:"acl"`
 }
 
 func parse(body []byte) (auth.Answer, error) {
@@ -236,8 +238,8 @@ func parse(body []byte) (auth.Answer, error) {
 		return auth.Answer{}, fmt.Errorf("expected an answer of at most %d bytes", maxBody)
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
-		return auth.Answer{}, errors.New(
-			"expected a JSON object with result, is_superuser, groups, client_attrs and expire_at")
+		return auth.Answer{}, errors.New("expected a JSON object with result, is_superuser, " +
+			"groups, client_attrs, acl and expire_at")
 	}
 	switch r.Result {
 	case "deny":
@@ -261,6 +263,11 @@ func parse(body []byte) (auth.Answer, error) {
 	}
 	if r.Superuser {
 		a.Attributes["superuser"] = []string{"true"}
+	} else {
+		var err error
+		if a.Grant, err = acl.ParseGrant(r.ACL); err != nil {
+			return auth.Answer{}, err
+		}
 	}
 	if r.Expires != "" {
 		at, err := r.Expires.Int64()

@@ -1,6 +1,7 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -13,6 +14,7 @@ import (
 	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/internal/auth"
 )
 
@@ -97,12 +99,31 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	case err != nil:
 		return auth.Denied(reason(err)), nil
 	}
-	return b.judge(r.Client, claims), nil
+	a := b.judge(r.Client, claims)
+	if a.Grant, err = b.grant(claims); err != nil {
+		return auth.Denied("the token's " + err.Error()), nil
+	}
+	return a, nil
+}
+
+// grant returns the rights in a token, or nil if it has none.
+func (b *Backend) grant(claims gojwt.MapClaims) (*acl.Grant, error) {
+	rights := lookup(claims, cmp.Or(b.o.ACLClaim, "acl"))
+	if rights == nil || claims["is_superuser"] == true {
+		return nil, nil
+	}
+	text, err := json.Marshal(rights)
+	if err != nil {
+		return nil, err
+	}
+	return acl.ParseGrant(text)
 }
 
 // judge checks the claims of a token whose signature and times are valid.
 func (b *Backend) judge(c *broker.Client, claims gojwt.MapClaims) auth.Answer {
-	a := auth.Answer{Verdict: auth.Allow, Reason: "token", Proof: proof{b.material, claims}}
+	a := auth.Answer{
+		Verdict: auth.Allow, Reason: "token", Proof: proof{b.material, b.o.ACLClaim, claims},
+	}
 	name := c.Username
 	if claim := b.o.UsernameClaim; claim != "" {
 		var ok bool
@@ -157,6 +178,7 @@ var errCritical = errors.New("crit")
 // proof is what Valid needs to know about an accepted token. It does not contain the signature.
 type proof struct {
 	material [sha256.Size]byte
+	aclClaim string
 	claims   gojwt.MapClaims
 }
 
@@ -164,8 +186,8 @@ type proof struct {
 // must come from the same source, and the claims must still pass all checks.
 func (b *Backend) Valid(c *broker.Client, p any) bool {
 	was, ok := p.(proof)
-	return ok && was.material == b.material && b.validator.Validate(was.claims) == nil &&
-		b.judge(c, was.claims).Verdict == auth.Allow
+	return ok && was.material == b.material && was.aclClaim == b.o.ACLClaim &&
+		b.validator.Validate(was.claims) == nil && b.judge(c, was.claims).Verdict == auth.Allow
 }
 
 // isToken reports whether a text looks like a signed token (RFC 7515, 3.1): it has three parts, and

@@ -40,6 +40,8 @@ type Options struct {
 	// UsernameClaim is the claim that holds the user name. A client that sends a user name must
 	// send the same one. Empty means that tokens hold no user name.
 	UsernameClaim string
+	// ACLClaim is the claim that holds the rights of the client. Empty means acl.
+	ACLClaim string
 	// Checks are claims that must have a certain value. If a claim is an array, it must contain the
 	// value.
 	Checks []Check

@@ -89,7 +89,7 @@ func (x *listener) jwt() {
 		JWKS:   x.file("auth_jwt_jwks_file", a.JWKSFile),
 		Secret: x.secret("auth_jwt_secret_file", a.SecretFile), Algorithms: a.Algorithms,
 		Issuer: a.Issuer, Audience: a.Audience, Leeway: a.Leeway,
-		AllowNoExpiry: !a.RequireExpiry, UsernameClaim: a.UsernameClaim,
+		AllowNoExpiry: !a.RequireExpiry, UsernameClaim: a.UsernameClaim, ACLClaim: a.ACLClaim,
 		Attributes: map[string]string{},
 	}
 	for _, path := range a.KeyFiles {
