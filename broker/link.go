@@ -100,6 +100,9 @@ var (
 // services accept no more.
 const requestSize = 8
 
+// LinkListener is Client.Listener of a Link, and store.Message.Listener of what comes by it.
+const LinkListener = "bridge"
+
 // peer is the state of a connection to another broker.
 type peer struct {
 	Peer
@@ -129,7 +132,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 			return errors.Join(ErrMailboxClosed, nc.Close())
 		}
 	}
-	ln.set(ListenerOptions{Name: "bridge"})
+	ln.set(ListenerOptions{Name: LinkListener})
 	ln.peer = &peer{
 		Peer: o, link: l, gone: make(chan struct{}), keepAlive: make(chan uint16, 1), maxQoS: 2,
 	}

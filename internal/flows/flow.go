@@ -1,7 +1,6 @@
 package flows
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -10,14 +9,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // mailboxIDs is how the ids of all mailboxes begin, and the topics that flows use themselves.
@@ -32,7 +28,7 @@ type running struct {
 	definition     *Definition // nil: the flow is one of flow_file
 	problem        error       // why it cannot run; its messages wait meanwhile
 	// whose rights the flow has; nil: it may do everything
-	client  atomic.Pointer[broker.Client]
+	user    atomic.Pointer[user]
 	ended   chan struct{}
 	logins  sync.WaitGroup
 	runners []*runner
@@ -55,20 +51,6 @@ func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 		f.runners = append(f.runners, r)
 	}
 	return f
-}
-
-func (f *running) login() { f.client.Store(f.s.o.Client(mailboxIDs+f.name, f.definition.User)) }
-
-// stayLoggedIn follows the groups and roles of the user, which dynamic security may change.
-func (f *running) stayLoggedIn() {
-	for {
-		select {
-		case <-time.After(2 * time.Second):
-			f.login()
-		case <-f.ended:
-			return
-		}
-	}
 }
 
 func (f *running) start() {
@@ -118,58 +100,6 @@ func (f *running) end(after *running) {
 func (f *running) keeps(id string) bool {
 	return f != nil && (f.problem != nil || id == f.dead.id ||
 		slices.ContainsFunc(f.runners, func(r *runner) bool { return r.id == id }))
-}
-
-// may reports whether the user of the flow may do something with a message, or with a filter.
-func (f *running) may(action broker.Action, m *store.Message) bool {
-	c := f.client.Load()
-	return c == nil || f.s.o.Authorizer.Authorize(broker.Access{
-		Client: c, Action: action, Topic: []byte(m.Topic), QoS: m.QoS, Retain: m.Retain,
-		Size: len(m.Payload),
-	})
-}
-
-// mayRead reports whether the flow may get a message. It asks the rules of now.
-func (f *running) mayRead(m *store.Message) bool {
-	if isMadeUp(m) {
-		return false
-	}
-	return f.definition == nil || f.may(broker.ActionReceive, m) &&
-		slices.ContainsFunc(f.Statement.Topics(), func(filter string) bool {
-			return topic.Match(filter, m.Topic) &&
-				f.may(broker.ActionSubscribe, &store.Message{Topic: filter})
-		})
-}
-
-// isMadeUp reports whether a client has published what looks like an event or a letter.
-func isMadeUp(m *store.Message) bool { return m.ClientID != "" && isOwn(m.Topic) }
-
-// isOwn reports whether a topic is one of those that this package publishes to.
-func isOwn(name string) bool {
-	return strings.HasPrefix(name, mailboxIDs) || strings.HasPrefix(name, flow.EventTopics)
-}
-
-// checkRights returns the first right that the flow lacks, as far as no message is needed to tell.
-func (f *running) checkRights() error {
-	if f.definition == nil {
-		return nil
-	}
-	for _, filter := range f.Statement.Topics() {
-		if !f.may(broker.ActionSubscribe, &store.Message{Topic: filter}) {
-			return f.denied("subscribe", filter)
-		}
-	}
-	for _, texts := range f.Topics() {
-		if len(texts) == 1 && !f.may(broker.ActionPublish, &store.Message{Topic: texts[0]}) {
-			return f.denied("publish", texts[0])
-		}
-	}
-	return nil
-}
-
-func (f *running) denied(action, name string) error {
-	return fmt.Errorf("the user %s may not %s to %s",
-		cmp.Or(f.definition.User, "without a name"), action, name)
 }
 
 // tell returns an error as operators may see it: short, and without secrets. A target may repeat

@@ -40,8 +40,9 @@ type Options struct {
 	Reasons *reason.Finder
 	// Shared has the Document in a cluster; nil: the store has it.
 	Shared files.Shared
-	// Client returns a client of a user, as if it had logged in. Authorizer is asked about it.
-	Client     func(id, user string) *broker.Client
+	// Client returns a client of a user, as if it had logged in, and its mount point. Authorizer
+	// is asked about the client.
+	Client     func(id, user string) (c *broker.Client, mountPoint string)
 	Authorizer broker.Authorizer
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error

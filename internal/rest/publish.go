@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -47,6 +48,9 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		slog.Bool("retain", b.Retain))
 	if err := topic.ValidName(b.Topic); err != nil {
 		return nil, admin.Invalid("body.topic", err.Error())
+	}
+	if flows.IsEventOrLetter(b.Topic) {
+		return nil, admin.Invalid("body.topic", "only the broker publishes events and dead letters")
 	}
 	if b.ResponseTopic != "" {
 		if err := topic.ValidName(b.ResponseTopic); err != nil {
