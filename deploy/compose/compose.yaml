@@ -1,6 +1,6 @@
 # Three machines of a cluster, to see how it works. docs/cluster.md describes clusters.
 #
-#   head -c 32 /dev/urandom | base64 > secret && chmod 644 secret
+#   (umask 077 && head -c 32 /dev/urandom | base64 > secret) && sudo chown 1883 secret
 #   docker compose up -d
 #   docker compose exec unio1 unio cluster status -c /config/mosquitto.conf
 #

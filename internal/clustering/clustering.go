@@ -145,7 +145,9 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			"cluster_name",
 		)
 	}
-	return ready, nil
+	var err error
+	ready.Warnings, err = checkSecret(cfg)
+	return ready, err
 }
 
 // Open opens what the store and the broker need of the cluster. Both results are nil without one.

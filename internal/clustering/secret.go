@@ -20,6 +20,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/pki"
 )
 
@@ -70,6 +72,26 @@ func ReadSecrets(path string) (all []string, err error) {
 		return nil, fmt.Errorf("%s is empty, expected the secret of the cluster", path)
 	}
 	return all, nil
+}
+
+// checkSecret refuses a cluster_secret_file that is not there, and warns about a secret that every
+// user may read.
+func checkSecret(cfg *config.Config) ([]config.Warning, error) {
+	const option = "cluster_secret_file"
+	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
+	info, err := os.Stat(path)
+	switch {
+	case err != nil && cfg.Cluster.SecretFile != "":
+		return nil, config.Errors{}.Add(fmt.Errorf("%w: expected the file with the cluster's secret; "+
+			"correct the path, or copy the file from another node", err), at.File, at.Line, option)
+	case err == nil && auth.ReadableByAll(info):
+		return []config.Warning{{
+			File: at.File, Line: at.Line, Option: option,
+			Msg: "every user of this machine may read " + path + ", and so change everything in " +
+				"the cluster: chmod o-r " + path,
+		}}, nil
+	}
+	return nil, nil
 }
 
 // certificateLife is how long the certificate of a machine is valid. The machine makes a new one in

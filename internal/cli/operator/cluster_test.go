@@ -57,7 +57,8 @@ func TestAMachineJoinsAgain(t *testing.T) {
 		}
 		return errs
 	}
-	join(exit.OK, first)
+	shows(t, join(exit.Failure, "--token-file", filepath.Join(dir, "none")), "read the token")
+	join(exit.OK, "--token-file", clitest.File(t, "\ufeff"+first+"\r"))
 	shows(t, join(exit.Failure, second), "With --force")
 	join(exit.OK, second, "--force")
 	text, err := os.ReadFile(conf)

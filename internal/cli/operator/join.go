@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -121,21 +122,54 @@ func printToken(cmd *cobra.Command, i invitation) error {
 // joinCluster returns the command "unio cluster join".
 func (t *target) joinCluster() *cobra.Command {
 	m := &machine{t: t}
-	cmd := m.command("join TOKEN -c FILE [--start] [--force]", "Make this machine one of a cluster",
+	cmd := m.command("join [TOKEN | - | --token-file FILE] -c FILE [--start] [--force]",
+		"Make this machine one of a cluster",
 		`Join makes this machine one of a cluster. 'unio cluster init' on the first machine has printed
 the TOKEN. With --force it may have been in a cluster before: it joins as a new machine, and what it
-has stored is removed. Its broker must be stopped.`+aboutFile)
+has stored is removed. Its broker must be stopped.
+
+Other users can see a TOKEN on the command line. With - it is read from standard input.`+aboutFile)
 	cmd.Flags().BoolVar(&m.force, "force", false,
 		"remove the data of a machine that was in a cluster before")
-	cmd.Args = exit.Arguments("TOKEN")
+	file := cmd.Flags().String("token-file", "", "read the token from this `FILE`")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *file != "" {
+			return exit.Arguments()(cmd, args)
+		}
+		return exit.Arguments("TOKEN")(cmd, args)
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		i, err := invitationOf(args[0])
+		token, err := readToken(cmd.InOrStdin(), *file, args)
+		if err != nil {
+			return exit.Failed(fmt.Errorf("read the token: %w", err))
+		}
+		i, err := invitationOf(token)
 		if err != nil {
 			return err
 		}
 		return exit.Failed(m.setUp(cmd, i))
 	}
 	return cmd
+}
+
+// maxToken is how many bytes of a token are read.
+const maxToken = 64 << 10
+
+// readToken returns the token in a file, in standard input, or in the arguments.
+func readToken(in io.Reader, file string, args []string) (string, error) {
+	switch {
+	case file == "" && args[0] != "-":
+		return args[0], nil
+	case file != "" && file != "-":
+		f, err := os.Open(file)
+		if err != nil {
+			return "", err
+		}
+		defer f.Close()
+		in = f
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxToken))
+	return strings.TrimPrefix(string(text), "\ufeff"), err
 }
 
 // setUp writes the configuration and the secret, and starts the broker. If i has no seed, the

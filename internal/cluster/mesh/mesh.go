@@ -75,6 +75,7 @@ type Mesh struct {
 	stop  context.Context
 	end   context.CancelFunc
 	tasks sync.WaitGroup
+	door  *door
 
 	mu    sync.Mutex // guards the rest
 	peers map[uint64]*peer
@@ -119,7 +120,7 @@ const protocol = 1
 func New(o Options) *Mesh {
 	m := &Mesh{
 		o: o, peers: make(map[uint64]*peer), ups: make(map[uint64]*sync.Mutex),
-		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time),
+		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time), door: newDoor(),
 	}
 	m.stop, m.end = context.WithCancel(context.Background())
 	m.tasks.Go(m.accept)
@@ -350,13 +351,15 @@ func (m *Mesh) accept() {
 			}
 			continue
 		}
+		m.door.enter(m.stop, conn)
 		m.tasks.Go(func() { m.greet(conn) })
 	}
 }
 
 // greet finds out what a connection from another machine is for.
-func (m *Mesh) greet(conn net.Conn) {
-	defer m.hold(conn)()
+func (m *Mesh) greet(plain net.Conn) {
+	defer m.hold(plain)()
+	conn := plain
 	if m.o.TLS != nil {
 		conn = tls.Server(conn, m.o.TLS())
 	}
@@ -364,11 +367,13 @@ func (m *Mesh) greet(conn net.Conn) {
 	r := reader(conn)
 	h, err := m.hear(r)
 	if err != nil {
-		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-		m.complain(host, fmt.Errorf("refused: %w", err))
+		defer m.door.leave(plain)
+		m.complain(hostOf(conn), fmt.Errorf("refused: %w", err))
 		_ = m.say(conn, hello{Error: err.Error()})
 		return
 	}
+	m.door.leave(plain)
+	defer m.door.pass(plain)()
 	if err := m.say(conn, hello{}); err != nil {
 		return
 	}
