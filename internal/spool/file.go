@@ -32,6 +32,7 @@ func (f *file) Write(p []byte) (int, error) {
 			rest, f.written = rest[n:], f.written+int64(n)
 			if err == nil && isLog(f.name) {
 				f.extend()
+				err = f.s.lacks(f.name) // before anybody relies on the write
 			}
 			return err
 		},

@@ -249,6 +249,21 @@ func TestOtherErrorsAreFinalWithoutAPanic(t *testing.T) {
 }
 
 // An open log takes writes although it has no name any more.
+func TestNoWriteCountsAfterTheFolderIsRemoved(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := spooltest.New()
+		d := open(t, disk)
+		defer d.close()
+		if err := disk.RemoveAll("db"); err != nil {
+			t.Fatal(err)
+		}
+		if d.put(0, 1); d.fs.Wait() == nil || d.failed.Load() == nil {
+			t.Error("the write has succeeded")
+		}
+	})
+}
+
 func TestARemovedFolderIsNoticedWithoutWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

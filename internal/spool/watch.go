@@ -47,8 +47,16 @@ func (s *FS) measure() {
 	s.update()
 }
 
-// vanished returns an error if the log has no name any more. Writes to it would still succeed, and
-// nobody could read them after a restart.
+// lacks returns an error if an open file has lost its name. Writes to it still succeed, and nobody
+// could read them after a restart.
+func (s *FS) lacks(name string) error {
+	if _, err := s.FS.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// vanished is lacks for the newest log, which may be replaced meanwhile.
 func (s *FS) vanished() error {
 	s.mu.Lock()
 	name := s.newest
@@ -56,10 +64,10 @@ func (s *FS) vanished() error {
 	if name == "" {
 		return nil
 	}
-	_, err := s.FS.Stat(name)
+	err := s.lacks(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if name != s.newest || !errors.Is(err, fs.ErrNotExist) {
+	if name != s.newest {
 		return nil
 	}
 	return err
