@@ -302,6 +302,14 @@ func TestBackendTimeoutIsAnError(t *testing.T) {
 	})
 }
 
+func TestARefusalNamesItsCodeOnce(t *testing.T) {
+	t.Parallel()
+	d := &Decision{Said: []Said{{Backend: "f", Err: errNoTurn}}, Code: reasonOf(errNoTurn)}
+	if got := (&Refusal{d}).Error(); got != "f: "+errNoTurn.Error() {
+		t.Error(got)
+	}
+}
+
 // steps is an exchange of two steps that authenticates a user name.
 type steps struct {
 	*fake

@@ -76,7 +76,8 @@ func (r *Refusal) Error() string {
 	if len(said) > 1 && said[0].Backend == TransportName && said[0].Answer.Verdict == NotMine {
 		said = said[1:] // it has nothing to do with the refusal
 	}
-	return (&Decision{Said: said}).String() + ": " + r.Decision.Code.String()
+	code := ": " + r.Decision.Code.String() // the error of a backend may end with it
+	return strings.TrimSuffix((&Decision{Said: said}).String(), code) + code
 }
 
 // Unwrap returns the reason code for the client, in a broker.OptionError if an option refuses it.
