@@ -334,8 +334,9 @@ func (s *Server) Wait(ctx context.Context) error {
 	}
 }
 
-// fail makes Wait return err. Only the first error counts.
+// fail makes Wait return err, or Start if it waits for a cluster. Only the first error counts.
 func (s *Server) fail(err error) {
+	s.cluster.Abort(err)
 	select {
 	case s.failed <- err:
 	default:

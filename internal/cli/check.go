@@ -26,7 +26,9 @@ func check(cmd *cobra.Command, f *flags) error {
 	cfg.UsePorts(f.ports...)
 	warnings, err := inspect.Files(cfg, f.configFile)
 	mistakes = mistakes.Add(err, "", 0, "")
-	mistakes = mistakes.Add(clustering.CheckState(cfg), f.configFile, 0, "cluster_name")
+	older, err := clustering.CheckState(cfg)
+	warnings = append(warnings, older...)
+	mistakes = mistakes.Add(err, f.configFile, 0, "cluster_name")
 	upgrade, err := engine.CheckStore(cfg)
 	warnings = append(warnings, upgrade...)
 	if mistakes = mistakes.Add(err, "", 0, ""); len(mistakes) > 0 {

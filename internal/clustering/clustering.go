@@ -97,6 +97,9 @@ type Part struct {
 	stop context.Context
 	end  context.CancelFunc
 	wg   sync.WaitGroup
+
+	sound context.Context // ends with stop, or by Abort
+	abort context.CancelCauseFunc
 }
 
 // New returns the part. user uses the files that all machines share. failed is told when the
@@ -109,8 +112,12 @@ func New(
 	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
 	p.Files.NameOf = p.nameOf
 	p.stop, p.end = context.WithCancel(context.Background())
+	p.sound, p.abort = context.WithCancelCause(p.stop)
 	return p
 }
+
+// Abort says that the server has failed. Start then waits no longer, and returns err.
+func (p *Part) Abort(err error) { p.abort(err) }
 
 // Prepare implements part.Part.
 func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
@@ -315,12 +322,8 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 	id := &identity{Machine: number()}
 	seeds, founds := seedsOf(p.cfg, p.address)
 	if !founds {
-		if err := disk.CheckEmpty(p.cfg.StorePath()); err != nil {
-			return nil, fmt.Errorf(
-				"a machine that joins gets all data from the others, so it must "+
-					"have none itself. Move it away, or begin the cluster with this machine: %w",
-				err,
-			)
+		if err := checkEmpty(p.cfg); err != nil {
+			return nil, err
 		}
 	}
 	if !founds && len(seeds) == 0 {
@@ -378,10 +381,15 @@ func (p *Part) Recall(cfg *config.Config) {
 	}
 	// Open reports what is wrong here
 	id, _ := readIdentity(cfg.ClusterFolder())
+	p.Files.Recall(cfg, id == nil && !wouldFound(cfg))
+}
+
+// wouldFound reports whether a new machine begins a cluster if there is none.
+func wouldFound(cfg *config.Config) bool {
 	_, err := os.Stat(cfg.ClusterSecret())
 	_, address := places(cfg, !errors.Is(err, fs.ErrNotExist))
 	_, founds := seedsOf(cfg, address)
-	p.Files.Recall(cfg, id == nil && !founds)
+	return founds
 }
 
 // sameMachine reports whether a seed is the machine with an address. The seed may have only the
@@ -432,7 +440,8 @@ func (p *Part) Start() error {
 	p.wg.Go(p.loop)
 	p.node.Up(p.node.Node())
 	p.Files.Start(p.replica, p.id.Machine)
-	if err := p.replica.Start(p.store); err != nil {
+	err := p.replica.Start(p.store)
+	if err != nil {
 		return err
 	}
 	p.wg.Go(p.announce)
@@ -442,7 +451,7 @@ func (p *Part) Start() error {
 	}
 	select {
 	case <-p.node.Ready():
-		return p.agree()
+		err = p.agree()
 	case <-time.After(patience):
 		p.log.Warn(
 			fmt.Sprintf(
@@ -459,9 +468,12 @@ func (p *Part) Start() error {
 			case <-p.stop.Done():
 			}
 		})
-	case <-p.stop.Done():
+	case <-p.sound.Done():
 	}
-	return nil
+	if p.stop.Err() != nil {
+		return err
+	}
+	return cmp.Or(context.Cause(p.sound), err)
 }
 
 // Stalled returns why the machine cannot write for now, or nil. It may be called after Start.
@@ -478,7 +490,7 @@ func (p *Part) agree() error {
 	if p.Stalled() != nil {
 		patience = 0 // the machine can propose nothing
 	}
-	ctx, cancel := context.WithTimeout(p.stop, patience)
+	ctx, cancel := context.WithTimeout(p.sound, patience)
 	defer cancel()
 	return p.Files.Agree(ctx)
 }

@@ -263,7 +263,10 @@ func TestAMachineThatHasLostAFolderDoesNotStart(t *testing.T) {
 	m := newMachine(t, "", "")
 	m.start()
 	m.stop()
-	for _, dir := range []string{m.config().StorePath(), m.config().ClusterFolder() + "/logs"} {
+	folder := m.config().ClusterFolder()
+	for _, dir := range []string{
+		m.config().StorePath(), filepath.Join(folder, "logs"), filepath.Join(folder, "machine.json"),
+	} {
 		if err := os.Rename(dir, dir+".away"); err != nil {
 			t.Fatal(err)
 		}
@@ -271,7 +274,8 @@ func TestAMachineThatHasLostAFolderDoesNotStart(t *testing.T) {
 		if err == nil {
 			err = s.Start()
 		}
-		for _, err := range []error{err, clustering.CheckState(m.config())} {
+		_, checked := clustering.CheckState(m.config())
+		for _, err := range []error{err, checked} {
 			if err == nil || !strings.Contains(err.Error(), dir+" is missing") {
 				t.Errorf("got %v", err)
 			}

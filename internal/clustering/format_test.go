@@ -35,12 +35,13 @@ func TestTheCheckOfANodeFindsALaterIdentity(t *testing.T) {
 	cfg := config.Default()
 	cfg.Cluster.Name, cfg.PersistenceLocation = "c", t.TempDir()
 	path := filepath.Join(cfg.ClusterFolder(), identityFile)
-	err := errors.Join(CheckState(cfg), os.MkdirAll(cfg.ClusterFolder(), 0o700),
+	_, err := CheckState(cfg)
+	err = errors.Join(err, os.MkdirAll(cfg.ClusterFolder(), 0o700),
 		os.WriteFile(path, []byte(`{"version":2}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := CheckState(cfg); !errors.Is(err, format.ErrNewer) {
+	if _, err := CheckState(cfg); !errors.Is(err, format.ErrNewer) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -6,18 +6,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/store/disk"
 )
 
-// identity is what a machine keeps about itself: who it is, and which cluster it belongs to. If the
-// file is lost, the machine is a new one.
+// identity is what a machine keeps about itself: who it is, and which cluster it belongs to.
 type identity struct {
 	Machine uint64 `json:"machine,string"`
 	Cluster string `json:"cluster"` // a random number that its first machine has chosen
@@ -73,12 +71,15 @@ func readState(cfg *config.Config) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
-		names, err := os.ReadDir(dir)
-		isData := func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "MANIFEST-") }
-		if id != nil && id.Started && (err == nil || errors.Is(err, fs.ErrNotExist)) &&
-			!slices.ContainsFunc(names, isData) {
-			return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
+	if id == nil && replica.Used(logsFolder(cfg)) {
+		return nil, fmt.Errorf("%s is missing, but the logs show that this machine is in a cluster: "+
+			"restore the file, or %s", filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
+	}
+	if id != nil && id.Started {
+		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
+			if is, err := disk.Exists(dir); !is && err == nil { // opening it reports the error
+				return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
+			}
 		}
 	}
 	return id, documents.CheckRecords(cfg)
@@ -96,18 +97,41 @@ func (p *Part) noteStart() {
 	}
 }
 
+// checkEmpty returns an error if a machine without an identity cannot join, because it has data.
+func checkEmpty(cfg *config.Config) error {
+	if err := disk.CheckEmpty(cfg.StorePath()); err != nil {
+		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have no data: "+
+			"%w. Move the data away, or begin the cluster with this machine. If it was in the cluster "+
+			"before, %s", filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
+	}
+	return nil
+}
+
 // CheckState returns the error with which a start would refuse what this node keeps about itself.
 // It says nothing about files that the caller may not read.
-func CheckState(cfg *config.Config) error {
+func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
-		return nil
+		return nil, nil
 	}
-	_, err := readState(cfg)
+	id, err := readState(cfg)
 	if err == nil {
 		err = replica.Check(logsFolder(cfg))
 	}
-	if errors.Is(err, fs.ErrPermission) {
-		return nil
+	var warning string
+	switch {
+	case err != nil:
+	case id != nil:
+		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.Machine)
+	case !wouldFound(cfg):
+		if found := checkEmpty(cfg); errors.Is(found, disk.ErrNotEmpty) {
+			err = found
+		}
 	}
-	return err
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	if at := cfg.Origin("cluster_name", -1); warning != "" {
+		warnings = []config.Warning{{File: at.File, Line: at.Line, Option: "cluster_name", Msg: warning}}
+	}
+	return warnings, err
 }

@@ -79,12 +79,12 @@ func (s *Store) backup(fn func(folder string) error) (err error) {
 		return s.behind()
 	}
 	if err := s.db.Checkpoint(folder, pebble.WithFlushedWAL()); err != nil {
-		return fmt.Errorf("no backup was made: %w", cmp.Or(s.findDamage(), err))
+		return fmt.Errorf("no backup was made: %w", s.noteDamage(cmp.Or(s.findDamage(), err)))
 	}
 	if s.spool.Behind() { // the files that were copied may lack their ends
 		return s.behind()
 	}
-	if err := s.checkCopy(folder); err != nil {
+	if err := s.noteDamage(s.checkCopy(folder)); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
 	if err := s.complete(folder, absent); err != nil {

@@ -158,6 +158,7 @@ type Store struct {
 	full    atomic.Bool
 	free    atomic.Uint64 // bytes on the volume, at the last look
 	failure atomic.Pointer[error]
+	damaged atomic.Pointer[error] // see Damaged
 }
 
 var _ store.Store = (*Store)(nil)

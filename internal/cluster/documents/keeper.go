@@ -244,6 +244,9 @@ func (k *Keeper) Agree(ctx context.Context) error {
 		return nil
 	}
 	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return nil
+		}
 		k.log.Warn("cluster: too few machines are there. Until more come, users, rules and bans are " +
 			"those that this machine had before, and cannot be changed.")
 		return nil

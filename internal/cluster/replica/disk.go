@@ -42,23 +42,6 @@ func (r *Replica) openDisk() (err error) {
 const IfLost = "run 'unio cluster remove' for this machine on another one, and then 'unio " +
 	"cluster join --force' here; if there is no other one, 'unio db salvage' copies what is left"
 
-// checkStore returns an error if the store lacks entries that the log of a group has dropped. The
-// machine would take its old shards for current ones.
-func (r *Replica) checkStore(g *group) error {
-	first, _ := g.log.FirstIndex()
-	applied := uint64(0)
-	for _, shard := range g.shards() {
-		applied = max(applied, r.store.Applied(shard))
-	}
-	// A new log begins after entry 1. A recovery goes on alone with what it has.
-	recovered := applied > 0 && len(g.log.conf.GetConfState().GetVoters()) == 1
-	if max(applied, 1)+1 >= first || recovered {
-		return nil
-	}
-	return fmt.Errorf("the store is older than the logs: it has entry %d, and they begin "+
-		"with %d; %s", applied, first, IfLost)
-}
-
 // receive gives a message to Raft. Raft panics if the leader knows that this machine had more
 // entries than it has now.
 func (r *Replica) receive(g *group, m *raftpb.Message) {

@@ -56,7 +56,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return nil, err
 	}
-	if err := r.checkStore(g); err != nil {
+	if err := g.log.checkStore(g.stored(r.store.Applied)); err != nil {
 		return nil, err
 	}
 	return g, r.catchUp(g)

@@ -232,10 +232,12 @@ func TestAStoreThatIsOlderThanTheLogsIsRefused(t *testing.T) {
 	t.Parallel()
 	for applied, refused := range map[uint64]bool{0: true, 49: true, 50: false} {
 		m := unstarted(t, applied, nil)
-		err := m.r.Start(m.s)
-		if (err != nil) != refused ||
-			refused && !strings.Contains(err.Error(), "older than the logs") {
-			t.Errorf("entry %d: %v", applied, err)
+		_, compared := Compare(m.logs(), filepath.Join(m.dir, "store"), 1)
+		for _, err := range []error{compared, m.r.Start(m.s)} {
+			if (err != nil) != refused ||
+				refused && !strings.Contains(err.Error(), "older than the logs") {
+				t.Errorf("entry %d: %v", applied, err)
+			}
 		}
 	}
 }

@@ -1,0 +1,60 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/store"
+)
+
+// Damaged returns the damage that the last backup has found in the files of the store, or nil. The
+// store still works, but Open would refuse these files.
+func (s *Store) Damaged() error {
+	if err := s.damaged.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// noteDamage keeps the result of a check of all files for Damaged, and returns it.
+func (s *Store) noteDamage(err error) error {
+	switch {
+	case err == nil:
+		s.damaged.Store(nil)
+	case errors.Is(err, ErrDamaged):
+		if s.damaged.Swap(&err) == nil {
+			s.log.Error(fmt.Sprintf("store: %s: no backup was made: %v", s.dir, err))
+		}
+	}
+	return err
+}
+
+// Exists reports whether a folder has a Pebble database, such as a store.
+func Exists(dir string) (bool, error) {
+	is, err := isStore(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return is, err
+}
+
+// AppliedIn returns what Store.Applied would return for each shard of the store in a folder. A
+// process may have the store open.
+func AppliedIn(dir string) (applied [store.Shards]uint64, err error) {
+	db, l, err := openToRead(vfs.Default, dir)
+	if err != nil {
+		return applied, err
+	}
+	if l.old() {
+		err = ErrOldFormat
+	}
+	for shard := 0; shard < store.Shards && err == nil; shard++ {
+		var st shardState
+		st, err = readState(db, byte(shard))
+		applied[shard] = st.index
+	}
+	return applied, errors.Join(err, db.Close())
+}
