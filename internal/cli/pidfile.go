@@ -1,10 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"log/slog"
 	"os"
+	"sync"
+	"syscall"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/files"
@@ -13,9 +19,13 @@ import (
 // pidFile is the file with the process id, nil if there is none. It stays open until the process
 // ends, because the broker's user may not be allowed to open it again.
 type pidFile struct {
-	f       *os.File
-	regular bool // false for a device, for example
-	written bool // it has the id of this process
+	path    string
+	f       *os.File // nil: there was no room to create it
+	regular bool     // false for a device, for example
+	written bool     // it has the id of this process
+
+	stop     chan struct{} // closed by remove
+	retrying sync.WaitGroup
 }
 
 // openPID opens the file for the process id. It leaves the content as it is: the file may be that
@@ -25,34 +35,69 @@ func openPID(path string, user *account.Account) (*pidFile, error) {
 	if path == "" {
 		return nil, nil
 	}
-	const mode = 0o644 // other users may start and stop the broker, so they may read the file
-	f, err := files.Edit(path, mode)
-	if err != nil {
-		return nil, fmt.Errorf("pid_file: %w", err)
-	}
-	p := &pidFile{f: f}
-	info, err := f.Stat()
-	if err == nil {
-		p.regular = info.Mode().IsRegular()
-		if p.regular && info.Size() == 0 && user != nil {
-			err = f.Chown(user.UID, user.GID)
-		}
-	}
-	if err != nil {
+	p := &pidFile{path: path, stop: make(chan struct{})}
+	if err := p.open(user); err != nil && !noSpace(err) {
 		p.remove()
 		return nil, fmt.Errorf("pid_file: %w", err)
 	}
 	return p, nil
 }
 
-// write replaces the content of the file by the id of this process.
-func (p *pidFile) write() error {
+func (p *pidFile) open(user *account.Account) (err error) {
+	const mode = 0o644 // other users may start and stop the broker, so they may read the file
+	if p.f, err = files.Edit(p.path, mode); err != nil {
+		return err
+	}
+	info, err := p.f.Stat()
+	if err != nil {
+		return err
+	}
+	if p.regular = info.Mode().IsRegular(); p.regular && info.Size() == 0 && user != nil {
+		return p.f.Chown(user.UID, user.GID)
+	}
+	return nil
+}
+
+func noSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// write replaces the content of the file by the id of this process. On a full disk it warns, and
+// tries again each second until remove.
+func (p *pidFile) write(log *slog.Logger) error {
 	if p == nil {
 		return nil
 	}
-	var err error
-	if p.regular {
-		err = p.f.Truncate(0)
+	err := p.try()
+	if !noSpace(err) {
+		return err
+	}
+	log.Warn(files.Explain(err).Error() + ". The file is written when there is room.")
+	p.retrying.Go(func() {
+		for noSpace(err) {
+			select {
+			case <-time.After(time.Second):
+				err = p.try()
+			case <-p.stop:
+				return
+			}
+		}
+		if err != nil {
+			log.Error(files.Explain(err).Error())
+			return
+		}
+		log.Info("pid_file: " + p.path + " is written.")
+	})
+	return nil
+}
+
+func (p *pidFile) try() (err error) {
+	if p.f == nil {
+		err = p.open(nil) // the process has its user by now
+	}
+	if err == nil && p.regular {
+		_, err = p.f.Seek(0, io.SeekStart)
+		err = cmp.Or(err, p.f.Truncate(0))
 	}
 	if err == nil {
 		_, err = fmt.Fprintln(p.f, os.Getpid())
@@ -68,6 +113,10 @@ func (p *pidFile) write() error {
 // file.
 func (p *pidFile) remove() {
 	if p == nil {
+		return
+	}
+	close(p.stop)
+	if p.retrying.Wait(); p.f == nil {
 		return
 	}
 	defer p.f.Close()

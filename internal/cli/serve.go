@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/quota"
 )
 
 // process is a running broker.
@@ -117,17 +118,42 @@ func (p *process) start() error {
 		return report(p.log.Logger, exit.Failure, err)
 	}
 	if p.pid, err = openPID(p.cfg.PIDFile, user); err == nil {
+		err = p.checkDescriptors()
+	}
+	if err == nil {
 		err = p.become(user)
 	}
 	if err == nil {
 		err = p.server.Start()
 	}
 	if err == nil { // an earlier error must not change the file of a broker that runs
-		err = p.pid.write()
+		err = p.pid.write(p.log.Logger)
 	}
 	if err != nil {
 		return errors.Join(report(p.log.Logger, exit.Failure, err),
 			p.server.Shutdown(context.Background()))
+	}
+	return nil
+}
+
+// checkDescriptors returns an error if the limit of open files leaves no room for clients, and logs
+// how many fit if these are few. The listeners are open, and the store is not.
+func (p *process) checkDescriptors() error {
+	const few = 1000
+	databases := 0
+	if p.cfg.Cluster.Name != "" {
+		databases = 2
+	} else if p.cfg.Persistence {
+		databases = 1
+	}
+	limit := quota.OpenFiles()
+	switch n := limit.Connections(databases); {
+	case n <= databases*limit.Tables():
+		return fmt.Errorf("the limit of %d open files leaves no room for clients; expected 1024 "+
+			"or more. %s", limit, quota.RaiseLimit)
+	case n < few:
+		p.log.Info(fmt.Sprintf("The limit of %d open files leaves room for about %d connections.",
+			limit, n))
 	}
 	return nil
 }

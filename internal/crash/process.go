@@ -47,7 +47,7 @@ func (p *process) boot() (err error) {
 	}
 	conf := fmt.Sprintf("listener %d 127.0.0.1\nallow_anonymous true\npersistence_location %s/\n"+
 		"max_queued_messages 0\nuser root\nlog_type error\nlog_type warning\nlog_type information\n"+
-		"log_type notice\n%s", p.port, p.data(), p.lines)
+		"log_type notice\nadmin_listener off\n%s", p.port, p.data(), p.lines)
 	if p.o.sync != "off" {
 		conf += "persistence true\npersistence_sync " + p.o.sync + "\n"
 	}

@@ -50,7 +50,19 @@ var shortages = []struct {
 func newCramped(o options, dir string) *cramped {
 	c := &cramped{process: process{o: o, dir: dir, quiet: true, files: fileLimit}}
 	c.lines = "connection_messages false\nadmin_listener 0 " + filepath.Join(dir, "admin") + "\n"
+	c.lines += "pid_file " + c.pidFile() + "\n"
 	return c
+}
+
+func (c *cramped) pidFile() string { return filepath.Join(c.data(), "pid") }
+
+// hasPID returns an error unless the pid_file names the broker.
+func (c *cramped) hasPID() error {
+	text, err := os.ReadFile(c.pidFile())
+	if err == nil && string(text) != fmt.Sprintln(c.life.Cmd.Process.Pid) {
+		err = fmt.Errorf("the pid_file has %q", text)
+	}
+	return err
 }
 
 // mountAll gives each broker of a run a volume for its data.
@@ -92,6 +104,9 @@ func (c *cramped) crash(w *world) error {
 	}
 	if err == nil {
 		err = next.happen(c, w)
+	}
+	if err == nil {
+		err = testenv.Poll(patience, c.hasPID)
 	}
 	if w.shut(); err == nil {
 		if w.open(c.address(), c.address()); !w.serves() {

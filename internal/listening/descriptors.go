@@ -52,7 +52,7 @@ func (l *sparingListener) warn(err error) {
 	l.warned = time.Now()
 	hint := ""
 	if quota.Exhausted(err) {
-		hint = " Raise the limit with LimitNOFILE in the systemd unit, or with ulimit -n."
+		hint = " " + quota.RaiseLimit
 	}
 	l.log.Error(fmt.Sprintf("New connections at %s are not accepted: %v.%s", l.Addr(), err, hint))
 }

@@ -3,6 +3,7 @@ package quota
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"syscall"
 )
 
@@ -37,11 +38,26 @@ func Spare() error {
 	d := OpenFiles()
 	fd, err := lowestFree()
 	if Exhausted(err) || err == nil && !d.ForClients(fd) {
-		return fmt.Errorf("%w (the limit is %d, and %d are reserved for the store, the log and "+
-			"operators)", syscall.EMFILE, d, d.Reserved())
+		return fmt.Errorf("%w (of the limit of %d, %d are reserved, and clients share the rest "+
+			"with the broker's own files)", syscall.EMFILE, d, d.Reserved())
 	}
 	return nil
 }
+
+// Connections returns about how many clients fit beside the descriptors that are open, and those
+// that the event loops and so many Pebble databases will open. Each open table takes one more.
+func (d Descriptors) Connections(databases int) int {
+	const perDatabase, perLoop, mostCounted = 10, 2, 4096
+	shared := int(d) - d.Reserved()
+	own := countOpen(min(shared, mostCounted)) + perDatabase*databases
+	if runtime.GOOS == "linux" {
+		own += perLoop * runtime.GOMAXPROCS(0)
+	}
+	return max(shared-own-1, 0) // Spare needs one
+}
+
+// RaiseLimit is the remedy for too few descriptors.
+const RaiseLimit = "Raise the limit with LimitNOFILE in the systemd unit, or with ulimit -n."
 
 // Exhausted reports whether an error means that the process or the system has no descriptor left.
 func Exhausted(err error) bool {

@@ -6,3 +6,5 @@ package quota
 func OpenFiles() Descriptors { return unlimited }
 
 func lowestFree() (uintptr, error) { return 0, nil }
+
+func countOpen(int) int { return 0 }

@@ -23,3 +23,14 @@ func lowestFree() (uintptr, error) {
 	}
 	return uintptr(fd), syscall.Close(fd)
 }
+
+// countOpen returns how many of the descriptors below a number are open.
+func countOpen(below int) (n int) {
+	var info syscall.Stat_t
+	for fd := range below {
+		if syscall.Fstat(fd, &info) == nil {
+			n++
+		}
+	}
+	return n
+}
