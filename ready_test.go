@@ -2,6 +2,9 @@ package unio
 
 import (
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
 	"github.com/uniomq/unio/store/memory"
 )
 
@@ -53,6 +57,31 @@ func TestAServerWithoutRoomIsNotReady(t *testing.T) {
 		err := s.ready()
 		return err != nil && strings.Contains(err.Error(), "memory_limit")
 	})
+}
+
+func TestAServerIsNotReadyWhileBackupsFindDamage(t *testing.T) {
+	cfg := servertest.Configure(t, "persistence true", "persistence_location "+t.TempDir())
+	s, err := New(cfg, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run(t, s)
+	path := filepath.Join(cfg.StorePath(), "MANIFEST-000001")
+	manifest, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, damaged := range []bool{true, false} {
+		manifest[20] ^= 1
+		if err := os.WriteFile(path, manifest, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range []error{s.engine.Backup(io.Discard), s.ready(), s.sources().Damaged()} {
+			if errors.Is(err, disk.ErrDamaged) != damaged {
+				t.Errorf("damaged is %v, and the error %v", damaged, err)
+			}
+		}
+	}
 }
 
 func TestTheCheckOfFilesRefusesATinyMemoryLimit(t *testing.T) {

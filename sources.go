@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/dynsec"
 	"github.com/uniomq/unio/internal/logs"
+	"github.com/uniomq/unio/internal/quota"
 	"github.com/uniomq/unio/internal/rest"
 )
 
@@ -20,7 +21,7 @@ func (s *Server) sources() rest.Sources {
 	return rest.Sources{
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Machines: s.machines, Flows: s.flows,
-		Recent: s.sys.Recent, Ready: s.ready,
+		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
 		Version:   func() string { return s.Version },
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
@@ -92,11 +93,25 @@ func (s *Server) ready() error {
 	case s.broker.Draining():
 		return errors.New("the broker is drained, so that it can be stopped")
 	}
+	return s.fault()
+}
+
+// fault returns why a server that has started cannot do all its work, or nil.
+func (s *Server) fault() error {
+	if !s.running.Load() {
+		return nil
+	}
+	if err := s.engine.Damaged(); err != nil {
+		return err
+	}
 	if err := cmp.Or(s.broker.Stalled(), s.cluster.Stalled()); err != nil {
 		return fmt.Errorf("nothing can be written, so all that must be stored is refused: %w", err)
 	}
 	if s.broker.Stats().StoreFull {
 		return errors.New("the disk is full, so messages that must be stored are refused")
+	}
+	if err := quota.Spare(); err != nil {
+		return fmt.Errorf("new clients are refused: %w", err)
 	}
 	return s.memory.Short()
 }

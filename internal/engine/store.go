@@ -66,6 +66,14 @@ func (e *Engine) StopWaiting() {
 	}
 }
 
+// Damaged returns the damage that a backup has found in the store, or nil.
+func (e *Engine) Damaged() error {
+	if e.store == nil {
+		return nil
+	}
+	return e.store.Damaged()
+}
+
 // StoreStats returns the numbers of the store, and false if the engine keeps nothing.
 func (e *Engine) StoreStats() (disk.Stats, bool) {
 	if e.store == nil {

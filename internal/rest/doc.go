@@ -78,6 +78,10 @@ type Sources struct {
 
 	// Ready returns why the broker does not serve clients now, or nil.
 	Ready func() error
+	// Fault is the error of Ready, unless the broker only starts, stops or is drained.
+	Fault func() error
+	// Damaged returns the damage that a backup has found in the store, or nil.
+	Damaged func() error
 }
 
 // Operations are all operations. They are a part of the server, because some of them do work that

@@ -24,6 +24,7 @@ type Description struct {
 	System  string    `json:"system"`
 	CPUs    int       `json:"cpus"`
 	PID     int       `json:"pid"`
+	Problem string    `json:"problem,omitempty" doc:"why it cannot do all its work, such as a full disk"`
 }
 
 // Node is one machine with the broker. A broker that is alone has one.
@@ -166,10 +167,14 @@ func (s *Sources) Describe() Description {
 	if err != nil {
 		name = "localhost"
 	}
-	return Description{
-		name, s.Version(), started.UTC(), runtime.GOOS + "/" + runtime.GOARCH,
-		runtime.GOMAXPROCS(0), os.Getpid(),
+	d := Description{
+		Name: name, Version: s.Version(), Started: started.UTC(),
+		System: runtime.GOOS + "/" + runtime.GOARCH, CPUs: runtime.GOMAXPROCS(0), PID: os.Getpid(),
 	}
+	if err := s.Fault(); err != nil {
+		d.Problem = err.Error()
+	}
+	return d
 }
 
 // started is when the process has started.

@@ -75,12 +75,15 @@ var kinds = [...]string{
 	"refused",
 }
 
-// endings returns what ends soon: certificates, and the room on the disk.
+// endings returns what ends soon: certificates, the room on the disk, and a damaged store.
 func (o *Operations) endings() (all []Finding) {
 	if o.Broker.Stats().StoreFull {
 		all = append(all, Finding{
 			Kind: "store", Text: "the disk is full: messages that must be stored are refused",
 		})
+	}
+	if err := o.Damaged(); err != nil {
+		all = append(all, Finding{Kind: "store", Text: err.Error()})
 	}
 	o.CertificateEnds(func(listener string, end time.Time) {
 		if left := time.Until(end); left < certificateEnd {

@@ -55,19 +55,19 @@ func (t *target) clusterStatus() *cobra.Command {
 		Short: "Show the machines of the cluster",
 		Long: `Status shows each machine: how many clients are connected to it, which part of the stored
 sessions it serves, and which part of the data is on its disk. The exit status is 1 if a machine
-is lost.`,
+is lost, or is not ready because of a problem such as a full disk.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
 			all, err := nodes(cmd, c)
 			if err != nil {
 				return err
 			}
-			lost := false
+			bad := false
 			for i := range all {
-				lost = lost || all[i].State == "lost"
+				bad = bad || all[i].State == "lost" || all[i].Problem != ""
 			}
 			err = t.showNodes(cmd, all)
-			if err == nil && lost {
+			if err == nil && bad {
 				err = exit.Reported(exit.Failure)
 			}
 			return err
@@ -85,7 +85,10 @@ func (t *target) showNodes(cmd *cobra.Command, all []rest.Node) error {
 	for i := range all {
 		n := &all[i]
 		state := cell{text: n.State}
-		if n.State != "running" {
+		if n.State == "running" && n.Problem != "" {
+			state.text = "impaired"
+		}
+		if state.text != "running" {
 			state.style = trouble
 		}
 		list.add(text(n.ID), text(n.Name), text(n.Address), state, number(fmt.Sprint(n.Clients)),
@@ -94,6 +97,11 @@ func (t *target) showNodes(cmd *cobra.Command, all []rest.Node) error {
 	}
 	s := on(cmd.OutOrStdout())
 	list.write(s)
+	for i := range all {
+		if n := &all[i]; n.Problem != "" {
+			s.WriteString(printable(n.Name+": "+n.Problem) + "\n")
+		}
+	}
 	_, err := s.WriteTo(cmd.OutOrStdout())
 	return err
 }

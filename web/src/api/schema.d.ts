@@ -2102,6 +2102,8 @@ export interface components {
             name: string;
             /** Format: int64 */
             pid: number;
+            /** @description why it cannot do all its work, such as a full disk */
+            problem?: string;
             /**
              * Format: int64
              * @description percentage of the stored sessions that it serves

@@ -70,7 +70,10 @@ export function Machines() {
                     {m.name}{m.here && items.length > 1 && <span className="muted"> (this one)</span>}
                     {m.address && <div className="mono muted">{m.address}</div>}
                   </td>
-                  <td><State kind={kinds[m.state]}>{m.state}</State></td>
+                  <td>
+                    <State kind={m.problem ? 'bad' : kinds[m.state]}>{m.problem && m.state === 'running' ? 'impaired' : m.state}</State>
+                    {m.problem && <div className="muted break">{m.problem}</div>}
+                  </td>
                   <td><Link to="/clients" search={items.length > 1 ? { node: m.name } : {}}>{exact(m.clients)}</Link></td>
                   <td>{m.sessions} %</td>
                   <td>{m.copies} %</td>
