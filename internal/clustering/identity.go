@@ -72,8 +72,9 @@ func readState(cfg *config.Config) (*identity, error) {
 		return nil, err
 	}
 	if id == nil && replica.Used(logsFolder(cfg)) {
-		return nil, fmt.Errorf("%s is missing, but the logs show that this machine is in a cluster: "+
-			"restore the file, or %s", filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
+		return nil, fmt.Errorf("%s is missing, but the logs show that this machine is in a "+
+			"cluster: restore the file, or %s",
+			filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
 	}
 	if id != nil && id.Started {
 		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
@@ -100,9 +101,10 @@ func (p *Part) noteStart() {
 // checkEmpty returns an error if a machine without an identity cannot join, because it has data.
 func checkEmpty(cfg *config.Config) error {
 	if err := disk.CheckEmpty(cfg.StorePath()); err != nil {
-		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have no data: "+
-			"%w. Move the data away, or begin the cluster with this machine. If it was in the cluster "+
-			"before, %s", filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
+		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have "+
+			"no data: %w. Move the data away, or begin the cluster with this machine. If it was "+
+			"in the cluster before, %s",
+			filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
 	}
 	return nil
 }
@@ -131,7 +133,9 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 		return nil, nil
 	}
 	if at := cfg.Origin("cluster_name", -1); warning != "" {
-		warnings = []config.Warning{{File: at.File, Line: at.Line, Option: "cluster_name", Msg: warning}}
+		warnings = []config.Warning{{
+			File: at.File, Line: at.Line, Option: "cluster_name", Msg: warning,
+		}}
 	}
 	return warnings, err
 }

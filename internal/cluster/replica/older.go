@@ -85,9 +85,9 @@ func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 			return "", fmt.Errorf("%s: group %d: %w", logs, n, err)
 		}
 		if last, _ := l.LastIndex(); last < stored && l.has(id) {
-			warning = fmt.Sprintf("%s: group %d: the logs are older than the store: they end with "+
-				"entry %d, and it has %d. If they are an older copy, the machine stops when it meets "+
-				"the others; then %s", logs, n, last, stored, IfLost)
+			warning = fmt.Sprintf("%s: group %d: the logs are older than the store: they end "+
+				"with entry %d, and it has %d. If they are an older copy, the machine stops when "+
+				"it meets the others; then %s", logs, n, last, stored, IfLost)
 		}
 	}
 	return warning, nil
