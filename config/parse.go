@@ -2,11 +2,14 @@ package config
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+
+	"github.com/uniomq/unio/internal/files"
 )
 
 // maxLine is the longest line that is accepted, in bytes.
@@ -67,6 +70,7 @@ type parser struct {
 	brokerPlugins []*plugin          // the plugins that apply to the whole broker
 
 	seen   map[string]bool // names of the options that the file already had
+	size   int64           // of the files that were read, in bytes
 	errors Errors
 }
 
@@ -146,13 +150,7 @@ func (p *parser) setDefault(o *Option, s *section) {
 
 // readFile reads the file at path.
 func (p *parser) readFile(path string) {
-	f, err := os.Open(path)
-	if err == nil {
-		defer f.Close()
-		if info, statErr := f.Stat(); statErr == nil && info.IsDir() {
-			err = errors.New("it is a directory")
-		}
-	}
+	text, err := p.load(path)
 	if err != nil {
 		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 			err = pathErr.Err
@@ -161,7 +159,22 @@ func (p *parser) readFile(path string) {
 			&Error{File: path, Msg: "expected a file to read: " + err.Error()})
 		return
 	}
-	p.read(path, f)
+	p.size += int64(len(text))
+	p.read(path, bytes.NewReader(text))
+}
+
+// load returns the text of a file. All files together have a limit. The main one may be a pipe,
+// such as /dev/stdin.
+func (p *parser) load(path string) ([]byte, error) {
+	if info, err := os.Stat(path); p.nested || err != nil || info.IsDir() {
+		return files.Read(path, files.MaxText-p.size)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return files.ReadOpen(f, files.MaxText)
 }
 
 // read reads the lines of a file.
@@ -169,7 +182,7 @@ func (p *parser) read(name string, r io.Reader) {
 	p.file, p.line, p.cur, p.bridge = name, 0, nil, nil
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLine)
-	for lines.Scan() {
+	for lines.Scan() && !p.errors.Full(name, p.line+1) {
 		p.line++
 		line := lines.Text()
 		if p.line == 1 {

@@ -81,6 +81,19 @@ func (e Errors) Add(err error, file string, line int, option string) Errors {
 	return e
 }
 
+// Full reports whether there are so many mistakes that the rest of a file is not worth reading.
+// It then adds a last mistake that says so, for the line at which reading stops.
+func (e *Errors) Full(file string, line int) bool {
+	const most, stop = 100, "there are too many mistakes; the rest is not checked"
+	if len(*e) < most {
+		return false
+	}
+	if (*e)[len(*e)-1].Msg != stop {
+		*e = append(*e, &Error{File: file, Line: line, Msg: stop})
+	}
+	return true
+}
+
 // Sort sorts the mistakes of each file by line. The order of the files does not change.
 func (e Errors) Sort() {
 	first := map[string]int{}

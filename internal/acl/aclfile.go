@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -57,7 +57,7 @@ func (f *File) Compile() *Rules {
 // Load reads an ACL file. Its error is a mistake.Errors with all mistakes of the file. A file that
 // cannot be read is an error, too. It never counts as a file without rules.
 func Load(path string) (*File, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, mistake.Errors{{File: path, Msg: "the ACL file cannot be read: " + err.Error()}}
 	}
@@ -87,7 +87,9 @@ func Parse(path string, text []byte) (*File, error) {
 	}}
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	for line := range strings.Lines(string(text)) {
-		p.line++
+		if p.line++; p.mistakes.Full(path, p.line) {
+			break
+		}
 		line = strings.TrimRight(line, blanks)
 		if strings.HasPrefix(line, "#") { // only in the first column
 			continue

@@ -3,11 +3,11 @@ package acl
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // A RulesFile is a parsed rules file. It does not change.
@@ -27,7 +27,7 @@ func (f *RulesFile) Warnings() []mistake.Warning { return f.warnings }
 // with all mistakes of the file. A file that cannot be read is an error, too. It never counts as a
 // file without rules.
 func LoadRules(path string) (*RulesFile, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, mistake.Errors{
 			{File: path, Msg: "the rules file cannot be read: " + err.Error()},
@@ -84,7 +84,9 @@ func ParseRules(path string, text []byte) (*RulesFile, error) {
 	}
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	for line := range strings.Lines(string(text)) {
-		p.line++
+		if p.line++; p.mistakes.Full(path, p.line) {
+			break
+		}
 		p.text = strings.TrimSpace(line)
 		words, err := splitWords(strings.TrimRight(line, "\r\n"))
 		if err != nil {

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"net"
 	"net/url"
 	"os"
@@ -14,10 +13,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
 	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/files"
 )
-
-// maxFile is the longest file with a secret or with certificates, in bytes.
-const maxFile = 1 << 20
 
 // Provider is the identity provider of the configuration.
 type Provider struct {
@@ -121,15 +118,9 @@ func (c *configured) file(option, path string) []byte {
 	if path == "" {
 		return nil
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		c.wrong(option, err)
-		return nil
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && (len(text) == 0 || len(text) > maxFile) {
-		err = fmt.Errorf("expected a file of 1 to %d bytes", maxFile)
+	text, err := files.Read(path, files.MaxSecret)
+	if err == nil && len(text) == 0 {
+		err = fmt.Errorf("expected a file of 1 to %d bytes", files.MaxSecret)
 	}
 	if err != nil {
 		c.wrong(option, err)

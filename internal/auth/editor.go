@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -30,7 +29,7 @@ func NewEditor(path string) *Editor { return &Editor{path: path} }
 
 // OpenEditor returns an Editor for an existing file.
 func OpenEditor(path string) (*Editor, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, err
 	}

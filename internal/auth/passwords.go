@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // Passwords are the users of a password file. They do not change, so any number of goroutines may
@@ -24,7 +25,7 @@ type Passwords struct {
 // LoadPasswords reads a password file. Its error is a mistake.Errors with all mistakes of the file.
 // A file that cannot be read is an error, too. It never counts as an empty password file.
 func LoadPasswords(path string) (*Passwords, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		msg := "the password file cannot be read: " + err.Error()
 		if errors.Is(err, fs.ErrNotExist) {
@@ -85,7 +86,9 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	n := 0
 	for line := range strings.Lines(string(text)) {
-		n++
+		if n++; mistakes.Full(path, n) {
+			break
+		}
 		user, rest, kind := splitLine(line)
 		switch kind {
 		case lineIgnored:

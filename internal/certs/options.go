@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/uniomq/unio/internal/files"
 )
 
 // Options say where the certificates are and what clients must show. The words in brackets are the
@@ -59,7 +61,7 @@ func (o *Options) now() time.Time {
 const (
 	// MaxFile is the size in bytes of the largest file that is read. Revocation lists are the large
 	// ones.
-	MaxFile = 64 << 20
+	MaxFile = files.MaxText
 	// MaxFolderFiles is the largest number of files in CAPath.
 	MaxFolderFiles = 10_000
 )

@@ -9,11 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"github.com/uniomq/unio/internal/files"
 )
 
 // reader reads files and computes a digest of their content. With it, a reload can see whether a
@@ -46,20 +47,10 @@ func (r *reader) read(option, file string) ([]byte, error) {
 }
 
 func readFile(file string) ([]byte, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, withoutPath(err)
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, errors.New("it is a folder; want a file")
-	}
-	content, err := io.ReadAll(io.LimitReader(f, MaxFile+1))
+	content, err := files.Read(file, MaxFile)
 	switch {
 	case err != nil:
 		return nil, withoutPath(err)
-	case len(content) > MaxFile:
-		return nil, fmt.Errorf("it is larger than %d bytes", MaxFile)
 	case len(bytes.TrimSpace(content)) == 0:
 		return nil, errors.New("it is empty")
 	}

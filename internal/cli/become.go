@@ -111,12 +111,9 @@ func (p *process) warnOf(paths map[string]bool, consequence string) {
 		if path == "" {
 			continue
 		}
-		f, err := os.Open(path)
-		if err != nil {
+		if err := files.Check(path, files.MaxUsers); err != nil {
 			p.log.Warn(err.Error() + consequence)
-			continue
 		}
-		_ = f.Close() // nothing was written
 	}
 }
 

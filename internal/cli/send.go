@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // sending is one call of "unio signal".
@@ -111,7 +112,7 @@ func configuredPID(configFile string) (int, error) {
 	if cfg.PIDFile == "" {
 		return 0, fmt.Errorf("%s has no pid_file; name the broker by -p PID", configFile)
 	}
-	text, err := os.ReadFile(cfg.PIDFile)
+	text, err := files.Read(cfg.PIDFile, files.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("the broker of %s does not run: there is no pid_file %s",
 			configFile, cfg.PIDFile)

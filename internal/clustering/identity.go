@@ -33,7 +33,7 @@ const identityVersion format.Version = 1
 // readIdentity returns the identity of this machine, or nil if it belongs to no cluster yet.
 func readIdentity(folder string) (*identity, error) {
 	path := filepath.Join(folder, identityFile)
-	data, err := os.ReadFile(path)
+	data, err := files.Read(path, files.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/pki"
 )
 
@@ -48,7 +49,7 @@ func WriteSecret(path, secret string) error {
 // ReadSecrets reads the secrets of a cluster, one a line. There is more than one only while the
 // secret is being replaced: the last one is new. If there is no file, there are none.
 func ReadSecrets(path string) (all []string, err error) {
-	data, err := os.ReadFile(path)
+	data, err := files.Read(path, files.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"sync"
 	"sync/atomic"
 
@@ -91,7 +90,7 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 	data, shared := o.Shared.Read(o.Path)
 	var err error
 	if !shared {
-		data, err = os.ReadFile(o.Path)
+		data, err = files.Read(o.Path, files.MaxUsers)
 	}
 	if errors.Is(err, fs.ErrNotExist) && !o.MustExist {
 		data, err = s.create()
@@ -169,7 +168,7 @@ func (s *Security) Reread() (*Reread, []mistake.Warning, error) {
 	if s.isShared() { // the cluster says when the file has changed
 		return &Reread{security: s}, nil, nil
 	}
-	data, err := os.ReadFile(s.options.Path)
+	data, err := files.Read(s.options.Path, files.MaxUsers)
 	if err != nil {
 		s.requests.Unlock()
 		return nil, nil, mistake.Errors{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // PasswordVariable is the environment variable with the administrator's first password.
@@ -100,7 +101,7 @@ func Offline(path string, payload []byte) ([]byte, error) {
 // firstPassword returns the administrator's password. made is true if it is a new random password.
 func (o *Options) firstPassword() (password string, made bool, err error) {
 	if path := o.PasswordInitFile; path != "" {
-		data, err := os.ReadFile(path)
+		data, err := files.Read(path, files.MaxSecret)
 		if err != nil {
 			return "", false, fmt.Errorf("the first password: %w", err)
 		}

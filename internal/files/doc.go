@@ -15,5 +15,7 @@
 // no other process can interfere. On other systems, a file may be replaced between the check and
 // the change.
 //
+// [Read] reads a whole file up to a limit, and never waits for a pipe or a device.
+//
 // [Shared] are files that all machines of a cluster have in the same version.
 package files

@@ -19,7 +19,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -137,7 +136,7 @@ func load(name string) (*source, error) {
 	if name == "" {
 		return &source{File: new(flowfile.File)}, nil
 	}
-	text, err := os.ReadFile(name)
+	text, err := files.Read(name, files.MaxText)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +146,7 @@ func load(name string) (*source, error) {
 	}
 	slices.Sort(f.Uses)
 	for _, name := range f.Uses {
-		more, _ := os.ReadFile(name) // a connector has read it
+		more, _ := files.Read(name, files.MaxText) // a connector has read it
 		text = append(text, more...)
 	}
 	return &source{f, sha256.Sum256(text)}, nil

@@ -15,7 +15,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/textproto"
@@ -81,9 +80,6 @@ func (s *Spans) Prepare(cfg *config.Config) (part.Prepared, error) {
 	}}, nil
 }
 
-// maxHeader is the largest size in bytes of a file with headers.
-const maxHeader = 64 << 10
-
 // readHeader reads a file with lines of the form NAME: VALUE.
 func readHeader(path string) (http.Header, error) {
 	f, err := files.Open(path)
@@ -91,7 +87,7 @@ func readHeader(path string) (http.Header, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxHeader))
+	text, err := files.ReadOpen(f, files.MaxSecret)
 	if err != nil {
 		return nil, err
 	}

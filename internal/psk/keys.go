@@ -4,10 +4,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // Keys are the identities and keys of a psk_file. They never change, and any number of goroutines
@@ -20,7 +20,7 @@ type Keys struct {
 // key in hexadecimal. Empty lines and lines that begin with # are ignored. The error is a
 // [mistake.Errors] with all mistakes in the file. It contains identities, but never keys.
 func LoadKeys(path string) (*Keys, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, mistake.Errors{{File: path, Msg: "the psk_file cannot be read: " + err.Error()}}
 	}
@@ -34,7 +34,9 @@ func ParseKeys(path string, text []byte) (*Keys, error) {
 	var mistakes mistake.Errors
 	n := 0
 	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
-		n++
+		if n++; mistakes.Full(path, n) {
+			break
+		}
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

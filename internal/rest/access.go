@@ -2,13 +2,12 @@ package rest
 
 import (
 	"context"
-	"io"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // RulesFile is a file with access rules.
@@ -78,14 +77,10 @@ func (s *Sources) files(option string) (all []string) {
 }
 
 func (s *Sources) readRules(file string) (string, error) {
-	if text, shared := s.Cluster.Files.Read(file); shared {
-		return string(text[:min(len(text), maxRules)]), nil
+	text, shared := s.Cluster.Files.Read(file)
+	var err error
+	if !shared {
+		text, err = files.Read(file, files.MaxUsers)
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxRules))
-	return string(text), err
+	return string(text[:min(len(text), maxRules)]), err
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -76,7 +75,7 @@ func read(path string) (c content, err error) {
 	if path == "" {
 		return c, fs.ErrNotExist
 	}
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxText)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return c, fs.ErrNotExist // a folder that is wrong is reported when something is written
 	}

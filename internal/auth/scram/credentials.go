@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // The iterations of PBKDF2, which the client computes. RFC 7677, 4 requires at least 4096.
@@ -143,7 +143,7 @@ type File struct {
 
 // Load reads a credentials file. Its error is a mistake.Errors with all mistakes of the file.
 func Load(path string) (*File, error) {
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, mistake.Errors{
 			{File: path, Msg: "the file of credentials cannot be read: " + err.Error()},
@@ -157,7 +157,9 @@ func parse(path, text string) (*File, error) {
 	var mistakes mistake.Errors
 	n := 0
 	for line := range strings.Lines(text) {
-		n++
+		if n++; mistakes.Full(path, n) {
+			break
+		}
 		line = strings.TrimSpace(line)
 		wrong := func(format string, args ...any) {
 			mistakes = append(mistakes,

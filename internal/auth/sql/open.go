@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/ncruces/go-sqlite3/driver"
+
+	"github.com/uniomq/unio/internal/files"
 )
 
 // Connections are closed after these times. The backend then finds a database that has a new
@@ -44,6 +47,11 @@ func open(text, password string) (db *sql.DB, numbered bool, err error) {
 	}
 	switch u.Scheme {
 	case "postgres", "postgresql":
+		for _, path := range Files(text) { // pgx reads them whole
+			if err := files.Check(path, files.MaxText); errors.Is(err, files.ErrRefused) {
+				return nil, false, err
+			}
+		}
 		cfg, err := pgx.ParseConfig(text)
 		if err != nil {
 			return nil, false, fmt.Errorf("expected a URL for PostgreSQL: %w", err)
@@ -57,6 +65,26 @@ func open(text, password string) (db *sql.DB, numbered bool, err error) {
 		return db, false, err
 	}
 	return nil, false, errURL
+}
+
+// parameter finds the names of the parameters of a URL. For pgx, as for libpq, # is not special.
+var parameter = regexp.MustCompile(`[?&]([^?&=]*)=`)
+
+// Files returns the files that the parameters of a URL for PostgreSQL name.
+func Files(text string) (paths []string) {
+	const maxPath = 3 * 4096 // with each byte escaped
+	decode := func(s string) string {
+		s, _ = url.PathUnescape(strings.Trim(s, " ")) // pgx refuses what this refuses
+		return s
+	}
+	for _, at := range parameter.FindAllStringSubmatchIndex(text, -1) {
+		switch decode(text[at[2]:at[3]]) {
+		case "passfile", "servicefile", "sslcert", "sslkey", "sslrootcert":
+			value, _, _ := strings.Cut(text[at[1]:min(at[1]+maxPath, len(text))], "&")
+			paths = append(paths, decode(value))
+		}
+	}
+	return paths
 }
 
 func openMySQL(u *url.URL, password string) (*sql.DB, error) {

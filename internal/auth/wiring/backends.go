@@ -18,10 +18,8 @@ import (
 	"github.com/uniomq/unio/internal/auth/ldap"
 	"github.com/uniomq/unio/internal/auth/redis"
 	"github.com/uniomq/unio/internal/auth/sql"
+	"github.com/uniomq/unio/internal/files"
 )
-
-// maxFile is the maximum length of a file that an option names, in bytes.
-const maxFile = 1 << 20
 
 // file returns the content of the file that an option names. It returns nil if no file is named,
 // and after a mistake.
@@ -29,13 +27,13 @@ func (x *listener) file(option, path string) []byte {
 	if path == "" {
 		return nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxSecret)
 	switch {
 	case err != nil:
 		x.wrong(option, err)
-	case len(text) == 0 || len(text) > maxFile:
-		x.wrong(option,
-			fmt.Errorf("expected a file of 1 to %d bytes, and %s has %d", maxFile, path, len(text)))
+	case len(text) == 0:
+		x.wrong(option, fmt.Errorf("expected a file of 1 to %d bytes, and %s has 0",
+			files.MaxSecret, path))
 	default:
 		return text
 	}

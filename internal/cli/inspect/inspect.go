@@ -176,11 +176,7 @@ func unreadable(path string, user *account.Account) string {
 	if path == "" {
 		return ""
 	}
-	f, err := os.Open(path)
-	if err == nil {
-		_ = f.Close() // nothing was written
-		return ""
-	}
+	err := files.Check(path, files.MaxUsers)
 	if !errors.Is(err, fs.ErrPermission) {
 		return ""
 	}

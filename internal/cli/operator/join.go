@@ -235,7 +235,7 @@ func (m *machine) writeConfig(i invitation) error {
 	if i.Seed != "" {
 		lines += fmt.Sprintf("cluster_seed %s\n", i.Seed)
 	}
-	text, err := os.ReadFile(m.file)
+	text, err := files.Read(m.file, files.MaxText)
 	if errors.Is(err, fs.ErrNotExist) {
 		trial, err := m.trial()
 		if err != nil {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
@@ -71,7 +70,7 @@ func (k *Keeper) before(e *entry) []byte {
 	text, has := e.text, e.has
 	k.mu.Unlock()
 	if !has && e.Path != "" {
-		text, _ = os.ReadFile(e.Path) // without a file it is empty
+		text, _ = files.Read(e.Path, files.MaxUsers) // without a file it is empty
 	}
 	return text
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -34,7 +33,7 @@ func (k *Keeper) match(e *entry, asked bool) {
 		}
 		return
 	}
-	own, err := os.ReadFile(e.Path)
+	own, err := files.Read(e.Path, files.MaxUsers)
 	// An empty file that nobody has shared yet was made so that the broker may write it.
 	missing := errors.Is(err, fs.ErrNotExist) || err == nil && len(own) == 0 && e.Version == 0
 	if err != nil && !missing {

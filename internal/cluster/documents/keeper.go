@@ -129,7 +129,7 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool) {
 	records, _ := readRecords(k.folder) // see CheckRecords
 	for _, f := range all {
 		e := &entry{File: f, record: records[f.Name]}
-		text, err := os.ReadFile(filepath.Join(k.folder, f.Name))
+		text, err := files.Read(filepath.Join(k.folder, f.Name), files.MaxUsers)
 		if e.text, e.has = text, err == nil; err != nil && joins {
 			if _, missing := os.Stat(f.Path); errors.Is(missing, fs.ErrNotExist) {
 				e.text, e.has = f.empty()
@@ -329,7 +329,7 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 		if !shared {
 			continue // who uses the file has read it
 		}
-		own, err := os.ReadFile(f.Path)
+		own, err := files.Read(f.Path, files.MaxUsers)
 		if err != nil {
 			continue // the document is in force, and Settle will say what is wrong
 		}

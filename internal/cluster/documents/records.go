@@ -43,7 +43,7 @@ const recordsVersion format.Version = 1
 
 func readRecords(folder string) (all map[string]record, err error) {
 	path := filepath.Join(folder, recordsFile)
-	text, err := os.ReadFile(path)
+	text, err := files.Read(path, files.MaxText)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -1,6 +1,7 @@
 package flowfile
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/sink"
 )
@@ -118,6 +120,11 @@ func (t *table) Uses(key, path string) bool {
 		t.Wrong(key, sink.NoFiles)
 		return false
 	}
+	// A library may read the file later. One that is missing may be there by then.
+	if err := files.Check(path, files.MaxText); errors.Is(err, files.ErrRefused) {
+		t.Wrong(key, "%v", err)
+		return false
+	}
 	t.r.file.Uses = append(t.r.file.Uses, path)
 	return true
 }
@@ -127,8 +134,10 @@ func (t *table) Secret(key string) (secret string) {
 	if t.r.reach.Confined {
 		secret = t.Text(key)
 	} else if path, name := t.Text(key+"_file"), t.Text(key+"_env"); path != "" {
-		t.Uses(key+"_file", path)
-		text, err := os.ReadFile(path)
+		if !t.Uses(key+"_file", path) {
+			return ""
+		}
+		text, err := files.Read(path, files.MaxSecret)
 		if err != nil {
 			t.Wrong(key+"_file", "%v", err)
 		}

@@ -3,11 +3,11 @@ package flowfile
 import (
 	"cmp"
 	"errors"
-	"os"
 	"slices"
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/schema"
 	"github.com/uniomq/unio/topic"
@@ -65,7 +65,7 @@ func (r *reader) schema(id string, options toml.Primitive) {
 	var err error
 	if path != "" && t.Uses("file", path) {
 		var data []byte
-		data, err = os.ReadFile(path)
+		data, err = files.Read(path, files.MaxText)
 		text = string(data)
 	}
 	s, wrong := schema.Parse(kind, text, message)

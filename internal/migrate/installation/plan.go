@@ -6,7 +6,6 @@ package installation
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -131,7 +130,7 @@ func read(path string) (text []byte, mode fs.FileMode, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	text, err = io.ReadAll(f)
+	text, err = files.ReadOpen(f, files.MaxUsers)
 	return text, info.Mode(), err
 }
 
