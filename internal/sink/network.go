@@ -32,34 +32,63 @@ var errForbidden = errors.New("flows do not connect to this address")
 
 // check is called with the address to which the name of a host has led.
 func (r Reach) check(host string, ip netip.Addr) error {
+	var own []net.Addr
+	if r.Confined {
+		var err error
+		if own, err = net.InterfaceAddrs(); err != nil {
+			return fmt.Errorf("the addresses of this machine: %w", err)
+		}
+	}
+	return r.judge(host, ip, own)
+}
+
+// judge is check for a machine whose interfaces have the addresses own.
+func (r Reach) judge(host string, ip netip.Addr, own []net.Addr) error {
 	ip = ip.Unmap().WithZone("")
 	if translated.Contains(ip) {
 		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
 	}
-	if !ip.IsGlobalUnicast() && !ip.IsLoopback() || metadata[ip] {
+	has := func(network netip.Prefix) bool { return network.Contains(ip) }
+	if !ip.IsGlobalUnicast() && !ip.IsLoopback() || slices.ContainsFunc(metadata, has) {
 		return fmt.Errorf("%s: %w", ip, errForbidden)
 	}
 	allows := func(h string) bool {
 		network, _ := netip.ParsePrefix(h) // otherwise it contains nothing
-		return strings.EqualFold(h, host) || h == ip.String() || network.Contains(ip)
+		return strings.EqualFold(h, host) || h == ip.String() || has(network)
 	}
-	inner := ip.IsLoopback() || ip.IsPrivate() || carrier.Contains(ip)
+	is := func(a net.Addr) bool {
+		n, ok := a.(*net.IPNet)
+		return ok && n.IP.Equal(ip.AsSlice())
+	}
+	inner := ip.IsLoopback() || ip.IsPrivate() || slices.ContainsFunc(local, has) ||
+		slices.ContainsFunc(own, is)
 	if r.Confined && inner && !slices.ContainsFunc(r.Hosts, allows) {
 		return fmt.Errorf("%s: %w, unless flow_allow_hosts has it", ip, errForbidden)
 	}
 	return nil
 }
 
-var (
-	translated = netip.MustParsePrefix("64:ff9b::/96") // IPv4 by way of NAT64
-	carrier    = netip.MustParsePrefix("100.64.0.0/10")
-)
+var translated = netip.MustParsePrefix("64:ff9b::/96") // IPv4 by way of NAT64
 
-// metadata are the addresses where clouds describe their machines, besides 169.254.169.254.
-var metadata = map[netip.Addr]bool{
-	netip.MustParseAddr("168.63.129.16"):   true, // Azure
-	netip.MustParseAddr("100.100.100.200"): true, // Alibaba
-	netip.MustParseAddr("fd00:ec2::254"):   true, // AWS
+// local are networks that count as private, besides those of RFC 1918 and RFC 4193.
+var local = []netip.Prefix{
+	netip.MustParsePrefix("100.64.0.0/10"),  // behind the NAT of a carrier
+	netip.MustParsePrefix("64:ff9b:1::/48"), // the NAT64 of a site
+	netip.MustParsePrefix("fec0::/10"),      // site-local
+}
+
+// metadata are where clouds describe their machines and hand out their credentials, besides
+// link-local addresses such as 169.254.169.254.
+var metadata = []netip.Prefix{
+	netip.MustParsePrefix("100.100.100.200/32"),     // Alibaba
+	netip.MustParsePrefix("168.63.129.16/32"),       // Azure
+	netip.MustParsePrefix("192.0.0.192/32"),         // Oracle Compute Classic
+	netip.MustParsePrefix("fd00:42::42/128"),        // Scaleway
+	netip.MustParsePrefix("fd00:a9fe:a9fe::1/128"),  // Akamai
+	netip.MustParsePrefix("fd00:c1::a9fe:a9fe/128"), // Oracle
+	netip.MustParsePrefix("fd00:ec2::23/128"),       // AWS: EKS Pod Identity
+	netip.MustParsePrefix("fd00:ec2::254/128"),      // AWS
+	netip.MustParsePrefix("fd20:ce::254/128"),       // Google
 }
 
 // DialTimeout is how long a connection and its handshake may take.
