@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -38,6 +39,59 @@ func (o *TLS) Config(t Table) *tls.Config {
 	}
 	return config
 }
+
+// HasFiles reports whether the options name a file. Then the connector must not work without TLS.
+func (o *TLS) HasFiles() bool { return o.CAFile+o.CertFile+o.KeyFile != "" }
+
+// CheckScheme reports a URL whose scheme says that the files would not be used. secure is the
+// scheme with TLS.
+func (o *TLS) CheckScheme(t Table, u *url.URL, secure string) {
+	if o.HasFiles() && u.Scheme != secure {
+		t.Wrong("url", "expected %s://, or no ca_file, cert_file and key_file: "+
+			"%s:// is not encrypted", secure, u.Scheme)
+	}
+}
+
+// For returns the configuration of TLS for a server, or nil for none. TLS is used if on says so, if
+// the options name a file, or if a parameter of the URL asks for it.
+func (o *TLS) For(t Table, u *url.URL, on bool) *tls.Config {
+	verify, encrypt := on || o.HasFiles(), false
+	for name, values := range u.Query() {
+		if !aboutTLS.MatchString(name) {
+			continue
+		}
+		mode := strings.ToLower(name + "=" + values[0])
+		switch {
+		case len(values) == 1 && withoutTLS.MatchString(mode):
+		case len(values) == 1 && unverifiedTLS.MatchString(mode):
+			encrypt = true
+		case len(values) == 1 && verifiedTLS.MatchString(mode):
+			verify = true
+		default:
+			t.Wrong("url", "expected tls=true, tls=skip-verify or tls=false, not %s=%s",
+				name, values[0])
+		}
+	}
+	if !verify && !encrypt {
+		return nil
+	}
+	config := o.Config(t)
+	if config != nil {
+		config.ServerName = u.Hostname()
+		config.InsecureSkipVerify = config.InsecureSkipVerify || !verify
+	}
+	return config
+}
+
+// The parameters by which the URLs of common drivers ask for TLS.
+const tlsParameter = `^(tls|ssl|usessl|ssl[-_]?mode)=`
+
+var (
+	aboutTLS      = regexp.MustCompile(`(?i)tls|ssl`)
+	withoutTLS    = regexp.MustCompile(tlsParameter + `(false|0|disabled?)$`)
+	unverifiedTLS = regexp.MustCompile(tlsParameter + `(skip-verify|required?)$`)
+	verifiedTLS   = regexp.MustCompile(tlsParameter + `(true|1|verify[-_](ca|full|identity))$`)
+)
 
 // Client is the HTTP client of a connector. It follows no redirect, because that could lead
 // anywhere, with the password.

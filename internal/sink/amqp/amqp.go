@@ -57,6 +57,7 @@ func New(t sink.Table) sink.Connector {
 	if u.RawQuery != "" { // it could name files
 		t.Wrong("url", "expected no query in the URL")
 	}
+	o.CheckScheme(t, u, "amqps")
 	password := t.Secret("password")
 	c := &connector{url: o.URL, dialer: sink.NewDialer(t), config: amqp.Config{
 		Heartbeat: 10 * time.Second, Locale: "en_US",

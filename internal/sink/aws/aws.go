@@ -55,6 +55,8 @@ func Kind(service string) sink.Kind {
 		}
 		if u, err := url.Parse(c.url); err != nil || u.Scheme != "http" && u.Scheme != "https" {
 			t.Wrong("url", "expected https://HOST[:PORT] or http://HOST[:PORT]")
+		} else {
+			o.CheckScheme(t, u, "https")
 		}
 		return c
 	}

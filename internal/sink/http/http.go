@@ -57,6 +57,7 @@ func New(t sink.Table) sink.Connector {
 		t.Wrong("url", "expected http://HOST[:PORT]/PATH or https://HOST[:PORT]/PATH")
 		return nil
 	}
+	o.CheckScheme(t, c.url, "https")
 	if c.url.User != nil {
 		t.Wrong("url", "expected no password in the URL: use username and password_file")
 	}

@@ -49,7 +49,7 @@ func New(t sink.Table) sink.Connector {
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
 	}
 	dial := sink.NewDialer(t)
-	if o.Encrypted {
+	if o.Encrypted || o.HasFiles() {
 		dial = dial.WithTLS(o.Config(t))
 	}
 	opts = append(opts, kgo.Dialer(dial))

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/url"
 	"strings"
 	"sync"
 
@@ -56,7 +57,9 @@ func New(t sink.Table) sink.Connector {
 	if o.CredentialsFile != "" && t.Uses("credentials_file", o.CredentialsFile) {
 		c.options = append(c.options, nats.UserCredentials(o.CredentialsFile))
 	}
-	if config := o.Config(t); config != nil && strings.HasPrefix(o.URL, "tls://") {
+	_, query, _ := strings.Cut(o.URL, "?") // the URL may be a list, so the library names the host
+	secure := strings.HasPrefix(o.URL, "tls://")
+	if config := o.For(t, &url.URL{RawQuery: query}, secure); config != nil {
 		c.options = append(c.options, nats.Secure(config))
 	}
 	return c

@@ -61,8 +61,8 @@ func New(t sink.Table) sink.Connector {
 			t.Wrong("url", "expected the number of a database, not %q", database)
 		}
 	}
-	if u.Scheme == "rediss" {
-		c.reach = c.reach.WithTLS(o.Config(t))
+	if config := o.For(t, u, u.Scheme == "rediss"); config != nil {
+		c.reach = c.reach.WithTLS(config)
 	}
 	c.pool = &redigo.Pool{
 		MaxActive: maxConnections, MaxIdle: maxConnections, IdleTimeout: maxIdle, Wait: true,

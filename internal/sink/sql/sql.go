@@ -12,7 +12,6 @@ import (
 	"errors"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -20,8 +19,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
-	"github.com/ncruces/go-sqlite3"
-	"github.com/ncruces/go-sqlite3/driver"
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/value"
@@ -67,23 +64,13 @@ func New(t sink.Table) sink.Connector {
 		if _, given := u.User.Password(); given {
 			t.Wrong("url", "expected no password in the URL: use password_file")
 		}
-		if t.Reach().Confined && !onlyMode.MatchString(u.RawQuery) { // others may name files
-			t.Wrong("url", "expected no parameter but sslmode")
-			return nil
-		}
-		var config *tls.Config
-		if o.Encrypted {
-			if config = o.Config(t); config != nil {
-				config.ServerName = u.Hostname()
-			}
-		}
 		password := t.Secret("password")
 		switch u.Scheme {
 		case "postgres", "postgresql":
 			c.postgres = true
-			c.db = openPostgres(t, o.URL, password, config)
+			c.db = openPostgres(t, &o, password)
 		case "mysql", "mariadb":
-			c.db = openMySQL(t, u, password, config)
+			c.db = openMySQL(t, u, password, o.For(t, u, o.Encrypted))
 		default:
 			t.Wrong("url", "expected postgres://, mysql:// or sqlite:, not %s://", u.Scheme)
 		}
@@ -98,12 +85,19 @@ func New(t sink.Table) sink.Connector {
 	return c
 }
 
-var onlyMode = regexp.MustCompile(`^(sslmode=[a-z-]+)?$`)
+// withoutFiles are the settings of PostgreSQL that a confined connector may have.
+var withoutFiles = []string{"host", "port", "user", "database", "sslmode"}
 
-func openPostgres(t sink.Table, text, password string, config *tls.Config) *sql.DB {
-	cfg, err := pgx.ParseConfig(text)
+func openPostgres(t sink.Table, o *options, password string) *sql.DB {
+	var parse pgx.ParseConfigOptions
+	expected := "expected a URL for PostgreSQL"
+	if t.Reach().Confined { // the driver decides, because it reads a URL otherwise than net/url
+		parse.ConnStringAllowedKeys = withoutFiles
+		expected += ", with no parameter but sslmode"
+	}
+	cfg, err := pgx.ParseConfigWithOptions(o.URL, parse)
 	if err != nil {
-		t.Wrong("url", "expected a URL for PostgreSQL")
+		t.Wrong("url", "%s", expected)
 		return nil
 	}
 	if t.Reach().Confined {
@@ -112,8 +106,16 @@ func openPostgres(t sink.Table, text, password string, config *tls.Config) *sql.
 	if password != "" {
 		cfg.Password = password
 	}
-	if config != nil {
-		cfg.TLSConfig, cfg.Fallbacks = config, nil
+	if config := o.For(t, new(url.URL), o.Encrypted); config != nil { // sslmode is the driver's
+		named := func(host string) *tls.Config {
+			c := config.Clone()
+			c.ServerName = host
+			return c
+		}
+		cfg.TLSConfig = named(cfg.Host)
+		for _, way := range cfg.Fallbacks {
+			way.TLSConfig = named(way.Host)
+		}
 	}
 	cfg.DialFunc = sink.NewDialer(t).DialContext
 	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) {
@@ -141,6 +143,9 @@ func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *s
 	cfg.Logger = mysql.Logger(quiet{})
 	cfg.DialFunc = sink.NewDialer(t)
 	if socket := u.Query().Get("socket"); socket != "" {
+		if t.Reach().Confined {
+			t.Wrong("url", sink.NoFiles)
+		}
 		cfg.Net, cfg.Addr = "unix", socket
 	} else if u.Port() == "" {
 		cfg.Addr = net.JoinHostPort(u.Hostname(), "3306")
@@ -157,29 +162,6 @@ func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *s
 type quiet struct{}
 
 func (quiet) Print(...any) {}
-
-func openSQLite(t sink.Table, path string) *sql.DB {
-	path = strings.TrimPrefix(path, "//")
-	if path == "" {
-		t.Wrong("url", "expected sqlite: and the path of a file")
-		return nil
-	}
-	if t.Reach().Confined {
-		t.Wrong("url", sink.NoFiles)
-		return nil
-	}
-	name := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
-	db, err := driver.Open(name+"?_pragma=busy_timeout(5000)&_pragma=journal_mode(wal)"+
-		"&_pragma=synchronous(full)", func(c *sqlite3.Conn) error {
-		c.Limit(sqlite3.LIMIT_ATTACHED, 0) // statements may come from the API
-		return nil
-	})
-	if err != nil {
-		t.Wrong("url", "%v", err)
-		return nil
-	}
-	return db
-}
 
 // Close implements sink.Connector.
 func (c *connector) Close() { _ = c.db.Close() }
