@@ -2,8 +2,10 @@ package flow
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/flow/syntax"
 	"github.com/uniomq/unio/internal/flow/value"
 )
@@ -13,31 +15,37 @@ import (
 // In the profile emqx the names in a placeholder are those of the result. ${.} is all of it, and
 // ${$} a dollar sign. In aws they are fields of the payload, also where the statement has given
 // them other names.
+//
+// Values are escaped for the syntax of the text, except in ${raw(x)}. A template that looks like
+// JSON has that syntax by itself. [Template.As] names another one.
 type Template struct {
 	profile Profile
 	parts   []part
 	needs   needs
+	syntax  *escape.Syntax // nil: values are inserted as they are
 }
 
 // part is some text, or what a placeholder stands for.
 type part struct {
 	text string
 	read expression // nil: the text
+	raw  bool
+	slot escape.Slot
 }
 
 // ParseTemplate reads a template.
 func ParseTemplate(text string, profile Profile) (*Template, error) {
-	return parseTemplate(text, profile, nil)
+	return parseTemplate(text, profile, nil, separatorsOf("", profile))
 }
 
 // ParseTemplate reads a template for the results of this statement. Its placeholders may name the
 // variables of SET.
 func (s *Statement) ParseTemplate(text string) (*Template, error) {
-	return parseTemplate(text, s.profile, s.variables)
+	return parseTemplate(text, s.profile, s.variables, separatorsOf(s.text, s.profile))
 }
 
 func parseTemplate(
-	text string, profile Profile, variables map[string]variable,
+	text string, profile Profile, variables map[string]variable, meant separators,
 ) (*Template, error) {
 	c := compiler{text: text, profile: profile, variables: map[string]variable{}}
 	for name, v := range variables {
@@ -56,30 +64,60 @@ func parseTemplate(
 		if !found {
 			break
 		}
-		p, end, err := c.placeholder(at + len(before) + len("${"))
+		p, end, err := c.placeholder(at+len(before)+len("${"), meant)
 		if err != nil {
 			return nil, err
 		}
 		t.parts, at = append(t.parts, p), end
 	}
 	t.needs = c.needs
+	t.outline()
 	return t, nil
 }
 
+// outline tells each placeholder what surrounds it, and guesses the syntax.
+func (t *Template) outline() {
+	texts := t.Texts()
+	all := strings.Join(texts, escape.Mark)
+	t.syntax = escape.Guess(all)
+	rest, whole := all, len(texts) == 2 && strings.TrimSpace(all) == escape.Mark
+	for i := range t.parts {
+		p := &t.parts[i]
+		if rest = rest[len(p.text):]; p.read != nil {
+			rest = rest[len(escape.Mark):]
+			p.slot.Outline, p.slot.After, p.slot.Whole = all, rest, whole
+		}
+	}
+}
+
+// As gives the template a syntax, and returns it. If one of the two is nil, nothing changes.
+func (t *Template) As(s *escape.Syntax) *Template {
+	if t != nil && s != nil {
+		t.syntax = s
+	}
+	return t
+}
+
+// HasRaw reports whether a placeholder is ${raw(x)}.
+func (t *Template) HasRaw() bool {
+	return slices.ContainsFunc(t.parts, func(p part) bool { return p.raw })
+}
+
 // plainName finds placeholders that are names with dots, which may be keywords and numbers, too.
-var plainName = regexp.MustCompile(`^\.?([A-Za-z0-9_.]*)\}`)
+var plainName = regexp.MustCompile(`^(?:\.?([\w.]*)|(?i:raw)\(\.?([\w.]*)\))\}`)
 
 // placeholder compiles the placeholder that begins at a position, and returns where the text after
 // it begins.
-func (c *compiler) placeholder(at int) (p part, end int, err error) {
+func (c *compiler) placeholder(at int, meant separators) (p part, end int, err error) {
 	if strings.HasPrefix(c.text[at:], "$}") {
 		return part{text: "$"}, at + len("$}"), nil
 	}
 	match := plainName.FindStringSubmatch(c.text[at:])
 	if match != nil && c.profile == syntax.EMQX {
-		p.read = c.element
-		if match[1] != "" {
-			p.read = members(c.element, strings.Split(match[1], "."))
+		name := match[1] + match[2]
+		p.read, p.raw, p.slot.Separators = c.element, strings.Contains(match[0], "("), meant[name]
+		if name != "" {
+			p.read = members(c.element, strings.Split(name, "."))
 		}
 		return p, at + len(match[0]), nil
 	}
@@ -87,7 +125,11 @@ func (c *compiler) placeholder(at int) (p part, end int, err error) {
 	if err != nil {
 		return p, 0, err
 	}
-	p.read = c.expression(tree)
+	if call, ok := tree.(*syntax.Call); ok && strings.EqualFold(call.Name, "raw") &&
+		len(call.Args) == 1 {
+		tree, p.raw = call.Args[0], true
+	}
+	p.read, p.slot.Separators = c.expression(tree), meant.in(tree)
 	if c.err != nil {
 		return p, 0, c.err
 	}
@@ -98,15 +140,19 @@ func (c *compiler) placeholder(at int) (p part, end int, err error) {
 func (t *Template) Append(dst []byte, o Output) ([]byte, error) {
 	e := t.begin(o)
 	start := len(dst)
+	w := t.syntax.Writer(start)
 	var err error
 	for _, p := range t.parts {
 		if p.read == nil {
 			dst = append(dst, p.text...)
 			continue
 		}
-		v := p.read(e)
+		v, from := p.read(e), len(dst)
 		if err = e.err(); err == nil {
 			dst, err = e.AppendText(dst, v)
+		}
+		if err == nil && !p.raw {
+			dst, err = w.Escape(dst, from, p.slot)
 		}
 		if err == nil && len(dst)-start > value.MaxOutput {
 			err = value.ErrOutput

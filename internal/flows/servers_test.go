@@ -4,11 +4,13 @@ package flows_test
 
 import (
 	"database/sql"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -212,6 +214,28 @@ func TestInfluxDBGetsMessages(t *testing.T) {
 	wait(t, s, 3)
 	if got := query("SELECT count(n) FROM t"); !strings.Contains(got, ",297]") {
 		t.Error(got)
+	}
+	s.load(flowTo("type = 'http'\nformat = 'influxdb'\nusername = 'mqtt'\nurl = 'http://"+at+
+		"/write?db=t'\npassword_file = '"+s.dir+"/password'", `body = 'h,tag=${v} text="${v}"'`))
+	var want [][]any
+	for _, v := range hostile {
+		s.publish("a", string(payloadOf(v)))
+		if !strings.Contains(v, "\n") && !strings.Contains(v+",", `\,`) {
+			want = append(want, []any{v, v})
+		}
+	}
+	s.until(func(a flows.ActionStatus, dead int) bool { return int(a.Sent)+dead == len(hostile) })
+	var got struct {
+		Results []struct{ Series []struct{ Values [][]any } }
+	}
+	if err := json.Unmarshal([]byte(query("SELECT * FROM h")), &got); err != nil {
+		t.Fatal(err)
+	}
+	rows := got.Results[0].Series[0].Values
+	for _, w := range want {
+		if !slices.ContainsFunc(rows, func(row []any) bool { return slices.Equal(row[1:], w) }) {
+			t.Errorf("%q is not among %q", w, rows)
+		}
 	}
 }
 

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -175,8 +177,11 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	if o.Exchange == "" && o.RoutingKey == "" {
 		t.Wrong("routing_key", "expected routing_key with the name of a queue, or exchange")
 	}
+	if o.Exchange != "" && a.key != nil && strings.Contains(strings.Join(a.key.Texts(), ""), ".") {
+		a.key.As(escape.RoutingKey)
+	}
 	if o.Body != "" {
-		a.body = t.Template("body", o.Body)
+		a.body = t.Template("body", o.Body).As(escape.For(o.ContentType))
 	}
 	return a
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/internal/sink"
 )
@@ -35,6 +36,10 @@ func (c *connector) destination(t sink.Table, option string) destination {
 	}
 	if c.service != "dynamodb" && t.Text("key") != "" {
 		d.key = t.Template("key", t.Text("key"))
+	}
+	if c.service == "s3" {
+		d.key.As(escape.ObjectKey)
+		d.body.As(escape.ForFile(t.Text("key")))
 	}
 	return d
 }

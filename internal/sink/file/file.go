@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -67,7 +68,7 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	}
 	a := &action{connector: c}
 	if o.Line != "" {
-		a.line = t.Template("line", o.Line)
+		a.line = t.Template("line", o.Line).As(escape.ForFile(c.path))
 	}
 	return a
 }

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -23,6 +26,8 @@ type format struct {
 	lines                  bool   // a result is no JSON, so the action needs a body
 	labels                 bool   // a result may have labels
 	scheme                 string // of the token in the header Authorization; "": Bearer
+	// syntax returns that of the body for a server; nil: the media type or the template tells it
+	syntax func(*url.URL) *escape.Syntax
 	// aboutData finds the errors about results among those with any status
 	aboutData *regexp.Regexp
 	// wrap makes of a result what the server wants
@@ -35,10 +40,13 @@ type format struct {
 var array = &format{kind: jsonType, before: "[", between: ",", after: "]"}
 
 var formats = map[string]*format{
-	"":         {most: 1},
-	"influxdb": {kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true},
+	"": {most: 1},
+	"influxdb": {
+		kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true,
+		syntax: func(*url.URL) *escape.Syntax { return escape.Line },
+	},
 	"clickhouse": {
-		kind: jsonType, between: "\n", most: 1000,
+		kind: jsonType, between: "\n", most: 1000, syntax: clickHouseSyntax,
 		// it cannot read a row, or a constraint is violated
 		aboutData: regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`),
 	},
@@ -51,6 +59,20 @@ var formats = map[string]*format{
 		wrap: wrapLoki,
 	},
 	"splunk": {kind: jsonType, between: "\n", most: 500, scheme: "Splunk ", wrap: wrapSplunk},
+}
+
+var rowFormat = regexp.MustCompile(`\bformat\s+(json|csv|tsv|tabseparated)|\b(values)\s*$`)
+
+// clickHouseSyntax returns that of the rows which the INSERT of a URL expects.
+func clickHouseSyntax(u *url.URL) *escape.Syntax {
+	m := rowFormat.FindStringSubmatch(strings.ToLower(u.Query().Get("query")))
+	if m == nil {
+		return nil
+	}
+	return map[string]*escape.Syntax{
+		"json": escape.JSON, "csv": escape.CSV, "tsv": escape.TSV, "tabseparated": escape.TSV,
+		"values": escape.Code,
+	}[m[1]+m[2]]
 }
 
 // judge is the function judge for a kind of server.

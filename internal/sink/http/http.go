@@ -20,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -106,14 +107,15 @@ type action struct {
 	headers map[string]*flow.Template
 	labels  map[string]*flow.Template
 	body    *flow.Template // nil: the result as JSON
+	dots    int            // segments of path that are a dot
 	breaks  int            // between the lines of body
 	most    int
 }
 
-// record is a part of a request. Only a record that is alone in its request has path and header.
+// record is a part of a request. Only one that is alone in it has its own URL and header.
 type record struct {
 	id     string
-	path   string
+	to     *url.URL
 	header http.Header
 	body   []byte
 }
@@ -129,11 +131,13 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		headers: templates(t, "headers", o.Headers), labels: templates(t, "labels", o.Labels),
 	}
 	if o.Path != "" {
-		a.path = t.Template("path", o.Path)
+		a.path = t.Template("path", o.Path).As(escape.URL)
+		a.dots = len(dotSegment.FindAllString(o.Path, -1))
 	}
 	switch {
 	case o.Body != "":
-		a.body, a.breaks = t.Template("body", o.Body), strings.Count(o.Body, "\n")
+		a.body = t.Template("body", o.Body).As(c.syntax(o.Headers))
+		a.breaks = strings.Count(o.Body, "\n")
 	case c.format.lines:
 		t.Wrong("body", "expected body with a line in the format of the server, such as "+
 			"'temperature,client=${clientid} value=${temp}'")
@@ -161,6 +165,20 @@ func (c *connector) Action(t sink.Table) sink.Action {
 
 const maxBatch = 10_000
 
+// syntax returns that of the body of an action with some headers, or nil if nothing tells it.
+func (c *connector) syntax(headers map[string]string) *escape.Syntax {
+	if c.format.syntax != nil {
+		return c.format.syntax(c.url)
+	}
+	kind := c.header.Get("Content-Type")
+	for name, v := range headers {
+		if strings.EqualFold(name, "Content-Type") {
+			kind = v
+		}
+	}
+	return escape.For(kind)
+}
+
 func templates(t sink.Table, key string, texts map[string]string) map[string]*flow.Template {
 	all := make(map[string]*flow.Template, len(texts))
 	for name, text := range texts {
@@ -174,23 +192,18 @@ func (a *action) Most() int { return a.most }
 
 // Make implements sink.Action.
 func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
-	r := &record{id: m.ID}
+	r := &record{id: m.ID, to: a.url}
 	var err error
 	r.body, err = sink.Body(a.body, o)
 	if err != nil {
 		return nil, err
 	}
-	if a.format.lines && bytes.Count(r.body, []byte("\n")) > a.breaks {
+	if a.format.lines && bytes.Count(r.body, []byte("\n")) > a.breaks && !a.body.HasRaw() {
 		return nil, errors.New("a value has a line break, so it would add a line of its own")
 	}
 	if a.path != nil {
-		path, err := a.path.Append(nil, o)
-		if err != nil {
+		if r.to, err = a.locate(o); err != nil {
 			return nil, err
-		}
-		r.path = string(path)
-		if plain, _ := url.PathUnescape(r.path); slices.Contains(strings.Split(plain, "/"), "..") {
-			return nil, fmt.Errorf("the path %q leads out of the URL", r.path)
 		}
 	}
 	if r.header, err = fill(a.headers, o); err != nil {
@@ -206,6 +219,36 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 		}
 	}
 	return r, nil
+}
+
+// Segments that a server may resolve, also after it has decoded the path.
+var (
+	dotSegment = regexp.MustCompile(`(^|/)\.(/|\?|$)`)
+	upSegment  = regexp.MustCompile(`[/\\]\.\.([/\\;]|$)`)
+)
+
+// locate returns the URL for a result.
+func (a *action) locate(o flow.Output) (*url.URL, error) {
+	text, err := a.path.Append(nil, o)
+	if err != nil || len(text) == 0 {
+		return a.url, err
+	}
+	path, _, _ := strings.Cut(string(text), "?")
+	query := string(text[len(path):])
+	plain, _ := url.PathUnescape(path) // Parse reports it
+	if upSegment.MatchString("/"+plain) || len(dotSegment.FindAllString(path, a.dots+1)) > a.dots {
+		return nil, fmt.Errorf("the path %.200q leads out of the URL", path)
+	}
+	if strings.Contains(path, "%2F") { // net/url keeps it only if all else is encoded, too
+		path = string(escape.Percent(nil, path, escape.NotInURL))
+	}
+	to, err := a.url.Parse(strings.TrimSuffix(a.url.EscapedPath(), "/") + "/" +
+		strings.TrimPrefix(path, "/") + query)
+	if err != nil || to.Host != a.url.Host || to.Scheme != a.url.Scheme {
+		return nil, fmt.Errorf("%.200q is no path", text)
+	}
+	to.RawQuery = cmp.Or(to.RawQuery, a.url.RawQuery)
+	return to, nil
 }
 
 // fill returns the texts of templates for a result, as the values of a header.
@@ -228,19 +271,7 @@ func fill(all map[string]*flow.Template, o flow.Output) (http.Header, error) {
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	body, kind := a.request(all)
 	first := all[0].(*record)
-	to := *a.url
-	if first.path != "" {
-		next, err := to.Parse(strings.TrimSuffix(to.Path, "/") + "/" +
-			strings.TrimPrefix(first.path, "/"))
-		if err != nil || next.Host != to.Host || next.Scheme != to.Scheme {
-			return sink.Permanent(fmt.Errorf("%q is no path", first.path))
-		}
-		if next.RawQuery == "" {
-			next.RawQuery = to.RawQuery
-		}
-		to = *next
-	}
-	req, err := http.NewRequestWithContext(ctx, a.method, to.String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, a.method, first.to.String(), bytes.NewReader(body))
 	if err != nil {
 		return sink.Permanent(sink.WithoutURL(err))
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"sync/atomic"
 
@@ -133,6 +134,8 @@ func (*action) Most() int { return 5000 }
 // idHeader has the id of the message, so that who reads the topic can leave out repetitions.
 const idHeader = "id"
 
+var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+
 // Make implements sink.Action.
 func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: idHeader, Value: []byte(m.ID)}}}
@@ -140,8 +143,9 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	if err == nil && a.key != nil {
 		r.Key, err = a.key.Append(nil, o)
 	}
-	if err == nil && len(name) == 0 {
-		err = errors.New("the topic for Kafka is empty")
+	if err == nil && !topicName.Match(name) {
+		err = fmt.Errorf("expected 1 to 249 letters, digits, dots, _ and - as the topic for "+
+			"Kafka, not %.300q", name)
 	}
 	if err == nil {
 		r.Value, err = sink.Body(a.value, o)

@@ -2,10 +2,14 @@
 package nats
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -13,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -100,6 +105,7 @@ type action struct {
 	subject *flow.Template
 	data    *flow.Template // nil: the result as JSON
 	stored  bool           // a stream must have the message
+	system  bool           // the template means a subject of the server
 }
 
 // Action implements sink.Connector.
@@ -116,12 +122,20 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		t.Wrong("subject", "expected a subject of NATS, such as 'plant.${clientid}'")
 		return nil
 	}
-	a := &action{connector: c, subject: t.Template("subject", o.Subject), stored: o.JetStream}
+	a := &action{
+		connector: c, subject: t.Template("subject", o.Subject).As(escape.Subject),
+		stored: o.JetStream,
+	}
+	a.system = a.subject != nil &&
+		(a.subject.HasRaw() || strings.HasPrefix(a.subject.Texts()[0], "$"))
 	if o.Data != "" {
 		a.data = t.Template("data", o.Data)
 	}
 	return a
 }
+
+// systemSubject finds requests to the server, such as $JS.API.STREAM.DELETE.
+var systemSubject = regexp.MustCompile(`^\$[A-Z]+\.`)
 
 // Most implements sink.Action.
 func (*action) Most() int { return 500 }
@@ -131,6 +145,10 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	subject, err := a.subject.Append(nil, o)
 	if err != nil {
 		return nil, err
+	}
+	if bytes.Contains(slices.Concat([]byte("."), subject, []byte(".")), []byte("..")) ||
+		systemSubject.Match(subject) && !a.system {
+		return nil, fmt.Errorf("the subject %.200q has an empty token, or is the server's", subject)
 	}
 	msg := nats.NewMsg(string(subject))
 	msg.Header.Set(jetstream.MsgIDHeader, m.ID) // a stream leaves out repetitions

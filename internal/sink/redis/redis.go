@@ -14,6 +14,7 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/escape"
 	"github.com/uniomq/unio/internal/sink"
 )
 
@@ -125,6 +126,9 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	}
 	for _, text := range o.Command {
 		a.command = append(a.command, t.Template("command", text))
+	}
+	if len(o.Command) > 1 && strings.EqualFold(o.Command[0], "EVAL") {
+		a.command[1].As(escape.Code)
 	}
 	return a
 }

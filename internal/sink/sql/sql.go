@@ -194,6 +194,9 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	if a.values = t.Template("statement", o.Statement); a.values == nil {
 		return nil
 	}
+	if a.values.HasRaw() {
+		t.Wrong("statement", "expected no raw(): the placeholders are parameters")
+	}
 	var err error
 	if a.text, err = parameters(a.values.Texts(), c.postgres); err != nil {
 		t.Wrong("statement", "%v", err)
