@@ -36,6 +36,10 @@ type site struct {
 	store  *disk.Store
 }
 
+type allowAll struct{}
+
+func (allowAll) Authorize(broker.Access) bool { return true }
+
 // begin starts a broker that the test ends. A test that starts several uses the same folder.
 func begin(t testing.TB, dir, file string) *site {
 	t.Helper()
@@ -46,8 +50,9 @@ func begin(t testing.TB, dir, file string) *site {
 	}
 	s.flows = flows.New(flows.Options{
 		Log: slog.New(slog.DiscardHandler), Broker: s.broker, Changed: func() {},
-		Client: func(string, string) *broker.Client { return nil },
-		Alone:  func(f func() error) error { return f() },
+		Client:     func(string, string) (*broker.Client, string) { return nil, "" },
+		Authorizer: allowAll{},
+		Alone:      func(f func() error) error { return f() },
 	})
 	s.load(file)
 	o := broker.Options{Store: s.store}
