@@ -13,6 +13,9 @@ test('the newest message comes first, and what is lost is counted', () => {
 test('a payload is no formula for a spreadsheet', () => {
   const m = { ...came('a'), number: 1 } as Came
   expect(csvOf([m], () => '=1+1')).toContain(`"'=1+1"`)
+  for (const text of ['-1+SUM(A1:A9)', '-.5*A1', ' =1+1', '\n=1', '\uff1d1+1']) {
+    expect(csvOf([m], () => text)).toContain(`"'${text}"`)
+  }
   expect(csvOf([m], () => '-21.5')).toContain('"-21.5"')
   expect(csvOf([m], () => 'say "hi"')).toContain('"say ""hi"""')
 })

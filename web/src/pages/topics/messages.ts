@@ -39,10 +39,14 @@ export function useMessages(filter: string): Flow {
 
 const quote = (text: string) => `"${text.replaceAll('"', '""')}"`
 
+// A spreadsheet may skip white space, and may know the wide forms of the signs. A number is no formula.
+const isFormula = (text: string) =>
+  /^[\t\r\n]|^\s*[-=+@\uff0b\uff0d\uff1d\uff20]/.test(text) && !/^-(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i.test(text)
+
 // csvOf returns a table for other programs. A text that a spreadsheet would take for a formula gets
 // a quotation mark in front.
 export function csvOf(all: readonly Came[], textOf: (m: Came) => string): string {
-  const safe = (text: string) => quote(/^[=+@\t\r]|^-(?![\d.])/.test(text) ? `'${text}` : text)
+  const safe = (text: string) => quote(isFormula(text) ? `'${text}` : text)
   const rows = all.toReversed().map((m) => [m.time, safe(m.topic), m.qos, m.retain ? 1 : 0, safe(m.client ?? ''), safe(textOf(m))].join())
   return ['time,topic,qos,retain,client,payload', ...rows].join('\r\n') + '\r\n'
 }
