@@ -83,6 +83,36 @@ func TestNoEventLoopWaitsForAnInterceptor(t *testing.T) {
 	}
 }
 
+// telling is a Blocking that does not ask to wait, and tells whether it may.
+type telling struct {
+	patient
+	told chan bool
+}
+
+func (*telling) MayBlock() bool { return false }
+
+func (i *telling) Intercept(from Source, _ *mqtt.Publish) error {
+	_, ok := from.MayWait()
+	i.told <- ok
+	return nil
+}
+
+func TestAnInterceptorMayWaitForALargeMessage(t *testing.T) {
+	t.Parallel()
+	i := &telling{told: make(chan bool, 1)}
+	_, dial := serveSockets(t, Options{Interceptors: []Interceptor{i}}, true)
+	nc := dial()
+	exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
+	for _, size := range []int{10, 5000, 10} {
+		exchange(t, nc, &mqtt.Publish{
+			Topic: []byte("patience"), QoS: 1, PacketID: 1, Payload: make([]byte, size),
+		})
+		if got := <-i.told; got != (size > largeMessage) {
+			t.Errorf("%d bytes: %v", size, got)
+		}
+	}
+}
+
 // authenticator accepts every client, after it has called its function. gone reports whether the
 // client has hung up.
 type authenticator func(gone func() bool)

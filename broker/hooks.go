@@ -189,7 +189,8 @@ type Selective interface {
 // leave the event loop costs some microseconds for each message. So it should concern few messages.
 type Blocking interface {
 	Selective
-	// MayBlock returns true if the Interceptor may wait.
+	// MayBlock returns true if the Interceptor may wait. Otherwise it may do so only for messages
+	// of more than 4 KiB, see [Source.MayWait].
 	MayBlock() bool
 }
 

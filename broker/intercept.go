@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -18,20 +19,30 @@ type Source struct {
 	Origin store.Origin
 	Hops   uint8 // how many brokers the message has come through
 
-	outbox store.Ref // as in message
+	outbox  store.Ref       // as in message
+	waiting context.Context // nil: the Interceptor must not wait
 }
+
+// MayWait reports whether a [Blocking] Interceptor may wait for this message. If so, ctx ends when
+// the broker shuts down.
+func (s Source) MayWait() (ctx context.Context, ok bool) { return s.waiting, s.waiting != nil }
 
 // intercept asks the Interceptors about a message. It returns Success, or the code that refuses the
 // message. taken says that an Interceptor has taken the message, so the broker must not route it. c
-// is the connection from which the message was read, or nil.
+// is the connection from which the message was read, or nil. size is that of its packet, or of its
+// payload and properties.
 func (bt *batch) intercept(
-	c *conn, from Source, p *mqtt.Publish,
+	c *conn, from Source, p *mqtt.Publish, size int,
 ) (code mqtt.ReasonCode, taken bool) {
 	for _, i := range bt.o.Interceptors {
 		if !concerns(i, p.Topic) {
 			continue
 		}
-		if mayBlock(i, p.Topic) { // earlier messages must not wait for this Interceptor
+		from.waiting = nil
+		if mayBlock(i, p.Topic, size) { // earlier messages must not wait for this Interceptor
+			if bt.round == nil {
+				from.waiting = bt.b.ctx
+			}
 			bt.settleUp(c)
 			bt.flush()
 		} else {
@@ -66,10 +77,14 @@ func concerns(i Interceptor, topic []byte) bool {
 	return !ok || s.Concerns(topic)
 }
 
-// mayBlock reports whether an Interceptor may wait when it is asked about a topic.
-func mayBlock(i Interceptor, topic []byte) bool {
+// largeMessage is the size in bytes beyond which every Blocking may wait.
+const largeMessage = 4 << 10
+
+// mayBlock reports whether an Interceptor may wait when it is asked about a message with a topic
+// and a size.
+func mayBlock(i Interceptor, topic []byte, size int) bool {
 	b, ok := i.(Blocking)
-	return ok && b.MayBlock() && b.Concerns(topic)
+	return ok && (size > largeMessage || b.MayBlock()) && b.Concerns(topic)
 }
 
 // concerns reports whether one of the Interceptors is asked about a topic.
@@ -82,10 +97,10 @@ func (o *Options) concerns(topic []byte) bool {
 	return false
 }
 
-// mayBlock reports whether one of the Interceptors may wait when it is asked about a topic.
-func (o *Options) mayBlock(topic []byte) bool {
+// mayBlock reports whether one of the Interceptors may wait when it is asked about a message.
+func (o *Options) mayBlock(topic []byte, size int) bool {
 	for _, i := range o.Interceptors {
-		if mayBlock(i, topic) {
+		if mayBlock(i, topic, size) {
 			return true
 		}
 	}
@@ -128,7 +143,7 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if code, taken := bt.intercept(nil, from, p); taken {
+		if code, taken := bt.intercept(nil, from, p, len(m.Payload)+len(m.Properties)); taken {
 			return true, nil
 		} else if code.Failed() {
 			return false, fmt.Errorf("refused by an interceptor: %w", code)

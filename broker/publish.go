@@ -77,7 +77,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		}
 		return err
 	}
-	if bt.round != nil && bt.o.mayBlock(c.mount(bt, p.Topic)) {
+	if bt.round != nil && bt.o.mayBlock(c.mount(bt, p.Topic), len(frame)) {
 		return errMayWait
 	}
 	bt.count(publishReceived+metric(p.QoS), 1)
@@ -236,7 +236,7 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		}
 		return mqtt.NotAuthorized, false
 	}
-	code, taken = bt.intercept(c, from, p)
+	code, taken = bt.intercept(c, from, p, len(bt.handling))
 	if !taken && !code.Failed() && IsControl(p.Topic) {
 		// no Interceptor has taken it
 		c.dismiss(DropUnauthorized, p.Topic)

@@ -83,7 +83,8 @@ func (b *Broker) publishWill(w *will, ref store.Ref) {
 	if ref != 0 {
 		bt.stage().ClearWill(ref)
 	}
-	if b.options.Load().mayBlock([]byte(w.Message.Topic)) {
+	m := w.Message
+	if b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties)) {
 		// the session may have another will when this one is published, so it is cleared now
 		bt.finish(nil)
 		b.wg.Go(func() { b.publishWillIn(b.newBatch(), w, ref) })

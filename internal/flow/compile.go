@@ -25,6 +25,7 @@ type compiler struct {
 	random  bool     // the value that is being compiled is different each time
 	item    *alias   // of FOREACH; nil outside of DO and INCASE
 	schemas []string // the names that calls have
+	bytes   int      // that the compiled text keeps, besides what grows with its length
 	err     *syntax.Error
 }
 
@@ -41,7 +42,8 @@ type variable struct {
 }
 
 // Parse reads a statement.
-func Parse(text string, profile Profile) (*Statement, error) {
+func Parse(text string, profile Profile) (_ *Statement, err error) {
+	defer value.Contain(&err)
 	tree, err := syntax.Parse(text, profile)
 	if err != nil {
 		return nil, err
@@ -63,6 +65,20 @@ func (c *compiler) fail(at int, format string, args ...any) expression {
 	return func(*env) value.Value { return value.Value{} }
 }
 
+// maxCompiled is how much memory the constants of a text may take, in bytes.
+const maxCompiled = 8 << 20
+
+// reserve counts memory that the compiled text keeps. It reports whether there is room for it.
+func (c *compiler) reserve(at, bytes int) bool {
+	if c.bytes += min(bytes, maxCompiled+1); c.bytes <= maxCompiled {
+		return true
+	}
+	c.bytes = maxCompiled + 1
+	c.fail(at, "the statement needs more than 8 MiB: expected fewer or smaller regular "+
+		"expressions, ranges and names with dots")
+	return false
+}
+
 func (c *compiler) statement(tree *syntax.Statement) *Statement {
 	s := &Statement{profile: c.profile, text: c.text, variables: c.variables}
 	for _, t := range tree.From {
@@ -80,7 +96,7 @@ func (c *compiler) statement(tree *syntax.Statement) *Statement {
 	if _, star := tree.Items[0].Expr.(*syntax.Star); star && len(tree.Items) == 1 {
 		s.whole = c.profile == syntax.AWS && tree.Items[0].Alias == nil
 	}
-	s.slots = c.slots
+	s.needs = c.needs
 	return s
 }
 
@@ -107,7 +123,9 @@ func (c *compiler) foreach(s *Statement, tree *syntax.Statement) {
 	read := func(e *env) value.Value { return e.slots[s.item].value }
 	c.item = &alias{name, variable{read: read}}
 	c.names = append(c.names, *c.item)
+	before := c.steps
 	s.incase = c.where("INCASE", tree.Incase)
+	s.incaseSteps = c.steps - before
 	switch {
 	case tree.Items != nil:
 		s.result = c.selection(tree.Items, false)
@@ -116,7 +134,8 @@ func (c *compiler) foreach(s *Statement, tree *syntax.Statement) {
 	default:
 		s.result = selection{single: c.star()}
 	}
-	s.slots = c.slots
+	s.resultSteps = c.steps - before - s.incaseSteps
+	s.needs = c.needs
 }
 
 // where compiles a condition. It must give the same result each time that it is asked.
@@ -164,6 +183,7 @@ func (c *compiler) place(at int) place { return place{c.text, at} }
 
 // expression compiles an expression.
 func (c *compiler) expression(x syntax.Expr) expression {
+	c.steps++
 	switch x := x.(type) {
 	case *syntax.Literal:
 		v := x.Value
@@ -240,6 +260,7 @@ func pathOf(x syntax.Expr) (name *syntax.Name, keys []string) {
 // path decides what a name means.
 func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	path := append([]string{name.Name}, keys...)
+	c.steps += len(keys)
 	if c.element != nil {
 		return members(c.element, path)
 	}
@@ -278,6 +299,9 @@ func (c *compiler) named(at int, path []string, n int) expression {
 		}
 		if len(path) < len(a.path) && slices.Equal(path, a.path[:len(path)]) {
 			// after SELECT x AS a.b the name a is an object with b
+			if !c.reserve(at, 2*value.BodyBytes) {
+				return nil
+			}
 			outer, inner := c.named(at, path, i), c.use(at, a.variable)
 			if outer == nil {
 				outer = members(
@@ -286,7 +310,7 @@ func (c *compiler) named(at int, path []string, n int) expression {
 				)
 			}
 			rest := a.path[len(path):]
-			return func(e *env) value.Value { return value.Put(outer(e), rest, inner(e)) }
+			return func(e *env) value.Value { return e.Put(outer(e), rest, inner(e)) }
 		}
 	}
 	return nil
@@ -299,7 +323,6 @@ func (c *compiler) field(at int, key string) expression {
 	return func(e *env) value.Value {
 		for i := range e.m.found {
 			if f := &e.m.found[i]; f.name == name {
-				e.spend(1)
 				return f.value
 			}
 		}
@@ -343,7 +366,7 @@ func (c *compiler) star() expression {
 		}
 	case c.item != nil:
 		item := c.item
-		return func(e *env) value.Value { return value.Put(e.m.all(), item.path, item.read(e)) }
+		return func(e *env) value.Value { return e.Put(e.m.all(), item.path, item.read(e)) }
 	default:
 		return func(e *env) value.Value { return e.m.all() }
 	}
@@ -391,6 +414,9 @@ func (c *compiler) call(x *syntax.Call) expression {
 			if i == 0 && strings.HasPrefix(f.Name, "schema_") {
 				c.schemas = append(c.schemas, l.Value.Text())
 			}
+			if !c.reserve(l.Pos(), f.PreparedSize(i, l.Value)) {
+				continue
+			}
 			p, wrong := f.Prepare(i, l.Value)
 			if wrong != "" {
 				return c.fail(l.Pos(), "%s", wrong)
@@ -400,18 +426,21 @@ func (c *compiler) call(x *syntax.Call) expression {
 			}
 		}
 	}
-	p := c.place(x.Pos())
-	return func(e *env) value.Value { return e.call(f, p, args, prepared) }
+	c.steps += 4
+	p, wants := c.place(x.Pos()), f.Wants(len(args))
+	return func(e *env) value.Value { return e.call(f, p, args, wants, prepared) }
 }
 
 // call calls a function. The arguments are on a stack, so that they need no memory of their own.
-func (e *env) call(f *function.Function, p place, args []expression, prepared any) value.Value {
+func (e *env) call(
+	f *function.Function, p place, args []expression, wants string, prepared any,
+) value.Value {
 	if e.failed() {
 		return value.Value{}
 	}
 	first := len(e.stack)
 	for i, arg := range args {
-		v, wrong := f.Convert(&e.Env, i, arg(e))
+		v, wrong := e.Convert(wants[i], arg(e))
 		if wrong != "" {
 			e.stack = e.stack[:first]
 			if e.Profile == syntax.EMQX {
@@ -420,9 +449,6 @@ func (e *env) call(f *function.Function, p place, args []expression, prepared an
 			return value.Value{}
 		}
 		e.stack = append(e.stack, v)
-		if f.Decodes {
-			e.spend(len(v.Text()))
-		}
 	}
 	if e.failed() {
 		e.stack = e.stack[:first]
@@ -437,7 +463,6 @@ func (e *env) call(f *function.Function, p place, args []expression, prepared an
 		}
 		return value.Value{}
 	}
-	e.spend(1 + len(v.Text())/64 + v.Len()/16)
 	return v
 }
 

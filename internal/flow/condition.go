@@ -55,6 +55,7 @@ func (e *env) valueOf(t truth) value.Value {
 
 // test compiles a condition.
 func (c *compiler) test(x syntax.Expr) condition {
+	c.steps++
 	switch x := x.(type) {
 	case *syntax.Unary:
 		if x.Op == "not" {
@@ -110,11 +111,14 @@ func both(left, right condition, decisive truth) condition {
 func (c *compiler) compared(x *syntax.Binary, constant value.Value) condition {
 	left, p := c.expression(x.Left), c.place(x.Pos())
 	operate, orders := operations[c.profile][x.Op], orders[x.Op]
-	equality := x.Op == "=" || x.Op == "!="
+	c.steps += len(constant.Text()) / 256
+	equality, number, float := x.Op == "=" || x.Op == "!=", constant.IsNumber(), constant.Float()
 	return func(e *env) truth {
 		v := left(e)
 		switch {
-		case v.IsNumber() && constant.IsNumber():
+		case number && v.Kind() == value.Float:
+			return truthIf(orders.have(compare(v.Float(), float)))
+		case number && v.Kind() == value.Int:
 			return truthIf(orders.have(compareNumbers(v, constant)))
 		case equality && v.Kind() == value.Text && constant.Kind() == value.Text:
 			return truthIf((v.Text() == constant.Text()) == (x.Op == "="))

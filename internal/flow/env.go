@@ -1,8 +1,6 @@
 package flow
 
 import (
-	"errors"
-
 	"github.com/uniomq/unio/internal/flow/function"
 	"github.com/uniomq/unio/internal/flow/syntax"
 	"github.com/uniomq/unio/internal/flow/value"
@@ -19,7 +17,6 @@ type env struct {
 	slots  []slot
 	stack  []value.Value // arguments of the functions that are being called
 	output value.Value   // what the names of a template are members of
-	steps  int           // that are left
 
 	// the first problem that ends the evaluation
 	problem string
@@ -41,27 +38,48 @@ type place struct {
 // needs is what the evaluation of a statement or of a template needs.
 type needs struct {
 	slots int
+	// steps is how many values, names and operators there are. They are counted before they run, so
+	// an operator counts only what grows with its values.
+	steps int
 }
 
 // begin prepares the evaluation of a template for a result.
 func (t *Template) begin(o Output) *env {
 	e := &o.m.templates
-	e.begin(o.m, t.profile, t.needs.slots, maxSteps)
+	e.begin(o.m, t.profile, t.needs.slots)
+	e.Spend(t.needs.steps)
 	e.output = o.value
 	return e
 }
 
 // hand counts a value that a target gets as it is.
-func (e *env) hand(v value.Value) { e.m.written += len(v.Text()) + 16*v.Len() }
+func (e *env) hand(v value.Value) {
+	before, _ := e.Spent()
+	e.Read(v)
+	after, _ := e.Spent()
+	if v.Len() > 0 { // the target may write it as JSON
+		e.Alloc(int(after-before), 8)
+	}
+	e.m.written += len(v.Text()) + 16*v.Len()
+}
 
 // begin prepares the evaluation of a statement.
-func (m *Message) begin(s *Statement, steps int) *env {
-	m.env.begin(m, s.profile, s.slots, steps)
+func (m *Message) begin(s *Statement) *env {
+	m.env.begin(m, s.profile, s.needs.slots)
+	m.Budget.FreeAll() // the values of the statement before are gone
+	m.Budget.Spend(s.needs.steps)
 	return &m.env
 }
 
-func (e *env) begin(m *Message, profile Profile, slots, steps int) {
-	e.m, e.Message, e.Profile, e.steps, e.problem = m, m, profile, steps, ""
+// begin is short enough to be inlined: most conditions have nothing to prepare.
+func (e *env) begin(m *Message, profile Profile, slots int) {
+	if e.Profile = profile; e.m != m || slots|len(e.problem)|len(e.stack) != 0 {
+		e.prepare(m, slots)
+	}
+}
+
+func (e *env) prepare(m *Message, slots int) {
+	e.m, e.Message, e.Budget, e.problem = m, m, &m.Budget, ""
 	if slots > cap(e.slots) {
 		e.slots = make([]slot, slots)
 	}
@@ -74,11 +92,8 @@ func (e *env) failed() bool { return e.problem != "" }
 
 // err returns the problem that has ended the evaluation, or nil.
 func (e *env) err() error {
-	switch {
-	case e.problem == "":
+	if e.problem == "" {
 		return nil
-	case e.where.text == "":
-		return errors.New(e.problem)
 	}
 	return syntax.ErrorAt(e.where.text, e.where.at, "%s", e.problem)
 }
@@ -100,20 +115,11 @@ func (e *env) wrong(p place, why string) value.Value {
 	return e.fail(p, why)
 }
 
-// spend counts steps.
-func (e *env) spend(steps int) {
-	if e.steps -= steps; e.steps < 0 {
-		e.fail(place{}, "the statement takes too long for this message")
-	}
-}
-
 // member returns a member of a value. In the profile emqx a text that is an object in JSON has
 // members, too.
 func (e *env) member(v value.Value, key string) value.Value {
 	if v.Kind() == value.Text && e.Profile == syntax.EMQX {
-		e.spend(len(v.Text()) / 64)
-		v, _ = value.Parse(v.Text()) // undefined if it is not JSON
+		v = e.m.Parse(v.Text())
 	}
-	e.spend(1 + v.Len()/16)
-	return v.Get(key)
+	return e.Get(v, key)
 }

@@ -12,29 +12,18 @@ func (c *compiler) index(x *syntax.Index) expression {
 		if i.Kind() != value.Int {
 			return e.wrong(p, "expected an integer in the brackets, not "+i.Kind().String())
 		}
-		e.spend(1 + array.Len()/16)
 		n := i.Int()
 		if n < 0 { // from the end
-			return array.Index(int64(array.Len()) + n)
+			return e.Index(array, int64(array.Len())+n)
 		}
-		return array.Index(n - 1)
+		return e.Index(array, n-1)
 	}
 }
 
 // section compiles [1..3] and a[1..3].
 func (c *compiler) section(x *syntax.Range) expression {
-	const longest = 10_000
 	if x.Of == nil {
-		if x.Last-x.First >= longest || x.Last < x.First {
-			return c.fail(x.Pos(), "expected a range from the smaller number to the greater one, "+
-				"with at most %d numbers", longest)
-		}
-		items := make([]value.Value, 0, x.Last-x.First+1)
-		for i := x.First; i <= x.Last; i++ {
-			items = append(items, value.OfInt(i))
-		}
-		array := value.OfArray(items)
-		return func(*env) value.Value { return array }
+		return c.integers(x)
 	}
 	if x.First == 0 || x.Last == 0 {
 		return c.fail(x.Pos(), "expected indexes from 1: the first item has 1, the last one -1")
@@ -45,8 +34,8 @@ func (c *compiler) section(x *syntax.Range) expression {
 		if array.Kind() != value.Array {
 			return e.wrong(p, "expected an array before the brackets, not "+array.Kind().String())
 		}
-		items := array.List()
-		e.spend(1 + len(items))
+		items := e.List(array)
+		e.Alloc(1, value.BodyBytes)
 		// the index from which and the one up to which items are taken, counted from 0
 		first, last := x.First-1, x.Last
 		if x.First < 0 {
@@ -63,8 +52,41 @@ func (c *compiler) section(x *syntax.Range) expression {
 	}
 }
 
+// integers compiles [1..3]. Only a short range is made before there is a message.
+func (c *compiler) integers(x *syntax.Range) expression {
+	const short, longest = 100, 10_000
+	if x.Last < x.First || uint64(x.Last)-uint64(x.First) >= longest {
+		return c.fail(x.Pos(), "expected a range from the smaller number to the greater one, "+
+			"with at most %d numbers", longest)
+	}
+	n := int(x.Last-x.First) + 1
+	build := func() value.Value {
+		items := make([]value.Value, n)
+		for i := range items {
+			items[i] = value.OfInt(x.First + int64(i))
+		}
+		return value.OfArray(items)
+	}
+	if n <= short && c.reserve(x.Pos(), n*value.ItemBytes) {
+		array := build()
+		return func(*env) value.Value { return array }
+	}
+	key := [2]int64{x.First, x.Last}
+	return func(e *env) value.Value {
+		if _, ok := e.m.ranges[key]; !ok {
+			e.Alloc(n, value.ItemBytes)
+			if e.m.ranges == nil {
+				e.m.ranges = make(map[[2]int64]value.Value)
+			}
+			e.m.ranges[key] = build()
+		}
+		return e.m.ranges[key]
+	}
+}
+
 func list(items []expression) expression {
 	return func(e *env) value.Value {
+		e.Alloc(1, value.BodyBytes+len(items)*value.ItemBytes)
 		values := make([]value.Value, len(items))
 		for i, item := range items {
 			values[i] = item(e)
@@ -75,6 +97,7 @@ func list(items []expression) expression {
 
 func record(keys []string, items []expression) expression {
 	return func(e *env) value.Value {
+		e.Alloc(1, value.BodyBytes+len(items)*value.ItemBytes)
 		values := make([]value.Value, len(items))
 		for i, item := range items {
 			values[i] = item(e)
@@ -119,10 +142,7 @@ func (c *compiler) binary(x *syntax.Binary) expression {
 }
 
 func (c *compiler) in(x *syntax.In) expression {
-	of, array := c.expression(x.Of), list(c.all(x.Items))
-	if x.Array != nil {
-		array = c.expression(x.Array)
-	}
+	of, array := c.expression(x.Of), c.among(x)
 	same := operations[c.profile]["="]
 	return func(e *env) value.Value {
 		v := of(e)
@@ -130,13 +150,30 @@ func (c *compiler) in(x *syntax.In) expression {
 			return e.valueOf(unknown)
 		}
 		for item := range array(e).Items() {
-			e.spend(1)
+			e.Spend(2)
 			if equal, wrong := same(e, v, item); wrong == "" && equal.Bool() {
 				return value.OfBool(!x.Not)
 			}
 		}
 		return value.OfBool(x.Not)
 	}
+}
+
+// among compiles the values after IN. Constants need no new array for each message.
+func (c *compiler) among(x *syntax.In) expression {
+	if x.Array != nil {
+		return c.expression(x.Array)
+	}
+	var constants []value.Value
+	for _, item := range x.Items {
+		l, ok := item.(*syntax.Literal)
+		if !ok {
+			return list(c.all(x.Items))
+		}
+		constants = append(constants, l.Value)
+	}
+	array := value.OfArray(constants)
+	return func(*env) value.Value { return array }
 }
 
 // choice compiles CASE. With a value after CASE, the first one that is equal to it decides.
@@ -167,7 +204,7 @@ func (c *compiler) valueChoice(x *syntax.Case) expression {
 			return v
 		}
 		for i, same := range when {
-			if value.Equal(v, same(e)) {
+			if e.Equal(v, same(e)) {
 				return then[i](e)
 			}
 		}
@@ -188,7 +225,7 @@ func (c *compiler) query(x *syntax.Query) expression {
 	from := c.expression(x.From)
 	i := c.slots
 	c.slots++
-	outer := c.element
+	outer, before := c.element, c.steps
 	c.element = func(e *env) value.Value { return e.slots[i].value }
 	result := c.selection(x.Items, x.Value)
 	var where condition
@@ -196,8 +233,9 @@ func (c *compiler) query(x *syntax.Query) expression {
 		where = c.test(x.Where)
 	}
 	c.element = outer
+	steps := 2 + c.steps - before
 	one := func(e *env, item value.Value) value.Value {
-		e.spend(1)
+		e.Spend(steps)
 		e.slots[i].value = item
 		if where != nil && where(e) != yes {
 			return value.Value{}
@@ -212,12 +250,14 @@ func (c *compiler) query(x *syntax.Query) expression {
 			}
 			return one(e, source)
 		}
+		e.Alloc(1, value.BodyBytes)
 		var found []value.Value
 		for item := range source.Items() {
 			if e.failed() {
 				break
 			}
 			if v := one(e, item); v.Kind() != value.Undefined {
+				e.Alloc(2, value.ItemBytes) // the array grows
 				found = append(found, v)
 			}
 		}
@@ -255,6 +295,7 @@ func (c *compiler) selection(items []syntax.Item, single bool) selection {
 			continue
 		}
 		col := column{path: c.nameOf(item)}
+		c.steps += 2 + len(col.path[0])/8 // it is compared with other names
 		if c.profile == syntax.EMQX && c.element == nil && item.Alias != nil {
 			v := c.keep(item.Expr) // the rest of the statement can use the name
 			c.names = append(c.names, alias{col.path, v})
@@ -309,14 +350,15 @@ func (s *selection) build(e *env) value.Value {
 	if s.single != nil {
 		return s.single(e)
 	}
-	var b value.Builder
+	e.Alloc(1, value.BodyBytes)
+	b := value.Builder{Budget: e.Budget}
+	b.Grow(len(s.columns))
 	for _, col := range s.columns {
 		if e.failed() {
 			break
 		}
 		v := col.read(e)
 		if col.merge {
-			e.spend(v.Len())
 			b.Merge(v)
 		} else {
 			b.Put(col.path, v)

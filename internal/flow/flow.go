@@ -12,6 +12,9 @@
 // The package does no I/O, starts no goroutine and reads no clock. Statements and Templates never
 // change, so many goroutines may use them. A [Message] belongs to one goroutine at a time. It keeps
 // what was decoded for all statements that work on it.
+//
+// All work for a Message is counted in its [value.Budget]. The end of that is an error, and so is a
+// panic.
 package flow
 
 import (
@@ -32,14 +35,6 @@ const (
 	AWS  = syntax.AWS
 )
 
-const (
-	// maxSteps is how much work a statement may cause for one message. A step is a function that is
-	// called, an item that is looked at, or 16 members of an object among which one is looked for.
-	maxSteps = 1_000_000
-	// maxCondition is the same for a condition, because publishers wait for it.
-	maxCondition = 100_000
-)
-
 // Statement is a statement that can be applied to messages.
 type Statement struct {
 	profile   Profile
@@ -48,14 +43,16 @@ type Statement struct {
 	schemas   []string
 	where     condition // nil: all messages match
 	variables map[string]variable
-	slots     int
+	needs     needs
 
 	// array is the array that FOREACH goes through; nil in a SELECT
 	array  expression
 	item   int       // the slot of the item; the slots after it are made anew for each item
 	incase condition // nil: all items match
-	result selection
-	whole  bool // the result is the payload as it is
+	// the steps of INCASE, and of the rest of what is done for an item
+	incaseSteps, resultSteps int
+	result                   selection
+	whole                    bool // the result is the payload as it is
 }
 
 // Topics returns the topic filters of FROM.
@@ -85,40 +82,47 @@ func (s *Statement) Takes(name string) bool {
 // Match reports whether a message fulfils the condition of WHERE. It does not look at the topic. A
 // condition that cannot be decided is not fulfilled, see [Statement.Check].
 func (s *Statement) Match(m *Message) bool {
-	if s.where == nil {
-		return true
-	}
-	e := m.begin(s, maxCondition)
-	return s.where(e) == yes && !e.failed()
+	matches, _ := s.Check(m)
+	return matches
 }
 
 // Check does the same as Match, and says why a condition cannot be decided.
-func (s *Statement) Check(m *Message) (bool, error) {
-	if s.Match(m) {
+func (s *Statement) Check(m *Message) (matches bool, err error) {
+	if s.where == nil {
 		return true, nil
 	}
-	if s.where == nil {
-		return false, nil
+	returned := false // publishers wait for this, and to ask recover takes time
+	defer func() {
+		if !returned {
+			err = value.Caught(recover())
+		}
+	}()
+	e := m.begin(s)
+	t := s.where(e)
+	if returned = true; e.failed() {
+		return false, e.err()
 	}
-	return false, m.env.err()
+	return t == yes, nil
 }
 
 // Run calls emit for each result that the statement has for a message: once for a SELECT, and for
 // each item that fulfils INCASE for a FOREACH. It does not look at the condition of WHERE. It stops
-// at the first error of emit, and returns it.
-func (s *Statement) Run(m *Message, emit func(Output) error) error {
-	e := m.begin(s, maxSteps)
+// at the first error of emit, and returns it. A panic of emit is an error, too.
+func (s *Statement) Run(m *Message, emit func(Output) error) (err error) {
+	defer value.Contain(&err)
+	e := m.begin(s)
 	if s.array == nil {
 		return s.emit(e, emit)
 	}
 	array := s.array(e)
 	for item := range array.Items() {
-		e.spend(1)
+		e.Spend(2 + s.incaseSteps + len(e.slots[s.item:])/8)
 		e.slots[s.item] = slot{value: item, known: true}
 		clear(e.slots[s.item+1:])
 		if s.incase != nil && s.incase(e) != yes {
 			continue
 		}
+		e.Spend(s.resultSteps)
 		if err := s.emit(e, emit); err != nil {
 			return err
 		}
@@ -134,6 +138,7 @@ func (s *Statement) Results(m *Message) (all []string, err error) {
 		if size += len(text); err != nil || size > value.MaxOutput {
 			return cmp.Or(err, value.ErrOutput)
 		}
+		m.Budget.Alloc(1, value.ItemBytes)
 		all = append(all, string(text))
 		return nil
 	})
@@ -180,7 +185,7 @@ func (o Output) AppendJSON(dst []byte) (text []byte, _ error) {
 	case o.value.Kind() == value.Undefined:
 		return dst, nil
 	default:
-		return o.value.AppendJSON(dst)
+		return o.m.Budget.AppendJSON(dst, o.value)
 	}
 }
 
@@ -191,7 +196,8 @@ type Expression struct {
 }
 
 // ParseExpression reads an expression.
-func ParseExpression(text string, profile Profile) (*Expression, error) {
+func ParseExpression(text string, profile Profile) (_ *Expression, err error) {
+	defer value.Contain(&err)
 	tree, err := syntax.ParseExpression(text, profile)
 	if err != nil {
 		return nil, err
@@ -201,13 +207,15 @@ func ParseExpression(text string, profile Profile) (*Expression, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	x.statement = Statement{profile: profile, text: text, slots: c.slots}
+	x.statement = Statement{profile: profile, text: text, needs: c.needs}
 	return x, nil
 }
 
 // Eval returns the value of the expression for a message.
-func (x *Expression) Eval(m *Message) (value.Value, error) {
-	e := m.begin(&x.statement, maxSteps)
+func (x *Expression) Eval(m *Message) (_ value.Value, err error) {
+	defer value.Contain(&err)
+	e := m.begin(&x.statement)
 	v := x.read(e)
+	e.Read(v) // as the caller will
 	return v, e.err()
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/uniomq/unio/internal/flow/value"
 )
 
 // payload is as long as many messages are: 200 bytes.
@@ -153,11 +155,12 @@ func TestAStatementHasAnEnd(t *testing.T) {
 		"SET @a = * SELECT topic() FROM 't' WHERE get(" + loop + ", 0) = 1",
 	} {
 		s := parse(t, text, AWS)
+		long.Reset()
 		_, err := s.Check(long)
 		if err == nil {
 			_, err = run(s, long)
 		}
-		if err == nil || err.Error() != "the statement takes too long for this message" {
+		if !errors.Is(err, value.ErrSteps) && !errors.Is(err, value.ErrBytes) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -240,6 +243,7 @@ func BenchmarkMatch(b *testing.B) {
 		b.Run("further/"+name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
+				m.Budget.Reset()
 				s.Match(m)
 			}
 		})
@@ -295,7 +299,7 @@ func FuzzStatement(f *testing.F) {
 		if _, err := run(s, m); err != nil && err.Error() == "" {
 			t.Error("an error without a message")
 		}
-		if s.Match(m) != first {
+		if m.Reset(); s.Match(m) != first {
 			t.Error("the condition has two results for one message")
 		}
 	})

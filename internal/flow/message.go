@@ -34,6 +34,8 @@ type Message struct {
 	Fields value.Value
 	// Schemas are those that functions may name.
 	Schemas map[string]*schema.Schema
+	// Budget counts the work since Reset.
+	Budget value.Budget
 
 	// what was decoded so far
 	document   value.Document
@@ -41,6 +43,8 @@ type Message struct {
 	found      []field
 	properties value.Value
 	written    int
+	inner      parsed                   // the last text besides the payload that was read as JSON
+	ranges     map[[2]int64]value.Value // long ones, by their first and last numbers
 
 	env       env // of the statement that works on the message
 	templates env // of the template that is filled in meanwhile
@@ -52,12 +56,43 @@ type field struct {
 	value value.Value
 }
 
+// parsed is a text with its value in JSON.
+type parsed struct {
+	text  string
+	value value.Value
+}
+
 const maxFound = 16
 
 // Reset forgets what was decoded, so that the fields can be set for another message. The memory is
 // used again.
 func (m *Message) Reset() {
 	m.decoded, m.found, m.properties, m.written = false, m.found[:0], value.Value{}, 0
+	if m.inner.text != "" || m.ranges != nil {
+		m.inner, m.ranges = parsed{}, nil
+	}
+	m.Budget.Reset()
+}
+
+// Fits returns why the payload does not fit a schema, or nil.
+func (m *Message) Fits(s *schema.Schema) (err error) {
+	defer value.Contain(&err)
+	_, err = s.Decode(&m.Budget, m.text(), "")
+	return err
+}
+
+// Parse returns the value that a text is in JSON, or undefined. A statement may ask for the same
+// text for each item of an array.
+func (m *Message) Parse(text string) value.Value {
+	if len(text) == len(m.Payload) && unsafe.StringData(text) == unsafe.SliceData(m.Payload) {
+		return m.root()
+	}
+	m.Budget.Spend(len(text) / 256)
+	if text != m.inner.text {
+		v, _ := m.Budget.Parse(text) // undefined if it is not JSON
+		m.inner = parsed{text, v}
+	}
+	return m.inner.value
 }
 
 // Written returns about how many bytes results and templates have had since Reset.
@@ -74,7 +109,7 @@ func (m *Message) text() string {
 // root returns the value that the payload is in JSON, or undefined.
 func (m *Message) root() value.Value {
 	if !m.decoded {
-		m.document.Parse(m.text())
+		m.document.ParseWithin(&m.Budget, m.text())
 		m.decoded = true
 	}
 	return m.document.Root()
@@ -199,7 +234,8 @@ func (m *Message) Attribute(name string) value.Value {
 
 // all returns all attributes as an object.
 func (m *Message) all() value.Value {
-	var b value.Builder
+	b := value.Builder{Budget: &m.Budget}
+	b.Grow(len(attributes) + 1)
 	for _, a := range attributes {
 		b.Set(a.name, a.get(m))
 	}
@@ -219,10 +255,12 @@ func (m *Message) peer() value.Value {
 	if !m.Peer.IsValid() {
 		return value.Value{}
 	}
+	m.Budget.Alloc(1, value.BodyBytes)
 	return value.OfText(m.Peer.Unmap().String())
 }
 
 func (m *Message) flags() value.Value {
+	m.Budget.Alloc(1, value.BodyBytes+2*value.MemberBytes)
 	return value.OfObject([]string{"retain", "dup"},
 		[]value.Value{value.OfBool(m.Retain), value.OfBool(m.Dup)})
 }
@@ -247,10 +285,16 @@ func (m *Message) props() value.Value {
 	if m.properties.Defined() {
 		return m.properties
 	}
+	// a user property has 5 bytes or more, and 48 when it is decoded
+	held := 20 * int64(len(m.Properties))
+	m.Budget.Hold(held)
+	defer m.Budget.Free(held)
 	var p mqtt.Properties
 	if err := p.DecodeForwarded(m.Properties); err != nil {
 		p.Reset() // the broker has checked them
 	}
+	m.Budget.Alloc(len(m.Properties), 1)
+	m.Budget.Alloc(len(p.User), value.BodyBytes+5*value.ItemBytes)
 	var b value.Builder
 	if p.Has(mqtt.PropPayloadFormat) {
 		b.Set("Payload-Format-Indicator", value.OfInt(int64(p.PayloadFormat)))
@@ -273,12 +317,12 @@ func (m *Message) props() value.Value {
 		}
 	}
 	if len(p.User) > 0 {
-		var users value.Builder
+		users, names := value.Builder{Budget: &m.Budget}, []string{"key", "value"}
 		pairs := make([]value.Value, len(p.User))
 		for i, u := range p.User {
 			name, v := value.OfText(string(u.Name)), value.OfText(string(u.Value))
 			users.Set(name.Text(), v)
-			pairs[i] = value.OfObject([]string{"key", "value"}, []value.Value{name, v})
+			pairs[i] = value.OfObject(names, []value.Value{name, v})
 		}
 		b.Set("User-Property", users.Object())
 		b.Set("User-Property-Pairs", value.OfArray(pairs))

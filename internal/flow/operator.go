@@ -28,7 +28,7 @@ var operations = map[Profile]map[string]operation{
 		"*":   arithmetic(multiply),
 		"/":   arithmetic(divide),
 		"div": arithmetic(divideInts),
-		"%":   arithmetic(function.Remainder),
+		"%":   remainder,
 	},
 	syntax.AWS: {
 		"=":  equalAWS,
@@ -46,7 +46,7 @@ var operations = map[Profile]map[string]operation{
 			divideAWS,
 		),
 		"div": arithmetic(divideInts),
-		"%":   arithmetic(function.Remainder),
+		"%":   remainder,
 	},
 }
 
@@ -60,7 +60,7 @@ func (e *env) alike(a, b value.Value) (x, y value.Value, wrong string) {
 	case b.Kind() != value.Text || a.Kind() == value.Text:
 		return a, b, ""
 	case a.IsNumber():
-		n, ok := function.ParseNumber(b.Text())
+		n, ok := e.ParseNumber(b.Text())
 		if !ok {
 			return a, b, "a number cannot be compared with a text that is none"
 		}
@@ -78,7 +78,7 @@ func equal(e *env, a, b value.Value) (value.Value, string) {
 		return value.OfBool(a.Kind() == b.Kind()), ""
 	}
 	a, b, wrong := e.alike(a, b)
-	return value.OfBool(value.Equal(a, b)), wrong
+	return value.OfBool(e.Equal(a, b)), wrong
 }
 
 // unequal is false if one value is undefined, as every comparison with it.
@@ -87,7 +87,7 @@ func unequal(e *env, a, b value.Value) (value.Value, string) {
 		return value.OfBool(false), ""
 	}
 	a, b, wrong := e.alike(a, b)
-	return value.OfBool(!value.Equal(a, b)), wrong
+	return value.OfBool(!e.Equal(a, b)), wrong
 }
 
 // order is a set of results of [compareNumbers]: 1 for less, 2 for equal, and 4 for greater.
@@ -111,6 +111,7 @@ func ordered(op string) operation {
 		case a.IsNumber() && b.IsNumber():
 			return value.OfBool(orders.have(compareNumbers(a, b))), ""
 		case a.Kind() == value.Text && b.Kind() == value.Text:
+			e.Spend(min(len(a.Text()), len(b.Text())) / 128)
 			return value.OfBool(orders.have(compare(a.Text(), b.Text()))), ""
 		default:
 			return value.Value{}, "only numbers and texts have an order"
@@ -136,25 +137,25 @@ func compare[T int64 | float64 | string](a, b T) int {
 	}
 }
 
-func equalAWS(_ *env, a, b value.Value) (value.Value, string) {
+func equalAWS(e *env, a, b value.Value) (value.Value, string) {
 	if a.Kind() == value.Undefined || b.Kind() == value.Undefined {
 		return value.Value{}, ""
 	}
-	return value.OfBool(value.Equal(a, b)), ""
+	return value.OfBool(e.Equal(a, b)), ""
 }
 
-func unequalAWS(_ *env, a, b value.Value) (value.Value, string) {
+func unequalAWS(e *env, a, b value.Value) (value.Value, string) {
 	if a.Kind() == value.Undefined || b.Kind() == value.Undefined {
 		return value.Value{}, ""
 	}
-	return value.OfBool(!value.Equal(a, b)), ""
+	return value.OfBool(!e.Equal(a, b)), ""
 }
 
 func orderedAWS(op string) operation {
 	orders := orders[op]
-	return func(_ *env, a, b value.Value) (value.Value, string) {
-		a, known := numberAWS(a)
-		b, also := numberAWS(b)
+	return func(e *env, a, b value.Value) (value.Value, string) {
+		a, known := e.numberAWS(a)
+		b, also := e.numberAWS(b)
 		if !known || !also {
 			return value.Value{}, ""
 		}
@@ -163,17 +164,18 @@ func orderedAWS(op string) operation {
 }
 
 // numberAWS returns the number that a value is for AWS, which reads it from a text, too.
-func numberAWS(v value.Value) (value.Value, bool) {
+func (e *env) numberAWS(v value.Value) (value.Value, bool) {
 	if v.Kind() == value.Text {
-		return function.ParseNumber(v.Text())
+		return e.ParseNumber(v.Text())
 	}
 	return v, v.IsNumber()
 }
 
-func matchTopic(_ *env, a, b value.Value) (value.Value, string) {
+func matchTopic(e *env, a, b value.Value) (value.Value, string) {
 	if a.Kind() != value.Text || b.Kind() != value.Text {
 		return value.OfBool(false), ""
 	}
+	e.Spend((len(a.Text()) + len(b.Text())) / 4)
 	return value.OfBool(topic.Match(b.Text(), a.Text())), ""
 }
 
@@ -187,7 +189,7 @@ func join(e *env, a, b value.Value) (value.Value, string) {
 	case len(x)+len(y) > function.MaxText:
 		return value.Value{}, "the text is longer than 1 MiB"
 	default:
-		e.spend((len(x) + len(y)) / 64)
+		e.Alloc(len(x)+len(y), 1)
 		return value.OfText(x + y), ""
 	}
 }
@@ -222,14 +224,23 @@ func finite(f float64) (value.Value, string) {
 func arithmetic(f func(a, b value.Value) (value.Value, string)) operation {
 	return func(e *env, a, b value.Value) (value.Value, string) {
 		if e.Profile == syntax.AWS {
-			a, _ = numberAWS(a)
-			b, _ = numberAWS(b)
+			a, _ = e.numberAWS(a)
+			b, _ = e.numberAWS(b)
 		}
 		if !a.IsNumber() || !b.IsNumber() {
 			return value.Value{}, "expected numbers on both sides of the operator"
 		}
 		return f(a, b)
 	}
+}
+
+// remainder counts the digits of numbers that are far apart, which the division goes through.
+func remainder(e *env, a, b value.Value) (value.Value, string) {
+	return arithmetic(func(a, b value.Value) (value.Value, string) {
+		e.Read(a)
+		e.Read(b)
+		return function.Remainder(a, b)
+	})(e, a, b)
 }
 
 func ints(a, b value.Value) bool { return a.Kind() == value.Int && b.Kind() == value.Int }

@@ -61,7 +61,7 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 	r, unread := w.r, errors.Is(cause, errUnread) // then the error action must not get it either
 	cause = r.f.tell(cause)
 	r.note(kind, cause)
-	r.traced("failed", cause, j)
+	w.traced("failed", cause, j)
 	if strings.HasPrefix(j.m.Topic, deadTopics) { // there are no letters about letters
 		w.settle(j)
 		return
@@ -82,8 +82,11 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 		Hops: min(j.m.Hops+1, store.MaxHops), Accepted: clock.Now().UnixMilli(),
 	}
 	if a := r.f.Failed; a != nil && !unread {
-		r.f.source.fill(&w.message, dead, j.id)
-		if w.make(j, flowfile.Letter, a) == nil && !sink.IsPermanent(w.insist(a, []*job{j})) {
+		err := w.evaluate(j, func() error {
+			r.f.source.fill(&w.message, dead, j.id)
+			return w.make(j, flowfile.Letter, a)
+		})
+		if w.ctx.Err() != nil || err == nil && !sink.IsPermanent(w.insist(a, []*job{j})) {
 			return
 		}
 	}

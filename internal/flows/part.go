@@ -11,7 +11,7 @@
 //
 // Flows come from flow_file, or operators make them (made.go). The package also publishes the
 // events that flows ask for (events.go), and validates messages before the broker routes them
-// (validate.go).
+// (validate.go). Only a few messages at a time may cause long work (seats.go).
 package flows
 
 import (
@@ -54,6 +54,7 @@ type Flows struct {
 	o       Options
 	current atomic.Pointer[inForce]
 	events  *events
+	seats   *seats
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -83,7 +84,7 @@ func New(o Options) *Flows {
 	if o.Shared == nil {
 		o.Shared = files.Alone{}
 	}
-	s := &Flows{o: o}
+	s := &Flows{o: o, seats: newSeats()}
 	s.events = newEvents(s)
 	s.current.Store(&inForce{
 		file: &source{File: new(flowfile.File)}, made: new(made), wanted: new(wanted),
@@ -117,6 +118,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		}}
 	}
 	p.Discard, p.Use = file.Close, func() {
+		s.seats.fit(cfg.MemoryLimit)
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered = cfg.Cluster.Name != ""

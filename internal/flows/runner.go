@@ -2,6 +2,7 @@ package flows
 
 import (
 	"context"
+	"errors"
 	"hash/maphash"
 	"math/rand/v2"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/store"
 )
 
@@ -94,7 +96,8 @@ func subscriptions(filters ...string) (all []store.Subscription) {
 }
 
 // match reports whether the flow is about a message. The broker calls it while it routes. If the
-// condition has an error, the flow takes the message, so that its error action gets it.
+// condition has an error, the flow takes the message, so that its error action gets it. It
+// also does if the conditions of all flows together are not brief: then a worker decides.
 func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.isRetry(m) {
 		return true
@@ -106,14 +109,14 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	}
 	decoded, ok := memo.Value.(*flow.Message) // once for all flows
 	if !ok {
-		decoded = new(flow.Message)
+		decoded = &flow.Message{Budget: value.Budget{Brief: true}}
 	}
 	if !ok || !memo.Valid {
 		r.f.source.fill(decoded, m, "")
 		*memo = broker.Memo{Value: decoded, Valid: true}
 	}
 	passes, err := r.f.Statement.Check(decoded)
-	if passes {
+	if passes || err != nil && errors.Is(err, value.ErrBrief) {
 		r.status.passed.Add(1)
 	}
 	return passes || err != nil
@@ -147,7 +150,7 @@ func (in *reader) read(ctx context.Context) {
 			if in.room.Acquire(ctx, j.size) != nil {
 				return
 			}
-			in.worker(j).jobs.Put(j)
+			in.worker(ctx, j).jobs.Put(j)
 		}
 		clear(all)
 	}
@@ -170,18 +173,22 @@ func (in *reader) job(d store.Delivery) *job {
 }
 
 // worker returns the worker for a job: always the same one for what must stay in order.
-func (in *reader) worker(j *job) *worker {
+func (in *reader) worker(ctx context.Context, j *job) *worker {
 	if len(in.workers) == 1 {
 		return in.workers[0]
 	}
 	key := j.m.ClientID
 	if in.r.a.OrderBy != nil {
-		in.r.f.source.fill(&in.message, j.m, j.id)
-		v, err := in.r.a.OrderBy.Eval(&in.message)
-		text, also := v.AppendJSON(nil)
-		if err == nil && also == nil {
-			key = string(text)
-		}
+		// after an error the key is the client id
+		_ = in.r.f.s.seats.evaluate(ctx, &in.message, func() error {
+			in.r.f.source.fill(&in.message, j.m, j.id)
+			v, err := in.r.a.OrderBy.Eval(&in.message)
+			text, also := v.AppendJSON(nil)
+			if err == nil && also == nil {
+				key = string(text)
+			}
+			return err
+		})
 	}
 	return in.workers[maphash.String(in.seed, key)%uint64(len(in.workers))]
 }

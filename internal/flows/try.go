@@ -25,7 +25,9 @@ type Step struct {
 }
 
 // explain applies a statement to a message.
-func (s *source) explain(statement *flow.Statement, m *store.Message, id string) Step {
+func (s *Flows) explain(
+	ctx context.Context, from *source, statement *flow.Statement, m *store.Message, id string,
+) Step {
 	step := Step{
 		Topic: m.Topic, ClientID: m.ClientID, Payload: fmt.Sprintf("%.4096s", m.Payload),
 		Outcome: "other_topic", Results: []string{},
@@ -34,16 +36,19 @@ func (s *source) explain(statement *flow.Statement, m *store.Message, id string)
 		return step
 	}
 	var decoded flow.Message
-	s.fill(&decoded, m, id)
-	passes, err := statement.Check(&decoded)
-	if step.Outcome = "filtered"; passes {
-		var all []string
-		all, err = statement.Results(&decoded)
+	err := s.seats.evaluate(ctx, &decoded, func() error {
+		from.fill(&decoded, m, id)
+		passes, err := statement.Check(&decoded)
+		if step.Outcome = "filtered"; !passes {
+			return err
+		}
+		all, err := statement.Results(&decoded)
+		step.Outcome, step.Results = "passed", step.Results[:0]
 		for _, text := range all[:min(len(all), 20)] {
 			step.Results = append(step.Results, fmt.Sprintf("%.4096s", text))
 		}
-		step.Outcome = "passed"
-	}
+		return err
+	})
 	if err != nil {
 		step.Outcome, step.Error = "failed", err.Error()
 	}
@@ -62,7 +67,7 @@ func (s *Flows) Try(
 	}
 	file := s.current.Load().file
 	if m != nil {
-		return []Step{file.explain(statement, m, "0")}, nil
+		return []Step{s.explain(ctx, file, statement, m, "0")}, nil
 	}
 	left := new(atomic.Int64)
 	left.Store(int64(n))
@@ -80,7 +85,10 @@ func (s *Flows) Try(
 		case <-ctx.Done():
 		}
 		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
-			all = append(all, file.explain(statement, d.Message, "0"))
+			all = append(all, s.explain(ctx, file, statement, d.Message, "0"))
+			if ctx.Err() != nil {
+				break
+			}
 		}
 	}
 	return all, nil
@@ -108,13 +116,14 @@ func (s *Flows) Trace(ctx context.Context, name string, n int) (all []Step, _ er
 }
 
 // traced tells the trace of the flow what has become of some messages, if there is one.
-func (r *runner) traced(outcome string, cause error, all ...*job) {
+func (w *worker) traced(outcome string, cause error, all ...*job) {
+	r := w.r
 	to := r.f.trace.Load()
 	if to == nil {
 		return
 	}
 	for _, j := range all {
-		step := r.f.source.explain(r.f.Statement, j.m, j.id)
+		step := r.f.s.explain(w.ctx, r.f.source, r.f.Statement, j.m, j.id)
 		if step.Action, step.Outcome = r.a.Name, outcome; cause != nil {
 			step.Error = r.f.tell(cause).Error()
 		}

@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -20,6 +22,8 @@ type validator struct {
 	*flowfile.Validation
 	file           *source
 	events         *events
+	seats          *seats
+	long           atomic.Bool // a small message has caused long work
 	valid, invalid atomic.Int64
 	last           atomic.Value // a string: why the last message was not valid
 }
@@ -28,7 +32,7 @@ var _ broker.Blocking = (*validator)(nil)
 
 func (s *Flows) validators(file *source) (all []*validator) {
 	for _, v := range file.Validations {
-		all = append(all, &validator{Validation: v, file: file, events: s.events})
+		all = append(all, &validator{Validation: v, file: file, events: s.events, seats: s.seats})
 	}
 	return all
 }
@@ -39,30 +43,59 @@ func (v *validator) Concerns(name []byte) bool {
 		func(filter string) bool { return topic.Match(filter, name) }) && !isOwn(string(name))
 }
 
-// MayBlock implements broker.Blocking. Only a condition is short enough for an event loop.
-func (v *validator) MayBlock() bool { return v.Schema != nil || v.Transform }
+// MayBlock implements broker.Blocking. Only a condition is brief enough for an event loop, and
+// only for small messages.
+func (v *validator) MayBlock() bool {
+	return v.Schema != nil || v.Transform || len(v.Statement.Schemas()) > 0 || v.long.Load()
+}
 
 var messages = sync.Pool{New: func() any { return new(flow.Message) }}
+
+// check returns the payload with which a message goes on, or why the message is not valid.
+func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, err error) {
+	m := messages.Get().(*flow.Message)
+	defer messages.Put(m)
+	work := func() (err error) {
+		v.file.fill(m, &store.Message{
+			Topic: string(p.Topic), Payload: p.Payload, QoS: p.QoS, Retain: p.Retain,
+			Properties: p.Properties.AppendForwarded(nil), Accepted: clock.Now().UnixMilli(),
+		}, "")
+		if c := from.Client; c != nil {
+			m.ClientID, m.Username, m.Peer = c.ID, c.Username, c.IP()
+		}
+		payload, err = v.Check(m)
+		return err
+	}
+	if done, err := briefly(m, work); done {
+		return payload, err
+	}
+	ctx, mayWait := from.MayWait()
+	if mayWait {
+		leave, err := v.seats.take(ctx, from.Client != nil && from.Origin != store.OriginBridge)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	} else {
+		v.long.Store(true) // the broker knows better for the next message
+	}
+	err = fully(m, nil, work)
+	return payload, err
+}
 
 // Intercept implements broker.Interceptor.
 func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if p.Retain && len(p.Payload) == 0 {
 		return nil // it removes a retained message
 	}
-	m := messages.Get().(*flow.Message)
-	defer messages.Put(m)
-	v.file.fill(m, &store.Message{
-		Topic: string(p.Topic), Payload: p.Payload, QoS: p.QoS, Retain: p.Retain,
-		Properties: p.Properties.AppendForwarded(nil), Accepted: clock.Now().UnixMilli(),
-	}, "")
-	if c := from.Client; c != nil {
-		m.ClientID, m.Username, m.Peer = c.ID, c.Username, c.IP()
-	}
-	payload, err := v.Check(m)
+	payload, err := v.check(from, p)
 	if err == nil {
 		v.valid.Add(1)
 		p.Payload = payload
 		return nil
+	}
+	if errors.Is(err, value.ErrStopped) { // the broker has closed the connection
+		return mqtt.ServerShuttingDown
 	}
 	v.invalid.Add(1)
 	v.last.Store(fmt.Sprintf("%.200s: %v", p.Topic, err))

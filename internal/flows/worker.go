@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/internal/pipe"
 	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/mqtt"
@@ -28,6 +29,7 @@ type job struct {
 	id       string         // the same each time that the message is sent
 	size     int64
 	records  []sink.Record
+	written  int // about how many bytes the records have
 }
 
 // worker sends messages, in their order.
@@ -72,7 +74,10 @@ const maxBatch = 1 << 20
 func (w *worker) handle(all []*job) (n int) {
 	var ready []*job
 	for records, size := 0, 0; n < len(all) && records < w.r.a.Most() && size < maxBatch; n++ {
-		switch j, err := all[n], w.apply(all[n]); {
+		j := all[n]
+		switch err := w.evaluate(j, func() error { return w.apply(j) }); {
+		case w.ctx.Err() != nil: // the message stays in the mailbox
+			return n
 		case err != nil:
 			w.giveUp(j, byStatement, err)
 		case len(j.records) == 0:
@@ -80,11 +85,20 @@ func (w *worker) handle(all []*job) (n int) {
 			w.settle(j)
 		default:
 			ready, records = append(ready, j), records+len(j.records)
-			size += w.message.Written()
+			size += j.written
 		}
 	}
 	w.send(ready)
 	return n
+}
+
+// evaluate calls a function that makes the records of a job from w.message.
+func (w *worker) evaluate(j *job, work func() error) error {
+	err := w.r.f.s.seats.evaluate(w.ctx, &w.message, work)
+	if err != nil {
+		j.records = nil
+	}
+	return err
 }
 
 var errUnread = errors.New("the user of the flow may not get this message")
@@ -123,7 +137,7 @@ func (w *worker) make(j *job, s *flow.Statement, a *flowfile.Action) error {
 		if len(j.records) == maxResults || w.message.Written() > maxBytes {
 			return errResults
 		}
-		j.records = append(j.records, r)
+		j.records, j.written = append(j.records, r), w.message.Written()
 		w.message.ID = j.id + "." + strconv.Itoa(len(j.records))
 		return err
 	})
@@ -139,7 +153,7 @@ func (w *worker) send(all []*job) {
 	switch {
 	case err == nil:
 		w.r.status.sent.Add(int64(len(all)))
-		w.r.traced("sent", nil, all...)
+		w.traced("sent", nil, all...)
 	case !sink.IsPermanent(err): // the action ends, and others will send the messages
 	case errors.Is(err, errTooOld):
 		for ; len(all) > 0 && w.tooOld(all[0]); all = all[1:] {
@@ -181,7 +195,7 @@ func (w *worker) insist(a *flowfile.Action, all []*job) error {
 		}
 		w.r.status.retries.Add(1)
 		w.r.fail("tries again", err)
-		w.r.traced("retried", err, all[0])
+		w.traced("retried", err, all[0])
 		if w.tooOld(all[0]) {
 			return sink.Permanent(fmt.Errorf("%w: %w", errTooOld, err))
 		}
@@ -206,7 +220,7 @@ func (w *worker) try(a *flowfile.Action, all []*job) error {
 	}
 	for some := range slices.Chunk(records, a.Most()) {
 		ctx, cancel := context.WithTimeout(w.last, a.Timeout)
-		err := a.Send(ctx, some)
+		err := sendTo(ctx, a, some)
 		cancel()
 		if errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("the target has not answered in time (timeout is %v)", a.Timeout)
@@ -215,6 +229,18 @@ func (w *worker) try(a *flowfile.Action, all []*job) error {
 		}
 	}
 	return w.commit(all, nil)
+}
+
+// sendTo sends records. Those at which the action panics are refused, or they would do so for ever.
+func sendTo(ctx context.Context, a sink.Action, records []sink.Record) (err error) {
+	var fault error
+	defer func() {
+		if fault != nil {
+			err = sink.Permanent(fault)
+		}
+	}()
+	defer value.Contain(&fault)
+	return a.Send(ctx, records)
 }
 
 // settle finishes a message, and publishes others with that.

@@ -40,7 +40,7 @@ var (
 // Check returns the payload with which a message goes on, or why the message is not valid.
 func (v *Validation) Check(m *flow.Message) ([]byte, error) {
 	if v.Schema != nil {
-		if _, err := v.Schema.Decode(string(m.Payload), ""); err != nil {
+		if err := m.Fits(v.Schema); err != nil {
 			return nil, err
 		}
 	}

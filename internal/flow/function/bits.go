@@ -14,7 +14,7 @@ var bitFunctions = []Function{
 	{Name: "bitnot", takes: "i", call: complement},
 	{Name: "bitsl", takes: "ii", call: shift(func(x int64, n uint) int64 { return x << n })},
 	{Name: "bitsr", takes: "ii", call: shift(func(x int64, n uint) int64 { return x >> n })},
-	{Name: "subbits", takes: "ti?ittt", call: subBits},
+	{Name: "subbits", takes: "ti?ittt", effort: 8, call: subBits},
 }
 
 func bitwise(f func(x, y int64) int64) func(*Env, []value.Value) (value.Value, string) {

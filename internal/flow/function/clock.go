@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // field is a part of the format of a time: text, or a letter of Java's patterns and how often it is
@@ -18,8 +19,18 @@ type field struct {
 // known are the letters that a field can have.
 const known = "yuMdDEHhkKmsSaGZzVXx"
 
-// letterFormat reads a pattern as Java has them: yyyy-MM-dd 'at' HH:mm:ss.
-func letterFormat(s string) (fields []field, wrong string) {
+// countFormat counts the work with a format, each byte of which may be a field.
+func (e *Env) countFormat(s string) {
+	const fieldBytes = 128
+	e.Hold(int64(len(s)) * fieldBytes)
+	e.Free(int64(len(s)) * fieldBytes)
+	e.SpendProduct(len(s), 8, 1)
+}
+
+// letterFormat reads a pattern as Java has them: yyyy-MM-dd 'at' HH:mm:ss. All but the letters of
+// ASCII is text.
+func (e *Env) letterFormat(s string) (fields []field, wrong string) {
+	e.countFormat(s)
 	for s != "" {
 		c := s[0]
 		if c == '\'' {
@@ -33,7 +44,10 @@ func letterFormat(s string) (fields []field, wrong string) {
 			fields, s = append(fields, field{text: quoted}), rest
 			continue
 		}
-		count := len(s) - len(strings.TrimLeft(s, string(c)))
+		count := 1
+		for count < len(s) && (s[count] == c || c >= utf8.RuneSelf && s[count] >= utf8.RuneSelf) {
+			count++
+		}
 		if !isLetter(c) {
 			fields = append(fields, field{text: s[:count]})
 		} else {
@@ -70,7 +84,8 @@ var percents = []struct {
 }
 
 // percentFormat reads a format as date(1) has them: %Y-%m-%d %H:%M:%S.
-func percentFormat(s string) (fields []field, wrong string) {
+func (e *Env) percentFormat(s string) (fields []field, wrong string) {
+	e.countFormat(s)
 next:
 	for {
 		before, rest, found := strings.Cut(s, "%")
@@ -185,7 +200,7 @@ type moment struct {
 }
 
 // parse reads a time. z is the zone of a text without one.
-func parse(fields []field, s string, z *time.Location) (time.Time, bool) {
+func (e *Env) parse(fields []field, s string, z *time.Location) (time.Time, bool) {
 	m := moment{year: 1970, month: 1, day: 1, zone: z}
 	for i, f := range fields {
 		if f.letter == 0 {
@@ -201,7 +216,7 @@ func parse(fields []field, s string, z *time.Location) (time.Time, bool) {
 		}
 		// two fields without anything between them have as many digits as letters
 		adjacent := i+1 < len(fields) && fields[i+1].letter != 0
-		rest, ok := m.read(f, s, adjacent)
+		rest, ok := m.read(e, f, s, adjacent)
 		if !ok {
 			return time.Time{}, false
 		}
@@ -222,7 +237,7 @@ func parse(fields []field, s string, z *time.Location) (time.Time, bool) {
 }
 
 // read reads one field and returns the rest of the text.
-func (m *moment) read(f field, s string, adjacent bool) (rest string, ok bool) {
+func (m *moment) read(e *Env, f field, s string, adjacent bool) (rest string, ok bool) {
 	switch f.letter {
 	case 'M':
 		if f.count > 2 {
@@ -244,7 +259,7 @@ func (m *moment) read(f field, s string, adjacent bool) (rest string, ok bool) {
 		}
 		return rest, ok
 	case 'z', 'V', 'Z', 'X', 'x':
-		m.zone, rest, ok = readZone(s)
+		m.zone, rest, ok = e.readZone(s)
 		return rest, ok
 	}
 	most := 9
@@ -317,7 +332,7 @@ func readWeekday(s string) (rest string, ok bool) {
 }
 
 // readZone reads Z, an offset, a name such as Europe/Paris, or UTC or GMT with an offset.
-func readZone(s string) (z *time.Location, rest string, ok bool) {
+func (e *Env) readZone(s string) (z *time.Location, rest string, ok bool) {
 	if rest, ok = strings.CutPrefix(s, "Z"); ok {
 		return time.UTC, rest, true
 	}
@@ -335,6 +350,7 @@ func readZone(s string) (z *time.Location, rest string, ok bool) {
 		}
 		return time.FixedZone("", seconds), rest, ok
 	}
+	e.Spend(zoneSteps)
 	z, problem := loadZone(name)
 	return z, s[length:], problem == ""
 }

@@ -14,9 +14,12 @@ import (
 func (e *Env) AppendText(dst []byte, v value.Value) ([]byte, error) {
 	switch v.Kind() {
 	case value.Text:
+		e.Alloc(len(v.Text()), 1)
 		return append(dst, v.Text()...), nil
 	case value.Float:
 		if e.Profile == syntax.EMQX {
+			e.Read(v)
+			e.Spend(fixedSteps)
 			return appendRounded(dst, v.Float(), 10), nil
 		}
 	case value.Undefined, value.Null:
@@ -28,7 +31,7 @@ func (e *Env) AppendText(dst []byte, v value.Value) ([]byte, error) {
 		}
 	default:
 	}
-	return v.AppendJSON(dst)
+	return e.AppendJSON(dst, v)
 }
 
 // TextOf returns a value as text, see [Env.AppendText]. It is false for a value that is too long,
@@ -47,6 +50,9 @@ func (e *Env) TextOf(v value.Value) (string, bool) {
 	s, err := e.AppendText(nil, v)
 	return string(s), err == nil && len(s) <= MaxText
 }
+
+// fixedSteps is what it costs to write a number with a given number of decimals.
+const fixedSteps = 16
 
 // appendRounded appends a number with at most this many decimals, and at least one.
 func appendRounded(dst []byte, f float64, decimals int) []byte {
@@ -77,7 +83,7 @@ func (e *Env) convertText(v value.Value) (string, bool) {
 // too.
 func (e *Env) convertNumber(v value.Value) (value.Value, bool) {
 	if v.Kind() == value.Text && e.Profile == syntax.AWS {
-		return ParseNumber(v.Text())
+		return e.ParseNumber(v.Text())
 	}
 	return v, v.IsNumber()
 }
@@ -116,8 +122,10 @@ func whole(f float64) value.Value {
 
 // ParseNumber returns the number that a text is. Other than JSON it accepts a plus and zeros at the
 // beginning.
-func ParseNumber(s string) (value.Value, bool) {
-	if s == "" || len(s) > 400 || strings.Trim(s, "0123456789.eE+-") != "" {
+func (e *Env) ParseNumber(s string) (value.Value, bool) {
+	const longest = 400
+	e.Spend(2 + min(len(s), longest)/8)
+	if s == "" || len(s) > longest || strings.Trim(s, "0123456789.eE+-") != "" {
 		return value.Value{}, false // among others inf, nan and 0x10, which strconv accepts
 	}
 	if !strings.ContainsAny(s, ".eE") {
@@ -126,5 +134,9 @@ func ParseNumber(s string) (value.Value, bool) {
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)
+	if f == 0 && strings.ContainsAny(s, "eE") { // it may be too small
+		e.Digits(math.SmallestNonzeroFloat64, len(s))
+	}
+	e.Digits(f, len(s))
 	return value.OfFloat(f), err == nil
 }

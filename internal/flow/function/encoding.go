@@ -13,46 +13,47 @@ import (
 	"encoding/hex"
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/uniomq/unio/internal/flow/value"
 )
 
 var encodingFunctions = []Function{
 	{Name: "json_encode", takes: "v", call: jsonEncode},
-	{Name: "json_decode", takes: "t", call: jsonDecode},
-	{Name: "base64_encode", takes: "t?tt", call: base64Encode},
-	{Name: "base64_decode", takes: "t?tt", call: base64Decode},
-	{Name: "encode", takes: "tt", call: encode},
-	{Name: "decode", takes: "tt", call: decode},
-	{Name: "bin2hexstr", takes: "t", call: hexEncode},
-	{Name: "hexstr2bin", takes: "t", call: hexDecode},
-	{Name: "md5", takes: "t", call: hashed("md5")},
-	{Name: "sha", takes: "t", call: hashed("sha1")},
-	{Name: "sha1", takes: "t", call: hashed("sha1")},
-	{Name: "sha224", takes: "t", call: hashed("sha224")},
-	{Name: "sha256", takes: "t", call: hashed("sha256")},
-	{Name: "sha384", takes: "t", call: hashed("sha384")},
-	{Name: "sha512", takes: "t", call: hashed("sha512")},
-	{Name: "hash", takes: "tt", call: hash},
-	{Name: "gzip", takes: "t", call: compress(newGzip)},
-	{Name: "gunzip", takes: "t", call: expand(openGzip)},
-	{Name: "zip", takes: "t", call: compress(newFlate)},
-	{Name: "unzip", takes: "t", call: expand(openFlate)},
-	{Name: "zip_compress", takes: "t", call: compress(newZlib)},
-	{Name: "zip_uncompress", takes: "t", call: expand(openZlib)},
+	{Name: "json_decode", takes: "t", picks: true, call: jsonDecode},
+	{Name: "base64_encode", takes: "t?tt", effort: 2, call: base64Encode},
+	{Name: "base64_decode", takes: "t?tt", effort: 2, call: base64Decode},
+	{Name: "encode", takes: "tt", effort: 2, call: encode},
+	{Name: "decode", takes: "tt", effort: 2, call: decode},
+	{Name: "bin2hexstr", takes: "t", effort: 4, call: hexEncode},
+	{Name: "hexstr2bin", takes: "t", effort: 2, call: hexDecode},
+	{Name: "md5", takes: "t", effort: 2, call: hashed("md5")},
+	{Name: "sha", takes: "t", effort: 2, call: hashed("sha1")},
+	{Name: "sha1", takes: "t", effort: 2, call: hashed("sha1")},
+	{Name: "sha224", takes: "t", effort: 2, call: hashed("sha224")},
+	{Name: "sha256", takes: "t", effort: 2, call: hashed("sha256")},
+	{Name: "sha384", takes: "t", effort: 2, call: hashed("sha384")},
+	{Name: "sha512", takes: "t", effort: 2, call: hashed("sha512")},
+	{Name: "hash", takes: "tt", effort: 2, call: hash},
+	{Name: "gzip", takes: "t", effort: 48, call: compress(newGzip)},
+	{Name: "gunzip", takes: "t", effort: 48, call: expand(openGzip)},
+	{Name: "zip", takes: "t", effort: 48, call: compress(newFlate)},
+	{Name: "unzip", takes: "t", effort: 48, call: expand(openFlate)},
+	{Name: "zip_compress", takes: "t", effort: 48, call: compress(newZlib)},
+	{Name: "zip_uncompress", takes: "t", effort: 48, call: expand(openZlib)},
 }
 
-func jsonEncode(_ *Env, a []value.Value) (value.Value, string) {
-	s, err := a[0].AppendJSON(nil)
+func jsonEncode(e *Env, a []value.Value) (value.Value, string) {
+	s, err := e.AppendJSON(nil, a[0])
 	if err != nil {
 		return tooLong()
 	}
 	return text(string(s))
 }
 
-func jsonDecode(_ *Env, a []value.Value) (value.Value, string) {
-	v, err := value.Parse(a[0].Text())
-	if err != nil {
+func jsonDecode(e *Env, a []value.Value) (value.Value, string) {
+	v := e.Message.Parse(a[0].Text())
+	if v.Kind() == value.Undefined {
 		return wrong("the text is not JSON")
 	}
 	return v, ""
@@ -109,7 +110,7 @@ func decode(e *Env, a []value.Value) (value.Value, string) {
 	if problem != "" {
 		return value.OfNull(), ""
 	}
-	if inner, err := value.Parse(v.Text()); err == nil {
+	if inner, err := e.Parse(v.Text()); err == nil {
 		return inner, ""
 	}
 	return v, ""
@@ -167,10 +168,16 @@ func hash(_ *Env, a []value.Value) (value.Value, string) {
 	return value.OfText(s), ""
 }
 
-func newGzip(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) }
-func newZlib(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) }
+// compressor is a writer that can be used again.
+type compressor interface {
+	io.WriteCloser
+	Reset(w io.Writer)
+}
 
-func newFlate(w io.Writer) io.WriteCloser {
+func newGzip(w io.Writer) compressor { return gzip.NewWriter(w) }
+func newZlib(w io.Writer) compressor { return zlib.NewWriter(w) }
+
+func newFlate(w io.Writer) compressor {
 	f, _ := flate.NewWriter(w, flate.DefaultCompression) // an error would be about the level
 	return f
 }
@@ -180,11 +187,15 @@ func openZlib(r io.Reader) (io.Reader, error)  { return zlib.NewReader(r) }
 func openFlate(r io.Reader) (io.Reader, error) { return flate.NewReader(r), nil }
 
 func compress(
-	open func(io.Writer) io.WriteCloser,
+	open func(io.Writer) compressor,
 ) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	writers := sync.Pool{New: func() any { return open(nil) }} // each has a MiB
+	return func(e *Env, a []value.Value) (value.Value, string) {
+		e.Spend(1000) // its tables are cleared
 		var out bytes.Buffer
-		w := open(&out)
+		w := writers.Get().(compressor)
+		defer writers.Put(w)
+		w.Reset(&out)
 		// memory does not fail
 		_, _ = io.WriteString(w, a[0].Text())
 		_ = w.Close()
@@ -196,12 +207,14 @@ func compress(
 func expand(
 	open func(io.Reader) (io.Reader, error),
 ) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
+		e.Spend(500) // a reader has tables
 		r, err := open(strings.NewReader(a[0].Text()))
 		if err != nil {
 			return wrong("the text is not compressed in this way")
 		}
 		out, err := io.ReadAll(io.LimitReader(r, MaxText+1))
+		e.Spend(len(out) / 8)
 		if err != nil {
 			return wrong("the text is not compressed in this way")
 		}

@@ -111,7 +111,7 @@ func (e *Env) directive(letter byte, precision int, v value.Value) (word, wrong 
 		}
 		return s, ""
 	case 'p', 'w':
-		s, err := v.AppendJSON(nil)
+		s, err := e.AppendJSON(nil, v)
 		if err != nil {
 			return "", "the result is too long"
 		}
@@ -128,6 +128,7 @@ func (e *Env) directive(letter byte, precision int, v value.Value) (word, wrong 
 		if precision < 0 {
 			precision = 6
 		}
+		e.Spend(fixedSteps + min(precision, most))
 		return strconv.FormatFloat(v.Float(), letter, min(precision, most), 64), ""
 	default:
 		return "", "expected ~s, ~p, ~w, ~B, ~f, ~e, ~g, ~n or ~~"
@@ -137,7 +138,7 @@ func (e *Env) directive(letter byte, precision int, v value.Value) (word, wrong 
 // padded adds spaces before a word, or after it if the width is negative.
 func padded(word string, width int) string {
 	const widest = 1000
-	missing := min(max(width, -width), widest) - utf8.RuneCountInString(word)
+	missing := max(min(width, widest), -max(width, -widest)) - utf8.RuneCountInString(word)
 	switch {
 	case missing <= 0:
 		return word

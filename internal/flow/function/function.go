@@ -19,6 +19,9 @@ import (
 // MaxText is the length of the longest text that a function returns, in bytes.
 const MaxText = 1 << 20
 
+// mostCopies is how many copies of a text a call needs at most, whatever its effort is.
+const mostCopies = 8
+
 // Function is a function of the language.
 type Function struct {
 	Name string
@@ -26,11 +29,18 @@ type Function struct {
 	// The value is "" if it is undefined, or different each time.
 	Params, Doc, Example, Result string
 
-	Only    Only // the profile that knows the function, if not all do
-	Random  bool // it returns something else each time, so a condition cannot use it
-	Decodes bool // each byte of its texts is a step of work
+	Only   Only // the profile that knows the function, if not all do
+	Random bool // it returns something else each time, so a condition cannot use it
 
-	// takes has a letter for each parameter, see [Function.Convert]. Those after ? may be left out,
+	// A call counts as one pass over its arguments, a copy of them, and its result. effort says how
+	// many times as much the texts among the arguments cost; 0 is 1. A function whose work grows
+	// faster than its arguments counts the rest itself.
+	effort int
+	// picks says that the function only looks at a part of its arguments, and returns nothing new.
+	// It counts all of its work itself.
+	picks bool
+
+	// takes has a letter for each parameter, see [Env.Convert]. Those after ? may be left out,
 	// and the one before * may be repeated.
 	takes string
 	call  func(e *Env, a []value.Value) (result value.Value, wrong string)
@@ -38,6 +48,8 @@ type Function struct {
 	// expression. If the argument is constant, that is done when the flow is loaded.
 	prepare  func(v value.Value) (prepared any, wrong string)
 	prepares int // the number of that argument, from 1
+	// weigh returns about how many bytes the result of prepare has; nil: few
+	weigh func(text string) int
 }
 
 // Only says which profile knows a function.
@@ -126,10 +138,13 @@ type Source interface {
 	Attribute(name string) value.Value
 	// Schema returns the schema with a name, or nil.
 	Schema(name string) *schema.Schema
+	// Parse returns the value that a text is in JSON, or undefined.
+	Parse(text string) value.Value
 }
 
 // Env is what a function can use besides its arguments.
 type Env struct {
+	*value.Budget
 	Profile  syntax.Profile
 	Message  Source
 	Prepared any // what [Function.Prepare] has returned for this call, or nil
@@ -162,10 +177,19 @@ func (f *Function) kind(i int) byte {
 // TakesText reports whether an argument, counted from 0, must be a text.
 func (f *Function) TakesText(i int) bool { return f.kind(i) == 't' }
 
-// Convert returns an argument, counted from 0, as the function wants it. If that is impossible,
-// wrong says what was expected.
-func (f *Function) Convert(e *Env, i int, v value.Value) (converted value.Value, wrong string) {
-	switch f.kind(i) {
+// Wants returns a letter for each of n arguments, see [Env.Convert].
+func (f *Function) Wants(n int) string {
+	letters := make([]byte, n)
+	for i := range letters {
+		letters[i] = f.kind(i)
+	}
+	return string(letters)
+}
+
+// Convert returns an argument as the function wants it. If that is impossible, wrong says what was
+// expected.
+func (e *Env) Convert(letter byte, v value.Value) (converted value.Value, wrong string) {
+	switch letter {
 	case 't': // a text
 		if v.Kind() == value.Text {
 			return v, ""
@@ -204,9 +228,43 @@ func (f *Function) Prepare(i int, v value.Value) (prepared any, wrong string) {
 	return f.prepare(v)
 }
 
+// PreparedSize returns about how many bytes it takes to prepare a constant argument.
+func (f *Function) PreparedSize(i int, v value.Value) int {
+	if f.weigh == nil || f.prepares != i+1 {
+		return 0
+	}
+	return f.weigh(v.Text())
+}
+
 // Call calls the function with converted arguments. If there is no result, wrong says why.
 func (f *Function) Call(e *Env, a []value.Value) (result value.Value, wrong string) {
-	return f.call(e, a)
+	if f.picks {
+		return f.call(e, a)
+	}
+	return f.counted(e, a)
+}
+
+func (f *Function) counted(e *Env, a []value.Value) (result value.Value, wrong string) {
+	effort, held := max(f.effort, 1), int64(0)
+	for _, v := range a {
+		if v.Kind() <= value.Int {
+			continue
+		}
+		e.Read(v)
+		if effort > 1 {
+			e.SpendProduct(len(v.Text()), effort, 16)
+		}
+		held += int64(len(v.Text()))*int64(min(effort, mostCopies)) + int64(v.Len())*value.ItemBytes
+	}
+	e.Hold(held)
+	result, wrong = f.call(e, a)
+	e.Free(held)
+	if result.Kind() >= value.Text {
+		e.Made(result)
+	} else if wrong == textTooLong {
+		e.Spend(MaxText / 16)
+	}
+	return result, wrong
 }
 
 // text returns a text, if it is not too long.
@@ -217,7 +275,9 @@ func text(s string) (value.Value, string) {
 	return value.OfText(s), ""
 }
 
-func tooLong() (value.Value, string) { return value.Value{}, "the result is longer than 1 MiB" }
+const textTooLong = "the result is longer than 1 MiB"
+
+func tooLong() (value.Value, string) { return value.Value{}, textTooLong }
 
 // wrong returns no result.
 func wrong(why string) (value.Value, string) { return value.Value{}, why }

@@ -94,6 +94,10 @@ func TestFunctionsBeyondTheirExamples(t *testing.T) {
 	for text, want := range map[string]string{
 		`abs(-9223372036854775807 - 1)`:                             "9223372036854776000.0",
 		`round(1e300)`:                                              "1e+300",
+		`parse_time('yyyy年MM月', 1708703790870)`:                     `"2024年02月"`,
+		`time_to_epoch('2024年02月', 'yyyy年MM月')`:                     "1706745600000",
+		`strlen(parse_time(hexstr2bin('79ff79c3'), 0))`:             "10",
+		`strlen(sprintf('~-9223372036854775808s', 1))`:              "1000",
 		`trunc(0.29, 2)`:                                            "0.29",
 		`pad('x', 4, 'both', '-')`:                                  `"-x--"`,
 		`split(';a;b;c', ';', 'leading_notrim')`:                    `["","a;b;c"]`,

@@ -9,11 +9,11 @@ import (
 )
 
 var typeFunctions = []Function{
-	{Name: "is_null", takes: "v", call: is(value.Undefined)},
-	{Name: "is_null_var", takes: "v", call: is(value.Undefined, value.Null)},
+	{Name: "is_null", takes: "v", picks: true, call: is(value.Undefined)},
+	{Name: "is_null_var", takes: "v", picks: true, call: is(value.Undefined, value.Null)},
 	{
 		Name:  "is_not_null",
-		takes: "v",
+		takes: "v", picks: true,
 		call: is(
 			value.Null,
 			value.Bool,
@@ -26,21 +26,21 @@ var typeFunctions = []Function{
 	},
 	{
 		Name:  "is_not_null_var",
-		takes: "v",
-		call:  is(value.Bool, value.Int, value.Float, value.Text, value.Array, value.Object),
+		takes: "v", picks: true,
+		call: is(value.Bool, value.Int, value.Float, value.Text, value.Array, value.Object),
 	},
-	{Name: "isNull", takes: "v", call: is(value.Null)},
-	{Name: "isUndefined", takes: "v", call: is(value.Undefined)},
-	{Name: "is_str", takes: "v", call: is(value.Text)},
-	{Name: "is_bool", takes: "v", call: is(value.Bool)},
-	{Name: "is_int", takes: "v", call: is(value.Int)},
-	{Name: "is_float", takes: "v", call: is(value.Float)},
-	{Name: "is_num", takes: "v", call: is(value.Int, value.Float)},
-	{Name: "is_map", takes: "v", call: is(value.Object)},
-	{Name: "is_array", takes: "v", call: is(value.Array)},
-	{Name: "coalesce", takes: "v*", call: coalesce(false)},
-	{Name: "coalesce_ne", takes: "v*", call: coalesce(true)},
-	{Name: "get_or_default", takes: "vv", call: nanvl},
+	{Name: "isNull", takes: "v", picks: true, call: is(value.Null)},
+	{Name: "isUndefined", takes: "v", picks: true, call: is(value.Undefined)},
+	{Name: "is_str", takes: "v", picks: true, call: is(value.Text)},
+	{Name: "is_bool", takes: "v", picks: true, call: is(value.Bool)},
+	{Name: "is_int", takes: "v", picks: true, call: is(value.Int)},
+	{Name: "is_float", takes: "v", picks: true, call: is(value.Float)},
+	{Name: "is_num", takes: "v", picks: true, call: is(value.Int, value.Float)},
+	{Name: "is_map", takes: "v", picks: true, call: is(value.Object)},
+	{Name: "is_array", takes: "v", picks: true, call: is(value.Array)},
+	{Name: "coalesce", takes: "v*", picks: true, call: coalesce(false)},
+	{Name: "coalesce_ne", takes: "v*", picks: true, call: coalesce(true)},
+	{Name: "get_or_default", takes: "vv", picks: true, call: nanvl},
 	{Name: "null", takes: "", call: undefined},
 	{Name: "str", takes: "v", call: toText},
 	{Name: "str_utf8", takes: "v", call: toText},
@@ -48,7 +48,7 @@ var typeFunctions = []Function{
 	{Name: "int", takes: "v", call: toInt},
 	{Name: "float", takes: "v?i", call: toFloat},
 	{Name: "float2str", takes: "ni", call: floatText},
-	{Name: "map", takes: "v", call: toObject},
+	{Name: "map", takes: "v", picks: true, call: toObject},
 	{Name: "cast", takes: "vt", call: cast},
 }
 
@@ -65,9 +65,9 @@ func is(kinds ...value.Kind) func(*Env, []value.Value) (value.Value, string) {
 func undefined(*Env, []value.Value) (value.Value, string) { return value.Value{}, "" }
 
 func coalesce(full bool) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
 		if len(a) == 1 && a[0].Kind() == value.Array {
-			a = a[0].List()
+			a = e.List(a[0])
 		}
 		for _, v := range a {
 			empty := v.Kind() == value.Text && v.Text() == ""
@@ -101,10 +101,10 @@ func toBool(_ *Env, a []value.Value) (value.Value, string) {
 }
 
 // numeric returns the number that a value stands for.
-func numeric(v value.Value) (value.Value, bool) {
+func (e *Env) numeric(v value.Value) (value.Value, bool) {
 	switch v.Kind() {
 	case value.Text:
-		return ParseNumber(v.Text())
+		return e.ParseNumber(v.Text())
 	case value.Bool:
 		if v.Bool() {
 			return value.OfInt(1), true
@@ -115,8 +115,8 @@ func numeric(v value.Value) (value.Value, bool) {
 	}
 }
 
-func toInt(_ *Env, a []value.Value) (value.Value, string) {
-	v, ok := numeric(a[0])
+func toInt(e *Env, a []value.Value) (value.Value, string) {
+	v, ok := e.numeric(a[0])
 	switch {
 	case !ok:
 		return wrong("expected a number, or a text that is one")
@@ -127,14 +127,15 @@ func toInt(_ *Env, a []value.Value) (value.Value, string) {
 	}
 }
 
-func toFloat(_ *Env, a []value.Value) (value.Value, string) {
-	v, ok := numeric(a[0])
+func toFloat(e *Env, a []value.Value) (value.Value, string) {
+	v, ok := e.numeric(a[0])
 	if !ok {
 		return wrong("expected a number, or a text that is one")
 	}
 	if len(a) == 1 {
 		return number(v.Float())
 	}
+	e.Spend(fixedSteps + decimals(a[1]))
 	s := strconv.FormatFloat(v.Float(), 'f', decimals(a[1]), 64)
 	f, _ := strconv.ParseFloat(s, 64) // it was just written
 	return number(f)
@@ -143,12 +144,13 @@ func toFloat(_ *Env, a []value.Value) (value.Value, string) {
 // decimals returns a number of decimals that makes sense.
 func decimals(v value.Value) int { return int(min(max(v.Int(), 0), 253)) }
 
-func floatText(_ *Env, a []value.Value) (value.Value, string) {
+func floatText(e *Env, a []value.Value) (value.Value, string) {
+	e.Spend(fixedSteps + decimals(a[1]))
 	return value.OfText(string(appendRounded(nil, a[0].Float(), decimals(a[1])))), ""
 }
 
-func toObject(_ *Env, a []value.Value) (value.Value, string) {
-	v, ok := object(a[0])
+func toObject(e *Env, a []value.Value) (value.Value, string) {
+	v, ok := e.object(a[0])
 	if !ok {
 		return wrong("expected an object, or a text that is one in JSON")
 	}
@@ -163,7 +165,7 @@ func cast(e *Env, a []value.Value) (value.Value, string) {
 	case "int", "integer":
 		return toInt(e, a)
 	case "decimal", "double":
-		n, ok := numeric(v)
+		n, ok := e.numeric(v)
 		if !ok {
 			return wrong("expected a number, or a text that is one")
 		}

@@ -9,17 +9,17 @@ import (
 )
 
 var messageFunctions = []Function{
-	{Name: "topic", takes: "?i", call: topicLevel},
-	{Name: "clientid", takes: "", call: attribute("clientid")},
-	{Name: "username", takes: "", call: attribute("username")},
-	{Name: "principal", takes: "", call: attribute("username")},
+	{Name: "topic", takes: "?i", picks: true, call: topicLevel},
+	{Name: "clientid", takes: "", picks: true, call: attribute("clientid")},
+	{Name: "username", takes: "", picks: true, call: attribute("username")},
+	{Name: "principal", takes: "", picks: true, call: attribute("username")},
 	{Name: "peerhost", takes: "", call: attribute("peerhost")},
 	{Name: "clientip", takes: "", call: attribute("peerhost")},
 	{Name: "sourceip", takes: "", call: attribute("peerhost")},
 	{Name: "qos", takes: "", call: attribute("qos")},
 	{Name: "flags", takes: "", call: attribute("flags")},
 	{Name: "flag", takes: "t", call: flag},
-	{Name: "payload", takes: "?t", call: payload},
+	{Name: "payload", takes: "?t", picks: true, call: payload},
 	{Name: "msgid", takes: "", call: attribute("id")},
 	{Name: "traceid", takes: "", call: attribute("id")},
 	{Name: "get_mqtt_property", takes: "t", call: property},
@@ -45,6 +45,7 @@ func topicLevel(e *Env, a []value.Value) (value.Value, string) {
 		return name, ""
 	}
 	rest, level := name.Text(), a[0].Int()
+	e.Spend(len(rest) / 4)
 	for ; level > 1; level-- {
 		_, after, found := strings.Cut(rest, "/")
 		if !found {
@@ -68,9 +69,9 @@ func payload(e *Env, a []value.Value) (value.Value, string) {
 	if len(a) == 0 {
 		return v, ""
 	}
-	for key := range strings.SplitSeq(a[0].Text(), ".") {
-		v, _ = object(v)
-		v = v.Get(key)
+	for _, key := range e.split(a[0].Text(), ".") {
+		v, _ = e.object(v)
+		v = e.Get(v, key)
 	}
 	return v, ""
 }
@@ -102,7 +103,9 @@ func userProperties(e *Env, a []value.Value) (value.Value, string) {
 	var found []value.Value
 	for pair := range e.Message.Attribute("pub_props").Get("User-Property-Pairs").Items() {
 		key := pair.Get("key").Text()
+		e.Spend(2 + len(key)/256)
 		if len(a) == 0 {
+			e.Alloc(1, value.BodyBytes+2*value.MemberBytes)
 			found = append(found, value.OfObject([]string{key}, []value.Value{pair.Get("value")}))
 		} else if key == a[0].Text() {
 			found = append(found, pair.Get("value"))
@@ -118,7 +121,8 @@ func userProperties(e *Env, a []value.Value) (value.Value, string) {
 func hasTopic(
 	fits func(filter, name string) bool,
 ) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
+		e.SpendProduct(a[0].Len(), len(a[1].Text()), 16)
 		for f := range a[0].Items() {
 			if fits(f.Get("topic").Text(), a[1].Text()) &&
 				(len(a) == 2 || value.Equal(f.Get("qos"), a[2])) {

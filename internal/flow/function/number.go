@@ -26,7 +26,7 @@ var numberFunctions = []Function{
 	{Name: "mod", takes: "nn", call: remainder},
 	{Name: "remainder", takes: "nn", call: remainder},
 	{Name: "fmod", takes: "nn", call: ofFloats(math.Mod)},
-	{Name: "nanvl", takes: "vv", call: nanvl},
+	{Name: "nanvl", takes: "vv", picks: true, call: nanvl},
 	{Name: "sin", takes: "n", call: ofFloat(math.Sin)},
 	{Name: "cos", takes: "n", call: ofFloat(math.Cos)},
 	{Name: "tan", takes: "n", call: ofFloat(math.Tan)},
@@ -88,7 +88,7 @@ func sign(_ *Env, a []value.Value) (value.Value, string) {
 }
 
 // truncate cuts the decimal digits, because a multiplication by a power of 10 is not exact.
-func truncate(_ *Env, a []value.Value) (value.Value, string) {
+func truncate(e *Env, a []value.Value) (value.Value, string) {
 	if a[0].Kind() == value.Int {
 		return a[0], ""
 	}
@@ -99,7 +99,7 @@ func truncate(_ *Env, a []value.Value) (value.Value, string) {
 	if fraction = strings.TrimRight(fraction, "0"); fraction != "" {
 		digits += "." + fraction
 	}
-	v, ok := ParseNumber(digits)
+	v, ok := e.ParseNumber(digits)
 	if !ok {
 		return number(math.Trunc(a[0].Float()))
 	}

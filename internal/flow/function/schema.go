@@ -6,19 +6,19 @@ import (
 )
 
 var schemaFunctions = []Function{
-	{Name: "schema_decode", takes: "tt?t", Decodes: true, call: named(decodeBy)},
+	{Name: "schema_decode", takes: "tt?t", call: named(decodeBy)},
 	{Name: "schema_encode", takes: "tv?t", call: named(encodeBy)},
-	{Name: "schema_check", takes: "tt?t", Decodes: true, call: named(checkBy)},
-	{Name: "sparkplug_decode", takes: "t", Decodes: true, call: fixed(schema.Sparkplug, decodeBy)},
+	{Name: "schema_check", takes: "tt?t", call: named(checkBy)},
+	{Name: "sparkplug_decode", takes: "t", call: fixed(schema.Sparkplug, decodeBy)},
 	{Name: "sparkplug_encode", takes: "o", call: fixed(schema.Sparkplug, encodeBy)},
-	{Name: "cbor_decode", takes: "t", Decodes: true, call: fixed(cbor, decodeBy)},
+	{Name: "cbor_decode", takes: "t", call: fixed(cbor, decodeBy)},
 	{Name: "cbor_encode", takes: "v", call: fixed(cbor, encodeBy)},
 }
 
 func cbor() *schema.Schema { return schema.CBOR }
 
 // coder does something with a value by a schema.
-type coder func(s *schema.Schema, v value.Value, message string) (value.Value, string)
+type coder func(e *Env, s *schema.Schema, v value.Value, message string) (value.Value, string)
 
 // named returns a function whose first argument is the name of the schema.
 func named(do coder) func(*Env, []value.Value) (value.Value, string) {
@@ -30,29 +30,29 @@ func named(do coder) func(*Env, []value.Value) (value.Value, string) {
 		if len(a) > 2 {
 			message = a[2].Text()
 		}
-		return do(s, a[1], message)
+		return do(e, s, a[1], message)
 	}
 }
 
 func fixed(s func() *schema.Schema, do coder) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) { return do(s(), a[0], "") }
+	return func(e *Env, a []value.Value) (value.Value, string) { return do(e, s(), a[0], "") }
 }
 
-func decodeBy(s *schema.Schema, data value.Value, message string) (value.Value, string) {
-	v, err := s.Decode(data.Text(), message)
+func decodeBy(e *Env, s *schema.Schema, data value.Value, message string) (value.Value, string) {
+	v, err := s.Decode(e.Budget, data.Text(), message)
 	if err != nil {
 		return wrong(err.Error())
 	}
 	return v, ""
 }
 
-func checkBy(s *schema.Schema, data value.Value, message string) (value.Value, string) {
-	_, err := s.Decode(data.Text(), message)
+func checkBy(e *Env, s *schema.Schema, data value.Value, message string) (value.Value, string) {
+	_, err := s.Decode(e.Budget, data.Text(), message)
 	return value.OfBool(err == nil), ""
 }
 
-func encodeBy(s *schema.Schema, v value.Value, message string) (value.Value, string) {
-	data, err := s.Encode(v, message)
+func encodeBy(e *Env, s *schema.Schema, v value.Value, message string) (value.Value, string) {
+	data, err := s.Encode(e.Budget, v, message)
 	if err != nil {
 		return wrong(err.Error())
 	}

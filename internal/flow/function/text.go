@@ -10,39 +10,39 @@ import (
 )
 
 var textFunctions = []Function{
-	{Name: "lower", takes: "t", call: edit(strings.ToLower)},
-	{Name: "upper", takes: "t", call: edit(strings.ToUpper)},
-	{Name: "trim", takes: "t?t", call: trim(strings.TrimFunc)},
-	{Name: "ltrim", takes: "t?t", call: trim(strings.TrimLeftFunc)},
-	{Name: "rtrim", takes: "t?t", call: trim(strings.TrimRightFunc)},
-	{Name: "reverse", takes: "t", call: edit(reverse)},
+	{Name: "lower", takes: "t", effort: 4, call: edit(strings.ToLower)},
+	{Name: "upper", takes: "t", effort: 4, call: edit(strings.ToUpper)},
+	{Name: "trim", takes: "t?t", effort: 4, call: trim(strings.TrimFunc)},
+	{Name: "ltrim", takes: "t?t", effort: 4, call: trim(strings.TrimLeftFunc)},
+	{Name: "rtrim", takes: "t?t", effort: 4, call: trim(strings.TrimRightFunc)},
+	{Name: "reverse", takes: "t", effort: 8, call: edit(reverse)},
 	{Name: "strlen", takes: "t", call: length},
 	{Name: "length", takes: "t", call: length, Only: OnlyAWS},
-	{Name: "numbytes", takes: "t", call: size(1)},
-	{Name: "bytesize", takes: "t", call: size(1)},
-	{Name: "bitsize", takes: "t", call: size(8)},
+	{Name: "numbytes", takes: "t", picks: true, call: size(1)},
+	{Name: "bytesize", takes: "t", picks: true, call: size(1)},
+	{Name: "bitsize", takes: "t", picks: true, call: size(8)},
 	{Name: "substr", takes: "ti?i", call: substr},
 	{Name: "substring", takes: "ti?i", call: substring},
 	{Name: "concat", takes: "v*", call: concat, Only: OnlyEMQX},
 	{Name: "concat", takes: "v*", call: concatAll, Only: OnlyAWS},
-	{Name: "split", takes: "tt?t", call: split},
-	{Name: "tokens", takes: "tt?t", call: tokens},
+	{Name: "split", takes: "tt?t", effort: 4, call: split},
+	{Name: "tokens", takes: "tt?t", effort: 4, call: tokens},
 	{Name: "join_to_string", takes: "v?a", call: join},
 	{Name: "join_to_sql_values_string", takes: "a", call: joinValues},
 	{Name: "pad", takes: "ti?tt", call: pad},
 	{Name: "lpad", takes: "ti", call: addSpaces(true)},
 	{Name: "rpad", takes: "ti", call: addSpaces(false)},
-	{Name: "replace", takes: "ttt?t", call: replace},
+	{Name: "replace", takes: "ttt?t", effort: 4, call: replace},
 	{Name: "rm_prefix", takes: "tt", call: removePrefix},
-	{Name: "startswith", takes: "tt", call: compare(strings.HasPrefix)},
-	{Name: "endswith", takes: "tt", call: compare(strings.HasSuffix)},
-	{Name: "indexof", takes: "tt", call: indexOf},
-	{Name: "find", takes: "tt?t", call: find},
+	{Name: "startswith", takes: "tt", picks: true, call: compare(strings.HasPrefix)},
+	{Name: "endswith", takes: "tt", picks: true, call: compare(strings.HasSuffix)},
+	{Name: "indexof", takes: "tt", effort: 4, call: indexOf},
+	{Name: "find", takes: "tt?t", effort: 4, call: find},
 	{Name: "ascii", takes: "t", call: ascii},
 	{Name: "chr", takes: "i", call: character},
-	{Name: "unescape", takes: "t", call: unescape},
-	{Name: "sprintf", takes: "tv*", call: sprintf},
-	{Name: "sprintf_s", takes: "ta", call: sprintfArray},
+	{Name: "unescape", takes: "t", effort: 4, call: unescape},
+	{Name: "sprintf", takes: "tv*", effort: 8, call: sprintf},
+	{Name: "sprintf_s", takes: "ta", effort: 8, call: sprintfArray},
 }
 
 func edit(f func(string) string) func(*Env, []value.Value) (value.Value, string) {
@@ -50,19 +50,34 @@ func edit(f func(string) string) func(*Env, []value.Value) (value.Value, string)
 }
 
 func compare(f func(a, b string) bool) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
+		e.Spend(min(len(a[0].Text()), len(a[1].Text())) / 256)
 		return value.OfBool(f(a[0].Text(), a[1].Text())), ""
 	}
 }
 
 func trim(f func(string, func(rune) bool) string) func(*Env, []value.Value) (value.Value, string) {
-	return func(_ *Env, a []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
 		if len(a) == 1 {
 			return value.OfText(f(a[0].Text(), unicode.IsSpace)), ""
 		}
-		remove := func(c rune) bool { return strings.ContainsRune(a[1].Text(), c) }
-		return value.OfText(f(a[0].Text(), remove)), ""
+		return value.OfText(f(a[0].Text(), e.oneOf(a[1].Text()))), ""
 	}
+}
+
+// oneOf returns a function that reports whether a character is in a set.
+func (e *Env) oneOf(set string) func(rune) bool {
+	return func(c rune) bool {
+		e.Spend(1 + len(set)/16)
+		return strings.ContainsRune(set, c)
+	}
+}
+
+// split is strings.Split, counted.
+func (e *Env) split(s, separator string) []string {
+	e.Scan(s)
+	e.Alloc(strings.Count(s, separator)+1, value.MemberBytes)
+	return strings.Split(s, separator)
 }
 
 func reverse(s string) string {
@@ -156,7 +171,7 @@ func concatAll(e *Env, a []value.Value) (value.Value, string) {
 	return value.OfArray(all), ""
 }
 
-func split(_ *Env, a []value.Value) (value.Value, string) {
+func split(e *Env, a []value.Value) (value.Value, string) {
 	s, separator, option := a[0].Text(), a[1].Text(), ""
 	if len(a) == 3 {
 		option = a[2].Text()
@@ -168,7 +183,7 @@ func split(_ *Env, a []value.Value) (value.Value, string) {
 	var parts []string
 	switch strings.TrimSuffix(side, "_") {
 	case "":
-		parts = strings.Split(s, separator)
+		parts = e.split(s, separator)
 	case "leading":
 		parts = strings.SplitN(s, separator, 2)
 	case "trailing":
@@ -188,7 +203,7 @@ func split(_ *Env, a []value.Value) (value.Value, string) {
 	return value.OfTexts(parts), ""
 }
 
-func tokens(_ *Env, a []value.Value) (value.Value, string) {
+func tokens(e *Env, a []value.Value) (value.Value, string) {
 	separators := a[1].Text()
 	if len(a) == 3 {
 		if a[2].Text() != "nocrlf" {
@@ -196,9 +211,12 @@ func tokens(_ *Env, a []value.Value) (value.Value, string) {
 		}
 		separators += "\r\n"
 	}
-	return value.OfTexts(strings.FieldsFunc(a[0].Text(), func(c rune) bool {
-		return strings.ContainsRune(separators, c)
-	})), ""
+	var all []value.Value
+	for token := range strings.FieldsFuncSeq(a[0].Text(), e.oneOf(separators)) {
+		e.Alloc(2, value.ItemBytes) // the array grows
+		all = append(all, value.OfText(token))
+	}
+	return value.OfArray(all), ""
 }
 
 func join(e *Env, a []value.Value) (value.Value, string) {
@@ -223,6 +241,7 @@ func joinValues(e *Env, a []value.Value) (value.Value, string) {
 			if !ok {
 				return tooLong()
 			}
+			e.Alloc(len(s), 2)
 			items[i] = value.OfText("'" + strings.ReplaceAll(s, "'", "''") + "'")
 		default:
 		}
@@ -279,7 +298,7 @@ func replace(_ *Env, a []value.Value) (value.Value, string) {
 	}
 	switch where {
 	case "all":
-		if strings.Count(s, old)*(len(with)-len(old))+len(s) > MaxText {
+		if int64(strings.Count(s, old))*int64(len(with)-len(old))+int64(len(s)) > MaxText {
 			return tooLong()
 		}
 		return value.OfText(strings.ReplaceAll(s, old, with)), ""

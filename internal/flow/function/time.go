@@ -143,7 +143,7 @@ func formatDate(e *Env, a []value.Value) (value.Value, string) {
 	if len(a) == 4 {
 		t = after1970(a[3].Int(), perSecond)
 	}
-	fields, problem := percentFormat(a[2].Text())
+	fields, problem := e.percentFormat(a[2].Text())
 	if problem != "" {
 		return wrong(problem)
 	}
@@ -151,7 +151,7 @@ func formatDate(e *Env, a []value.Value) (value.Value, string) {
 }
 
 // parseDate has an offset only if there are four arguments.
-func parseDate(_ *Env, a []value.Value) (value.Value, string) {
+func parseDate(e *Env, a []value.Value) (value.Value, string) {
 	perSecond, problem := unitOf(a[:1])
 	if problem != "" {
 		return wrong(problem)
@@ -163,11 +163,11 @@ func parseDate(_ *Env, a []value.Value) (value.Value, string) {
 		}
 		pattern, s = a[2].Text(), a[3].Text()
 	}
-	fields, problem := percentFormat(pattern)
+	fields, problem := e.percentFormat(pattern)
 	if problem != "" {
 		return wrong(problem)
 	}
-	t, ok := parse(fields, s, time.FixedZone("", seconds))
+	t, ok := e.parse(fields, s, time.FixedZone("", seconds))
 	if !ok {
 		return wrong("the text does not have this format")
 	}
@@ -179,6 +179,9 @@ func zone(v value.Value) (any, string) {
 	z, problem := loadZone(v.Text())
 	return z, problem
 }
+
+// zoneSteps is what it costs to load a time zone.
+const zoneSteps = 1000
 
 func loadZone(name string) (*time.Location, string) {
 	const longest = 40
@@ -197,25 +200,26 @@ func formatTime(e *Env, a []value.Value) (value.Value, string) {
 	if !known {
 		z = time.UTC
 		if len(a) == 3 {
+			e.Spend(zoneSteps)
 			var problem string
 			if z, problem = loadZone(a[2].Text()); problem != "" {
 				return wrong(problem)
 			}
 		}
 	}
-	fields, problem := letterFormat(a[0].Text())
+	fields, problem := e.letterFormat(a[0].Text())
 	if problem != "" {
 		return wrong(problem)
 	}
 	return text(format(fields, after1970(a[1].Int(), 1e3).In(z)))
 }
 
-func parseTime(_ *Env, a []value.Value) (value.Value, string) {
-	fields, problem := letterFormat(a[1].Text())
+func parseTime(e *Env, a []value.Value) (value.Value, string) {
+	fields, problem := e.letterFormat(a[1].Text())
 	if problem != "" {
 		return wrong(problem)
 	}
-	t, ok := parse(fields, a[0].Text(), time.UTC)
+	t, ok := e.parse(fields, a[0].Text(), time.UTC)
 	if !ok {
 		return wrong("the text does not have this pattern")
 	}

@@ -14,8 +14,20 @@ import (
 	"github.com/uniomq/unio/internal/flow/value"
 )
 
+// The memory of what the libraries work with: an item of a []any with its value, and a member of a
+// large map[string]any.
+const goItemBytes, goMemberBytes = 32, 80
+
+// allocMap counts a map[string]any. It has room for 8 members or for none.
+func allocMap(b *value.Budget, members int) {
+	if b.Alloc(1, 48); members > 0 {
+		b.Alloc(max(members, 4), goMemberBytes)
+	}
+}
+
 // toGo returns a value as the libraries want it.
-func toGo(v value.Value) any {
+func toGo(b *value.Budget, v value.Value) any {
+	b.Spend(4)
 	switch v.Kind() {
 	case value.Bool:
 		return v.Bool()
@@ -26,15 +38,17 @@ func toGo(v value.Value) any {
 	case value.Text:
 		return v.Text()
 	case value.Array:
+		b.Alloc(1+v.Len(), goItemBytes)
 		all := make([]any, 0, v.Len())
 		for item := range v.Items() {
-			all = append(all, toGo(item))
+			all = append(all, toGo(b, item))
 		}
 		return all
 	case value.Object:
+		allocMap(b, v.Len())
 		all := make(map[string]any, v.Len())
 		for key, member := range v.Members() {
-			all[key] = toGo(member)
+			all[key] = toGo(b, member)
 		}
 		return all
 	default:
@@ -44,34 +58,40 @@ func toGo(v value.Value) any {
 
 // fromGo returns the value of what a library has decoded. Bytes become Base64, and times become
 // milliseconds.
-func fromGo(v any) value.Value {
+func fromGo(b *value.Budget, v any) value.Value {
+	b.Spend(2)
 	switch v := v.(type) {
 	case bool:
 		return value.OfBool(v)
 	case string:
 		return value.OfText(v)
 	case []byte:
+		b.Alloc(len(v), 2)
 		return value.OfText(base64.StdEncoding.EncodeToString(v))
 	case []any:
+		b.Alloc(1, value.BodyBytes+len(v)*value.ItemBytes)
 		all := make([]value.Value, len(v))
 		for i := range v {
-			all[i] = fromGo(v[i])
+			all[i] = fromGo(b, v[i])
 		}
 		return value.OfArray(all)
 	case map[any]any:
 		all := make(map[string]any, len(v))
 		for key, member := range v {
+			b.Spend(8)
 			all[fmt.Sprint(key)] = member
 		}
-		return fromGo(all)
+		return fromGo(b, all)
 	case map[string]any:
+		b.Alloc(1, value.BodyBytes+len(v)*value.MemberBytes)
+		b.Spend(8 * len(v))
 		keys, all := slices.Sorted(maps.Keys(v)), make([]value.Value, len(v))
 		for i, key := range keys {
-			all[i] = fromGo(v[key])
+			all[i] = fromGo(b, v[key])
 		}
 		return value.OfObject(keys, all)
 	case cbor.Tag:
-		return fromGo(v.Content)
+		return fromGo(b, v.Content)
 	case nil:
 		return value.OfNull()
 	}

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,16 +36,30 @@ type Document struct {
 	body
 	problem string // what is wrong; "" if nothing is
 	at      int    // where it is wrong
+	reading lazy
+}
+
+// lazy is what a Document needs to make its values.
+type lazy struct {
+	budget *Budget
+	texts  map[uint32]string // long ones with escapes that were read, by their nodes
 }
 
 // Parse reads a text, and reports whether it is JSON. The values of the text before are not valid
 // any more. The text must not change while its values are used.
-func (d *Document) Parse(text string) bool {
+func (d *Document) Parse(text string) bool { return d.ParseWithin(nil, text) }
+
+// ParseWithin is Parse, counted. So is what it takes to read the values later.
+func (d *Document) ParseWithin(b *Budget, text string) bool {
+	if d.lazy == nil || d.reading.budget != b || d.reading.texts != nil {
+		d.lazy, d.reading = &d.reading, lazy{budget: b}
+	}
 	d.source, d.nodes, d.spaced, d.at, d.problem = text, d.nodes[:0], false, 0, ""
 	if len(text) > MaxDocument {
 		d.problem = tooLong
 		return false
 	}
+	b.Scan(text)
 	d.makeRoom()
 	if i := d.readValue(text, 0, 0); i != failed {
 		if _, i = d.next(text, i); i < len(text) {
@@ -83,20 +98,14 @@ func (d *Document) Root() Value {
 }
 
 // Parse returns the value of a JSON text.
-func Parse(text string) (Value, error) {
-	var d Document
-	if !d.Parse(text) {
-		return Value{}, d.Err()
-	}
-	return d.Root(), nil
-}
+func Parse(text string) (Value, error) { return (*Budget)(nil).Parse(text) }
 
 // value returns the value of a node.
 func (b *body) value(at uint32) Value {
 	n := &b.nodes[at]
 	switch n.kind {
 	case Int, Float:
-		return OfDigits(b.source[n.start:n.end], n.kind == Int)
+		return b.lazy.budget.ofDigits(b.source[n.start:n.end], n.kind == Int)
 	case Text:
 		return OfText(b.textOf(at))
 	case Array, Object:
@@ -108,7 +117,9 @@ func (b *body) value(at uint32) Value {
 
 // OfDigits returns the number that text is, which must be one of JSON. whole says that it has
 // neither a fraction nor an exponent. The value keeps the digits.
-func OfDigits(text string, whole bool) Value {
+func OfDigits(text string, whole bool) Value { return (*Budget)(nil).ofDigits(text, whole) }
+
+func (b *Budget) ofDigits(text string, whole bool) Value {
 	if whole {
 		if i, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return withText(Int, uint64(i), text)
@@ -117,6 +128,8 @@ func OfDigits(text string, whole bool) Value {
 	f, ok := shortDecimal(text)
 	if !ok {
 		f, _ = strconv.ParseFloat(text, 64) // an error means that it is too large, and f infinite
+		// 0 may be a number that is too small
+		b.Digits(cmp.Or(f, math.SmallestNonzeroFloat64), len(text))
 	}
 	return withText(Float, math.Float64bits(f), text)
 }
@@ -150,8 +163,25 @@ func (b *body) textOf(at uint32) string {
 	if !n.escaped {
 		return b.source[n.start:n.end]
 	}
+	return b.lazy.unescape(at, b.source[n.start-1:n.end+1])
+}
+
+// unescape returns the text of a node with escapes. It keeps long ones, because a statement may
+// read them for each item of an array.
+func (l *lazy) unescape(at uint32, quoted string) string {
+	const long, perCall = 64, 16
+	if s, ok := l.texts[at]; ok {
+		return s
+	}
+	l.budget.Spend(perCall + len(quoted)/2)
+	l.budget.Alloc(len(quoted), 1)
 	var s string
-	// an error is impossible: the escapes were checked
-	_ = json.Unmarshal([]byte(b.source[n.start-1:n.end+1]), &s)
+	_ = json.Unmarshal([]byte(quoted), &s) // an error is impossible: the escapes were checked
+	if len(quoted) >= long {
+		if l.texts == nil {
+			l.texts = make(map[uint32]string)
+		}
+		l.texts[at] = s
+	}
 	return s
 }

@@ -3,10 +3,10 @@ package value
 import (
 	"encoding/binary"
 	"math/bits"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+	"unsafe"
 )
 
 // The functions that read get the source s and the position i of what they read. They return the
@@ -261,6 +261,15 @@ func (d *Document) add(kind Kind, start, end int) *node {
 // makeRoom makes room for two more nodes: a key and its value.
 func (d *Document) makeRoom() {
 	if cap(d.nodes)-len(d.nodes) < 2 {
-		d.nodes = slices.Grow(d.nodes, 2)
+		d.grow()
 	}
+}
+
+// grow doubles the room for nodes. A text has at most one node for two bytes, and one for each
+// level that it leaves open.
+func (d *Document) grow() {
+	guess, most := min(len(d.source)/6, 256), len(d.source)/2+MaxDepth+4
+	more := min(max(len(d.nodes), guess)+8, most-len(d.nodes))
+	d.reading.budget.Hold(int64(more) * int64(unsafe.Sizeof(node{})))
+	d.nodes = append(make([]node, 0, len(d.nodes)+more), d.nodes...)
 }

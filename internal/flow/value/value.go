@@ -4,13 +4,14 @@
 // JSON text is checked and indexed once, by a [Document]. Its values are made when somebody asks
 // for them, so that a condition pays for the fields that it reads. They point into the text.
 //
-// The package does no I/O. A Value never changes, so goroutines may share it, as long as its
-// Document parses nothing else.
+// A [Budget] counts the work for a message. It has the operations whose cost grows with a value.
+//
+// The package does no I/O. A Value never changes. Goroutines may share those that were put
+// together, but not those of a Document.
 package value
 
 import (
 	"iter"
-	"maps"
 	"math"
 	"slices"
 	"unsafe"
@@ -80,6 +81,7 @@ type body struct {
 	spaced bool     // the source has white space between its values
 	keys   []string // of an Object that was put together
 	items  []Value
+	lazy   *lazy // of a Document
 }
 
 // OfNull returns null.
@@ -219,10 +221,19 @@ func (v Value) Index(i int64) Value {
 		return v.body().items[i]
 	}
 	at := uint32(v.bits) + 1
+	if v.flat() {
+		return v.body().value(at + uint32(i))
+	}
 	for range i {
 		at = v.body().nodes[at].next
 	}
 	return v.body().value(at)
+}
+
+// flat reports whether the items of an Array or an Object are next to each other.
+func (v Value) flat() bool {
+	nodes := v.body().nodes
+	return nodes == nil || nodes[v.bits].next-uint32(v.bits)-1 == nodes[v.bits].count
 }
 
 // Members returns the keys and values of an Object, and nothing for other kinds.
@@ -251,12 +262,15 @@ func (v Value) Members() iter.Seq2[string, Value] {
 
 // Get returns the member of an Object. It is undefined if there is none. If the key is there twice,
 // the last one counts, as in most other programs that read JSON.
-func (v Value) Get(key string) Value {
+func (v Value) Get(key string) Value { return v.get(nil, key) }
+
+func (v Value) get(budget *Budget, key string) Value {
 	if v.kind != Object {
 		return Value{}
 	}
-	b := v.body()
+	b, perKey := (*body)(v.data), 1+uint64(len(key))/(comparePerStep/hopsPerStep)
 	if b.nodes == nil {
+		budget.Spend(int(min(uint64(len(b.keys))*perKey/hopsPerStep, MaxSteps)))
 		for i, k := range slices.Backward(b.keys) {
 			if k == key {
 				return b.items[i]
@@ -264,12 +278,18 @@ func (v Value) Get(key string) Value {
 		}
 		return Value{}
 	}
-	nodes, found := b.nodes[:b.nodes[v.bits].next], uint32(0)
+	self := &b.nodes[v.bits]
+	budget.Spend(int(min(uint64(self.count)*perKey/hopsPerStep, MaxSteps)))
+	nodes, found := b.nodes[:self.next], uint32(0)
 	for at := uint32(v.bits) + 1; int(at)+1 < len(nodes); at = nodes[at+1].next {
-		n := &nodes[at]
+		switch n := &nodes[at]; {
+		case n.escaped:
+			if b.textOf(at) == key {
+				found = at + 1
+			}
 		// the length and the first byte tell most keys apart
-		similar := int(n.end-n.start) == len(key) && (key == "" || b.source[n.start] == key[0])
-		if (similar || n.escaped) && b.textOf(at) == key {
+		case int(n.end-n.start) == len(key) &&
+			(key == "" || b.source[n.start] == key[0] && b.source[n.start:n.end] == key):
 			found = at + 1
 		}
 	}
@@ -277,63 +297,4 @@ func (v Value) Get(key string) Value {
 		return Value{}
 	}
 	return b.value(found)
-}
-
-// Equal reports whether two values are the same. Numbers are compared by their value, so 1 is 1.0.
-// The order of an object's members does not count.
-func Equal(a, b Value) bool {
-	if a.IsNumber() && b.IsNumber() {
-		if a.kind == Int && b.kind == Int {
-			return a.bits == b.bits
-		}
-		return a.Float() == b.Float()
-	}
-	if a.kind != b.kind {
-		return false
-	}
-	switch a.kind {
-	case Bool:
-		return a.bits == b.bits
-	case Text:
-		return a.text() == b.text()
-	case Array:
-		return equalArrays(a, b)
-	case Object:
-		return equalObjects(a, b)
-	default:
-		return true
-	}
-}
-
-func equalArrays(a, b Value) bool {
-	if a.Len() != b.Len() {
-		return false
-	}
-	right, i := b.List(), 0
-	for x := range a.Items() {
-		if !Equal(x, right[i]) {
-			return false
-		}
-		i++
-	}
-	return true
-}
-
-// equalObjects puts the members into maps, so that large objects do not cost the square of their
-// size.
-func equalObjects(a, b Value) bool {
-	left, right := a.byKey(), b.byKey()
-	if len(left) != len(right) {
-		return false
-	}
-	for key, x := range left {
-		if y, ok := right[key]; !ok || !Equal(x, y) {
-			return false
-		}
-	}
-	return true
-}
-
-func (v Value) byKey() map[string]Value {
-	return maps.Collect(v.Members())
 }
