@@ -1,41 +1,41 @@
-//go:build unix
-
 package accounts_test
 
 import (
-	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/files"
 )
 
-// TestOnlyChangesWaitForTheDisk changes an account while the disk does not answer. A pipe is in its
-// place.
+// stuck is a place for files that takes as long for a change as the test wants, and then fails.
+type stuck struct {
+	files.Alone
+	step chan struct{}
+}
+
+func (s stuck) Change(string, func([]byte) ([]byte, error)) (bool, error) {
+	s.step <- struct{}{}
+	<-s.step
+	return true, files.ErrTooFew
+}
+
+// TestOnlyChangesWaitForTheDisk asks about a session while a change is being saved.
 func TestOnlyChangesWaitForTheDisk(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "admin.json")
-	a := load(t, path)
+	a := load(t, filepath.Join(t.TempDir(), "admin.json"))
 	add(t, a, "ann")
 	session := begin(t, a, "ann")
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Mkfifo(path, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	disk := stuck{step: make(chan struct{})}
+	a.Shared = disk
 	changed := make(chan error)
 	go func() { changed <- a.Change("ann", accounts.Viewer, nil) }()
-	pipe, err := os.OpenFile(path, os.O_WRONLY, 0) // waits until the change reads
-	if err != nil {
-		t.Fatal(err)
-	}
+	<-disk.step
 	if _, ok := a.Session(session); !ok {
 		t.Error("the session has ended")
 	}
-	_ = pipe.Close()
+	close(disk.step)
 	if err := <-changed; err == nil {
-		t.Error("the accounts are saved in a pipe")
+		t.Error("the accounts are saved")
 	}
 }
