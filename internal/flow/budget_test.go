@@ -148,6 +148,8 @@ func costly() []load {
 		{sql: doubled(50) + " SELECT 1 AS x", template: "${@v50}"},
 		{sql: "SELECT [" + many(3000, "[-#..7000]") + "] AS x"},
 		{sql: "FOREACH [1..10000] DO item AS x", template: r("${x + 1}", 3000)},
+		{sql: "FOREACH [1..1000] DO '' AS x", template: r("${x}", 3000)},
+		{sql: "FOREACH [1..1000] DO '' AS x", template: "${" + r("x.", 3000) + "x}"},
 		each(r("item + ", 3000)+"1 = 0", "1"),
 		each("payload.x != payload.x", object),
 		each("is_null(map_put('a', 1, payload.x))", object),

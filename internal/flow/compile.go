@@ -260,7 +260,6 @@ func pathOf(x syntax.Expr) (name *syntax.Name, keys []string) {
 // path decides what a name means.
 func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	path := append([]string{name.Name}, keys...)
-	c.steps += len(keys)
 	if c.element != nil {
 		return members(c.element, path)
 	}
@@ -381,6 +380,7 @@ func members(x expression, keys []string) expression {
 		return func(e *env) value.Value { return e.member(x(e), key) }
 	default:
 		return func(e *env) value.Value {
+			e.Spend(len(keys))
 			v := x(e)
 			for _, key := range keys {
 				v = e.member(v, key)

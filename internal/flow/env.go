@@ -47,7 +47,11 @@ type needs struct {
 func (t *Template) begin(o Output) *env {
 	e := &o.m.templates
 	e.begin(o.m, t.profile, t.needs.slots)
-	e.Spend(t.needs.steps)
+	steps := t.needs.steps
+	for i := range t.parts { // texts are looked at for escaping
+		steps += 4 + len(t.parts[i].text)/8
+	}
+	e.Spend(steps)
 	e.output = o.value
 	return e
 }
