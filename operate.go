@@ -27,7 +27,7 @@ func (s *Server) LiftBan(address, user string) bool { return s.access.LiftBan(ad
 
 // Explain is like the function [Explain], but uses the rules that are in force.
 func (s *Server) Explain(q Question) (*Answer, error) {
-	a, err := explain.By(s.inForce.Load(), s.access, q)
+	a, err := explain.By(s.inForce.Load(), s.access, s.broker, q)
 	if err == nil && a.Allow && a.Action == broker.ActionConnect.String() {
 		if err := s.full(a); err != nil {
 			a.Refuse(err)

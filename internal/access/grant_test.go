@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/explain"
 	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -37,7 +38,8 @@ func TestTheRightsOfALoginHold(t *testing.T) {
 	for _, backend := range []string{
 		"auth_jwt_secret_file " + filepath.Join(dir, "secret"), "auth_http_url " + web.URL,
 	} {
-		s := start(t, servertest.Configure(t, backend, "acl_file "+filepath.Join(dir, "acl")), nil)
+		cfg := servertest.Configure(t, backend, "acl_file "+filepath.Join(dir, "acl"))
+		s := start(t, cfg, nil)
 		login := func(user string) (*servertest.Client, mqtt.ReasonCode) {
 			return servertest.Login(t, s, user, token(t, secret, answers[user]))
 		}
@@ -47,6 +49,12 @@ func TestTheRightsOfALoginHold(t *testing.T) {
 		ann, _ := login("ann")
 		if code := ann.Publish("of/root", "x", 1); code != mqtt.NotAuthorized {
 			t.Errorf("%s: ann publishes to of/root: %v", backend, code)
+		}
+		a, err := explain.By(cfg, s.Access, s.Broker(), explain.Question{
+			Action: "publish", Topic: "of/ann", ClientID: "id-ann", Username: "ann",
+		})
+		if err != nil || !a.Allow || len(a.Files) != 1 || a.Files[0].Rule == nil {
+			t.Errorf("%s: the explanation is %+v, %v", backend, a, err)
 		}
 		kept := mqtt.Publish{Topic: []byte("of/ann"), Payload: []byte("x"), QoS: 1, Retain: true}
 		if code := ann.PublishPacket(kept); code.Failed() {

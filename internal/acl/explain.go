@@ -73,11 +73,17 @@ func (r *Rules) Explain(q broker.Access) Explanation {
 }
 
 // Explain makes the same decision as Authorize and explains it, once for each of the Rules of the
-// client's listener. The listener may have none.
+// client's listener, and for its Grant if that decides. There may be none of them.
 func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 	r := a.rightsOf(q.Client)
+	says, _ := r.login(&q)
+	if g := r.granted; g != nil && says != saysNothing {
+		why = append(why, g.explain(g.asks(q)))
+	}
 	for i := range r.sets {
-		why = append(why, r.sets[i].explain(&q))
+		if e := r.sets[i].explain(&q); e.Allow || e.Rule != nil || says != saysYes {
+			why = append(why, e)
+		}
 	}
 	return a.Authorize(q), why
 }

@@ -203,7 +203,7 @@ func (g *granted) asks(q broker.Access) *broker.Access {
 func (r *rights) login(q *broker.Access) (say, *Rule) {
 	g := r.granted
 	switch {
-	case q.Action == broker.ActionConnect, q.Action == broker.ActionUnsubscribe:
+	case !q.Client.Granted, q.Action == broker.ActionConnect, q.Action == broker.ActionUnsubscribe:
 		return saysNothing, nil
 	case g == nil && q.Client.Partial: // it was allowed when the broker accepted the message
 		return saysYes, nil

@@ -73,11 +73,12 @@ func Explain(cfg *config.Config, q Question) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return By(cfg, by, q)
+	return By(cfg, by, nil, q)
 }
 
-// By is like Explain, but uses the rules and the users that the caller has already loaded.
-func By(cfg *config.Config, by *access.Access, q Question) (*Answer, error) {
+// By is like Explain, but uses the rules and the users that the caller has already loaded. If the
+// client is connected to b, the rights that came with its login count, too. b may be nil.
+func By(cfg *config.Config, by *access.Access, b *broker.Broker, q Question) (*Answer, error) {
 	a, l, err := q.access(cfg)
 	if err != nil {
 		return nil, err
@@ -103,8 +104,24 @@ func By(cfg *config.Config, by *access.Access, q Question) (*Answer, error) {
 	if d := by.Dynamic()[l.Name()]; d != nil {
 		a.Client.Attributes = withAttributes(d.Attributes(a.Client.Username), q.Attributes)
 	}
+	if b != nil {
+		takeLogin(a.Client, b, l)
+	}
 	answer.judge(by.Authorizer, a)
 	return answer, nil
+}
+
+// takeLogin gives the client of a question the rights of its login, if it is connected.
+func takeLogin(asked *broker.Client, b *broker.Broker, l *config.Listener) {
+	s, ok := b.Session(asked.ID, l.MountPoint)
+	if !ok {
+		return
+	}
+	c := s.Client()
+	if c != nil && c.Granted && c.Username == asked.Username && c.Listener == asked.Listener {
+		asked.Auth, asked.Granted = c.Auth, true
+		asked.Attributes = withAttributes(c.Attributes, asked.Attributes)
+	}
 }
 
 // Refuse notes what refuses the request instead of the rules.
