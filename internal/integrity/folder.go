@@ -91,11 +91,15 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 	return f, nil
 }
 
+// tracked reports whether the last run has written PROGRESS. Each run begins a new manifest, and an
+// earlier release leaves the file as it is.
+func (f *Folder) tracked() bool { return indexOf(f.synced, f.manifest) >= 0 }
+
 // Warn logs a warning if the folder lacks what a full check needs. log may be nil.
 func (f *Folder) Warn(log *slog.Logger) {
-	if f.synced == nil && f.manifest != "" && log != nil {
-		log.Warn(f.fs.PathJoin(f.dir, ProgressName) + " is missing or damaged, so the end of the " +
-			"newest log was not checked; this is normal once after an upgrade")
+	if !f.tracked() && f.manifest != "" && log != nil {
+		log.Warn(f.fs.PathJoin(f.dir, ProgressName) + " is missing, damaged or outdated, so the end " +
+			"of the newest log was not checked; this is normal once after an upgrade")
 	}
 }
 
@@ -152,7 +156,7 @@ func (f *Folder) scan(name string) (end int64, damage, err error) {
 		return end, damage, err
 	}
 	damage = damagef("%s is unreadable from byte %d to %d", path, hole.expected, hole.start)
-	if f.synced == nil && (closed.end > 0 || !f.mayBeUnwritten(name, hole.expected, hole.start)) {
+	if !f.tracked() && (closed.end > 0 || !f.mayBeUnwritten(name, hole.expected, hole.start)) {
 		return end, damage, nil
 	}
 	f.holes = append(f.holes, damage)

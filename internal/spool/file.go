@@ -3,6 +3,7 @@ package spool
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"sync/atomic"
 
@@ -14,6 +15,8 @@ type file struct {
 	s     *FS
 	name  string
 	below atomic.Pointer[vfs.File] // an empty file in memory, until the real one is open
+	// identity tells a log from a copy. It is nil if the files are not those of the system.
+	identity fs.FileInfo
 	// Only operations use these two. Those of a file never run at the same time.
 	written, allocated int64
 	// the copy of a table in FS.tables, and which of those that is; the lock of s guards them
@@ -32,7 +35,7 @@ func (f *file) Write(p []byte) (int, error) {
 			rest, f.written = rest[n:], f.written+int64(n)
 			if err == nil && isLog(f.name) {
 				f.extend()
-				err = f.s.lacks(f.name) // before anybody relies on the write
+				err = f.lost() // before anybody relies on the write
 			}
 			return err
 		},

@@ -3,6 +3,7 @@ package spool
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 
@@ -68,8 +69,9 @@ func (s *FS) openToWrite(name string, open func() (vfs.File, error)) (vfs.File, 
 		f.below.Store(&opened)
 		if isLog(name) {
 			f.extend()
+			f.identity, _ = os.Stat(name)
 			s.mu.Lock()
-			s.newest = name
+			s.newest = f
 			s.mu.Unlock()
 		}
 		return nil

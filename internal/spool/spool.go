@@ -50,7 +50,7 @@ type FS struct {
 	ended   error         // why nothing is written any more
 	stopped bool
 	failed  func(error)
-	newest  string // the path of the log that is written
+	newest  *file // the log that is written
 
 	compactions compactions
 }

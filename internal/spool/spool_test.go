@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -262,6 +263,18 @@ func TestNoWriteCountsAfterTheFolderIsRemoved(t *testing.T) {
 			t.Error("the write has succeeded")
 		}
 	})
+}
+
+func TestNoWriteCountsAfterTheFolderIsReplacedByACopy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	d := open(t, vfs.Default)
+	defer d.close()
+	if err := errors.Join(os.Rename("db", "gone"), os.CopyFS("db", os.DirFS("gone"))); err != nil {
+		t.Fatal(err)
+	}
+	if d.put(0, 1); d.fs.Wait() == nil || d.failed.Load() == nil {
+		t.Error("the write has succeeded")
+	}
 }
 
 func TestARemovedFolderIsNoticedWithoutWrites(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"time"
 )
 
@@ -47,27 +48,33 @@ func (s *FS) measure() {
 	s.update()
 }
 
-// lacks returns an error if an open file has lost its name. Writes to it still succeed, and nobody
-// could read them after a restart.
-func (s *FS) lacks(name string) error {
-	if _, err := s.FS.Stat(name); errors.Is(err, fs.ErrNotExist) {
+// lost returns an error if the open file has lost its name, or another file has got it. Writes to
+// it still succeed, and nobody could read them after a restart.
+func (f *file) lost() (err error) {
+	var now fs.FileInfo
+	if f.identity == nil {
+		_, err = f.s.FS.Stat(f.name)
+	} else if now, err = os.Stat(f.name); err == nil && !os.SameFile(f.identity, now) {
+		return fmt.Errorf("%s was replaced by another file while it was open", f.name)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// vanished is lacks for the newest log, which may be replaced meanwhile.
+// vanished is lost for the newest log, which may be followed by another one meanwhile.
 func (s *FS) vanished() error {
 	s.mu.Lock()
-	name := s.newest
+	f := s.newest
 	s.mu.Unlock()
-	if name == "" {
+	if f == nil {
 		return nil
 	}
-	err := s.lacks(name)
+	err := f.lost()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if name != s.newest {
+	if f != s.newest {
 		return nil
 	}
 	return err

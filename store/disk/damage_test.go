@@ -365,6 +365,22 @@ func TestAStoreThatIsAheadOfItsProgressOpens(t *testing.T) {
 	}
 }
 
+func TestAnOutdatedProgressGetsAWarning(t *testing.T) {
+	t.Parallel()
+	dir, _ := used(t, disk.SyncAlways)
+	changed(t, dir)
+	for _, want := range []int{1, 0} {
+		var log bytes.Buffer
+		s, err := disk.Open(dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if closed(t, s); strings.Count(log.String(), "the newest log was not checked") != want {
+			t.Errorf("want %d warnings: %s", want, log.String())
+		}
+	}
+}
+
 // without deletes the keys that begin with some prefixes.
 func without(t *testing.T, dir string, prefixes ...string) string {
 	t.Helper()
