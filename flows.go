@@ -10,7 +10,8 @@ import (
 func (s *Server) newFlows() *flows.Flows {
 	return flows.New(flows.Options{
 		Log: s.log, Broker: s.broker, Reasons: s.reasons, Shared: s.cluster.Files,
-		Client: s.clientOf, Authorizer: s.access.Judge(), Alone: s.alone, Changed: s.engine.Refresh,
+		Cluster: s.cluster, Client: s.clientOf, Authorizer: s.access.Judge(),
+		Alone: s.alone, Changed: s.engine.Refresh,
 	})
 }
 

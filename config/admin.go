@@ -41,6 +41,15 @@ func (c *Config) AccountsFile() string {
 	return ""
 }
 
+// FlowKey returns the file with the keys that encrypt the connectors from the API. It is empty if
+// they are only in memory.
+func (c *Config) FlowKey() string {
+	if c.FlowKeyFile == "" && c.Persistence {
+		return filepath.Join(c.PersistenceLocation, "flow.key")
+	}
+	return c.FlowKeyFile
+}
+
 // DefaultAdminPort is the port of the admin listener if the configuration names none.
 const DefaultAdminPort = 9883
 

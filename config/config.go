@@ -111,6 +111,8 @@ type Config struct {
 	FlowFile string
 	// FlowAllowHosts are the private hosts that connectors from the API may reach.
 	FlowAllowHosts []string
+	// FlowKeyFile has the keys that encrypt the connectors from the API: see FlowKey.
+	FlowKeyFile string
 	// SparkplugAware keeps the birth messages of Sparkplug below $sparkplug/certificates.
 	SparkplugAware bool
 	// AuditLog is the file for security events; empty for none.

@@ -81,6 +81,13 @@ var globalOptions = []Option{
 			"into databases and other systems; docs/flows.md describes it.",
 		func(c *Config) *string { return &c.FlowFile },
 	),
+	brokerText(
+		"flow_key_file",
+		"The file with the keys that encrypt the connectors of the console and the API. Without "+
+			"it flow.key in persistence_location. The broker makes it when it is needed. No "+
+			"backup has it.",
+		func(c *Config) *string { return &c.FlowKeyFile },
+	),
 	brokerNumber("global_max_clients", NoLimit, 1<<31-1, "clients", "-1",
 		"The largest number of clients that have a session, connected or not; 0 or -1 for no "+
 			"limit. Further clients are refused with 0x89 (server busy), before 5.0 with 3 "+

@@ -24,7 +24,7 @@ var newOptions = map[string]string{
 	"cluster_name": "Unio", "cluster_secret_file": "Unio", "cluster_seed": "Unio",
 	"cluster_share_access": "Unio", "cluster_copy_rate": "Unio",
 	"audit_log": "Unio", "log_format": "Unio", "persistence_sync": "Unio",
-	"persistence_reserve": "Unio", "flow_allow_hosts": "Unio",
+	"persistence_reserve": "Unio", "flow_allow_hosts": "Unio", "flow_key_file": "Unio",
 	"explain_to_client": "Unio", "flow_file": "Unio", "rules_file": "Unio",
 	"acme_cache": "Unio", "acme_directory": "Unio", "acme_domain": "Unio", "acme_email": "Unio",
 	"connect_timeout": "Unio", "max_connection_rate": "Unio",

@@ -70,6 +70,8 @@ type Part struct {
 	// Answer gets a connection that Ask of another machine has made. The connection is closed when
 	// it returns. Set it before Start.
 	Answer func(net.Conn)
+	// TakeKeys answers ShareKeys of another machine. Set it before Start.
+	TakeKeys func(keys []string) []string
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
 
@@ -308,6 +310,8 @@ type request struct {
 	Balance bool `json:"balance,omitempty"`
 	// Operator is for the questions and orders of operators: see Part.Answer.
 	Operator bool `json:"operator,omitempty"`
+	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
+	Keys bool `json:"keys,omitempty"`
 }
 
 type joinAnswer struct {
@@ -616,6 +620,8 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	switch {
 	case r.Operator:
 		p.Answer(conn)
+	case r.Keys:
+		p.serveKeys(conn)
 	case r.About:
 		_ = json.NewEncoder(conn).Encode(p.about()) // the other machine notices an error
 	case r.Program != nil:

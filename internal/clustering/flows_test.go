@@ -1,10 +1,13 @@
 package clustering_test
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -103,5 +106,36 @@ func TestAFlowGoesOnAtAnotherMachine(t *testing.T) {
 	}
 	if !strings.HasPrefix(got.String(), `{"payload":"x"}`) {
 		t.Errorf("the target has got %s", got)
+	}
+}
+
+// The node that has made the key is lost, and a new one joins.
+func TestAllNodesGetTheKeyOfConnectors(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t)
+	testenv.Until(t, "the connector is made", func() bool {
+		keys := flows.Keys{"type": "http", "url": "http://127.0.0.1:1", "token": "t0ps3cr3t"}
+		return a.try("PUT", "/connectors/w", keys, nil) == nil
+	})
+	key, err := os.ReadFile(a.config().FlowKey())
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.stop()
+	d := newMachine(t, b.address(), "")
+	d.start()
+	for _, m := range []*machine{b, c, d} {
+		testenv.Until(t, "the node can use the connector", func() bool {
+			var list struct{ Items []flows.Connector }
+			m.do("GET", "/connectors", nil, &list)
+			return len(list.Items) == 1 && list.Items[0].Problem == ""
+		})
+		if got, err := os.ReadFile(m.config().FlowKey()); !bytes.Equal(got, key) {
+			t.Errorf("the node has the key %q, %v", got, err)
+		}
+		text, err := os.ReadFile(filepath.Join(m.config().ClusterFolder(), "access", "flows"))
+		if bytes.Contains(text, []byte("t0ps3cr3t")) {
+			t.Errorf("the document is %s, %v", text, err)
+		}
 	}
 }

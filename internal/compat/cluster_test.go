@@ -3,8 +3,10 @@
 package compat
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -31,9 +33,14 @@ func TestClusterUpgradesNodeByNode(t *testing.T) {
 			c.replace(t, 2, current())
 			c.replace(t, 2, old)
 			for _, i := range []int{2, 1, 0} {
+				if i == 0 && c.sealed() > 0 {
+					t.Error("connectors are encrypted while a node cannot read that")
+				}
 				c.replace(t, i, current())
 			}
 			check(t, c.nodes[1], current()) // not the node that was given the data
+			testenv.Until(t, "the connectors are encrypted on all nodes",
+				func() bool { return c.sealed() == len(c.nodes) })
 		})
 	}
 }
@@ -62,6 +69,17 @@ func startCluster(t *testing.T, old *version) (*cluster, check) {
 		subscribe(t, c.nodes[0].addr, durable(c.witnesses[i]), "rolling")
 	}
 	return c, check
+}
+
+// sealed returns the number of nodes whose connectors are encrypted.
+func (c *cluster) sealed() (count int) {
+	for _, n := range c.nodes {
+		text, _ := os.ReadFile(filepath.Join(n.dir, "cluster/access/flows")) // then it has none
+		if bytes.Contains(text, []byte(`"sealed"`)) {
+			count++
+		}
+	}
+	return count
 }
 
 // settle waits until each node has all data and its share of the sessions, and all nodes know it.

@@ -93,7 +93,10 @@ func (s *site) load(text string) {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	p, err := s.flows.Prepare(&config.Config{FlowFile: name})
+	p, err := s.flows.Prepare(&config.Config{
+		FlowFile: name, FlowKeyFile: filepath.Join(s.dir, "key"),
+		FlowAllowHosts: []string{"127.0.0.1"},
+	})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package flows
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/internal/format"
@@ -16,8 +17,30 @@ func TestFlowsOfTheAPIKeepTheirFormat(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		return madeVersion.Marshal(m)
+		return m.opened(goldenKeys(t)).encode()
 	})
+}
+
+func goldenKeys(t *testing.T) []string {
+	_, keys, err := readKeys("testdata/flows-2.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+func TestSealedConnectorsStayReadable(t *testing.T) {
+	m, err := parseMade(golden.Read(t, "flows-2.json", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := m.opened(goldenKeys(t)).Connectors["web"]; got["token"] != "secret" {
+		t.Errorf("got %v", got)
+	}
+	m.Sealed["renamed"] = m.Sealed["web"]
+	if got := m.opened(goldenKeys(t)).locked(); !slices.Equal(got, []string{"renamed"}) {
+		t.Errorf("locked are %v", got)
+	}
 }
 
 func TestDeadLettersKeepTheirFormat(t *testing.T) {

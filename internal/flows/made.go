@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/format"
 	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/store"
@@ -38,10 +40,12 @@ type Definition struct {
 	ErrorAction Keys   `json:"error_action,omitempty"`
 }
 
-// made is the content of the Document.
+// made is the content of the Document. In memory Connectors also has the sealed ones that a key has
+// opened.
 type made struct {
 	Flows      map[string]Definition `json:"flows"`
 	Connectors map[string]Keys       `json:"connectors"`
+	Sealed     map[string]sealed     `json:"sealed,omitempty"`
 }
 
 // The errors of changes.
@@ -53,8 +57,10 @@ var (
 // Mistake says why a flow or a connector cannot be as an operator wants it.
 type Mistake struct{ error }
 
+func (m Mistake) Unwrap() error { return m.error }
+
 func parseMade(text []byte) (*made, error) {
-	m := &made{make(map[string]Definition), make(map[string]Keys)}
+	m := &made{make(map[string]Definition), make(map[string]Keys), make(map[string]sealed)}
 	if len(text) == 0 {
 		return m, nil
 	}
@@ -65,13 +71,13 @@ func parseMade(text []byte) (*made, error) {
 // have been alone before.
 func (s *Flows) stored(shared []byte) (*made, error) {
 	if len(shared) > 0 {
-		return parseMade(shared)
+		return s.secrets.open(parseMade(shared))
 	}
 	text, _, err := s.o.Broker.Store().Get(madeTable, Document)
 	if err != nil {
 		return nil, err
 	}
-	return parseMade(text)
+	return s.secrets.open(parseMade(text))
 }
 
 func (s *Flows) recall() (*made, error) {
@@ -81,9 +87,10 @@ func (s *Flows) recall() (*made, error) {
 
 // Use puts another Document in force. No reload may run meanwhile.
 func (s *Flows) Use(text []byte) error {
-	m, err := parseMade(text)
+	m, err := s.secrets.open(parseMade(text))
 	if err == nil {
 		s.change(func(next *inForce) { next.made = m })
+		s.secrets.look()
 	}
 	return err
 }
@@ -98,7 +105,7 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 		if err != nil {
 			return nil, err
 		}
-		return madeVersion.Marshal(m)
+		return m.encode()
 	}
 	if shared, err := s.o.Shared.Change(Document, apply); shared {
 		return err
@@ -142,6 +149,12 @@ func (s *Flows) DeleteFlow(name string) error {
 
 // SetConnector adds a connector, or replaces all its keys.
 func (s *Flows) SetConnector(name string, keys Keys) error {
+	key, err := s.secrets.key(context.Background())
+	if errors.Is(err, files.ErrTooFew) {
+		return err
+	} else if err != nil {
+		return Mistake{err} // so that the operator reads what to do
+	}
 	return s.edit(func(m *made, file *source) error {
 		if file.Types[name] != "" {
 			return ErrInFile
@@ -152,12 +165,13 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		}
 		alone.Close()
 		m.Connectors[name] = keys
+		delete(m.Sealed, name)
 		for _, user := range m.users(name) {
-			if err := m.check(user, file); err != nil {
+			if err := m.check(user, file); err != nil && !errors.Is(err, errLocked) {
 				return Mistake{fmt.Errorf("the flow %s: %w", user, err)}
 			}
 		}
-		return nil
+		return m.seal(key)
 	})
 }
 
@@ -166,6 +180,11 @@ func (s *Flows) DeleteConnector(name string) error {
 	return s.edit(func(m *made, file *source) error {
 		if users := m.users(name); len(users) > 0 {
 			return Mistake{errors.New("these flows use it: " + strings.Join(users, ", "))}
+		}
+		if _, there := m.Sealed[name]; there {
+			delete(m.Sealed, name)
+			delete(m.Connectors, name)
+			return nil
 		}
 		return remove(m.Connectors, name, file.Types[name] != "")
 	})
@@ -200,6 +219,11 @@ func (m *made) compile(name string, file *source, hosts []string) (*source, erro
 		return nil, ErrInFile
 	}
 	d, connectors := m.Flows[name], make(Keys)
+	for _, id := range m.locked() {
+		if d.uses(id) {
+			return nil, Mistake{lockedError(id)}
+		}
+	}
 	for id, keys := range m.Connectors {
 		if d.uses(id) {
 			connectors[id] = keys

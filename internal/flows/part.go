@@ -9,9 +9,10 @@
 // In a cluster, each machine has all flows, and each action runs on one machine: see
 // broker.RunOnOne.
 //
-// Flows come from flow_file, or operators make them (made.go). The package also publishes the
-// events that flows ask for (events.go), and validates messages before the broker routes them
-// (validate.go). Only a few messages at a time may cause long work (seats.go).
+// Flows come from flow_file, or operators make them (made.go), with connectors that are stored
+// encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
+// validates messages before the broker routes them (validate.go). Only a few messages at a time may
+// cause long work (seats.go).
 package flows
 
 import (
@@ -39,6 +40,8 @@ type Options struct {
 	Reasons *reason.Finder
 	// Shared has the Document in a cluster; nil: the store has it.
 	Shared files.Shared
+	// Cluster is needed if the configuration has one.
+	Cluster Cluster
 	// Client returns a client of a user, as if it had logged in, and its mount point. Authorizer
 	// is asked about the client.
 	Client     func(id, user string) (c *broker.Client, mountPoint string)
@@ -55,6 +58,7 @@ type Flows struct {
 	current atomic.Pointer[inForce]
 	events  *events
 	seats   *seats
+	secrets *secrets
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -86,6 +90,7 @@ func New(o Options) *Flows {
 	}
 	s := &Flows{o: o, seats: newSeats()}
 	s.events = newEvents(s)
+	s.secrets = &secrets{s: s, wake: make(chan struct{}, 1)}
 	s.current.Store(&inForce{
 		file: &source{File: new(flowfile.File)}, made: new(made), wanted: new(wanted),
 	})
@@ -95,6 +100,9 @@ func New(o Options) *Flows {
 // Prepare implements part.Part.
 func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	at, now := cfg.Origin("flow_file", -1), s.current.Load()
+	if p.Warnings, err = checkKeyFile(cfg); err != nil {
+		return p, err
+	}
 	file, err := load(cfg.FlowFile)
 	if err != nil {
 		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
@@ -112,13 +120,15 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		}
 	}
 	if len(file.Flows) > 0 && !cfg.Persistence {
-		p.Warnings = []config.Warning{{
+		p.Warnings = append(p.Warnings, config.Warning{
 			File: at.File, Line: at.Line, Option: "flow_file",
 			Msg: "without persistence true, messages wait in memory, and are lost when the broker ends",
-		}}
+		})
 	}
 	p.Discard, p.Use = file.Close, func() {
 		s.seats.fit(cfg.MemoryLimit)
+		s.secrets.keys.use(cfg.FlowKey())
+		defer s.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered = cfg.Cluster.Name != ""
@@ -157,6 +167,9 @@ func load(name string) (*source, error) {
 // Start implements part.Part.
 func (s *Flows) Start() (err error) {
 	s.events.start()
+	if m, err := s.recall(); err == nil && len(m.locked()) > 0 { // the node is new, or was away
+		_, _, _ = s.secrets.exchange(context.Background()) // its goroutine tries again
+	}
 	s.change(func(next *inForce) {
 		var m *made
 		if m, err = s.recall(); err == nil {
@@ -167,18 +180,21 @@ func (s *Flows) Start() (err error) {
 		return fmt.Errorf("the flows that operators have made: %w", err)
 	}
 	if _, shared := s.o.Shared.Read(Document); s.clustered && !shared {
-		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors) > 0 {
+		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors)+len(m.Sealed) > 0 {
 			// the broker was alone before, and the others need them, too
-			if err := s.edit(func(*made, *source) error { return nil }); err != nil {
+			key, _ := s.secrets.key(context.Background()) // without one they are sealed later
+			if err := s.edit(func(m *made, _ *source) error { return m.seal(key) }); err != nil {
 				s.o.Log.Warn("Other machines do not have the flows of the console: " + err.Error())
 			}
 		}
 	}
+	s.secrets.start()
 	return s.forgetOld()
 }
 
 // Close implements part.Part.
 func (s *Flows) Close(context.Context) error {
+	s.secrets.end()
 	s.events.end()
 	s.mu.Lock()
 	defer s.mu.Unlock()

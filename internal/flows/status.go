@@ -3,7 +3,6 @@ package flows
 import (
 	"cmp"
 	"maps"
-	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -216,10 +215,11 @@ func (s *Flows) Definition(name string, whole bool) (Definition, error) {
 // Connector describes a connector. Its other keys cannot be read, because a URL or a header may be
 // a secret, too.
 type Connector struct {
-	Name   string `json:"name"`
-	Type   string `json:"type"`
-	Host   string `json:"host,omitempty"`
-	InFile bool   `json:"in_file"`
+	Name    string `json:"name"`
+	Type    string `json:"type"`
+	Host    string `json:"host,omitempty"`
+	InFile  bool   `json:"in_file"`
+	Problem string `json:"problem,omitempty" doc:"why it cannot be used: it needs its secret again"`
 }
 
 // Connectors returns all connectors, sorted by their names.
@@ -229,13 +229,13 @@ func (s *Flows) Connectors() (all []Connector) {
 		all = append(all, Connector{Name: name, Type: kind, InFile: true})
 	}
 	for name, keys := range now.made.Connectors {
-		c := Connector{Name: name}
-		c.Type, _ = keys["type"].(string)
-		text, _ := keys["url"].(string)
-		if u, err := url.Parse(text); err == nil {
-			c.Host = u.Host
-		}
-		all = append(all, c)
+		c := describe(keys)
+		all = append(all, Connector{Name: name, Type: c.Type, Host: c.Host})
+	}
+	for _, name := range now.made.locked() {
+		c := now.made.Sealed[name]
+		all = append(all,
+			Connector{Name: name, Type: c.Type, Host: c.Host, Problem: lockedError(name).Error()})
 	}
 	slices.SortFunc(all, func(a, b Connector) int { return cmp.Compare(a.Name, b.Name) })
 	return all

@@ -9,7 +9,7 @@ const (
 	Clock      = Version(1)
 
 	FlowTable = "flow/made"
-	Flows     = Version(1)
+	Flows     = Version(2)
 
 	FlowMailboxTable = "flow/mailboxes"
 	FlowMailbox      = Version(1)

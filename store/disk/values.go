@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,6 +35,18 @@ func (s *Store) Get(table, key string) (data []byte, found bool, err error) {
 	data, err = get(s.db, valueKey(nil, store.ShardOf(key), table, key))
 	s.fail(err)
 	return data, data != nil, err
+}
+
+// Purge removes the earlier values of a key from the files of the store, and so from later backups.
+// It is for a secret that an earlier run has stored: a write-ahead log of this run is used again
+// without being emptied.
+func (s *Store) Purge(ctx context.Context, table, key string) error {
+	if err := s.reading(); err != nil {
+		return err
+	}
+	defer s.inUse.RUnlock()
+	k := valueKey(nil, store.ShardOf(key), table, key)
+	return s.db.Compact(ctx, k, append(slices.Clip(k), 0), false)
 }
 
 // Scan implements store.Store.

@@ -14,9 +14,10 @@ import (
 // level: a command, new fields of a command or of a member, a frame. The levels so far:
 //
 //	1  that of the first release. Builds before it may differ from each other
+//	2  the connectors of the API are encrypted, and the nodes give each other the keys
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "1"
+var newest = "2"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

@@ -7,12 +7,17 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/clustering"
+	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -156,9 +161,36 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
+	if err := checkConnectors(cfg, dir); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
+	}
 	if begins {
 		fmt.Fprintln(cmd.OutOrStdout(), "This machine begins a new cluster with it. Others join by "+
 			"'unio cluster join --force'.")
 	}
 	return nil
+}
+
+// checkConnectors returns an error that names the connectors in a store whose key is missing.
+// Without a configuration it looks for the key beside the store.
+func checkConnectors(cfg *config.Config, dir string) error {
+	if cfg == nil {
+		cfg = &config.Config{Persistence: true, PersistenceLocation: filepath.Dir(dir)}
+	}
+	r, err := disk.OpenReader(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.Values(func(v *store.Value) error {
+		if v.Table != format.FlowTable {
+			return nil
+		}
+		names, err := flows.Locked(v.Data, cfg.FlowKey())
+		if len(names) == 0 {
+			return err
+		}
+		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put the "+
+			"key file of the old broker at %s, or save them anew. Their messages wait meanwhile",
+			strings.Join(names, ", "), cfg.FlowKey()))
+	}), r.Close())
 }

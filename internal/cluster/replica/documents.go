@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -295,9 +296,21 @@ func splitMeta(data []byte) (members, documents []byte, err error) {
 // trimMeta shortens the log of the group meta. It first writes the documents, and therefore waits
 // until the log is larger than they are.
 func (r *Replica) trimMeta(g *group) {
-	if g.log.bytes < r.documents.size() {
-		return
+	if g.log.bytes >= r.documents.size() {
+		r.cutMeta(g)
 	}
+}
+
+// Purge removes the earlier versions of all documents from the files of the logs, with the limit of
+// disk.Store.Purge. Call it before Close.
+func (r *Replica) Purge(ctx context.Context) error {
+	if !r.call(func() { r.cutMeta(r.groups[meta]) }) {
+		return r.stop.Err()
+	}
+	return r.db.Compact(ctx, []byte{meta}, []byte{meta + 1}, false)
+}
+
+func (r *Replica) cutMeta(g *group) {
 	err := r.db.Set([]byte{meta, kindDocuments}, r.documents.encode(), pebble.NoSync)
 	if err != nil {
 		r.o.Failed(err)

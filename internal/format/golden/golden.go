@@ -37,9 +37,19 @@ func Read(t *testing.T, name string, now []byte) []byte {
 	return data
 }
 
-// Lines returns the lines of the golden file for the newest level of a cluster.
+// Lines returns the lines of the golden file for the newest level of a cluster. It checks that now
+// has all lines of the earlier levels.
 func Lines(t *testing.T, name string, now []string) []string {
 	t.Helper()
+	for level := 1; level < wire.Newest(); level++ {
+		// a name may begin at a later level
+		data, _ := os.ReadFile(fmt.Sprintf("testdata/%s-level%d.txt", name, level))
+		for line := range strings.Lines(string(data)) {
+			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(now, line) {
+				t.Errorf("gone from level %d: %s", level, line)
+			}
+		}
+	}
 	data := Read(t, fmt.Sprintf("%s-level%d.txt", name, wire.Newest()),
 		[]byte(strings.Join(now, "\n")+"\n"))
 	return strings.Split(strings.TrimSuffix(string(data), "\n"), "\n")

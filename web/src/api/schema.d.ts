@@ -1794,6 +1794,8 @@ export interface components {
             host?: string;
             in_file: boolean;
             name: string;
+            /** @description why it cannot be used: it needs its secret again */
+            problem?: string;
             type: string;
         };
         FlowConnectorList: {

@@ -22,7 +22,7 @@ export function Connectors() {
               <Table label="Connectors" head={['Name', 'Type', 'Host', '']}>
                 {items.map((c) => (
                   <tr key={c.name}>
-                    <td>{c.name}</td>
+                    <td>{c.name}{c.problem && <p className="bad">{c.problem}</p>}</td>
                     <td>{c.type}</td>
                     <td className="mono">{c.in_file ? <span className="muted">see flow_file</span> : c.host}</td>
                     <td className="acts">
