@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 )
 
 // limitedListener is the listener that net/http accepts from.
@@ -30,8 +29,8 @@ func (a limitedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admit adds a connection. If there are too many, it closes one that is not kept. It returns false
-// if all are kept.
+// admit adds a connection. If there are too many, it closes another one. It returns false if none
+// may be closed.
 func (s *Server) admit(c *Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,22 +47,40 @@ func (s *Server) admit(c *Conn) bool {
 	return true
 }
 
-// dispensable returns the index of the connection that makes room for another; -1 for none. It is
-// the oldest one of the client who has most of those that are not kept. So a flood from one address
-// closes its own connections, and not that of somebody who is about to log in. The caller holds
-// s.mu.
+// dispensable returns the index of the connection that makes room for another; -1 for none. The
+// caller holds s.mu.
+//
+// Usually it is the oldest one of the client who has most of those that are not kept. So a flood
+// from one address closes its own connections, and not that of somebody who is about to log in.
+// But an owner with more than a quarter of all places, and more than all strangers together, gives
+// one up first. If all are kept, the owner with most connections gives up one that is idle.
 func (s *Server) dispensable() int {
-	count := map[netip.Prefix]int{}
-	most := 0
+	strangers, owners := map[netip.Prefix]int{}, map[string]int{}
+	unknown, most := 0, 0
 	for _, c := range s.open {
-		if !c.kept.Load() {
-			count[c.from]++
-			most = max(most, count[c.from])
+		if c.kept {
+			owners[c.owner]++
+			continue
+		}
+		strangers[c.from]++
+		unknown, most = unknown+1, max(most, strangers[c.from])
+	}
+	greedy := func(c *Conn) bool { return owners[c.owner] > max(s.o.MaxConnections/4, unknown, 1) }
+	best := -1
+	for i, c := range s.open {
+		if c.owner == "" || !greedy(c) && (unknown > 0 || !c.idle) {
+			continue
+		}
+		if best < 0 || owners[c.owner] > owners[s.open[best].owner] ||
+			c.owner == s.open[best].owner && !s.open[best].idle { // the oldest idle, or the newest
+			best = i
 		}
 	}
-	return slices.IndexFunc(s.open, func(c *Conn) bool {
-		return !c.kept.Load() && count[c.from] == most
-	})
+	if best >= 0 {
+		return best
+	}
+	return slices.IndexFunc(s.open,
+		func(c *Conn) bool { return !c.kept && strangers[c.from] == most })
 }
 
 // networkOf returns the network that counts as one client: an IPv4 address, or a /64 of IPv6.
@@ -93,7 +110,22 @@ func ConnOf(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 
 // Keep says that the client of a request is accepted. Its connection does not make room for others
 // any more.
-func Keep(r *http.Request) { ConnOf(r.Context()).kept.Store(true) }
+func Keep(r *http.Request) { KeepFor(r, "") }
+
+// KeepFor is like Keep, but names who has sent the request. Such an owner cannot keep others out.
+func KeepFor(r *http.Request, owner string) {
+	c := ConnOf(r.Context())
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.kept, c.owner, c.idle = true, owner, false
+}
+
+// setIdle notes whether the connection is between two requests.
+func (c *Conn) setIdle(idle bool) {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.idle = idle
+}
 
 // Conn is a connection that net/http reads from. The first Read does the handshake of the layers
 // below, which net/http does not know.
@@ -101,9 +133,11 @@ type Conn struct {
 	net.Conn
 	s             *Server
 	handshakeDone bool // only the reading goroutine uses it
-	kept          atomic.Bool
 	from          netip.Prefix
 	taken         bool // by the handler; only the goroutine of the handler uses it
+
+	kept, idle bool // s.mu guards these
+	owner      string
 }
 
 // Read implements net.Conn.

@@ -3,7 +3,8 @@
 //
 // If there are too many connections, the server closes one that has not proved anything yet, of the
 // address that has most of them. So connections that only stay open keep nobody out, and neither
-// does a flood from one address. A handler calls [Keep] when it has accepted who sent a request.
+// does a flood from one address. A handler calls [Keep] when it has accepted who sent a request,
+// or [KeepFor] if those who are accepted must share the connections, too.
 //
 // Serve runs in the caller's goroutine. net/http starts one for each connection. Close waits for
 // all of them.
@@ -113,6 +114,7 @@ func (s *Server) stateChanged(nc net.Conn, state http.ConnState) {
 		s.wg.Done()
 	case http.StateHijacked:
 		nc.(*Conn).taken = true
-	default:
+	case http.StateActive, http.StateIdle:
+		nc.(*Conn).setIdle(state == http.StateIdle)
 	}
 }
