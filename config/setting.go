@@ -287,7 +287,7 @@ func (o *Option) format(v value) string {
 		return strconv.FormatInt(v.number, 10)
 	case Text, Word, Duration, Fields:
 	}
-	return v.text
+	return redact(o.Name, v.text)
 }
 
 // joinPorts returns ports with spaces between them.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -144,7 +145,11 @@ func (e *exporter) post(body []byte) (rejected int64, later time.Duration, err e
 	maps.Copy(r.Header, o.header)
 	r.Header.Set("Content-Type", "application/x-protobuf")
 	answer, err := e.client.Do(r)
+	at := (&url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path}).String()
 	if err != nil {
+		if failed, ok := errors.AsType[*url.Error](err); ok {
+			failed.URL = at // the rest may be secret
+		}
 		return 0, 0, err
 	}
 	defer answer.Body.Close()
@@ -166,7 +171,7 @@ func (e *exporter) post(body []byte) (rejected int64, later time.Duration, err e
 	default:
 		later = never
 	}
-	return 0, later, fmt.Errorf("%s answers %s", o.url, answer.Status)
+	return 0, later, fmt.Errorf("%s answers %s", at, answer.Status)
 }
 
 // maxAnswer is how many bytes of an answer are read.
