@@ -22,8 +22,11 @@ type Ban = access.Ban
 func (s *Server) Bans() []Ban { return s.access.Bans() }
 
 // LiftBan ends a ban. Pass the address and the user name as in the Ban. It reports whether there
-// was one.
-func (s *Server) LiftBan(address, user string) bool { return s.access.LiftBan(address, user) }
+// was one. It ends both the ban of clients and that at the admin listeners.
+func (s *Server) LiftBan(address, user string) bool {
+	ofClients := s.access.LiftBan(address, user, false)
+	return s.access.LiftBan(address, user, true) || ofClients
+}
 
 // Explain is like the function [Explain], but uses the rules that are in force.
 func (s *Server) Explain(q Question) (*Answer, error) {

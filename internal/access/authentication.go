@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -38,7 +39,8 @@ type Access struct {
 
 	log     *slog.Logger
 	maker   *wiring.Maker
-	guard   *guard.Guard
+	guard   *guard.Guard // counts the failed logins of clients
+	logins  *guard.Guard // and those of operators, who may have the same names and addresses
 	dynamic *dynamicSecurity
 	program program
 	shared  files.Shared
@@ -57,6 +59,7 @@ func New(log *slog.Logger, b *broker.Broker, endpoints *control.Endpoints) *Acce
 	a := &Access{
 		log: log, guard: guard.New(guard.Options{}), Authorizer: acl.New(acl.Options{}),
 		faults: map[string]time.Time{}, Imposed: &guard.List{}, shared: files.Alone{}, Gate: gate,
+		logins: guard.New(guard.Options{}),
 	}
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
 	a.Authenticator = auth.New(auth.Options{
@@ -129,21 +132,26 @@ func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
 	a.program.ask(&s.auth)
-	s.bans.Banned = a.banned
-	a.guard.Set(s.bans)
+	for _, g := range a.guards() {
+		s.bans.Banned = func(b guard.Ban) { a.banned(g, b) }
+		g.Set(s.bans)
+	}
 	a.Authenticator.Set(s.auth)
 	a.users = s.users
 	a.dynamic.use(s)
 }
 
+func (a *Access) guards() []*guard.Guard { return []*guard.Guard{a.guard, a.logins} }
+
 func (a *Access) forClients() guard.ForClients {
 	return guard.ForClients{Guard: a.guard, List: a.Imposed}
 }
 
-// UseOperators replaces the operators. Whoever guesses their passwords is banned as any client.
+// UseOperators replaces the operators. Whoever guesses their passwords is banned from the admin
+// listeners, and only there.
 func (a *Access) UseOperators(p *auth.Passwords) {
 	a.Operators.Set(auth.Options{
-		Listener: auth.Listener{Passwords: p, RefuseAnonymous: true}, Guard: a.guard,
+		Listener: auth.Listener{Passwords: p, RefuseAnonymous: true}, Guard: a.logins,
 		Decided: a.decided,
 	})
 }
@@ -233,15 +241,19 @@ func (a *Access) fault(backend string, err error) {
 }
 
 // banned logs a ban.
-func (a *Access) banned(b guard.Ban) {
-	a.log.Warn("Banned " + banOf(b).String() + " until " + b.Until.UTC().Format(time.RFC3339) + ".")
-	a.Audit.Write("ban", describeBan(b)...)
+func (a *Access) banned(g *guard.Guard, b guard.Ban) {
+	until := b.Until.UTC().Format(time.RFC3339)
+	a.log.Warn("Banned " + a.banOf(g, b).String() + " until " + until + ".")
+	a.Audit.Write("ban", a.describeBan(g, b)...)
 }
 
-func describeBan(b guard.Ban) []slog.Attr {
+func (a *Access) describeBan(g *guard.Guard, b guard.Ban) []slog.Attr {
 	attrs := []slog.Attr{slog.String("kind", string(b.Kind)), slog.String("user", b.User)}
+	if g == a.logins {
+		attrs = append(attrs, slog.Bool("admin", true))
+	}
 	if b.Address.IsValid() {
-		attrs = append(attrs, slog.String("address", banOf(b).Address))
+		attrs = append(attrs, slog.String("address", a.banOf(g, b).Address))
 	}
 	return append(attrs, slog.Int("attempts", b.Attempts), slog.Time("until", b.Until.UTC()))
 }
@@ -252,12 +264,16 @@ type Ban struct {
 	User     string // empty means every user name
 	Since    time.Time
 	Until    time.Time
-	Attempts int // number of failures that led to the ban
+	Attempts int  // number of failures that led to the ban
+	Admin    bool // it applies to logins at the admin listeners, and not to clients
 }
 
 // String returns what is banned.
 func (b Ban) String() string {
 	switch {
+	case b.Admin:
+		b.Admin = false
+		return b.String() + " from the admin listener"
 	case b.User == "":
 		return "address " + b.Address
 	case b.Address == "":
@@ -266,7 +282,7 @@ func (b Ban) String() string {
 	return fmt.Sprintf("user %q at %s", b.User, b.Address)
 }
 
-func banOf(b guard.Ban) Ban {
+func (a *Access) banOf(g *guard.Guard, b guard.Ban) Ban {
 	text := ""
 	if b.Address.IsValid() {
 		text = b.Address.String()
@@ -274,7 +290,10 @@ func banOf(b guard.Ban) Ban {
 			text = b.Address.Addr().String()
 		}
 	}
-	return Ban{Address: text, User: b.User, Since: b.Since, Until: b.Until, Attempts: b.Attempts}
+	return Ban{
+		Address: text, User: b.User, Since: b.Since, Until: b.Until, Attempts: b.Attempts,
+		Admin: g == a.logins,
+	}
 }
 
 // Banned reports whether a login of the client would be refused because of a ban. why is empty if
@@ -287,19 +306,26 @@ func (a *Access) Banned(c *broker.Client) (why string, banned bool) {
 // Bans returns the bans in force. Those that end first come first.
 func (a *Access) Bans() []Ban {
 	var all []Ban
-	for _, b := range a.guard.Bans() {
-		all = append(all, banOf(b))
+	for _, g := range a.guards() {
+		for _, b := range g.Bans() {
+			all = append(all, a.banOf(g, b))
+		}
 	}
+	slices.SortStableFunc(all, func(x, y Ban) int { return x.Until.Compare(y.Until) })
 	return all
 }
 
-// LiftBan ends the ban of an address, a user name, or both, as Bans returned them. It reports
-// whether there was such a ban.
-func (a *Access) LiftBan(address, user string) bool {
-	for _, b := range a.guard.Bans() {
-		if o := banOf(b); o.Address == address && o.User == user && a.guard.Lift(b) {
+// LiftBan ends the ban of an address, a user name, or both, as Bans returned them. admin is as in
+// the Ban. It reports whether there was such a ban.
+func (a *Access) LiftBan(address, user string, admin bool) bool {
+	g := a.guard
+	if admin {
+		g = a.logins
+	}
+	for _, b := range g.Bans() {
+		if o := a.banOf(g, b); o.Address == address && o.User == user && g.Lift(b) {
 			a.log.Info("The ban of " + o.String() + " was lifted.")
-			a.Audit.Write("ban_lifted", describeBan(b)...)
+			a.Audit.Write("ban_lifted", a.describeBan(g, b)...)
 			return true
 		}
 	}

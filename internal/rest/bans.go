@@ -32,6 +32,7 @@ type Ban struct {
 	By       string    `json:"by,omitempty" doc:"the operator; missing: because of failed logins"`
 	Why      string    `json:"why,omitempty" doc:"in the operator's words"`
 	Attempts int       `json:"attempts,omitempty" doc:"failed logins that led to the ban"`
+	Admin    bool      `json:"admin,omitempty" doc:"it applies to logins at the admin listener, and not to clients"`
 }
 
 // NewBan is what an operator says about a ban.
@@ -63,8 +64,9 @@ func (b bans) mount(a *admin.API) {
 		tag, "End a ban"), b.lift)
 }
 
-// guessed begins the ID of a ban because of failed logins. The rest has the address and the user.
-const guessed = "login-"
+// guessed begins the ID of a ban because of failed logins. The rest has the address and the user,
+// behind atAdmin if the logins were those of operators.
+const guessed, atAdmin = "login-", "admin."
 
 func (b bans) all() (all []Ban) {
 	for _, i := range b.Access.Imposed.All() {
@@ -72,9 +74,12 @@ func (b bans) all() (all []Ban) {
 	}
 	for _, g := range b.Access.Bans() {
 		id := base64.RawURLEncoding.EncodeToString([]byte(g.Address + "\x00" + g.User))
+		if g.Admin {
+			id = atAdmin + id
+		}
 		all = append(all, Ban{
 			ID: guessed + id, User: g.User, Address: g.Address, Since: g.Since.UTC(),
-			Until: g.Until.UTC(), Attempts: g.Attempts,
+			Until: g.Until.UTC(), Attempts: g.Attempts, Admin: g.Admin,
 		})
 	}
 	return all
@@ -150,9 +155,10 @@ func (b bans) enforce(ctx context.Context, i *guard.Imposed) (n int) {
 func (b bans) lift(ctx context.Context, in *textID) (*struct{}, error) {
 	admin.Note(ctx, slog.String("ban", in.ID))
 	if id, ok := strings.CutPrefix(in.ID, guessed); ok {
+		id, isAdmin := strings.CutPrefix(id, atAdmin)
 		text, err := base64.RawURLEncoding.DecodeString(id)
 		address, user, _ := strings.Cut(string(text), "\x00")
-		if err == nil && b.Access.LiftBan(address, user) {
+		if err == nil && b.Access.LiftBan(address, user, isAdmin) {
 			return nil, nil
 		}
 	} else if lifted, err := b.Access.Imposed.Lift(in.ID); isDisagreement(err) {

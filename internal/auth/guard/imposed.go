@@ -292,8 +292,8 @@ func (l *List) replace(all []entry, tx *store.Tx) error {
 	return nil
 }
 
-// ForClients is the guard for clients: besides the Guard, which operators have too, it has the bans
-// that operators have imposed.
+// ForClients is the guard for clients: besides a Guard, it has the bans that operators have
+// imposed.
 type ForClients struct {
 	*Guard
 	List *List

@@ -149,6 +149,9 @@ func (t *target) listBans(cmd *cobra.Command, c *adminclient.Client) error {
 			if b.By == "" {
 				why = fmt.Sprintf("%d failed logins", b.Attempts)
 			}
+			if b.Admin {
+				why += " at the admin listener"
+			}
 			return []cell{
 				text(b.ID),
 				{text: covered(&b)},

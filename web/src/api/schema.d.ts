@@ -1259,6 +1259,8 @@ export interface components {
         Ban: {
             /** @description an IP address or a network */
             address?: string;
+            /** @description it applies to logins at the admin listener, and not to clients */
+            admin?: boolean;
             /**
              * Format: int64
              * @description failed logins that led to the ban
@@ -1903,6 +1905,8 @@ export interface components {
         ImposedBan: {
             /** @description an IP address or a network */
             address?: string;
+            /** @description it applies to logins at the admin listener, and not to clients */
+            admin?: boolean;
             /**
              * Format: int64
              * @description failed logins that led to the ban

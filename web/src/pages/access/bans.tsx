@@ -32,7 +32,7 @@ export function Bans() {
                 {items.map((b) => (
                   <tr key={b.id}>
                     <td className="mono break">{b.client ?? b.user ?? b.address}<div className="faint">{b.client ? 'client' : b.user ? 'user' : 'address'}</div></td>
-                    <td className="break">{b.why ?? (b.attempts ? `${b.attempts} failed logins` : '')}</td>
+                    <td className="break">{b.why ?? (b.attempts ? `${b.attempts} failed logins${b.admin ? ' at the console' : ''}` : '')}</td>
                     <td>{b.by ?? <span className="muted">the broker</span>}</td>
                     <td className="muted">{b.until ? dateAndTime(b.until) : 'somebody lifts it'}</td>
                     <td className="acts">{may && <Button kind="quiet" onClick={() => lift.mutate(b.id)}>Lift</Button>}</td>
