@@ -93,7 +93,7 @@ func (a *API) Use(s Settings) { a.settings.Store(&s) }
 func (a *API) SetVersion(version string) { a.huma.OpenAPI().Info.Version = version }
 
 // Handle adds a handler for what is not an operation, such as metrics. Everybody who reaches the
-// listener may ask it, if scope is empty.
+// listener may ask it, if scope is empty. The request ends when its caller loses rights.
 func (a *API) Handle(pattern string, scope accounts.Scope, h http.Handler) {
 	a.mux.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := a.allow(CallerOf(r.Context()), scope, r.Method); scope != "" && p != nil {
@@ -102,6 +102,26 @@ func (a *API) Handle(pattern string, scope accounts.Scope, h http.Handler) {
 		}
 		if out, ok := w.(*answer); ok {
 			out.faithful = true // a long answer ends when the client disconnects
+		}
+		if watch(r.Context(), func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }) {
+			panic(http.ErrAbortHandler) // the client must not take a part for the whole
+		}
+	}))
+}
+
+// HandleRecorded is Handle for a download that needs several scopes. It is recorded when its answer
+// begins, also if it is refused.
+func (a *API) HandleRecorded(pattern, operation string, scopes []accounts.Scope, h http.Handler) {
+	a.Handle(pattern, public, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := CallerOf(r.Context())
+		w = &answer{ResponseWriter: w, faithful: true, begins: func(status int) {
+			a.report(r, c, &record{operation: operation}, status)
+		}}
+		for _, scope := range scopes {
+			if p := a.allow(c, scope, r.Method); p != nil {
+				p.Write(w)
+				return
+			}
 		}
 		h.ServeHTTP(w, r)
 	}))
@@ -148,10 +168,20 @@ func Add[I, O any](
 				return
 			}
 		}
-		next(ctx)
+		if scope == public || scope == accounts.ManageAccounts {
+			next(ctx) // these are short, and may end the rights of their own caller
+			return
+		}
+		watch(ctx.Context(), func(watched context.Context) { next(huma.WithContext(ctx, watched)) })
 	})
 	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
+		if scope != public && CallerOf(ctx).lost() { // while the body was on its way
+			return nil, rightsEnded()
+		}
 		out, err := handler(ctx, in)
+		if err != nil && ctx.Err() != nil && scope != public && CallerOf(ctx).lost() {
+			return nil, rightsEnded()
+		}
 		return out, a.explain(op.OperationID, err)
 	})
 }

@@ -23,12 +23,20 @@ type Caller struct {
 
 	token string // of the session
 	byUID bool   // the operating system vouches for the caller, who needs no account
+	// still reports whether the caller has the same rights as when the request came. It does not
+	// keep a session alive. It is nil for one who cannot lose them.
 	still func() bool
+	// stands is like still, but goes on after a logout if the caller has an account.
+	stands func() bool
+	ended  chan struct{} // closed by watch
 }
 
-// Still reports whether the caller may still do what the request was allowed for. An answer that
-// lasts must ask now and then. It does not keep a session alive.
-func (c *Caller) Still() bool { return c.still == nil || c.still() }
+// Ended is closed when the caller loses rights during the request. The context of the request ends
+// then, too, so only a handler that has taken the connection needs this.
+func (c *Caller) Ended() <-chan struct{} { return c.ended }
+
+// lost reports whether the caller has lost rights since the request came.
+func (c *Caller) lost() bool { return c.still != nil && !c.still() }
 
 // May reports whether the caller may do one kind of thing.
 func (c *Caller) May(s accounts.Scope) bool { return c != nil && slices.Contains(c.Scopes, s) }
@@ -100,7 +108,7 @@ func addressOf(ctx context.Context) string {
 // who is known, but has no right to anything.
 func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 	conn := httpserver.ConnOf(r.Context())
-	c := &Caller{Address: addressOf(r.Context())}
+	c := &Caller{Address: addressOf(r.Context()), ended: make(chan struct{})}
 	// another scheme is for a proxy in front of the broker, which may have let it through
 	if secret, isKey := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); isKey {
 		k, ok := s.api.o.Accounts.Key(secret)
@@ -132,6 +140,9 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 		s.api.renew(cookie.Value)
 		return s.api.o.Accounts.Alive(cookie.Value)
 	}
+	if c.stands = c.still; !strings.HasPrefix(u.Name, guestPrefix) {
+		c.stands = func() bool { return s.api.o.Accounts.Unchanged(u) }
+	}
 	return c, nil
 }
 
@@ -142,6 +153,11 @@ func (s *Server) peer(conn *httpserver.Conn, c *Caller) (*Caller, *Problem) {
 		return nil, NewProblem(http.StatusForbidden, "unknown_peer",
 			"the operating system does not tell who asks: "+err.Error()+"; use a key")
 	}
+	return s.asUser(uid, c)
+}
+
+// asUser identifies a user of the operating system.
+func (s *Server) asUser(uid int, c *Caller) (*Caller, *Problem) {
 	c.Via, c.Name = "socket", strconv.Itoa(uid)
 	if u, err := user.LookupId(c.Name); err == nil {
 		c.Name = u.Username
@@ -156,5 +172,7 @@ func (s *Server) peer(conn *httpserver.Conn, c *Caller) (*Caller, *Problem) {
 			" has no account here; 'unio admin user add "+c.Name+" --role viewer' makes one")
 	}
 	c.Scopes = account.Role.Scopes()
+	c.still = func() bool { return s.api.o.Accounts.Unchanged(account) }
+	c.stands = c.still
 	return c, nil
 }

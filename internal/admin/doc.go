@@ -14,11 +14,14 @@
 // A session begins with a password, or at an identity provider (package oidc). Who comes from there
 // is a guest: the provider says the name and, by the groups, the role, and there is no account.
 //
+// Rights are checked again while a request is answered. When its caller loses them, the context of
+// the request ends, and then its connection (watch.go). Handlers need not ask.
+//
 // # What a browser is protected from
 //
 // A request must name a host that leads here, and not one that somebody else has pointed here (DNS
 // rebinding). A page of another site gets and changes nothing. Answers allow no script, style or
-// frame from elsewhere. Passwords are protected by the same guard as those of MQTT clients.
+// frame from elsewhere. Passwords are protected like those of MQTT clients, with a count apart.
 //
 // # Record
 //

@@ -124,14 +124,15 @@ func (p *Part) CertificateEnds(fn func(listener string, end time.Time)) {
 // SetupLink returns a link with which somebody on this machine makes the first operator. It is
 // empty if there are operators, or if browsers on this machine reach no port by a loopback address.
 func (p *Part) SetupLink() string {
-	if len(p.accounts.Users()) > 0 {
+	nobody := func() bool { return len(p.accounts.Users()) == 0 }
+	if !nobody() {
 		return ""
 	}
 	at, isLocal := p.site()
 	if !isLocal {
 		return ""
 	}
-	return setupLink(at, p.accounts.Setup())
+	return setupLink(at, p.accounts.Setup(nobody))
 }
 
 // setupLink returns the link to the page of the console that makes the first operator. Browsers do

@@ -90,7 +90,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	limit := int64(maxForeignBody)
 	if caller != nil {
 		limit = maxBody
-		httpserver.Keep(r)
+		httpserver.KeepFor(r, caller.Name)
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, caller))
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
@@ -188,14 +188,24 @@ type answer struct {
 	http.ResponseWriter
 	status   int
 	faithful bool
+	begins   func(status int) // may be nil
+}
+
+// begin notes the status, unless the answer has one.
+func (a *answer) begin(status int) {
+	if a.status == 0 && a.begins != nil {
+		a.begins(status)
+	}
+	a.status = cmp.Or(a.status, status)
 }
 
 func (a *answer) WriteHeader(status int) {
-	a.status = cmp.Or(a.status, status)
+	a.begin(status)
 	a.ResponseWriter.WriteHeader(status)
 }
 
 func (a *answer) Write(p []byte) (int, error) {
+	a.begin(http.StatusOK)
 	n, err := a.ResponseWriter.Write(p)
 	if a.faithful {
 		return n, err

@@ -3,11 +3,14 @@ package clustering_test
 import (
 	"fmt"
 	"io"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/adminclient"
 	"github.com/uniomq/unio/internal/rest"
 	"github.com/uniomq/unio/internal/servertest"
 	"github.com/uniomq/unio/internal/testenv"
@@ -118,4 +121,31 @@ func (m *machine) text(path string) string {
 		m.t.Fatal(err)
 	}
 	return string(text)
+}
+
+// The key is deleted on one machine, its stream is on another, and the trace on the third.
+func TestAStreamEndsWhenAnotherMachineDeletesItsKey(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t)
+	var key struct{ ID, Secret string }
+	a.do("POST", "/keys", map[string]any{"name": "k", "scopes": []string{"trace"}}, &key)
+	var info trace.Info
+	c.do("POST", "/traces", map[string]any{"client": "x"}, &info)
+	c.guest("x")
+	viewer, err := adminclient.New(
+		adminclient.Options{Socket: filepath.Join(b.dir, "admin"), Key: key.Secret})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var records io.ReadCloser
+	testenv.Eventually(t, func() (err error) {
+		records, err = viewer.Open(t.Context(), "GET", fmt.Sprintf("/traces/%d/records", info.ID),
+			url.Values{"follow": {"true"}}, nil)
+		return err
+	})
+	defer func() { _ = records.Close() }()
+	a.do("DELETE", "/keys/"+key.ID, nil, nil)
+	if _, err := io.Copy(io.Discard, records); err == nil {
+		t.Error("the records have ended as if they were complete")
+	}
 }

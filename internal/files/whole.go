@@ -18,15 +18,23 @@ const (
 	MaxUsers  = 512 << 20 // users and their rules; a million passwords have 150 MiB
 )
 
-// ErrRefused is in the error for a file that is too large, or not a regular one.
-var ErrRefused = errors.New("the file is refused")
+// The errors for files that are not read. ErrTooLarge is an ErrRefused, too.
+var (
+	ErrRefused  = errors.New("the file is refused")
+	ErrTooLarge = errors.New("the file is too large")
+)
 
 // refused says why.
-type refused string
+type refused struct {
+	why   string
+	large bool
+}
 
-func (r refused) Error() string { return string(r) }
+func (r refused) Error() string { return r.why }
 
-func (refused) Is(target error) bool { return target == ErrRefused }
+func (r refused) Is(target error) bool {
+	return target == ErrRefused || r.large && target == ErrTooLarge
+}
 
 // patience is how long Read waits for a file of the kernel that is regular only in name.
 const patience = time.Second
@@ -107,7 +115,7 @@ func refusal(path string, info fs.FileInfo, limit int64) error {
 	case info.Mode().IsRegular() || isNull(info):
 		return nil
 	}
-	return &fs.PathError{Op: "read", Path: path, Err: refused(why)}
+	return &fs.PathError{Op: "read", Path: path, Err: refused{why: why}}
 }
 
 func isNull(info fs.FileInfo) bool {
@@ -116,6 +124,6 @@ func isNull(info fs.FileInfo) bool {
 }
 
 func tooLarge(path string, limit int64) error {
-	return &fs.PathError{Op: "read", Path: path, Err: refused(fmt.Sprintf(
-		"it is larger than %d bytes, which is the limit for such a file", limit))}
+	why := fmt.Sprintf("it is larger than %d bytes, which is the limit for such a file", limit)
+	return &fs.PathError{Op: "read", Path: path, Err: refused{why, true}}
 }

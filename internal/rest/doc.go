@@ -122,10 +122,10 @@ func Mount(a *admin.API, s Sources) *Operations {
 	o.mountSetup(a)
 	o.mountFlows(a)
 	nodes{&o.Sources}.mount(a)
-	settings{&o.Sources}.mount(a)
+	settings{&o.Sources, make(chan struct{}, 1)}.mount(a)
 	o.traces = &traces{Operations: o}
 	o.traces.mount(a)
-	(&streams{Operations: o, api: a, open: make(chan struct{}, maxStreams)}).mount()
+	(&streams{Operations: o, api: a}).mount()
 	(&visits{o.Visit, a, make(chan struct{}, maxVisitors)}).mount()
 	return o
 }

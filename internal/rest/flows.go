@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"slices"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -104,6 +105,9 @@ func (s *Sources) listFlows() func(
 		}
 		all, at := []flows.Status{}, make(map[string]int)
 		for _, f := range out.Body.Items {
+			if !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+				hideQuotes(&f)
+			}
 			if i, known := at[f.Name]; known {
 				joinFlow(&all[i], &f)
 			} else {
@@ -113,6 +117,30 @@ func (s *Sources) listFlows() func(
 		out.Body.Items = all
 		return out, nil
 	}
+}
+
+// notShown replaces an error of a statement or of a target, because it may quote a payload.
+const notShown = "(not shown without the scope payloads:read)"
+
+func hideQuotes(f *flows.Status) {
+	for i := range f.Actions {
+		for _, text := range []*string{&f.Actions[i].Cause, &f.Actions[i].LastFailure} {
+			if *text != "" {
+				*text = notShown
+			}
+		}
+	}
+}
+
+// aboutMessage matches a line of the log about a flow or a validation, up to its error.
+var aboutMessage = regexp.MustCompile(`\b(?:Flow|Validation) .*?: `)
+
+// withoutQuote returns a line of the log without such an error.
+func withoutQuote(line string) string {
+	if at := aboutMessage.FindStringIndex(line); at != nil {
+		return line[:at[1]] + notShown
+	}
+	return line
 }
 
 func joinFlow(to, other *flows.Status) {

@@ -3,6 +3,7 @@ package rest_test
 import (
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -28,13 +29,20 @@ type desk struct {
 // start starts a broker. change changes its configuration, unless it is nil.
 func start(t *testing.T, change func(*config.Config)) *desk {
 	t.Helper()
-	cfg := servertest.OnSockets(t, "mqtt")
+	return startWith(t, servertest.OnSockets(t, "mqtt"), nil, change)
+}
+
+// startWith is start for a configuration whose first listener is a socket. log may be nil.
+func startWith(
+	t *testing.T, cfg *config.Config, log *slog.Logger, change func(*config.Config),
+) *desk {
+	t.Helper()
 	socket := filepath.Join(filepath.Dir(cfg.Listeners[0].Path), "admin")
 	cfg.Admin.Listeners = []config.Listener{{Path: socket, Protocol: config.AdminAPI}}
 	if change != nil {
 		change(cfg)
 	}
-	s, err := unio.New(cfg, nil)
+	s, err := unio.New(cfg, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,6 +267,7 @@ type operation struct {
 	Scope        string `json:"x-scope"`
 	Parameters   []struct {
 		In, Name string
+		Required bool
 		Schema   schema
 	}
 	RequestBody content

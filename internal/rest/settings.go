@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
@@ -16,7 +15,10 @@ import (
 )
 
 // settings has the operations about the configuration and the access rules.
-type settings struct{ *Sources }
+type settings struct {
+	*Sources
+	checking chan struct{} // holds a value while a configuration that was sent is checked
+}
 
 // configMistake is a mistake in a configuration.
 type configMistake struct {
@@ -68,21 +70,6 @@ func written(cfg *config.Config) string {
 	var b strings.Builder
 	_, _ = cfg.WriteTo(&b) // a Builder has no errors
 	return b.String()
-}
-
-func (s settings) validate(_ context.Context, in *configText) (*configCheck, error) {
-	cfg, err := config.Parse("unio.conf", strings.NewReader(in.Body.Text))
-	var warnings []config.Warning
-	if err == nil {
-		warnings, err = s.CheckFiles(cfg)
-		warnings = slices.Concat(cfg.Warnings, warnings)
-	}
-	out := &configCheck{}
-	out.Body.OK, out.Body.Mistakes, out.Body.Warnings = err == nil, mistakesOf(err), []string{}
-	for _, w := range warnings {
-		out.Body.Warnings = append(out.Body.Warnings, w.String())
-	}
-	return out, nil
 }
 
 func mistakesOf(err error) []configMistake {

@@ -88,11 +88,19 @@ func (s *Sources) mountSetup(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			return merged(found, func(*logs.Line, string) {}), nil
+			mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
+			return merged(found, func(l *logs.Line, _ string) {
+				if !mayRead {
+					l.Text = withoutQuote(l.Text)
+				}
+			}), nil
 		})
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/explain", "explain",
 		"Why", "What a client may do, and which rule decides"), s.explain)
-	a.Handle("GET /api/v1/backup", accounts.WriteConfig, http.HandlerFunc(s.backup))
+	// The store has payloads, and the flows and connectors of the API with their headers.
+	a.HandleRecorded("GET /api/v1/backup", "backup",
+		[]accounts.Scope{accounts.WriteConfig, accounts.ReadPayloads, accounts.WriteFlows},
+		http.HandlerFunc(s.backup))
 }
 
 func (s *Sources) listeners() []Listener {

@@ -24,9 +24,11 @@ import (
 // The limits of event streams.
 const (
 	maxStreams  = 64
+	moreStreams = 16 // beyond maxStreams, for callers who have fewer than fewStreams
+	fewStreams  = 4
 	maxTopics   = 20               // of one stream
 	writeTime   = 10 * time.Second // for one event; a viewer who takes longer is disconnected
-	beat        = 15 * time.Second // between two looks at whether the viewer may still watch
+	beat        = 15 * time.Second // between two signs of life
 	refresh     = time.Second      // between two events with the same numbers
 	eventsAtOne = 100              // timeline events or trace records in one event
 )
@@ -39,8 +41,34 @@ const (
 type streams struct {
 	*Operations
 	api  *admin.API
-	open chan struct{} // holds a value for each stream
 	feed *machines.Feed[wanted, told]
+
+	mu   sync.Mutex
+	open []string // the name of the caller of each stream
+}
+
+// enter counts a stream, if there is room. One viewer cannot take all of it.
+func (st *streams) enter(name string) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	own := 0
+	for _, other := range st.open {
+		if other == name {
+			own++
+		}
+	}
+	if n := len(st.open); n >= maxStreams+moreStreams || n >= maxStreams && own >= fewStreams {
+		return false
+	}
+	st.open = append(st.open, name)
+	return true
+}
+
+func (st *streams) leave(name string) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	i := slices.Index(st.open, name)
+	st.open = slices.Delete(st.open, i, i+1)
 }
 
 // A source writes events until ctx ends.
@@ -80,21 +108,17 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 			maxTopics)).Write(w)
 		return
 	}
-	select {
-	case st.open <- struct{}{}:
-		defer func() { <-st.open }()
-	default:
+	if !st.enter(caller.Name) {
 		admin.NewProblem(http.StatusTooManyRequests, "too_many_streams",
 			"too many viewers watch already").WithHeader("Retry-After", "10").Write(w)
 		return
 	}
-	st.run(w, r, caller, sources)
+	defer st.leave(caller.Name)
+	st.run(w, r, sources)
 }
 
 // run writes events until the viewer leaves or may not watch any more, or the broker stops.
-func (st *streams) run(
-	w http.ResponseWriter, r *http.Request, caller *admin.Caller, sources []source,
-) {
+func (st *streams) run(w http.ResponseWriter, r *http.Request, sources []source) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	s := &stream{w: w, c: http.NewResponseController(w)}
@@ -124,7 +148,7 @@ func (st *streams) run(
 		case <-st.api.Done():
 			return
 		case <-t.C:
-			if !caller.Still() || s.comment("") != nil {
+			if s.comment("") != nil {
 				return
 			}
 		}

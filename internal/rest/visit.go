@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -61,25 +60,19 @@ func (v *visits) serve(w http.ResponseWriter, r *http.Request) {
 		return // the client has disconnected
 	}
 	v.api.Report(r, "connect-mqtt", slog.String("listener", visitor.Listener))
-	visitor.End(endOf(visitor.Gone, v.api.Done(), caller.Still))
+	visitor.End(endOf(visitor.Gone, v.api.Done(), caller.Ended()))
 }
 
 var errLoggedOut = fmt.Errorf("the session of the operator has ended: %w", mqtt.NotAuthorized)
 
 // endOf waits until the client has gone or must go, and says why it must.
-func endOf(gone, shutdown <-chan struct{}, still func() bool) error {
-	t := time.NewTicker(beat)
-	defer t.Stop()
-	for {
-		select {
-		case <-gone:
-			return nil
-		case <-shutdown:
-			return mqtt.ServerShuttingDown
-		case <-t.C:
-			if !still() {
-				return errLoggedOut
-			}
-		}
+func endOf(gone, shutdown, rightsEnded <-chan struct{}) error {
+	select {
+	case <-gone:
+		return nil
+	case <-shutdown:
+		return mqtt.ServerShuttingDown
+	case <-rightsEnded:
+		return errLoggedOut
 	}
 }

@@ -107,6 +107,12 @@ func (a *Accounts) User(name string) (User, bool) {
 	return a.user(name)
 }
 
+// Unchanged reports whether a user still exists, with the same role and password.
+func (a *Accounts) Unchanged(u User) bool {
+	now, known := a.User(u.Name)
+	return known && now.same(u)
+}
+
 func (a *Accounts) user(name string) (User, bool) {
 	if i := a.data.indexOf(name); i >= 0 {
 		return a.data.Users[i], true

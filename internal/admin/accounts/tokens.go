@@ -254,16 +254,18 @@ func (a *Accounts) Key(secret string) (Key, bool) {
 
 // setupLink lets somebody make the first user.
 type setupLink struct {
-	hash tokenHash
-	ends time.Time
+	hash   tokenHash
+	ends   time.Time
+	stands func() bool // may be nil
 }
 
-// Setup returns a token for a setup link. It replaces the one before.
-func (a *Accounts) Setup() (token string) {
+// Setup returns a token for a setup link. It replaces the one before. The link is valid only while
+// stands is true, unless it is nil: it must not outlive the rights of who has made it.
+func (a *Accounts) Setup(stands func() bool) (token string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	token = rand.Text()
-	a.setup = setupLink{hashOf(token), time.Now().Add(SetupLife)}
+	a.setup = setupLink{hashOf(token), time.Now().Add(SetupLife), stands}
 	return token
 }
 
@@ -271,6 +273,7 @@ func (a *Accounts) Setup() (token string) {
 // random bits.
 func (a *Accounts) MaySetUp(token string) bool {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	return time.Now().Before(a.setup.ends) && hashOf(token) == a.setup.hash
+	l := a.setup
+	a.mu.Unlock()
+	return time.Now().Before(l.ends) && hashOf(token) == l.hash && (l.stands == nil || l.stands())
 }
