@@ -109,7 +109,7 @@ func TestWhoGuessesIsBannedAndTheBanCanBeLifted(t *testing.T) {
 	if len(bans) != 1 || bans[0].User != "ann" || bans[0].Address != "" || bans[0].Attempts != 3 {
 		t.Fatalf("bans %+v", bans)
 	}
-	if s.LiftBan("", "joe") || !s.LiftBan("", "ann") || s.LiftBan("", "ann") {
+	if s.LiftBan("", "joe", false) || !s.LiftBan("", "ann", false) || s.LiftBan("", "ann", false) {
 		t.Error("the ban is not lifted, or twice")
 	}
 	if _, code := servertest.Login(t, s, "ann", "secret"); code != mqtt.Success {
