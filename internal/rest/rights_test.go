@@ -20,6 +20,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -309,6 +310,7 @@ func TestValidationQuotesNoFileOfTheHost(t *testing.T) {
 		"plugin mosquitto_dynamic_security.so\nplugin_opt_config_file FILE",
 		"auth_sql_query x\nauth_sql_url postgres://localhost/#?service=x&servicefile=FILE",
 	}
+	chosen := len(texts)
 	for _, o := range config.Options() {
 		if o.Kind == config.Text && o.Scope != config.PerBridge {
 			texts = append(texts, o.Name+" FILE")
@@ -327,6 +329,7 @@ func TestValidationQuotesNoFileOfTheHost(t *testing.T) {
 				t.Errorf("%q: %s", text, answer)
 			}
 		}
+		texts = texts[:testenv.Size(chosen, len(texts))] // quick: all options only once
 	}
 	servertest.Write(t, own, "tpoic #\n")
 	large := filepath.Join(dir, "large")
