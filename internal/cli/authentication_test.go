@@ -75,6 +75,7 @@ auth_jwt_check client %c
 auth_jwt_issuer i
 auth_jwt_leeway 5
 auth_jwt_require_expiry false
+auth_jwt_acl_claim rights
 auth_jwt_username_claim sub`,
 	`auth_ldap_url ldap://127.0.0.1:1
 auth_ldap_starttls true
