@@ -440,7 +440,7 @@ func (p *Part) Start() error {
 		return nil
 	}
 	p.noteStart()
-	p.mesh = mesh.New(p.meshOptions)
+	p.startMesh()
 	p.wg.Go(p.loop)
 	p.node.Up(p.node.Node())
 	p.Files.Start(p.replica, p.id.Machine)
