@@ -74,7 +74,7 @@ func startCluster(t *testing.T, old *version) (*cluster, check) {
 // sealed returns the number of nodes whose connectors are encrypted.
 func (c *cluster) sealed() (count int) {
 	for _, n := range c.nodes {
-		text, _ := os.ReadFile(filepath.Join(n.dir, "cluster/access/flows")) // then it has none
+		text, _ := os.ReadFile(n.dir + "/data/cluster/access/flows") // then it has none
 		if bytes.Contains(text, []byte(`"sealed"`)) {
 			count++
 		}
