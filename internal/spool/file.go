@@ -31,11 +31,15 @@ func (f *file) Write(p []byte) (int, error) {
 	rest := p
 	f.s.run(operation{
 		do: func() error {
+			if isLog(f.name) {
+				if err := f.lost(f.written); err != nil {
+					return err
+				}
+			}
 			n, err := f.disk().Write(rest)
 			rest, f.written = rest[n:], f.written+int64(n)
 			if err == nil && isLog(f.name) {
 				f.extend()
-				err = f.lost() // before anybody relies on the write
 			}
 			return err
 		},

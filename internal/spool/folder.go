@@ -59,6 +59,7 @@ func (s *FS) openToWrite(name string, open func() (vfs.File, error)) (vfs.File, 
 	if err != nil {
 		return nil, err
 	}
+	s.census.making(s.PathBase(name))
 	f := &file{s: s, name: name}
 	f.below.Store(&empty)
 	s.run(operation{do: func() error {
@@ -105,6 +106,7 @@ func (s *FS) Remove(name string) error {
 		return s.FS.Remove(name)
 	}
 	s.run(operation{do: func() error {
+		s.census.removing(s.PathBase(name))
 		err := s.FS.Remove(name)
 		if noRoom(err) {
 			return err

@@ -53,6 +53,7 @@ type FS struct {
 	newest  *file // the log that is written
 
 	compactions compactions
+	census      census
 }
 
 // operation is one change of the disk.
@@ -82,6 +83,7 @@ func (s *FS) Start(failed func(error)) error {
 		return err
 	}
 	s.measure()
+	_ = s.foreign() // the first count only notes the files
 	s.watcher.Go(s.watch)
 	return nil
 }
@@ -103,7 +105,8 @@ func (s *FS) Stop() {
 
 // ErrStopped means that writes were discarded, because there was no room for them until Stop.
 // Pebble has seen no error, and can be closed.
-var ErrStopped = errors.New("stopped while nothing could be written; what was acknowledged is kept")
+var ErrStopped = errors.New("stopped while nothing could be written; what was acknowledged is " +
+	"kept, but wills that waited for room are lost")
 
 // giveUp ends the FS because it is stopped without room. The caller holds the lock.
 func (s *FS) giveUp(cause error) { s.end(fmt.Errorf("%w: %w", ErrStopped, cause)) }

@@ -277,6 +277,49 @@ func TestNoWriteCountsAfterTheFolderIsReplacedByACopy(t *testing.T) {
 	}
 }
 
+func TestNoWriteCountsAfterTheLogIsOverwritten(t *testing.T) {
+	t.Chdir(t.TempDir())
+	d := open(t, vfs.Default)
+	defer d.close()
+	d.put(0, 1)
+	if err := os.Truncate("db/000002.log", 10); err != nil {
+		t.Fatal(err)
+	}
+	if d.put(1, 2); d.fs.Wait() == nil || d.failed.Load() == nil {
+		t.Error("the write has succeeded")
+	}
+}
+
+func TestWhatAnotherProgramDoesToTheFolderIsNoticed(t *testing.T) {
+	t.Parallel()
+	for want, harm := range map[string]func(vfs.FS) error{
+		"was removed": func(disk vfs.FS) error { return disk.Remove("db/MANIFEST-000001") },
+		"copied into": func(disk vfs.FS) error {
+			return vfs.Copy(disk, "db/MANIFEST-000001", "db/MANIFEST-000099")
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := spooltest.New()
+			d := open(t, disk)
+			defer d.close()
+			for range 3 { // the database makes and removes tables itself
+				d.put(0, 10)
+				if err := d.Compact(t.Context(), nil, []byte{0xff}, false); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second)
+			}
+			if err := harm(disk); err != nil || d.failed.Load() != nil {
+				t.Fatal(err, d.failed.Load())
+			}
+			time.Sleep(2 * time.Second)
+			if err := d.failed.Load(); err == nil || !strings.Contains((*err).Error(), want) {
+				t.Errorf("nothing says that a file %s", want)
+			}
+		})
+	}
+}
+
 func TestARemovedFolderIsNoticedWithoutWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

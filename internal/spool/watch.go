@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,7 +25,7 @@ func (s *FS) watch() {
 		case <-t.C:
 			s.replay()
 			s.measure()
-			s.fail(s.vanished())
+			s.fail(cmp.Or(s.vanished(), s.foreign()))
 		case <-s.stop:
 			return
 		}
@@ -48,13 +49,14 @@ func (s *FS) measure() {
 	s.update()
 }
 
-// lost returns an error if the open file has lost its name, or another file has got it. Writes to
-// it still succeed, and nobody could read them after a restart.
-func (f *file) lost() (err error) {
+// lost returns an error if the open file has lost its name, or if the file with the name is another
+// one or shorter than size. Writes still succeed, and nobody could read them after a restart.
+func (f *file) lost(size int64) (err error) {
 	var now fs.FileInfo
 	if f.identity == nil {
 		_, err = f.s.FS.Stat(f.name)
-	} else if now, err = os.Stat(f.name); err == nil && !os.SameFile(f.identity, now) {
+	} else if now, err = os.Stat(f.name); err == nil &&
+		(!os.SameFile(f.identity, now) || now.Size() < size) {
 		return fmt.Errorf("%s was replaced by another file while it was open", f.name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,7 +73,7 @@ func (s *FS) vanished() error {
 	if f == nil {
 		return nil
 	}
-	err := f.lost()
+	err := f.lost(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f != s.newest {
