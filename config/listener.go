@@ -182,7 +182,8 @@ func (p *parser) checkMountPoints() {
 	for i, inner := range p.cfg.Listeners {
 		for _, outer := range p.cfg.Listeners {
 			point := outer.MountPoint
-			if point != "" && point != inner.MountPoint && strings.HasPrefix(inner.MountPoint, point) {
+			rest, inside := strings.CutPrefix(inner.MountPoint, point)
+			if inside && point != "" && rest != "" {
 				p.warnAt(p.cfg.Origin("mount_point", i), "mount_point", fmt.Sprintf(
 					"%q is inside the mount point %q, whose clients can reach its topics",
 					inner.MountPoint, point))

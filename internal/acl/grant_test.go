@@ -104,7 +104,8 @@ func TestAGrantThatIsNotUnderstoodIsAnError(t *testing.T) {
 		`[{"permission":"deny","topic":"t"}]`: "expected the action",
 		`[` + strings.Repeat(rule+"},", acl.MaxGrant) + rule + `}]`: "at most 1000",
 	} {
-		if _, err := acl.ParseGrant([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := acl.ParseGrant([]byte(text))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60s: %v, want %s", text, err, want)
 		}
 	}

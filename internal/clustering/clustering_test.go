@@ -265,7 +265,8 @@ func TestAMachineThatHasLostAFolderDoesNotStart(t *testing.T) {
 	m.stop()
 	folder := m.config().ClusterFolder()
 	for _, dir := range []string{
-		m.config().StorePath(), filepath.Join(folder, "logs"), filepath.Join(folder, "machine.json"),
+		m.config().StorePath(), filepath.Join(folder, "logs"),
+		filepath.Join(folder, "machine.json"),
 	} {
 		if err := os.Rename(dir, dir+".away"); err != nil {
 			t.Fatal(err)

@@ -89,7 +89,7 @@ func startMarked(t *testing.T) *desk {
 	d.do("GET", "/topics", nil, nil) // the tree begins to keep the last values
 	c := d.connect("1")
 	c.Subscribe("1", 1)
-	d.connect("pub").PublishPacket(mqtt.Publish{
+	_ = d.connect("pub").PublishPacket(mqtt.Publish{
 		Topic: []byte("1"), Payload: []byte(markedPayload), QoS: 1, Retain: true,
 	})
 	c.Message()
@@ -212,7 +212,9 @@ func (d *desk) endsWithTheKey(all []operation) {
 		"/events?topics=stats,tap:%23,trace:1", "/traces/1/records?follow=true",
 	} {
 		_, r := d.begin(key, "GET", "/api/v1"+path)
-		streams = append(streams, d.response(r).Body)
+		answer := d.response(r)
+		defer answer.Body.Close()
+		streams = append(streams, answer.Body)
 	}
 	visitor, _ := d.visit("", "", "Authorization", "Bearer "+key)
 	visitor.Connect(mqtt.Connect{CleanStart: true, ClientID: "visitor"})
@@ -378,8 +380,11 @@ func TestClientsAndOperatorsAreBannedApart(t *testing.T) {
 		}
 		d.do("DELETE", "/bans/"+bans.Items[0].ID, nil, nil)
 	}
-	servertest.Login(t, d, "ann", "one")
-	servertest.Login(t, d, "ann", "two")
+	for _, guess := range []string{"one", "two"} {
+		if _, code := servertest.Login(t, d, "ann", guess); code == mqtt.Success {
+			t.Fatal("a guess is right")
+		}
+	}
 	if err := logIn("annannann"); err != nil {
 		t.Errorf("guesses of a client lock the operator out: %v", err)
 	}

@@ -81,5 +81,5 @@ func (c *census) count(list func() ([]string, error)) error {
 
 // foreign returns an error if another program has changed the folder.
 func (s *FS) foreign() error {
-	return s.census.count(func() ([]string, error) { return s.FS.List(s.dir) })
+	return s.census.count(func() ([]string, error) { return s.List(s.dir) })
 }

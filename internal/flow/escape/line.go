@@ -57,7 +57,8 @@ func putLine(dst []byte, v value) ([]byte, error) {
 	case v.at == fieldText:
 		return appendFieldText(dst, v.text), nil
 	case v.at == fieldValue, v.at == timestamp:
-		if strings.ContainsAny(v.text, `, "\=`) && !(v.follows("=") && quoted.MatchString(v.text)) {
+		if strings.ContainsAny(v.text, `, "\=`) &&
+			(!v.follows("=") || !quoted.MatchString(v.text)) {
 			return nil, v.refuse("in a field or a timestamp without quotation marks")
 		}
 		return append(dst, v.text...), nil

@@ -96,7 +96,7 @@ func isPlain(s *jsonschema.Schema) bool {
 func collect(v reflect.Value, all map[*jsonschema.Schema]int) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		if s, ok := v.Interface().(*jsonschema.Schema); ok && v.Kind() == reflect.Pointer {
+		if s, ok := reflect.TypeAssert[*jsonschema.Schema](v); ok && v.Kind() == reflect.Pointer {
 			if s == nil {
 				return
 			}
