@@ -44,6 +44,15 @@ groups:
           summary: "{{ $labels.instance }} has other data than another machine of its cluster"
           description: "The logs say which machine differs from both others. Replace it, and please report this."
 
+      - alert: UnioFlowProblem
+        expr: unio_flow_problem > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The flow {{ $labels.flow }} does not run, or its user lacks a right"
+          description: "The page Flows of the console says why."
+
       - alert: UnioFlowBehind
         expr: unio_flow_lag_seconds > 300
         labels:

@@ -67,6 +67,15 @@ func flowMetrics() []Metric {
 			},
 		},
 		{
+			Name: "unio_flow_problem", Kind: Gauge, Labels: []string{"flow"},
+			Help: "1 if the flow does not run, or its user lacks a right; else 0.",
+			list: func(s *sample, add adder) {
+				for _, f := range s.flows {
+					add(float64(min(len(f.Problem), 1)), f.Name)
+				}
+			},
+		},
+		{
 			Name: "unio_flow_events_lost_total", Kind: Counter,
 			Help: "Events that flows have not got, because there was no room for them.",
 			list: func(s *sample, add adder) {

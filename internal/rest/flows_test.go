@@ -76,6 +76,7 @@ func TestAFlowOfAnOperatorHasTheRightsOfItsUser(t *testing.T) {
 	d.shows("/flows", `"dropped":{"not_authorized":1}`)
 	d.shows("/flows/f/dead-letters", "may not publish to out/secret")
 	d.shows("/stats", "unio_flow_failed_total")
+	d.shows("/stats", "unio_flow_problem")
 	d.do("DELETE", "/flows/f/dead-letters", nil, nil)
 	d.shows("/flows", `"dead_letters":0`)
 	d.do("DELETE", "/flows/f", nil, nil)
