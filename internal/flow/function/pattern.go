@@ -49,7 +49,7 @@ func withPattern(
 // pattern is a regular expression with what it costs.
 type pattern struct {
 	*regexp.Regexp
-	size int // see value.PatternSize
+	size int // see value.PatternWidth
 	// behind finds the same behind one character, as the first group. So a search that begins in
 	// the middle of a text knows what ^ and \b mean there.
 	behind func() *regexp.Regexp
@@ -72,7 +72,7 @@ func compile(s string) (*pattern, string) {
 		return nil, "expected a regular expression as RE2 knows them, without (?=, (?! and \\1: " +
 			strings.TrimPrefix(err.Error(), "error parsing regexp: ")
 	}
-	return &pattern{re, value.PatternSize(s), sync.OnceValue(func() *regexp.Regexp {
+	return &pattern{re, value.PatternWidth(s), sync.OnceValue(func() *regexp.Regexp {
 		if behind, err := regexp.Compile(`(?s:.)(` + s + `)`); err == nil {
 			return behind
 		}

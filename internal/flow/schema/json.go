@@ -178,10 +178,10 @@ func (c *checker) guard(s *jsonschema.Schema) {
 		g.numberSteps = rational
 	}
 	if inner.Pattern != nil {
-		g.pattern = value.PatternSize(inner.Pattern.String())
+		g.pattern = value.PatternWidth(inner.Pattern.String())
 	}
 	for p := range inner.PatternProperties {
-		g.keyPatterns += value.PatternSize(p.String())
+		g.keyPatterns += value.PatternWidth(p.String())
 	}
 }
 
@@ -318,8 +318,10 @@ func firstCause(err error) error {
 	if !ok {
 		return err
 	}
-	for len(e.Causes) > 0 {
-		e = e.Causes[0]
+	for len(e.Causes) > 0 { // the library has them in the order of its maps
+		e = slices.MinFunc(e.Causes, func(a, b *jsonschema.ValidationError) int {
+			return slices.Compare(a.InstanceLocation, b.InstanceLocation)
+		})
 	}
 	return e
 }

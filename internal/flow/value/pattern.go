@@ -7,14 +7,19 @@ import (
 )
 
 // PatternSize returns about how many instructions a regular expression has, without compiling it.
-// A search may run all of them for each character. The size is 0 if the text is no expression.
-func PatternSize(s string) int {
+// The size is 0 if the text is no expression.
+func PatternSize(s string) int { return measure(s, instructions) }
+
+// PatternWidth is like PatternSize, but counts only as many as a search may run for one character.
+func PatternWidth(s string) int { return measure(s, width) }
+
+func measure(s string, count func(*syntax.Regexp) int64) int {
 	re, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
 		return 0
 	}
 	// each instruction that runs carries the places of all groups
-	return int(min(instructions(re)*int64(1+re.MaxCap()/32), MaxSteps))
+	return int(min(count(re)*int64(1+re.MaxCap()/32), MaxSteps))
 }
 
 func instructions(re *syntax.Regexp) int64 {
@@ -31,7 +36,36 @@ func instructions(re *syntax.Regexp) int64 {
 	return n
 }
 
-// Search counts that an expression of a size searches so many characters.
+// width counts fewer instructions for an expression that begins with ^. A search is then in only
+// one copy of a repeated character for each place at which the repetition may have begun.
+func width(re *syntax.Regexp) (n int64) {
+	if re.Op != syntax.OpConcat || re.Sub[0].Op != syntax.OpBeginText {
+		return instructions(re)
+	}
+	places := int64(1)
+	for _, sub := range re.Sub {
+		for ; sub.Op == syntax.OpCapture; sub = sub.Sub[0] {
+			n++
+		}
+		switch {
+		case sub.Op == syntax.OpRepeat && sub.Max >= 0 && isCharacter(sub.Sub[0]):
+			n += min(2*places, instructions(sub))
+			places += int64(sub.Max - sub.Min)
+		case len(sub.Sub) == 0: // it has a fixed length
+			n += instructions(sub)
+		default:
+			n, places = n+instructions(sub), MaxSteps
+		}
+	}
+	return n
+}
+
+func isCharacter(re *syntax.Regexp) bool {
+	return re.Op == syntax.OpCharClass || re.Op == syntax.OpAnyChar ||
+		re.Op == syntax.OpAnyCharNotNL || re.Op == syntax.OpLiteral && len(re.Rune) == 1
+}
+
+// Search counts that an expression of a width searches so many characters.
 func (b *Budget) Search(characters, size int) { b.SpendProduct(characters+1, size+4, 4) }
 
 // ParsePattern counts that a regular expression is read. Classes beyond ASCII have long tables.
