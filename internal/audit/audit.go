@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,6 +38,8 @@ type Log struct {
 	handler *slog.Logger    // writes to queue
 	all     budget.Budget[struct{}]
 	each    budget.Budget[kind]
+	// operators takes the place of both for what operators do, so that nobody else can hide it.
+	operators budget.Budget[kind]
 
 	// mu guards the fields below. While a file is being opened, only the queue's goroutine waits
 	// for it.
@@ -55,6 +58,7 @@ func Open(path string, failed func(error)) (*Log, error) {
 	l := &Log{path: path, failed: failed}
 	l.all.Each, l.all.All, l.all.Period = maxEvents, maxEvents, time.Second
 	l.each.Each, l.each.All, l.each.Period = maxEach, 60*maxEvents, time.Minute
+	l.operators.Each, l.operators.All, l.operators.Period = maxEach, 60*maxEvents, time.Minute
 	if _, err := l.open(); err != nil {
 		return nil, err
 	}
@@ -165,19 +169,13 @@ func cut(a slog.Attr) slog.Attr {
 // Write queues an event. Attributes with an empty text are left out, and long texts are shortened.
 // The value of a slog.LogValuer is computed only if the event is written. The limit for one kind of
 // events is separate for each client. The client is the attribute client or, if it is missing, the
-// attribute address.
+// attribute address. Events with an operator have a limit for each operator and operation instead.
 func (l *Log) Write(event string, attrs ...slog.Attr) {
 	if l == nil {
 		return
 	}
-	now := time.Now()
-	ok, hidden := l.each.Take(now, kind{event, about(attrs)})
+	ok, missing := l.take(event, attrs)
 	if !ok {
-		return
-	}
-	ok, missing := l.all.Take(now, struct{}{})
-	if !ok {
-		l.each.Refuse(hidden)
 		return
 	}
 	kept := make([]slog.Attr, 0, len(attrs)+1)
@@ -187,10 +185,34 @@ func (l *Log) Write(event string, attrs ...slog.Attr) {
 			kept = append(kept, cut(a))
 		}
 	}
-	if missing += hidden; missing > 0 {
+	if missing > 0 {
 		kept = append(kept, slog.Int("events_left_out", missing))
 	}
 	l.handler.LogAttrs(context.Background(), slog.LevelInfo, event, kept...)
+}
+
+// take reports whether an event is within the limits, and how many before it were not.
+func (l *Log) take(event string, attrs []slog.Attr) (ok bool, missing int) {
+	now := time.Now()
+	if who := text(attrs, "operator"); who != "" {
+		return l.operators.Take(now, kind{event + " " + text(attrs, "operation"), who})
+	}
+	ok, hidden := l.each.Take(now, kind{event, about(attrs)})
+	if !ok {
+		return false, 0
+	}
+	if ok, missing = l.all.Take(now, struct{}{}); !ok {
+		l.each.Refuse(hidden)
+	}
+	return ok, missing + hidden
+}
+
+// text returns the value of an attribute, or nothing.
+func text(attrs []slog.Attr, key string) string {
+	if i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == key }); i >= 0 {
+		return attrs[i].Value.String()
+	}
+	return ""
 }
 
 // about returns the client of an event, or its address if there is no client.

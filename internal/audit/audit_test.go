@@ -133,6 +133,24 @@ func TestOneClientDoesNotHideAnother(t *testing.T) {
 	})
 }
 
+func TestNobodyHidesWhatAnOperatorDoes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "audit")
+		l := open(t, path)
+		for i := range 700 {
+			l.Write("admin", slog.String("operator", "ann"), slog.String("operation", "publish"))
+			l.Write("denied", slog.Int("client", i))
+		}
+		l.Write("admin", slog.String("operator", "ann"), slog.String("operation", "backup"))
+		got := events(t, l, path)
+		last := got[len(got)-1]
+		if len(got) != maxEach+maxEvents+1 || last["operation"] != "backup" {
+			t.Errorf("%d events, and the last one is %v", len(got), last)
+		}
+	})
+}
+
 func TestNilLogAcceptsEvents(t *testing.T) {
 	t.Parallel()
 	var l *Log
