@@ -95,6 +95,11 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 			names = append(names, name)
 		}
 	}
+	if len(names) == 0 || len(names) > maxTopics {
+		admin.Invalid("query.topics", fmt.Sprintf("expected 1 to %d topics, such as stats,timeline",
+			maxTopics)).Write(w)
+		return
+	}
 	for _, name := range names {
 		s, p := st.find(r.Context(), name, r.Header.Get("Last-Event-ID"))
 		if p != nil {
@@ -102,11 +107,6 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		sources = append(sources, s)
-	}
-	if len(sources) == 0 || len(sources) > maxTopics {
-		admin.Invalid("query.topics", fmt.Sprintf("expected 1 to %d topics, such as stats,timeline",
-			maxTopics)).Write(w)
-		return
 	}
 	if !st.enter(caller.Name) {
 		admin.NewProblem(http.StatusTooManyRequests, "too_many_streams",
@@ -201,13 +201,15 @@ func (s *stream) write(text string) error {
 
 // here returns the source of what this machine knows of a topic. after is the last id of the
 // viewer.
-func (st *streams) here(name string, c *admin.Caller, after uint64) (source, *admin.Problem) {
+func (st *streams) here(
+	ctx context.Context, name string, c *admin.Caller, after uint64,
+) (source, *admin.Problem) {
 	kind, of, _ := strings.Cut(name, ":")
 	switch kind {
 	case "stats":
 		return st.stats, nil
 	case "timeline":
-		return st.timeline(of, after), nil
+		return st.timeline(ctx, of, after), nil
 	case "client":
 		return st.client(of), nil
 	case "tree":
@@ -353,11 +355,13 @@ func (st *streams) tap(filter string, payloads bool) source {
 	}
 }
 
-// timeline sends what happens to a client, or to all of them.
-func (st *streams) timeline(client string, after uint64) source {
+// timeline sends what happens to a client, or to all of them. It follows the timeline at once, so
+// the viewer misses nothing after the stream has begun.
+func (st *streams) timeline(request context.Context, client string, after uint64) source {
+	f := st.Timeline.Follow(timeline.Filter{Client: client}, after)
+	context.AfterFunc(request, f.Close) // the source may never run
 	return func(ctx context.Context, s viewer) error {
 		node := st.Machines.Here()
-		f := st.Timeline.Follow(timeline.Filter{Client: client}, after)
 		defer f.Close()
 		for {
 			found, lost, err := f.Next(ctx, eventsAtOne)

@@ -2,6 +2,7 @@ package rest_test
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -22,7 +23,9 @@ import (
 // watch opens a stream. next returns the data of the next event of a kind.
 func (d *desk) watch(query ...string) (next func(event string) string) {
 	d.t.Helper()
-	answer, err := d.operator.Open(d.t.Context(), "GET", "/events", queryOf(query), nil)
+	ctx, cancel := context.WithTimeout(d.t.Context(), time.Minute)
+	d.t.Cleanup(cancel)
+	answer, err := d.operator.Open(ctx, "GET", "/events", queryOf(query), nil)
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -31,19 +34,22 @@ func (d *desk) watch(query ...string) (next func(event string) string) {
 	if !lines.Scan() { // a comment: the stream has begun
 		d.t.Fatal(lines.Err())
 	}
+	waiting := map[string][]string{} // the kinds come in any order
 	return func(event string) string {
 		d.t.Helper()
-		for found := false; lines.Scan(); {
-			data, isData := strings.CutPrefix(lines.Text(), "data: ")
-			if isData && found {
-				return data
+		for name := ""; len(waiting[event]) == 0; {
+			if !lines.Scan() {
+				d.t.Fatalf("the stream has ended without %s: %v", event, lines.Err())
 			}
-			if name, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
-				found = name == event
+			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+				waiting[name] = append(waiting[name], data)
+			} else if kind, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
+				name = kind
 			}
 		}
-		d.t.Fatalf("the stream has ended: %v", lines.Err())
-		return ""
+		data := waiting[event][0]
+		waiting[event] = waiting[event][1:]
+		return data
 	}
 }
 

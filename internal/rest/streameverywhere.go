@@ -38,7 +38,7 @@ func (r relay) send(event, id string, data any) error {
 
 // tell tells another machine what this one knows of a topic.
 func (st *streams) tell(ctx context.Context, w wanted, say func(told) error) error {
-	s, p := st.here(w.Topic, admin.CallerOf(ctx), w.After)
+	s, p := st.here(ctx, w.Topic, admin.CallerOf(ctx), w.After)
 	if p != nil {
 		return p
 	}
@@ -52,12 +52,12 @@ func (st *streams) find(ctx context.Context, name, last string) (source, *admin.
 	c := admin.CallerOf(ctx)
 	if len(st.Machines.Peers()) == 0 {
 		after, _ := strconv.ParseUint(last, 10, 64) // 0, from now on, if there is none
-		return st.here(name, c, after)
+		return st.here(ctx, name, c, after)
 	}
 	if kind == "trace" && c.May(accounts.Trace) {
 		return st.traceOf(ctx, name, of)
 	}
-	s, p := st.here(name, c, 0)
+	s, p := st.here(ctx, name, c, 0)
 	switch {
 	case p != nil:
 		return nil, p
