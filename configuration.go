@@ -2,12 +2,14 @@ package unio
 
 import (
 	"net/url"
+	"slices"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/explain"
 	"github.com/uniomq/unio/internal/flows"
@@ -52,7 +54,9 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 		}
 		warnings = append(warnings, p.Warnings...)
 	}
-	warnings = append(warnings, engine.CheckSpace(cfg)...)
+	secret, err := clustering.CheckSecret(cfg)
+	mistakes = mistakes.Add(err, "", 0, "")
+	warnings = slices.Concat(warnings, secret, engine.CheckSpace(cfg))
 	if len(mistakes) > 0 {
 		return warnings, mistakes
 	}

@@ -84,3 +84,14 @@ func TestAFileOfMistakesIsNotReadToItsEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCheckReadsTheSecretOfACluster(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{filepath.Join(t.TempDir(), "missing"), t.TempDir(), os.DevNull} {
+		_, err := unio.CheckFiles(servertest.Configure(t, "persistence true",
+			"persistence_location "+t.TempDir(), "cluster_name c", "cluster_secret_file "+path))
+		if err == nil || !strings.Contains(err.Error(), "cluster_secret_file") {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}

@@ -155,7 +155,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		)
 	}
 	var err error
-	ready.Warnings, err = checkSecret(cfg)
+	ready.Warnings, err = CheckSecret(cfg)
 	return ready, err
 }
 

@@ -75,14 +75,20 @@ func ReadSecrets(path string) (all []string, err error) {
 	return all, nil
 }
 
-// checkSecret refuses a cluster_secret_file that is not there, and warns about a secret that every
-// user may read.
-func checkSecret(cfg *config.Config) ([]config.Warning, error) {
+// CheckSecret refuses a cluster_secret_file that is not there or has no secret, and warns about a
+// secret that every user may read.
+func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	const option = "cluster_secret_file"
+	if cfg.Cluster.Name == "" {
+		return nil, nil
+	}
 	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
+	if _, err := ReadSecrets(path); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return nil, config.Errors{}.Add(err, at.File, at.Line, option)
+	}
 	info, err := os.Stat(path)
 	switch {
-	case err != nil && cfg.Cluster.SecretFile != "":
+	case errors.Is(err, fs.ErrNotExist) && cfg.Cluster.SecretFile != "":
 		return nil, config.Errors{}.Add(fmt.Errorf("%w: expected the file with the cluster's secret; "+
 			"correct the path, or copy the file from another node", err), at.File, at.Line, option)
 	case err == nil && auth.ReadableByAll(info):
