@@ -37,10 +37,11 @@ type grantRule struct {
 	Retain     *bool  `json:"retain,omitempty"`
 }
 
-// ParseGrant reads the JSON of a Grant. It returns nil for no text, and for null.
+// ParseGrant reads the JSON of a Grant. It returns nil for no text. null is an empty list: that is
+// how many programs write one.
 func ParseGrant(text []byte) (*Grant, error) {
 	text = bytes.TrimSpace(text)
-	if len(text) == 0 || string(text) == "null" {
+	if len(text) == 0 {
 		return nil, nil
 	}
 	g := &Grant{only: text[0] == '{'}

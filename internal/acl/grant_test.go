@@ -63,6 +63,7 @@ func TestAGrantDecidesBeforeTheRulesOfTheListener(t *testing.T) {
 		{object, file, "", broker.Access{Action: get}, "a", true},
 		{object, file, "", broker.Access{Action: pub}, "open/x", false},
 		{"[]", "", "", broker.Access{Action: pub}, "x", false},
+		{"null", "", "", broker.Access{Action: pub}, "x", false},
 		{"{}", file, "", broker.Access{Action: sub}, "open/x", false},
 	} {
 		g, err := acl.ParseGrant([]byte(c.grant))

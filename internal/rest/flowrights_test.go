@@ -57,7 +57,9 @@ func TestNobodyForgesEventsOrLetters(t *testing.T) {
 	t.Parallel()
 	d := start(t, nil)
 	d.setFlow("f", `SELECT topic FROM "$aws/events/thing/#"`, flows.Keys{"topic": "out"})
-	for _, name := range []string{"$flow/retry/f/1", "$events/client/connected", "$aws/events/x"} {
+	for _, name := range []string{
+		"$flow/retry/f/1", "$events/client/connected", "$aws/events/x", "$SYS/broker/version",
+	} {
 		d.fails("POST", "/publish", `{"topic":"`+name+`"}`, "only the broker")
 	}
 	d.fails("PUT", "/flows/g", `{"sql":"SELECT * FROM 'a'","actions":[{"topic":"$aws/events/x"}]}`,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/clock"
@@ -49,8 +50,9 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	if err := topic.ValidName(b.Topic); err != nil {
 		return nil, admin.Invalid("body.topic", err.Error())
 	}
-	if flows.IsEventOrLetter(b.Topic) {
-		return nil, admin.Invalid("body.topic", "only the broker publishes events and dead letters")
+	if flows.IsEventOrLetter(b.Topic) || broker.Reserved([]byte(b.Topic)) {
+		return nil, admin.Invalid("body.topic",
+			"only the broker publishes $SYS, events and dead letters, and $share is no topic")
 	}
 	if b.ResponseTopic != "" {
 		if err := topic.ValidName(b.ResponseTopic); err != nil {

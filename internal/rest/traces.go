@@ -209,6 +209,9 @@ func (t *traces) records(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="trace-%d.pcapng"`, id))
 	}
 	out := patient{w, http.NewResponseController(w)}
+	if wanted.Follow { // the first record may be far away
+		_ = out.Flush()
+	}
 	// the answer has begun, so nobody can be told of an error
 	_ = t.read.From(r.Context(), node, wanted, func(part []byte) error {
 		_, err := out.Write(part)

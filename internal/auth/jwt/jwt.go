@@ -108,8 +108,9 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 
 // grant returns the rights in a token, or nil if it has none.
 func (b *Backend) grant(claims gojwt.MapClaims) (*acl.Grant, error) {
-	rights := lookup(claims, cmp.Or(b.o.ACLClaim, "acl"))
-	if rights == nil || claims["is_superuser"] == true {
+	name := cmp.Or(b.o.ACLClaim, "acl")
+	rights := lookup(claims, name)
+	if _, there := claims[name]; rights == nil && !there || claims["is_superuser"] == true {
 		return nil, nil
 	}
 	text, err := json.Marshal(rights)
