@@ -129,7 +129,8 @@ func (c *compiler) placeholder(at int, meant separators) (p part, end int, err e
 		len(call.Args) == 1 {
 		tree, p.raw = call.Args[0], true
 	}
-	p.read, p.slot.Separators = c.expression(tree), meant.in(tree)
+	p.read = c.expression(tree)
+	p.slot.Separators, _ = meant.in(tree)
 	if c.err != nil {
 		return p, 0, c.err
 	}

@@ -35,6 +35,10 @@ func TestAConnectorOfTheAPINamesNoFile(t *testing.T) {
 		"postgres://db/#?passfile=FILE":                false,
 		"POSTGRES://db/=x passfile=FILE":               false,
 		"mysql://ann@db/plant?socket=FILE":             false,
+		"postgres://ann@db:1/plant?host=other":         false,
+		"postgres://ann@db:1/plant?port=2":             false,
+		"postgres://ann@db:1/plant#?host=other":        false,
+		"postgres://db#@other/plant":                   false,
 		"sqlite:FILE":                                  false,
 	} {
 		keys := flows.Keys{"type": "sql", "url": strings.ReplaceAll(url, "FILE", file)}

@@ -38,6 +38,7 @@ var hostile = []string{
 	`1,"admin":true`, "x\"}\n{\"v\":\"row", "a\rb", "a\tb", `end\`, `a\,b`, `\"`, `C:\dir`,
 	"../../admin/reset?%zz", "c2/delete?tenant=b&x=", "b#2", "..", ".", "%2e%2e", "a%2Fb", "a+b;c",
 	"#comment", "a.b", "*", ">", "$JS.API.STREAM.DELETE.x", "'); DROP TABLE t; --", "</v><w>&",
+	"]]><w>", "x]]", ">x", `a\=b`, "\tx",
 }
 
 func payloadOf(v string) []byte {
@@ -194,8 +195,26 @@ func webPlaces() []place {
 		path, query, _ := strings.Cut(got.(request).RequestURI, "?")
 		return append(decoded(strings.Split(path[1:], "/")), pairs(query)...)
 	}
+	const (
+		asForm = webhook + "headers = {Content-Type = 'application/x-www-form-urlencoded'}"
+		asXML  = webhook + "headers = {Content-Type = 'text/xml'}"
+	)
+	inForm := func(got any) []string { return member(pairs(got.(request).body)[3]) }
+	elements := func(got any) []string {
+		var r struct {
+			V []string `xml:",any"`
+		}
+		_ = xml.Unmarshal([]byte(got.(request).body), &r) // then there is nothing
+		for i := range r.V {                              // a reader of XML makes a line feed of it
+			r.V[i] = strings.Replace(r.V[i], "a\nb", "a\rb", 1)
+		}
+		return r.V
+	}
 	return []place{
 		{webhook, "path = 'to/${v}/x'", segments, "in to V x tenant a", `^\.`},
+		{webhook, `path = "to/${trim(v, '/')}/x"`, segments, "in to V x tenant a", `^\.`},
+		{webhook, `path = "to/${coalesce(v, 'n/a')}/x"`, segments, "in to V x tenant a", `^\.`},
+		{webhook, `path = "to/${coalesce(v, t)}/x"`, segments, "in to V x tenant a", `^\.`},
 		{webhook, "path = '${v}'", segments, "in V tenant a", `^\.`},
 		{webhook, "path = 'x?a=${v}&b=2'", segments, "in x a V b 2", ""},
 		{webhook, "path = 'x?${v}=2'", segments, "in x V 2", ""},
@@ -204,10 +223,9 @@ func webPlaces() []place {
 		}, "V", `[\r\n\t]`},
 		{webhook, "body" + object, inBody(), "v V", ""},
 		{webhook, "batch = 2\nbody" + object, inBody(0), "v V", ""},
-		{webhook, `body = '{"v":${v}}'`, matching(`\{"v":([^",]*)\}`, "x"), "V", `[",\r\n]`},
+		{webhook, `body = '{"v":${v}}'`, matching(`\{"v":([^",]*)\}`, "x"), "V", `[",\]\r\n]`},
 		{
-			webhook + "headers = {Content-Type = 'application/x-www-form-urlencoded'}",
-			"body = 'a=${v}&b=2'",
+			asForm, "body = 'a=${v}&b=2'",
 			func(got any) []string { return pairs(got.(request).body) }, "a V b 2", "",
 		},
 		{
@@ -222,6 +240,15 @@ func webPlaces() []place {
 				return r.V
 			}, "V", "",
 		},
+		{webhook, `body = '{${json_encode(v)}:"${v}"}'`, inBody(), "V V", ""},
+		{webhook, `body = '${t} ", data: {"v":"${v}"}'`, func(got any) []string {
+			return member(strings.TrimPrefix(got.(request).body, `a/b c ", data: `))
+		}, "v V", ""},
+		{asForm, `body = 'a=1&p={"v":"${v}"}'`, inForm, "v V", ""},
+		{asForm, `body = 'a=1&p=%7B%22v%22:%22${v}%22%7D'`, inForm, "v V", ""},
+		{asXML, "body = '<r><v><![CDATA[${v}]]></v></r>'", elements, "V", ""},
+		{asXML, "body = '<r><v><![CDATA[]]${v}>]]></v></r>'", elements, "]]V>", ""},
+		{asXML, "body = '<r><!-- <![CDATA[ --><v><![CDATA[a]]>${v}</v></r>'", elements, "aV", ""},
 		{webhook + "format = 'elasticsearch'", "body" + object, func(got any) []string {
 			_, document, _ := strings.Cut(got.(request).body, "\n")
 			return member(document)
@@ -253,11 +280,11 @@ func webPlaces() []place {
 }
 
 func rowPlaces() []place {
-	const noName = `\n|\\$|\\,`
+	const noName = `\n|\\$|\\[,=]`
 	return []place{
 		{
 			influx, "body = '${v},a=b n=1'", matching(`((?:[^ ,\n\\]|\\.)+),a=b n=1`, " ,"),
-			"V", noName + "|^#",
+			"V", noName + `|^[#\t]`,
 		},
 		{influx, "body = 'm,a=${v} n=1'", matching(`m,a=`+name+` n=1`, " ,="), "V", noName},
 		{influx, "body = 'm,${v}=a n=1'", matching(`m,`+name+`=a n=1`, " ,="), "V", noName},
@@ -270,6 +297,14 @@ func rowPlaces() []place {
 			return cells(got.(request).body)
 		}, "1 V 2", ""},
 		{house + "TabSeparated'", `body = "1\t${v}"`, matching(`1\t([^\t\n]*)`, `\\tnr`), "V", ""},
+		{house + "TSKV'", `body = "a=${v}"`, matching(`a=([^\t\n]*)`, `\\tnr`), "V", ""},
+		{
+			house + "TSKV'", `body = "${v}=1"`,
+			matching(`((?:[^\t\n=\\]|\\.)*)=1`, `\\tnr=`), "V", "",
+		},
+		{house + "TSVRaw'", `body = "1\t${v}"`, matching(`1\t(.*)`, "x"), "V", `[\t\n\r]`},
+		{house + "LineAsString'", "body" + object, inBody(), "v V", ""},
+		{house + "Regexp'", `body = "1#${v}"`, matching(`1#(.*)`, "x"), "V", `[\t\n\r\\"',;#]`},
 		{house + "Values'", `body = "('${v}')"`, matching(`\(`+inQuote+`\)`, `\\'"nr`), "V", ""},
 	}
 }
@@ -406,7 +441,11 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		{webhook, "path = '${t}/${v}'", "x (1)", "/in/a/b%20c/x%20%281%29?tenant=a"},
 		{webhook, "path = '${t}/${v}'", "x/y", "/in/a/b%20c/x%2Fy?tenant=a"},
 		{webhook, "path = './${v}?q=${v}'", "a:b@c,d=(e)", "/in/a:b@c,d=(e)?q=a:b@c,d=(e)"},
-		{webhook, `path = "${concat(v, '/y')}"`, "x", "/in/x/y?tenant=a"},
+		{webhook, `path = "${raw(concat(v, '/y'))}"`, "x", "/in/x/y?tenant=a"},
+		{webhook, `path = "${concat(topic(1), '/y')}"`, "x", "/in/a/y?tenant=a"},
+		{webhook, `path = "${parse_time('yyyy/MM', int(v))}"`, "1", "/in/1970/01?tenant=a"},
+		{webhook, `body = '${v} {"a":1} ${v}'`, `",`, `", {"a":1} ",`},
+		{house + "CSV'", "body = '${v},a${v}'", " x", `" x",a x`},
 		{webhook, "path = '${raw(v)}'", "x/y%20z?q=1", "/in/x/y%20z?q=1"},
 		{webhook, "body = '${v}'", "{\n\"a\": 1}, x", "{\n\"a\": 1}, x"},
 		{webhook, `body = '[${t}] "${v}"'`, `"`, `[a/b c] """`},

@@ -86,6 +86,9 @@ func (v value) refuse(where string) error {
 		v.text, where)
 }
 
+// lead returns the outline before the value.
+func (v value) lead() string { return v.Outline[:len(v.Outline)-len(v.After)-len(Mark)] }
+
 // follows reports whether the value comes right after one of some bytes.
 func (v value) follows(set string) bool {
 	return len(v.before) > 0 && in(set, v.before[len(v.before)-1])

@@ -64,6 +64,9 @@ func putLine(dst []byte, v value) ([]byte, error) {
 		return append(dst, v.text...), nil
 	case v.isPartOfLine():
 		return append(dst, v.text...), nil
+	case v.at <= measurement && strings.Contains(v.text, `\=`),
+		v.at == lineStart && strings.IndexAny(v.text, "\t\x00") == 0:
+		return nil, v.refuse("in a measurement, because the server would change it")
 	}
 	special := ", ="
 	if v.at <= measurement {

@@ -2,6 +2,7 @@ package escape
 
 import (
 	"encoding/hex"
+	"net/url"
 	"strings"
 )
 
@@ -35,12 +36,29 @@ func stepURL(at place, c byte) place {
 }
 
 func putURL(dst []byte, v value) ([]byte, error) {
+	if v.at == inValue { // the server may read it as JSON after it has decoded it
+		lead := v.lead()
+		after, _, _ := strings.Cut(v.After, "&")
+		var err error
+		v.text, _, err = v.inJSON(decode(lead[strings.LastIndexByte(lead, '&')+1:]), decode(after))
+		if err != nil {
+			return nil, err
+		}
+	}
 	return Percent(dst, v.text, func(c byte) bool {
 		if v.at == inPath {
 			return isControl(c) || in("%?#", c) || c == '/' && !in(v.Separators, c)
 		}
 		return NotInURL(c) || in("%&+;", c) || c == '=' && v.at == inName
 	}), nil
+}
+
+// decode returns a part of a query as a server reads it, or as it is if it has a stray %.
+func decode(text string) string {
+	if plain, err := url.QueryUnescape(text); err == nil {
+		return plain
+	}
+	return text
 }
 
 // NotInURL reports whether a byte must be encoded in both the path and the query of a URL.

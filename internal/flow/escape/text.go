@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // quotes returns the step of a syntax with strings, in which a backslash escapes. The place in a
@@ -29,15 +30,60 @@ func quotes(marks string) func(place, byte) place {
 // JSON is one or more values of JSON.
 var JSON = &Syntax{step: quotes(`"`), put: putJSON}
 
-var beginsAsJSON = regexp.MustCompile(`^[\s\[]*\{\s*"`)
+// A digit in these may be a Mark.
+var (
+	beginsAsJSON = regexp.MustCompile(`^[\s\[]*\{(\s*"|\s*1\s*[:,](?s:.*)[}\]]\s*$)`)
+	hasJSON      = regexp.MustCompile(`[{\[][\s\d:,{\[]*"`)
+)
 
-// Guess returns JSON for the outline of a template that looks like it, and otherwise nil.
+// Guess returns a syntax for the outline of a template that looks like JSON, or has some in it.
+// Otherwise it returns nil.
 func Guess(outline string) *Syntax {
-	if beginsAsJSON.MatchString(outline) ||
-		strings.ContainsAny(outline, `",`) && json.Valid([]byte(outline)) {
+	switch {
+	case beginsAsJSON.MatchString(outline),
+		strings.ContainsAny(outline, `",`) && json.Valid([]byte(outline)):
 		return JSON
+	case hasJSON.MatchString(outline):
+		return withJSON
 	}
 	return nil
+}
+
+// withJSON is a text with JSON in it. The values around that stay as they are.
+var withJSON = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
+	text, _, err := v.inJSON(v.lead(), v.After)
+	return append(dst, text...), err
+}}
+
+// inJSON returns the value escaped for JSON, if the outline before it has left some open.
+func (v value) inJSON(lead, after string) (text string, inside bool, err error) {
+	at, depth := place(0), 0
+	for i := 0; i < len(lead); i++ {
+		if depth == 0 {
+			if !strings.ContainsAny(lead[i:], "{[") {
+				break
+			}
+			start := hasJSON.FindStringIndex(lead[i:] + Mark + after)
+			if start == nil || i+start[0] >= len(lead) {
+				break
+			}
+			i += start[0]
+		}
+		if at = JSON.step(at, lead[i]); at == 0 && in("{[", lead[i]) {
+			depth++
+		} else if at == 0 && in("}]", lead[i]) {
+			depth--
+		}
+	}
+	if depth == 0 {
+		return v.text, false, nil
+	}
+	v.at, v.before, v.After = at&^escaped, []byte(lead), after
+	out, err := putJSON(nil, v)
+	if err == nil && at&escaped != 0 && string(out) != v.text {
+		err = v.refuse("after a backslash")
+	}
+	return string(out), true, err
 }
 
 func putJSON(dst []byte, v value) ([]byte, error) {
@@ -107,11 +153,13 @@ var CSV = &Syntax{
 		doubled := strings.ReplaceAll(v.text, `"`, `""`)
 		// ClickHouse may take ' for a quotation mark, too
 		plain := !strings.ContainsAny(v.text, dividers+`"`) && !strings.HasPrefix(v.text, "'")
+		cell := (len(v.before) == 0 || v.follows(dividers)) &&
+			(v.After == "" || in(dividers, v.After[0]))
+		padded := strings.Trim(v.text, " \t") != v.text // readers may trim it
 		switch {
-		case v.at != 0 || plain:
+		case v.at != 0, plain && (!cell || !padded):
 			return append(dst, doubled...), nil
-		case (len(v.before) == 0 || v.follows(dividers)) &&
-			(v.After == "" || in(dividers, v.After[0])):
+		case cell:
 			return append(dst, `"`+doubled+`"`...), nil
 		}
 		return nil, v.refuse("in a part of a cell without quotation marks")
@@ -119,13 +167,45 @@ var CSV = &Syntax{
 }
 
 // TSV is rows of cells between tabs, with the escapes of ClickHouse and PostgreSQL.
-var TSV = replacing(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+var TSV = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
+	return append(dst, inTSV.Replace(v.text)...), nil
+}}
 
-var xml = replacing("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
+var inTSV = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 
-func replacing(oldAndNew ...string) *Syntax {
-	r := strings.NewReplacer(oldAndNew...)
+// TSKV is TSV whose cells are name=value.
+var TSKV = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
+	text, lead := inTSV.Replace(v.text), v.lead()
+	if !strings.Contains(lead[strings.LastIndexAny(lead, "\t\n")+1:], "=") {
+		text = strings.ReplaceAll(text, "=", `\=`)
+	}
+	return append(dst, text...), nil
+}}
+
+// Rows without escapes. JSON in them still has its own.
+var (
+	// Lines has a row in each line.
+	Lines = refusing(func(_ value, c rune) bool { return c == '\n' || c == '\r' })
+	// RawTSV also has tabs between cells.
+	RawTSV = refusing(func(_ value, c rune) bool { return strings.ContainsRune("\t\n\r", c) })
+	// Unknown is any other format. What stands next to a placeholder may divide its cells.
+	Unknown = refusing(func(v value, c rune) bool {
+		if unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune("._-", c) {
+			return false
+		}
+		return c < ' ' || strings.ContainsRune(`\"',;|`, c) ||
+			strings.HasSuffix(v.lead(), string(c)) || strings.HasPrefix(v.After, string(c))
+	})
+)
+
+func refusing(isSyntax func(v value, c rune) bool) *Syntax {
 	return &Syntax{put: func(dst []byte, v value) ([]byte, error) {
-		return append(dst, r.Replace(v.text)...), nil
+		text, inside, err := v.inJSON(v.lead(), v.After)
+		if err == nil && strings.ContainsFunc(text, func(c rune) bool {
+			return (!inside || c < ' ') && isSyntax(v, c)
+		}) {
+			err = v.refuse("in this format, for which no escape is known")
+		}
+		return append(dst, text...), err
 	}}
 }

@@ -61,18 +61,31 @@ var formats = map[string]*format{
 	"splunk": {kind: jsonType, between: "\n", most: 500, scheme: "Splunk ", wrap: wrapSplunk},
 }
 
-var rowFormat = regexp.MustCompile(`\bformat\s+(json|csv|tsv|tabseparated)|\b(values)\s*$`)
+var rowFormat = regexp.MustCompile(`(?s)^.*\b(?:format\s+(\w+)|(values)\s*$)`)
 
 // clickHouseSyntax returns that of the rows which the INSERT of a URL expects.
 func clickHouseSyntax(u *url.URL) *escape.Syntax {
 	m := rowFormat.FindStringSubmatch(strings.ToLower(u.Query().Get("query")))
 	if m == nil {
-		return nil
+		return escape.Unknown
 	}
-	return map[string]*escape.Syntax{
-		"json": escape.JSON, "csv": escape.CSV, "tsv": escape.TSV, "tabseparated": escape.TSV,
-		"values": escape.Code,
-	}[m[1]+m[2]]
+	switch name := strings.Replace(m[1]+m[2], "tabseparated", "tsv", 1); {
+	case strings.HasPrefix(name, "json"), name == "ndjson":
+		return escape.JSON
+	case strings.HasPrefix(name, "csv"):
+		return escape.CSV
+	case strings.HasPrefix(name, "tsvraw"), name == "raw":
+		return escape.RawTSV
+	case strings.HasPrefix(name, "tsv"):
+		return escape.TSV
+	case name == "tskv":
+		return escape.TSKV
+	case name == "values":
+		return escape.Code
+	case name == "lineasstring":
+		return escape.Lines
+	}
+	return escape.Unknown
 }
 
 // judge is the function judge for a kind of server.

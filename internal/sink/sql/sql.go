@@ -12,6 +12,7 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -88,6 +89,9 @@ func New(t sink.Table) sink.Connector {
 // withoutFiles are the settings of PostgreSQL that a confined connector may have.
 var withoutFiles = []string{"host", "port", "user", "database", "sslmode"}
 
+// onlyMode finds the URLs in which the driver sees the same host and port as operators do.
+var onlyMode = regexp.MustCompile(`^[^?#]*(\?(sslmode=[a-z-]+)?)?$`)
+
 func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 	var parse pgx.ParseConfigOptions
 	expected := "expected a URL for PostgreSQL"
@@ -96,7 +100,7 @@ func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 		expected += ", with no parameter but sslmode"
 	}
 	cfg, err := pgx.ParseConfigWithOptions(o.URL, parse)
-	if err != nil {
+	if err != nil || t.Reach().Confined && !onlyMode.MatchString(o.URL) {
 		t.Wrong("url", "%s", expected)
 		return nil
 	}

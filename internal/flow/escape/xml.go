@@ -1,0 +1,43 @@
+package escape
+
+import (
+	"bytes"
+	"strings"
+)
+
+var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
+	if !inCDATA(v.lead()) {
+		return append(dst, entities.Replace(v.text)...), nil
+	}
+	// A new section divides each ]]>, also one of which the value is only a part.
+	const anew = "]]><![CDATA["
+	for _, c := range []byte(v.text) {
+		if c == '>' && bytes.HasSuffix(dst, []byte("]]")) {
+			dst = append(dst, anew...)
+		}
+		dst = append(dst, c)
+	}
+	if bytes.HasSuffix(dst, []byte("]]")) && strings.HasPrefix(v.After, ">") ||
+		bytes.HasSuffix(dst, []byte("]")) && strings.HasPrefix(v.After, "]>") {
+		dst = append(dst, anew...)
+	}
+	return dst, nil
+}}
+
+var entities = strings.NewReplacer(
+	"&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
+
+// inCDATA reports whether a text ends in a CDATA section.
+func inCDATA(text string) bool {
+	for found := true; found; {
+		switch _, text, found = strings.Cut(text, "<!"); {
+		case strings.HasPrefix(text, "--"):
+			_, text, _ = strings.Cut(text, "-->")
+		case strings.HasPrefix(text, "[CDATA["):
+			if _, text, found = strings.Cut(text, "]]>"); !found {
+				return true
+			}
+		}
+	}
+	return false
+}
