@@ -1,10 +1,13 @@
 package flows
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -56,8 +59,14 @@ func checkKeyFile(cfg *config.Config) ([]config.Warning, error) {
 			errors.New("expected a file outside the folder of the store, which backups copy"),
 			at.File, at.Line, option)
 	}
-	if _, _, err := readKeys(path); err != nil {
-		w := config.Warning{File: at.File, Line: at.Line, Option: option, Msg: err.Error()}
+	_, _, err := readKeys(path)
+	info, missing := os.Stat(path)
+	if err == nil && missing == nil && info.Mode()&0o004 != 0 && runtime.GOOS != "windows" {
+		err = fmt.Errorf("every user of this machine may read %s: use chmod o-r", path)
+	}
+	if err != nil {
+		file := cmp.Or(at.File, path) // no line names the default
+		w := config.Warning{File: file, Line: at.Line, Option: option, Msg: err.Error()}
 		return []config.Warning{w}, nil
 	}
 	return nil, nil

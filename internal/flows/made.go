@@ -128,6 +128,9 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 func (s *Flows) SetFlow(name string, d Definition) error {
 	return s.edit(func(m *made, file *source) error {
 		m.Flows[name] = d
+		if err := m.checkKeys(name); err != nil { // nobody could check its actions
+			return Mistake{err}
+		}
 		from, err := m.compile(name, file, nil)
 		if err != nil {
 			return err
@@ -167,7 +170,7 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		m.Connectors[name] = keys
 		delete(m.Sealed, name)
 		for _, user := range m.users(name) {
-			if err := m.check(user, file); err != nil && !errors.Is(err, errLocked) {
+			if err := m.check(user, file); err != nil {
 				return Mistake{fmt.Errorf("the flow %s: %w", user, err)}
 			}
 		}
@@ -221,7 +224,7 @@ func (m *made) compile(name string, file *source, hosts []string) (*source, erro
 	d, connectors := m.Flows[name], make(Keys)
 	for _, id := range m.locked() {
 		if d.uses(id) {
-			return nil, Mistake{lockedError(id)}
+			d, file = d.forStandIn(id), file.withStandIn(id)
 		}
 	}
 	for id, keys := range m.Connectors {

@@ -6,7 +6,6 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -27,12 +26,10 @@ type sealed struct {
 // plainVersion is that of a Document in which nothing is sealed.
 const plainVersion format.Version = 1
 
-var errLocked = errors.New("needs its secret again")
-
 // lockedError says that no key opens a connector.
 func lockedError(name string) error {
-	return fmt.Errorf("the connector %s %w: flow_key_file lacks the key that it was encrypted "+
-		"with. Put that file back, or save the connector anew", name, errLocked)
+	return fmt.Errorf("the connector %s needs its secret again: flow_key_file lacks the key that "+
+		"it was encrypted with. Put that file back, or save the connector anew", name)
 }
 
 func cipherOf(key string) (cipher.AEAD, error) {

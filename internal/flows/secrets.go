@@ -40,6 +40,7 @@ type secrets struct {
 	purged  bool // the files of the store have no earlier Document
 	// a Document with plain connectors was read, so the logs of a cluster have it
 	sawPlain atomic.Bool
+	unsealed atomic.Value // a string: why the last conversion has failed
 }
 
 // TakeKeys adds the keys of another node to flow_key_file, and returns all that the file has.
@@ -187,14 +188,17 @@ func (c *secrets) convert(ctx context.Context) error {
 	if plain := c.s.current.Load().made.plain(); len(plain) > 0 {
 		key, err := c.key(ctx)
 		if key == "" && err == nil {
+			c.unsealed.Store("")
 			return errLater
 		}
 		if err == nil {
 			err = c.s.edit(func(m *made, _ *source) error { return m.seal(key) })
 		}
 		if err != nil {
+			c.unsealed.Store("its secrets are stored as plain text: " + err.Error())
 			return fmt.Errorf("they are not encrypted yet: %w", err)
 		}
+		c.unsealed.Store("")
 		c.s.o.Log.Info("The connectors of the API are encrypted now. Keep a copy of " +
 			c.keys.file() + " apart from the backups.")
 	}

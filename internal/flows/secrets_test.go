@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,8 +22,10 @@ import (
 const token = "Zq7Xw9Kp2Vm4Jt8R" // nothing in it repeats, so compression leaves it whole
 
 var toBoth = flows.Definition{
-	SQL:     `SELECT payload FROM "a"`,
-	Actions: []flows.Keys{{"connector": "one"}, {"connector": "two"}},
+	SQL: `SELECT payload FROM "a"`,
+	Actions: []flows.Keys{
+		{"connector": "one", "headers": flows.Keys{"A": "b"}}, {"connector": "two"},
+	},
 }
 
 // hasToken reports whether a file of the store has the token, or a backup.
@@ -55,8 +58,17 @@ func TestPlainConnectorsAreConverted(t *testing.T) {
 		t.Fatalf("the token is not stored: %v", err)
 	}
 	s.end()
+	file := filepath.Join(dir, "key")
+	servertest.Write(t, file, "short") // so no key can be added
 	s = begin(t, dir, "")
 	defer s.end()
+	testenv.Until(t, "the connector tells of it", func() bool {
+		return strings.Contains(s.flows.Connectors()[0].Problem, "plain text")
+	})
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	s.load("")
 	s.publish("a", "x")
 	expect(t, to.got, `{"payload":"x"}`, `{"payload":"x"}`)
 	testenv.Until(t, "the token is gone", func() bool { return !s.hasToken() })
@@ -95,16 +107,22 @@ func TestConnectorsWithoutTheirKeyAreNamedAndMessagesWait(t *testing.T) {
 		}
 		s = begin(t, dir, "")
 		s.publish("a", "x")
+		if err := s.broker.Publish(&store.Message{Topic: "a", Payload: []byte("x")}); err != nil {
+			t.Fatal(err)
+		}
 		const want = "the connector one needs its secret again"
 		if f, c := s.flows.List()[0], s.flows.Connectors()[1]; !strings.Contains(f.Problem, want) ||
 			!strings.Contains(c.Problem, want) || c.Type != "http" {
 			t.Errorf("%+v, %+v", f, c)
 		}
+		s.until(func(a flows.ActionStatus, _ int) bool {
+			return a.Queue == 2 && a.State == flows.Failing && strings.Contains(a.Cause, want)
+		})
 		if err := mend(); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, to.got, `{"payload":"x"}`, `{"payload":"x"}`)
-		s.until(func(a flows.ActionStatus, _ int) bool { return a.Sent == 1 })
+		expect(t, to.got, slices.Repeat([]string{`{"payload":"x"}`}, 4)...)
+		s.until(func(a flows.ActionStatus, _ int) bool { return a.Queue == 0 })
 	}
 	if all := s.flows.Connectors(); len(all) != 2 {
 		t.Errorf("%+v", all)
@@ -127,6 +145,13 @@ func TestAWrongKeyFileIsReportedAndKept(t *testing.T) {
 	cfg := &config.Config{Persistence: true, PersistenceLocation: dir, FlowKeyFile: file}
 	if p, err := s.flows.Prepare(cfg); err != nil || len(p.Warnings) != 1 {
 		t.Errorf("%v, %v", p.Warnings, err)
+	}
+	servertest.Write(t, file, token+token)
+	for mode, want := range map[os.FileMode]int{0o640: 0, 0o644: 1} {
+		err := os.Chmod(file, mode)
+		if p, _ := s.flows.Prepare(cfg); len(p.Warnings) != want && runtime.GOOS != "windows" {
+			t.Errorf("%v: %v, %v", mode, p.Warnings, err)
+		}
 	}
 	cfg.FlowKeyFile = filepath.Join(cfg.StorePath(), "key")
 	if _, err := s.flows.Prepare(cfg); err == nil {

@@ -173,15 +173,17 @@ func waiting(in *atomic.Pointer[broker.Consumer]) int {
 
 // List returns all flows as this machine knows them, sorted by their names.
 func (s *Flows) List() (all []Status) {
-	now := s.current.Load().flows
-	for _, name := range slices.Sorted(maps.Keys(now)) {
-		f, problem := now[name], now[name].problem
+	now := s.current.Load()
+	for _, name := range slices.Sorted(maps.Keys(now.flows)) {
+		f, problem := now.flows[name], now.flows[name].problem
 		one := Status{
 			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
-			problem = f.checkRights()
+			if problem = f.checkRights(); problem == nil && !one.InFile {
+				problem = now.made.checkKeys(name)
+			}
 		}
 		if problem != nil {
 			one.Problem = problem.Error()
@@ -219,7 +221,7 @@ type Connector struct {
 	Type    string `json:"type"`
 	Host    string `json:"host,omitempty"`
 	InFile  bool   `json:"in_file"`
-	Problem string `json:"problem,omitempty" doc:"why it cannot be used: it needs its secret again"`
+	Problem string `json:"problem,omitempty" doc:"it needs its secret again, or its secrets cannot be encrypted"`
 }
 
 // Connectors returns all connectors, sorted by their names.
@@ -230,7 +232,11 @@ func (s *Flows) Connectors() (all []Connector) {
 	}
 	for name, keys := range now.made.Connectors {
 		c := describe(keys)
-		all = append(all, Connector{Name: name, Type: c.Type, Host: c.Host})
+		one := Connector{Name: name, Type: c.Type, Host: c.Host}
+		if _, sealed := now.made.Sealed[name]; !sealed {
+			one.Problem, _ = s.secrets.unsealed.Load().(string)
+		}
+		all = append(all, one)
 	}
 	for _, name := range now.made.locked() {
 		c := now.made.Sealed[name]

@@ -2,6 +2,8 @@ package flowfile
 
 import (
 	"cmp"
+	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,6 +45,11 @@ type actionOptions struct {
 	QueueFull string        `toml:"queue_full"`
 	MaxAge    time.Duration `toml:"max_age"`
 	Timeout   time.Duration `toml:"timeout"`
+}
+
+// AllActionsHave reports whether a key of an action does not depend on its connector.
+func AllActionsHave(key string) bool {
+	return slices.Contains(keysOf(reflect.TypeFor[actionOptions]()), key)
 }
 
 const (

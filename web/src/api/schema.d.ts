@@ -1796,7 +1796,7 @@ export interface components {
             host?: string;
             in_file: boolean;
             name: string;
-            /** @description why it cannot be used: it needs its secret again */
+            /** @description it needs its secret again, or its secrets cannot be encrypted */
             problem?: string;
             type: string;
         };
