@@ -154,9 +154,8 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			"cluster_name",
 		)
 	}
-	var err error
-	ready.Warnings, err = CheckSecret(cfg)
-	return ready, err
+	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error
+	return ready, nil
 }
 
 // Open opens what the store and the broker need of the cluster. Both results are nil without one.
@@ -173,6 +172,9 @@ func (p *Part) Open() (disk.Replicator, broker.Cluster, error) {
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
 	p.front = !c.Data
+	if _, err := CheckSecret(p.cfg); err != nil {
+		return err
+	}
 	k, err := openKeys(p.cfg.ClusterSecret(), c.Name, p.log)
 	if err != nil {
 		return err

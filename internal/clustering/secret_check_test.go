@@ -17,7 +17,7 @@ func TestASecretThatIsMissingOrReadableByAllIsReported(t *testing.T) {
 	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()
 	cfg.Cluster.Name, cfg.Cluster.SecretFile = "home", filepath.Join(t.TempDir(), "secret")
 	path := cfg.Cluster.SecretFile
-	if _, err := new(Part).Prepare(cfg); err == nil || !strings.Contains(err.Error(), path) {
+	if _, _, err := (&Part{cfg: cfg}).Open(); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("without the file: %v", err)
 	}
 	if err := WriteSecret(path, NewSecret()); err != nil {
