@@ -130,10 +130,11 @@ func (r grantRule) compile() (rules []*Rule, err error) {
 	}
 	if r.Action != "publish" {
 		add(qos, broker.ActionSubscribe)
-		// A subscription gets messages at lower QoS, too. And a rule that denies only some
-		// subscriptions says nothing about the messages of the others.
-		if r.Permission == "allow" || qos == nil && !onlyFilter {
+		switch {
+		case r.Permission == "allow": // a subscription gets messages at lower QoS, too
 			add(nil, broker.ActionReceive)
+		case !onlyFilter: // which says nothing about the messages of other subscriptions
+			add(qos, broker.ActionReceive)
 		}
 	}
 	return rules, nil

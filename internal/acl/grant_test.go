@@ -16,6 +16,7 @@ const listGrant = `[
 	{"permission": "deny", "action": "publish", "topic": "d/${clientid}/config", "retain": true},
 	{"permission": "allow", "action": "all", "topic": "d/${clientid}/#", "qos": [1]},
 	{"permission": "deny", "action": "subscribe", "topic": "news/secret"},
+	{"permission": "deny", "action": "subscribe", "topic": "news/light", "qos": [1, 2]},
 	{"permission": "allow", "action": "subscribe", "topic": "eq news/#"},
 	{"permission": "deny", "action": "all", "topic": "eq open/#"},
 	{"permission": "allow", "action": "publish", "topic": "${client_attrs.site}/100%/%u"}
@@ -46,6 +47,8 @@ func TestAGrantDecidesBeforeTheRulesOfTheListener(t *testing.T) {
 		{listGrant, "", "", broker.Access{Action: sub}, "news/x", false},
 		{listGrant, "", "", broker.Access{Action: get}, "news/x", true},
 		{listGrant, "", "", broker.Access{Action: get}, "news/secret", false},
+		{listGrant, "", "", broker.Access{Action: get}, "news/light", true},
+		{listGrant, "", "", broker.Access{Action: get, QoS: 1}, "news/light", false},
 		{listGrant, "", "", broker.Access{Action: pub}, "news/x", false},
 		{listGrant, "", "", broker.Access{Action: pub}, "here/100%/ann", true},
 		{listGrant, "", "", broker.Access{Action: broker.ActionConnect}, "", true},

@@ -258,6 +258,9 @@ func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
+	if n := l.all.Refused() + l.each.Refused() + l.operators.Refused(); n > 0 {
+		l.handler.Info("closed", slog.Int("events_left_out", n))
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	err := l.queue.Close(ctx)

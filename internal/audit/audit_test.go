@@ -148,6 +148,13 @@ func TestNobodyHidesWhatAnOperatorDoes(t *testing.T) {
 		if len(got) != maxEach+maxEvents+1 || last["operation"] != "backup" {
 			t.Errorf("%d events, and the last one is %v", len(got), last)
 		}
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(path)
+		if !strings.HasSuffix(string(text), `"closed","events_left_out":200}`+"\n") {
+			t.Errorf("the end does not count the last denials: %v", err)
+		}
 	})
 }
 

@@ -42,6 +42,14 @@ func (b *Budget[K]) Take(now time.Time, key K) (ok bool, refused int) {
 	return true, refused
 }
 
+// Refused returns the refused units that no Take has reported, and forgets them.
+func (b *Budget[K]) Refused() (n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n, b.left = b.left, 0
+	return n
+}
+
 // Refuse adds n refused units. The next successful Take reports them.
 func (b *Budget[K]) Refuse(n int) {
 	b.mu.Lock()
