@@ -297,10 +297,10 @@ func rowPlaces() []place {
 			return cells(got.(request).body)
 		}, "1 V 2", ""},
 		{house + "TabSeparated'", `body = "1\t${v}"`, matching(`1\t([^\t\n]*)`, `\\tnr`), "V", ""},
-		{house + "TSKV'", `body = "a=${v}"`, matching(`a=([^\t\n]*)`, `\\tnr`), "V", ""},
+		{house + "TSKV'", `body = "a=${v}"`, matching(`a=([^\t\n]*)\n`, `\\tnr`), "V", ""},
 		{
 			house + "TSKV'", `body = "${v}=1"`,
-			matching(`((?:[^\t\n=\\]|\\.)*)=1`, `\\tnr=`), "V", "",
+			matching(`((?:[^\t\n=\\]|\\.)*)=1\n`, `\\tnr=`), "V", "",
 		},
 		{house + "TSVRaw'", `body = "1\t${v}"`, matching(`1\t(.*)`, "x"), "V", `[\t\n\r]`},
 		{house + "LineAsString'", "body" + object, inBody(), "v V", ""},

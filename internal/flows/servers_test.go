@@ -254,6 +254,32 @@ func TestClickHouseGetsMessages(t *testing.T) {
 	s.until(func(_ flows.ActionStatus, dead int) bool { return dead == 4 })
 }
 
+func TestClickHouseGetsOneRowForEachMessage(t *testing.T) {
+	t.Parallel()
+	const n = 30
+	at, password := servers.ClickHouse(t), filepath.Join(t.TempDir(), "password")
+	servertest.Write(t, password, servers.Password)
+	for i, c := range [][2]string{
+		{"TSKV", `v=${v}`}, {"TSKV", `v=${v}\n`}, {"TSV", `${v}\n`}, {"CSVWithNames", `v\n${v}`},
+	} {
+		ask(t, at, fmt.Sprintf("CREATE TABLE t%d (v String) ENGINE = Memory", i))
+		s := begin(t, t.TempDir(), fmt.Sprintf("[connector.c]\ntype = 'http'\n"+
+			"username = 'mqtt'\npassword_file = %q\n"+
+			"format = 'clickhouse'\nurl = 'http://%s/?query=INSERT+INTO+t%d+FORMAT+%s'\n"+
+			"[flow.f]\nsql = 'SELECT payload AS v FROM \"a\"'\n"+
+			"[[flow.f.action]]\nconnector = 'c'\nbody = \"%s\"\n", password, at, i, c[0], c[1]))
+		for range n {
+			s.publish("a", "a=b")
+		}
+		s.until(func(a flows.ActionStatus, dead int) bool { return int(a.Sent)+dead == n })
+		s.end()
+		got := ask(t, at, fmt.Sprintf("SELECT v, count() FROM t%d GROUP BY v", i))
+		if got != fmt.Sprintf("a=b\t%d\n", n) {
+			t.Errorf("%s: %q", c, got)
+		}
+	}
+}
+
 func TestAConnectorUsesAProxyForSOCKS(t *testing.T) {
 	t.Parallel()
 	to, proxy, dir := serve(t, ok), servers.SOCKS(t), t.TempDir()

@@ -28,6 +28,10 @@ type format struct {
 	scheme                 string // of the token in the header Authorization; "": Bearer
 	// syntax returns that of the body for a server; nil: the media type or the template tells it
 	syntax func(*url.URL) *escape.Syntax
+	// adapt returns the format for one server; nil: it is the same for all
+	adapt func(format, *url.URL) *format
+	// header says that the server takes the first line of a request for the names of the columns
+	header bool
 	// aboutData finds the errors about results among those with any status
 	aboutData *regexp.Regexp
 	// wrap makes of a result what the server wants
@@ -46,7 +50,7 @@ var formats = map[string]*format{
 		syntax: func(*url.URL) *escape.Syntax { return escape.Line },
 	},
 	"clickhouse": {
-		kind: jsonType, between: "\n", most: 1000, syntax: clickHouseSyntax,
+		kind: jsonType, between: "\n", most: 1000, syntax: clickHouseSyntax, adapt: clickHouseRows,
 		// it cannot read a row, or a constraint is violated
 		aboutData: regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`),
 	},
@@ -63,13 +67,27 @@ var formats = map[string]*format{
 
 var rowFormat = regexp.MustCompile(`(?s)^.*\b(?:format\s+(\w+)|(values)\s*$)`)
 
-// clickHouseSyntax returns that of the rows which the INSERT of a URL expects.
-func clickHouseSyntax(u *url.URL) *escape.Syntax {
+// rowsOf returns the format of the rows that the INSERT of a URL expects, in lower case.
+func rowsOf(u *url.URL) string {
 	m := rowFormat.FindStringSubmatch(strings.ToLower(u.Query().Get("query")))
 	if m == nil {
-		return escape.Unknown
+		return ""
 	}
-	switch name := strings.Replace(m[1]+m[2], "tabseparated", "tsv", 1); {
+	return strings.Replace(m[1]+m[2], "tabseparated", "tsv", 1)
+}
+
+// clickHouseRows adapts the format to the rows of a URL.
+func clickHouseRows(f format, u *url.URL) *format {
+	name := rowsOf(u)
+	f.header = strings.Contains(name, "withnames")
+	if name == "tskv" {
+		f.after = "\n"
+	}
+	return &f
+}
+
+func clickHouseSyntax(u *url.URL) *escape.Syntax {
+	switch name := rowsOf(u); {
 	case strings.HasPrefix(name, "json"), name == "ndjson":
 		return escape.JSON
 	case strings.HasPrefix(name, "csv"):

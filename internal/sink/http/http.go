@@ -58,6 +58,9 @@ func New(t sink.Table) sink.Connector {
 		t.Wrong("url", "expected http://HOST[:PORT]/PATH or https://HOST[:PORT]/PATH")
 		return nil
 	}
+	if adapt := c.format.adapt; adapt != nil {
+		c.format = adapt(*c.format, c.url)
+	}
 	o.CheckScheme(t, c.url, "https")
 	if c.url.User != nil {
 		t.Wrong("url", "expected no password in the URL: use username and password_file")
@@ -160,6 +163,9 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		}
 		a.most = 1
 	}
+	if c.format.header {
+		a.most = 1
+	}
 	return a
 }
 
@@ -200,6 +206,9 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	}
 	if a.format.lines && bytes.Count(r.body, []byte("\n")) > a.breaks && !a.body.HasRaw() {
 		return nil, errors.New("a value has a line break, so it would add a line of its own")
+	}
+	if a.format.header && !bytes.Contains(bytes.TrimSuffix(r.body, newline), newline) {
+		return nil, errors.New("expected a line with the names of the columns before the row")
 	}
 	if a.path != nil {
 		if r.to, err = a.locate(o); err != nil {
@@ -306,13 +315,19 @@ func (a *action) request(all []sink.Record) (body []byte, kind string) {
 	}
 	body = append(body, f.before...)
 	for i, r := range all {
-		if i > 0 {
-			body = append(body, f.between...)
+		row, next := r.(*record).body, f.between
+		if i == len(all)-1 {
+			next = f.after
 		}
-		body = append(body, r.(*record).body...)
+		if next == "\n" { // an empty line may be a row
+			row = bytes.TrimSuffix(row, newline)
+		}
+		body = append(append(body, row...), next...)
 	}
-	return append(body, f.after...), f.kind
+	return body, f.kind
 }
+
+var newline = []byte("\n")
 
 // judge returns the error that a status stands for. It is permanent if the same request would get
 // the same answer until somebody changes the data. After another one, somebody may give the server
