@@ -70,6 +70,9 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.checkMarkers(names); err != nil {
+		f.damage = append(f.damage, err)
+	}
 	for _, e := range synced {
 		names = append(names, e.name)
 	}
@@ -89,6 +92,21 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 		f.gaps = f.gaps[1:] // it only repeats that the manifest is behind
 	}
 	return f, nil
+}
+
+// checkMarkers finds the files of another database beside those of the last run. Pebble would open
+// the one with the later marker, and delete the other. A crash may leave two markers, too, but then
+// PROGRESS has the manifest of the later one.
+func (f *Folder) checkMarkers(names []string) error {
+	for _, name := range names {
+		other := name[strings.LastIndexByte(name, '.')+1:]
+		if strings.HasPrefix(name, "marker.manifest.") && !f.tracked() &&
+			indexOf(f.synced, other) >= 0 {
+			return damagef("%s has the files of two databases: the last run has written %s, and %s "+
+				"is not of it", f.dir, other, f.manifest)
+		}
+	}
+	return nil
 }
 
 // tracked reports whether the last run has written PROGRESS. Each run begins a new manifest, and an

@@ -17,8 +17,9 @@ type file struct {
 	below atomic.Pointer[vfs.File] // an empty file in memory, until the real one is open
 	// identity tells a log from a copy. It is nil if the files are not those of the system.
 	identity fs.FileInfo
-	// Only operations use these two. Those of a file never run at the same time.
-	written, allocated int64
+	// Only operations change these two. Those of a file never run at the same time.
+	written   atomic.Int64
+	allocated int64
 	// the copy of a table in FS.tables, and which of those that is; the lock of s guards them
 	copy   vfs.File
 	copyIn *vfs.MemFS
@@ -32,12 +33,13 @@ func (f *file) Write(p []byte) (int, error) {
 	f.s.run(operation{
 		do: func() error {
 			if isLog(f.name) {
-				if err := f.lost(f.written); err != nil {
+				if err := f.lost(); err != nil {
 					return err
 				}
 			}
 			n, err := f.disk().Write(rest)
-			rest, f.written = rest[n:], f.written+int64(n)
+			rest = rest[n:]
+			f.written.Add(int64(n))
 			if err == nil && isLog(f.name) {
 				f.extend()
 			}
@@ -66,7 +68,7 @@ func (f *file) keepReadable(p []byte) (err error) {
 			return err
 		}
 		f.copyIn = s.tables
-		if _, err = io.Copy(f.copy, io.NewSectionReader(f.disk(), 0, f.written)); err != nil {
+		if _, err = io.Copy(f.copy, io.NewSectionReader(f.disk(), 0, f.written.Load())); err != nil {
 			return err
 		}
 	}
@@ -83,12 +85,13 @@ const (
 // extend allocates blocks beyond the end of a log, where the system can do so. Another program
 // cannot take them, so commits that are under way when it fills the disk still complete.
 func (f *file) extend() {
-	headroom := min(max(f.written, minHeadroom), maxHeadroom)
-	if f.allocated-f.written > headroom/2 {
+	written := f.written.Load()
+	headroom := min(max(written, minHeadroom), maxHeadroom)
+	if f.allocated-written > headroom/2 {
 		return
 	}
-	f.allocated = f.written + headroom
-	if err := f.disk().Preallocate(f.written, headroom); noRoom(err) {
+	f.allocated = written + headroom
+	if err := f.disk().Preallocate(written, headroom); noRoom(err) {
 		f.s.measure()
 	}
 }

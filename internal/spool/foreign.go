@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// needed matches the names of tables and manifests.
-var needed = regexp.MustCompile(`^(\d+\.(sst|blob)|MANIFEST-\d+)$`)
+// needed matches the names of tables, manifests, markers and the lock.
+var needed = regexp.MustCompile(`^(\d+\.(sst|blob)|MANIFEST-\d+|marker\..*|LOCK)$`)
 
 // census finds what another program has done to the folder: the database would go on without
 // noticing, and the next start would lack data.

@@ -50,8 +50,9 @@ func (s *FS) measure() {
 }
 
 // lost returns an error if the open file has lost its name, or if the file with the name is another
-// one or shorter than size. Writes still succeed, and nobody could read them after a restart.
-func (f *file) lost(size int64) (err error) {
+// one or too short. Writes still succeed, and nobody could read them after a restart.
+func (f *file) lost() (err error) {
+	size := f.written.Load()
 	var now fs.FileInfo
 	if f.identity == nil {
 		_, err = f.s.FS.Stat(f.name)
@@ -73,7 +74,7 @@ func (s *FS) vanished() error {
 	if f == nil {
 		return nil
 	}
-	err := f.lost(0)
+	err := f.lost()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f != s.newest {

@@ -365,6 +365,26 @@ func TestAStoreThatIsAheadOfItsProgressOpens(t *testing.T) {
 	}
 }
 
+func TestAFolderWithTwoStoresIsRefused(t *testing.T) {
+	t.Parallel()
+	own, _ := used(t, disk.SyncAlways)
+	other, _ := used(t, disk.SyncAlways)
+	all, err := os.ReadDir(changed(t, changed(t, other)))
+	for _, e := range all {
+		content, _ := os.ReadFile(filepath.Join(other, e.Name())) // nothing for a folder
+		if _, missing := os.Stat(filepath.Join(own, e.Name())); missing != nil {
+			err = errors.Join(err, os.WriteFile(filepath.Join(own, e.Name()), content, 0o600))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := disk.Open(own, disk.Options{}); err == nil ||
+		!strings.Contains(err.Error(), "two databases") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAnOutdatedProgressGetsAWarning(t *testing.T) {
 	t.Parallel()
 	dir, _ := used(t, disk.SyncAlways)
