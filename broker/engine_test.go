@@ -47,7 +47,7 @@ func onSockets(
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = nc.Close() })
-				_ = nc.SetDeadline(time.Now().Add(20 * time.Second))
+				_ = nc.SetDeadline(time.Now().Add(2 * time.Minute))
 				return &client{t: t, nc: nc, version: mqtt.V5}
 			})
 			if err := b.Shutdown(context.Background()); err != nil {

@@ -28,6 +28,7 @@ type node struct {
 	dir, conf           string
 	addr, admin, socket servertest.Addr // for MQTT, and for operators
 	volatile            bool            // without persistence
+	wentBack            bool            // a later version has encrypted the connectors
 	sections            []section
 	process             *testenv.Process
 }

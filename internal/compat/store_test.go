@@ -121,5 +121,6 @@ func TestSingleBrokerCanGoBackToTheSecondRelease(t *testing.T) {
 	n.stop(t)
 	n.start(t, current())
 	n.stop(t)
+	n.wentBack = true
 	expectWhole(t, n, release(t, second), check)
 }
