@@ -49,6 +49,8 @@ type conn struct {
 	terse          bool // the client wants no reason strings [MQTT-3.1.2-29]
 	// the connection counts for MaxConnections, in ln.count and counters.connections
 	placed bool
+	// a message got no acknowledgement for lack of room; only the reader uses it
+	unanswered bool
 
 	// The lock of the connection guards the fields below, and the Outbound half of sess.
 	phase  session.Phase

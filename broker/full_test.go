@@ -85,3 +85,22 @@ func TestMessagesThatNeedAFullStoreAreRefused(t *testing.T) {
 		t.Errorf("got %q", m.Payload)
 	}
 }
+
+func TestAnOldClientWhoseMessageWasRefusedIsMadeToRepeatIt(t *testing.T) {
+	s := &fullStore{Store: memory.New()}
+	_, l := serve(t, broker.Options{Store: s})
+	p := clean("pub311")
+	p.Version = mqtt.V311
+	old, _ := connect(t, l, p)
+	s.full.Store(true)
+	old.send(&mqtt.Publish{
+		QoS: 1, PacketID: 1, Topic: []byte("t"), Payload: []byte("x"), Retain: true,
+	})
+	for _, full := range []bool{true, false} {
+		s.full.Store(full)
+		old.send(&mqtt.Pingreq{})
+		if got := old.read(); (got != nil) != full {
+			t.Errorf("while full is %v, a ping gets %v", full, got)
+		}
+	}
+}

@@ -121,6 +121,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 			}
 			c.dismiss(DropStoreFull, p.Topic)
 			if c.version < mqtt.V5 {
+				c.unanswered = true
 				return nil // no reason code exists before v5: the message is not acknowledged
 			}
 			code = mqtt.QuotaExceeded
@@ -354,12 +355,21 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	return nil
 }
 
+// errSendAgain ends the connection of a client before v5 that waits for the acknowledgement of a
+// refused message. It sends the message again only on a new connection, and may send no other one
+// until then.
+var errSendAgain = fmt.Errorf("there is room again for the messages that were refused, and only "+
+	"a new connection makes the client repeat them: %w", mqtt.QuotaExceeded)
+
 func (c *conn) handlePing(frame []byte, bt *batch) error {
 	var p mqtt.Pingreq
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
 	c.reportReceived(&p)
+	if c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0 {
+		return errSendAgain
+	}
 	if len(bt.acks) > 0 {
 		// PINGRESP follows the answers of this batch; if there are none, it need not wait for the
 		// store

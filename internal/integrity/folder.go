@@ -30,6 +30,7 @@ type Folder struct {
 
 	synced   []extent // from PROGRESS; nil: it is missing or damaged
 	manifest string   // its name; empty: there is none
+	former   []extent // earlier manifests that still have a marker
 	oldest   uint32   // the first log that is not in a table yet
 	torn     bool     // the manifest ends within a record
 	whole    []extent // the manifest and the logs from oldest on, up to their first gaps
@@ -96,15 +97,19 @@ func examine(fsys vfs.FS, dir string) (*Folder, error) {
 
 // checkMarkers finds the files of another database beside those of the last run. Pebble would open
 // the one with the later marker, and delete the other. A crash may leave two markers, too, but then
-// PROGRESS has the manifest of the later one.
+// PROGRESS has both manifests, or neither.
 func (f *Folder) checkMarkers(names []string) error {
 	for _, name := range names {
 		other := name[strings.LastIndexByte(name, '.')+1:]
-		if strings.HasPrefix(name, "marker.manifest.") && !f.tracked() &&
-			indexOf(f.synced, other) >= 0 {
-			return damagef("%s has the files of two databases: the last run has written %s, and %s "+
-				"is not of it", f.dir, other, f.manifest)
+		if !strings.HasPrefix(name, "marker.manifest.") || other == f.manifest ||
+			!slices.Contains(names, other) {
+			continue
 		}
+		if f.tracked() != (indexOf(f.synced, other) >= 0) {
+			return damagef("%s has the files of two databases, with %s and %s", f.dir, other,
+				f.manifest)
+		}
+		f.former = append(f.former, extent{name: other})
 	}
 	return nil
 }

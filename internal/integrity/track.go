@@ -52,6 +52,7 @@ func Track(fsys vfs.FS, dir string, f *Folder, log *slog.Logger) (_ *Tracker, er
 		t.extents = append(t.extents, e)
 	}
 	if len(t.extents) > 0 {
+		t.extents = append(t.extents, f.former...) // for the next start, if this one ends early
 		t.note(t.extents[0])
 	}
 	return t, nil

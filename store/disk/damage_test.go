@@ -367,21 +367,26 @@ func TestAStoreThatIsAheadOfItsProgressOpens(t *testing.T) {
 
 func TestAFolderWithTwoStoresIsRefused(t *testing.T) {
 	t.Parallel()
-	own, _ := used(t, disk.SyncAlways)
-	other, _ := used(t, disk.SyncAlways)
-	all, err := os.ReadDir(changed(t, changed(t, other)))
-	for _, e := range all {
-		content, _ := os.ReadFile(filepath.Join(other, e.Name())) // nothing for a folder
-		if _, missing := os.Stat(filepath.Join(own, e.Name())); missing != nil {
-			err = errors.Join(err, os.WriteFile(filepath.Join(own, e.Name()), content, 0o600))
+	earlier, _ := used(t, disk.SyncAlways)
+	later, _ := used(t, disk.SyncAlways)
+	for range 2 {
+		closed(t, opened(t, later, store.Recovery{Now: expires}))
+	}
+	for _, order := range [][]string{{earlier, later}, {later, earlier}} {
+		both := t.TempDir()
+		for _, from := range order {
+			for name := range hashes(t, from) {
+				content, err := os.ReadFile(filepath.Join(from, name))
+				err = errors.Join(err, os.WriteFile(filepath.Join(both, name), content, 0o600))
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := disk.Open(own, disk.Options{}); err == nil ||
-		!strings.Contains(err.Error(), "two databases") {
-		t.Errorf("got %v", err)
+		_, err := disk.Open(both, disk.Options{})
+		if err == nil || !strings.Contains(err.Error(), "two databases") {
+			t.Errorf("got %v", err)
+		}
 	}
 }
 
