@@ -131,7 +131,11 @@ func (r grantRule) compile() (rules []*Rule, err error) {
 	if r.Action != "publish" {
 		add(qos, broker.ActionSubscribe)
 		switch {
-		case r.Permission == "allow": // a subscription gets messages at lower QoS, too
+		case r.Permission == "allow" && qos != nil: // a subscription gets lower QoS, too
+			upTo := qos[0]
+			upTo.ranges = []span{{0, slices.Max(r.QoS)}}
+			add([]condition{upTo}, broker.ActionReceive)
+		case r.Permission == "allow":
 			add(nil, broker.ActionReceive)
 		case !onlyFilter: // which says nothing about the messages of other subscriptions
 			add(qos, broker.ActionReceive)

@@ -43,6 +43,7 @@ func TestAGrantDecidesBeforeTheRulesOfTheListener(t *testing.T) {
 		{listGrant, "", "", broker.Access{Action: sub, QoS: 1}, "d/c/+", true},
 		{listGrant, "", "", broker.Access{Action: sub, QoS: 1}, "d/+/x", false},
 		{listGrant, "", "", broker.Access{Action: get}, "d/c/x", true},
+		{listGrant, "", "", broker.Access{Action: get, QoS: 2}, "d/c/x", false},
 		{listGrant, "", "", broker.Access{Action: sub}, "news/#", true},
 		{listGrant, "", "", broker.Access{Action: sub}, "news/x", false},
 		{listGrant, "", "", broker.Access{Action: get}, "news/x", true},

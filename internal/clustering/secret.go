@@ -83,6 +83,9 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 		return nil, nil
 	}
 	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
+	if cfg.Cluster.SecretFile == "" {
+		at = cfg.Origin("cluster_name", -1)
+	}
 	if _, err := ReadSecrets(path); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, config.Errors{}.Add(err, at.File, at.Line, option)
 	}

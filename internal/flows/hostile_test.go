@@ -284,7 +284,7 @@ func rowPlaces() []place {
 	return []place{
 		{
 			influx, "body = '${v},a=b n=1'", matching(`((?:[^ ,\n\\]|\\.)+),a=b n=1`, " ,"),
-			"V", noName + `|^[#\t]`,
+			"V", noName + `|^[#\t]|\\"`,
 		},
 		{influx, "body = 'm,a=${v} n=1'", matching(`m,a=`+name+` n=1`, " ,="), "V", noName},
 		{influx, "body = 'm,${v}=a n=1'", matching(`m,`+name+`=a n=1`, " ,="), "V", noName},

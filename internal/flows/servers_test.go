@@ -220,7 +220,7 @@ func TestInfluxDBGetsMessages(t *testing.T) {
 	var want [][]any
 	for _, v := range hostile {
 		s.publish("a", string(payloadOf(v)))
-		if !strings.Contains(v, "\n") && !strings.Contains(v+",", `\,`) {
+		if !strings.Contains(v, "\n") && !strings.Contains(v+",", `\,`) && v != `a\=b` {
 			want = append(want, []any{v, v})
 		}
 	}
@@ -261,6 +261,7 @@ func TestClickHouseGetsOneRowForEachMessage(t *testing.T) {
 	servertest.Write(t, password, servers.Password)
 	for i, c := range [][2]string{
 		{"TSKV", `v=${v}`}, {"TSKV", `v=${v}\n`}, {"TSV", `${v}\n`}, {"CSVWithNames", `v\n${v}`},
+		{"Values", `('${v}');\n`},
 	} {
 		ask(t, at, fmt.Sprintf("CREATE TABLE t%d (v String) ENGINE = Memory", i))
 		s := begin(t, t.TempDir(), fmt.Sprintf("[connector.c]\ntype = 'http'\n"+

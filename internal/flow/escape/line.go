@@ -65,6 +65,7 @@ func putLine(dst []byte, v value) ([]byte, error) {
 	case v.isPartOfLine():
 		return append(dst, v.text...), nil
 	case v.at <= measurement && strings.Contains(v.text, `\=`),
+		v.at <= measurement && strings.Contains(v.text, `\"`),
 		v.at == lineStart && strings.IndexAny(v.text, "\t\x00") == 0:
 		return nil, v.refuse("in a measurement, because the server would change it")
 	}

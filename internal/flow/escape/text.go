@@ -155,7 +155,7 @@ var CSV = &Syntax{
 		plain := !strings.ContainsAny(v.text, dividers+`"`) && !strings.HasPrefix(v.text, "'")
 		cell := (len(v.before) == 0 || v.follows(dividers)) &&
 			(v.After == "" || in(dividers, v.After[0]))
-		padded := strings.Trim(v.text, " \t") != v.text // readers may trim it
+		padded := strings.Trim(v.text, " \t\ufeff") != v.text // readers may trim it
 		switch {
 		case v.at != 0, plain && (!cell || !padded):
 			return append(dst, doubled...), nil

@@ -80,8 +80,13 @@ func rowsOf(u *url.URL) string {
 func clickHouseRows(f format, u *url.URL) *format {
 	name := rowsOf(u)
 	f.header = strings.Contains(name, "withnames")
-	if name == "tskv" {
+	switch name {
+	case "tskv":
 		f.after = "\n"
+	case "values": // the server would ignore the rows after a semicolon
+		f.wrap = func(_ *flow.Message, _ http.Header, row []byte) ([]byte, error) {
+			return bytes.TrimRight(row, "; \t\r\n"), nil
+		}
 	}
 	return &f
 }
