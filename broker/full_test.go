@@ -91,16 +91,20 @@ func TestAnOldClientWhoseMessageWasRefusedIsMadeToRepeatIt(t *testing.T) {
 	_, l := serve(t, broker.Options{Store: s})
 	p := clean("pub311")
 	p.Version = mqtt.V311
-	old, _ := connect(t, l, p)
-	s.full.Store(true)
-	old.send(&mqtt.Publish{
-		QoS: 1, PacketID: 1, Topic: []byte("t"), Payload: []byte("x"), Retain: true,
-	})
-	for _, full := range []bool{true, false} {
-		s.full.Store(full)
-		old.send(&mqtt.Pingreq{})
-		if got := old.read(); (got != nil) != full {
-			t.Errorf("while full is %v, a ping gets %v", full, got)
+	for _, next := range []mqtt.Packet{
+		&mqtt.Pingreq{}, &mqtt.Publish{QoS: 1, PacketID: 2, Topic: []byte("t")},
+	} {
+		old, _ := connect(t, l, p)
+		s.full.Store(true)
+		old.send(&mqtt.Publish{
+			QoS: 1, PacketID: 1, Topic: []byte("t"), Payload: []byte("x"), Retain: true,
+		})
+		for _, full := range []bool{true, false} {
+			s.full.Store(full)
+			old.send(next)
+			if got := old.read(); (got != nil) != full {
+				t.Errorf("while full is %v, %T gets %v", full, next, got)
+			}
 		}
 	}
 }

@@ -80,6 +80,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	if bt.round != nil && bt.o.mayBlock(c.mount(bt, p.Topic), len(frame)) {
 		return errMayWait
 	}
+	if p.QoS > 0 && c.mustRepeat() { // or this message would overtake the refused ones
+		return errSendAgain
+	}
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
 	c.reportReceived(p)
@@ -361,13 +364,18 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 var errSendAgain = fmt.Errorf("there is room again for the messages that were refused, and only "+
 	"a new connection makes the client repeat them: %w", mqtt.QuotaExceeded)
 
+// mustRepeat reports whether there is room again for messages that got no acknowledgement.
+func (c *conn) mustRepeat() bool {
+	return c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0
+}
+
 func (c *conn) handlePing(frame []byte, bt *batch) error {
 	var p mqtt.Pingreq
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
 	c.reportReceived(&p)
-	if c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0 {
+	if c.mustRepeat() {
 		return errSendAgain
 	}
 	if len(bt.acks) > 0 {
