@@ -296,13 +296,16 @@ func rowPlaces() []place {
 		{house + "CSV'", "body = '1,${v},2'", func(got any) []string {
 			return cells(got.(request).body)
 		}, "1 V 2", ""},
-		{house + "TabSeparated'", `body = "1\t${v}"`, matching(`1\t([^\t\n]*)`, `\\tnr`), "V", ""},
+		{
+			house + "TabSeparated'",
+			`body = "1\t${v}"`, matching(`1\t([^\t\n]*)\n`, `\\tnr`), "V", "",
+		},
 		{house + "TSKV'", `body = "a=${v}"`, matching(`a=([^\t\n]*)\n`, `\\tnr`), "V", ""},
 		{
 			house + "TSKV'", `body = "${v}=1"`,
 			matching(`((?:[^\t\n=\\]|\\.)*)=1\n`, `\\tnr=`), "V", "",
 		},
-		{house + "TSVRaw'", `body = "1\t${v}"`, matching(`1\t(.*)`, "x"), "V", `[\t\n\r]`},
+		{house + "TSVRaw'", `body = "1\t${v}"`, matching(`1\t(.*)\n`, "x"), "V", `[\t\n\r]`},
 		{house + "LineAsString'", "body" + object, inBody(), "v V", ""},
 		{house + "Regexp'", `body = "1#${v}"`, matching(`1#(.*)`, "x"), "V", `[\t\n\r\\"',;#]`},
 		{house + "Values'", `body = "('${v}')"`, matching(`\(`+inQuote+`\)`, `\\'"nr`), "V", ""},

@@ -80,10 +80,10 @@ func rowsOf(u *url.URL) string {
 func clickHouseRows(f format, u *url.URL) *format {
 	name := rowsOf(u)
 	f.header = strings.Contains(name, "withnames")
-	switch name {
-	case "tskv":
+	switch {
+	case name == "tskv", strings.HasPrefix(name, "tsv"), strings.HasPrefix(name, "csv"):
 		f.after = "\n"
-	case "values": // the server would ignore the rows after a semicolon
+	case name == "values": // the server would ignore the rows after a semicolon
 		f.wrap = func(_ *flow.Message, _ http.Header, row []byte) ([]byte, error) {
 			return bytes.TrimRight(row, "; \t\r\n"), nil
 		}
