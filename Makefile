@@ -24,10 +24,10 @@ test: ## run the quick tests, which need only Go
 	go test ./...
 
 # With the race detector, Pebble's search for a flipped bit takes minutes: the second run has it.
-# internal/arch only reads the source, and many packages mostly wait for their processes.
+# internal/arch only reads the source.
 e2e: ## run all tests with the race detector, also those with other programs and many processes
 	GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -tags e2e -timeout 30m -skip '/BitFlips' \
-		-p $$(( $$(getconf _NPROCESSORS_ONLN) + 1 )) $$(go list -tags e2e ./... | grep -vE '/internal/(arch|compat)$$')
+		$$(go list -tags e2e ./... | grep -vE '/internal/(arch|compat)$$')
 	go test -count=1 -vet=off -tags e2e $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
 
 race: ## run the quick tests with the race detector
