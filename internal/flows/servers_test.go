@@ -260,7 +260,10 @@ func TestClickHouseGetsOneRowForEachMessage(t *testing.T) {
 	at, password := servers.ClickHouse(t), filepath.Join(t.TempDir(), "password")
 	servertest.Write(t, password, servers.Password)
 	for i, c := range [][2]string{
-		{"TSKV", `v=${v}`}, {"TSKV", `v=${v}\n`}, {"TSV", `${v}\n`}, {"CSVWithNames", `v\n${v}`},
+		{"TSKV", `v=${v}`},
+		{"TSKV", `v=${v}\n`},
+		{"TSV", `${v}\n`},
+		{"CSVWithNames", `v\n${v}`},
 		{"Values", `('${v}');\n`},
 	} {
 		ask(t, at, fmt.Sprintf("CREATE TABLE t%d (v String) ENGINE = Memory", i))
