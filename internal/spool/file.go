@@ -68,7 +68,8 @@ func (f *file) keepReadable(p []byte) (err error) {
 			return err
 		}
 		f.copyIn = s.tables
-		if _, err = io.Copy(f.copy, io.NewSectionReader(f.disk(), 0, f.written.Load())); err != nil {
+		stored := io.NewSectionReader(f.disk(), 0, f.written.Load())
+		if _, err = io.Copy(f.copy, stored); err != nil {
 			return err
 		}
 	}
