@@ -448,7 +448,7 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		{webhook, `path = "${concat(topic(1), '/y')}"`, "x", "/in/a/y?tenant=a"},
 		{webhook, `path = "${parse_time('yyyy/MM', int(v))}"`, "1", "/in/1970/01?tenant=a"},
 		{webhook, `body = '${v} {"a":1} ${v}'`, `",`, `", {"a":1} ",`},
-		{house + "CSV'", "body = '${v},a${v}'", " x", `" x",a x`},
+		{house + "CSV'", "body = '${v},a${v}'", " x", "\" x\",a x\n"},
 		{webhook, "path = '${raw(v)}'", "x/y%20z?q=1", "/in/x/y%20z?q=1"},
 		{webhook, "body = '${v}'", "{\n\"a\": 1}, x", "{\n\"a\": 1}, x"},
 		{webhook, `body = '[${t}] "${v}"'`, `"`, `[a/b c] """`},
@@ -462,7 +462,7 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		{influx, "body = 'm s=${v}'", `"a, b"`, `m s="a, b"`},
 		{influx, `body = 'm,a=${v} s="${v}"'`, `C:\dir`, `m,a=C:\dir s="C:\dir"`},
 		{influx, "body = '${raw(v)},a=${t} n=1'", "m n=1\nm", "m n=1\nm,a=a/b\\ c n=1"},
-		{house + "CSV'", "body = '1;${v}'", "1,5", "1;1,5"},
+		{house + "CSV'", "body = '1;${v}'", "1,5", "1;1,5\n"},
 	} {
 		_, put := b.action(c.connector, c.action)
 		r, _ := put(c.v).(request)
