@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/auth"
 	"github.com/uniomq/unio/internal/files"
 )
 
@@ -61,7 +61,7 @@ func checkKeyFile(cfg *config.Config) ([]config.Warning, error) {
 	}
 	_, _, err := readKeys(path)
 	info, missing := os.Stat(path)
-	if err == nil && missing == nil && info.Mode()&0o004 != 0 && runtime.GOOS != "windows" {
+	if err == nil && missing == nil && auth.ReadableByAll(info) {
 		err = fmt.Errorf("every user of this machine may read %s: use chmod o-r", path)
 	}
 	if err != nil {
