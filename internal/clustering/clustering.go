@@ -442,7 +442,8 @@ func (p *Part) Start() error {
 		return nil
 	}
 	p.noteStart()
-	p.startMesh()
+	p.mesh = mesh.New(p.meshOptions)
+	p.mesh.Start() // after the assignment, because the handler uses p.mesh
 	p.wg.Go(p.loop)
 	p.node.Up(p.node.Node())
 	p.Files.Start(p.replica, p.id.Machine)

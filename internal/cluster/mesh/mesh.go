@@ -116,16 +116,18 @@ type hello struct {
 
 const protocol = 1
 
-// New returns a Mesh that accepts connections. Close ends it.
+// New returns a Mesh. Close ends it.
 func New(o Options) *Mesh {
 	m := &Mesh{
 		o: o, peers: make(map[uint64]*peer), ups: make(map[uint64]*sync.Mutex),
 		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time), door: newDoor(),
 	}
 	m.stop, m.end = context.WithCancel(context.Background())
-	m.tasks.Go(m.accept)
 	return m
 }
+
+// Start begins to accept connections.
+func (m *Mesh) Start() { m.tasks.Go(m.accept) }
 
 // Close ends all connections, and waits for the Handler.
 func (m *Mesh) Close() {

@@ -46,6 +46,7 @@ func start(t *testing.T, id uint64, number string) (*Mesh, *witness) {
 		Cluster: "home", Number: number, ID: id, Node: id, Listener: l, Handler: w,
 		Log: slog.New(slog.NewTextHandler(w, nil)),
 	})
+	m.Start()
 	t.Cleanup(m.Close)
 	return m, w
 }
