@@ -26,8 +26,8 @@ type format struct {
 	lines                  bool   // a result is no JSON, so the action needs a body
 	labels                 bool   // a result may have labels
 	scheme                 string // of the token in the header Authorization; "": Bearer
-	// syntax returns that of the body for a server; nil: the media type or the template tells it
-	syntax func(*url.URL) *escape.Syntax
+	// syntax is that of the body; nil: the media type or the template tells it
+	syntax *escape.Syntax
 	// adapt returns the format for one server; nil: it is the same for all
 	adapt func(format, *url.URL) *format
 	// header says that the server takes the first line of a request for the names of the columns
@@ -47,10 +47,10 @@ var formats = map[string]*format{
 	"": {most: 1},
 	"influxdb": {
 		kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true,
-		syntax: func(*url.URL) *escape.Syntax { return escape.Line },
+		syntax: escape.Line,
 	},
 	"clickhouse": {
-		kind: jsonType, between: "\n", most: 1000, syntax: clickHouseSyntax, adapt: clickHouseRows,
+		kind: jsonType, between: "\n", most: 1000, adapt: clickHouseRows,
 		// it cannot read a row, or a constraint is violated
 		aboutData: regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`),
 	},
@@ -79,7 +79,7 @@ func rowsOf(u *url.URL) string {
 // clickHouseRows adapts the format to the rows of a URL.
 func clickHouseRows(f format, u *url.URL) *format {
 	name := rowsOf(u)
-	f.header = strings.Contains(name, "withnames")
+	f.syntax, f.header = syntaxOfRows(name), strings.Contains(name, "withnames")
 	switch {
 	case name == "tskv", strings.HasPrefix(name, "tsv"), strings.HasPrefix(name, "csv"):
 		f.after = "\n"
@@ -91,8 +91,8 @@ func clickHouseRows(f format, u *url.URL) *format {
 	return &f
 }
 
-func clickHouseSyntax(u *url.URL) *escape.Syntax {
-	switch name := rowsOf(u); {
+func syntaxOfRows(name string) *escape.Syntax {
+	switch {
 	case strings.HasPrefix(name, "json"), name == "ndjson":
 		return escape.JSON
 	case strings.HasPrefix(name, "csv"):

@@ -174,7 +174,7 @@ const maxBatch = 10_000
 // syntax returns that of the body of an action with some headers, or nil if nothing tells it.
 func (c *connector) syntax(headers map[string]string) *escape.Syntax {
 	if c.format.syntax != nil {
-		return c.format.syntax(c.url)
+		return c.format.syntax
 	}
 	kind := c.header.Get("Content-Type")
 	for name, v := range headers {
