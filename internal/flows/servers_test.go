@@ -259,12 +259,14 @@ func TestClickHouseGetsOneRowForEachMessage(t *testing.T) {
 	const n = 30
 	at, password := servers.ClickHouse(t), filepath.Join(t.TempDir(), "password")
 	servertest.Write(t, password, servers.Password)
-	for i, c := range [][2]string{
-		{"TSKV", `v=${v}`},
-		{"TSKV", `v=${v}\n`},
-		{"TSV", `${v}\n`},
-		{"CSVWithNames", `v\n${v}`},
-		{"Values", `('${v}');\n`},
+	for i, c := range [][3]string{ // the format, the body and the value
+		{"TSKV", `v=${v}`, "a=b"},
+		{"TSKV", `v=${v}\n`, "a=b"},
+		{"TSV", `${v}\n`, "a=b"},
+		{"CSVWithNames", `v\n${v}`, "a=b"},
+		{"Values", `('${v}');\n`, "a=b"},
+		{"TSV", `${v}`, ""},
+		{"CSV", `\"${v}\"`, `"a,b`},
 	} {
 		ask(t, at, fmt.Sprintf("CREATE TABLE t%d (v String) ENGINE = Memory", i))
 		s := begin(t, t.TempDir(), fmt.Sprintf("[connector.c]\ntype = 'http'\n"+
@@ -273,12 +275,12 @@ func TestClickHouseGetsOneRowForEachMessage(t *testing.T) {
 			"[flow.f]\nsql = 'SELECT payload AS v FROM \"a\"'\n"+
 			"[[flow.f.action]]\nconnector = 'c'\nbody = \"%s\"\n", password, at, i, c[0], c[1]))
 		for range n {
-			s.publish("a", "a=b")
+			s.publish("a", c[2])
 		}
 		s.until(func(a flows.ActionStatus, dead int) bool { return int(a.Sent)+dead == n })
 		s.end()
 		got := ask(t, at, fmt.Sprintf("SELECT v, count() FROM t%d GROUP BY v", i))
-		if got != fmt.Sprintf("a=b\t%d\n", n) {
+		if got != fmt.Sprintf("%s\t%d\n", c[2], n) {
 			t.Errorf("%s: %q", c, got)
 		}
 	}
