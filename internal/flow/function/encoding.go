@@ -12,8 +12,8 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"io"
+	"runtime"
 	"strings"
-	"sync"
 
 	"github.com/uniomq/unio/internal/flow/value"
 )
@@ -189,16 +189,26 @@ func openFlate(r io.Reader) (io.Reader, error) { return flate.NewReader(r), nil 
 func compress(
 	open func(io.Writer) compressor,
 ) func(*Env, []value.Value) (value.Value, string) {
-	writers := sync.Pool{New: func() any { return open(nil) }} // each has a MiB
+	// Each has a MiB. A sync.Pool may drop them at any time, which the budget would not see.
+	idle := make(chan compressor, runtime.GOMAXPROCS(0))
 	return func(e *Env, a []value.Value) (value.Value, string) {
 		e.Spend(1000) // its tables are cleared
 		var out bytes.Buffer
-		w := writers.Get().(compressor)
-		defer writers.Put(w)
-		w.Reset(&out)
+		var w compressor
+		select {
+		case w = <-idle:
+			w.Reset(&out)
+		default:
+			w = open(&out)
+		}
 		// memory does not fail
 		_, _ = io.WriteString(w, a[0].Text())
 		_ = w.Close()
+		w.Reset(nil)
+		select {
+		case idle <- w:
+		default:
+		}
 		return text(out.String())
 	}
 }
