@@ -80,6 +80,6 @@ func TestALossInAClusterIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(strings.Join(r.faults, "\n"), lost) {
-		t.Errorf("no message is missing after most disks were lost: %v", r)
+		t.Errorf("no message is missing after most disks were lost: %v\n%q", r, r.faults)
 	}
 }

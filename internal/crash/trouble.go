@@ -310,6 +310,13 @@ func (f *fleet) loseMost() error {
 		return err
 	}
 	f.net.isolate(f.all[0].place) // it has begun the cluster, and would begin it again
+	// A client that chose that node three times in a row would wait there for the whole minute.
+	var others []string
+	for _, m := range f.all[1:members] {
+		others = append(others, m.address())
+	}
+	f.w.shut()
+	f.w.openAll(others, others)
 	if !f.w.serves() {
 		return errors.New("the others do not go on")
 	}
