@@ -471,3 +471,15 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		}
 	}
 }
+
+func TestACharacterThatXMLForbidsIsRefused(t *testing.T) {
+	const asXML = "type = 'http'\nurl = 'WEB'\nheaders = {Content-Type = 'text/xml'}"
+	for _, body := range []string{"<v>${v}</v>", "<v><![CDATA[${v}]]></v>"} {
+		_, give := newBench(t).action(asXML, "body = '"+body+"'")
+		for v, refused := range map[string]bool{"a\x00": true, "\x1b[m": true, "a\tb\n": false} {
+			if got := give(v); (got == nil) != refused {
+				t.Errorf("%s with %q: %v", body, v, got)
+			}
+		}
+	}
+}

@@ -3,9 +3,13 @@ package escape
 import (
 	"bytes"
 	"strings"
+	"unicode/utf8"
 )
 
 var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
+	if !utf8.ValidString(v.text) || strings.ContainsFunc(v.text, notInXML) {
+		return nil, v.refuse("in XML, which has no such character")
+	}
 	if !inCDATA(v.lead()) {
 		return append(dst, entities.Replace(v.text)...), nil
 	}
@@ -23,6 +27,11 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 	}
 	return dst, nil
 }}
+
+// notInXML reports whether XML 1.0 forbids a character, also as a reference.
+func notInXML(r rune) bool {
+	return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
+}
 
 var entities = strings.NewReplacer(
 	"&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
