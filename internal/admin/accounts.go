@@ -102,7 +102,7 @@ func (a *API) addAccounts() {
 	Add(a, accounts.ManageAccounts, Describe(http.MethodPost, "/setup-link", "make-setup-link",
 		tag, "Make a link with which somebody becomes an admin, within an hour"),
 		func(ctx context.Context, _ *struct{}) (*struct{ Body SetupLink }, error) {
-			token := all.Setup(CallerOf(ctx).stands)
+			token := all.Setup(CallerOf(ctx).Name, CallerOf(ctx).stands)
 			link := SetupLink{Token: token, Expires: time.Now().Add(accounts.SetupLife).UTC()}
 			if at := a.site(); at != "" {
 				link.URL = setupLink(at, token)

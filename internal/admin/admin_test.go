@@ -175,7 +175,7 @@ func TestTheFirstOperatorComesWithASetupLink(t *testing.T) {
 	d := open(t, config.Listener{})
 	c := browser(t)
 	d.expect(c, "GET", "/api/v1/me", nil, 401, "not_logged_in")
-	token := d.accounts.Setup(nil)
+	token := d.accounts.Setup("", nil)
 	first := object{"token": "wrong", "name": "ann", "password": "annannann"}
 	d.expect(c, "POST", "/api/v1/setup", first, 403, "setup_over")
 	first["token"] = token

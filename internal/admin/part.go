@@ -132,7 +132,7 @@ func (p *Part) SetupLink() string {
 	if !isLocal {
 		return ""
 	}
-	return setupLink(at, p.accounts.Setup(nobody))
+	return setupLink(at, p.accounts.Setup("", nobody))
 }
 
 // setupLink returns the link to the page of the console that makes the first operator. Browsers do

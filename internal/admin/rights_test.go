@@ -57,6 +57,9 @@ func TestASetupLinkEndsWithTheRightsOfItsMaker(t *testing.T) {
 		c := d.logIn("ann")
 		link := d.expect(c, "POST", "/api/v1/setup-link", nil, 200, "")
 		d.expect(c, e.method, e.path, e.body, 204, "")
+		if e.method == "PATCH" { // her old role does not bring the link back
+			d.expect(d.logIn("root"), e.method, e.path, object{"role": "admin"}, 204, "")
+		}
 		d.expect(browser(t), "POST", "/api/v1/setup",
 			object{"token": link["token"], "name": "eve", "password": "eveeveeve"}, e.status, "")
 	}

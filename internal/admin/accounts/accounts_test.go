@@ -129,7 +129,7 @@ func TestSessionsEnd(t *testing.T) {
 		if err := a.Add("ann", accounts.Admin, hash(t)); err != nil {
 			t.Fatal(err)
 		}
-		idle, busy, link := begin(t, a, "ann"), begin(t, a, "ann"), a.Setup(nil)
+		idle, busy, link := begin(t, a, "ann"), begin(t, a, "ann"), a.Setup("", nil)
 		alive := func(token string) bool {
 			_, ok := a.Session(token)
 			return ok

@@ -117,7 +117,7 @@ func TestWhatCannotBeSavedIsNotInForce(t *testing.T) {
 func TestASetupLinkMakesOneAdmin(t *testing.T) {
 	t.Parallel()
 	a := accounts.New(nil)
-	token := a.Setup(nil)
+	token := a.Setup("", nil)
 	if err := a.SetUp(token, "a:b", hash(t)); !errors.Is(err, accounts.ErrName) {
 		t.Error(err)
 	}

@@ -187,8 +187,11 @@ func (a *Accounts) endAll(name string) {
 	a.endSessions(name)
 }
 
-// endSessions ends the sessions of a user. The caller holds a.mu.
+// endSessions ends the sessions of a user, and her setup link. The caller holds a.mu.
 func (a *Accounts) endSessions(name string) {
+	if a.setup.maker == name {
+		a.setup = setupLink{}
+	}
 	maps.DeleteFunc(a.sessions, func(_ tokenHash, s *session) bool { return s.user == name })
 }
 
@@ -256,16 +259,18 @@ func (a *Accounts) Key(secret string) (Key, bool) {
 type setupLink struct {
 	hash   tokenHash
 	ends   time.Time
+	maker  string
 	stands func() bool // may be nil
 }
 
 // Setup returns a token for a setup link. It replaces the one before. The link is valid only while
-// stands is true, unless it is nil: it must not outlive the rights of who has made it.
-func (a *Accounts) Setup(stands func() bool) (token string) {
+// stands is true, unless it is nil: it must not outlive the rights of who has made it. It
+// ends for good when the account of its maker changes.
+func (a *Accounts) Setup(maker string, stands func() bool) (token string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	token = rand.Text()
-	a.setup = setupLink{hashOf(token), time.Now().Add(SetupLife), stands}
+	a.setup = setupLink{hashOf(token), time.Now().Add(SetupLife), maker, stands}
 	return token
 }
 
