@@ -280,7 +280,7 @@ func webPlaces() []place {
 }
 
 func rowPlaces() []place {
-	const noName = `\n|\\$|\\[,=]`
+	const noName, noNumber = `\n|\\$|\\[,=]`, `[ ,="\\[:cntrl:]]`
 	return []place{
 		{
 			influx, "body = '${v},a=b n=1'", matching(`((?:[^ ,\n\\]|\\.)+),a=b n=1`, " ,"),
@@ -290,8 +290,8 @@ func rowPlaces() []place {
 		{influx, "body = 'm,${v}=a n=1'", matching(`m,`+name+`=a n=1`, " ,="), "V", noName},
 		{influx, "body = 'm ${v}=1'", matching(`m `+name+`=1`, " ,="), "V", noName + `|"`},
 		{influx, `body = 'm s="${v}"'`, matching(`m s="((?:[^"\\]|\\.)*)"`, `"\\`), "V", `\n`},
-		{influx, "body = 'm n=${v} 1'", matching(`m n=`+name+` 1`, "x"), "V", `[ ,="\\\n]`},
-		{influx, "body = 'm n=1 ${v}'", matching(`m n=1 `+name, "x"), "V", `[ ,="\\\n]`},
+		{influx, "body = 'm n=${v} 1'", matching(`m n=`+name+` 1`, "x"), "V", noNumber},
+		{influx, "body = 'm n=1 ${v}'", matching(`m n=1 `+name, "x"), "V", noNumber},
 		{house + "JSONEachRow'", "body" + object, inBody(), "v V", ""},
 		{house + "CSV'", "body = '1,${v},2'", func(got any) []string {
 			return cells(got.(request).body)
@@ -472,7 +472,16 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 	}
 }
 
-func TestACharacterThatXMLForbidsIsRefused(t *testing.T) {
+func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
+	for _, c := range [][3]string{
+		{influx, "m n=${v}", "a\x00b"},
+		{house + "CSV'", "${v}a,1", " x"},
+		{house + "CSV'", "a${v},1", "x "},
+	} {
+		if _, give := newBench(t).action(c[0], "body = '"+c[1]+"'"); give(c[2]) != nil {
+			t.Errorf("%s takes %q", c[1], c[2])
+		}
+	}
 	const asXML = "type = 'http'\nurl = 'WEB'\nheaders = {Content-Type = 'text/xml'}"
 	for _, body := range []string{"<v>${v}</v>", "<v><![CDATA[${v}]]></v>"} {
 		_, give := newBench(t).action(asXML, "body = '"+body+"'")

@@ -3,6 +3,7 @@ package escape
 import (
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // Line is the line protocol of InfluxDB:
@@ -57,8 +58,9 @@ func putLine(dst []byte, v value) ([]byte, error) {
 	case v.at == fieldText:
 		return appendFieldText(dst, v.text), nil
 	case v.at == fieldValue, v.at == timestamp:
-		if strings.ContainsAny(v.text, `, "\=`) &&
-			(!v.follows("=") || !quoted.MatchString(v.text)) {
+		syntax := strings.ContainsAny(v.text, `, "\=`) ||
+			strings.ContainsFunc(v.text, unicode.IsControl)
+		if syntax && (!v.follows("=") || !quoted.MatchString(v.text)) {
 			return nil, v.refuse("in a field or a timestamp without quotation marks")
 		}
 		return append(dst, v.text...), nil

@@ -153,13 +153,15 @@ var CSV = &Syntax{
 		doubled := strings.ReplaceAll(v.text, `"`, `""`)
 		// ClickHouse may take ' for a quotation mark, too
 		plain := !strings.ContainsAny(v.text, dividers+`"`) && !strings.HasPrefix(v.text, "'")
-		cell := (len(v.before) == 0 || v.follows(dividers)) &&
-			(v.After == "" || in(dividers, v.After[0]))
-		padded := strings.Trim(v.text, " \t\ufeff") != v.text // readers may trim it
+		first := len(v.before) == 0 || v.follows(dividers)
+		last := v.After == "" || in(dividers, v.After[0])
+		const blanks = " \t\ufeff" // readers may trim them at the ends of a cell
+		padded := first && strings.TrimLeft(v.text, blanks) != v.text ||
+			last && strings.TrimRight(v.text, blanks) != v.text
 		switch {
-		case v.at != 0, plain && (!cell || !padded):
+		case v.at != 0, plain && !padded:
 			return append(dst, doubled...), nil
-		case cell:
+		case first && last:
 			return append(dst, `"`+doubled+`"`...), nil
 		}
 		return nil, v.refuse("in a part of a cell without quotation marks")
