@@ -146,10 +146,8 @@ func (m *Watch) watch() {
 			collected = collect()
 			heap = m.measure(sample)
 			m.broker.SetRoom(room(limit, int64(heap)))
-			m.setNear(room(limit, int64(heap)) == 0) // only now it is not garbage
-		} else if room(limit, int64(heap)) != 0 {
-			m.setNear(false)
 		}
+		m.setNear(room(limit, int64(heap)) == 0)
 		short := limit > 0 && heap > uint64(limit)
 		if m.short.Swap(short) == short {
 			continue

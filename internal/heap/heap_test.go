@@ -6,7 +6,9 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -128,6 +130,31 @@ func TestRefusingMessagesBelowTheLimitIsShown(t *testing.T) {
 	})
 	runtime.KeepAlive(held)
 	testenv.Until(t, "it is over", func() bool { return m.Short() == nil })
+}
+
+func TestRefusingIsShownInThePauseAfterACollection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 128 << 20
+		var exempt atomic.Int64
+		m := New(slog.New(slog.DiscardHandler), broker.Make(), exempt.Load)
+		m.limit.Store(size)
+		held := make([]byte, size*7/8)
+		if err := m.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = m.Close(t.Context()) }()
+		time.Sleep(limitInterval / 2)
+		for _, refuses := range []bool{true, false, true} {
+			if exempt.Store(size); refuses {
+				exempt.Store(0)
+			}
+			time.Sleep(limitInterval)
+			if err := m.Short(); err != nil != refuses {
+				t.Fatalf("refuses: %v, shown: %v", refuses, err)
+			}
+		}
+		runtime.KeepAlive(held)
+	})
 }
 
 func nothing() int64 { return 0 }
