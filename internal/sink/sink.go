@@ -8,7 +8,6 @@ package sink
 
 import (
 	"context"
-	"errors"
 
 	"github.com/uniomq/unio/internal/flow"
 )
@@ -66,25 +65,10 @@ type Action interface {
 	// Most is how many records Send takes at once.
 	Most() int
 	// Send puts records into the target, in their order. It returns nil when the target has all of
-	// them, and would not lose them. After an error the same records are sent again, unless the
-	// error is [Permanent].
+	// them, and would not lose them. If it has only some, the error is [Results]. Any other error
+	// counts for all records.
 	Send(ctx context.Context, all []Record) error
 }
 
 // Record is what an Action makes of a result, and puts into its target.
 type Record any
-
-// permanent is the error for records that the target will never take.
-type permanent struct{ error }
-
-func (p permanent) Unwrap() error { return p.error }
-
-// Permanent marks the error for records that the target will never take, however often it gets
-// them.
-func Permanent(err error) error { return permanent{err} }
-
-// IsPermanent reports whether an error was marked by [Permanent].
-func IsPermanent(err error) bool {
-	_, ok := errors.AsType[permanent](err)
-	return ok
-}
