@@ -48,10 +48,11 @@ type Broker struct {
 	engine        netio.Engine
 	counters      counters
 	arrivals      arrivals
-	fullMailboxes atomic.Int64 // that refuse messages
-	short         atomic.Bool  // the program is short of memory, see SetShort
-	draining      atomic.Bool  // see Drain
-	relayed       relayed      // connections to other brokers, for clients of this one
+	fullMailboxes atomic.Int64 // that refuse messages, also at other brokers
+	fullElsewhere atomic.Pointer[[]MailboxOptions]
+	short         atomic.Bool // the program is short of memory, see SetShort
+	draining      atomic.Bool // see Drain
+	relayed       relayed     // connections to other brokers, for clients of this one
 	directed      directed
 	room          atomic.Int64                  // bytes, see SetRoom
 	deferred      atomic.Int64                  // bytes, see mayDefer

@@ -36,13 +36,18 @@ import (
 // open it in [Broker.RunOnOne].
 type Consumer struct {
 	mailbox   mailbox
-	ready     chan struct{}
 	cursor    atomic.Uint64 // ordinal of the newest delivery that Next has returned
 	unsettled atomic.Int64  // how many deliveries up to that one no Unit has settled
+	*unstored
+}
+
+// unstored has the deliveries of a Consumer that are not in the store.
+type unstored struct {
+	ready chan struct{}
 
 	mu     sync.Mutex
-	memory fifo.Queue[store.Delivery] // what is not in the store
-	bytes  int64                      // of these messages
+	memory fifo.Queue[store.Delivery]
+	bytes  int64 // of these messages
 }
 
 var _ target = (*Consumer)(nil)
@@ -52,7 +57,19 @@ var _ target = (*Consumer)(nil)
 //
 // If another broker of a cluster has the stored mailbox, the error wraps mqtt.UseAnotherServer.
 func (b *Broker) Consume(ctx context.Context, o MailboxOptions) (*Consumer, error) {
-	c := &Consumer{mailbox: mailbox{o: o}, ready: make(chan struct{}, 1)}
+	return b.ConsumeAfter(ctx, nil, o)
+}
+
+// ConsumeAfter is Consume for a stored mailbox that an earlier Consumer may still have open. The new
+// one takes its place, also for the messages in memory, so none is lost between the two. The earlier
+// one may be nil, and must not be in use any more.
+func (b *Broker) ConsumeAfter(
+	ctx context.Context, earlier *Consumer, o MailboxOptions,
+) (*Consumer, error) {
+	c := &Consumer{mailbox: mailbox{o: o}, unstored: &unstored{ready: make(chan struct{}, 1)}}
+	if earlier != nil {
+		c.unstored = earlier.unstored
+	}
 	c.mailbox.consumer = c
 	release, err := b.openMailbox(ctx, &c.mailbox)
 	if err != nil {
@@ -101,6 +118,28 @@ func (c *Consumer) Waiting() int {
 // Close ends the Consumer. If its mailbox is stored, it goes on to get messages, for the next
 // Consumer with this ID. If end is true, the mailbox and what waits in it are removed.
 func (c *Consumer) Close(end bool) { c.mailbox.close(end) }
+
+// Abandon is Close(false), and counts what is lost by it as dropped: the messages that wait only in
+// memory, and those of read, which Next has returned. It returns their number.
+func (c *Consumer) Abandon(read []store.Delivery) (n int) {
+	c.Close(false)
+	c.mu.Lock()
+	for ; c.memory.Len() > 0; c.memory.Pop() {
+		read = append(read, *c.memory.At(0))
+	}
+	c.bytes = 0
+	c.mu.Unlock()
+	for i := range read {
+		if read[i].Ordinal == 0 {
+			lose(c.mailbox.b, c.mailbox.o.ID, DropQueueFull, read[i].Message.Topic)
+			n++
+		}
+	}
+	return n
+}
+
+// Full reports whether MaxMessages or more wait in the store.
+func (c *Consumer) Full() bool { return c.mailbox.isFull(c.mailbox.b.options.Load()) }
 
 // A Unit is work that the broker does as a whole: either all of it survives the end of the process,
 // or nothing. So a Consumer that settles a delivery in the same Unit in which it publishes the

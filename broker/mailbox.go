@@ -52,8 +52,8 @@ type MailboxOptions struct {
 	// accept the message from its publisher, who may send it again later. A v5 client gets the
 	// reason code QuotaExceeded, and an older one no acknowledgement. MaxBytes has no effect then.
 	//
-	// In a cluster, only the broker with the mailbox refuses messages. The mailbox also gets
-	// those that other brokers accept while it is full, until 4 GiB wait in it.
+	// In a cluster, other brokers refuse messages only after [Broker.SetFullElsewhere]. The mailbox
+	// gets those that they accept while it is full, until 4 GiB wait in it.
 	Refuse bool
 	// Match, if it is set, is asked about each message that the filters match, before the message
 	// is stored. The mailbox gets only messages for which Match returns true. Match is called while
@@ -132,7 +132,8 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	if err != nil {
 		return nil, err
 	}
-	if sub.mailbox.Load() != nil || sub.conn.Load() != nil {
+	before := sub.mailbox.Load()
+	if before != nil && !m.follows(before) || sub.conn.Load() != nil {
 		b.registry.release(sub)
 		return nil, fmt.Errorf("%w: %s", ErrMailboxInUse, m.o.ID)
 	}
@@ -168,6 +169,9 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	sub.away.Store(nil)
 	sub.old.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
 	sub.mailbox.Store(m)
+	if before != nil && before.full.CompareAndSwap(true, false) {
+		b.fullMailboxes.Add(-1)
+	}
 	if m.o.Stored && b.cluster != nil && !b.shards.has(sub.ref().Shard()) {
 		b.forgetSession(sub) // loseShard may not have seen that it is stored
 		b.registry.release(sub)
@@ -183,6 +187,12 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		case <-ctx.Done():
 		}
 	}, nil
+}
+
+// follows reports whether m may take the place of a mailbox that is open: see ConsumeAfter.
+func (m *mailbox) follows(before *mailbox) bool {
+	return m.o.Stored && m.consumer != nil && before.consumer != nil &&
+		m.consumer.unstored == before.consumer.unstored
 }
 
 // askStore asks the store for a session, and waits for the answer.
@@ -362,6 +372,9 @@ func raise(n *atomic.Uint64, to uint64) {
 // overflows reports whether bt.message would go to a full mailbox that refuses messages. The check
 // is as expensive as publishing, so the caller only asks while there are full mailboxes.
 func (b *Broker) overflows(bt *batch) bool {
+	if b.overflowsElsewhere(bt) {
+		return true
+	}
 	bt.matches.Reset()
 	b.index.Match(bt.message.topic, &bt.matches)
 	refuses := func(s topic.Subscription[*subscriber]) bool {

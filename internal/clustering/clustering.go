@@ -72,6 +72,8 @@ type Part struct {
 	Answer func(net.Conn)
 	// TakeKeys answers ShareKeys of another machine. Set it before Start.
 	TakeKeys func(keys []string) []string
+	// TakeFull gets what another machine gives to TellFull. Set it before Start.
+	TakeFull func(ids []string)
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
 
@@ -314,6 +316,8 @@ type request struct {
 	Operator bool `json:"operator,omitempty"`
 	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
 	Keys bool `json:"keys,omitempty"`
+	// Full has the ids of mailboxes that are full: see Part.TellFull.
+	Full []string `json:"full,omitempty"`
 }
 
 type joinAnswer struct {
@@ -625,6 +629,8 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		p.Answer(conn)
 	case r.Keys:
 		p.serveKeys(conn)
+	case r.Full != nil:
+		p.TakeFull(r.Full)
 	case r.About:
 		_ = json.NewEncoder(conn).Encode(p.about()) // the other machine notices an error
 	case r.Program != nil:

@@ -41,20 +41,24 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 	}
 	testenv.Until(t, "the flow runs", func() bool { return action().State == flows.Running })
 	acknowledged := 0
-	for i, m := range []*machine{a, b, c, a, b, c, a, b, c} {
+	for i, m := range []*machine{a, b, c} {
 		// a session that is not stored stays at its machine
 		conn, _ := servertest.Connect(t, m.Addrs()[0],
 			mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("pub", i), CleanStart: true})
-		conn.Send(&mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a")})
-		if conn.Receive().(*mqtt.Ack).Reason == mqtt.Success {
-			acknowledged++
-		}
+		testenv.Until(t, "each node refuses", func() bool {
+			conn.Send(&mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("a")})
+			reason := conn.Receive().(*mqtt.Ack).Reason
+			if reason == mqtt.Success {
+				acknowledged++
+			}
+			return reason == mqtt.QuotaExceeded
+		})
 	}
 	testenv.Until(t, "all acknowledged messages wait", func() bool {
 		return action().Queue >= acknowledged
 	})
-	if acknowledged < 3 {
-		t.Errorf("only %d messages were acknowledged", acknowledged)
+	if acknowledged == 0 {
+		t.Error("no message was acknowledged")
 	}
 }
 

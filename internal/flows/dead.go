@@ -25,7 +25,7 @@ type letters struct {
 	read []store.Delivery // from c, and not settled yet
 }
 
-// How many dead letters a flow keeps. Further ones are lost, and the broker counts them.
+// How many dead letters a flow keeps. Then messages that fail stay in the queue of their action.
 const (
 	maxLetters     = 10_000
 	maxLetterBytes = 256 << 20
@@ -33,13 +33,13 @@ const (
 
 func (l *letters) start() {
 	l.stop = l.s.host(broker.MailboxOptions{
-		ID: l.id, Stored: true, MaxMessages: maxLetters, MaxBytes: maxLetterBytes,
+		ID: l.id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
 		Filters: subscriptions(deadTopics + l.flow),
 		Match:   func(m *store.Message, _ *broker.Memo) bool { return m.ClientID == "" },
 	}, func(err error) {
 		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
-	}, func(ctx context.Context, c *broker.Consumer, _ string) error {
-		l.c.Store(c)
+	}, func(ctx context.Context, r *remains, _ string) error {
+		l.c.Store(r.c)
 		<-ctx.Done()
 		l.c.Store(nil)
 		l.mu.Lock()
@@ -47,6 +47,21 @@ func (l *letters) start() {
 		l.read = nil
 		return nil
 	})
+}
+
+var errLettersFull = errors.New("its dead letters are full, so messages that fail stay in the " +
+	"queue and hold up others: retry or delete the letters")
+
+func (l *letters) full() bool { return l.fullHere() || l.s.elsewhere.has(l.id) }
+
+func (l *letters) fullHere() bool {
+	n := waiting(&l.c)
+	session, ok := l.s.o.Broker.Session(l.id, "")
+	if n == 0 || !ok {
+		return false
+	}
+	q, _ := session.Queue() // after an error of the store the broker ends
+	return n >= maxLetters || q.Bytes >= maxLetterBytes
 }
 
 // ErrElsewhere is the error about dead letters that this machine does not have.

@@ -79,7 +79,10 @@ func (f *running) end(after *running) {
 		return
 	}
 	end := func(id string, stop func()) {
-		if stop(); !after.keeps(id) {
+		if stop(); !after.keeps(id) || after.problem != nil {
+			f.s.closeMailbox(id)
+		}
+		if !after.keeps(id) {
 			f.s.forget(id)
 		}
 	}
@@ -89,6 +92,7 @@ func (f *running) end(after *running) {
 	}
 	all.Wait()
 	end(f.dead.id, f.dead.stop)
+	f.s.closeMailbox(f.dead.id)
 	if f.definition != nil {
 		close(f.ended)
 		f.logins.Wait()

@@ -56,16 +56,24 @@ type Failure struct {
 	Message string    `json:"errorMessage"`
 }
 
-// giveUp gives a message to the error action, or to the dead letters of the flow.
+// giveUp gives a message to the error action, or to the dead letters of the flow. It waits until
+// one of them has it, or the action ends.
 func (w *worker) giveUp(j *job, kind int, cause error) {
-	r, unread := w.r, errors.Is(cause, errUnread) // then the error action must not get it either
-	cause = r.f.tell(cause)
-	r.note(kind, cause)
-	w.traced("failed", cause, j)
+	unread := errors.Is(cause, errUnread) // then the error action must not get it either
+	cause = w.r.f.tell(cause)
 	if strings.HasPrefix(j.m.Topic, deadTopics) { // there are no letters about letters
 		w.settle(j)
-		return
+	} else {
+		w.write(j, cause, !unread)
 	}
+	if j.done {
+		w.r.note(kind, cause)
+		w.traced("failed", cause, j)
+	}
+}
+
+func (w *worker) write(j *job, cause error, toErrorAction bool) {
+	r := w.r
 	letter := Letter{
 		Flow: r.f.name, Action: r.a.Name, ID: j.id, Topic: j.m.Topic, ClientID: j.m.ClientID,
 		Username: j.m.Username, QoS: j.m.QoS, Retain: j.m.Retain, Accepted: j.m.Accepted,
@@ -81,18 +89,47 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 		Topic: deadTopics + r.f.name, Payload: plain, QoS: 1, Origin: store.OriginFlow,
 		Hops: min(j.m.Hops+1, store.MaxHops), Accepted: clock.Now().UnixMilli(),
 	}
-	if a := r.f.Failed; a != nil && !unread {
-		err := w.evaluate(j, func() error {
-			r.f.source.fill(&w.message, dead, j.id)
-			return w.make(j, flowfile.Letter, a)
-		})
-		if w.ctx.Err() != nil || err == nil && !sink.IsPermanent(w.insist(a, []*job{j})) {
-			return
-		}
+	if r.f.Failed != nil && toErrorAction {
+		w.tellErrorAction(j, dead)
 	}
 	stored := *dead
 	stored.Payload = letterVersion.Add(plain)
-	w.settle(j, &stored)
+	for !j.done && w.ctx.Err() == nil {
+		if err = errLettersFull; !r.f.dead.full() {
+			err = w.commit([]*job{j}, []*store.Message{&stored})
+		}
+		if sink.IsPermanent(err) {
+			w.fail(err)
+		} else if err != nil {
+			w.failing("waits", err)
+			sleep(w.ctx, openRetry)
+		}
+	}
+}
+
+// tellErrorAction tries until the error action has a letter, or refuses it.
+func (w *worker) tellErrorAction(about *job, letter *store.Message) {
+	a, j := w.r.f.Failed, &job{delivery: about.delivery, id: about.id, size: about.size}
+	if w.evaluate(j, func() error {
+		w.r.f.source.fill(&w.message, letter, j.id)
+		return w.make(j, flowfile.Letter, a)
+	}) != nil {
+		return
+	}
+	for w.ctx.Err() == nil {
+		if w.try(a, []*job{j}); j.done || w.refuses(j, j.err) {
+			break
+		}
+		if w.tooOld(j) {
+			break
+		}
+		if sink.IsDoubtful(j.err) {
+			j.doubts++
+		}
+		w.retryLater(j.err)
+		sleep(w.ctx, min(sink.RetryAfter(j.err), maxPause))
+	}
+	about.done = j.done
 }
 
 // again makes of a letter that an operator sends again the message that it is about.

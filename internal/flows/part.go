@@ -5,9 +5,9 @@
 // before a message is stored. So a message that the broker has acknowledged reaches the target at
 // least once, also if the process is killed, or the target is away for days.
 //
-// An action has a goroutine that reads its mailbox (runner.go), and workers that send (worker.go).
-// In a cluster, each machine has all flows, and each action runs on one machine: see
-// broker.RunOnOne.
+// An action has a goroutine that reads its mailbox (runner.go), and workers (worker.go) that send
+// (send.go) and find out who is at fault for a refusal (blame.go). In a cluster, each machine has
+// all flows, and each action runs on one machine: see broker.RunOnOne.
 //
 // Flows come from flow_file, or operators make them (made.go), with connectors that are stored
 // encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
@@ -59,6 +59,9 @@ type Flows struct {
 	events  *events
 	seats   *seats
 	secrets *secrets
+
+	unsent    unsent
+	elsewhere fullElsewhere
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -188,13 +191,16 @@ func (s *Flows) Start() (err error) {
 			}
 		}
 	}
-	s.secrets.start()
+	if s.secrets.start(); s.clustered {
+		s.shareFull()
+	}
 	return s.forgetOld()
 }
 
 // Close implements part.Part.
 func (s *Flows) Close(context.Context) error {
 	s.secrets.end()
+	s.elsewhere.end()
 	s.events.end()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,6 +211,9 @@ func (s *Flows) Close(context.Context) error {
 		ending.Go(func() { f.end(f) })
 	}
 	ending.Wait()
+	for id := range now.runners {
+		s.closeMailbox(id)
+	}
 	now.file.Close()
 	return nil
 }

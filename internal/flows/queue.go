@@ -17,10 +17,11 @@ const openRetry = time.Second
 
 // host has a mailbox open on one machine of the cluster, and calls use there with its name. After
 // an error it calls failed, and begins again. If the broker is alone, messages wait in the mailbox
-// from the time that host returns. stop ends all that, and waits for it.
+// from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
+// open for the next host, until closeMailbox is called: see unsent.
 func (s *Flows) host(
 	o broker.MailboxOptions, failed func(error),
-	use func(ctx context.Context, c *broker.Consumer, name string) error,
+	use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
 	hasTried := sync.OnceFunc(func() { close(tried) })
@@ -30,23 +31,28 @@ func (s *Flows) host(
 		if err != nil {
 			return err
 		}
-		c, err := b.Consume(ctx, o)
+		r := s.unsent.take(o.ID)
+		defer func() { s.unsent.put(o.ID, r) }()
+		c, err := b.ConsumeAfter(ctx, r.c, o)
 		if err != nil {
 			return err
 		}
-		defer c.Close(false)
+		r.c = c
 		hasTried()
-		return use(ctx, c, name)
+		return use(ctx, &r, name)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		b.RunOnOne(ctx, o.ID, func(ctx context.Context) {
-			for ctx.Err() == nil {
-				if err := once(ctx); ctx.Err() == nil {
+		b.RunOnOne(ctx, o.ID, func(here context.Context) {
+			for here.Err() == nil {
+				if err := once(here); here.Err() == nil {
 					failed(err)
-					sleep(ctx, openRetry)
+					sleep(here, openRetry)
 				}
+			}
+			if ctx.Err() == nil { // another node goes on
+				s.closeMailbox(o.ID)
 			}
 		})
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ type runner struct {
 	a      *flowfile.Action
 	id     string // of the mailbox
 	status status
+	streak streak
 	stop   func()
 }
 
@@ -42,8 +44,11 @@ func (r *runner) start() {
 	r.stop = r.f.s.host(r.mailbox(), func(err error) { r.fail("does not run", err) }, r.run)
 }
 
-// run works until ctx ends or something fails.
-func (r *runner) run(ctx context.Context, c *broker.Consumer, name string) error {
+// run works until ctx ends or something fails. It begins with the jobs that are left, and leaves
+// those of its own that are only in memory.
+func (r *runner) run(ctx context.Context, left *remains, name string) error {
+	c := left.c
+	defer r.status.unstored.Store(0)
 	r.status.enter(Running)
 	r.status.consumer.Store(c)
 	defer r.status.enter(Elsewhere)
@@ -60,19 +65,27 @@ func (r *runner) run(ctx context.Context, c *broker.Consumer, name string) error
 	var workers sync.WaitGroup
 	for i := range r.a.Workers {
 		w := &worker{
-			r: r, c: c, room: in.room, oldest: &r.status.oldest[i], ctx: ctx, last: last,
-			fail: fail,
+			r: r, number: i, c: c, room: in.room, ctx: ctx, last: last, fail: fail,
 		}
 		w.jobs.Init()
 		in.workers = append(in.workers, w)
 		workers.Go(w.run)
 	}
-	in.read(ctx)
+	unread := in.read(ctx, left.jobs)
 	defer time.AfterFunc(grace, end).Stop()
 	for _, w := range in.workers {
 		w.jobs.Close()
 	}
 	workers.Wait()
+	left.jobs = nil
+	for _, w := range in.workers {
+		left.jobs = append(left.jobs, w.left()...)
+	}
+	left.jobs = slices.DeleteFunc(append(left.jobs, unread...),
+		func(j *job) bool { return j.done || j.delivery.Ordinal != 0 })
+	for _, j := range left.jobs {
+		*j = job{delivery: j.delivery, m: j.m, id: j.id, size: j.size}
+	}
 	return context.Cause(ctx)
 }
 
@@ -134,25 +147,31 @@ type reader struct {
 	unkept  uint64 // numbers the messages that are only in memory
 }
 
-func (in *reader) read(ctx context.Context) {
+// read gives out some jobs, and then those of the mailbox. When ctx ends, it returns the rest.
+func (in *reader) read(ctx context.Context, jobs []*job) []*job {
 	buffer := make([]store.Delivery, 0, readSize)
-	for ctx.Err() == nil {
-		all := in.c.Next(buffer)
-		if len(all) == 0 {
-			select {
-			case <-in.c.Ready():
-			case <-ctx.Done():
-			}
-			continue
+	for {
+		for _, j := range jobs {
+			in.r.status.count(j, 1)
 		}
-		for i := range all {
-			j := in.job(all[i])
+		for i, j := range jobs {
 			if in.room.Acquire(ctx, j.size) != nil {
-				return
+				return jobs[i:]
 			}
 			in.worker(ctx, j).jobs.Put(j)
 		}
-		clear(all)
+		clear(jobs)
+		jobs = jobs[:0]
+		for _, d := range in.c.Next(buffer) {
+			jobs = append(jobs, in.job(d))
+		}
+		if clear(buffer[:len(jobs)]); len(jobs) == 0 {
+			select {
+			case <-in.c.Ready():
+			case <-ctx.Done():
+				return nil
+			}
+		}
 	}
 }
 
@@ -195,6 +214,9 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 
 // sleep waits for d. It returns false if ctx ends before.
 func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

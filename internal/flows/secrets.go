@@ -22,6 +22,8 @@ type Cluster interface {
 	// ShareKeys calls TakeKeys on all other nodes. It returns an answer for each of them; nil if
 	// it has given none.
 	ShareKeys(ctx context.Context, keys []string) [][]string
+	// TellFull calls TakeFull on all other nodes.
+	TellFull(ctx context.Context, ids []string)
 	// PurgeLogs removes earlier versions of the Document from the disk of this node.
 	PurgeLogs(ctx context.Context) error
 }

@@ -29,7 +29,7 @@ type Status struct {
 	Name    string         `json:"name"`
 	InFile  bool           `json:"in_file" doc:"flow_file has it, so the API cannot change it"`
 	Topics  []string       `json:"topics"`
-	Problem string         `json:"problem,omitempty" doc:"why it does not run, or the right that its user lacks"`
+	Problem string         `json:"problem,omitempty" doc:"why it does not run, the right that its user lacks, or that its dead letters are full"`
 	Letters int            `json:"dead_letters"`
 	Actions []ActionStatus `json:"actions"`
 }
@@ -72,7 +72,10 @@ type status struct {
 	dropped  [broker.DropCauses]atomic.Int64
 	consumer atomic.Pointer[broker.Consumer]
 	// for each worker: when the broker has accepted its oldest message; 0: it has none
-	oldest []atomic.Int64
+	oldest   []atomic.Int64
+	failing  atomic.Uint64 // a bit for each worker whose last attempt has failed
+	unstored atomic.Int64  // messages that have left the mailbox, and are only in memory
+	resume   atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
 	state   State
@@ -87,6 +90,7 @@ func (s *status) enter(state State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state, s.since, s.cause = state, time.Now(), ""
+	s.failing.Store(0)
 }
 
 // say writes a line to the log, but about the same thing only once in a minute. status.mu is held.
@@ -102,7 +106,7 @@ func (r *runner) say(what, details string) {
 	r.f.s.o.Log.Warn("Flow " + r.f.name + ", action " + r.a.Name + ", " + what + details + ".")
 }
 
-// fail notes that an attempt has failed.
+// fail notes that the action cannot go on for now.
 func (r *runner) fail(what string, cause error) {
 	s := &r.status
 	s.mu.Lock()
@@ -114,16 +118,56 @@ func (r *runner) fail(what string, cause error) {
 	r.say(what, ": "+s.cause)
 }
 
-// works notes that the target has answered, and how long it has taken.
-func (r *runner) works(took time.Duration) {
-	s := &r.status
+// failing notes that an attempt of a worker has failed.
+func (w *worker) failing(what string, cause error) {
+	w.r.status.failing.Or(1 << w.number)
+	w.r.fail(what, cause)
+}
+
+// works notes that a worker fails no more. The action runs again when none does.
+func (w *worker) works() {
+	s, bit := &w.r.status, uint64(1)<<w.number
+	if s.failing.And(^bit)&bit == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == Failing && s.failing.Load() == 0 {
+		s.state, s.since, s.cause = Running, time.Now(), ""
+		w.r.say("works again", "")
+	}
+}
+
+// answered notes how long the target has taken.
+func (s *status) answered(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.latency = cmp.Or(s.latency, took)
 	s.latency += (took - s.latency) / 8
-	if s.state == Failing {
-		s.state, s.since, s.cause = Running, time.Now(), ""
-		r.say("works again", "")
+}
+
+// maxPause is the longest pause that a target can ask for.
+const maxPause = time.Hour
+
+// throttle makes all workers wait, because the target has asked for that.
+func (s *status) throttle(wait time.Duration) {
+	if wait > 0 {
+		s.resume.Store(new(time.Now().Add(min(wait, maxPause))))
+	}
+}
+
+// pause returns what is left of that time.
+func (s *status) pause() time.Duration {
+	if at := s.resume.Load(); at != nil {
+		return time.Until(*at)
+	}
+	return 0
+}
+
+// count counts a job that comes or goes, unless the mailbox does that.
+func (s *status) count(j *job, n int64) {
+	if j.delivery.Ordinal == 0 {
+		s.unstored.Add(n)
 	}
 }
 
@@ -143,7 +187,8 @@ func (r *runner) report() ActionStatus {
 	defer s.mu.Unlock()
 	a := ActionStatus{
 		Name: r.a.Name, Connector: r.a.Connector, State: s.state, Since: s.since, Cause: s.cause,
-		LastFailure: s.noted, Queue: waiting(&s.consumer), Latency: s.latency.Seconds(),
+		LastFailure: s.noted, Latency: s.latency.Seconds(),
+		Queue:   waiting(&s.consumer) + int(s.unstored.Load()),
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
 		Without: s.without.Load(), Retries: s.retries.Load(),
 		Failed: make(map[string]int64), Dropped: make(map[string]int64),
@@ -183,6 +228,9 @@ func (s *Flows) List() (all []Status) {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
 			if problem = f.checkRights(); problem == nil && !one.InFile {
 				problem = now.made.checkKeys(name)
+			}
+			if problem == nil && f.dead.full() {
+				problem = errLettersFull
 			}
 		}
 		if problem != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -15,10 +14,8 @@ import (
 	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/flow/value"
 	"github.com/uniomq/unio/internal/pipe"
 	"github.com/uniomq/unio/internal/sink"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -28,17 +25,28 @@ type job struct {
 	m        *store.Message // the message that the flow is about
 	id       string         // the same each time that the message is sent
 	size     int64
-	records  []sink.Record
-	written  int // about how many bytes the records have
+	records  []sink.Record // nil: they are not made yet
+	written  int           // about how many bytes the records have
+	taken    []bool        // which records the target has
+	err      error         // of the last attempt
+	done     bool          // the message is settled
+
+	doubts int    // attempts with a doubtful error
+	seen   uint64 // the successes of the action when the target refused the message
+	waited bool   // it has waited, because the target seemed to be at fault
 }
 
 // worker sends messages, in their order.
 type worker struct {
 	r      *runner
+	number int
 	c      *broker.Consumer
 	room   *semaphore.Weighted
-	jobs   pipe.Pipe[*job] // room limits them, so a worker that tries again holds no other
-	oldest *atomic.Int64   // see status
+	// room limits them, so a worker that retries holds no other. nil only wakes the worker.
+	jobs     pipe.Pipe[*job]
+	todo     []*job
+	refused  refused
+	failures int // attempts in a row
 
 	ctx  context.Context // after its end, no attempt begins
 	last context.Context // ends the last attempt
@@ -48,48 +56,106 @@ type worker struct {
 }
 
 func (w *worker) run() {
-	for all := w.jobs.Take(nil); len(all) > 0; all = w.jobs.Take(nil) {
-		for len(all) > 0 && w.ctx.Err() == nil {
-			if at := w.accepted(all[0]); !at.IsZero() {
-				w.oldest.Store(clock.Steady(at).UnixNano())
-			}
-			if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
-				w.r.fail("waits", err)
-				sleep(w.ctx, openRetry)
-				continue
-			}
-			n := w.handle(all)
-			clear(all[:n])
-			all = all[n:]
+	for w.take(); w.ctx.Err() == nil; w.take() {
+		if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
+			w.failing("waits", err)
+			sleep(w.ctx, openRetry)
+			continue
 		}
-		w.oldest.Store(0)
+		if w.refused.waiting {
+			w.probe()
+		} else if _, err := w.step(len(w.todo)); err != nil {
+			w.retryLater(err)
+		}
+		w.review()
 	}
+}
+
+// take waits until there is something to do.
+func (w *worker) take() {
+	if len(w.todo) == 0 {
+		if len(w.refused.jobs) == 0 {
+			w.r.status.oldest[w.number].Store(0)
+			w.works() // also if the message at which it failed was given up
+		} else {
+			defer time.AfterFunc(w.refused.due(), func() { w.jobs.Put(nil) }).Stop()
+		}
+		w.todo = w.arrived()
+	}
+	for _, all := range [][]*job{w.refused.jobs, w.todo} {
+		if len(all) > 0 {
+			if at := w.accepted(all[0]); !at.IsZero() {
+				w.r.status.oldest[w.number].Store(clock.Steady(at).UnixNano())
+			}
+			return
+		}
+	}
+}
+
+func (w *worker) arrived() []*job {
+	return slices.DeleteFunc(w.jobs.Take(nil), func(j *job) bool { return j == nil })
+}
+
+// left returns the jobs that a worker has not finished before its end.
+func (w *worker) left() []*job {
+	return slices.Concat(w.refused.jobs, w.todo, w.arrived())
 }
 
 // maxBatch is the number of bytes after which a batch takes no further message.
 const maxBatch = 1 << 20
 
-// handle makes the results of the first messages, as many as the target takes at once, and puts
-// them into the target. It returns the number of these messages.
-func (w *worker) handle(all []*job) (n int) {
-	var ready []*job
-	for records, size := 0, 0; n < len(all) && records < w.r.a.Most() && size < maxBatch; n++ {
-		j := all[n]
-		switch err := w.evaluate(j, func() error { return w.apply(j) }); {
-		case w.ctx.Err() != nil: // the message stays in the mailbox
-			return n
-		case err != nil:
-			w.giveUp(j, byStatement, err)
-		case len(j.records) == 0:
-			w.r.status.without.Add(1)
-			w.settle(j)
-		default:
-			ready, records = append(ready, j), records+len(j.records)
-			size += j.written
+// step makes one attempt with the next messages: as many as the target takes at once, and not more
+// than most. It returns their number, and an error if some of them must be sent again.
+func (w *worker) step(most int) (n int, _ error) {
+	var batch []*job
+	most = min(most, len(w.todo))
+	for records, size := 0, 0; n < most && records < w.r.a.Most() && size < maxBatch; n++ {
+		if j := w.todo[n]; w.prepare(j) {
+			batch, records, size = append(batch, j), records+len(j.records), size+j.written
 		}
 	}
-	w.send(ready)
-	return n
+	w.attempt(batch)
+	var again []*job
+	for _, j := range w.todo[:n] {
+		if !j.done && (w.ctx.Err() != nil || !w.judge(j)) {
+			again = append(again, j)
+		}
+	}
+	clear(w.todo[:n])
+	w.todo = w.todo[n-len(again):]
+	if copy(w.todo, again) == 0 {
+		return n, nil
+	}
+	return n, again[0].err
+}
+
+// prepare makes the records of a job. It returns false if there is nothing to send.
+func (w *worker) prepare(j *job) bool {
+	if j.records != nil {
+		return true
+	}
+	switch err := w.evaluate(j, func() error { return w.apply(j) }); {
+	case w.ctx.Err() != nil: // the message stays in the mailbox
+	case err != nil:
+		w.giveUp(j, byStatement, err)
+	case len(j.records) == 0:
+		w.r.status.without.Add(1)
+		w.settle(j)
+	default:
+		return true
+	}
+	return false
+}
+
+// retryLater notes that an attempt has failed, and waits for the next one.
+func (w *worker) retryLater(err error) {
+	if w.ctx.Err() != nil {
+		return
+	}
+	w.r.status.retries.Add(1)
+	w.failing("tries again", err)
+	sleep(w.ctx, backoff(w.failures))
+	w.failures++
 }
 
 // evaluate calls a function that makes the records of a job from w.message.
@@ -143,33 +209,15 @@ func (w *worker) make(j *job, s *flow.Statement, a *flowfile.Action) error {
 	})
 }
 
-// send puts the results of some messages into the target. If the target will never take one of
-// them, send finds out which one it is.
-func (w *worker) send(all []*job) {
-	if len(all) == 0 || w.ctx.Err() != nil {
-		return
-	}
-	err := w.insist(w.r.a, all)
-	switch {
-	case err == nil:
-		w.r.status.sent.Add(int64(len(all)))
-		w.traced("sent", nil, all...)
-	case !sink.IsPermanent(err): // the action ends, and others will send the messages
-	case errors.Is(err, errTooOld):
-		for ; len(all) > 0 && w.tooOld(all[0]); all = all[1:] {
-			w.giveUp(all[0], byAge, err)
-		}
-		w.send(all)
-	case len(all) == 1:
-		w.giveUp(all[0], byTarget, err)
-	default:
-		half := len(all) / 2
-		w.send(all[:half])
-		w.send(all[half:])
-	}
-}
-
 var errTooOld = errors.New("max_age has passed")
+
+// expire gives up a message that has failed, if it has waited for longer than max_age.
+func (w *worker) expire(j *job) bool {
+	if w.tooOld(j) {
+		w.giveUp(j, byAge, fmt.Errorf("%w: %w", errTooOld, j.err))
+	}
+	return j.done
+}
 
 // tooOld reports whether a job has waited for longer than max_age.
 func (w *worker) tooOld(j *job) bool {
@@ -179,99 +227,4 @@ func (w *worker) tooOld(j *job) bool {
 // accepted returns the instant at which the broker has accepted the message of a job, or zero.
 func (w *worker) accepted(j *job) time.Time {
 	return w.r.f.s.o.Broker.AcceptedAt(j.delivery.Message)
-}
-
-// insist tries until the target has the results, or refuses them for ever.
-func (w *worker) insist(a *flowfile.Action, all []*job) error {
-	for failures := 0; ; failures++ {
-		began := time.Now()
-		err := w.try(a, all)
-		if err == nil || sink.IsPermanent(err) {
-			w.r.works(time.Since(began))
-			return err
-		}
-		if w.ctx.Err() != nil {
-			return err
-		}
-		w.r.status.retries.Add(1)
-		w.r.fail("tries again", err)
-		w.traced("retried", err, all[0])
-		if w.tooOld(all[0]) {
-			return sink.Permanent(fmt.Errorf("%w: %w", errTooOld, err))
-		}
-		if !sleep(w.ctx, backoff(failures)) {
-			return err
-		}
-	}
-}
-
-// try puts the results of some messages into the target once, and settles the messages.
-func (w *worker) try(a *flowfile.Action, all []*job) error {
-	var records []sink.Record
-	for _, j := range all {
-		records = append(records, j.records...)
-	}
-	if _, ok := a.Action.(*publisher); ok {
-		messages := make([]*store.Message, len(records))
-		for i, r := range records {
-			messages[i] = r.(*store.Message)
-		}
-		return w.commit(all, messages)
-	}
-	for some := range slices.Chunk(records, a.Most()) {
-		ctx, cancel := context.WithTimeout(w.last, a.Timeout)
-		err := sendTo(ctx, a, some)
-		cancel()
-		if errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("the target has not answered in time (timeout is %v)", a.Timeout)
-		} else if err != nil {
-			return err
-		}
-	}
-	return w.commit(all, nil)
-}
-
-// sendTo sends records. Those at which the action panics are refused, or they would do so for ever.
-func sendTo(ctx context.Context, a sink.Action, records []sink.Record) (err error) {
-	var fault error
-	defer func() {
-		if fault != nil {
-			err = sink.Permanent(fault)
-		}
-	}()
-	defer value.Contain(&fault)
-	return a.Send(ctx, records)
-}
-
-// settle finishes a message, and publishes others with that.
-func (w *worker) settle(j *job, messages ...*store.Message) {
-	if err := w.commit([]*job{j}, messages); err != nil && w.ctx.Err() == nil {
-		w.fail(err)
-	}
-}
-
-// commit settles some messages, and publishes others in the same unit.
-func (w *worker) commit(all []*job, publish []*store.Message) error {
-	u := broker.Unit{Settle: make([]store.Delivery, len(all)), Publish: publish}
-	var size int64
-	for i, j := range all {
-		u.Settle[i] = j.delivery
-		size += j.size
-	}
-	err := w.c.Commit(u, func(err error) {
-		w.room.Release(size)
-		if err != nil {
-			w.fail(err)
-		}
-	})
-	switch {
-	case errors.Is(err, broker.ErrMailboxClosed):
-		w.fail(err)
-		return err
-	case errors.Is(err, mqtt.QuotaExceeded):
-		return err // a mailbox is full, perhaps for a moment
-	case err != nil:
-		return sink.Permanent(err)
-	}
-	return nil
 }

@@ -68,7 +68,7 @@ func flowMetrics() []Metric {
 		},
 		{
 			Name: "unio_flow_problem", Kind: Gauge, Labels: []string{"flow"},
-			Help: "1 if the flow does not run, or its user lacks a right; else 0.",
+			Help: "1 if the flow does not run, lacks a right, or has no room for dead letters.",
 			list: func(s *sample, add adder) {
 				for _, f := range s.flows {
 					add(float64(min(len(f.Problem), 1)), f.Name)

@@ -1860,7 +1860,7 @@ export interface components {
             /** @description flow_file has it, so the API cannot change it */
             in_file: boolean;
             name: string;
-            /** @description why it does not run, or the right that its user lacks */
+            /** @description why it does not run, the right that its user lacks, or that its dead letters are full */
             problem?: string;
             topics: string[];
         };

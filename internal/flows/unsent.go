@@ -1,0 +1,55 @@
+package flows
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+)
+
+// unsent keeps the messages at QoS 0 of an action while its flow is replaced. They are only in
+// memory, so its mailbox stays open until the next run of the action takes it over.
+type unsent struct {
+	mu  sync.Mutex
+	all map[string]remains // by the ids of the mailboxes
+}
+
+// remains are what a run of an action leaves.
+type remains struct {
+	c    *broker.Consumer
+	jobs []*job // they have left c already
+}
+
+func (u *unsent) put(id string, r remains) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.all == nil {
+		u.all = make(map[string]remains)
+	}
+	u.all[id] = r
+}
+
+func (u *unsent) take(id string) remains {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	r := u.all[id]
+	delete(u.all, id)
+	return r
+}
+
+// closeMailbox closes the mailbox of an action that does not run again here.
+func (s *Flows) closeMailbox(id string) {
+	r := s.unsent.take(id)
+	if r.c == nil {
+		return
+	}
+	read := make([]store.Delivery, len(r.jobs))
+	for i, j := range r.jobs {
+		read[i] = j.delivery
+	}
+	if n := r.c.Abandon(read); n > 0 {
+		s.o.Log.Warn(fmt.Sprintf("The action %s ends, and drops %d messages that waited only in "+
+			"memory. store_qos0 would keep them.", id[len(mailboxIDs):], n))
+	}
+}
