@@ -7,10 +7,7 @@ func Equal(x, y Value) bool { return (*Budget)(nil).Equal(x, y) }
 // Equal is [Equal], counted.
 func (b *Budget) Equal(x, y Value) bool {
 	if x.IsNumber() && y.IsNumber() {
-		if x.kind == Int && y.kind == Int {
-			return x.bits == y.bits
-		}
-		return x.Float() == y.Float()
+		return b.Compare(x, y) == 0
 	}
 	if x.kind != y.kind {
 		return false

@@ -26,7 +26,7 @@ const (
 	Null                  // null of JSON
 	Bool
 	Int   // a number without a fraction, as an int64
-	Float // any other number, as a float64
+	Float // any other number, as a float64; see also [Value.IsBig]
 	Text  // any bytes; those of JSON are UTF-8
 	Array
 	Object

@@ -241,7 +241,7 @@ func (a *action) parameter(v value.Value) (any, error) {
 			return v.Int(), nil
 		}
 	case value.Float:
-		if !a.postgres {
+		if !a.postgres && !v.IsBig() { // only a text keeps all digits
 			return v.Float(), nil
 		}
 	default: // arrays and objects are JSON
