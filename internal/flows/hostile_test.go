@@ -64,7 +64,7 @@ func newBench(t *testing.T) *bench {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // a part of it fails the test
 		b.got <- request{r, string(body)}
-		_, _ = io.WriteString(w, `{"Records":[{}],"Successful":[{}]}`)
+		_, _ = io.WriteString(w, `{"Records":[{}],"Successful":[{"Id":"0"}]}`)
 	}))
 	t.Cleanup(web.Close)
 	b.url = web.URL

@@ -116,6 +116,7 @@ func TestKafkaGetsMessages(t *testing.T) {
 	}
 	defer k.Close()
 	s := put(t, `type = "kafka"
+max_record_bytes = 1000000
 servers = ["`+k.ListenAddrs()[0]+`"]`, `
 topic = "plant"
 key = "${text}"

@@ -3,6 +3,8 @@ package sink
 import (
 	"errors"
 	"time"
+
+	"github.com/uniomq/unio/internal/flow"
 )
 
 // An error of Send says who can mend it:
@@ -77,4 +79,23 @@ func Throttled(err error, wait time.Duration) error { return throttled{err, wait
 func RetryAfter(err error) time.Duration {
 	e, _ := errors.AsType[throttled](err)
 	return e.wait
+}
+
+// Missing marks the error about a destination that does not exist, or that the user may not write
+// to. If its name comes from the message, the message is at fault.
+func Missing(name *flow.Template, err error) error {
+	if Varies(name) {
+		return Permanent(err)
+	}
+	return err
+}
+
+// Varies reports whether a template has a placeholder. It may be nil.
+func Varies(t *flow.Template) bool { return t != nil && len(t.Texts()) > 1 }
+
+// Fill gives an error to all results from a position on.
+func (r Results) Fill(from int, err error) {
+	for i := from; i < len(r); i++ {
+		r[i] = err
+	}
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -32,6 +34,8 @@ type connector struct {
 	mu   sync.Mutex
 	conn *amqp.Connection // nil: not connected
 	free []*channel       // that no goroutine uses
+	// The size of the largest message that the server has taken over conn.
+	largest atomic.Int64
 }
 
 // channel is a channel with confirmations. The broker returns what no queue takes.
@@ -83,6 +87,7 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 	defer c.mu.Unlock()
 	if c.conn == nil || c.conn.IsClosed() {
 		c.free = nil
+		c.largest.Store(0)
 		c.config.Dial = func(network, address string) (net.Conn, error) {
 			conn, err := c.dialer(ctx, network, address)
 			if err == nil { // the library removes it after the handshake
@@ -128,8 +133,11 @@ func (ch *channel) cause(ctx context.Context, err error) error {
 		return err
 	}
 	err = fmt.Errorf("the server answers: %s", why.Reason)
-	if why.Code == amqp.PreconditionFailed || why.Code == amqp.ContentTooLarge {
+	switch why.Code {
+	case amqp.PreconditionFailed, amqp.ContentTooLarge:
 		return sink.Permanent(err) // about a message, mostly about its size
+	case amqp.AccessRefused:
+		return sink.Doubtful(err) // perhaps only for one routing key
 	}
 	return err
 }
@@ -157,6 +165,7 @@ type action struct {
 	exchange  string
 	key, body *flow.Template // body nil: the result as JSON
 	kind      string
+	mandatory bool
 }
 
 // Action implements sink.Connector.
@@ -166,12 +175,13 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		RoutingKey  string `toml:"routing_key"`
 		Body        string `toml:"body"`
 		ContentType string `toml:"content_type"`
-	}{ContentType: "application/json"}
+		Mandatory   bool   `toml:"mandatory"`
+	}{ContentType: "application/json", Mandatory: true}
 	if !t.Decode(&o) {
 		return nil
 	}
 	a := &action{
-		connector: c, exchange: o.Exchange, kind: o.ContentType,
+		connector: c, exchange: o.Exchange, kind: o.ContentType, mandatory: o.Mandatory,
 		key: t.Template("routing_key", o.RoutingKey),
 	}
 	if o.Exchange == "" && o.RoutingKey == "" {
@@ -213,48 +223,86 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	return r, err
 }
 
-// Send implements sink.Action.
+// Send implements sink.Action. The server ends the channel at a message that is too large, and does
+// not confirm those before it. So one that is larger than all earlier ones is sent alone.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	results := make(sink.Results, len(all))
+	large := func(r sink.Record) bool { return int64(len(r.(*record).Body)) > a.largest.Load() }
+	for from, to := 0, 0; from < len(all); from = to {
+		to = len(all)
+		if i := slices.IndexFunc(all[from:], large); i >= 0 {
+			to = from + max(i, 1)
+		}
+		n, err := a.send(ctx, all[from:to], results[from:to])
+		switch {
+		case err == nil:
+		case to-from == 1 && sink.IsPermanent(err):
+			results[from] = err
+		case from+n == 0:
+			return err
+		default: // the next attempt begins here, and finds out which record is at fault
+			results.Fill(from+n, errors.New(err.Error()))
+			return results
+		}
+	}
+	return results.Err()
+}
+
+// send returns how many records have a result, and the error that has ended the channel.
+func (a *action) send(ctx context.Context, all []sink.Record, to sink.Results) (int, error) {
 	ch, err := a.take(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	// a server without room reads nothing, and the library would wait for ever
 	defer context.AfterFunc(ctx, func() { _ = ch.conn.CloseDeadline(time.Now()) })()
-	err = a.publish(ctx, ch, all)
-	if err != nil {
-		return errors.Join(ch.cause(ctx, err), ignoreClosed(ch.Close())) // answers may still come
+	n, err := a.publish(ctx, ch, all, to)
+	for len(ch.returned) > 0 { // a return comes before its confirmation
+		r := <-ch.returned
+		same := func(sent sink.Record) bool { return sent.(*record).MessageId == r.MessageId }
+		if i := slices.IndexFunc(all, same); i >= 0 {
+			to[i] = sink.Missing(a.key, fmt.Errorf("no queue takes the message: exchange %q, "+
+				"routing key %q: %s", r.Exchange, r.RoutingKey, r.ReplyText))
+		}
+	}
+	if err != nil { // answers may still come
+		return n, errors.Join(ch.cause(ctx, err), ignoreClosed(ch.Close()))
 	}
 	a.release(ch)
-	return nil
+	return n, nil
 }
 
-func (a *action) publish(ctx context.Context, ch *channel, all []sink.Record) error {
-	answers := make([]*amqp.DeferredConfirmation, len(all))
-	for i, r := range all {
-		r, err := r.(*record), error(nil)
-		answers[i], err = ch.PublishWithDeferredConfirmWithContext(ctx, a.exchange, r.key, true,
+var errRefused = errors.New("the server has refused the message; its queue may be full")
+
+func (a *action) publish(
+	ctx context.Context, ch *channel, all []sink.Record, to sink.Results,
+) (n int, failed error) {
+	var answers []*amqp.DeferredConfirmation
+	for _, r := range all {
+		r := r.(*record)
+		answer, err := ch.PublishWithDeferredConfirmWithContext(ctx, a.exchange, r.key, a.mandatory,
 			false, r.Publishing)
-		if err != nil {
-			return err
+		if failed = err; err != nil {
+			break
+		}
+		answers = append(answers, answer)
+	}
+	for i, answer := range answers {
+		switch taken, err := answer.WaitContext(ctx); {
+		case err != nil:
+			return i, err
+		case taken:
+			size := int64(len(all[i].(*record).Body))
+			a.largest.Store(max(a.largest.Load(), size))
+		case ch.IsClosed():
+			return i, errors.New("the connection has ended")
+		case sink.Varies(a.key):
+			to[i] = sink.Doubtful(errRefused)
+		default:
+			to[i] = errRefused
 		}
 	}
-	for _, answer := range answers {
-		taken, err := answer.WaitContext(ctx)
-		if err != nil {
-			return err
-		}
-		if !taken {
-			return errors.New("the server has refused a message, or the connection has ended")
-		}
-	}
-	select {
-	case r := <-ch.returned: // it comes before the confirmation
-		return fmt.Errorf("no queue takes the message: exchange %q, routing key %q: %s", r.Exchange,
-			r.RoutingKey, r.ReplyText)
-	default:
-		return nil
-	}
+	return len(answers), failed
 }
 
 func ignoreClosed(err error) error {

@@ -1,5 +1,6 @@
 // Package aws puts results into services of AWS: Kinesis, DynamoDB, SQS, and S3 with its relatives.
-// Each needs one request, so the package takes only the signatures from the SDK.
+// Each needs one request, so the package takes only the signatures and the credentials
+// from the SDK.
 package aws
 
 import (
@@ -24,7 +25,7 @@ import (
 type connector struct {
 	sink.Client
 	service, region, url string
-	credentials          aws.Credentials
+	credentials          aws.CredentialsProvider
 	signer               *v4.Signer
 }
 
@@ -34,7 +35,7 @@ func Kind(service string) sink.Kind {
 		var o struct {
 			Region string `toml:"region"`
 			URL    string `toml:"url"`
-			Key    string `toml:"access_key_id"`
+			identity
 			sink.TLS
 		}
 		if !t.Decode(&o) {
@@ -44,14 +45,11 @@ func Kind(service string) sink.Kind {
 			Client: sink.NewClient(t, &o.TLS), service: service, region: o.Region,
 			url: cmp.Or(strings.TrimSuffix(o.URL, "/"),
 				"https://"+service+"."+o.Region+".amazonaws.com"),
-			credentials: aws.Credentials{
-				AccessKeyID: o.Key, SecretAccessKey: t.Secret("secret_access_key"),
-				SessionToken: t.Secret("session_token"),
-			},
-			signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
+			credentials: o.provider(t, o.Region),
+			signer:      v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
 		}
-		if o.Region == "" || !c.credentials.HasKeys() {
-			t.Wrong("region", "expected region, access_key_id and the secret secret_access_key")
+		if o.Region == "" {
+			t.Wrong("region", "expected a region such as 'eu-west-1'")
 		}
 		if u, err := url.Parse(c.url); err != nil || u.Scheme != "http" && u.Scheme != "https" {
 			t.Wrong("url", "expected https://HOST[:PORT] or http://HOST[:PORT]")
@@ -79,7 +77,12 @@ func (c *connector) Action(t sink.Table) sink.Action {
 // table and too many requests have 400, too.
 var aboutData = regexp.MustCompile(`ValidationException|SerializationException|` +
 	`InvalidArgumentException|InvalidMessageContents|InvalidParameterValue|BatchRequestTooLong|` +
-	`EntityTooLarge|KeyTooLong|InvalidURI`)
+	`EntityTooLarge|KeyTooLong|InvalidURI|Invalid(Object|Resource)Name|ObjectExistsAsDirectory|` +
+	`ParentIsObject`)
+
+// aboutService finds those that are not.
+var aboutService = regexp.MustCompile(`Throttl|Throughput|LimitExceeded|SlowDown|NotFound|` +
+	`NonExistent|DoesNotExist|NoSuchBucket|Token|Signature|AccessKey|Unrecognized|Skew|KMS|Timeout`)
 
 // do signs a request, sends it, and returns the answer.
 func (c *connector) do(
@@ -92,7 +95,11 @@ func (c *connector) do(
 	sum := fmt.Sprintf("%x", sha256.Sum256(body))
 	req.Header = header
 	req.Header.Set("X-Amz-Content-Sha256", sum)
-	err = c.signer.SignHTTP(ctx, c.credentials, req, sum, c.service, c.region, time.Now())
+	key, err := c.credentials.Retrieve(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("no credentials for AWS: %w", err)
+	}
+	err = c.signer.SignHTTP(ctx, key, req, sum, c.service, c.region, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +107,18 @@ func (c *connector) do(
 	if err != nil {
 		return nil, err
 	}
+	if key.SessionToken != "" { // an error about the signature quotes it
+		answer = bytes.ReplaceAll(answer, []byte(key.SessionToken), []byte("***"))
+	}
 	err = sink.StatusError(status, answer)
-	if status == http.StatusRequestEntityTooLarge ||
-		status == http.StatusBadRequest && aboutData.Match(answer) {
+	switch cache, _ := c.credentials.(*aws.CredentialsCache); {
+	case status < 400, status >= 500, status == http.StatusTooManyRequests:
+	case status == http.StatusRequestEntityTooLarge, aboutData.Match(answer):
 		err = sink.Permanent(err)
+	case cache != nil && bytes.Contains(answer, []byte("ExpiredToken")):
+		cache.Invalidate()
+	case !aboutService.Match(answer): // a policy may deny one key only
+		err = sink.Doubtful(err)
 	}
 	return answer, err
 }

@@ -3,6 +3,7 @@ package aws
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -72,7 +73,6 @@ func (k *kinesis) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	return object{"PartitionKey": r.key, "Data": r.body}, err
 }
 
-// Send implements sink.Action. It repeats what the stream has not taken, as long as it takes some.
 func (k *kinesis) Send(ctx context.Context, all []sink.Record) error {
 	var out struct{ Records []struct{ ErrorCode string } }
 	err := k.call(ctx, "1.1", "Kinesis_20131202.PutRecords",
@@ -80,16 +80,13 @@ func (k *kinesis) Send(ctx context.Context, all []sink.Record) error {
 	if err != nil || len(out.Records) != len(all) {
 		return cmp.Or(err, errIncomplete)
 	}
-	var rest []sink.Record
+	results := make(sink.Results, len(all))
 	for i, r := range out.Records {
-		if r.ErrorCode != "" {
-			rest, err = append(rest, all[i]), errors.New("the stream answers "+r.ErrorCode)
+		if r.ErrorCode != "" { // a throttle, or a fault of the service
+			results[i] = errors.New("the stream answers " + r.ErrorCode)
 		}
 	}
-	if len(rest) == 0 || len(rest) == len(all) {
-		return err
-	}
-	return k.Send(ctx, rest)
+	return results.Err()
 }
 
 var errIncomplete = errors.New("the service has not taken all results")
@@ -137,19 +134,30 @@ func attribute(v value.Value) object {
 	}
 }
 
-// Send implements sink.Action. It repeats what the table has not taken, as long as it takes some.
 func (d *dynamoDB) Send(ctx context.Context, all []sink.Record) error {
 	var out struct{ UnprocessedItems map[string][]sink.Record }
 	err := d.call(ctx, "1.0", "DynamoDB_20120810.BatchWriteItem",
 		object{"RequestItems": object{d.name: all}}, &out)
+	if err != nil {
+		return err
+	}
+	results := make(sink.Results, len(all))
 	for _, rest := range out.UnprocessedItems { // of the one table
-		if len(rest) >= len(all) {
-			return errIncomplete
-		} else if len(rest) > 0 {
-			return d.Send(ctx, rest)
+		for _, item := range rest {
+			i := slices.IndexFunc(all, func(r sink.Record) bool { return sameJSON(r, item) })
+			if i < 0 {
+				return errIncomplete // an item that is put twice is there once
+			}
+			results[i] = errIncomplete
 		}
 	}
-	return err
+	return results.Err()
+}
+
+func sameJSON(a, b any) bool {
+	x, err := json.Marshal(a)
+	y, also := json.Marshal(b)
+	return err == nil && also == nil && string(x) == string(y)
 }
 
 type sqs struct{ destination }
@@ -173,24 +181,31 @@ func (q *sqs) Send(ctx context.Context, all []sink.Record) error {
 			entries[i]["MessageGroupId"], entries[i]["MessageDeduplicationId"] = r.key, r.id
 		}
 	}
-	var out struct {
-		Successful []struct{}
-		Failed     []struct {
-			Code, Message string
-			SenderFault   bool
-		}
+	type entry struct {
+		ID            int `json:"Id,string"`
+		Code, Message string
+		SenderFault   bool
 	}
+	var out struct{ Successful, Failed []entry }
 	err := q.call(ctx, "1.0", "AmazonSQS.SendMessageBatch",
 		object{"QueueUrl": q.name, "Entries": entries}, &out)
-	for _, f := range out.Failed {
-		if err = fmt.Errorf("the queue answers %s: %s", f.Code, f.Message); f.SenderFault {
-			return sink.Permanent(err)
+	if err != nil {
+		return err
+	}
+	results := make(sink.Results, len(all))
+	results.Fill(0, errIncomplete)
+	for i, e := range slices.Concat(out.Successful, out.Failed) {
+		switch err := fmt.Errorf("the queue answers %s: %s", e.Code, e.Message); {
+		case e.ID < 0 || e.ID >= len(all):
+		case i < len(out.Successful):
+			results[e.ID] = nil
+		case e.SenderFault && !aboutService.MatchString(e.Code):
+			results[e.ID] = sink.Permanent(err)
+		default:
+			results[e.ID] = err
 		}
 	}
-	if len(out.Successful) != len(all) {
-		return cmp.Or(err, errIncomplete)
-	}
-	return err
+	return results.Err()
 }
 
 type s3 struct{ destination }

@@ -10,12 +10,11 @@ import (
 	"regexp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/sink"
@@ -27,17 +26,35 @@ type options struct {
 	SASL      string   `toml:"sasl"`
 	Username  string   `toml:"username"`
 	Encrypted bool     `toml:"tls"`
+	Codec     string   `toml:"compression"`
+	MaxBytes  int32    `toml:"max_record_bytes"`
 	sink.TLS
+}
+
+// The limits of max_record_bytes. The default is that of Kafka's message.max.bytes.
+const (
+	leastBytes = 1 << 10
+	usualBytes = 1<<20 + 12
+	mostBytes  = 64 << 20
+)
+
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 type connector struct {
 	client  *kgo.Client
-	reached atomic.Bool // the last attempt has succeeded
+	reached atomic.Bool // the server has answered the last attempt
+	// The client puts the records of all workers into its batches. Who takes all turns is alone.
+	turns *semaphore.Weighted
 }
+
+const allTurns = 1 << 20
 
 // New makes a connector to Kafka.
 func New(t sink.Table) sink.Connector {
-	var o options
+	o := options{Codec: "snappy", MaxBytes: usualBytes}
 	if !t.Decode(&o) {
 		return nil
 	}
@@ -45,7 +62,18 @@ func New(t sink.Table) sink.Connector {
 		t.Wrong("servers", `expected some servers of the cluster, such as ["kafka1:9092"]`)
 		return nil
 	}
+	codec, known := codecs[o.Codec]
+	if !known {
+		t.Wrong("compression", "expected none, gzip, snappy, lz4 or zstd, not %q", o.Codec)
+		return nil
+	}
+	if o.MaxBytes < leastBytes || o.MaxBytes > mostBytes {
+		t.Wrong("max_record_bytes", "expected a number from %d to %d", leastBytes, mostBytes)
+		return nil
+	}
 	opts := []kgo.Opt{
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(o.MaxBytes),
+		kgo.MetadataMinAge(100 * time.Millisecond), // so a missing topic is known soon
 		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"), kgo.AllowAutoTopicCreation(),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
 	}
@@ -62,27 +90,7 @@ func New(t sink.Table) sink.Connector {
 		t.Wrong("servers", "%v", err)
 		return nil
 	}
-	return &connector{client: client}
-}
-
-// mechanism returns how the client logs in, or nil if it does not.
-func (o *options) mechanism(t sink.Table) sasl.Mechanism {
-	password := t.Secret("password")
-	switch o.SASL {
-	case "":
-		if o.Username != "" {
-			t.Wrong("sasl", "expected plain, scram-sha-256 or scram-sha-512 for the user")
-		}
-	case "plain":
-		return plain.Auth{User: o.Username, Pass: password}.AsMechanism()
-	case "scram-sha-256":
-		return scram.Auth{User: o.Username, Pass: password}.AsSha256Mechanism()
-	case "scram-sha-512":
-		return scram.Auth{User: o.Username, Pass: password}.AsSha512Mechanism()
-	default:
-		t.Wrong("sasl", "expected plain, scram-sha-256 or scram-sha-512, not %q", o.SASL)
-	}
-	return nil
+	return &connector{client: client, turns: semaphore.NewWeighted(allTurns)}
 }
 
 // Close implements sink.Connector.
@@ -91,6 +99,7 @@ func (c *connector) Close() { c.client.Close() }
 type action struct {
 	*connector
 	topic, key, value *flow.Template // value nil: the result as JSON
+	byClient          bool           // the key is the client id
 	headers           map[string]*flow.Template
 	names             []string // of the headers, in their order
 }
@@ -99,7 +108,7 @@ type action struct {
 func (c *connector) Action(t sink.Table) sink.Action {
 	o := struct {
 		Topic   string            `toml:"topic"`
-		Key     string            `toml:"key"`
+		Key     *string           `toml:"key"`
 		Value   string            `toml:"value"`
 		Headers map[string]string `toml:"headers"`
 	}{}
@@ -116,8 +125,8 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		names:     slices.Sorted(maps.Keys(o.Headers)),
 		headers:   make(map[string]*flow.Template),
 	}
-	if o.Key != "" {
-		a.key = t.Template("key", o.Key)
+	if a.byClient = o.Key == nil; o.Key != nil && *o.Key != "" {
+		a.key = t.Template("key", *o.Key)
 	}
 	if o.Value != "" {
 		a.value = t.Template("value", o.Value)
@@ -139,6 +148,9 @@ var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
 // Make implements sink.Action.
 func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: idHeader, Value: []byte(m.ID)}}}
+	if a.byClient { // one key has one partition, and only that has an order
+		r.Key = []byte(cmp.Or(m.ClientID, m.Topic))
+	}
 	name, err := a.topic.Append(nil, o)
 	if err == nil && a.key != nil {
 		r.Key, err = a.key.Append(nil, o)
@@ -169,39 +181,84 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 			return err
 		}
 	}
-	err := a.produce(ctx, all)
-	a.reached.Store(err == nil)
-	return classify(err)
+	results := a.produce(ctx, 1, all)
+	a.isolate(ctx, all, results)
+	for i, err := range results {
+		results[i] = a.classify(err)
+	}
+	a.reached.Store(slices.ContainsFunc(results,
+		func(err error) bool { return err == nil || sink.IsPermanent(err) }))
+	return results.Err()
 }
 
 // produce returns when ctx ends, although the client holds on to what it has sent once.
-func (a *action) produce(ctx context.Context, all []sink.Record) error {
-	answers := make(chan error, len(all))
-	answer := func(_ *kgo.Record, err error) { answers <- err }
-	for _, r := range all {
-		record := *r.(*kgo.Record) // the client writes into it, and may do so after ctx has ended
-		a.client.Produce(ctx, &record, answer)
+func (a *action) produce(ctx context.Context, turns int64, all []sink.Record) sink.Results {
+	results := make(sink.Results, len(all))
+	results.Fill(0, context.DeadlineExceeded)
+	if a.turns.Acquire(ctx, turns) != nil {
+		return results
 	}
-	var first error
+	defer a.turns.Release(turns)
+	type answer struct {
+		i   int
+		err error
+	}
+	answers := make(chan answer, len(all))
+	for i, r := range all {
+		record := *r.(*kgo.Record) // the client writes into it, and may do so after ctx has ended
+		a.client.Produce(ctx, &record, func(_ *kgo.Record, err error) { answers <- answer{i, err} })
+	}
 	for range all {
 		select {
-		case err := <-answers:
-			first = cmp.Or(first, err)
+		case got := <-answers:
+			results[got.i] = got.err
 		case <-ctx.Done():
-			return ctx.Err()
+			return results
 		}
 	}
-	return first
+	return results
 }
 
-func classify(err error) error {
-	for _, bad := range []error{
-		kerr.MessageTooLarge, kerr.InvalidRecord, kerr.CorruptMessage, kerr.InvalidTopicException,
-		kerr.RecordListTooLarge,
-	} {
-		if errors.Is(err, bad) {
-			return sink.Permanent(fmt.Errorf("the server answers: %w", err))
+// isolate finds the records that are at fault. The client fails all that wait for a partition with
+// the error of one, so the refused ones are sent again in halves, while no other worker sends.
+func (a *action) isolate(ctx context.Context, all []sink.Record, results sink.Results) {
+	var refused []int
+	for i, err := range results {
+		if aboutRecord(err) {
+			refused = append(refused, i)
 		}
+	}
+	for part := range slices.Chunk(refused, max((len(refused)+1)/2, 1)) {
+		some := make([]sink.Record, len(part))
+		for k, i := range part {
+			some[k] = all[i]
+		}
+		again := a.produce(ctx, allTurns, some)
+		if len(some) > 1 {
+			a.isolate(ctx, some, again)
+		}
+		for k, i := range part {
+			results[i] = again[k]
+		}
+	}
+}
+
+func isOneOf(err error, all ...error) bool {
+	return slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) })
+}
+
+func aboutRecord(err error) bool {
+	return isOneOf(err, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.CorruptMessage,
+		kerr.RecordListTooLarge, kerr.InvalidTimestamp)
+}
+
+func (a *action) classify(err error) error {
+	switch {
+	case aboutRecord(err):
+		return sink.Permanent(err)
+	case isOneOf(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed,
+		kerr.InvalidTopicException):
+		return sink.Missing(a.topic, err)
 	}
 	return err
 }

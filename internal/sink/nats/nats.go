@@ -3,13 +3,13 @@ package nats
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -35,8 +35,17 @@ type connector struct {
 	options []nats.Option
 
 	mu     sync.Mutex
-	conn   *nats.Conn // nil: not connected yet
+	free   []*link // that no goroutine uses
+	closed bool
+}
+
+// link is a connection. Each Send has one of its own, because an error of the server does not name
+// its message.
+type link struct {
+	*nats.Conn
 	stream jetstream.JetStream
+	denied []string // the errors about permissions; complete when ended is closed
+	ended  chan struct{}
 }
 
 // New makes a connector to NATS.
@@ -55,7 +64,6 @@ func New(t sink.Table) sink.Connector {
 	c := &connector{url: o.URL, dialer: sink.NewDialer(t), options: []nats.Option{
 		nats.Name("unio"), nats.NoReconnect(), nats.NoEcho(),
 		nats.SkipHostLookup(),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // see Send
 	}}
 	c.options = append(c.options,
 		nats.UserInfo(o.Username, t.Secret("password")), nats.Token(t.Secret("token")))
@@ -70,33 +78,52 @@ func New(t sink.Table) sink.Connector {
 	return c
 }
 
-// connect returns the connection, or makes a new one.
-func (c *connector) connect(ctx context.Context) (*nats.Conn, jetstream.JetStream, error) {
+// take returns a connection that nobody else uses.
+func (c *connector) take(ctx context.Context) (l *link, err error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.conn != nil && !c.conn.IsClosed() {
-		return c.conn, c.stream, nil
+	c.free = slices.DeleteFunc(c.free, func(l *link) bool { return l.IsClosed() })
+	if n := len(c.free); n > 0 {
+		l, c.free = c.free[n-1], c.free[:n-1]
 	}
-	conn, err := nats.Connect(c.url,
-		append(c.options, nats.SetCustomDialer(c.dialer.Within(ctx)))...)
+	if c.mu.Unlock(); l != nil {
+		return l, nil
+	}
+	l = &link{ended: make(chan struct{})}
+	l.Conn, err = nats.Connect(c.url, append(slices.Clip(c.options),
+		nats.SetCustomDialer(c.dialer.Within(ctx)),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+			l.denied = append(l.denied, err.Error())
+		}),
+		nats.ClosedHandler(func(*nats.Conn) { close(l.ended) }))...)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	stream, err := jetstream.New(conn, jetstream.WithPublishAsyncTimeout(sink.DialTimeout))
+	l.stream, err = jetstream.New(l.Conn, jetstream.WithPublishAsyncTimeout(sink.DialTimeout))
 	if err != nil {
-		conn.Close()
-		return nil, nil, err
+		l.Close()
 	}
-	c.conn, c.stream = conn, stream
-	return conn, stream, nil
+	return l, err
+}
+
+func (c *connector) release(l *link) {
+	c.mu.Lock()
+	keep := !c.closed && l.LastError() == nil
+	if keep {
+		c.free = append(c.free, l)
+	}
+	if c.mu.Unlock(); !keep {
+		l.Close()
+	}
 }
 
 // Close implements sink.Connector.
 func (c *connector) Close() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.conn != nil {
-		c.conn.Close()
+	free := c.free
+	c.free, c.closed = nil, true
+	c.mu.Unlock()
+	for _, l := range free {
+		l.Close()
 	}
 }
 
@@ -158,42 +185,76 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 
 // Send implements sink.Action.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
-	conn, stream, err := a.connect(ctx)
+	l, err := a.take(ctx)
 	if err != nil {
 		return err
 	}
-	var answers []jetstream.PubAckFuture
-	for _, r := range all {
+	defer a.release(l)
+	results, answers := make(sink.Results, len(all)), make([]jetstream.PubAckFuture, len(all))
+	for i, r := range all {
 		msg := new(*r.(*nats.Msg)) // the library writes into it
-		if !a.stored {
-			err = conn.PublishMsg(msg)
+		if a.stored {
+			answers[i], err = l.stream.PublishMsgAsync(msg)
 		} else {
-			var f jetstream.PubAckFuture
-			if f, err = stream.PublishMsgAsync(msg); err == nil {
-				answers = append(answers, f)
-			}
+			err = l.PublishMsg(msg)
 		}
-		if err != nil {
-			return classify(err)
+		if results[i] = classify(err); err != nil && !sink.IsPermanent(results[i]) {
+			results.Fill(i, err)
+			break
 		}
 	}
-	if !a.stored {
-		// the server has got everything before its answer, or has said that it refuses something
-		if err = cmp.Or(conn.FlushWithContext(ctx), conn.LastError()); err != nil {
-			conn.Close()
-		}
+	// the server has got everything before its answer, or has said that it refuses something
+	if err := l.FlushWithContext(ctx); err != nil {
+		l.Close()
 		return err
 	}
-	for _, f := range answers {
+	if err := l.LastError(); err != nil {
+		return a.denials(l, all, results, err)
+	}
+	for i, f := range answers {
+		if f == nil {
+			continue
+		}
 		select {
 		case <-f.Ok():
 		case err := <-f.Err():
-			return classify(err)
+			results[i] = a.explain(err)
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			results.Fill(i, context.Cause(ctx))
+			return results
 		}
 	}
-	return nil
+	return results.Err()
+}
+
+// denials returns the results after the server has sent errors. last is one of them.
+func (a *action) denials(l *link, all []sink.Record, results sink.Results, last error) error {
+	l.Close()
+	<-l.ended
+	found := 0
+	for i, r := range all {
+		end := "Publish to " + strconv.Quote(r.(*nats.Msg).Subject)
+		at := slices.IndexFunc(l.denied, func(e string) bool { return strings.HasSuffix(e, end) })
+		switch {
+		case results[i] != nil:
+		case at >= 0:
+			results[i], found = sink.Missing(a.subject, errors.New(l.denied[at])), found+1
+		case a.stored: // its answer is lost, and the stream leaves out the repetition
+			results[i] = errors.New("the server has denied another message")
+		}
+	}
+	if found == 0 || found != len(l.denied) {
+		return last
+	}
+	return results
+}
+
+// explain classifies the answer of a stream.
+func (a *action) explain(err error) error {
+	if errors.Is(err, jetstream.ErrNoStreamResponse) && sink.Varies(a.subject) {
+		return sink.Doubtful(err) // no stream has the subject, or it has no leader now
+	}
+	return classify(err)
 }
 
 func classify(err error) error {

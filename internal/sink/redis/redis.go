@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	redigo "github.com/gomodule/redigo/redis"
@@ -29,6 +31,8 @@ type connector struct {
 	database                int
 	reach                   sink.Dialer
 	pool                    *redigo.Pool
+	// When a server has last said that it is a replica. Connections from before lead to it.
+	demoted atomic.Pointer[time.Time]
 }
 
 const (
@@ -68,6 +72,12 @@ func New(t sink.Table) sink.Connector {
 	c.pool = &redigo.Pool{
 		MaxActive: maxConnections, MaxIdle: maxConnections, IdleTimeout: maxIdle, Wait: true,
 		DialContext: c.dial,
+		TestOnBorrow: func(_ redigo.Conn, used time.Time) error {
+			if at := c.demoted.Load(); at != nil && !used.After(*at) {
+				return net.ErrClosed
+			}
+			return nil
+		},
 	}
 	return c
 }
@@ -151,14 +161,18 @@ func (a *action) Make(_ *flow.Message, o flow.Output) (sink.Record, error) {
 	return args, nil
 }
 
-// Send implements sink.Action. The commands leave together, and the answers are read after that. A
-// command that was refused is sent again with all others of the call.
+// Send implements sink.Action. The commands leave together, and the answers are read after that.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	c, err := a.pool.GetContext(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	replica := false
+	defer func() {
+		if _ = c.Close(); replica { // it goes back to the pool
+			a.demoted.Store(new(time.Now()))
+		}
+	}()
 	for _, r := range all {
 		args := r.([]any)
 		if err := c.Send(string(args[0].([]byte)), args[1:]...); err != nil {
@@ -168,32 +182,34 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	if err := c.Flush(); err != nil {
 		return err
 	}
-	var failed error
-	for range all {
+	results := make(sink.Results, len(all))
+	for i := range all {
 		_, err := redigo.ReceiveContext(c, ctx)
 		if refused, ok := errors.AsType[redigo.Error](err); ok {
-			if failed == nil || !isPermanent(refused) {
-				failed = classify(refused)
-			}
+			results[i], replica = classify(refused), replica || isReplica.MatchString(string(refused))
 		} else if err != nil {
-			return err
+			results.Fill(i, err)
+			break
 		}
 	}
-	return failed
+	return results.Err()
 }
 
-func classify(err redigo.Error) error {
-	wrapped := fmt.Errorf("the server answers: %w", err)
-	if isPermanent(err) {
-		return sink.Permanent(wrapped)
+// The codes begin an error, or follow a dash in that of a script.
+var (
+	isReplica   = regexp.MustCompile(`(^|-)(READONLY|MASTERDOWN)\b`)
+	aboutServer = regexp.MustCompile(`(^|-)(READONLY|MASTERDOWN|LOADING|OOM|BUSY|MISCONF|` +
+		`NOREPLICAS|NOAUTH|WRONGPASS|DENIED|CLUSTERDOWN|TRYAGAIN|MOVED|ASK)\b|^ERR max number of`)
+	aboutCommand = regexp.MustCompile(`^(ERR|WRONGTYPE)\b`)
+)
+
+func classify(answer redigo.Error) error {
+	switch err := fmt.Errorf("the server answers: %w", answer); {
+	case aboutServer.MatchString(string(answer)):
+		return err
+	case aboutCommand.MatchString(string(answer)):
+		return sink.Permanent(err)
+	default: // such as NOPERM, which may be about one key
+		return sink.Doubtful(err)
 	}
-	return wrapped
-}
-
-// isPermanent reports whether the error is about the command. Others are about the state of the
-// server, or about the rights of the user.
-func isPermanent(err redigo.Error) bool {
-	word, _, _ := strings.Cut(string(err), " ")
-	return word == "ERR" && !strings.Contains(string(err), "max number of clients") ||
-		word == "WRONGTYPE"
 }
