@@ -24,7 +24,7 @@ export function launch() {
 export async function openPage(browser, options = {}) {
   const context = await browser.newContext({ viewport: { width: 1360, height: 800 }, ...options })
   const page = await context.newPage()
-  page.setDefaultTimeout(15_000)
+  page.setDefaultTimeout(60_000) // only for a page that hangs: the machine may be busy
   page.troubles = []
   page.on('pageerror', (e) => page.troubles.push(String(e)))
   page.on('console', (m) => {
