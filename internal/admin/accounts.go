@@ -102,7 +102,11 @@ func (a *API) addAccounts() {
 	Add(a, accounts.ManageAccounts, Describe(http.MethodPost, "/setup-link", "make-setup-link",
 		tag, "Make a link with which somebody becomes an admin, within an hour"),
 		func(ctx context.Context, _ *struct{}) (*struct{ Body SetupLink }, error) {
-			token := all.Setup(CallerOf(ctx).Name, CallerOf(ctx).stands)
+			c := CallerOf(ctx)
+			token := all.Setup(c.Name, func() bool { // also the lock may take the right away
+				return (c.stands == nil || c.stands()) &&
+					a.allow(c, accounts.ManageAccounts, http.MethodPost) == nil
+			})
 			link := SetupLink{Token: token, Expires: time.Now().Add(accounts.SetupLife).UTC()}
 			if at := a.site(); at != "" {
 				link.URL = setupLink(at, token)

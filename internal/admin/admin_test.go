@@ -322,7 +322,10 @@ func TestLockedSettingsStayAsTheyAre(t *testing.T) {
 	d.addUser("root", accounts.Admin)
 	root := d.logIn("root")
 	d.expect(root, "POST", "/api/v1/test", nil, 204, "")
+	link := d.expect(root, "POST", "/api/v1/setup-link", nil, 200, "")
 	d.api.Use(admin.Settings{Locked: true})
+	d.expect(browser(t), "POST", "/api/v1/setup",
+		object{"token": link["token"], "name": "eve", "password": "eveeveeve"}, 403, "")
 	d.expect(root, "POST", "/api/v1/test", nil, 403, "settings_locked")
 	d.expect(root, "DELETE", "/api/v1/accounts?name=x", nil, 403, "settings_locked")
 	d.expect(root, "GET", "/api/v1/accounts", nil, 200, "")
