@@ -234,9 +234,7 @@ func webPlaces() []place {
 				var r struct {
 					V []string `xml:",any"`
 				}
-				// a reader of XML makes a line feed of it
-				text := strings.ReplaceAll(got.(request).body, "\r", "&#13;")
-				_ = xml.Unmarshal([]byte(text), &r) // then there is nothing
+				_ = xml.Unmarshal([]byte(got.(request).body), &r) // then there is nothing
 				return r.V
 			}, "V", "",
 		},
@@ -288,7 +286,7 @@ func rowPlaces() []place {
 		},
 		{influx, "body = 'm,a=${v} n=1'", matching(`m,a=`+name+` n=1`, " ,="), "V", noName},
 		{influx, "body = 'm,${v}=a n=1'", matching(`m,`+name+`=a n=1`, " ,="), "V", noName},
-		{influx, "body = 'm ${v}=1'", matching(`m `+name+`=1`, " ,="), "V", noName + `|"`},
+		{influx, "body = 'm ${v}=1'", matching(`m `+name+`=1`, " ,="), "V", noName + `|"|^\t`},
 		{influx, `body = 'm s="${v}"'`, matching(`m s="((?:[^"\\]|\\.)*)"`, `"\\`), "V", `\n`},
 		{influx, "body = 'm n=${v} 1'", matching(`m n=`+name+` 1`, "x"), "V", noNumber},
 		{influx, "body = 'm n=1 ${v}'", matching(`m n=1 `+name, "x"), "V", noNumber},
@@ -453,6 +451,7 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		{webhook, "body = '${v}'", "{\n\"a\": 1}, x", "{\n\"a\": 1}, x"},
 		{webhook, `body = '[${t}] "${v}"'`, `"`, `[a/b c] """`},
 		{webhook, `body = '{"a":${v}}'`, `{"b": [1, "c"]}`, `{"a":{"b": [1, "c"]}}`},
+		{webhook + "headers = {Content-Type = 'text/xml'}", "body = 'a${v}'", "\t\n", "a&#9;&#10;"},
 		{webhook, `body = '{"a":[${v}]}'`, `1,2`, `{"a":[1,2]}`},
 		{webhook, `body = '{"a":1,${v}}'`, `"b":2`, `{"a":1,"b":2}`},
 		{webhook, `body = '{"a":"${raw(lower(v))}","b":"${v}"}'`, `\"`, `{"a":"\"","b":"\\\""}`},
@@ -475,6 +474,7 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
 	for _, c := range [][3]string{
 		{influx, "m n=${v}", "a\x00b"},
+		{influx, "m a=1,${v}=2", "time"},
 		{house + "CSV'", "${v}a,1", " x"},
 		{house + "CSV'", "a${v},1", "x "},
 	} {

@@ -70,6 +70,9 @@ func putLine(dst []byte, v value) ([]byte, error) {
 		v.at <= measurement && strings.Contains(v.text, `\"`),
 		v.at == lineStart && strings.IndexAny(v.text, "\t\x00") == 0:
 		return nil, v.refuse("in a measurement, because the server would change it")
+	case v.at == fieldKey && v.follows(" ") && strings.IndexAny(v.text, "\t\x00") == 0,
+		v.at == fieldKey && v.follows(" ,") && v.text == "time" && strings.HasPrefix(v.After, "="):
+		return nil, v.refuse("as the name of a field, because the server would change or drop it")
 	}
 	special := ", ="
 	if v.at <= measurement {

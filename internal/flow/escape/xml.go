@@ -33,8 +33,10 @@ func notInXML(r rune) bool {
 	return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
 }
 
+// A parser changes a tab or a line break in an attribute, and a carriage return anywhere.
 var entities = strings.NewReplacer(
-	"&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
+	"&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;",
+	"\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
 // inCDATA reports whether a text ends in a CDATA section.
 func inCDATA(text string) bool {
