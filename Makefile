@@ -12,7 +12,7 @@ SIDE_SINCE = d502664ff45c5fe6a53ff92dbdefd628be994d50
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e race compat lint platforms types fmt fuzz benchcheck compare growth durable second \
-	conformance interop windows crash chaos simulate release installtest web webtest check
+	conformance interop sinks windows crash chaos simulate release installtest web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -78,6 +78,14 @@ conformance: build ## run the .mqtt scripts over a socket against bin/unio
 
 interop: ## drive other projects' clients and servers against unio: a part of e2e
 	go test -count=1 -tags e2e ./internal/interop/...
+
+# The servers run as nobody, who may not be able to read the checkout.
+SERVERS ?= /var/tmp/unio-servers
+sinks: ## hold all sinks to their contract, with long outages (micromamba, and the packages of .ci/run)
+	test -x $(SERVERS)/bin/opensearch || \
+		micromamba create -y -q -p $(SERVERS) -c conda-forge mysql-server minio-server opensearch
+	go test -count=1 -tags e2e -timeout 1h -v ./internal/interop/flows -conda $(SERVERS) -doubts \
+		-burst 1000 -outage 35s -seeds 5 -load 2 $(SINKS)
 
 windows: ## run the Windows build and its service under Wine (Debian's wine and gcc-mingw-w64-x86-64)
 	tools/windows.sh

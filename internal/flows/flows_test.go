@@ -286,6 +286,9 @@ body = "x n=${n}"
 			t.Fatalf("only %q have arrived", lines)
 		}
 	}
+	for i, line := range lines {
+		lines[i] = line[:strings.LastIndexByte(line, ' ')] // without the time
+	}
 	if slices.Contains(lines, "x n=7") || lines[0] != "x n=0" || lines[18] != "x n=19" {
 		t.Errorf("%q", lines)
 	}

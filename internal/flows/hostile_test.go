@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -59,11 +60,14 @@ type bench struct {
 	got      chan request
 }
 
+// stamped finds the time that a line for InfluxDB gets.
+var stamped = regexp.MustCompile(`(?m) 1700000000000\d{6}$`)
+
 func newBench(t *testing.T) *bench {
 	b := &bench{t: t, dir: t.TempDir(), got: make(chan request, 1)}
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // a part of it fails the test
-		b.got <- request{r, string(body)}
+		b.got <- request{r, stamped.ReplaceAllString(string(body), "")}
 		_, _ = io.WriteString(w, `{"Records":[{}],"Successful":[{"Id":"0"}]}`)
 	}))
 	t.Cleanup(web.Close)
@@ -87,6 +91,7 @@ func (b *bench) action(connector, action string) (string, func(v string) any) {
 	a := f.Flows["f"].Actions[0]
 	return f.Types["c"], func(v string) (got any) {
 		m := &flow.Message{ID: "1", Topic: "a/b c", Payload: payloadOf(v)}
+		m.Timestamp = time.Unix(1_700_000_000, 0)
 		if f.Flows["f"].Statement.Run(m, func(o flow.Output) (err error) {
 			got, err = a.Make(m, o)
 			return err

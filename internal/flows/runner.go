@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/value"
+	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/store"
 )
 
@@ -176,7 +177,7 @@ func (in *reader) read(ctx context.Context, jobs []*job) []*job {
 }
 
 // job returns what is to be done for a delivery. Its id has the time, because ordinals come a
-// second time after a backup was restored.
+// second time after a backup was restored. internal/sink/http reads the number at its end.
 func (in *reader) job(d store.Delivery) *job {
 	j := &job{delivery: d, m: d.Message, size: min(d.Message.Size()+overhead, maxBytes)}
 	mark, number := "-", d.Ordinal
@@ -193,7 +194,7 @@ func (in *reader) job(d store.Delivery) *job {
 
 // worker returns the worker for a job: always the same one for what must stay in order.
 func (in *reader) worker(ctx context.Context, j *job) *worker {
-	if len(in.workers) == 1 {
+	if s, ok := in.r.a.Action.(sink.Serial); len(in.workers) == 1 || ok && s.Serial() {
 		return in.workers[0]
 	}
 	key := j.m.ClientID

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -112,24 +113,65 @@ func (c Client) Close() { c.transport.CloseIdleConnections() }
 // maxAnswer is how much of an answer is read, in bytes.
 const maxAnswer = 4 << 20
 
-// Do sends a request, and reads the answer.
-func (c Client) Do(req *http.Request) (status int, answer []byte, err error) {
-	res, err := c.transport.RoundTrip(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer res.Body.Close()
-	answer, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-	return res.StatusCode, answer, err
+// Answer is what a web server has answered.
+type Answer struct {
+	Status int
+	Body   []byte
+	Pause  time.Duration // that Retry-After asks for
 }
 
-// StatusError returns the error for an answer, or nil if its status is that of a success.
-func StatusError(status int, answer []byte) error {
-	if status >= 200 && status < 300 {
+// Do sends a request, and reads the answer.
+func (c Client) Do(req *http.Request) (Answer, error) {
+	res, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Status: res.StatusCode, Pause: retryAfter(res.Header)}
+	a.Body, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	_ = res.Body.Close() // it was read
+	if a.Status >= 500 || a.Status == http.StatusForbidden ||
+		a.Status == http.StatusMisdirectedRequest {
+		c.Close() // after a failover the name leads to another server
+	}
+	return a, err
+}
+
+// retryAfter reads Retry-After, which has seconds or a date (RFC 9110, 10.2.3).
+func retryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	if at, err := http.ParseTime(text); err == nil {
+		now, err := http.ParseTime(h.Get("Date")) // the clocks may differ
+		if err != nil {
+			now = time.Now()
+		}
+		return max(at.Sub(now), 0)
+	}
+	seconds, _ := strconv.ParseUint(text, 10, 32) // 0 for no number, the most for too large a one
+	return time.Duration(seconds) * time.Second
+}
+
+// Err returns nil for a success. Else it returns a plain error, with the pause.
+func (a Answer) Err() error {
+	if a.Status >= 200 && a.Status < 300 {
 		return nil
 	}
-	text := strings.Join(strings.Fields(string(answer[:min(len(answer), 4096)])), " ")
-	return fmt.Errorf("the server answers %d %s: %s", status, http.StatusText(status), text)
+	text := strings.Join(strings.Fields(string(a.Body[:min(len(a.Body), 4096)])), " ")
+	err := fmt.Errorf("the server answers %d %s: %s", a.Status, http.StatusText(a.Status), text)
+	if a.Pause > 0 {
+		return Throttled(err, a.Pause)
+	}
+	return err
+}
+
+// Unavailable reports whether the answer says that the server takes nothing for now.
+func (a Answer) Unavailable() bool {
+	switch a.Status {
+	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooEarly,
+		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout, http.StatusInsufficientStorage:
+		return true
+	}
+	return false
 }
 
 // WithoutURL removes the URL from an error, because it may have a secret.

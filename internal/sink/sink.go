@@ -70,5 +70,8 @@ type Action interface {
 	Send(ctx context.Context, all []Record) error
 }
 
+// Serial is an Action whose target may need all messages in order. Then one worker sends them.
+type Serial interface{ Serial() bool }
+
 // Record is what an Action makes of a result, and puts into its target.
 type Record any

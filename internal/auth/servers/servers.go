@@ -130,6 +130,13 @@ func SecureMariaDB(t testing.TB, pem string) string {
 	data := filepath.Join(dir, "data")
 	run(t, dir, install, "--no-defaults", "--datadir="+data,
 		"--auth-root-authentication-method=normal", "--skip-test-db")
+	return startMySQL(t, server, dir, port, pem)
+}
+
+// startMySQL starts MySQL or MariaDB, whose data are installed in the folder data.
+func startMySQL(t testing.TB, server, dir, port, pem string, more ...string) string {
+	t.Helper()
+	data := filepath.Join(dir, "data")
 	args := []string{
 		"--no-defaults", "--datadir=" + data, "--bind-address=" + host, "--port=" + port,
 		"--socket=" + filepath.Join(dir, "s"), "--pid-file=" + filepath.Join(dir, "pid"),
@@ -143,7 +150,8 @@ func SecureMariaDB(t testing.TB, pem string) string {
 	}
 	users := write(t, filepath.Join(dir, "users.sql"),
 		"CREATE DATABASE mqtt;\nCREATE USER mqtt@'%' IDENTIFIED BY '"+Password+"' REQUIRE "+require+
-			";\nGRANT ALL ON mqtt.* TO mqtt@'%';\n")
+			";\nGRANT ALL ON *.* TO mqtt@'%' WITH GRANT OPTION;\n")
+	args = append(args, more...)
 	start(t, dir, port, syscall.SIGTERM, server, append(args, "--init-file="+users)...)
 	return fmt.Sprintf("mysql://mqtt@%s:%s/mqtt", host, port)
 }

@@ -25,6 +25,8 @@ type gate struct {
 	tls     *tls.Config      // of servers; it requires a client certificate
 	pem     string           // the certificate of all servers and clients, and its key
 	secured sync.Map         // by address: true for PostgreSQL, which asks before it begins TLS
+	routes  sync.Map         // by address: the one that has taken its place
+	tunnels sync.Map         // the address of each connection
 }
 
 func (w *world) openGate() {
@@ -65,13 +67,25 @@ func (g *gate) secure(address string) string {
 	return address
 }
 
+// drop ends the connections to an address.
+func (g *gate) drop(address string) {
+	for c, to := range g.tunnels.Range {
+		if to == address {
+			_ = c.(net.Conn).Close()
+		}
+	}
+}
+
 func (g *gate) tunnel(rw http.ResponseWriter, r *http.Request) {
-	far, err := net.Dial("tcp", r.Host)
+	to, _ := g.routes.LoadOrStore(r.Host, r.Host)
+	far, err := net.Dial("tcp", to.(string))
 	if err != nil {
 		rw.WriteHeader(http.StatusBadGateway)
 		return
 	}
 	defer far.Close()
+	g.tunnels.Store(far, r.Host)
+	defer g.tunnels.Delete(far)
 	near, _, err := http.NewResponseController(rw).Hijack()
 	if err != nil {
 		return

@@ -46,7 +46,9 @@ func Kind(service string) sink.Kind {
 			url: cmp.Or(strings.TrimSuffix(o.URL, "/"),
 				"https://"+service+"."+o.Region+".amazonaws.com"),
 			credentials: o.provider(t, o.Region),
-			signer:      v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
+			signer: v4.NewSigner(func(o *v4.SignerOptions) {
+				o.DisableURIPathEscaping = true
+			}),
 		}
 		if o.Region == "" {
 			t.Wrong("region", "expected a region such as 'eu-west-1'")
@@ -103,24 +105,24 @@ func (c *connector) do(
 	if err != nil {
 		return nil, err
 	}
-	status, answer, err := c.Do(req)
+	a, err := c.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	if key.SessionToken != "" { // an error about the signature quotes it
-		answer = bytes.ReplaceAll(answer, []byte(key.SessionToken), []byte("***"))
+		a.Body = bytes.ReplaceAll(a.Body, []byte(key.SessionToken), []byte("***"))
 	}
-	err = sink.StatusError(status, answer)
+	err = a.Err()
 	switch cache, _ := c.credentials.(*aws.CredentialsCache); {
-	case status < 400, status >= 500, status == http.StatusTooManyRequests:
-	case status == http.StatusRequestEntityTooLarge, aboutData.Match(answer):
+	case a.Status < 400, a.Unavailable():
+	case a.Status == http.StatusRequestEntityTooLarge, a.Status < 500 && aboutData.Match(a.Body):
 		err = sink.Permanent(err)
-	case cache != nil && bytes.Contains(answer, []byte("ExpiredToken")):
+	case cache != nil && bytes.Contains(a.Body, []byte("ExpiredToken")):
 		cache.Invalidate()
-	case !aboutService.Match(answer): // a policy may deny one key only
+	case !aboutService.Match(a.Body): // a policy may deny one key only
 		err = sink.Doubtful(err)
 	}
-	return answer, err
+	return a.Body, err
 }
 
 // object is a part of a request in JSON.

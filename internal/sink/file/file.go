@@ -95,12 +95,12 @@ func (a *action) Send(_ context.Context, all []sink.Record) error {
 	}
 	size, err := a.f.Seek(0, 2)
 	if err == nil {
-		if _, err = a.f.Write(text); err != nil {
-			err = errors.Join(err, a.f.Truncate(size)) // no half line stays
+		if _, err = a.f.Write(text); err == nil {
+			err = a.f.Sync()
 		}
-	}
-	if err == nil {
-		err = a.f.Sync()
+		if err != nil {
+			err = errors.Join(err, a.f.Truncate(size)) // the lines come again, so none stays
+		}
 	}
 	if err != nil {
 		a.close()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/escape"
-	"github.com/uniomq/unio/internal/sink"
 )
 
 const jsonType = "application/json"
@@ -32,12 +31,13 @@ type format struct {
 	adapt func(format, *url.URL) *format
 	// header says that the server takes the first line of a request for the names of the columns
 	header bool
-	// aboutData finds the errors about results among those with any status
-	aboutData *regexp.Regexp
+	// span is how far the times in a request may be apart; 0: the server needs no order of time
+	span time.Duration
 	// wrap makes of a result what the server wants
 	wrap func(m *flow.Message, labels http.Header, result []byte) ([]byte, error)
-	// check returns an error if the answer says that the server has not taken all results
-	check func(answer []byte) error
+	// read returns the error in an answer about n results; nil: the status tells it. Fewer than n
+	// sink.Results mean that the server has not looked at the others.
+	read func(a answer, n int) error
 }
 
 // array is the format of a webhook that takes several results.
@@ -47,22 +47,25 @@ var formats = map[string]*format{
 	"": {most: 1},
 	"influxdb": {
 		kind: "text/plain; charset=utf-8", between: "\n", most: 1000, lines: true,
-		syntax: escape.Line,
+		syntax: escape.Line, read: readInfluxDB,
 	},
 	"clickhouse": {
-		kind: jsonType, between: "\n", most: 1000, adapt: clickHouseRows,
-		// it cannot read a row, or a constraint is violated
-		aboutData: regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`),
+		kind: jsonType, between: "\n", most: 1000, adapt: clickHouseRows, read: readClickHouse,
 	},
 	"elasticsearch": {
-		kind: "application/x-ndjson", most: 500, wrap: wrapElasticsearch,
-		check: checkElasticsearch,
+		kind: "application/x-ndjson", most: 500, wrap: wrapElasticsearch, read: readElasticsearch,
 	},
 	"loki": {
 		kind: jsonType, before: `{"streams":[`, between: ",", after: "]}", most: 500, labels: true,
-		wrap: wrapLoki,
+		wrap: wrapLoki, read: readLoki,
+		// A stream takes nothing that is an hour behind its newest entry, even if it has it. So a
+		// longer request could not be sent again.
+		span: 10 * time.Minute,
 	},
-	"splunk": {kind: jsonType, between: "\n", most: 500, scheme: "Splunk ", wrap: wrapSplunk},
+	"splunk": {
+		kind: jsonType, between: "\n", most: 500, scheme: "Splunk ", wrap: wrapSplunk,
+		read: readSplunk,
+	},
 }
 
 var rowFormat = regexp.MustCompile(`(?s)^.*\b(?:format\s+(\w+)|(values)\s*$)`)
@@ -111,17 +114,6 @@ func syntaxOfRows(name string) *escape.Syntax {
 	return escape.Unknown
 }
 
-// judge is the function judge for a kind of server.
-func (f *format) judge(status int, answer []byte) error {
-	switch {
-	case f.kind != "" && status == http.StatusNotFound: // the database or the table is missing
-		return sink.StatusError(status, answer)
-	case f.aboutData != nil && status >= 400 && f.aboutData.Match(answer):
-		return sink.Permanent(sink.StatusError(status, answer))
-	}
-	return judge(status, answer)
-}
-
 // wrapElasticsearch gives the document the id of the message. So a document that is sent twice is
 // there once.
 func wrapElasticsearch(m *flow.Message, _ http.Header, result []byte) ([]byte, error) {
@@ -138,39 +130,6 @@ func wrapElasticsearch(m *flow.Message, _ http.Header, result []byte) ([]byte, e
 
 var errNoJSON = fmt.Errorf("the result is no JSON, which the server needs")
 
-func checkElasticsearch(answer []byte) error {
-	var a struct {
-		Errors bool
-		Items  []map[string]struct {
-			Status int
-			Error  json.RawMessage
-		}
-	}
-	if err := json.Unmarshal(answer, &a); err != nil {
-		return fmt.Errorf("the answer of the server cannot be read: %w", err)
-	}
-	if !a.Errors {
-		return nil
-	}
-	var permanent error
-	for _, item := range a.Items {
-		for _, result := range item {
-			if result.Status == http.StatusConflict { // it has the document already
-				continue
-			}
-			if result.Status == http.StatusNotFound { // somebody may make the index
-				return sink.StatusError(result.Status, result.Error)
-			}
-			if err := judge(result.Status, result.Error); sink.IsPermanent(err) {
-				permanent = err
-			} else if err != nil {
-				return err
-			}
-		}
-	}
-	return permanent
-}
-
 func wrapLoki(m *flow.Message, labels http.Header, result []byte) ([]byte, error) {
 	type stream struct {
 		Stream map[string]string `json:"stream"`
@@ -180,11 +139,7 @@ func wrapLoki(m *flow.Message, labels http.Header, result []byte) ([]byte, error
 	for name, v := range labels {
 		s.Stream[name] = v[0]
 	}
-	at := m.Timestamp
-	if at.IsZero() {
-		at = time.Now()
-	}
-	s.Values = [][2]string{{strconv.FormatInt(at.UnixNano(), 10), string(result)}}
+	s.Values = [][2]string{{strconv.FormatInt(instant(m).UnixNano(), 10), string(result)}}
 	return json.Marshal(s)
 }
 

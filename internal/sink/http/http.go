@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/uniomq/unio/internal/flow"
@@ -101,6 +102,7 @@ type actionOptions struct {
 	Body    string            `toml:"body"`
 	Labels  map[string]string `toml:"labels"`
 	Batch   int               `toml:"batch"`
+	Workers int               `toml:"workers"`
 }
 
 type action struct {
@@ -113,11 +115,15 @@ type action struct {
 	dots    int            // segments of path that are a dot
 	breaks  int            // between the lines of body
 	most    int
+	serial  bool
+	varies  bool // a value says where the request goes, or who sends it
+	coarse  bool // body has the time of the message in milliseconds, filled up with zeros
 }
 
 // record is a part of a request. Only one that is alone in it has its own URL and header.
 type record struct {
 	id     string
+	at     time.Time
 	to     *url.URL
 	header http.Header
 	body   []byte
@@ -132,6 +138,7 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	a := &action{
 		connector: c, method: strings.ToUpper(o.Method), most: o.Batch,
 		headers: templates(t, "headers", o.Headers), labels: templates(t, "labels", o.Labels),
+		serial: c.format.span > 0 && o.Workers == 0, coarse: coarseTime.MatchString(o.Body),
 	}
 	if o.Path != "" {
 		a.path = t.Template("path", o.Path).As(escape.URL)
@@ -166,6 +173,8 @@ func (c *connector) Action(t sink.Table) sink.Action {
 	if c.format.header {
 		a.most = 1
 	}
+	a.varies = sink.Varies(a.path) ||
+		slices.ContainsFunc(slices.Collect(maps.Values(a.headers)), sink.Varies)
 	return a
 }
 
@@ -196,9 +205,12 @@ func templates(t sink.Table, key string, texts map[string]string) map[string]*fl
 // Most implements sink.Action.
 func (a *action) Most() int { return a.most }
 
+// Serial implements sink.Serial.
+func (a *action) Serial() bool { return a.serial }
+
 // Make implements sink.Action.
 func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
-	r := &record{id: m.ID, to: a.url}
+	r := &record{id: m.ID, at: m.Timestamp, to: a.url}
 	var err error
 	r.body, err = sink.Body(a.body, o)
 	if err != nil {
@@ -214,6 +226,9 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 		if r.to, err = a.locate(o); err != nil {
 			return nil, err
 		}
+	}
+	if a.format.lines {
+		r.body = stamp(r.body, instant(m), r.to.Query().Get("precision"), a.coarse)
 	}
 	if r.header, err = fill(a.headers, o); err != nil {
 		return nil, err
@@ -278,6 +293,40 @@ func fill(all map[string]*flow.Template, o flow.Output) (http.Header, error) {
 
 // Send implements sink.Action.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	var results sink.Results
+	for len(results) < len(all) {
+		some := a.together(all[len(results):])
+		err := a.post(ctx, some)
+		each, ok := errors.AsType[sink.Results](err)
+		switch {
+		case ok:
+		case err == nil:
+			each = make(sink.Results, len(some))
+		case len(results) == 0:
+			return err
+		default:
+			if sink.IsPermanent(err) { // not of all the rest: the next attempt finds the record
+				err = errors.New(err.Error())
+			}
+			each = slices.Repeat(sink.Results{err}, len(all)-len(results))
+		}
+		results = append(results, each...)
+	}
+	return results.Err()
+}
+
+// together returns the first records, as many as may be in one request.
+func (a *action) together(all []sink.Record) []sink.Record {
+	for i, r := range all {
+		if span := a.format.span; span > 0 && r.(*record).at.Sub(all[0].(*record).at).Abs() > span {
+			return all[:i]
+		}
+	}
+	return all
+}
+
+// post sends one request.
+func (a *action) post(ctx context.Context, all []sink.Record) error {
 	body, kind := a.request(all)
 	first := all[0].(*record)
 	req, err := http.NewRequestWithContext(ctx, a.method, first.to.String(), bytes.NewReader(body))
@@ -294,14 +343,16 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	for name, v := range first.header {
 		req.Header.Set(name, v[0])
 	}
-	status, answer, err := a.Do(req)
-	if err != nil {
+	got, err := a.Do(req)
+	switch {
+	case err != nil:
 		return err
+	case a.format.read == nil:
+		return answer{got, a.varies}.judge()
+	case got.Status == http.StatusNotFound: // the database or the table is missing
+		return answer{got, a.varies}.mendable()
 	}
-	if err := a.format.judge(status, answer); err != nil || a.format.check == nil {
-		return err
-	}
-	return a.format.check(answer)
+	return a.format.read(answer{got, a.varies}, len(all))
 }
 
 // request returns the body for some records, and its media type.
@@ -328,20 +379,3 @@ func (a *action) request(all []sink.Record) (body []byte, kind string) {
 }
 
 var newline = []byte("\n")
-
-// judge returns the error that a status stands for. It is permanent if the same request would get
-// the same answer until somebody changes the data. After another one, somebody may give the server
-// a table, or the broker a password, and nothing is lost.
-func judge(status int, answer []byte) error {
-	err := sink.StatusError(status, answer)
-	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired,
-		http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusLocked,
-		http.StatusTooEarly, http.StatusTooManyRequests:
-		return err
-	}
-	if status >= 400 && status < 500 {
-		return sink.Permanent(err)
-	}
-	return err
-}

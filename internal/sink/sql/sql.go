@@ -13,8 +13,11 @@ import (
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
@@ -38,6 +41,7 @@ type connector struct {
 	// the database is PostgreSQL: its parameters are $1 and $2 instead of question marks, and a
 	// transaction needs one exchange with the server
 	postgres bool
+	sqlite   bool
 }
 
 const (
@@ -54,7 +58,7 @@ func New(t sink.Table) sink.Connector {
 	}
 	c := new(connector)
 	if path, ok := strings.CutPrefix(o.URL, "sqlite:"); ok {
-		c.db = openSQLite(t, path)
+		c.db, c.sqlite = openSQLite(t, path), true
 	} else {
 		u, err := url.Parse(o.URL)
 		if err != nil || u.Host == "" && u.RawQuery == "" {
@@ -121,6 +125,10 @@ func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 			way.TLSConfig = named(way.Host)
 		}
 	}
+	if cfg.ValidateConnect == nil && slices.ContainsFunc(cfg.Fallbacks,
+		func(f *pgconn.FallbackConfig) bool { return f.Host != cfg.Host || f.Port != cfg.Port }) {
+		cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite // the primary
+	}
 	cfg.DialFunc = sink.NewDialer(t).DialContext
 	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) {
 		return []string{host}, nil // the dialer needs the name
@@ -141,7 +149,7 @@ func forgetEnvironment(cfg *pgconn.Config) {
 }
 
 func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *sql.DB {
-	cfg := mysql.NewConfig()
+	cfg := mysqlConfig(u.Query())
 	cfg.User, cfg.Passwd, cfg.DBName = u.User.Username(), password, strings.TrimPrefix(u.Path, "/")
 	cfg.Net, cfg.Addr, cfg.TLS = "tcp", u.Host, config
 	cfg.Logger = mysql.Logger(quiet{})
@@ -162,6 +170,28 @@ func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *s
 	return sql.OpenDB(c)
 }
 
+// harmless are the parameters of the MySQL driver that a URL may set. The others would open files,
+// weaken the login, run SQL, change how texts are read, or are only about results.
+var harmless = []string{
+	"timeout", "readTimeout", "writeTimeout", "maxAllowedPacket", "compress",
+	"connectionAttributes",
+}
+
+// mysqlConfig returns the configuration for the parameters of a URL. Releases have accepted any
+// parameter, so one that cannot be used is no mistake.
+func mysqlConfig(query url.Values) *mysql.Config {
+	// Ask the server for its limit: it would end the connection at a larger packet.
+	dsn, cfg := "/?maxAllowedPacket=0", mysql.NewConfig()
+	cfg.MaxAllowedPacket = 0
+	for _, name := range harmless {
+		with := dsn + "&" + name + "=" + url.QueryEscape(query.Get(name))
+		if c, err := mysql.ParseDSN(with); err == nil {
+			dsn, cfg = with, c
+		}
+	}
+	return cfg
+}
+
 // quiet discards the log of the MySQL driver, which also returns its errors.
 type quiet struct{}
 
@@ -175,6 +205,8 @@ type action struct {
 	text   string
 	values *flow.Template
 	most   int
+	// which parameters PostgreSQL takes as bytea; nil: not known
+	binary atomic.Pointer[[]bool]
 }
 
 // Action implements sink.Connector.
@@ -231,6 +263,9 @@ func (a *action) parameter(v value.Value) (any, error) {
 	case value.Undefined, value.Null:
 		return nil, nil
 	case value.Text:
+		if a.sqlite && (!utf8.ValidString(v.Text()) || strings.Contains(v.Text(), "\x00")) {
+			return []byte(v.Text()), nil // a BLOB
+		}
 		return strings.Clone(v.Text()), nil
 	case value.Bool:
 		if !a.postgres {
@@ -256,17 +291,22 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close() // it goes back to the pool
+	err = a.send(ctx, conn, all)
+	_ = conn.Close() // it goes back to the pool
+	if _, each := errors.AsType[sink.Results](err); err != nil && !each && !sink.IsPermanent(err) {
+		// After a failover the connections lead to a server that is read-only, or to none.
+		a.db.SetMaxIdleConns(0)
+		a.db.SetMaxIdleConns(maxConnections)
+		a.binary.Store(nil)
+	}
+	return err
+}
+
+func (a *action) send(ctx context.Context, conn *sql.Conn, all []sink.Record) error {
 	if !a.postgres {
 		return a.transact(ctx, conn, all)
 	}
-	return classify(conn.Raw(func(dc any) error {
-		var b pgx.Batch // one exchange with the server, which makes one transaction of it
-		for _, r := range all {
-			b.Queue(a.text, r.([]any)...)
-		}
-		return dc.(*stdlib.Conn).Conn().SendBatch(ctx, &b).Close()
-	}))
+	return conn.Raw(func(dc any) error { return a.pipeline(ctx, dc.(*stdlib.Conn).Conn(), all) })
 }
 
 func (a *action) transact(ctx context.Context, conn *sql.Conn, all []sink.Record) error {
@@ -280,43 +320,17 @@ func (a *action) transact(ctx context.Context, conn *sql.Conn, all []sink.Record
 		return err // somebody may make the table
 	}
 	defer s.Close() // the transaction tells of errors
-	for _, r := range all {
-		if _, err := s.ExecContext(ctx, r.([]any)...); err != nil {
-			return classify(err)
+	results := make(sink.Results, len(all))
+	for i, r := range all {
+		_, err := s.ExecContext(ctx, r.([]any)...)
+		results[i] = classify(err)
+		// MySQL undoes only the statement, and with MyISAM it could not undo those before it.
+		if err != nil && (a.sqlite || !sink.IsPermanent(results[i]) || endsConnection(err)) {
+			return results[i]
 		}
 	}
-	return tx.Commit()
-}
-
-// classify marks errors that are about the values. Others end when somebody repairs the database.
-func classify(err error) error {
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		// data exceptions, violated constraints, errors that a trigger raises, and too large rows
-		for _, class := range []string{"22", "23", "P0001", "54000"} {
-			if strings.HasPrefix(e.Code, class) {
-				return sink.Permanent(err)
-			}
-		}
+	if err := tx.Commit(); err != nil {
+		return classify(err) // a constraint may be deferred
 	}
-	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		for _, class := range []string{"22", "23", "45"} {
-			if strings.HasPrefix(string(e.SQLState[:]), class) {
-				return sink.Permanent(err)
-			}
-		}
-		if badValues[e.Number] {
-			return sink.Permanent(err)
-		}
-	}
-	if isConstraint(err) {
-		return sink.Permanent(err)
-	}
-	return err
-}
-
-// badValues are errors of MySQL about values that have no class of their own.
-var badValues = map[uint16]bool{
-	1265: true, // data truncated
-	1366: true, // incorrect value for the column
-	3140: true, // invalid JSON
+	return results.Err()
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-
-	"github.com/ncruces/go-sqlite3"
 )
 
 var errQuoted = errors.New("expected the placeholders outside of quotation marks and comments: " +
@@ -52,11 +50,4 @@ func isOutside(text string) bool {
 		text = rest
 	}
 	return true
-}
-
-// isConstraint reports whether SQLite refuses the values.
-func isConstraint(err error) bool {
-	e, ok := errors.AsType[*sqlite3.Error](err)
-	return ok && (e.Code() == sqlite3.CONSTRAINT || e.Code() == sqlite3.MISMATCH ||
-		e.Code() == sqlite3.TOOBIG)
 }
