@@ -95,7 +95,8 @@ func (c *conn) take(sub *subscriber, state *session.Session) {
 		state.Resume(away.tally.Load())
 	}
 	c.sub, c.sess = sub, state
-	c.client.connected = uint32(clock.Now().Unix())
+	now := clock.Now().UnixMilli()
+	c.client.connected, c.client.millis = uint32(now/1000), uint16(now%1000)
 }
 
 // errSessionLost is the error if the store no longer has a session that the broker has not ended.

@@ -104,7 +104,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 			return delivered
 		}
 	}
-	if c.lo.MountPoint != "" || c.ln.peer != nil || len(bt.o.Deliveries) > 0 ||
+	if c.lo.MountPoint != "" || c.ln.peer != nil || bt.o.intercepts() ||
 		c.version == mqtt.V5 && (d.SubscriptionID != 0 || c.sess.UsesAliases()) {
 		bt.prepare(&bt.message, d)
 		if c.Output().Shares(len(bt.out.Payload)) {
@@ -183,7 +183,7 @@ func (c *conn) reportFrame(o *Options, bt *batch, d *store.Delivery, f *frame) {
 // [MQTT-3.3.4-5]
 func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	p := &bt.out
-	if len(bt.o.Deliveries) > 0 && c.ln.peer == nil && !c.intercepted(bt) {
+	if bt.o.intercepts() && c.ln.peer == nil && !c.intercepted(bt, d.Message) {
 		c.sess.Skip(d)
 		return DropRefused
 	}

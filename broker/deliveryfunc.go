@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // A DeliveryFunc decides about each message that a client is about to get, whether it was just
@@ -20,9 +21,12 @@ import (
 // function must not wait, and must not call the broker.
 type DeliveryFunc func(to *Client, p *mqtt.Publish) bool
 
+func (o *Options) intercepts() bool { return len(o.Deliveries) > 0 || o.Delivering != nil }
+
 // intercepted asks Options.Deliveries about bt.out, which is about to be sent to c. If it returns
-// false, the client must not get the message. The caller holds the lock of c.
-func (c *conn) intercepted(bt *batch) (ok bool) {
+// false, the client must not get the message. The caller holds the lock of c. If m is nil, the
+// message is bt.message.
+func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	defer func() { // the goroutine may belong to another connection, which must go on
 		if v := recover(); v != nil {
 			c.b.panicked(c.client, v, nil)
@@ -45,6 +49,11 @@ func (c *conn) intercepted(bt *batch) (ok bool) {
 		}
 	}
 	p.Dup, p.QoS, p.Retain, p.PacketID = was.Dup, was.QoS, was.Retain, was.PacketID
+	if tell := bt.o.Delivering; tell != nil && m != nil {
+		tell(c.client, p, m.ClientID, m.Username)
+	} else if tell != nil {
+		tell(c.client, p, bt.message.clientID, bt.message.username)
+	}
 	hasExpiry, expiry = p.Properties.Has(mqtt.PropMessageExpiry), p.Properties.MessageExpiry
 	bt.changed = p.Properties.AppendForwarded(bt.changed[:0])
 	p.Forwarded = bt.changed

@@ -46,6 +46,7 @@ type Client struct {
 	// Granted says that rights came with the login, for example in a token. The Authenticator sets
 	// it. It is also known of a Partial client, though the rights are not.
 	Granted   bool
+	millis    uint16 // after connected
 	connected uint32 // time of CONNACK, in seconds since 1970
 	// Rights is for the Authorizer, which may keep there what it has computed about the client. Any
 	// goroutine may use it. It is nil at first.
@@ -57,6 +58,10 @@ type Client struct {
 
 // ConnectedAt returns when the client was accepted, to the second.
 func (c *Client) ConnectedAt() time.Time { return time.Unix(int64(c.connected), 0) }
+
+// ConnectedAtMilli returns when the client was accepted, in milliseconds since 1970. It is 0 before
+// that.
+func (c *Client) ConnectedAtMilli() int64 { return int64(c.connected)*1000 + int64(c.millis) }
 
 // IP returns the IP address of the client, without a zone. It is not valid if the client has none.
 func (c *Client) IP() netip.Addr {

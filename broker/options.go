@@ -24,6 +24,9 @@ type Options struct {
 	// there are none, they cost nothing. While there are some, the broker encodes a message for
 	// each client and not only once.
 	Deliveries []DeliveryFunc
+	// Delivering is told about each message that the Deliveries have let pass, and who has
+	// published it. It costs as much as one of them, has the same rules, and must not change p.
+	Delivering func(to *Client, p *mqtt.Publish, fromID, fromUsername string)
 	Events     Events
 	Follower   Follower // nil: nobody follows messages
 	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.
