@@ -89,8 +89,9 @@ func schemas(t testing.TB) map[string]*schema.Schema {
 		"readings": {"json", `{"properties": {"a": {"items": {"required": ["id"], "properties": {
 			"id": {"type": "string", "pattern": "^s-[0-9]+$"},
 			"v": {"type": "number", "minimum": -50}}}}}}`},
-		"packed": {"protobuf", `syntax = "proto3"; message M { repeated sint32 n = 1; }`},
-		"nulls":  {"avro", `{"type": "array", "items": {"type": "array", "items": "null"}}`},
+		"packed":  {"protobuf", `syntax = "proto3"; message M { repeated sint32 n = 1; }`},
+		"decimal": {"avro", `{"type": "bytes", "logicalType": "big-decimal"}`},
+		"nulls":   {"avro", `{"type": "array", "items": {"type": "array", "items": "null"}}`},
 		"records": {"avro", `{"type": "array", "items":
 			{"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"},
 				{"name": "s", "type": "string"}]}}`},
@@ -158,6 +159,11 @@ func costly() []load {
 		each("is_null(map_get('y', map_get('x', payload)))", "{"+many(3000, `"\n#":1`)+"}"),
 		each("payload.x < 0", `"5e-324"`),
 		each("payload.x % 1e-300 < 0", "1e300"),
+		each("payload.x * payload.x = 0", r("9", 3000)),
+		each("payload.x < payload.x", r("9", 3000)),
+		each("is_float(payload.x)", r("9", 3000)),
+		each("spb_encode(payload.x) = ''", `{"metrics":[`+many(300, `{"int_value":-#}`)+"]}"),
+		check("decimal", "\x0e\x02\x01\xfe\xff\xff\xff\x0f"),
 		each("payload.x || '' = ''", "1e300"),
 		each("trim(payload.x, payload.x) = 'x'", `"`+r("ä", 9000)+`"`),
 		each("gzip(payload.x) = ''", `"x"`),

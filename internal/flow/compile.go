@@ -27,6 +27,10 @@ type compiler struct {
 	schemas []string // the names that calls have
 	bytes   int      // that the compiled text keeps, besides what grows with its length
 	err     *syntax.Error
+
+	topics    []string // of FROM; nil outside of a statement
+	warnings  []error
+	sparkplug bool // a call decodes Sparkplug B
 }
 
 // alias is a name that the statement itself has given to a value: by AS, or an item of FOREACH.
@@ -53,7 +57,7 @@ func Parse(text string, profile Profile) (_ *Statement, err error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	s.schemas = c.schemas
+	s.schemas, s.warnings, s.sparkplug = c.schemas, c.warnings, c.sparkplug
 	return s, nil
 }
 
@@ -63,6 +67,15 @@ func (c *compiler) fail(at int, format string, args ...any) expression {
 		c.err = syntax.ErrorAt(c.text, at, format, args...)
 	}
 	return func(*env) value.Value { return value.Value{} }
+}
+
+// warn reports a part that never has a value. Earlier releases have accepted it, so it is no
+// mistake.
+func (c *compiler) warn(at int, format string, args ...any) {
+	const most = 10
+	if len(c.warnings) < most {
+		c.warnings = append(c.warnings, syntax.ErrorAt(c.text, at, format, args...))
+	}
 }
 
 // maxCompiled is how much memory the constants of a text may take, in bytes.
@@ -81,8 +94,9 @@ func (c *compiler) reserve(at, bytes int) bool {
 
 func (c *compiler) statement(tree *syntax.Statement) *Statement {
 	s := &Statement{profile: c.profile, text: c.text, variables: c.variables}
-	for _, t := range tree.From {
-		s.topics = append(s.topics, presentTopic(t.Filter))
+	c.from(tree.From)
+	if s.topics, s.ingests = c.topics, tree.From == nil; s.ingests {
+		s.topics = []string{"#", ingestTopics + "#"} // until it has a name
 	}
 	for _, a := range tree.Set {
 		c.variables[a.Name] = c.keep(a.Expr)
@@ -203,6 +217,8 @@ func (c *compiler) expression(x syntax.Expr) expression {
 		return c.use(x.Pos(), v)
 	case *syntax.Star:
 		return c.star()
+	case *syntax.Spread:
+		return c.spread(x)
 	case *syntax.Member:
 		if name, keys := pathOf(x); name != nil {
 			return c.path(name, keys)
@@ -275,6 +291,7 @@ func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	get := findAttribute(name.Name)
 	switch {
 	case get != nil:
+		c.checkField(name)
 		return members(func(e *env) value.Value { return get(e.m) }, keys)
 	case name.Quoted:
 		return c.fail(
@@ -334,17 +351,13 @@ func (c *compiler) field(at int, key string) expression {
 	}
 }
 
-// payload returns the payload as JSON. In the profile emqx it may be something else.
+// payload returns the payload as JSON.
 func (c *compiler) payload(at int) expression {
 	p := c.place(at)
 	return func(e *env) value.Value {
 		v := e.m.root()
-		switch {
-		case v.Kind() != value.Undefined:
-		case e.m.document.Exceeds():
-			return e.fail(p, "the payload cannot be read: "+e.m.document.Err().Error())
-		case e.Profile == syntax.AWS:
-			return e.fail(p, "the payload is not JSON, so it has no fields")
+		if v.Kind() == value.Undefined && !e.failed() {
+			return e.fail(p, e.m.NoFields())
 		}
 		return v
 	}
@@ -401,6 +414,7 @@ func (c *compiler) call(x *syntax.Call) expression {
 	case f.Random:
 		c.refuseRandom(x.Pos(), "the result of "+f.Name)
 	}
+	c.sparkplug = c.sparkplug || f.Births
 	args := make([]expression, len(x.Args))
 	var prepared any
 	for i, arg := range x.Args {
@@ -413,6 +427,9 @@ func (c *compiler) call(x *syntax.Call) expression {
 		if l, ok := arg.(*syntax.Literal); ok {
 			if i == 0 && strings.HasPrefix(f.Name, "schema_") {
 				c.schemas = append(c.schemas, l.Value.Text())
+			}
+			if wrong := f.Doubt(i, l.Value); wrong != "" {
+				c.warn(l.Pos(), "%s never has a result: %s", f.Name, wrong)
 			}
 			if !c.reserve(l.Pos(), f.PreparedSize(i, l.Value)) {
 				continue

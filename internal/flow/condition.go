@@ -116,10 +116,10 @@ func (c *compiler) compared(x *syntax.Binary, constant value.Value) condition {
 	return func(e *env) truth {
 		v := left(e)
 		switch {
-		case number && v.Kind() == value.Float:
+		case number && v.Kind() == value.Float && v.Float() != float:
 			return truthIf(orders.have(compare(v.Float(), float)))
-		case number && v.Kind() == value.Int:
-			return truthIf(orders.have(compareNumbers(v, constant)))
+		case number && v.IsNumber():
+			return truthIf(orders.have(e.Compare(v, constant)))
 		case equality && v.Kind() == value.Text && constant.Kind() == value.Text:
 			return truthIf((v.Text() == constant.Text()) == (x.Op == "="))
 		}

@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"errors"
+
 	"github.com/uniomq/unio/internal/flow/function"
 	"github.com/uniomq/unio/internal/flow/syntax"
 	"github.com/uniomq/unio/internal/flow/value"
@@ -70,6 +72,7 @@ func (e *env) hand(v value.Value) {
 // begin prepares the evaluation of a statement.
 func (m *Message) begin(s *Statement) *env {
 	m.env.begin(m, s.profile, s.needs.slots)
+	m.ingested = s.ingests
 	m.Budget.FreeAll() // the values of the statement before are gone
 	m.Budget.Spend(s.needs.steps)
 	return &m.env
@@ -99,10 +102,13 @@ func (e *env) err() error {
 	if e.problem == "" {
 		return nil
 	}
+	if e.where.text == "" {
+		return errors.New(e.problem)
+	}
 	return syntax.ErrorAt(e.where.text, e.where.at, "%s", e.problem)
 }
 
-// fail ends the evaluation.
+// fail ends the evaluation, unless there is no problem.
 func (e *env) fail(p place, problem string) value.Value {
 	if e.problem == "" {
 		e.problem, e.where = problem, p
@@ -122,8 +128,18 @@ func (e *env) wrong(p place, why string) value.Value {
 // member returns a member of a value. In the profile emqx a text that is an object in JSON has
 // members, too.
 func (e *env) member(v value.Value, key string) value.Value {
-	if v.Kind() == value.Text && e.Profile == syntax.EMQX {
-		v = e.m.Parse(v.Text())
+	return e.Get(e.opened(v), key)
+}
+
+// opened returns what a text is in JSON, in the profile emqx. It is an error if the text is the
+// payload, and is not JSON.
+func (e *env) opened(v value.Value) value.Value {
+	if v.Kind() != value.Text || e.Profile != syntax.EMQX {
+		return v
 	}
-	return e.Get(v, key)
+	inner := e.m.Parse(v.Text())
+	if inner.Kind() == value.Undefined && e.m.IsPayload(v.Text()) && !e.failed() {
+		return e.fail(place{}, e.m.NoFields())
+	}
+	return inner
 }

@@ -8,7 +8,7 @@ import (
 func (c *compiler) index(x *syntax.Index) expression {
 	of, index, p := c.expression(x.Of), c.expression(x.Index), c.place(x.Pos())
 	return func(e *env) value.Value {
-		array, i := of(e), index(e)
+		array, i := e.opened(of(e)), index(e)
 		if i.Kind() != value.Int {
 			return e.wrong(p, "expected an integer in the brackets, not "+i.Kind().String())
 		}
@@ -30,7 +30,7 @@ func (c *compiler) section(x *syntax.Range) expression {
 	}
 	of, p := c.expression(x.Of), c.place(x.Pos())
 	return func(e *env) value.Value {
-		array := of(e)
+		array := e.opened(of(e))
 		if array.Kind() != value.Array {
 			return e.wrong(p, "expected an array before the brackets, not "+array.Kind().String())
 		}
@@ -290,6 +290,10 @@ func (c *compiler) selection(items []syntax.Item, single bool) selection {
 		if star && len(items) == 1 && item.Alias == nil && c.element != nil {
 			return selection{single: c.element} // it need not be an object
 		}
+		if _, spread := item.Expr.(*syntax.Spread); item.Alias == nil && spread {
+			s.columns = append(s.columns, column{read: c.expression(item.Expr), merge: true})
+			continue
+		}
 		if item.Alias == nil && (star || object) {
 			s.columns = append(s.columns, column{read: c.merged(item.Expr), merge: true})
 			continue
@@ -306,6 +310,20 @@ func (c *compiler) selection(items []syntax.Item, single bool) selection {
 		s.columns = append(s.columns, col)
 	}
 	return s
+}
+
+// spread compiles a.*, which is the object a. A missing one has no members.
+func (c *compiler) spread(x *syntax.Spread) expression {
+	of, p := c.expression(x.Of), c.place(x.Pos())
+	return func(e *env) value.Value {
+		v := of(e)
+		if object := e.opened(v); object.Kind() == value.Object {
+			return object
+		} else if v.Defined() {
+			return e.fail(p, "expected an object before .*, not "+v.Kind().String())
+		}
+		return value.Value{}
+	}
 }
 
 // merged compiles something whose members become those of the result.

@@ -41,6 +41,9 @@ type Statement struct {
 	text      string
 	topics    []string
 	schemas   []string
+	warnings  []error
+	ingests   bool // it has no FROM
+	sparkplug bool
 	where     condition // nil: all messages match
 	variables map[string]variable
 	needs     needs
@@ -57,6 +60,29 @@ type Statement struct {
 
 // Topics returns the topic filters of FROM.
 func (s *Statement) Topics() []string { return s.topics }
+
+// ingestTopics is how the topics of Basic Ingest begin in AWS IoT. The name of a rule follows.
+const ingestTopics = "$aws/rules/"
+
+// HasFrom reports whether the statement has a FROM.
+func (s *Statement) HasFrom() bool { return !s.ingests }
+
+// Named returns the statement for a flow. Without FROM it takes what is published to
+// $aws/rules/NAME and below.
+func (s *Statement) Named(flow string) *Statement {
+	if s == nil || !s.ingests {
+		return s
+	}
+	named := *s
+	named.topics = []string{ingestTopics + flow + "/#"}
+	return &named
+}
+
+// Warnings returns the parts of the statement that never have a value or a message.
+func (s *Statement) Warnings() []error { return s.warnings }
+
+// NeedsBirths reports whether the statement decodes Sparkplug B: see [Message.Birth].
+func (s *Statement) NeedsBirths() bool { return s.sparkplug }
 
 // Text returns the statement as it was written.
 func (s *Statement) Text() string { return s.text }
@@ -114,7 +140,7 @@ func (s *Statement) Run(m *Message, emit func(Output) error) (err error) {
 	if s.array == nil {
 		return s.emit(e, emit)
 	}
-	array := s.array(e)
+	array := e.opened(s.array(e))
 	for item := range array.Items() {
 		e.Spend(2 + s.incaseSteps + len(e.slots[s.item:])/8)
 		e.slots[s.item] = slot{value: item, known: true}

@@ -2,7 +2,7 @@ package flow
 
 import (
 	"net/netip"
-	"slices"
+	"strings"
 	"time"
 	"unique"
 	"unsafe"
@@ -34,6 +34,9 @@ type Message struct {
 	Fields value.Value
 	// Schemas are those that functions may name.
 	Schemas map[string]*schema.Schema
+	// Birth returns the birth of Sparkplug that applies to a message, which is empty if none is
+	// known. It may be nil. Reset clears it.
+	Birth func(m *Message) schema.Birth
 	// Budget counts the work since Reset.
 	Budget value.Budget
 
@@ -43,6 +46,7 @@ type Message struct {
 	found      []field
 	properties value.Value
 	written    int
+	ingested   bool                     // the statement has no FROM
 	inner      parsed                   // the last text besides the payload that was read as JSON
 	ranges     map[[2]int64]value.Value // long ones, by their first and last numbers
 
@@ -67,6 +71,7 @@ const maxFound = 16
 // Reset forgets what was decoded, so that the fields can be set for another message. The memory is
 // used again.
 func (m *Message) Reset() {
+	m.ingested, m.Birth = false, nil
 	m.decoded, m.found, m.properties, m.written = false, m.found[:0], value.Value{}, 0
 	if m.inner.text != "" || m.ranges != nil {
 		m.inner, m.ranges = parsed{}, nil
@@ -84,19 +89,46 @@ func (m *Message) Fits(s *schema.Schema) (err error) {
 // Parse returns the value that a text is in JSON, or undefined. A statement may ask for the same
 // text for each item of an array.
 func (m *Message) Parse(text string) value.Value {
-	if len(text) == len(m.Payload) && unsafe.StringData(text) == unsafe.SliceData(m.Payload) {
+	if m.IsPayload(text) {
 		return m.root()
 	}
 	m.Budget.Spend(len(text) / 256)
 	if text != m.inner.text {
-		v, _ := m.Budget.Parse(text) // undefined if it is not JSON
+		v, _ := m.Budget.ParsePayload(text) // undefined if it is not JSON
 		m.inner = parsed{text, v}
 	}
 	return m.inner.value
 }
 
+// IsPayload reports whether a text is the payload itself, not only equal to it.
+func (m *Message) IsPayload(text string) bool {
+	return len(text) == len(m.Payload) && unsafe.StringData(text) == unsafe.SliceData(m.Payload)
+}
+
+// NoFields says why the payload has no fields, if it is not JSON. Otherwise it returns "".
+func (m *Message) NoFields() string {
+	switch {
+	case m.root().Kind() != value.Undefined:
+		return ""
+	case m.Event != "" && len(m.Payload) == 0: // the event is not about a message
+		return ""
+	case m.document.Exceeds():
+		return "the payload cannot be read: " + m.document.Err().Error()
+	default:
+		return "the payload is not JSON, so it has no fields: " + m.document.Err().Error()
+	}
+}
+
 // Written returns about how many bytes results and templates have had since Reset.
 func (m *Message) Written() int { return m.written }
+
+// FindBirth returns the result of Birth, and whether there is such a function.
+func (m *Message) FindBirth() (birth schema.Birth, kept bool) {
+	if m.Birth == nil {
+		return nil, false
+	}
+	return m.Birth(m), true
+}
 
 // Schema returns the schema with a name, or nil.
 func (m *Message) Schema(name string) *schema.Schema { return m.Schemas[name] }
@@ -109,7 +141,7 @@ func (m *Message) text() string {
 // root returns the value that the payload is in JSON, or undefined.
 func (m *Message) root() value.Value {
 	if !m.decoded {
-		m.document.ParseWithin(&m.Budget, m.text())
+		m.document.ParsePayload(&m.Budget, m.text())
 		m.decoded = true
 	}
 	return m.document.Root()
@@ -148,7 +180,7 @@ var attributes = []attribute{
 		"The IP address of the publisher. While there are flows, the store keeps it with each message.",
 		(*Message).peer,
 	},
-	{"topic", "The topic.", func(m *Message) value.Value { return known(m.Topic) }},
+	{"topic", "The topic.", (*Message).topic},
 	{
 		"qos",
 		"The QoS: 0, 1 or 2.",
@@ -176,39 +208,6 @@ var hidden = []attribute{
 	{"dup", "", func(m *Message) value.Value { return value.OfBool(m.Dup) }},
 }
 
-// eventFields are the attributes that only events have.
-var eventFields = []string{
-	"action",
-	"authz_source",
-	"clean_start",
-	"client_attrs",
-	"conn_props",
-	"connected_at",
-	"disconn_props",
-	"disconnected_at",
-	"expiry_interval",
-	"from_clientid",
-	"from_username",
-	"headers",
-	"is_bridge",
-	"keepalive",
-	"message_received_at",
-	"metadata",
-	"mountpoint",
-	"peername",
-	"proto_name",
-	"proto_ver",
-	"puback_props",
-	"reason",
-	"reason_code",
-	"result",
-	"server",
-	"sockname",
-	"sub_props",
-	"unsub_props",
-	"validation",
-}
-
 // findAttribute returns the attribute with a name, or nil.
 func findAttribute(name string) func(m *Message) value.Value {
 	for _, list := range [][]attribute{attributes, hidden} {
@@ -218,7 +217,7 @@ func findAttribute(name string) func(m *Message) value.Value {
 			}
 		}
 	}
-	if slices.Contains(eventFields, name) {
+	if _, ok := eventFields[name]; ok {
 		return func(m *Message) value.Value { return m.Fields.Get(name) }
 	}
 	return nil
@@ -249,6 +248,16 @@ func known(s string) value.Value {
 		return value.Value{}
 	}
 	return value.OfText(s)
+}
+
+// topic leaves out $aws/rules/NAME for a statement without FROM, as AWS IoT does.
+func (m *Message) topic() value.Value {
+	if rest, ok := strings.CutPrefix(m.Topic, ingestTopics); ok && m.ingested {
+		m.Budget.Scan(rest)
+		_, rest, _ = strings.Cut(rest, "/")
+		return known(rest)
+	}
+	return known(m.Topic)
 }
 
 func (m *Message) peer() value.Value {

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"math"
+	"math/big"
 
 	"github.com/uniomq/unio/internal/flow/function"
 	"github.com/uniomq/unio/internal/flow/syntax"
@@ -24,28 +25,26 @@ var operations = map[Profile]map[string]operation{
 		"=~":  matchTopic,
 		"||":  join,
 		"+":   add,
-		"-":   arithmetic(subtract),
-		"*":   arithmetic(multiply),
-		"/":   arithmetic(divide),
-		"div": arithmetic(divideInts),
+		"-":   arithmetic(subtract, (*big.Int).Sub),
+		"*":   arithmetic(multiply, (*big.Int).Mul),
+		"/":   arithmetic(divide, nil),
+		"div": arithmetic(divideInts, function.Dividing((*big.Int).Quo)),
 		"%":   remainder,
 	},
 	syntax.AWS: {
-		"=":  equalAWS,
-		"!=": unequalAWS,
-		"<":  orderedAWS("<"),
-		"<=": orderedAWS("<="),
-		">":  orderedAWS(">"),
-		">=": orderedAWS(">="),
-		"=~": matchTopic,
-		"||": join,
-		"+":  add,
-		"-":  arithmetic(subtract),
-		"*":  arithmetic(multiply),
-		"/": arithmetic(
-			divideAWS,
-		),
-		"div": arithmetic(divideInts),
+		"=":   equalAWS,
+		"!=":  unequalAWS,
+		"<":   orderedAWS("<"),
+		"<=":  orderedAWS("<="),
+		">":   orderedAWS(">"),
+		">=":  orderedAWS(">="),
+		"=~":  matchTopic,
+		"||":  join,
+		"+":   add,
+		"-":   arithmetic(subtract, (*big.Int).Sub),
+		"*":   arithmetic(multiply, (*big.Int).Mul),
+		"/":   arithmetic(divideAWS, function.Dividing((*big.Int).Quo)),
+		"div": arithmetic(divideInts, function.Dividing((*big.Int).Quo)),
 		"%":   remainder,
 	},
 }
@@ -90,7 +89,7 @@ func unequal(e *env, a, b value.Value) (value.Value, string) {
 	return value.OfBool(!e.Equal(a, b)), wrong
 }
 
-// order is a set of results of [compareNumbers]: 1 for less, 2 for equal, and 4 for greater.
+// order is a set of results of a comparison: 1 for less, 2 for equal, and 4 for greater.
 type order uint8
 
 // orders are the results for which the operators are true.
@@ -109,24 +108,19 @@ func ordered(op string) operation {
 		case wrong != "":
 			return value.Value{}, wrong
 		case a.IsNumber() && b.IsNumber():
-			return value.OfBool(orders.have(compareNumbers(a, b))), ""
+			return value.OfBool(orders.have(e.Compare(a, b))), ""
 		case a.Kind() == value.Text && b.Kind() == value.Text:
 			e.Spend(min(len(a.Text()), len(b.Text())) / 128)
 			return value.OfBool(orders.have(compare(a.Text(), b.Text()))), ""
+		case a.Kind() == value.Null || b.Kind() == value.Null:
+			return value.OfBool(false), ""
 		default:
 			return value.Value{}, "only numbers and texts have an order"
 		}
 	}
 }
 
-func compareNumbers(a, b value.Value) int {
-	if a.Kind() == value.Int && b.Kind() == value.Int {
-		return compare(a.Int(), b.Int())
-	}
-	return compare(a.Float(), b.Float())
-}
-
-func compare[T int64 | float64 | string](a, b T) int {
+func compare[T float64 | string](a, b T) int {
 	switch {
 	case a < b:
 		return -1
@@ -159,7 +153,7 @@ func orderedAWS(op string) operation {
 		if !known || !also {
 			return value.Value{}, ""
 		}
-		return value.OfBool(orders.have(compareNumbers(a, b))), ""
+		return value.OfBool(orders.have(e.Compare(a, b))), ""
 	}
 }
 
@@ -204,6 +198,9 @@ func add(e *env, a, b value.Value) (value.Value, string) {
 		}
 		return finite(a.Float() + b.Float())
 	case a.IsNumber() && b.IsNumber():
+		if sum, ok := e.Exactly((*big.Int).Add, a, b); ok {
+			return sum, ""
+		}
 		return finite(a.Float() + b.Float())
 	case a.Kind() == value.Text || b.Kind() == value.Text:
 		return join(e, a, b)
@@ -220,8 +217,11 @@ func finite(f float64) (value.Value, string) {
 	return value.OfFloat(f), ""
 }
 
-// arithmetic returns an operation that is possible with numbers only.
-func arithmetic(f func(a, b value.Value) (value.Value, string)) operation {
+// arithmetic returns an operation that is possible with numbers only. exact is for big
+// integers, and may be nil.
+func arithmetic(
+	f func(a, b value.Value) (value.Value, string), exact func(z, x, y *big.Int) *big.Int,
+) operation {
 	return func(e *env, a, b value.Value) (value.Value, string) {
 		if e.Profile == syntax.AWS {
 			a, _ = e.numberAWS(a)
@@ -229,6 +229,9 @@ func arithmetic(f func(a, b value.Value) (value.Value, string)) operation {
 		}
 		if !a.IsNumber() || !b.IsNumber() {
 			return value.Value{}, "expected numbers on both sides of the operator"
+		}
+		if v, ok := e.Exactly(exact, a, b); ok {
+			return v, ""
 		}
 		return f(a, b)
 	}
@@ -240,7 +243,7 @@ func remainder(e *env, a, b value.Value) (value.Value, string) {
 		e.Read(a)
 		e.Read(b)
 		return function.Remainder(a, b)
-	})(e, a, b)
+	}, function.Dividing((*big.Int).Rem))(e, a, b)
 }
 
 func ints(a, b value.Value) bool { return a.Kind() == value.Int && b.Kind() == value.Int }

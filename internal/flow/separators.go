@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,6 +30,10 @@ func separatorsOf(text string, profile Profile) separators {
 		all.set("@"+v.Name, v.Expr)
 	}
 	for _, item := range append(s.Foreach, s.Items...) {
+		if _, spread := item.Expr.(*syntax.Spread); spread && profile == EMQX {
+			// its members replace those before it
+			maps.DeleteFunc(all, func(name, _ string) bool { return !strings.HasPrefix(name, "@") })
+		}
 		if len(item.Alias) == 1 && profile == EMQX {
 			all.set(item.Alias[0], item.Expr)
 		}

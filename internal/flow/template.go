@@ -22,6 +22,7 @@ type Template struct {
 	profile Profile
 	parts   []part
 	needs   needs
+	births  bool
 	syntax  *escape.Syntax // nil: values are inserted as they are
 }
 
@@ -70,7 +71,7 @@ func parseTemplate(
 		}
 		t.parts, at = append(t.parts, p), end
 	}
-	t.needs = c.needs
+	t.needs, t.births = c.needs, c.sparkplug
 	t.outline()
 	return t, nil
 }
@@ -97,6 +98,9 @@ func (t *Template) As(s *escape.Syntax) *Template {
 	}
 	return t
 }
+
+// NeedsBirths is like [Statement.NeedsBirths].
+func (t *Template) NeedsBirths() bool { return t.births }
 
 // HasRaw reports whether a placeholder is ${raw(x)}.
 func (t *Template) HasRaw() bool {

@@ -181,6 +181,9 @@ func sizeOf(fields Keys) int64 {
 	for _, v := range fields {
 		text, _ := v.(string)
 		texts, _ := v.([]string)
+		if inner, ok := v.(Keys); ok {
+			size += int(sizeOf(inner))
+		}
 		size += len(text) + len(strings.Join(texts, ""))
 	}
 	return int64(size)
@@ -204,8 +207,28 @@ func (e *events) tell(k kind, c *broker.Client, fields Keys) {
 		if ip := c.IP(); ip.IsValid() {
 			fields["peerhost"], fields["peername"] = ip.String(), c.RemoteAddr.String()
 		}
+		if c.LocalAddr != nil {
+			fields["sockname"] = c.LocalAddr.String()
+		}
+		if at := c.ConnectedAtMilli(); at != 0 {
+			fields["connected_at"] = at
+		}
+		if len(c.Attributes) > 0 {
+			fields["client_attrs"] = attributesOf(c)
+		}
 	}
 	e.put(eventNames[k].topic, fields)
+}
+
+// attributesOf returns the attributes of a client's login. One with several values is a list.
+func attributesOf(c *broker.Client) Keys {
+	all := make(Keys, len(c.Attributes))
+	for name, values := range c.Attributes {
+		if all[name] = values; len(values) == 1 {
+			all[name] = values[0]
+		}
+	}
+	return all
 }
 
 // tellAWS adds an event in the form of AWS IoT, if a flow asks for such events.

@@ -48,6 +48,9 @@ func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 		r := &runner{f: f, a: a, id: mailboxIDs + name + "/" + a.Name}
 		r.status.oldest = make([]atomic.Int64, a.Workers)
 		r.status.enter(Elsewhere)
+		if a.NeedsBirths {
+			r.births = s.birthsFor(r.id)
+		}
 		f.runners = append(f.runners, r)
 	}
 	return f

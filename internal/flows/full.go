@@ -52,7 +52,9 @@ func (s *Flows) TakeFull(ids []string) {
 	var refusing []broker.MailboxOptions
 	for id := range e.since {
 		if r := s.current.Load().runners[id]; r != nil && r.a.Refuse {
-			refusing = append(refusing, r.mailbox())
+			o := r.mailbox()
+			o.Match = r.match // births are kept where the action runs
+			refusing = append(refusing, o)
 		}
 	}
 	s.o.Broker.SetFullElsewhere(refusing)

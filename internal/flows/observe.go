@@ -3,9 +3,9 @@ package flows
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/internal/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -20,12 +20,20 @@ func (e *events) addHooks(o *broker.Options, w *wanted) {
 			Dropped: e.dropped,
 		})
 	}
-	if w.kinds[delivered] {
-		o.Deliveries = append(o.Deliveries, e.delivered) // Events.Sent may have only an alias
+	if !w.kinds[delivered] && !w.kinds[acked] {
+		return
+	}
+	f := &inFlight{e: e, all: make(map[*broker.Client]map[uint16]Keys)}
+	// Events.Sent may have only an alias
+	o.Delivering = func(c *broker.Client, p *mqtt.Publish, id, username string) {
+		if fields := e.fieldsFrom(delivered, p, id, username); fields != nil {
+			e.tell(delivered, c, fields)
+		}
+		if w.kinds[acked] && p.QoS > 0 {
+			f.sent(c, p.PacketID, e.fieldsFrom(acked, p, id, username))
+		}
 	}
 	if w.kinds[acked] {
-		f := &inFlight{e: e, all: make(map[*broker.Client]map[uint16]Keys)}
-		o.Deliveries = append(o.Deliveries, f.sent)
 		o.Events = broker.Tee(o.Events, broker.Events{Received: f.received, Disconnected: f.gone})
 	}
 }
@@ -34,7 +42,7 @@ func (e *events) connected(c *broker.Client) {
 	e.tell(connack, c, Keys{"reason_code": "success"})
 	e.tell(connected, c, Keys{
 		"proto_name": "MQTT", "proto_ver": int(c.Version), "keepalive": c.KeepAlive,
-		"clean_start": c.CleanStart, "is_bridge": c.Bridge, "connected_at": time.Now().UnixMilli(),
+		"clean_start": c.CleanStart, "is_bridge": c.Bridge,
 	})
 	e.tellAWS("presence", "connected", c, Keys{"ipAddress": c.IP()})
 }
@@ -48,10 +56,7 @@ func (e *events) refused(c *broker.Client, cause error) {
 
 func (e *events) disconnected(c *broker.Client, cause error) {
 	why := e.s.o.Reasons.OfEnd(cause).Cause
-	e.tell(disconnected, c, Keys{
-		"reason": why, "connected_at": c.ConnectedAt().UnixMilli(),
-		"disconnected_at": time.Now().UnixMilli(),
-	})
+	e.tell(disconnected, c, Keys{"reason": why, "disconnected_at": clock.Now().UnixMilli()})
 	e.tellAWS("presence", "disconnected", c,
 		Keys{"clientInitiatedDisconnect": cause == nil, "disconnectReason": why})
 }
@@ -78,7 +83,11 @@ func (e *events) dropped(clientID string, cause broker.DropCause, topic string) 
 		k = dropped
 	}
 	if e.wanted().about(k, topic) {
-		e.tell(k, nil, Keys{"clientid": clientID, "topic": topic, "reason": reason.Word(cause)})
+		fields := Keys{"clientid": clientID, "topic": topic, "reason": reason.Word(cause)}
+		if k == dropped {
+			fields["from_clientid"] = clientID
+		}
+		e.tell(k, nil, fields)
 	}
 }
 
@@ -90,11 +99,13 @@ func (e *events) fieldsOf(k kind, p *mqtt.Publish) Keys {
 	return Keys{"topic": string(p.Topic), "payload": string(p.Payload), "qos": p.QoS}
 }
 
-func (e *events) delivered(c *broker.Client, p *mqtt.Publish) bool {
-	if fields := e.fieldsOf(delivered, p); fields != nil {
-		e.tell(delivered, c, fields)
+// fieldsFrom is fieldsOf with the publisher. Messages of the broker itself have none.
+func (e *events) fieldsFrom(k kind, p *mqtt.Publish, id, username string) Keys {
+	fields := e.fieldsOf(k, p)
+	if fields != nil && id != "" {
+		fields["from_clientid"], fields["from_username"] = id, username
 	}
-	return true
+	return fields
 }
 
 func (e *events) invalid(c *broker.Client, p *mqtt.Publish, validation string, cause error) {
@@ -113,14 +124,10 @@ type inFlight struct {
 	bytes int64
 }
 
-func (f *inFlight) sent(c *broker.Client, p *mqtt.Publish) bool {
-	if p.QoS == 0 {
-		return true
-	}
-	fields := f.e.fieldsOf(acked, p)
+func (f *inFlight) sent(c *broker.Client, id uint16, fields Keys) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch f.take(c, p.PacketID); {
+	switch f.take(c, id); {
 	case fields == nil:
 	case f.bytes > maxEvents:
 		f.e.lost.Add(1)
@@ -128,9 +135,8 @@ func (f *inFlight) sent(c *broker.Client, p *mqtt.Publish) bool {
 		if f.all[c] == nil {
 			f.all[c] = make(map[uint16]Keys)
 		}
-		f.all[c][p.PacketID], f.bytes = fields, f.bytes+sizeOf(fields)
+		f.all[c][id], f.bytes = fields, f.bytes+sizeOf(fields)
 	}
-	return true
 }
 
 // take removes a message, and returns it. mu is held.

@@ -60,6 +60,7 @@ type Flows struct {
 	seats   *seats
 	secrets *secrets
 
+	births    sync.Map // *births, by the ids of the mailboxes
 	unsent    unsent
 	elsewhere fullElsewhere
 
@@ -121,6 +122,10 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 				Msg: fmt.Sprintf("first change the flow %s in the console: %v", name, err),
 			}}
 		}
+	}
+	for _, m := range file.Warnings {
+		p.Warnings = append(p.Warnings,
+			config.Warning{File: m.File, Line: m.Line, Option: m.Option, Msg: m.Msg})
 	}
 	if len(file.Flows) > 0 && !cfg.Persistence {
 		p.Warnings = append(p.Warnings, config.Warning{
@@ -274,6 +279,9 @@ func (s *Flows) plan(next *inForce) {
 		case f != nil && f.source != nil && f.source.sum == from.sum:
 			from.Close()
 		default:
+			for _, m := range from.Warnings {
+				s.o.Log.Warn("Flow " + name + ": " + m.Msg + ".")
+			}
 			f = s.newRunning(name, from, &d)
 		}
 		next.flows[name] = f
@@ -325,5 +333,6 @@ func (s *Flows) forgetOld() error {
 // forget removes a mailbox that is closed, if this machine has it.
 func (s *Flows) forget(id string) {
 	s.o.Broker.RemoveSession(id)
+	_ = s.forgetBirths(id)             // the store fails, or another node has them
 	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -25,8 +26,10 @@ type publisher struct {
 	qos            int            // -1: that of the message
 	retain         bool
 	content        string
-	users          map[string]*flow.Template
-	names          []string // of the user properties, in their order
+	// the templates that decide instead of qos and retain; nil: none
+	qosOf, retainOf *flow.Template
+	users           map[string]*flow.Template
+	names           []string // of the user properties, in their order
 }
 
 type publishing struct{}
@@ -41,11 +44,11 @@ func (publishing) Action(t sink.Table) sink.Action {
 	o := struct {
 		Topic       string            `toml:"topic"`
 		Payload     string            `toml:"payload"`
-		QoS         int               `toml:"qos"`
-		Retain      bool              `toml:"retain"`
+		QoS         any               `toml:"qos"`
+		Retain      any               `toml:"retain"`
 		ContentType string            `toml:"content_type"`
 		Users       map[string]string `toml:"user_properties"`
-	}{QoS: -1}
+	}{QoS: int64(-1), Retain: false}
 	if !t.Decode(&o) {
 		return nil
 	}
@@ -54,12 +57,19 @@ func (publishing) Action(t sink.Table) sink.Action {
 			"connector, if the results go elsewhere")
 		return nil
 	}
-	if o.QoS < -1 || o.QoS > 2 {
-		t.Wrong("qos", "expected 0, 1 or 2")
-	}
 	p := &publisher{
-		topic: t.Template("topic", o.Topic), qos: o.QoS, retain: o.Retain, content: o.ContentType,
+		topic: t.Template("topic", o.Topic), content: o.ContentType,
 		users: make(map[string]*flow.Template), names: slices.Sorted(maps.Keys(o.Users)),
+	}
+	if qos, ok := o.QoS.(int64); ok && qos >= -1 && qos <= 2 {
+		p.qos = int(qos)
+	} else {
+		p.qosOf = placeholder(t, "qos", o.QoS, "0, 1 or 2")
+	}
+	if retain, ok := o.Retain.(bool); ok {
+		p.retain = retain
+	} else {
+		p.retainOf = placeholder(t, "retain", o.Retain, "true or false")
 	}
 	if o.Payload != "" {
 		p.payload = t.Template("payload", o.Payload)
@@ -68,6 +78,42 @@ func (publishing) Action(t sink.Table) sink.Action {
 		p.users[name] = t.Template("user_properties", o.Users[name])
 	}
 	return p
+}
+
+// placeholder reads a key whose value must be a template, unless it is one of the usual ones.
+func placeholder(t sink.Table, key string, v any, usual string) *flow.Template {
+	if text, _ := v.(string); strings.Contains(text, "${") {
+		return t.Template(key, text)
+	}
+	t.Wrong(key, "expected %s, or a template such as '${%s}'", usual, key)
+	return nil
+}
+
+// choose returns the number of the word that a template gives. A missing value is the first one.
+func choose(t *flow.Template, o flow.Output, key string, words ...string) (int, error) {
+	text, err := t.Append(nil, o)
+	i := slices.Index(words, string(text))
+	if err == nil && i < 0 && len(text) > 0 && string(text) != "undefined" {
+		err = fmt.Errorf("%s: expected %s, not %.20q", key, strings.Join(words, " or "), text)
+	}
+	return max(i, 0), err
+}
+
+// flag sets the QoS and the retain flag of a new message.
+func (p *publisher) flag(next *store.Message, o flow.Output) (err error) {
+	qos := p.qos
+	if p.qosOf != nil {
+		qos, err = choose(p.qosOf, o, "qos", "0", "1", "2")
+	}
+	if qos >= 0 {
+		next.QoS = byte(qos)
+	}
+	if p.retainOf != nil && err == nil {
+		var i int
+		i, err = choose(p.retainOf, o, "retain", "false", "true")
+		next.Retain = i == 1
+	}
+	return err
 }
 
 // Topic implements flowfile.Publisher.
@@ -95,8 +141,8 @@ func (p *publisher) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 		Origin: store.OriginFlow,
 		Hops:   m.Hops + 1,
 	}
-	if p.qos >= 0 {
-		next.QoS = byte(p.qos)
+	if err := p.flag(next, o); err != nil {
+		return nil, err
 	}
 	next.Payload, err = sink.Body(p.payload, o)
 	var props mqtt.Properties

@@ -28,6 +28,7 @@ type runner struct {
 	status status
 	streak streak
 	stop   func()
+	births *births // nil: the action does not decode Sparkplug
 }
 
 const (
@@ -58,10 +59,15 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	defer fail(nil)
 	last, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
+	stop, err := r.keepBirths(ctx, fail)
+	if err != nil {
+		return err
+	}
+	defer stop()
 
 	in := reader{
 		r: r, c: c, name: name, room: semaphore.NewWeighted(maxBytes), seed: maphash.MakeSeed(),
-		unkept: uint64(rand.Uint32()),
+		unkept: uint64(rand.Uint32()), fail: fail,
 	}
 	var workers sync.WaitGroup
 	for i := range r.a.Workers {
@@ -92,9 +98,12 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 
 // mailbox describes the mailbox of the action.
 func (r *runner) mailbox() broker.MailboxOptions {
-	filters := r.f.Statement.Topics()
+	filters, match := r.filters(), r.match
+	if r.births != nil {
+		match = r.matchWithBirths
+	}
 	return broker.MailboxOptions{
-		ID: r.id, Stored: true, Match: r.match, StoreQoS0: r.a.StoreQoS0,
+		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
 		Once: len(filters) > 1, Exempt: r.isRetry,
 		MaxMessages: r.a.MaxQueued, MaxBytes: r.a.MaxBytes, MaxMemory: maxBytes, Refuse: r.a.Refuse,
 		Filters: append(subscriptions(filters...), subscriptions(r.retryTopic())...),
@@ -121,7 +130,18 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 		r.status.dropped[broker.DropUnauthorized].Add(1)
 		return false
 	}
-	decoded, ok := memo.Value.(*flow.Message) // once for all flows
+	decoded := r.decode(m, memo)
+	r.births.use(decoded)
+	passes, err := r.f.Statement.Check(decoded)
+	if passes || err != nil && errors.Is(err, value.ErrBrief) {
+		r.status.passed.Add(1)
+	}
+	return passes || err != nil
+}
+
+// decode returns a message for statements. It is made once for all flows.
+func (r *runner) decode(m *store.Message, memo *broker.Memo) *flow.Message {
+	decoded, ok := memo.Value.(*flow.Message)
 	if !ok {
 		decoded = &flow.Message{Budget: value.Budget{Brief: true}}
 	}
@@ -129,11 +149,7 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 		r.f.source.fill(decoded, m, "")
 		*memo = broker.Memo{Value: decoded, Valid: true}
 	}
-	passes, err := r.f.Statement.Check(decoded)
-	if passes || err != nil && errors.Is(err, value.ErrBrief) {
-		r.status.passed.Add(1)
-	}
-	return passes || err != nil
+	return decoded
 }
 
 // reader takes messages out of the mailbox and gives them to the workers.
@@ -145,6 +161,7 @@ type reader struct {
 	seed    maphash.Seed
 	workers []*worker
 	message flow.Message
+	fail    context.CancelCauseFunc
 	unkept  uint64 // numbers the messages that are only in memory
 }
 
@@ -164,6 +181,9 @@ func (in *reader) read(ctx context.Context, jobs []*job) []*job {
 		clear(jobs)
 		jobs = jobs[:0]
 		for _, d := range in.c.Next(buffer) {
+			if err := in.r.recoverBirth(d); err != nil {
+				in.fail(err)
+			}
 			jobs = append(jobs, in.job(d))
 		}
 		if clear(buffer[:len(jobs)]); len(jobs) == 0 {
@@ -202,6 +222,7 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 		// after an error the key is the client id
 		_ = in.r.f.s.seats.evaluate(ctx, &in.message, func() error {
 			in.r.f.source.fill(&in.message, j.m, j.id)
+			in.r.births.use(&in.message)
 			v, err := in.r.a.OrderBy.Eval(&in.message)
 			text, also := v.AppendJSON(nil)
 			if err == nil && also == nil {

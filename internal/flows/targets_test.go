@@ -150,3 +150,29 @@ value = "${n}"
 	}
 	refuses(t, s, 1<<20-100, "MESSAGE_TOO_LARGE")
 }
+
+func TestSQLiteGetsAllDigitsOfABigInteger(t *testing.T) {
+	t.Parallel()
+	const digits = "89490200001234567893"
+	path := filepath.Join(t.TempDir(), "a.db")
+	db, err := sql.Open("sqlite3", "file:"+path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err = db.Exec("CREATE TABLE t (n text)"); err != nil {
+		t.Fatal(err)
+	}
+	s := begin(t, t.TempDir(), `
+		connector.db = {type = "sql", url = 'sqlite:`+path+`'}
+		[flow.f]
+		sql = 'SELECT payload.n AS n FROM "a"'
+		action = [{connector = "db", statement = "INSERT INTO t VALUES (${n})"}]`)
+	defer s.end()
+	s.publish("a", `{"n": `+digits+`}`)
+	s.until(func(a flows.ActionStatus, _ int) bool { return a.Sent == 1 })
+	var got string
+	if err := db.QueryRow("SELECT n FROM t").Scan(&got); err != nil || got != digits {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

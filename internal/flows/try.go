@@ -27,6 +27,7 @@ type Step struct {
 // explain applies a statement to a message.
 func (s *Flows) explain(
 	ctx context.Context, from *source, statement *flow.Statement, m *store.Message, id string,
+	known *births,
 ) Step {
 	step := Step{
 		Topic: m.Topic, ClientID: m.ClientID, Payload: fmt.Sprintf("%.4096s", m.Payload),
@@ -38,6 +39,7 @@ func (s *Flows) explain(
 	var decoded flow.Message
 	err := s.seats.evaluate(ctx, &decoded, func() error {
 		from.fill(&decoded, m, id)
+		known.use(&decoded)
 		passes, err := statement.Check(&decoded)
 		if step.Outcome = "filtered"; !passes {
 			return err
@@ -67,7 +69,7 @@ func (s *Flows) Try(
 	}
 	file := s.current.Load().file
 	if m != nil {
-		return []Step{s.explain(ctx, file, statement, m, "0")}, nil
+		return []Step{s.explain(ctx, file, statement, m, "0", nil)}, nil
 	}
 	left := new(atomic.Int64)
 	left.Store(int64(n))
@@ -85,7 +87,7 @@ func (s *Flows) Try(
 		case <-ctx.Done():
 		}
 		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
-			all = append(all, s.explain(ctx, file, statement, d.Message, "0"))
+			all = append(all, s.explain(ctx, file, statement, d.Message, "0", nil))
 			if ctx.Err() != nil {
 				break
 			}
@@ -123,7 +125,7 @@ func (w *worker) traced(outcome string, cause error, all ...*job) {
 		return
 	}
 	for _, j := range all {
-		step := r.f.s.explain(w.ctx, r.f.source, r.f.Statement, j.m, j.id)
+		step := r.f.s.explain(w.ctx, r.f.source, r.f.Statement, j.m, j.id, r.births)
 		if step.Action, step.Outcome = r.a.Name, outcome; cause != nil {
 			step.Error = r.f.tell(cause).Error()
 		}

@@ -40,6 +40,7 @@ func (u *unsent) take(id string) remains {
 
 // closeMailbox closes the mailbox of an action that does not run again here.
 func (s *Flows) closeMailbox(id string) {
+	defer s.missBirths(id)
 	r := s.unsent.take(id)
 	if r.c == nil {
 		return

@@ -180,6 +180,7 @@ func (w *worker) apply(j *job) error {
 		return errUnread
 	}
 	f.source.fill(&w.message, j.m, j.id)
+	w.r.births.use(&w.message)
 	if passes, err := f.Statement.Check(&w.message); !passes {
 		return err
 	}

@@ -14,6 +14,9 @@ const (
 	FlowMailboxTable = "flow/mailboxes"
 	FlowMailbox      = Version(1)
 
+	FlowBirthTable = "flow/births"
+	FlowBirth      = Version(1)
+
 	BridgeMailboxTable = "bridge/mailboxes"
 	BridgeMailbox      = Version(1)
 )
@@ -24,6 +27,7 @@ func Tables() map[string]func(data []byte) error {
 	return map[string]func([]byte) error{
 		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
+		FlowBirthTable: FlowBirth.checkJSON,
 	}
 }
 

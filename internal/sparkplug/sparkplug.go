@@ -1,6 +1,6 @@
 // Package sparkplug makes the broker a "Sparkplug Aware MQTT Server" (Sparkplug 3.0, 10.1.4). It
 // keeps the birth messages of nodes and devices as retained messages, for applications that connect
-// later.
+// later. A [History] tells flows which birth a message belongs to.
 package sparkplug
 
 import (

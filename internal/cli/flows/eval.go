@@ -42,7 +42,7 @@ a mistake.`,
   unio flow eval "format_date('second', 'Z', '%Y-%m-%d', 1700000000)"`,
 		Args: exit.Arguments("SQL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return ev.run(args[0], cmd.InOrStdin(), cmd.OutOrStdout())
+			return ev.run(args[0], cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	fs := cmd.Flags()
@@ -60,7 +60,7 @@ a mistake.`,
 	return cmd
 }
 
-func (ev *evaluation) run(sql string, stdin io.Reader, out io.Writer) error {
+func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) error {
 	profile, err := syntax.ParseProfile(ev.profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
@@ -73,28 +73,17 @@ func (ev *evaluation) run(sql string, stdin io.Reader, out io.Writer) error {
 			return exit.With(exit.Invalid, err)
 		}
 	}
-	if isExpression(sql) {
+	if !syntax.IsStatement(sql) {
 		return ev.expression(sql, profile, out)
 	}
 	s, err := flow.Parse(sql, profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
 	}
+	for _, doubt := range s.Warnings() {
+		fmt.Fprintln(warn, "Warning:", doubt)
+	}
 	return ev.statement(s, out)
-}
-
-// isExpression reports whether sql does not begin as a statement does.
-func isExpression(sql string) bool {
-	fields := strings.Fields(sql)
-	if len(fields) == 0 {
-		return false
-	}
-	switch strings.ToLower(fields[0]) {
-	case "select", "foreach", "set":
-		return false
-	default:
-		return true
-	}
 }
 
 func (ev *evaluation) expression(text string, profile flow.Profile, out io.Writer) error {
@@ -175,7 +164,7 @@ func (ev *evaluation) writer(
 
 // hint tells that the payload is not JSON, which often is why there is no result.
 func (ev *evaluation) hint() string {
-	if _, err := value.Parse(string(ev.message.Payload)); err != nil {
+	if _, err := new(value.Budget).ParsePayload(string(ev.message.Payload)); err != nil {
 		return fmt.Sprintf("; the payload is not JSON: %v", err)
 	}
 	return ""

@@ -62,7 +62,7 @@ The exit status is 0 if all cases passed, 1 if one failed, and 3 if a file has a
 		Args: atLeastOne,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			out, failed, all := cmd.OutOrStdout(), 0, 0
-			err := each(names, func(name string, f *flowfile.File) {
+			err := each(names, cmd.ErrOrStderr(), func(name string, f *flowfile.File) {
 				for _, c := range f.Cases {
 					if err := c.Run(); err != nil {
 						failed++
@@ -101,7 +101,7 @@ func checkCommand() *cobra.Command {
 case. The exit status is 0 if there is no mistake, and 3 otherwise.`,
 		Args: atLeastOne,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return each(names, func(name string, f *flowfile.File) {
+			return each(names, cmd.ErrOrStderr(), func(name string, f *flowfile.File) {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: no mistake in %d flows and %d cases\n", name,
 					len(f.Flows), len(f.Cases))
 			})
@@ -117,7 +117,7 @@ func atLeastOne(_ *cobra.Command, args []string) error {
 }
 
 // each reads files and calls do for each one without a mistake. It returns the mistakes of all.
-func each(names []string, do func(name string, f *flowfile.File)) error {
+func each(names []string, warn io.Writer, do func(name string, f *flowfile.File)) error {
 	var errs []error
 	for _, name := range names {
 		text, err := os.ReadFile(name)
@@ -128,6 +128,9 @@ func each(names []string, do func(name string, f *flowfile.File)) error {
 		if err != nil {
 			errs = append(errs, err)
 			continue
+		}
+		for _, m := range f.Warnings {
+			fmt.Fprintln(warn, "Warning:", m)
 		}
 		do(name, f)
 		f.Close()

@@ -37,14 +37,15 @@ func TestEvalPrintsTheResultOrWhyThereIsNone(t *testing.T) {
 		{[]string{hot, "-f", "-"}, 0, `{"t":99}` + "\n"},
 		{[]string{hot, "-t", "cellar/1"}, 1, "no result: FROM takes plant/#, not the topic cellar/1"},
 		{[]string{hot, "-m", `{"temp":20}`}, 1, "no result: the condition of WHERE is not fulfilled"},
-		{[]string{hot, "-m", "x"}, 1, "no result: the condition of WHERE is not fulfilled; the payload is not JSON: byte 1: expected a value"},
+		{[]string{hot, "-m", "x"}, 1, "no result: the condition of WHERE: line 1, column 18: the payload is not JSON, so it has no fields: byte 1: expected a value"},
+		{[]string{"/* a comment */ SELECT a", "--profile", "aws", "-m", `{"a":1}`}, 0, `{"a":1}` + "\n"},
 		{[]string{hot, "-m", `{"temp":"x"}`}, 1, "no result: the condition of WHERE: line 1, column 59: a number cannot be compared with a text that is none"},
 		{[]string{`FOREACH payload.a FROM "t"`, "-m", "{}"}, 1, "no result: FOREACH has found no array, or no item that fulfils INCASE"},
 		{[]string{`SELECT temp FROM "t"`}, 3, "line 1, column 8: there is no attribute temp: a field of the payload is payload.temp"},
 		{[]string{"SELECT a FROM 't'", "--profile", "aws", "-m", `{"a":1}`}, 0, `{"a":1}` + "\n"},
 		{[]string{"SELECT temp FROM 't'", "--profile", "azure"}, 3, `expected the profile emqx or aws, not "azure"`},
 		{[]string{"upper('a') || 1"}, 0, `"A1"` + "\n"},
-		{[]string{"payload.x"}, 0, "undefined\n"},
+		{[]string{"payload.x", "-m", "{}"}, 0, "undefined\n"},
 		{[]string{"1 / 0"}, 1, "line 1, column 3: division by zero"},
 	} {
 		out, problem, status := run(`{"temp":99}`, append([]string{"eval"}, c.args...)...)
@@ -108,6 +109,13 @@ func TestAFileWithAMistakeIsNamed(t *testing.T) {
 
 func TestRulesOfOthersAreImported(t *testing.T) {
 	t.Parallel()
+	republish := func(args string) string {
+		return `{"id": "r", "sql": "SELECT * FROM 'a'", "actions": [{"function": "republish",
+			"args": {"topic": "b", ` + args + `}}]}`
+	}
+	ofAWS := func(action string) string {
+		return `{"sql": "SELECT * FROM 'a/+'", "actions": [{` + action + `}]}`
+	}
 	for _, c := range []struct{ rule, has, left string }{
 		{`{"rule": {"ruleName": "hot", "sql": "SELECT t FROM 'a'", "actions": [
 			{"republish": {"topic": "b/${t}", "qos": 1}}, {"http": {"url": "https://h/${t}"}}],
@@ -123,6 +131,23 @@ func TestRulesOfOthersAreImported(t *testing.T) {
 			"[[flow.r_1.action]]", `by hand: "kafka:k"`,
 		},
 		{`{}`, "", `expected "rule"`},
+		{republish(`"retain": "${flags.retain}"`), `retain = "${flags.retain}"`, ""},
+		{republish(`"retain": "true"`), `retain = true`, ""},
+		{republish(`"qos": "2"`), `qos = 2`, ""},
+		{republish(`"qos": 0`), `qos = 0`, ""},
+		{republish(`"qos": "${payload.q}"`), `qos = "${payload.q}"`, ""},
+		{republish(`"mqtt_properties": {"Content-Type": "a/b"}`), `content_type = "a/b"`, ""},
+		{republish(`"mqtt_properties": {"Response-Topic": "r"}`), "", "mqtt_properties.Response-Topic is not"},
+		{republish(`"user_properties": "${pub_props.'User-Property'}"`), "", "args.user_properties is not"},
+		{republish(`"user_properties": "${user_properties}", "direct_dispatch": false`), `payload = "${payload}"`, ""},
+		{ofAWS(`"republish": {"topic": "b/${topic(2)}", "roleArn": "r"}`), `profile = "aws"`, ""},
+		{`{"ruleName": "r", "topicRulePayload": {"sql": "SELECT a"}}`, "[flow.r]", ""},
+		{ofAWS(`"republish": {"topic": "b", "headers": {"userProperties": [{"key": "k", "value": "${v}"}]}}`), `k = "${v}"`, ""},
+		{ofAWS(`"republish": {"topic": "b", "headers": {"messageExpiry": "5"}}`), "", "headers.messageExpiry is not"},
+		{ofAWS(`"http": {"url": "https://h/", "auth": {"sigv4": {"serviceName": "s"}}}`), "", "auth.sigv4.serviceName is not"},
+		{ofAWS(`"kinesis": {"streamName": "s-${topic(2)}"}`), "", "stream cannot be a template"},
+		{ofAWS(`"s3": {"bucketName": "b", "key": "k", "cannedAcl": "private"}`), "", "s3.cannedAcl is not"},
+		{`{"sql": "SELECT conn_props FROM '$events/client_connected'"}`, "", "always missing"},
 	} {
 		out, left, status := run(c.rule, "import", "-")
 		if !strings.Contains(out, c.has) || !strings.Contains(left, c.left) ||

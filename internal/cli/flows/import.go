@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -24,8 +26,8 @@ func importCommand() *cobra.Command {
 		Use:   "import FILE...",
 		Short: "Make flows of the rules of AWS IoT or EMQX",
 		Long: `Import reads rules in JSON, and prints a file with flows. It knows what "aws iot
-get-topic-rule" prints, and one rule or the list from /api/v5/rules of EMQX. The FILE - is
-standard input.
+get-topic-rule" prints, the files for "aws iot create-topic-rule", and one rule or the list from
+/api/v5/rules of EMQX. The FILE - is standard input.
 
 What is left to do, such as passwords, goes to standard error. Then the exit status is 1.`,
 		Example: "  aws iot get-topic-rule --rule-name hot | unio flow import - > flows.toml",
@@ -55,159 +57,152 @@ type importer struct {
 	left       []error
 }
 
-// rule has the fields of both kinds of rules.
-type rule struct {
-	RuleName, ID, SQL string
-	RuleDisabled      bool
-	Enable            *bool
-	Actions           []json.RawMessage
-	ErrorAction       json.RawMessage
+// object is a part of a rule. Its members are removed when they are converted, so that the others
+// can be named. The case of their keys does not count.
+type object map[string]any
+
+func (o object) take(key string) any {
+	for name, v := range o {
+		if strings.EqualFold(name, key) {
+			delete(o, name)
+			return v
+		}
+	}
+	return nil
+}
+
+// take removes a member and returns it, if it has the type.
+func take[T any](o object, key string) T {
+	found := o.take(key)
+	v, ok := found.(T)
+	if !ok && found != nil {
+		o[key] = found
+	}
+	return v
+}
+
+func (o object) text(key string) string { return take[string](o, key) }
+
+// inner returns a member that is an object. It stays, with what is left of it.
+func (o object) inner(key string) object {
+	v := take[map[string]any](o, key)
+	if v != nil {
+		o[key] = v
+	}
+	return v
+}
+
+func (o object) has(names ...string) bool {
+	o = maps.Clone(o)
+	return slices.ContainsFunc(names, func(key string) bool { return o.take(key) != nil })
+}
+
+func (o object) ignore(names ...string) {
+	for _, key := range names {
+		o.take(key)
+	}
+}
+
+func (im *importer) leave(format string, args ...any) {
+	im.left = append(im.left, fmt.Errorf(format, args...))
+}
+
+// nameRest names the members that were not converted, without their values, which may be secrets.
+func (im *importer) nameRest(path string, o object) {
+	for _, key := range slices.Sorted(maps.Keys(o)) {
+		if inner, ok := o[key].(map[string]any); ok {
+			im.nameRest(path+key+".", inner)
+		} else if !isEmpty(o[key]) {
+			im.leave("%s%s is not converted", path, key)
+		}
+	}
+}
+
+func isEmpty(v any) bool {
+	r := reflect.ValueOf(v)
+	return v == nil || v == "" || v == false ||
+		(r.Kind() == reflect.Slice || r.Kind() == reflect.Map) && r.Len() == 0
 }
 
 func (im *importer) read(text []byte) error {
-	var in struct {
-		rule
-		Rule    *rule
-		RuleArn string // arn:aws:iot:REGION:...
-		Data    []rule
-	}
-	if err := json.Unmarshal(text, &in); err != nil {
+	var in object
+	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &in); err != nil {
 		return fmt.Errorf("expected a rule in JSON: %w", err)
 	}
-	switch {
-	case in.Rule != nil:
-		region := strings.Split(in.RuleArn+":::", ":")[3]
-		im.add(in.Rule, "aws", func(name string, action []byte) keys {
-			return im.fromAWS(name, region, action)
-		})
-	case in.SQL != "":
-		im.add(&in.rule, "emqx", fromEMQX)
-	case len(in.Data) == 0:
+	region := strings.Split(in.text("ruleArn")+":::", ":")[3] // arn:aws:iot:REGION:...
+	switch list := take[[]any](in, "data"); {
+	case in.has("rule"):
+		im.addAWS(in.inner("rule"), "", region)
+	case in.has("topicRulePayload"):
+		im.addAWS(in.inner("topicRulePayload"), in.text("ruleName"), region)
+	case in.has("sql") && isOfAWS(in):
+		im.addAWS(in, "", region)
+	case in.has("sql"):
+		im.addEMQX(in)
+	case len(list) == 0:
 		return errors.New(`expected "rule" as in AWS IoT, or "sql" or "data" as in EMQX`)
-	}
-	for i := range in.Data {
-		im.add(&in.Data[i], "emqx", fromEMQX)
+	default:
+		for _, item := range list {
+			rule, _ := item.(map[string]any)
+			im.addEMQX(rule)
+		}
+		if in.inner("meta").take("hasnext") == true {
+			im.leave("the list has further pages: import them too")
+		}
 	}
 	return nil
+}
+
+// isOfAWS tells the rules of both apart. An action of EMQX is a text, or has a function.
+func isOfAWS(rule object) bool {
+	return rule.has("awsIotSqlVersion", "ruleDisabled", "ruleName", "errorAction") ||
+		slices.ContainsFunc(take[[]any](maps.Clone(rule), "actions"), func(a any) bool {
+			action, ok := a.(map[string]any)
+			return ok && !object(action).has("function")
+		})
 }
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)
 
-// add adds the flow of a rule. convert returns an action, or nil if Unio has none like it.
-func (im *importer) add(r *rule, profile string, convert func(name string, action []byte) keys) {
-	name := notInNames.ReplaceAllString(cmp.Or(r.RuleName, r.ID, "rule"), "_")
+// converter returns an action, or nil if Unio has none like it. name is free for a connector.
+type converter func(name string, action object) keys
+
+// add adds the flow of a rule.
+func (im *importer) add(rule object, name, profile string, disabled bool, convert converter) {
+	name = notInNames.ReplaceAllString(cmp.Or(name, "rule"), "_")
 	for im.Flows[name] != nil {
 		name += "_"
 	}
-	if r.RuleDisabled || r.Enable != nil && !*r.Enable {
-		im.left = append(im.left, fmt.Errorf("%s is left out, because it is disabled", name))
+	if disabled {
+		im.leave("%s is left out, because it is disabled", name)
 		return
 	}
-	action := func(id string, text []byte) keys {
-		a := convert(name+"-"+id, text)
+	action := func(id string, v any) keys {
+		text, _ := json.Marshal(v) // it was JSON
+		from, _ := v.(map[string]any)
+		a := convert(name+"-"+id, from)
 		if a == nil {
-			im.left = append(im.left, fmt.Errorf("%s: write this action by hand: %.60s", name,
-				strings.Join(strings.Fields(string(text)), " ")))
+			im.leave("%s: write this action by hand: %.60s", name, text)
 			return nil
 		}
-		maps.DeleteFunc(a, func(_ string, v any) bool { return v == "" })
+		im.nameRest(name+", action "+id+": ", from)
+		maps.DeleteFunc(a, func(_ string, v any) bool { return isEmpty(v) })
 		a["name"] = id
 		return a
 	}
 	var actions []keys
-	for i, text := range r.Actions {
-		if a := action(fmt.Sprint(i+1), text); a != nil {
+	for i, v := range take[[]any](rule, "actions") {
+		if a := action(fmt.Sprint(i+1), v); a != nil {
 			actions = append(actions, a)
 		}
 	}
-	f := keys{"sql": r.SQL, "profile": profile, "action": actions}
-	if r.ErrorAction != nil {
-		f["error_action"] = action("error", r.ErrorAction)
+	f := keys{"sql": rule.text("sql"), "profile": profile, "action": actions}
+	if v := rule.take("errorAction"); !isEmpty(v) {
+		f["error_action"] = action("error", v)
 	}
+	rule.ignore("description")
+	im.nameRest(name+": ", rule)
 	im.Flows[name] = f
-}
-
-// fromEMQX knows republish. The other actions of a rule are only names.
-func fromEMQX(_ string, text []byte) keys {
-	var a struct {
-		Function string
-		Args     struct {
-			Topic, Payload string
-			QoS, Retain    any
-		}
-	}
-	if json.Unmarshal(text, &a) != nil || a.Function != "republish" {
-		return nil
-	}
-	to := keys{"topic": a.Args.Topic, "payload": a.Args.Payload, "retain": a.Args.Retain == true}
-	if qos, ok := a.Args.QoS.(float64); ok { // otherwise it is ${qos}
-		to["qos"] = int(qos)
-	}
-	return to
-}
-
-// awsAction has the fields of all actions of AWS IoT that Unio has, too.
-type awsAction struct {
-	Topic, URL, StreamName, PartitionKey, QueueURL, BucketName, Key string
-
-	QoS              int
-	UseBase64        bool
-	Headers          json.RawMessage
-	PutItem          struct{ TableName string }
-	ClientProperties map[string]string
-}
-
-// headers returns those of an action for HTTP or Kafka.
-func (a *awsAction) headers() keys {
-	var list []struct{ Key, Value string }
-	if json.Unmarshal(a.Headers, &list) != nil {
-		return nil
-	}
-	all := make(keys)
-	for _, h := range list {
-		all[h.Key] = h.Value
-	}
-	return all
-}
-
-var server = regexp.MustCompile(`^\w+://[^/]*`)
-
-func (im *importer) fromAWS(name, region string, text []byte) keys {
-	var by map[string]awsAction
-	if json.Unmarshal(text, &by) != nil {
-		return nil
-	}
-	for kind, a := range by { // there is one
-		var to keys
-		connector := keys{"type": kind, "region": region}
-		switch kind {
-		case "republish":
-			return keys{"topic": strings.Replace(a.Topic, "$$", "$", 1), "qos": a.QoS}
-		case "http":
-			connector = keys{"type": kind, "url": server.FindString(a.URL)}
-			to = keys{"path": server.ReplaceAllString(a.URL, ""), "headers": a.headers()}
-		case "kafka":
-			servers := strings.Split(a.ClientProperties["bootstrap.servers"], ",")
-			connector = keys{"type": kind, "servers": servers, "tls": true}
-			to = keys{"topic": a.Topic, "key": a.Key, "headers": a.headers()}
-			im.left = append(im.left, fmt.Errorf("connector %s: add how it logs in", name))
-		case "kinesis":
-			to = keys{"stream": a.StreamName, "key": a.PartitionKey}
-		case "s3":
-			to = keys{"bucket": a.BucketName, "key": a.Key}
-		case "sqs":
-			if to = (keys{"queue_url": a.QueueURL}); a.UseBase64 {
-				continue
-			}
-		case "dynamoDBv2":
-			connector["type"], to = "dynamodb", keys{"table": a.PutItem.TableName}
-		default:
-			continue
-		}
-		im.Connectors[name], to["connector"] = connector, name
-		return to
-	}
-	return nil
 }
 
 // write prints the file, and returns what is left to do in it.
@@ -220,6 +215,9 @@ func (im *importer) write(out io.Writer) error {
 	}
 	f, err := flowfile.Parse("output", text.Bytes(), flows.Kinds)
 	if err == nil {
+		for _, doubt := range f.Warnings {
+			im.left = append(im.left, doubt)
+		}
 		f.Close()
 	}
 	if err := errors.Join(append(im.left, err)...); err != nil {

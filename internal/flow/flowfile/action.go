@@ -31,6 +31,8 @@ type Action struct {
 	StoreQoS0 bool
 	MaxAge    time.Duration // after which a message has failed; 0: never
 	Timeout   time.Duration // for one attempt
+	// NeedsBirths says that the statement or a template decodes Sparkplug B.
+	NeedsBirths bool
 }
 
 // actionOptions are the keys that all actions have.
@@ -141,6 +143,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		return a
 	}
 	a.Action = c.Action(t)
+	a.NeedsBirths = t.births || f.Statement != nil && f.Statement.NeedsBirths()
 	return a
 }
 

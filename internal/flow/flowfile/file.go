@@ -45,6 +45,8 @@ type File struct {
 	Schemas     map[string]*schema.Schema
 	Validations []*Validation     // in the order of their names
 	Types       map[string]string // of the connectors
+	// Warnings are about parts of statements that never have a value or a message.
+	Warnings mistake.Errors
 }
 
 // Flow is what happens with some messages.
@@ -126,7 +128,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		if id == "" || strings.ContainsAny(id, "/+#\x00") {
 			r.wrong(r.lines.of(table), "", "expected a name without the characters / + #")
 		}
-		next := &Flow{Statement: r.statement(table, fl.SQL, fl.Profile)}
+		next := &Flow{Statement: r.statement(table, fl.SQL, fl.Profile).Named(id)}
 		f.Flows[id] = next
 		for i, options := range fl.Actions {
 			next.Actions = append(next.Actions,
@@ -151,6 +153,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		r.mistakes.Sort()
 		return nil, r.mistakes
 	}
+	f.Warnings.Sort()
 	return f, nil
 }
 
@@ -214,6 +217,9 @@ func (r *reader) statement(table, sql, profile string) *flow.Statement {
 		r.wrongText(table+".sql", err)
 		return nil
 	}
+	for _, doubt := range s.Warnings() {
+		r.file.Warnings = append(r.file.Warnings, r.inText(table+".sql", doubt))
+	}
 	for _, name := range s.Schemas() {
 		r.findSchema(table+".sql", name)
 	}
@@ -222,11 +228,17 @@ func (r *reader) statement(table, sql, profile string) *flow.Statement {
 
 // wrongText reports a mistake in a statement or a template, with its line in the file.
 func (r *reader) wrongText(key string, err error) {
-	line, option := r.lines.ofText(key), key[strings.LastIndexByte(key, '.')+1:]
-	var e *syntax.Error
-	if !errors.As(err, &e) || r.reach.Confined { // nobody sees the lines of such a text
-		r.wrong(line, option, "%v", err)
-		return
+	r.mistakes = append(r.mistakes, r.inText(key, err))
+}
+
+func (r *reader) inText(key string, err error) *mistake.Error {
+	m := &mistake.Error{
+		File: r.name, Line: r.lines.ofText(key), Option: key[strings.LastIndexByte(key, '.')+1:],
+		Msg: err.Error(),
 	}
-	r.wrong(line+e.Line-1, option, "column %d: %s", e.Column, e.Msg)
+	// nobody sees the lines of a confined text
+	if e, ok := errors.AsType[*syntax.Error](err); ok && !r.reach.Confined {
+		m.Line, m.Msg = m.Line+e.Line-1, fmt.Sprintf("column %d: %s", e.Column, e.Msg)
+	}
+	return m
 }

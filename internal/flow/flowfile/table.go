@@ -22,6 +22,7 @@ type table struct {
 	statement *flow.Statement
 	options   toml.Primitive
 	known     map[string]bool // keys that somebody has decoded
+	births    bool            // a template decodes Sparkplug
 	free      bool            // all keys are allowed, because nobody knows them
 }
 
@@ -93,6 +94,7 @@ func (t *table) Template(key, text string) *flow.Template {
 		t.r.wrongText(t.name+"."+key, err)
 		return nil
 	}
+	t.births = t.births || template.NeedsBirths()
 	return template
 }
 

@@ -90,6 +90,9 @@ func (r *reader) validation(id string, options toml.Primitive) *Validation {
 		Transform: o.Transform, OnFailure: cmp.Or(t.Text("on_failure"), Reject),
 		Prefix: cmp.Or(t.Text("redirect_prefix"), "$invalid/"),
 	}
+	if v.Statement != nil && !v.Statement.HasFrom() {
+		t.Wrong("sql", "expected FROM with the topics to check")
+	}
 	if name := t.Text("schema"); name != "" {
 		v.Schema = r.findSchema(t.name+".schema", name)
 	}

@@ -96,10 +96,8 @@ func bitsAs(kind string, signed bool, n uint64, length int) (value.Value, string
 	case kind == "integer" && signed:
 		unused := 64 - length
 		return value.OfInt(int64(n<<unused) >> unused), ""
-	case kind == "integer" && n > math.MaxInt64:
-		return number(float64(n))
 	case kind == "integer":
-		return value.OfInt(int64(n)), ""
+		return value.OfUint(n), ""
 	case kind == "float" && length == 64:
 		return number(math.Float64frombits(n))
 	case kind == "float" && length == 32:

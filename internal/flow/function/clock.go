@@ -17,7 +17,7 @@ type field struct {
 }
 
 // known are the letters that a field can have.
-const known = "yuMdDEHhkKmsSaGZzVXx"
+const known = "yuYCMwdDeEHhkKmsSaGZzVXx"
 
 // countFormat counts the work with a format, each byte of which may be a field.
 func (e *Env) countFormat(s string) {
@@ -52,7 +52,10 @@ func (e *Env) letterFormat(s string) (fields []field, wrong string) {
 			fields = append(fields, field{text: s[:count]})
 		} else {
 			if strings.IndexByte(known, c) < 0 {
-				return nil, "the pattern has a letter that is not known"
+				return nil, "the pattern has the letter " + s[:1] + ", which is not known"
+			}
+			if c == 'Y' { // the year of the era, as in Joda-Time, which AWS IoT follows
+				c = 'y'
 			}
 			fields = append(fields, field{letter: c, count: count})
 		}
@@ -159,6 +162,13 @@ func (f field) number(t time.Time) int {
 		return t.Day()
 	case 'D':
 		return t.YearDay()
+	case 'C':
+		return t.Year() / 100
+	case 'w':
+		_, week := t.ISOWeek()
+		return week
+	case 'e': // Monday is 1
+		return (int(t.Weekday())+6)%7 + 1
 	case 'H':
 		return t.Hour()
 	case 'k': // 1 to 24
@@ -283,6 +293,8 @@ func (m *moment) set(f field, n, digits int) bool {
 			m.year += 2000
 		}
 		return true
+	case 'C', 'w', 'e': // they are only written
+		return false
 	case 'M':
 		m.month, most = n, 12
 	case 'd':

@@ -2,6 +2,7 @@ package function
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,10 @@ func (e *Env) AppendText(dst []byte, v value.Value) ([]byte, error) {
 	case value.Float:
 		if e.Profile == syntax.EMQX {
 			e.Read(v)
+			if digits := copied(v); digits != "" {
+				e.Alloc(len(digits), 1)
+				return append(dst, digits...), nil
+			}
 			e.Spend(fixedSteps)
 			return appendRounded(dst, v.Float(), 10), nil
 		}
@@ -32,6 +37,21 @@ func (e *Env) AppendText(dst []byte, v value.Value) ([]byte, error) {
 	default:
 	}
 	return e.AppendJSON(dst, v)
+}
+
+// copied returns the digits of a number that was read, if there is nothing to round.
+func copied(v value.Value) string {
+	digits := v.Digits()
+	whole, fraction, found := strings.Cut(digits, ".")
+	fraction = strings.TrimRight(fraction, "0")
+	switch {
+	case v.IsBig():
+		return digits
+	case !found || len(fraction) > 10 || v.Float() == 0 || strings.ContainsAny(digits, "eE"):
+		return ""
+	default:
+		return digits[:len(whole)+1+max(len(fraction), 1)]
+	}
 }
 
 // TextOf returns a value as text, see [Env.AppendText]. It is false for a value that is too long,
@@ -95,7 +115,7 @@ func (e *Env) convertInt(v value.Value) (value.Value, bool) {
 	}
 	v, ok := e.convertNumber(v)
 	if v.Kind() == value.Float {
-		return value.OfInt(saturate(math.Floor(v.Float()))), ok
+		return value.OfInt(saturate(math.Floor(v.Float()))), ok && !v.IsBig()
 	}
 	return v, ok
 }
@@ -131,6 +151,9 @@ func (e *Env) ParseNumber(s string) (value.Value, bool) {
 	if !strings.ContainsAny(s, ".eE") {
 		if i, err := strconv.ParseInt(s, 10, 64); err == nil {
 			return value.OfInt(i), true
+		}
+		if i, ok := new(big.Int).SetString(s, 10); ok {
+			return e.OfBig(i), true
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)

@@ -110,7 +110,7 @@ func decode(e *Env, a []value.Value) (value.Value, string) {
 	if problem != "" {
 		return value.OfNull(), ""
 	}
-	if inner, err := e.Parse(v.Text()); err == nil {
+	if inner, err := e.ParsePayload(v.Text()); err == nil {
 		return inner, ""
 	}
 	return v, ""

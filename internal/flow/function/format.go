@@ -117,6 +117,9 @@ func (e *Env) directive(letter byte, precision int, v value.Value) (word, wrong 
 		}
 		return string(s), ""
 	case 'B', 'b':
+		if v.IsBig() {
+			return v.Digits(), ""
+		}
 		if v.Kind() != value.Int {
 			return "", "expected an integer for ~B"
 		}

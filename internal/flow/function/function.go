@@ -32,6 +32,8 @@ type Function struct {
 	Only   Only // the profile that knows the function, if not all do
 	Random bool // it returns something else each time, so a condition cannot use it
 
+	Births bool // it needs the births of Sparkplug
+
 	// A call counts as one pass over its arguments, a copy of them, and its result. effort says how
 	// many times as much the texts among the arguments cost; 0 is 1. A function whose work grows
 	// faster than its arguments counts the rest itself.
@@ -50,6 +52,8 @@ type Function struct {
 	prepares int // the number of that argument, from 1
 	// weigh returns about how many bytes the result of prepare has; nil: few
 	weigh func(text string) int
+	// pattern is the number of the argument that is the pattern of a time, from 1
+	pattern int
 }
 
 // Only says which profile knows a function.
@@ -140,6 +144,11 @@ type Source interface {
 	Schema(name string) *schema.Schema
 	// Parse returns the value that a text is in JSON, or undefined.
 	Parse(text string) value.Value
+	// IsPayload reports whether a text is the payload, and NoFields why that is not JSON.
+	IsPayload(text string) bool
+	NoFields() string
+	// FindBirth returns the birth of Sparkplug that applies. kept is false if nobody keeps births.
+	FindBirth() (birth schema.Birth, kept bool)
 }
 
 // Env is what a function can use besides its arguments.
@@ -207,6 +216,9 @@ func (e *Env) Convert(letter byte, v value.Value) (converted value.Value, wrong 
 		if v, ok := e.convertInt(v); ok {
 			return v, ""
 		}
+		if v.IsBig() {
+			return v, "expected an integer of 64 bits with a sign"
+		}
 		return v, "expected an integer"
 	case 'a':
 		if v.Kind() != value.Array {
@@ -226,6 +238,14 @@ func (f *Function) Prepare(i int, v value.Value) (prepared any, wrong string) {
 		return nil, ""
 	}
 	return f.prepare(v)
+}
+
+// Doubt returns why a call never has a result with a constant argument, counted from 0, or "".
+func (f *Function) Doubt(i int, v value.Value) (wrong string) {
+	if f.pattern == i+1 {
+		_, wrong = new(Env).letterFormat(v.Text())
+	}
+	return wrong
 }
 
 // PreparedSize returns about how many bytes it takes to prepare a constant argument.

@@ -33,11 +33,12 @@ var typeFunctions = []Function{
 	{Name: "isUndefined", takes: "v", picks: true, call: is(value.Undefined)},
 	{Name: "is_str", takes: "v", picks: true, call: is(value.Text)},
 	{Name: "is_bool", takes: "v", picks: true, call: is(value.Bool)},
-	{Name: "is_int", takes: "v", picks: true, call: is(value.Int)},
-	{Name: "is_float", takes: "v", picks: true, call: is(value.Float)},
+	{Name: "is_int", takes: "v", picks: true, call: isInteger(true)},
+	{Name: "is_float", takes: "v", picks: true, call: isInteger(false)},
 	{Name: "is_num", takes: "v", picks: true, call: is(value.Int, value.Float)},
 	{Name: "is_map", takes: "v", picks: true, call: is(value.Object)},
 	{Name: "is_array", takes: "v", picks: true, call: is(value.Array)},
+	{Name: "is_json", takes: "t", picks: true, call: isJSON},
 	{Name: "coalesce", takes: "v*", picks: true, call: coalesce(false)},
 	{Name: "coalesce_ne", takes: "v*", picks: true, call: coalesce(true)},
 	{Name: "get_or_default", takes: "vv", picks: true, call: nanvl},
@@ -60,6 +61,18 @@ func is(kinds ...value.Kind) func(*Env, []value.Value) (value.Value, string) {
 	return func(_ *Env, a []value.Value) (value.Value, string) {
 		return value.OfBool(set&(1<<a[0].Kind()) != 0), ""
 	}
+}
+
+// isInteger returns a function that looks for integers, or for the other numbers.
+func isInteger(want bool) func(*Env, []value.Value) (value.Value, string) {
+	return func(e *Env, a []value.Value) (value.Value, string) {
+		e.Scan(a[0].Digits())
+		return value.OfBool(a[0].IsNumber() && a[0].IsInteger() == want), ""
+	}
+}
+
+func isJSON(e *Env, a []value.Value) (value.Value, string) {
+	return value.OfBool(e.Message.Parse(a[0].Text()).Kind() != value.Undefined), ""
 }
 
 func undefined(*Env, []value.Value) (value.Value, string) { return value.Value{}, "" }
@@ -122,6 +135,8 @@ func toInt(e *Env, a []value.Value) (value.Value, string) {
 		return wrong("expected a number, or a text that is one")
 	case v.Kind() == value.Int:
 		return value.OfInt(v.Int()), ""
+	case v.IsBig():
+		return v, ""
 	default:
 		return whole(math.Floor(v.Float())), ""
 	}

@@ -69,6 +69,9 @@ func payload(e *Env, a []value.Value) (value.Value, string) {
 	if len(a) == 0 {
 		return v, ""
 	}
+	if why := e.Message.NoFields(); why != "" {
+		return wrong(why)
+	}
 	for _, key := range e.split(a[0].Text(), ".") {
 		v, _ = e.object(v)
 		v = e.Get(v, key)

@@ -2,6 +2,7 @@ package function
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 
@@ -62,14 +63,17 @@ func ofFloats(f func(x, y float64) float64) func(*Env, []value.Value) (value.Val
 
 func rounded(f func(float64) float64) func(*Env, []value.Value) (value.Value, string) {
 	return func(_ *Env, a []value.Value) (value.Value, string) {
-		if a[0].Kind() == value.Int {
+		if a[0].IsInteger() {
 			return a[0], ""
 		}
 		return whole(f(a[0].Float())), ""
 	}
 }
 
-func abs(_ *Env, a []value.Value) (value.Value, string) {
+func abs(e *Env, a []value.Value) (value.Value, string) {
+	if a[0].IsBig() {
+		return e.Number(strings.TrimPrefix(a[0].Digits(), "-")), ""
+	}
 	if i := a[0].Int(); a[0].Kind() == value.Int && i != math.MinInt64 {
 		return value.OfInt(max(i, -i)), ""
 	}
@@ -89,7 +93,7 @@ func sign(_ *Env, a []value.Value) (value.Value, string) {
 
 // truncate cuts the decimal digits, because a multiplication by a power of 10 is not exact.
 func truncate(e *Env, a []value.Value) (value.Value, string) {
-	if a[0].Kind() == value.Int {
+	if a[0].IsInteger() {
 		return a[0], ""
 	}
 	digits, fraction, _ := strings.Cut(strconv.FormatFloat(a[0].Float(), 'f', -1, 64), ".")
@@ -106,7 +110,39 @@ func truncate(e *Env, a []value.Value) (value.Value, string) {
 	return v, ""
 }
 
-func remainder(_ *Env, a []value.Value) (value.Value, string) { return Remainder(a[0], a[1]) }
+// Exactly calculates with two integers of which one is big. It returns false for other values, and
+// if f or its result is nil.
+func (e *Env) Exactly(f func(z, x, y *big.Int) *big.Int, x, y value.Value) (value.Value, bool) {
+	if f == nil || max(math.Abs(x.Float()), math.Abs(y.Float())) < 1<<63 {
+		return value.Value{}, false
+	}
+	e.Scan(x.Digits())
+	e.Scan(y.Digits())
+	if !x.IsInteger() || !y.IsInteger() || x.Kind() == value.Int && y.Kind() == value.Int {
+		return value.Value{}, false
+	}
+	if z := f(new(big.Int), e.Big(x), e.Big(y)); z != nil {
+		return e.OfBig(z), true
+	}
+	return value.Value{}, false
+}
+
+// Dividing returns a division for [Env.Exactly] that has no result for the divisor 0.
+func Dividing(f func(z, x, y *big.Int) *big.Int) func(z, x, y *big.Int) *big.Int {
+	return func(z, x, y *big.Int) *big.Int {
+		if y.Sign() == 0 {
+			return nil
+		}
+		return f(z, x, y)
+	}
+}
+
+func remainder(e *Env, a []value.Value) (value.Value, string) {
+	if v, ok := e.Exactly(Dividing((*big.Int).Rem), a[0], a[1]); ok {
+		return v, ""
+	}
+	return Remainder(a[0], a[1])
+}
 
 // Remainder returns the remainder of a division of numbers. It has the sign of x.
 func Remainder(x, y value.Value) (v value.Value, wrong string) {

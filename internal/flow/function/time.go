@@ -18,8 +18,8 @@ var timeFunctions = []Function{
 	{Name: "date_to_unix_ts", takes: "tvt?t", call: parseDate},
 	{Name: "timezone_to_offset_seconds", takes: "v", call: offsetSeconds},
 	{Name: "timezone_to_second", takes: "v", call: offsetSeconds},
-	{Name: "parse_time", takes: "ti?t", call: formatTime, prepare: zone, prepares: 3},
-	{Name: "time_to_epoch", takes: "tt", call: parseTime},
+	{Name: "parse_time", takes: "ti?t", call: formatTime, prepare: zone, prepares: 3, pattern: 1},
+	{Name: "time_to_epoch", takes: "tt", call: parseTime, pattern: 2},
 }
 
 // now returns when the broker has received the message.

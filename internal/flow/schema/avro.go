@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"path"
+	"math"
+	"math/big"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -12,12 +13,14 @@ import (
 	"github.com/uniomq/unio/internal/flow/value"
 )
 
-// avroFormat is a schema of Avro. The library cannot be stopped, so its work is counted before, by
-// a walk along the schema.
+// avroFormat is a schema of Avro. The library reads the schema. Payloads are read and written here,
+// because it cannot be stopped, and its values lose the units of times and the order of maps.
 type avroFormat struct {
 	*avro.Schema
 	root  *avro.SchemaNode
 	named map[*avro.SchemaNode]*avro.SchemaNode // what the references refer to
+	// the types with a logical type, for which the library converts texts and decimals
+	logical map[*avro.SchemaNode]*avro.Schema
 }
 
 func parseAvro(text string) (*avroFormat, error) {
@@ -25,11 +28,17 @@ func parseAvro(text string) (*avroFormat, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &avroFormat{s, s.Root(), make(map[*avro.SchemaNode]*avro.SchemaNode)}
+	f := &avroFormat{
+		Schema: s, root: s.Root(), named: make(map[*avro.SchemaNode]*avro.SchemaNode),
+		logical: make(map[*avro.SchemaNode]*avro.Schema),
+	}
 	names := make(map[string]*avro.SchemaNode)
 	var references []func()
 	var visit func(n *avro.SchemaNode, space string)
 	visit = func(n *avro.SchemaNode, space string) {
+		if n.LogicalType != "" && n.Fields == nil && n.Items == nil && n.Values == nil {
+			f.logical[n], _ = n.Schema() // without one, the logical type counts for nothing
+		}
 		switch n.Type {
 		case "record", "error", "enum", "fixed":
 			full := n.Name
@@ -66,169 +75,166 @@ func parseAvro(text string) (*avroFormat, error) {
 }
 
 func (f *avroFormat) decode(b *value.Budget, data, _ string) (value.Value, error) {
-	bytes := []byte(data)
-	w := avroWalk{f: f, b: b, rest: bytes}
-	if w.skip(f.root, 0); w.broken {
+	r := avroReader{f: f, b: b, rest: []byte(data)}
+	v := r.read(f.root, 0)
+	switch {
+	case r.broken:
 		return value.Value{}, fmt.Errorf("byte %d: the payload does not fit the schema",
-			len(bytes)-len(w.rest)+1)
+			len(data)-len(r.rest)+1)
+	case len(r.rest) > 0:
+		return value.Value{}, fmt.Errorf("%d bytes follow after the end", len(r.rest))
 	}
-	var v any
-	rest, err := f.Decode(bytes, &v)
-	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes follow after the end", len(rest))
-	}
-	if err != nil {
-		return value.Value{}, err
-	}
-	return fromGo(b, v), nil
+	return v, nil
 }
 
-// avroWalk counts what the library makes of a payload.
-type avroWalk struct {
+// avroReader makes the values of a payload.
+type avroReader struct {
 	f      *avroFormat
 	b      *value.Budget
 	rest   []byte
 	broken bool
 }
 
-// deepestAvro is deeper than the library goes.
-const deepestAvro = 4000
+// deepestAvro is how deeply values may be nested. A union counts as a level.
+const deepestAvro = 1000
 
-func (w *avroWalk) skip(n *avro.SchemaNode, depth int) {
-	if w.broken = w.broken || depth > deepestAvro; w.broken {
-		return
+func (r *avroReader) read(n *avro.SchemaNode, depth int) value.Value {
+	if r.broken = r.broken || depth > deepestAvro; r.broken {
+		return value.Value{}
 	}
-	w.b.Spend(4)
-	switch n.Type {
-	case "null":
+	r.b.Spend(4)
+	switch n = cmp.Or(r.f.named[n], n); n.Type {
 	case "boolean":
-		w.take(1)
-	case "int", "long", "enum":
-		w.long()
+		return value.OfBool(r.word(1) != 0)
+	case "int", "long":
+		i := r.long()
+		r.broken = r.broken || n.Type == "int" && i != int64(int32(i))
+		return value.OfInt(i)
 	case "float":
-		w.take(4)
+		return value.OfAnyFloat(float64(math.Float32frombits(uint32(r.word(4)))))
 	case "double":
-		w.take(8)
-	case "string", "bytes":
-		w.text(n, w.long())
+		return value.OfAnyFloat(math.Float64frombits(r.word(8)))
+	case "string":
+		return value.OfText(string(r.take(r.long())))
+	case "bytes":
+		return r.bytes(n, r.take(r.long()))
 	case "fixed":
-		w.text(n, int64(n.Size))
+		return r.bytes(n, r.take(int64(n.Size)))
+	case "enum":
+		if i, ok := r.index(len(n.Symbols)); ok {
+			return value.OfText(n.Symbols[i])
+		}
 	case "union":
-		if i := w.long(); i >= 0 && i < int64(len(n.Branches)) {
-			w.skip(&n.Branches[i], depth+1)
-		} else {
-			w.broken = true
+		if i, ok := r.index(len(n.Branches)); ok {
+			return r.read(&n.Branches[i], depth+1)
 		}
 	case "record", "error":
-		allocMap(w.b, len(n.Fields))
+		r.b.Alloc(len(n.Fields), value.MemberBytes)
+		all := make([]member, len(n.Fields))
 		for i := range n.Fields {
-			w.skip(&n.Fields[i].Type, depth+1)
+			all[i] = member{n.Fields[i].Name, r.read(&n.Fields[i].Type, depth+1)}
 		}
+		return objectOf(r.b, all)
 	case "array", "map":
-		w.blocks(n, depth)
-	default:
-		w.skip(w.f.named[n], depth)
+		return r.blocks(n, depth)
 	}
+	return value.OfNull()
 }
 
-// blocks skips the items of an array or a map.
-func (w *avroWalk) blocks(n *avro.SchemaNode, depth int) {
-	if w.b.Alloc(1, goItemBytes); n.Type == "map" {
-		allocMap(w.b, 1)
-	}
-	for count := w.long(); count != 0 && !w.broken; count = w.long() {
+// blocks reads the items of an array or a map.
+func (r *avroReader) blocks(n *avro.SchemaNode, depth int) value.Value {
+	r.b.Alloc(1, value.BodyBytes)
+	var keys []string
+	var items []value.Value
+	for count := r.long(); count != 0 && !r.broken; count = r.long() {
 		if count < 0 { // the size of the block follows
 			count = -count
-			w.long()
+			r.long()
 		}
-		for ; count > 0 && !w.broken; count-- {
-			if n.Type == "array" {
-				w.b.Alloc(1, goItemBytes)
-				w.skip(n.Items, depth+1)
-			} else {
-				w.b.Alloc(1, goMemberBytes)
-				w.take(w.long())
-				w.skip(n.Values, depth+1)
+		for r.broken = r.broken || count < 0; count > 0 && !r.broken; count-- {
+			if r.b.Alloc(2, value.ItemBytes); n.Type == "array" { // the slices grow
+				items = append(items, r.read(n.Items, depth+1))
+				continue
 			}
+			r.b.Alloc(2, value.MemberBytes-value.ItemBytes)
+			keys = append(keys, string(r.take(r.long())))
+			items = append(items, r.read(n.Values, depth+1))
 		}
 	}
+	if n.Type == "array" {
+		return value.OfArray(items)
+	}
+	return value.OfObject(keys, items)
 }
 
-func (w *avroWalk) text(n *avro.SchemaNode, size int64) {
-	if w.take(size); !w.broken && n.LogicalType == "decimal" { // a fraction is reduced
-		digits := int(size) + n.Scale
-		w.b.Alloc(1, value.BodyBytes+digits)
-		w.b.SpendProduct(digits+64, digits+64, 128)
+// bytes returns the value of bytes or of a fixed, by its logical type.
+func (r *avroReader) bytes(n *avro.SchemaNode, data []byte) value.Value {
+	switch {
+	case r.broken:
+		return value.Value{}
+	case n.LogicalType == "decimal":
+		return decimal(r.b, data, int64(n.Scale))
+	case n.LogicalType == "big-decimal" && n.Type == "bytes":
+		inner := avroReader{rest: data}
+		digits, scale := inner.take(inner.long()), inner.long()
+		r.broken = inner.broken || len(inner.rest) > 0
+		return decimal(r.b, digits, scale)
+	case n.LogicalType == "uuid" && n.Size == 16:
+		r.b.Alloc(1, value.BodyBytes)
+		r.b.Spend(16)
+		return value.OfText(fmt.Sprintf("%x-%x-%x-%x-%x",
+			data[:4], data[4:6], data[6:8], data[8:10], data[10:]))
+	case n.LogicalType == "duration" && n.Size == 12:
+		r.b.Alloc(1, value.BodyBytes)
+		r.b.Spend(16)
+		return value.OfText(avro.DurationFromBytes(data).String())
+	default:
+		return fromGo(r.b, data)
 	}
 }
 
-func (w *avroWalk) long() int64 {
-	i, size := binary.Varint(w.rest)
-	if w.broken = w.broken || size <= 0; w.broken {
+// decimal returns an integer in two's complement, divided by 10 to the power of scale.
+func decimal(b *value.Budget, data []byte, scale int64) value.Value {
+	const most = value.MaxSteps
+	scale = max(min(scale, most), -most)
+	size := 3*len(data) + int(max(scale, -scale))
+	b.SpendProduct(size+64, size+64, 128)
+	b.Alloc(1, value.BodyBytes+size)
+	i := new(big.Int).SetBytes(data)
+	if len(data) > 0 && data[0] >= 0x80 {
+		i.Sub(i, new(big.Int).Lsh(big.NewInt(1), uint(8*len(data))))
+	}
+	r, _ := new(big.Rat).SetString(fmt.Sprintf("%ve%d", i, -scale))
+	places, _ := r.FloatPrec()
+	return b.Number(r.FloatString(max(places, 1)))
+}
+
+func (r *avroReader) long() int64 {
+	i, size := binary.Varint(r.rest)
+	if r.broken = r.broken || size <= 0; r.broken {
 		return 0
 	}
-	w.rest = w.rest[size:]
+	r.rest = r.rest[size:]
 	return i
 }
 
-func (w *avroWalk) take(size int64) {
-	if w.broken = w.broken || size < 0 || size > int64(len(w.rest)); !w.broken {
-		w.rest = w.rest[size:]
-	}
+// index reads the number of one of n things.
+func (r *avroReader) index(n int) (i int64, ok bool) {
+	i = r.long()
+	r.broken = r.broken || i < 0 || i >= int64(n)
+	return i, !r.broken
 }
 
-func (f *avroFormat) encode(b *value.Budget, v value.Value, _ string) ([]byte, error) {
-	converted := toGo(b, v)
-	f.countEncoding(b, f.root, converted)
-	return f.Encode(converted)
+// word reads a number of a fixed size.
+func (r *avroReader) word(size int64) uint64 {
+	var all [8]byte
+	copy(all[:], r.take(size))
+	return binary.LittleEndian.Uint64(all[:])
 }
 
-// countEncoding counts what it may take to encode a value. The library tries the branches of a
-// union one after the other, and writes the defaults of fields that are missing.
-func (f *avroFormat) countEncoding(b *value.Budget, n *avro.SchemaNode, v any) {
-	b.Spend(8)
-	n = cmp.Or(f.named[n], n)
-	members, isObject := v.(map[string]any)
-	switch items, _ := v.([]any); n.Type {
-	case "union":
-		for i := range n.Branches {
-			branch := cmp.Or(f.named[&n.Branches[i]], &n.Branches[i])
-			f.countEncoding(b, branch, v)
-			if len(members) != 1 {
-				continue
-			}
-			for tag, inner := range members { // a value may name its branch
-				if strings.HasSuffix(tag, cmp.Or(path.Ext(branch.Name), "."+branch.Name)[1:]) &&
-					(branch.Name != "" || tag == branch.Type) {
-					f.countEncoding(b, branch, inner)
-				}
-			}
-		}
-	case "record", "error":
-		for i := 0; isObject && i < len(n.Fields); i++ {
-			member, ok := members[n.Fields[i].Name]
-			if !ok && !n.Fields[i].HasDefault {
-				return
-			} else if !ok {
-				member = n.Fields[i].Default
-			}
-			f.countEncoding(b, &n.Fields[i].Type, member)
-		}
-	case "array":
-		for _, item := range items {
-			f.countEncoding(b, n.Items, item)
-		}
-	case "map":
-		for key, member := range members {
-			b.Alloc(len(key), 1)
-			f.countEncoding(b, n.Values, member)
-		}
-	default:
-		text, _ := v.(string)
-		bytes, _ := v.([]byte) // a default
-		b.Alloc(len(text)+len(bytes)+n.Size, 1)
-		if n.LogicalType == "decimal" {
-			b.Spend(1000 + len(text))
-		}
+func (r *avroReader) take(size int64) (taken []byte) {
+	if r.broken = r.broken || size < 0 || size > int64(len(r.rest)); !r.broken {
+		taken, r.rest = r.rest[:size], r.rest[size:]
 	}
+	return taken
 }

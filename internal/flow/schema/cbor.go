@@ -53,5 +53,16 @@ func (cborFormat) encode(b *value.Budget, v value.Value, _ string) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	return mode.Marshal(toGo(b, v))
+	return mode.Marshal(convert(b, v, cborLeaf))
+}
+
+func cborLeaf(b *value.Budget, v value.Value) (any, bool) {
+	switch f, ok := v.AnyFloat(); {
+	case v.IsBase64():
+		return bytesOf(b, v), true
+	case v.IsBig():
+		return b.Big(v), true
+	default:
+		return f, ok && !v.IsNumber()
+	}
 }

@@ -2,11 +2,13 @@ package schema
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
 	"math/big"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -25,9 +27,27 @@ func allocMap(b *value.Budget, members int) {
 	}
 }
 
-// toGo returns a value as the libraries want it.
-func toGo(b *value.Budget, v value.Value) any {
+// toGo returns a value as the library of JSON Schema wants it.
+func toGo(b *value.Budget, v value.Value) any { return convert(b, v, jsonLeaf) }
+
+// longestExact is how many digits of an integer a JSON Schema looks at.
+const longestExact = 40
+
+func jsonLeaf(_ *value.Budget, v value.Value) (any, bool) {
+	if len(v.Digits()) <= longestExact && v.IsBig() {
+		return json.Number(v.Digits()), true
+	}
+	return nil, false
+}
+
+// convert returns a value as a library wants it. special may convert a part in its own way.
+func convert(
+	b *value.Budget, v value.Value, special func(*value.Budget, value.Value) (any, bool),
+) any {
 	b.Spend(4)
+	if converted, ok := special(b, v); ok {
+		return converted
+	}
 	switch v.Kind() {
 	case value.Bool:
 		return v.Bool()
@@ -41,14 +61,14 @@ func toGo(b *value.Budget, v value.Value) any {
 		b.Alloc(1+v.Len(), goItemBytes)
 		all := make([]any, 0, v.Len())
 		for item := range v.Items() {
-			all = append(all, toGo(b, item))
+			all = append(all, convert(b, item, special))
 		}
 		return all
 	case value.Object:
 		allocMap(b, v.Len())
 		all := make(map[string]any, v.Len())
 		for key, member := range v.Members() {
-			all[key] = toGo(b, member)
+			all[key] = convert(b, member, special)
 		}
 		return all
 	default:
@@ -67,7 +87,7 @@ func fromGo(b *value.Budget, v any) value.Value {
 		return value.OfText(v)
 	case []byte:
 		b.Alloc(len(v), 2)
-		return value.OfText(base64.StdEncoding.EncodeToString(v))
+		return value.OfBase64(base64.StdEncoding.EncodeToString(v))
 	case []any:
 		b.Alloc(1, value.BodyBytes+len(v)*value.ItemBytes)
 		all := make([]value.Value, len(v))
@@ -95,10 +115,10 @@ func fromGo(b *value.Budget, v any) value.Value {
 	case nil:
 		return value.OfNull()
 	}
-	return fromNumber(v)
+	return fromNumber(b, v)
 }
 
-func fromNumber(v any) value.Value {
+func fromNumber(b *value.Budget, v any) value.Value {
 	switch v := v.(type) {
 	case int32:
 		return value.OfInt(int64(v))
@@ -107,24 +127,71 @@ func fromNumber(v any) value.Value {
 	case int64:
 		return value.OfInt(v)
 	case uint64:
-		if v > math.MaxInt64 {
-			return value.OfFloat(float64(v))
-		}
-		return value.OfInt(int64(v))
+		return value.OfUint(v)
 	case float32:
-		return value.OfFloat(float64(v))
+		return value.OfAnyFloat(float64(v))
 	case float64:
-		return value.OfFloat(v)
+		return value.OfAnyFloat(v)
 	case big.Int:
-		f, _ := v.Float64()
-		return value.OfFloat(f)
-	case *big.Rat:
-		f, _ := v.Float64()
-		return value.OfFloat(f)
+		return b.OfBig(&v)
 	case time.Time:
 		return value.OfInt(v.UnixMilli())
-	case time.Duration:
-		return value.OfInt(v.Milliseconds())
 	}
 	return value.OfText(fmt.Sprint(v))
 }
+
+// fromBase64 returns the bytes that a text is in any variant of Base64.
+func fromBase64(b *value.Budget, s string) ([]byte, error) {
+	b.Alloc(len(s), 1)
+	b.Scan(s)
+	kind := base64.RawStdEncoding
+	if strings.ContainsAny(s, "-_") {
+		kind = base64.RawURLEncoding
+	}
+	return kind.DecodeString(strings.TrimRight(s, "="))
+}
+
+// bytesOf returns the bytes of a text, or those that it stands for.
+func bytesOf(b *value.Budget, v value.Value) []byte {
+	if v.IsBase64() {
+		data, _ := fromBase64(b, v.Text()) // fromGo has written it
+		return data
+	}
+	b.Alloc(len(v.Text()), 1)
+	return []byte(v.Text())
+}
+
+// integerOf returns a number without a fraction, if it has at most so many bits.
+func integerOf(b *value.Budget, v value.Value, bits int, signed bool) (n uint64, ok bool) {
+	switch f := v.Float(); {
+	case !v.IsNumber() || f != math.Trunc(f) || math.Abs(f) > 1<<64:
+		return 0, false
+	case !v.IsInteger():
+		i, _ := big.NewFloat(f).Int(nil)
+		v = b.OfBig(i)
+	}
+	if v.IsBig() {
+		i := b.Big(v)
+		return i.Uint64(), i.IsUint64() && bits == 64 && !signed
+	}
+	if i := v.Int(); signed {
+		return uint64(i), i>>(bits-1) == 0 || i>>(bits-1) == -1
+	}
+	return uint64(v.Int()), v.Int() >= 0 && v.Int()>>bits == 0
+}
+
+// misfit says that a value is not of a type.
+type misfit struct {
+	want string
+	got  value.Kind
+}
+
+func (m misfit) Error() string { return "expected " + m.want + ", not " + m.got.String() }
+
+// inside is an error in a member. It costs nothing until it is read.
+type inside struct {
+	name string
+	error
+}
+
+func (e inside) Error() string { return e.name + ": " + e.error.Error() }

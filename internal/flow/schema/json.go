@@ -234,6 +234,8 @@ func (g *guard) count(b *value.Budget, v any) (bytes int64) {
 		b.Spend(g.c.depth)
 	}
 	switch v := v.(type) {
+	case json.Number:
+		b.SpendProduct(g.steps+g.numberSteps, 2, 1)
 	case int64:
 		b.Spend(g.numberSteps)
 	case float64:

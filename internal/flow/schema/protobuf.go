@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -21,22 +18,12 @@ import (
 	"github.com/uniomq/unio/internal/flow/value"
 )
 
-//go:embed sparkplug.proto
-var sparkplug string
-
-// Sparkplug returns the Schema of the payloads of Sparkplug B.
-var Sparkplug = sync.OnceValue(func() *Schema {
-	s, err := Parse("protobuf", sparkplug, "")
-	if err != nil {
-		panic("schema: sparkplug.proto: " + err.Error())
-	}
-	return s
-})
-
 type protobufFormat struct {
 	file   linker.File
 	usual  string // the type for calls that name none
 	hasAny bool
+	// sparkplug says that unsigned fields may hold integers with a sign
+	sparkplug bool
 }
 
 func parseProtobuf(text, message string) (*protobufFormat, error) {
@@ -50,7 +37,9 @@ func parseProtobuf(text, message string) (*protobufFormat, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &protobufFormat{files[0], message, strings.Contains(text, "protobuf/any.proto")}
+	f := &protobufFormat{
+		file: files[0], usual: message, hasAny: strings.Contains(text, "protobuf/any.proto"),
+	}
 	if all := f.file.Messages(); message == "" && all.Len() > 0 {
 		f.usual = string(all.Get(0).Name())
 	}
@@ -136,22 +125,6 @@ func packed(kind protoreflect.Kind, data []byte) (items int) {
 		}
 		return items
 	}
-}
-
-func (f *protobufFormat) encode(b *value.Budget, v value.Value, message string) ([]byte, error) {
-	m, err := f.empty(message)
-	if err != nil {
-		return nil, err
-	}
-	text, err := b.AppendJSON(nil, v)
-	if err == nil {
-		f.countText(b, text)
-		err = protojson.Unmarshal(text, m)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
 }
 
 // countText counts what the library makes of JSON.

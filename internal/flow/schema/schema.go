@@ -2,7 +2,8 @@
 // and Avro. It also reads CBOR and Sparkplug B. It does no I/O, so a schema cannot refer to a file
 // or a URL.
 //
-// All work is counted in a [value.Budget], before the libraries do it.
+// All work is counted in a [value.Budget], before it is done. What Decode returns, Encode turns
+// into the same payload.
 package schema
 
 import (

@@ -140,9 +140,9 @@ func FuzzDecode(f *testing.F) {
 			if err != nil && len(err.Error()) > 1200 {
 				t.Error(err)
 			}
-			if a, ok := e.format.(*avroFormat); ok { // the walk reads as the library does
-				w := avroWalk{f: a, rest: []byte(data)}
-				w.skip(a.root, 0)
+			if a, ok := e.format.(*avroFormat); ok { // it is read as the library does
+				w := avroReader{f: a, rest: []byte(data)}
+				w.read(a.root, 0)
 				rest, err := a.Decode([]byte(data), new(any))
 				if err == nil && (w.broken || len(w.rest) != len(rest)) {
 					t.Errorf("the walk leaves %d bytes, not %d", len(w.rest), len(rest))

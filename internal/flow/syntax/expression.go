@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"math"
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/value"
@@ -127,7 +128,13 @@ func (p *parser) deeper(read func() Expr) Expr {
 
 func negative(v value.Value) value.Value {
 	if v.Kind() == value.Int {
+		if v.Int() == math.MinInt64 {
+			return value.OfUint(1 << 63)
+		}
 		return value.OfInt(-v.Int())
+	}
+	if v.IsBig() {
+		return value.OfDigits(strings.TrimPrefix("-"+v.Digits(), "--"), true)
 	}
 	return value.OfFloat(-v.Float())
 }
@@ -139,6 +146,11 @@ func (p *parser) postfix(x Expr) Expr {
 		switch {
 		case p.tok.is("."):
 			p.count()
+			if ahead := p.lexer; ahead.star() {
+				p.lexer = ahead
+				p.advance()
+				return &Spread{At: at, Of: x}
+			}
 			x = &Member{At: at, Of: x, Key: p.key()}
 		case p.tok.is("[") && p.profile == AWS:
 			p.fail(p.tok.at, "expected get(array, index): this profile has no index in brackets")
@@ -194,6 +206,9 @@ func (p *parser) primary() Expr {
 	case number:
 		whole := !strings.ContainsAny(t.text, ".eE")
 		n := value.OfDigits(t.text, whole)
+		if n.IsBig() {
+			return &Literal{At: at, Value: value.OfDigits(strings.TrimLeft(t.text, "0"), true)}
+		}
 		if n.Kind() == value.Int {
 			return &Literal{At: at, Value: value.OfInt(n.Int())} // without its digits
 		}

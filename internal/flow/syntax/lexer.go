@@ -116,7 +116,13 @@ func unexpected(c rune) string {
 	}
 }
 
-// skip skips white space, and comments, which begin with -- and end with their line.
+// star reads a token, and reports whether it is *.
+func (l *lexer) star() bool {
+	t, _ := l.next()
+	return t.is("*")
+}
+
+// skip skips white space and comments: from -- to the end of the line, and from /* to */.
 func (l *lexer) skip() {
 	for l.at < len(l.text) {
 		rest := l.text[l.at:]
@@ -126,6 +132,10 @@ func (l *lexer) skip() {
 				length = len(rest)
 			}
 			l.at += length
+			continue
+		}
+		if inside, ok := strings.CutPrefix(rest, "/*"); ok && strings.Contains(inside, "*/") {
+			l.at += strings.Index(inside, "*/") + len("/**/")
 			continue
 		}
 		c, size := utf8.DecodeRuneInString(rest)

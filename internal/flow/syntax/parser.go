@@ -65,6 +65,12 @@ func Parse(text string, profile Profile) (*Statement, error) {
 	return s, nil
 }
 
+// IsStatement reports whether a text is empty, or begins as a statement does.
+func IsStatement(text string) bool {
+	t, problem := (&lexer{text: text}).next()
+	return t.kind == end && problem == "" || t.is("select") || t.is("foreach") || t.is("set")
+}
+
 // ParseExpression reads an expression.
 func ParseExpression(text string, profile Profile) (Expr, error) {
 	p, err := newParser(text, profile)
@@ -160,10 +166,11 @@ func (p *parser) statement() *Statement {
 	default:
 		p.fail(p.tok.at, "expected SELECT, FOREACH or SET, not %s", p.tok)
 	}
-	if !p.accept("from") {
+	if p.accept("from") {
+		s.From = p.topics()
+	} else if p.profile != AWS || p.tok.kind != end && !p.tok.is("where") {
 		p.fail(p.tok.at, "expected a comma or FROM, not %s", p.tok)
 	}
-	s.From = p.topics()
 	if p.accept("where") {
 		s.Where = p.expression(0)
 	}

@@ -5,12 +5,12 @@ import "github.com/uniomq/unio/internal/flow/value"
 // Statement is a whole statement: SET ... SELECT or FOREACH ... FROM ... WHERE.
 type Statement struct {
 	Set     []Assignment
-	Foreach []Item // the last one is the array; empty in a SELECT
-	Value   bool   // SELECT VALUE: the result is the only item itself
-	Items   []Item // of SELECT, or of DO, which may be missing
-	Incase  Expr   // nil if there is none
-	From    []Topic
-	Where   Expr // nil if there is none
+	Foreach []Item  // the last one is the array; empty in a SELECT
+	Value   bool    // SELECT VALUE: the result is the only item itself
+	Items   []Item  // of SELECT, or of DO, which may be missing
+	Incase  Expr    // nil if there is none
+	From    []Topic // may be empty in the profile aws
+	Where   Expr    // nil if there is none
 }
 
 // Assignment is one variable of SET.
@@ -61,6 +61,11 @@ type (
 	}
 	// Star is the * that stands for everything.
 	Star struct{ At }
+	// Spread is Of.*, all members of an object.
+	Spread struct {
+		At
+		Of Expr
+	}
 	// Member is Of.Key.
 	Member struct {
 		At

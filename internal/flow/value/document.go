@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 )
 
 const (
@@ -37,6 +38,7 @@ type Document struct {
 	problem string // what is wrong; "" if nothing is
 	at      int    // where it is wrong
 	reading lazy
+	lenient bool // nan is a value
 }
 
 // lazy is what a Document needs to make its values.
@@ -51,6 +53,30 @@ func (d *Document) Parse(text string) bool { return d.ParseWithin(nil, text) }
 
 // ParseWithin is Parse, counted. So is what it takes to read the values later.
 func (d *Document) ParseWithin(b *Budget, text string) bool {
+	d.lenient = false
+	return d.parse(b, text)
+}
+
+// ParsePayload is ParseWithin for what devices send. It passes over a byte order mark and the NULs
+// that end a string of C, and reads nan as null.
+func (d *Document) ParsePayload(b *Budget, text string) bool {
+	if n := len(text); n > 0 && n <= MaxDocument && (text[0] == 0xEF || text[n-1] == 0) {
+		b.Scan(text)
+		text = strings.TrimRight(strings.TrimPrefix(text, "\ufeff"), "\x00")
+	}
+	d.lenient = true
+	return d.parse(b, text)
+}
+
+// ParsePayload is [Document.ParsePayload] with a new Document.
+func (b *Budget) ParsePayload(text string) (Value, error) {
+	b.Alloc(1, 2*BodyBytes)
+	var d Document
+	d.ParsePayload(b, text)
+	return d.Root(), d.Err()
+}
+
+func (d *Document) parse(b *Budget, text string) bool {
 	if d.lazy == nil || d.reading.budget != b || d.reading.texts != nil {
 		d.lazy, d.reading = &d.reading, lazy{budget: b}
 	}

@@ -202,10 +202,21 @@ func escapeLength(s string) int {
 
 func (d *Document) readWord(s string, i int, word string, kind Kind, count uint32) int {
 	if !strings.HasPrefix(s[i:], word) {
-		return d.fail(i, "expected a value")
+		return d.readNaN(s, i, i)
 	}
 	d.add(kind, i, i+len(word)).count = count
 	return i + len(word)
+}
+
+// readNaN reads what is no value of JSON. i is after its sign. C prints nan and -nan, Python NaN.
+func (d *Document) readNaN(s string, start, i int) int {
+	end := min(i+len("nan"), len(s))
+	if !d.lenient || !strings.EqualFold(s[i:end], "nan") {
+		return d.fail(i, "expected a value")
+	}
+	d.add(Null, start, end)
+	d.spaced = true
+	return end
 }
 
 func (d *Document) readNumber(s string, start int) int {
@@ -216,7 +227,7 @@ func (d *Document) readNumber(s string, start int) int {
 	i := digits(s, first)
 	switch {
 	case i == first:
-		return d.fail(i, "expected a value")
+		return d.readNaN(s, start, i)
 	case i > first+1 && s[first] == '0':
 		return d.fail(start, "a number must not begin with 0")
 	}

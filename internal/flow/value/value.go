@@ -78,7 +78,7 @@ func (v Value) body() *body {
 type body struct {
 	source string
 	nodes  []node
-	spaced bool     // the source has white space between its values
+	spaced bool     // the source cannot be copied: it has white space between values, or nan
 	keys   []string // of an Object that was put together
 	items  []Value
 	lazy   *lazy // of a Document

@@ -79,6 +79,10 @@ func (w *writer) built(v Value) {
 // node appends a part of a Document. It copies the text, without white space.
 func (w *writer) node(b *body, at uint32) {
 	n := &b.nodes[at]
+	if n.kind == Null {
+		w.dst = append(w.dst, "null"...)
+		return
+	}
 	if !b.spaced || n.kind != Array && n.kind != Object {
 		start, end := n.start, n.end
 		if n.kind == Text {
