@@ -261,7 +261,8 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 			continue
 		}
 		full := c.Load() >= min(backlogBuffer, bt.maxBuffered())
-		if full || c.backlog().opening > 0 || qos > 0 && !c.sess.CanSend(c.sess.NextID()) {
+		if full || c.backlog().opening > 0 || qos > 0 && !c.sess.CanSend(c.sess.NextID()) ||
+			c.ln.peer.holds(bt, qos) {
 			if full {
 				c.WantRoom()
 			}
@@ -280,7 +281,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos byte, ok bool) {
 	m, o := r.message, cur.options
 	if r.serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
-		hides(c.lo.MountPoint, cur.filter, m.Topic) {
+		hides(c.lo.MountPoint, cur.filter, m.Topic) || !c.ln.peer.wants(m) {
 		return 0, false
 	}
 	if qos = c.ln.peer.lower(bt.o.deliveryQoS(m.QoS, o)); cur.unqueued && qos > 0 {

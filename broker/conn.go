@@ -229,12 +229,21 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	c.seen(bt.now)
 	received := len(p)
 	bt.count(bytesReceived, int64(received))
+	if c.ln.peer != nil {
+		p = c.ln.peer.skipped(p)
+	}
 	if len(c.in) > 0 {
 		c.in = append(c.in, p...)
 		p = c.in
 	}
 	for len(p) > 0 && !deferred {
 		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
+		if err != nil && c.ln.peer.oversize(err, p) {
+			if rest, err = c.passOver(bt, p); err == nil && len(rest) < len(p) {
+				p = rest
+				continue
+			}
+		}
 		if err != nil {
 			return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
 		}

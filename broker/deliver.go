@@ -76,9 +76,11 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		return skipped
 	}
 	full := c.Load() >= bt.maxBuffered()
-	early := c.ln.peer != nil && !c.ln.peer.ready
-	d.QoS = c.ln.peer.lower(d.QoS)
-	if d.QoS == 0 {
+	pe := c.ln.peer
+	early := pe != nil && !pe.ready
+	d.QoS = pe.lower(d.QoS)
+	held := pe != nil && (pe.holds(bt, d.QoS) || pe.MaxRate > 0 && c.sess.Waiting() > 0)
+	if d.QoS == 0 && !held {
 		switch {
 		case early:
 			return skipped
@@ -89,7 +91,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		}
 	} else {
 		d.PacketID = c.sess.NextID()
-		if full || early || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) {
+		if full || early || held || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) {
 			if c.b.noRoom() {
 				return DropQueueFull
 			}
@@ -198,8 +200,8 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 		c.sent(bt, d, len(p.Payload))
 	}
 	bt.publishTo(c, p)
-	if pe := c.ln.peer; pe != nil && pe.Sent != nil {
-		pe.Sent(len(p.Payload))
+	if pe := c.ln.peer; pe != nil {
+		pe.left(bt, d, len(p.Payload))
 	}
 	c.countSent(bt, d.QoS, len(p.Payload))
 	return delivered
@@ -209,8 +211,8 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
-	if c.ln.peer != nil {
-		c.ln.peer.prepare(p)
+	if c.ln.peer != nil && !c.ln.peer.prepare(p) {
+		return false
 	}
 	if c.version == mqtt.V5 && d.SubscriptionID != 0 {
 		p.Properties.AddSubscriptionID(d.SubscriptionID) // [MQTT-3.3.4-3]
@@ -274,12 +276,15 @@ func (c *conn) pump(bt *batch) {
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
+	if c.ln.peer != nil {
+		c.repeat(bt)
+	}
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
 		c.pull(bt)
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if !c.sess.CanSend(d.PacketID) || c.full(bt) {
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ln.peer.holds(bt, d.QoS) {
 			return
 		}
 		c.forward(bt, d)
@@ -345,7 +350,7 @@ func (c *conn) pull(bt *batch) {
 		sent := uint64(0)
 		for i := range ds {
 			d := &ds[i]
-			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) {
+			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ln.peer.holds(bt, d.QoS) {
 				room = 0
 				break
 			}
@@ -409,7 +414,17 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 		drop(c.b, c.sub, DropUnauthorized, m.Topic)
 		return false
 	}
-	p := &bt.out
+	bt.prepareKept(d)
+	if fate := c.transmit(bt, d); fate != delivered { // the delivery then counts as finished
+		drop(c.b, c.sub, fate, m.Topic)
+		return false
+	}
+	return true
+}
+
+// prepareKept returns bt.out as the PUBLISH of d.Message, whose topic is in bt.scratch.
+func (bt *batch) prepareKept(d *store.Delivery) *mqtt.Publish {
+	p, m := &bt.out, d.Message
 	p.Dup = d.QoS > 0 && (d.State == store.Sent || d.Uncertain) // [MQTT-3.3.1-1, -2]
 	p.QoS, p.Retain, p.PacketID = d.QoS, d.Retain, d.PacketID
 	p.Topic, p.Payload, p.Forwarded = bt.scratch, m.Payload, m.Properties
@@ -417,11 +432,7 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 	if m.Expires != 0 {
 		p.Properties.SetMessageExpiry(bt.remaining(m))
 	}
-	if fate := c.transmit(bt, d); fate != delivered { // the delivery then counts as finished
-		drop(c.b, c.sub, fate, m.Topic)
-		return false
-	}
-	return true
+	return p
 }
 
 // wake sends what is new in the store to the sessions that it belongs to. The store calls it, see

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
@@ -21,10 +22,19 @@ import (
 // QoS 1 arrives at least once. One at QoS 2 arrives exactly once, as long as the other broker keeps
 // the session: the packet ids and the states of the messages are in the store.
 //
+// A message that the other broker refuses for lack of room, or does not acknowledge, is sent again.
+//
 // In a cluster, open a Link in [Broker.RunOnOne]. The broker that gets its mailbox next goes on
 // with the session of the other broker, if it uses the same client id there.
 type Link struct {
-	mailbox mailbox
+	mailbox    mailbox
+	unanswered atomic.Int64 // messages that were sent, and that the other broker has not accepted
+
+	// What a connection leaves for the next one.
+	lost    atomic.Bool   // the other broker has begun a new session, which the store does not know
+	careful atomic.Bool   // messages leave one at a time
+	suspect atomic.Uint64 // ordinal of the oldest message without an answer
+	ends    atomic.Int64  // how many connections in a row have ended at it
 }
 
 // OpenLink opens the mailbox of a Link.
@@ -36,6 +46,7 @@ func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) 
 	}
 	defer release()
 	if l.mailbox.sub.ref() != 0 {
+		l.unanswered.Store(int64(b.countUnanswered(l.mailbox.sub.ref(), false)))
 		b.rest(l.mailbox.sub)
 	}
 	return l, nil
@@ -46,6 +57,18 @@ func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) 
 func (l *Link) Queue() (got, sent uint64) {
 	sent = l.mailbox.taken.Load() // first, because both only grow
 	return l.mailbox.newest.Load(), sent
+}
+
+// Waiting returns how many messages the other broker has not accepted yet: those that wait, in the
+// store or in memory, and those that were sent.
+func (l *Link) Waiting() int {
+	n := int(max(l.mailbox.waiting(), 0) + l.unanswered.Load())
+	if c := l.mailbox.sub.conn.Load(); c != nil {
+		c.Lock()
+		defer c.Unlock()
+		n += c.sess.Waiting()
+	}
+	return n
 }
 
 // Close ends the Link after Run has returned. The rest is as for [Consumer.Close].
@@ -61,12 +84,21 @@ type Peer struct {
 	// messages of an earlier connection may be in flight, it is sent at QoS 0, because the other
 	// broker may have no room for one more.
 	Announce *mqtt.Publish
-	// Subscribe and Unsubscribe are sent after that. The first messages leave after the answers.
+	// Subscribe and Unsubscribe are sent after that. Messages do not wait for the answers.
 	Subscribe   []mqtt.Subscription
 	Unsubscribe []string
 	// MaxPacketSize limits the packets to the other broker, in bytes. Zero means no other limit
 	// than that of the other broker.
 	MaxPacketSize uint32
+	// Fits, if it is set, is asked about each PUBLISH to the other broker, after Outgoing. If it
+	// returns false, the message is dropped as too large. It must not wait.
+	Fits func(p *mqtt.Publish) bool
+	// MaxRate is how many messages leave in a second at most; 0: no limit. The others wait, at QoS
+	// 0 in memory.
+	MaxRate int
+	// Accepted is called with the CONNACK that accepts the connection. An error ends the connection
+	// before anything else is sent or read.
+	Accepted func(ack *mqtt.Connack) error
 	// Incoming is called for each PUBLISH of the other broker. It may change p, for example its
 	// topic. If it returns false, the message is acknowledged, but not published here.
 	Incoming func(p *mqtt.Publish) bool
@@ -77,14 +109,22 @@ type Peer struct {
 	// not wait.
 	Sent func(bytes int)
 	// Ready is called when the other broker has answered all subscriptions, with the reason codes
-	// in the order of Subscribe. From now on messages leave. Earlier ones at QoS 0 are lost.
+	// in the order of Subscribe.
 	Ready func([]mqtt.ReasonCode)
 	// Resent is called for each message that is sent again because the other broker has no session
 	// any more. That broker may have got the message before. Resent must not wait.
 	Resent func()
-	// Rejected is called for each message that the other broker has refused with a reason code. It
-	// must not wait.
+	// Rejected is called for each message that is given up because the other broker has refused it
+	// with a reason code. It must not wait.
 	Rejected func(mqtt.ReasonCode)
+	// Unannounced, if it is set, is called instead of Rejected if Announce is refused.
+	Unannounced func(mqtt.ReasonCode)
+	// Retried is called each time a message is sent again on this connection, because the other
+	// broker has refused it for now, or has not acknowledged it. It must not wait.
+	Retried func()
+	// Blocked is called with the cause when messages stand still in one of the directions, and with
+	// nil when they go on. It must not wait.
+	Blocked func(cause error)
 }
 
 // Errors of Run. If the other broker refuses the connection, or ends it with DISCONNECT, the error
@@ -93,7 +133,7 @@ var (
 	ErrLinkClosed  = errors.New("broker: the link is closed, or has a connection already")
 	errPeerRefuses = errors.New("the other broker refuses the connection")
 	errPeerEnded   = errors.New("the other broker has ended the connection")
-	errNoAnswer    = errors.New("the other broker does not answer SUBSCRIBE or UNSUBSCRIBE")
+	errNoAnswer    = errors.New("the other broker does not answer SUBSCRIBE")
 )
 
 // requestSize is how many filters a SUBSCRIBE or UNSUBSCRIBE to another broker has at most. Some
@@ -120,7 +160,10 @@ type peer struct {
 	// SUBSCRIBEs and UNSUBSCRIBEs without an answer, by packet id, with their part of granted
 	requests map[uint16][]mqtt.ReasonCode
 
-	ready bool // all requests are answered, so messages may leave; the lock guards it
+	subscribed atomic.Bool // all SUBSCRIBEs are answered
+
+	sending
+	receiving
 }
 
 // Run runs one connection to the other broker, until it ends. It returns the cause. If ctx ends,
@@ -136,6 +179,9 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	ln.peer = &peer{
 		Peer: o, link: l, gone: make(chan struct{}), keepAlive: make(chan uint16, 1), maxQoS: 2,
 	}
+	ln.peer.retry, ln.peer.pace = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+	defer ln.peer.retry.Stop()
+	defer ln.peer.pace.Stop()
 	c := newConn(b, nc, ln)
 	c.client.ID, c.client.Username, c.client.HasUsername = l.mailbox.o.ID, o.Username,
 		o.Username != ""
@@ -153,43 +199,90 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	c.seen(time.Now())
 	c.Start()
 	defer context.AfterFunc(ctx, func() { c.Close(context.Cause(ctx)) })()
-	c.ping()
-	return c.closeCause()
+	if c.attend(); !c.accepted() {
+		return c.closeCause()
+	}
+	return c.review()
 }
 
-// ping sends PINGREQ in time, until the connection has ended. It ends the connection if the other
-// broker does not answer the requests for subscriptions.
-func (c *conn) ping() {
-	gone := c.ln.peer.gone
+// attend does what is due at a time, until the connection has ended: it sends PINGREQ, and the
+// messages that had to wait, and it looks for answers that are missing.
+func (c *conn) attend() {
+	pe := c.ln.peer
 	var seconds uint16
 	select {
-	case <-gone:
+	case <-pe.gone:
 		return
-	case seconds = <-c.ln.peer.keepAlive:
+	case seconds = <-pe.keepAlive:
 	}
-	late := time.NewTimer(c.b.options.Load().ConnectTimeout)
-	defer late.Stop()
 	var due <-chan time.Time
 	if seconds > 0 {
 		t := time.NewTicker(time.Duration(seconds) * time.Second * 3 / 4)
 		defer t.Stop()
 		due = t.C
 	}
-	for {
+	second := time.NewTicker(time.Second)
+	defer second.Stop()
+	for told := fmt.Sprint(nil); ; {
 		select {
-		case <-gone:
+		case <-pe.gone:
 			return
 		case <-due:
-			c.request(&mqtt.Pingreq{})
-		case <-late.C:
-			c.Lock()
-			ready := c.ln.peer.ready
-			c.Unlock()
-			if !ready {
-				c.Close(errNoAnswer)
+			c.ping()
+		case <-pe.retry.C:
+			c.goOn()
+		case <-pe.pace.C:
+			c.goOn()
+		case <-second.C:
+			if cause := c.examine(); fmt.Sprint(cause) != told && pe.Blocked != nil {
+				told = fmt.Sprint(cause)
+				pe.Blocked(cause)
 			}
 		}
 	}
+}
+
+// examine looks for answers that are missing, and returns why messages stand still, or nil. It
+// counts PINGRESPs and not seconds, because on a slow line an answer may be behind much else.
+func (c *conn) examine() error {
+	pe, now := c.ln.peer, time.Now()
+	subscribing, parked := !pe.subscribed.Load(), pe.waiting.Load()
+	c.Lock()
+	end := pe.findMissing(now)
+	silent := now.Sub(c.seenAt()) >= c.b.options.Load().ConnectTimeout
+	if subscribing && (silent || pe.pongs >= reconnectAfter) {
+		end = errNoAnswer
+	}
+	ask := pe.pings == 0 && (subscribing || parked || pe.late(now) && pe.due < len(pe.flights))
+	cause, due := pe.obstacle(now), pe.due > 0
+	c.Unlock()
+	if end != nil {
+		c.Close(end)
+	}
+	if due {
+		c.goOn()
+	}
+	if ask {
+		c.ping()
+	}
+	if cause == nil && parked {
+		return errNoRoomHere
+	}
+	return cause
+}
+
+func (c *conn) ping() {
+	c.Lock()
+	c.ln.peer.pings++
+	c.Unlock()
+	c.request(&mqtt.Pingreq{})
+}
+
+// goOn sends the messages that may leave now.
+func (c *conn) goOn() {
+	bt := c.b.newBatch()
+	defer bt.finish(nil)
+	c.fetch(bt)
 }
 
 // request sends a packet to the other broker.
@@ -242,26 +335,35 @@ func (c *conn) connectPeer() (rest []byte, err error) {
 	if err := c.Net().SetDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
-	c.agree(&ack)
+	if !ack.Resumes(&pe.Connect) {
+		pe.link.lost.Store(true)
+	}
+	if pe.Accepted != nil {
+		if err := pe.Accepted(&ack); err != nil {
+			return nil, err
+		}
+	}
+	seconds := c.agree(&ack)
 	if err := c.takeMailbox(); err != nil {
 		return nil, err
 	}
+	c.seen(time.Now())
+	pe.keepAlive <- seconds
 	if c.keepAlive > 0 {
 		c.b.wheel.add(c, c.keepAlive)
 	}
 	return in.p, nil
 }
 
-// agree applies the limits of the other broker.
-func (c *conn) agree(ack *mqtt.Connack) {
+// agree applies the limits of the other broker. It returns the keep alive.
+func (c *conn) agree(ack *mqtt.Connack) (seconds uint16) {
 	pe, p := c.ln.peer, &ack.Properties
-	pe.present = ack.Resumes(&pe.Connect)
-	seconds := pe.Connect.KeepAlive
+	pe.present = !pe.link.lost.Load()
+	seconds = pe.Connect.KeepAlive
 	if p.Has(mqtt.PropServerKeepAlive) {
 		seconds = p.ServerKeepAlive // [MQTT-3.2.2-21]
 	}
 	c.keepAlive = time.Duration(seconds) * time.Second * 3 / 2
-	pe.keepAlive <- seconds
 	c.maxPacket, c.receiveMaximum = mqtt.MaxPacketSize, 65535
 	if p.Has(mqtt.PropMaximumPacketSize) {
 		c.maxPacket = p.MaximumPacketSize
@@ -279,6 +381,7 @@ func (c *conn) agree(ack *mqtt.Connack) {
 		pe.maxQoS = p.MaximumQoS
 	}
 	pe.noRetain = p.Has(mqtt.PropRetainAvailable) && p.RetainAvailable == 0
+	return seconds
 }
 
 // takeMailbox gives the session of the mailbox to c, and sends the requests for subscriptions.
@@ -307,10 +410,18 @@ func (c *conn) takeMailbox() error {
 		b.forgetStates(sub.ref(), at.Received)
 		at.Received = nil
 	}
+	pe.link.lost.Store(false)
+	if sub.ref() != 0 {
+		pe.earlier = b.countUnanswered(sub.ref(), !pe.present)
+	}
+	if pe.noteUnanswered(); pe.link.careful.Load() {
+		pe.careful = time.Now().Add(carefulTime)
+	}
 	cfg, p := c.sessionConfig(at), &pe.Connect.Properties
+	// Mosquitto 2.0 exceeds the Receive Maximum of CONNECT, so it is not enforced.
 	cfg.ReceiveMaximum, cfg.AliasMaximum = 65535, 0
-	if p.Has(mqtt.PropReceiveMaximum) {
-		cfg.ReceiveMaximum = int(p.ReceiveMaximum)
+	if sub.ref() == 0 {
+		cfg.Queue = box.limit(b.options.Load())
 	}
 	if p.Has(mqtt.PropTopicAliasMaximum) {
 		cfg.AliasMaximum = p.TopicAliasMaximum
@@ -324,6 +435,7 @@ func (c *conn) takeMailbox() error {
 		if a.PacketID = id; a.QoS > 0 { // it is in flight, as all others, but in no queue
 			c.sess.Sent(&store.Delivery{PacketID: id, QoS: a.QoS}, len(a.Payload), store.Sent)
 			b.counters.count(inFlight, 1)
+			pe.announced = id
 		}
 		id = before(id)
 	}
@@ -339,6 +451,10 @@ func (c *conn) takeMailbox() error {
 		c.request(pe.Announce)
 	}
 	c.request(pe.subscriptions(id)...)
+	c.Lock()
+	pe.ready = true
+	c.Unlock()
+	c.goOn()
 	c.answered()
 	return nil
 }
@@ -427,7 +543,7 @@ func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
 }
 
 // handleAnswer handles a packet that only servers send.
-func (c *conn) handleAnswer(frame []byte) error {
+func (c *conn) handleAnswer(frame []byte, bt *batch) error {
 	switch mqtt.Type(frame[0] >> 4) {
 	case mqtt.SUBACK:
 		var p mqtt.Suback
@@ -449,7 +565,13 @@ func (c *conn) handleAnswer(frame []byte) error {
 			return err
 		}
 		c.reportReceived(&p)
-		return nil
+		c.Lock()
+		if pe := c.ln.peer; pe.pings > 0 {
+			pe.pings--
+			pe.pongs++
+		}
+		c.Unlock()
+		return c.unpark(bt)
 	case mqtt.DISCONNECT:
 		var p mqtt.Disconnect
 		if err := p.Decode(c.version, frame); err != nil {
@@ -475,31 +597,35 @@ func (c *conn) answer(id uint16, codes []mqtt.ReasonCode) error {
 	return nil
 }
 
-// answered lets the messages leave if all requests are answered.
+// answered calls Ready if all SUBSCRIBEs are answered. Some brokers never answer UNSUBSCRIBE.
 func (c *conn) answered() {
 	pe := c.ln.peer
-	if len(pe.requests) > 0 {
-		return
+	for _, codes := range pe.requests {
+		if codes != nil {
+			return
+		}
 	}
-	bt := c.b.newBatch()
-	c.Lock()
-	pe.ready = true
-	c.pump(bt)
-	c.Unlock()
-	bt.finish(nil)
-	if pe.Ready != nil {
+	if !pe.subscribed.Swap(true) && pe.Ready != nil {
 		pe.Ready(pe.granted)
 	}
 }
 
-// prepare changes a PUBLISH to the other broker to what that broker accepts.
-func (pe *peer) prepare(p *mqtt.Publish) {
+// prepare changes a PUBLISH to the other broker to what that broker accepts. It returns false if
+// that is not possible.
+func (pe *peer) prepare(p *mqtt.Publish) bool {
 	if pe.noRetain {
 		p.Retain = false
 	}
 	if pe.Outgoing != nil {
 		pe.Outgoing(p)
 	}
+	return pe.Fits == nil || pe.Fits(p)
+}
+
+// wants reports whether the mailbox takes a retained message. pe is nil for the connection of a
+// client.
+func (pe *peer) wants(m *store.Message) bool {
+	return pe == nil || pe.link.mailbox.o.Match == nil || pe.link.mailbox.o.Match(m, new(Memo))
 }
 
 // resume changes a delivery from the store to what the other broker still needs. The caller holds
@@ -510,6 +636,10 @@ func (pe *peer) resume(d *store.Delivery) {
 	}
 	if d.State == store.Sent && !pe.present && pe.Resent != nil {
 		pe.Resent()
+	}
+	if d.State == store.Sent && pe.earlier > 0 {
+		pe.earlier--
+		pe.noteUnanswered()
 	}
 	d.QoS = pe.lower(d.QoS)
 }
@@ -525,7 +655,13 @@ func (pe *peer) lower(qos byte) byte {
 // acknowledged is called for each answer to a message in flight. The caller holds the lock of the
 // connection.
 func (pe *peer) acknowledged(a *mqtt.Ack, out session.Outcome) {
-	if a.Reason.Failed() && a.Kind != mqtt.PUBCOMP && pe.Rejected != nil {
-		pe.Rejected(a.Reason)
+	report := pe.Rejected
+	if a.PacketID == pe.announced && out.Done {
+		if pe.announced = 0; pe.Unannounced != nil {
+			report = pe.Unannounced
+		}
+	}
+	if a.Reason.Failed() && a.Kind != mqtt.PUBCOMP && report != nil {
+		report(a.Reason)
 	}
 }

@@ -122,11 +122,12 @@ func TestALostSessionIsNotForgottenBeforeAllIsSentAgain(t *testing.T) {
 	r.acknowledged(mqtt.PUBREL, id)
 	r.leave()
 	p := asBridge
-	p.Subscribe = []mqtt.Subscription{{Filter: "in"}}
-	r = accept(t, link, p, mqtt.Connack{}) // a new session
-	if _, ok := r.read().(*mqtt.Subscribe); !ok {
-		t.Error("no SUBSCRIBE")
-	}
+	p.Announce = &mqtt.Publish{Topic: []byte("state"), QoS: 1}
+	var ack mqtt.Connack // a new session
+	ack.Properties.SetReceiveMaximum(1)
+	r = accept(t, link, p, ack)
+	r.receive("state", "")
+	r.sync()
 	r.leave() // nothing was sent yet
 	r = accept(t, link, asBridge, mqtt.Connack{SessionPresent: true})
 	r.receive("out", "a")
@@ -398,7 +399,7 @@ func TestAnswersInAnyOrder(t *testing.T) {
 
 // The answer to a message may come back by one of the subscriptions. So no message leaves before
 // the other broker has them.
-func TestNoMessageLeavesBeforeTheSubscriptionsAreAnswered(t *testing.T) {
+func TestMessagesLeaveBeforeTheSubscriptionsAreAnswered(t *testing.T) {
 	t.Parallel()
 	b, l := serve(t, broker.Options{})
 	for _, stored := range []bool{false, true} {
@@ -415,12 +416,14 @@ func TestNoMessageLeavesBeforeTheSubscriptionsAreAnswered(t *testing.T) {
 		if !ok {
 			t.Fatal("no SUBSCRIBE")
 		}
-		near := join(t, l)
-		near.publish("out", "early", 0)
-		near.publish("out", "waits", 1)
 		r.sync()
+		near := join(t, l)
+		for qos := range byte(2) {
+			near.publish("out", "early", qos)
+			r.receive("out", "early")
+		}
 		r.send(&mqtt.Suback{PacketID: s.PacketID, Reasons: make([]mqtt.ReasonCode, 1)})
-		r.receive("out", "waits")
+		r.sync()
 		r.leave()
 	}
 }

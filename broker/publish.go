@@ -33,7 +33,7 @@ var (
 func (c *conn) handle(frame []byte, bt *batch) error {
 	kind := mqtt.Type(frame[0] >> 4)
 	if c.ln.peer != nil && (kind < mqtt.PUBLISH || kind > mqtt.PUBCOMP) {
-		return c.handleAnswer(frame)
+		return c.handleAnswer(frame, bt)
 	}
 	switch kind {
 	case mqtt.PUBLISH:
@@ -104,37 +104,52 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	}
 	code, taken := c.admit(bt, p)
 	if !code.Failed() && !taken {
-		bt.message = message{
-			from: c.sub, clientID: c.client.ID, username: c.client.Username,
-			listener: c.client.Listener, publisher: c.client,
+		if c.ln.peer != nil && p.QoS > 0 {
+			return c.receive(bt, p, digest)
 		}
-		if p.Retain {
-			bt.message.listener = c.client.StoredListener()
-		}
-		bt.load(p)
-		if c.ln.peer != nil {
-			bt.message.origin = store.OriginBridge
-		}
-		if p.QoS == 2 || p.QoS == 1 && p.Retain { // so that the last one is retained in the end
-			bt.message.outbox = c.sub.ref()
-		}
-		if c.hasNoRoom(bt) {
-			if c.ln.peer != nil && p.QoS > 0 {
-				return errNoRoomForMessage // the other broker sends it again on the next connection
-			}
+		switch c.load(bt, p); {
+		case c.hasNoRoom(bt):
 			c.dismiss(DropStoreFull, p.Topic)
 			if c.version < mqtt.V5 {
 				c.unanswered = true
 				return nil // no reason code exists before v5: the message is not acknowledged
 			}
 			code = mqtt.QuotaExceeded
-		} else if n := c.b.publish(bt); n == 0 {
-			code = mqtt.NoMatchingSubscribers
-			bt.count(unrouted, 1)
+		case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
+			return errSendAgain
+		default:
+			code = c.route(bt)
 		}
 	}
 	c.addAck(bt, p, digest, code)
 	return nil
+}
+
+// load makes p, which the client has sent, the message that the batch routes.
+func (c *conn) load(bt *batch, p *mqtt.Publish) {
+	bt.message = message{
+		from: c.sub, clientID: c.client.ID, username: c.client.Username,
+		listener: c.client.Listener, publisher: c.client,
+	}
+	if p.Retain {
+		bt.message.listener = c.client.StoredListener()
+	}
+	bt.load(p)
+	if c.ln.peer != nil {
+		bt.message.origin = store.OriginBridge
+	}
+	if p.QoS == 2 || p.QoS == 1 && p.Retain { // so that the last one is retained in the end
+		bt.message.outbox = c.sub.ref()
+	}
+}
+
+// route routes bt.message, and returns the reason code for its acknowledgement.
+func (c *conn) route(bt *batch) mqtt.ReasonCode {
+	if c.b.publish(bt) > 0 {
+		return mqtt.Success
+	}
+	bt.count(unrouted, 1)
+	return mqtt.NoMatchingSubscribers
 }
 
 // throttle is called before each packet. It does nothing, except for a QoS 1 PUBLISH that exceeds
@@ -227,6 +242,9 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 	}
 	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
 		c.dismiss(DropOversize, p.Topic)
+		if p.QoS > 0 && c.version == mqtt.V5 && !c.terse {
+			bt.why = DropOversize.String() // the code alone means "try again later" to a bridge
+		}
 		return mqtt.QuotaExceeded, false
 	}
 	a := Access{
@@ -318,13 +336,17 @@ func (c *conn) free(bt *batch, id uint16) {
 // [MQTT-3.6.2-1]
 func (c *conn) handleAck(frame []byte, bt *batch) error {
 	a := &bt.ack
-	if err := a.Decode(c.version, frame); err != nil {
+	if err := a.Decode(c.version, frame); err != nil && !c.ln.peer.excuses(a, frame) {
 		return err
 	}
 	c.reportReceived(a)
 	c.Lock()
 	defer c.Unlock()
 	if c.phase >= session.Closing {
+		return nil
+	}
+	if c.ln.peer != nil && c.ln.peer.keeps(a, bt.now) {
+		c.pump(bt)
 		return nil
 	}
 	out, err := c.sess.Acknowledge(a)

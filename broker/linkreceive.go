@@ -1,0 +1,123 @@
+package broker
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// A server does not repeat a message that its client has refused, and it repeats one that has ended
+// the connection for ever. So a Link does neither. A message for which there is no room waits in
+// memory, without an acknowledgement, and a packet that is too large is passed over. Meanwhile the
+// messages to the other broker go on, which may be what makes room.
+
+// receiving is the state of the messages from another broker. Only the reader uses it.
+type receiving struct {
+	parked      []parked // in the order of their arrival
+	parkedBytes int
+	waiting     atomic.Bool // some are parked; for all goroutines
+	skip        int         // bytes of a packet that is too large, which have not arrived yet
+}
+
+// parked is a message that the hooks have accepted, and for which there was no room.
+type parked struct {
+	packet []byte // PUBLISH in 5.0
+	digest uint64
+	id     uint16
+}
+
+const (
+	// maxParked is how many bytes may be parked. The other broker usually stops long before, at the
+	// end of its window. Each message counts with parkedCost more than its size.
+	maxParked, parkedCost = 16 << 20, 256
+	// headSize is how many bytes of a PUBLISH are enough for its topic and its properties.
+	headSize = 128 << 10
+)
+
+var errNoRoomHere = errors.New("this broker has no room for the messages of the other one")
+
+// receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
+func (c *conn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
+	pe := c.ln.peer
+	if len(pe.parked) == 0 && c.place(bt, p, digest) {
+		return nil
+	}
+	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
+		return nil
+	}
+	if pe.parkedBytes >= maxParked {
+		return errNoRoomForMessage // the other broker sends them again on the next connection
+	}
+	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID}
+	pe.parked = append(pe.parked, m)
+	pe.parkedBytes += len(m.packet) + parkedCost
+	pe.waiting.Store(true)
+	return nil
+}
+
+// place routes and acknowledges a message, if there is room for it.
+func (c *conn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
+	if c.load(bt, p); c.hasNoRoom(bt) {
+		return false
+	}
+	c.addAck(bt, p, digest, c.route(bt))
+	return true
+}
+
+// unpark routes the parked messages as far as there is room. It is called for each PINGRESP.
+func (c *conn) unpark(bt *batch) error {
+	pe := c.ln.peer
+	for len(pe.parked) > 0 {
+		m, p := pe.parked[0], &bt.publish
+		if err := p.Decode(mqtt.V5, m.packet); err != nil {
+			return err
+		}
+		if !c.place(bt, p, m.digest) {
+			return nil
+		}
+		pe.parked[0] = parked{}
+		pe.parked = pe.parked[1:]
+		pe.parkedBytes -= len(m.packet) + parkedCost
+	}
+	pe.waiting.Store(false)
+	return nil
+}
+
+// skipped returns p without the bytes that belong to a packet that is too large.
+func (pe *peer) skipped(p []byte) []byte {
+	n := min(pe.skip, len(p))
+	pe.skip -= n
+	return p[n:]
+}
+
+// oversize reports whether err says that p begins with a PUBLISH above MaxPacketSize. pe is nil for
+// the connection of a client.
+func (pe *peer) oversize(err error, p []byte) bool {
+	return pe != nil && errors.Is(err, mqtt.PacketTooLarge) && mqtt.Type(p[0]>>4) == mqtt.PUBLISH
+}
+
+// passOver refuses the PUBLISH with which p begins, and returns what follows it. If too little of
+// it has arrived, it returns p.
+func (c *conn) passOver(bt *batch, p []byte) (rest []byte, err error) {
+	size, n := binary.Uvarint(p[1:]) // the remaining length has the same format
+	body, head := p[1+n:], min(int(size), headSize)
+	if len(body) < head {
+		return p, nil
+	}
+	m := &bt.publish
+	frame := append(binary.AppendUvarint([]byte{p[0]}, uint64(head)), body[:head]...)
+	if err := m.Decode(c.version, frame); err != nil {
+		return nil, err
+	}
+	if err := c.sess.Resolve(m); err != nil {
+		return nil, err
+	}
+	c.dismiss(DropOversize, m.Topic)
+	c.addAck(bt, m, session.Digest(m), mqtt.QuotaExceeded)
+	c.ln.peer.skip = int(size)
+	return c.ln.peer.skipped(body), nil
+}
