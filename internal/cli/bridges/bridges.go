@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -16,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -27,6 +29,7 @@ type flags struct {
 	load       func(file string) (*config.Config, error)
 	configFile string
 	asJSON     bool
+	admin      operator.Target
 }
 
 // Command returns the command "unio bridge". load returns the configuration in a file, exactly as
@@ -72,31 +75,46 @@ func (f *flags) read() (*config.Config, error) {
 
 func (f *flags) list() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "list [-c FILE] [--json]",
+		Use:   "list [-c FILE | --socket PATH | --url URL] [--json]",
 		Short: "Show what the bridges of a running broker do",
 		Args:  exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := f.read()
+			answer, err := f.ask(cmd)
 			if err != nil {
 				return err
-			}
-			if !cfg.Persistence {
-				return exit.Failed(errors.New("a broker with 'persistence false' cannot be " +
-					"asked; the topics below $SYS/broker/bridge have the same numbers"))
-			}
-			answer, err := disk.Ask(cfg.StorePath(), bridge.Question)
-			if errors.Is(err, disk.ErrNoBackups) {
-				err = fmt.Errorf("no broker runs with %s, or this user may not ask it: %w",
-					f.configFile, err)
-			}
-			if err != nil {
-				return exit.Failed(err)
 			}
 			return exit.Failed(f.print(cmd, answer))
 		},
 	}
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print all numbers, as JSON")
+	f.admin.AddFlags(cmd)
 	return cmd
+}
+
+// ask returns the list of the running broker, as JSON. A broker with persistence answers at its
+// store, also without an admin listener.
+func (f *flags) ask(cmd *cobra.Command) ([]byte, error) {
+	file := ""
+	if !f.admin.Named() {
+		cfg, err := f.read()
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && !cmd.Flags().Changed("config"):
+		case err != nil:
+			return nil, err
+		case cfg.Persistence:
+			answer, err := disk.Ask(cfg.StorePath(), bridge.Question)
+			if errors.Is(err, disk.ErrNoBackups) {
+				err = fmt.Errorf("no broker runs with %s, or this user may not ask it: %w",
+					f.configFile, err)
+			}
+			return answer, exit.Failed(err)
+		default:
+			file = f.configFile
+		}
+	}
+	var list struct{ Items json.RawMessage }
+	err := f.admin.Get(cmd.Context(), f.load, file, "/bridges", &list)
+	return append(list.Items, '\n'), err
 }
 
 // print prints the answer of the broker, which is JSON, as a table.
