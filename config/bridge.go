@@ -55,7 +55,7 @@ type Bridge struct {
 	Notifications, NotificationsLocalOnly bool
 	NotificationTopic                     string
 	// MaxQueuedMessages limits the QoS 1 and 2 messages that wait; 0 for no limit, -1 for that of
-	// the broker. With RefuseWhenFull, publishers cannot publish what has no room.
+	// the broker, if one is set. With RefuseWhenFull, publishers cannot publish what has no room.
 	MaxQueuedMessages int
 	RefuseWhenFull    bool
 	// AttemptUnsubscribe unsubscribes at the other broker from the topics that only go out.
@@ -64,6 +64,9 @@ type Bridge struct {
 	OutgoingRetain bool
 	// MaxPacketSize limits the packets that are sent to the other broker, in bytes; 0 for no limit.
 	MaxPacketSize uint32
+	// MaxPayloadSize and MaxTopicLength, in bytes, and MaxTopicLevels limit the messages that are
+	// sent to the other broker. MaxMessageRate is how many leave in a second. 0 for no limit.
+	MaxPayloadSize, MaxTopicLength, MaxTopicLevels, MaxMessageRate int
 	// MaxTopicAlias is the number of topic aliases that the other broker may use, with 5.0.
 	MaxTopicAlias uint16
 	// ReceiveMaximum is the number of QoS 1 and 2 messages that the other broker may send without

@@ -23,10 +23,19 @@ var presets = map[string]map[string]string{
 	"aws": {
 		"bridge_attempt_unsubscribe": "false", "bridge_outgoing_retain": "false",
 		"notifications_local_only": "true", "try_private": "false",
+		"bridge_max_payload_size": "131072", "bridge_max_message_rate": "90",
+		"bridge_max_topic_length": "256", "bridge_max_topic_levels": "8",
+	},
+	"azure": {
+		"bridge_attempt_unsubscribe": "false", "notifications_local_only": "true",
+		"try_private": "false", "bridge_max_packet_size": "262144", "bridge_max_message_rate": "90",
 	},
 	"emqx":   {"notifications_local_only": "true"},
 	"hivemq": {"notifications_local_only": "true", "try_private": "false"},
 }
+
+// withoutQoS2 are the services that close the connection at a message with QoS 2, by their presets.
+var withoutQoS2 = map[string]string{"aws": "AWS IoT", "azure": "Azure IoT Hub"}
 
 // beginBridge begins the section of a bridge with all default values.
 func (p *parser) beginBridge() {
@@ -146,8 +155,8 @@ func (p *parser) checkBridge() {
 		p.failBridge("local_password", expected("local_username as well"))
 	}
 	for i, topic := range b.Topics {
-		if b.preset == "aws" && topic.QoS > 1 {
-			p.failAt(b.topicsAt[i], "topic", expected("QoS 0 or 1: AWS IoT has no QoS 2"))
+		if service := withoutQoS2[b.preset]; service != "" && topic.QoS > 1 {
+			p.failAt(b.topicsAt[i], "topic", expected("QoS 0 or 1: %s has no QoS 2", service))
 		}
 	}
 	if b.Version == 5 && !b.CleanSession && b.SessionExpiry == 0 {

@@ -75,6 +75,19 @@ func TestBridgesGiveTheirGoldenConfiguration(t *testing.T) {
 }
 
 // The host name is in the default client id, so the machines of a cluster would have other ones.
+// Mosquitto takes any word for the QoS, so the words after it are LOCAL and REMOTE.
+func TestATopicLineWithoutAQoSIsReadAsInMosquitto(t *testing.T) {
+	for line, want := range map[string]config.BridgeTopic{
+		`# both "" ""`:   {Pattern: "#", In: true, Out: true},
+		`# out a/ site/`: {Pattern: "#", Out: true, Local: "site/"},
+	} {
+		cfg := parse(t, "connection x\naddress h\ntopic "+line+"\n")
+		if got := cfg.Bridges[0].Topics[0]; got != want || len(cfg.Warnings) != 1 {
+			t.Errorf("%s: %+v, with the warnings %v", line, got, cfg.Warnings)
+		}
+	}
+}
+
 func TestABridgeOfAClusterNeedsAClientID(t *testing.T) {
 	t.Parallel()
 	for more, ok := range map[string]bool{"": false, "remote_clientid site": true} {

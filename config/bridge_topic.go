@@ -28,6 +28,11 @@ func setTopic(t *target, v value) error {
 	default:
 		return expected("out, in or both after the pattern, not %q", words[1])
 	}
+	if qos := words[2]; qos == "" || !strings.ContainsAny(qos[:1], "+-0123456789") {
+		t.warn("has %q in the place of the QoS. As in Mosquitto, this counts as 0, LOCAL is %q "+
+			"and REMOTE is %q. Write the QoS after the direction", qos, topic.Local, topic.Remote)
+		words[2] = "0"
+	}
 	if len(words[2]) != 1 || words[2] > "2" || words[2] < "0" {
 		return expected("0, 1 or 2 as the QoS, not %q", words[2])
 	}

@@ -50,17 +50,32 @@ var bridgeOptions = []Option{
 	bridgeText("bridge_keyfile", "A PEM file with the private key for bridge_certfile, not "+
 		"encrypted.",
 		func(b *Bridge) *string { return &b.TLS.KeyFile }),
+	bridgeNumber("bridge_max_message_rate", 0, 1_000_000, "messages", "0",
+		"The number of messages that the bridge sends in a second at most; 0 for no limit. The "+
+			"others wait.",
+		func(b *Bridge) *int { return &b.MaxMessageRate }),
 	bridgeNumber("bridge_max_packet_size", 0, math.MaxInt32, "bytes", "0",
 		"The largest packet that the bridge sends; 0 for no limit. Larger messages are dropped. "+
 			"With 5.0 the limit of the other broker applies, too.",
 		func(b *Bridge) *uint32 { return &b.MaxPacketSize }).lowest(),
+	bridgeNumber("bridge_max_payload_size", 0, math.MaxInt32, "bytes", "0",
+		"The largest payload that the bridge sends; 0 for no limit. Larger messages are dropped.",
+		func(b *Bridge) *int { return &b.MaxPayloadSize }),
 	bridgeNumber("bridge_max_queued_messages", -1, math.MaxInt32, "messages", "-1",
 		"The number of QoS 1 and 2 messages that wait for the other broker at most; 0 for no "+
-			"limit, -1 for max_queued_messages. See bridge_queue_full.",
+			"limit. -1 for max_queued_messages, or, with persistence and without a line for that "+
+			"option, for 1000000 messages and 1 GiB. See bridge_queue_full.",
 		func(b *Bridge) *int { return &b.MaxQueuedMessages }),
 	bridgeNumber("bridge_max_topic_alias", 0, math.MaxUint16, "aliases", "10",
 		"The number of topic aliases that the other broker may use, with 5.0; 0 for none.",
 		func(b *Bridge) *uint16 { return &b.MaxTopicAlias }),
+	bridgeNumber("bridge_max_topic_length", 0, math.MaxUint16, "bytes", "0",
+		"The longest topic that the bridge sends, as the other broker sees it; 0 for no limit. "+
+			"Other messages are dropped. The prefix $aws/rules/NAME/ does not count.",
+		func(b *Bridge) *int { return &b.MaxTopicLength }),
+	bridgeNumber("bridge_max_topic_levels", 0, math.MaxUint16, "levels", "0",
+		"Like bridge_max_topic_length, for the number of levels.",
+		func(b *Bridge) *int { return &b.MaxTopicLevels }),
 	bridgeBool("bridge_mptcp", "false", "Connects with Multipath TCP, if both machines support "+
 		"it, and otherwise with plain TCP.",
 		func(b *Bridge) *bool { return &b.MPTCP }),
@@ -68,7 +83,7 @@ var bridgeOptions = []Option{
 		"broker. With false they are sent without it, for brokers that refuse retained messages.",
 		func(b *Bridge) *bool { return &b.OutgoingRetain }),
 	{
-		Name: "bridge_preset", Kind: Word, Words: []string{"aws", "emqx", "hivemq"},
+		Name: "bridge_preset", Kind: Word, Words: []string{"aws", "azure", "emqx", "hivemq"},
 		Scope: PerBridge,
 		Doc: "Sets options of the bridge so that it does nothing that this service refuses; " +
 			"docs/bridges.md lists them. Lines for these options are stronger.",

@@ -138,5 +138,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The bridge {{ $labels.bridge }} of {{ $labels.instance }} is not connected"
+          summary: "The bridge {{ $labels.bridge }} of {{ $labels.instance }} is not connected, or is blocked"
           description: "unio bridge list shows why."

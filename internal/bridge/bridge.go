@@ -13,8 +13,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net"
-	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +30,7 @@ type bridge struct {
 	broker *broker.Broker
 	cfg    *config.Bridge
 	topics topics
+	room   room
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -40,8 +40,9 @@ type bridge struct {
 
 	// Only the goroutine of the bridge uses these.
 	address int  // index of the address to connect to
-	public  bool // the other broker does not know the bridge bit
 	ended   bool // the session at this broker has ended with the last connection
+	// the other broker has accepted the last connection; set before broker.Link.Run returns
+	accepted bool
 
 	status status
 	search search // for the machine that runs the bridge
@@ -124,12 +125,7 @@ func (b *bridge) open(ctx context.Context) error {
 	o := broker.MailboxOptions{
 		ID: b.cfg.LocalClientID, Stored: !b.cfg.LocalCleanSession, Refuse: b.cfg.RefuseWhenFull,
 	}
-	switch n := b.cfg.MaxQueuedMessages; {
-	case n == 0:
-		o.MaxMessages = broker.None
-	case n > 0:
-		o.MaxMessages = n
-	}
+	o.MaxMessages, o.MaxBytes = b.room.messages, b.room.bytes
 	for _, l := range b.cfg.Topics {
 		if l.Out {
 			options := mqtt.SubscribeOptions(l.QoS).Bridged()
@@ -137,6 +133,7 @@ func (b *bridge) open(ctx context.Context) error {
 				store.Subscription{Filter: l.Local + l.Pattern, Options: byte(options)})
 		}
 	}
+	o.Match = b.withoutOwnState(o.Filters)
 	link, err := b.broker.OpenLink(ctx, o)
 	if err != nil {
 		return err
@@ -157,10 +154,8 @@ func (b *bridge) run(ctx context.Context) {
 			return
 		}
 		began := time.Now()
-		private := b.private()
-		err := b.connect(ctx)
+		err := b.attempt(ctx)
 		connected := b.status.now() == Connected
-		b.ended = connected && b.cfg.LocalCleanSession
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -170,9 +165,6 @@ func (b *bridge) run(ctx context.Context) {
 			continue
 		case errors.Is(err, errFirst):
 			b.address = 0
-			continue
-		case !connected && private && refusesPrivate(err):
-			b.public = true // try again at once, without the bridge bit
 			continue
 		}
 		b.failed(err)
@@ -191,7 +183,8 @@ func (b *bridge) run(ctx context.Context) {
 // only if the cause is another one than before.
 func (b *bridge) failed(cause error) {
 	if errors.Is(cause, io.EOF) {
-		cause = errors.New("the other broker has closed the connection")
+		cause = errors.New("the other broker has closed the connection" +
+			strings.TrimPrefix(cause.Error(), io.EOF.Error()))
 	}
 	if b.status.fail(cause) {
 		b.log.Warn("Bridge " + b.cfg.Name + " is not connected: " + cause.Error() + ".")
@@ -216,10 +209,7 @@ func (b *bridge) due(ctx context.Context, first bool) bool {
 }
 
 // waiting returns how many messages wait for the other broker.
-func (b *bridge) waiting() int {
-	got, sent := b.link.Load().Queue()
-	return int(got - sent)
-}
+func (b *bridge) waiting() int { return b.link.Load().Waiting() }
 
 // lazyCheck is how often a lazy bridge looks whether enough messages wait, or none.
 const lazyCheck = time.Second
@@ -261,129 +251,6 @@ func (p *pause) next(connected bool, lasted time.Duration) time.Duration {
 // errIdle ends the connection of a lazy bridge that has nothing to send.
 var errIdle = errors.New("nothing to send")
 
-// private reports whether CONNECT says that the client is a bridge.
-func (b *bridge) private() bool {
-	return b.cfg.TryPrivate && !b.public && mqtt.Version(b.cfg.Version) < mqtt.V5
-}
-
-// refusesPrivate reports whether the other broker may have refused CONNECT because of the bridge
-// bit.
-func refusesPrivate(err error) bool {
-	return errors.Is(err, mqtt.UnsupportedProtocolVersion) || errors.Is(err, io.EOF)
-}
-
-// connect runs one connection, until its end.
-func (b *bridge) connect(ctx context.Context) error {
-	if b.ended {
-		if err := b.open(ctx); err != nil {
-			return err
-		}
-	}
-	a := b.cfg.Addresses[b.address]
-	name := net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
-	b.status.dial(name)
-	nc, err := dial(ctx, b.cfg, a)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var watch sync.WaitGroup
-	defer watch.Wait()
-	defer cancel(nil)
-	watch.Go(func() { b.watch(ctx, cancel) })
-	return b.link.Load().Run(ctx, nc, b.peer(name))
-}
-
-// peer describes the other broker for one connection.
-func (b *bridge) peer(address string) broker.Peer {
-	p := broker.Peer{
-		Connect: b.connectPacket(), Username: b.cfg.LocalUsername,
-		MaxPacketSize: b.cfg.MaxPacketSize,
-		Incoming:      b.incoming, Outgoing: newOutgoing(b),
-		Ready: func(codes []mqtt.ReasonCode) {
-			b.status.enter(Connected, nil)
-			b.log.Info("Bridge " + b.cfg.Name + " is connected to " + address + ".")
-			b.notify(true, "")
-			b.reportRefused(codes)
-		},
-		Sent: func(bytes int) {
-			b.status.messagesOut.Add(1)
-			b.status.bytesOut.Add(int64(bytes))
-		},
-		Resent:   func() { b.status.resent.Add(1) },
-		Rejected: b.rejected,
-	}
-	for _, l := range b.cfg.Topics {
-		switch filter := l.Remote + l.Pattern; {
-		case l.In:
-			options := mqtt.SubscribeOptions(l.QoS)
-			if p.Connect.Version == mqtt.V5 {
-				options = options.Bridged()
-			}
-			p.Subscribe = append(p.Subscribe, mqtt.Subscription{Filter: filter, Options: options})
-		case b.cfg.AttemptUnsubscribe:
-			p.Unsubscribe = append(p.Unsubscribe, filter)
-		}
-	}
-	if b.notifiesRemote() {
-		p.Announce = &mqtt.Publish{
-			Topic: []byte(b.cfg.NotificationTopic), Payload: []byte("1"), QoS: 1, Retain: true,
-		}
-	}
-	return p
-}
-
-func (b *bridge) notifiesRemote() bool {
-	return b.cfg.Notifications && !b.cfg.NotificationsLocalOnly
-}
-
-func (b *bridge) connectPacket() mqtt.Connect {
-	c := b.cfg
-	p := mqtt.Connect{
-		Version: mqtt.Version(c.Version), Bridge: b.private(), CleanStart: c.CleanSession,
-		KeepAlive: c.KeepAlive, ClientID: c.RemoteClientID,
-		HasUsername: c.RemoteUsername != "", Username: c.RemoteUsername,
-		HasPassword: c.RemotePassword != "", Password: []byte(c.RemotePassword),
-	}
-	if b.notifiesRemote() {
-		p.Will = &mqtt.Will{Topic: c.NotificationTopic, Payload: []byte("0"), QoS: 1, Retain: true}
-	}
-	if p.Version == mqtt.V5 {
-		if !c.CleanSession {
-			p.Properties.SetSessionExpiry(c.SessionExpiry)
-		}
-		p.Properties.SetReceiveMaximum(c.ReceiveMaximum)
-		if c.MaxTopicAlias > 0 {
-			p.Properties.SetTopicAliasMaximum(c.MaxTopicAlias)
-		}
-	}
-	return p
-}
-
-// reportRefused logs the topics that the other broker does not send.
-func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
-	i := 0
-	for _, l := range b.cfg.Topics {
-		if !l.In {
-			continue
-		}
-		if i < len(codes) && codes[i].Failed() {
-			b.log.Warn("Bridge " + b.cfg.Name + ": the other broker refuses to send " + l.Remote +
-				l.Pattern + ": " + codes[i].String() + ".")
-		}
-		i++
-	}
-}
-
-// rejected counts a message that the other broker has not accepted.
-func (b *bridge) rejected(code mqtt.ReasonCode) {
-	if b.status.rejected.Add(1) == 1 {
-		b.log.Warn("Bridge " + b.cfg.Name + ": the other broker has refused a message: " +
-			code.String() + ". The status of the bridge counts further ones.")
-	}
-}
-
 // watch ends the connection if the bridge is lazy and has nothing to send, or if the first address
 // can be reached again.
 func (b *bridge) watch(ctx context.Context, end context.CancelCauseFunc) {
@@ -400,8 +267,7 @@ func (b *bridge) watch(ctx context.Context, end context.CancelCauseFunc) {
 		}
 		if b.address > 0 && !b.cfg.RoundRobin && time.Since(tried) >= b.cfg.Restart.Cap {
 			tried = time.Now()
-			if nc, err := dial(ctx, b.cfg, b.cfg.Addresses[0]); err == nil {
-				_ = nc.Close()
+			if b.answers(ctx, b.cfg.Addresses[0]) {
 				end(errFirst)
 				return
 			}

@@ -27,13 +27,14 @@ type site struct {
 	port    uint16
 	client  *client.Client
 	got     chan string
+	log     logText
 }
 
 // begin starts a broker that the test ends.
 func begin(t *testing.T) *site {
 	t.Helper()
 	s := &site{t: t, broker: broker.Make(), got: make(chan string, 1000)}
-	s.bridges = bridge.New(slog.New(slog.DiscardHandler), s.broker)
+	s.bridges = bridge.New(slog.New(slog.NewTextHandler(&s.log, nil)), s.broker)
 	err := s.broker.Start(broker.Options{
 		Interceptors: []broker.Interceptor{s.bridges.Loops},
 		Events:       broker.Events{Dropped: s.bridges.Dropped},

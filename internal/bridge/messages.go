@@ -1,11 +1,14 @@
 package bridge
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // incoming changes a message of the other broker to what it is here. It returns false if no topic
@@ -13,8 +16,11 @@ import (
 func (b *bridge) incoming(p *mqtt.Publish) bool {
 	name, ok := b.topics.in(string(p.Topic))
 	if !ok {
-		b.status.ignored.Add(1)
+		b.status.ignored.add(string(p.Topic))
 		return false
+	}
+	if b.cfg.Notifications && name == b.cfg.NotificationTopic {
+		return false // an earlier state of this bridge, such as its will
 	}
 	p.Topic = []byte(name)
 	if props := &p.Properties; props.Has(mqtt.PropResponseTopic) {
@@ -42,6 +48,35 @@ func newOutgoing(b *bridge) func(p *mqtt.Publish) {
 			p.Forwarded = forwarded
 		}
 		p.Retain = p.Retain && b.cfg.OutgoingRetain
+	}
+}
+
+// fits reports whether a message to the other broker is within the limits of the bridge.
+func (b *bridge) fits(p *mqtt.Publish) bool {
+	name := p.Topic
+	if rest, ok := bytes.CutPrefix(name, []byte("$aws/rules/")); ok { // AWS's Basic Ingest
+		_, name, _ = bytes.Cut(rest, []byte{'/'})
+	}
+	within := func(n, limit int) bool { return limit == 0 || n <= limit }
+	return within(len(p.Payload), b.cfg.MaxPayloadSize) &&
+		within(len(name), b.cfg.MaxTopicLength) &&
+		within(bytes.Count(name, []byte{'/'})+1, b.cfg.MaxTopicLevels)
+}
+
+// withoutOwnState returns the Match for a mailbox with these filters, or nil if it needs none. The
+// bridge does not carry the news that it is not connected: that is wrong whenever it arrives.
+func (b *bridge) withoutOwnState(
+	filters []store.Subscription,
+) func(*store.Message, *broker.Memo) bool {
+	state, reason := b.cfg.NotificationTopic, b.cfg.NotificationTopic+"/reason"
+	covers := func(s store.Subscription) bool {
+		return topic.Match(s.Filter, state) || topic.Match(s.Filter, reason)
+	}
+	if !b.cfg.Notifications || !slices.ContainsFunc(filters, covers) {
+		return nil
+	}
+	return func(m *store.Message, _ *broker.Memo) bool {
+		return m.Topic != reason && (m.Topic != state || string(m.Payload) != "0")
 	}
 }
 

@@ -37,6 +37,7 @@ type Bridges struct {
 
 	mu      sync.Mutex
 	wanted  []config.Bridge // of the configuration in force
+	rooms   map[string]room // of these bridges, by name
 	running map[string]*bridge
 	changed bool          // a connected bridge will get another configuration after its connection
 	refresh time.Duration // sys_interval
@@ -59,6 +60,10 @@ func (s *Bridges) use(cfg *config.Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted, s.refresh = cfg.Bridges, cfg.SysInterval
+	s.rooms = make(map[string]room, len(cfg.Bridges))
+	for i := range cfg.Bridges {
+		s.rooms[cfg.Bridges[i].Name] = roomOf(&cfg.Bridges[i], cfg)
+	}
 	if !s.started { // later it cannot change
 		s.clustered = cfg.Cluster.Name != ""
 	}
@@ -82,7 +87,7 @@ func (s *Bridges) watch() {
 		if mqtt.Version(b.Version) < mqtt.V5 {
 			continue
 		}
-		for _, l := range b.Topics {
+		for _, l := range newTopics(b.Topics) {
 			filters = append(filters, l.Local+l.Pattern)
 		}
 	}
@@ -140,7 +145,7 @@ func (s *Bridges) apply() error {
 		case cfg == nil:
 			errs = append(errs, b.end(true))
 			delete(s.running, name)
-		case reflect.DeepEqual(cfg, b.cfg):
+		case reflect.DeepEqual(cfg, b.cfg) && s.rooms[name] == b.room:
 		case cfg.ReloadNow || b.status.now() != Connected:
 			errs = append(errs, b.end(cfg.LocalClientID != b.cfg.LocalClientID))
 			delete(s.running, name)
@@ -152,7 +157,10 @@ func (s *Bridges) apply() error {
 		if s.running[name] != nil {
 			continue
 		}
-		b := &bridge{log: s.log, broker: s.broker, cfg: cfg, topics: cfg.Topics}
+		b := &bridge{
+			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
+			room: s.rooms[name],
+		}
 		if err := b.start(s.clustered); err != nil {
 			errs = append(errs, fmt.Errorf("bridge %s: %w", name, err))
 			continue
@@ -168,10 +176,10 @@ func (s *Bridges) apply() error {
 }
 
 // Dropped is for broker.Events. It counts the messages that bridges do not get.
-func (s *Bridges) Dropped(clientID string, cause broker.DropCause, _ string) {
+func (s *Bridges) Dropped(clientID string, cause broker.DropCause, name string) {
 	if all := s.byID.Load(); all != nil {
 		if b := (*all)[clientID]; b != nil {
-			b.status.dropped[cause].Add(1)
+			b.status.dropped[cause].add(name)
 		}
 	}
 }

@@ -3,11 +3,13 @@ package bridge
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 )
 
@@ -34,6 +36,11 @@ func (s *Bridges) report(ctx context.Context) {
 		interval := s.refresh
 		s.mu.Unlock()
 		s.findAll(ctx)
+		if all := s.byID.Load(); all != nil {
+			for _, b := range *all {
+				b.reportLosses()
+			}
+		}
 		all := s.List()
 		if interval == 0 || time.Since(last) < interval {
 			continue
@@ -83,6 +90,7 @@ func (r *Status) numbers() map[string]string {
 		"bytes/received": count(r.BytesIn), "bytes/sent": count(r.BytesOut),
 		"connections": count(r.Connections), "failures": count(r.Failures),
 		"resent": count(r.Resent), "rejected": count(r.Rejected), "ignored": count(r.Ignored),
+		"retried": count(r.Retried),
 	}
 	for cause, n := range r.Dropped {
 		all["dropped/"+strings.ReplaceAll(cause, " ", "_")] = count(n)
@@ -92,9 +100,25 @@ func (r *Status) numbers() map[string]string {
 
 // report returns the Status of the bridge.
 func (b *bridge) report() Status {
-	var got, sent uint64
+	got, waiting := uint64(0), 0
 	if l := b.link.Load(); l != nil {
-		got, sent = l.Queue()
+		waiting = l.Waiting()
+		got, _ = l.Queue()
 	}
-	return b.status.report(b.cfg.Name, got, sent)
+	return b.status.report(b.cfg.Name, got, waiting)
+}
+
+// reportLosses logs the first message that is lost for each cause.
+func (b *bridge) reportLosses() {
+	const further = "The status of the bridge counts further ones."
+	for cause := range b.status.dropped {
+		if name, ok := b.status.dropped[cause].news(); ok {
+			b.log.Warn(fmt.Sprintf("Bridge %s has dropped a message on %q: %v. %s",
+				b.cfg.Name, name, broker.DropCause(cause), further))
+		}
+	}
+	if name, ok := b.status.ignored.news(); ok {
+		b.log.Warn(fmt.Sprintf("Bridge %s has ignored a message on %q: no topic line asks "+
+			"for it. %s", b.cfg.Name, name, further))
+	}
 }

@@ -16,8 +16,9 @@ const (
 	Waiting    State = "waiting"    // it connects again after a time
 	Connecting State = "connecting" // it dials, or waits for CONNACK
 	Connected  State = "connected"
-	Idle       State = "idle"  // a lazy bridge that has nothing to send
-	Ended      State = "ended" // start_type once: it does not connect again
+	Blocked    State = "blocked" // connected, but one of the brokers takes no messages for now
+	Idle       State = "idle"    // a lazy bridge that has nothing to send
+	Ended      State = "ended"   // start_type once: it does not connect again
 	// another machine of the cluster runs it, or none for now
 	Elsewhere State = "elsewhere"
 )
@@ -31,10 +32,10 @@ type Status struct {
 	// Node is the machine of the cluster that runs the bridge. It is empty if the broker is alone,
 	// and while no machine runs it.
 	Node string `json:"node,omitempty"`
-	// Cause is why the bridge is not connected; empty if it is, or if it has not tried yet.
+	// Cause is why the bridge is not connected, or is blocked; empty if it has not tried yet.
 	Cause string `json:"cause,omitempty"`
-	// Queue is the number of messages at QoS 1 and 2 that wait for the other broker. Age is how
-	// many seconds the oldest one has waited, at least.
+	// Queue is the number of messages that the other broker has not accepted yet. Age is how many
+	// seconds the oldest one has waited, at least.
 	Queue int     `json:"queue"`
 	Age   float64 `json:"age"`
 	// The numbers below are since the start of the broker.
@@ -46,7 +47,10 @@ type Status struct {
 	Failures    int64 `json:"failures"` // attempts that did not succeed, and connections that broke
 	// Resent are messages that were sent again because the other broker had lost the session.
 	Resent int64 `json:"resent_after_session_loss"`
-	// Rejected are messages that the other broker has refused.
+	// Retried is how often a message was sent again because the other broker had refused it for
+	// now, or had not acknowledged it.
+	Retried int64 `json:"retried,omitempty"`
+	// Rejected are messages that were given up because the other broker has refused them.
 	Rejected int64 `json:"rejected"`
 	// Dropped are messages that the bridge has not got, or has not sent, by their causes.
 	Dropped map[string]int64 `json:"dropped,omitempty"`
@@ -57,8 +61,9 @@ type Status struct {
 // status collects the Status of a bridge.
 type status struct {
 	messagesIn, messagesOut, bytesIn, bytesOut atomic.Int64
-	resent, rejected, ignored                  atomic.Int64
-	dropped                                    [broker.DropCauses]atomic.Int64
+	resent, retried, rejected                  atomic.Int64
+	ignored                                    tally
+	dropped                                    [broker.DropCauses]tally
 
 	mu       sync.Mutex
 	state    State
@@ -66,9 +71,51 @@ type status struct {
 	address  string
 	node     string
 	cause    error
+	obstacle error     // why the connection is blocked; nil: it is not
+	blocked  time.Time // since when
+	warned   time.Time // when the log was last told of an obstacle
 	accepted int64
 	failures int64
 	queue    queue
+}
+
+// tally counts messages that have not arrived.
+type tally struct {
+	atomic.Int64
+	first atomic.Pointer[string] // the topic of the first one
+	told  atomic.Bool            // the log has a line about it
+}
+
+func (t *tally) add(name string) {
+	if t.Add(1) == 1 {
+		t.first.Store(new(name))
+	}
+}
+
+// news returns the topic of the first message, once.
+func (t *tally) news() (name string, ok bool) {
+	if first := t.first.Load(); first != nil && !t.told.Swap(true) {
+		return *first, true
+	}
+	return "", false
+}
+
+// block notes why messages stand still; nil: they go on. It reports whether the log must say so. It
+// gets one such line a minute at most, and one for the end of each.
+func (s *status) block(cause error) (news bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, was := time.Now(), s.obstacle != nil
+	if s.obstacle = cause; cause == nil {
+		return was && !s.warned.Before(s.blocked)
+	}
+	if !was {
+		s.blocked = now
+	}
+	if news = s.warned.IsZero() || now.Sub(s.warned) >= time.Minute; news {
+		s.warned = now
+	}
+	return news
 }
 
 func (s *status) enter(state State, cause error) {
@@ -83,7 +130,10 @@ func (s *status) enter(state State, cause error) {
 		s.cause = cause
 	case Elsewhere:
 		s.address, s.cause, s.queue = "", nil, nil
-	case Connecting, Idle, Ended:
+	case Connecting, Blocked, Idle, Ended:
+	}
+	if state != Connected {
+		s.obstacle = nil
 	}
 }
 
@@ -115,20 +165,24 @@ func (s *status) now() State {
 // messages returns how many messages have crossed the bridge.
 func (s *status) messages() int64 { return s.messagesIn.Load() + s.messagesOut.Load() }
 
-// report returns the Status. got and sent are as for [broker.Link.Queue].
-func (s *status) report(name string, got, sent uint64) Status {
+// report returns the Status. The mailbox has got so many messages ever, and so many wait.
+func (s *status) report(name string, got uint64, waiting int) Status {
+	sent := got - min(got, uint64(waiting))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := Status{
 		Name: name, Address: s.address, State: s.state, Since: s.since, Node: s.node,
-		Queue: int(got - sent), Age: s.queue.age(time.Now(), got, sent).Seconds(),
+		Queue: waiting, Age: s.queue.age(time.Now(), got, sent).Seconds(),
 		MessagesIn: s.messagesIn.Load(), MessagesOut: s.messagesOut.Load(),
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Connections: s.accepted,
 		Failures: s.failures, Resent: s.resent.Load(), Rejected: s.rejected.Load(),
-		Ignored: s.ignored.Load(),
+		Ignored: s.ignored.Load(), Retried: s.retried.Load(),
 	}
 	if s.cause != nil {
 		r.Cause = s.cause.Error()
+	}
+	if s.obstacle != nil && s.state == Connected {
+		r.State, r.Since, r.Cause = Blocked, s.blocked, s.obstacle.Error()
 	}
 	for i := range s.dropped {
 		if n := s.dropped[i].Load(); n > 0 {

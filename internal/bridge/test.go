@@ -75,10 +75,7 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	}
 	t.say("connected", "after %v", time.Since(began).Round(time.Millisecond))
 	b := &bridge{cfg: t.cfg}
-	p := b.connectPacket()
-	p.ClientID, p.CleanStart, p.Will = p.ClientID+testSuffix, true, nil
-	p.Properties.Clear(mqtt.PropSessionExpiry)
-	c, err := client.Connect(ctx, nc, client.Options{Connect: p})
+	c, err := client.Connect(ctx, nc, client.Options{Connect: b.visitPacket(b.private())})
 	if err != nil {
 		return err
 	}
@@ -161,6 +158,8 @@ func explain(err error) error {
 		hint = "check remote_username and remote_password, and what the other broker lets this user do"
 	case errors.Is(err, mqtt.ClientIdentifierNotValid):
 		hint = "the other broker may allow only the client id of remote_clientid"
+	case errors.Is(err, mqtt.UnsupportedProtocolVersion):
+		hint = "check bridge_protocol_version; before 5.0, some brokers need 'try_private false'"
 	default:
 		return err
 	}

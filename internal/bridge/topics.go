@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -10,6 +11,33 @@ import (
 // topics changes topic names of this broker to those of the other one, and back, by the topic lines
 // of a bridge. The first line that matches counts.
 type topics []config.BridgeTopic
+
+// newTopics returns the topics for the lines of a bridge. The messages of a shared subscription
+// arrive without its prefix, so each line that makes one gets a second line without the prefix.
+func newTopics(lines []config.BridgeTopic) topics {
+	t := slices.Clone(lines)
+	for _, l := range lines {
+		n := sharePrefix(l.Remote + l.Pattern)
+		if !l.In || n == 0 {
+			continue
+		}
+		inRemote := min(n, len(l.Remote))
+		l.Out, l.Remote, l.Pattern = false, l.Remote[inRemote:], l.Pattern[n-inRemote:]
+		t = append(t, l)
+	}
+	return t
+}
+
+// sharePrefix returns the length of $share/GROUP/ at the beginning of a filter, or of $queue/,
+// which is the same without a group in EMQX. It is 0 for other filters.
+func sharePrefix(filter string) int {
+	if rest, ok := strings.CutPrefix(filter, "$share/"); ok {
+		if _, rest, ok = strings.Cut(rest, "/"); ok {
+			return len(filter) - len(rest)
+		}
+	}
+	return len(filter) - len(strings.TrimPrefix(filter, "$queue/"))
+}
 
 // out returns the name that a message of this broker gets at the other one. ok is false if no line
 // sends it there.

@@ -121,11 +121,12 @@ func bridgeMetrics() []Metric {
 	}
 	return []Metric{
 		number("unio_bridge_up", Gauge, "",
-			"0 while the bridge tries to connect, or waits to try again, and if no machine of the "+
-				"cluster runs it. Otherwise 1: it is connected, or needs no connection here and now.",
+			"0 while the bridge tries to connect, waits to try again, or is blocked, and if no "+
+				"machine of the cluster runs it. Otherwise 1: it is connected, or needs no "+
+				"connection here and now.",
 			func(b *bridge.Status) int64 {
 				if b.State == bridge.Connecting || b.State == bridge.Waiting ||
-					b.State == bridge.Elsewhere && b.Cause != "" {
+					b.State == bridge.Blocked || b.State == bridge.Elsewhere && b.Cause != "" {
 					return 0
 				}
 				return 1
@@ -146,8 +147,12 @@ func bridgeMetrics() []Metric {
 		number("unio_bridge_failures_total", Counter, "",
 			"Attempts to connect that did not succeed, and connections that broke.",
 			func(b *bridge.Status) int64 { return b.Failures }),
+		number("unio_bridge_messages_retried_total", Counter, "",
+			"Repetitions of messages that the other broker had refused for now, or not "+
+				"acknowledged.",
+			func(b *bridge.Status) int64 { return b.Retried }),
 		number("unio_bridge_messages_rejected_total", Counter, "",
-			"Messages that the other broker has refused.",
+			"Messages that were given up because the other broker has refused them.",
 			func(b *bridge.Status) int64 { return b.Rejected }),
 		{
 			Name: "unio_bridge_messages_dropped_total", Kind: Counter,

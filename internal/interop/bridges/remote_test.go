@@ -77,7 +77,7 @@ func TestAWrongBrokerHarmsNobody(t *testing.T) {
 			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}},
 		}).Append(nil, v),
 		(&mqtt.Connect{Version: v, ClientID: "x"}).Append(nil, v),
-		[]byte("\x30\xff\xff\xff\x7f garbage"),
+		[]byte("\x90\xff\xff\xff\x7f garbage"), // a PUBLISH of this size is passed over
 		[]byte("\xf0\x00"),
 	)
 	a := begin(t, unio, append([]string{"max_packet_size 100000"},

@@ -1317,6 +1317,8 @@ export interface components {
             rejected: number;
             /** Format: int64 */
             resent_after_session_loss: number;
+            /** Format: int64 */
+            retried?: number;
             /** Format: date-time */
             since: string;
             state: string;

@@ -1,0 +1,274 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// manner is the way in which a bridge connects.
+type manner int
+
+const (
+	withBit    manner = iota // CONNECT says that the client is a bridge
+	withoutBit               // it does not
+	probing                  // it does not, and the connection ends with errProbed after CONNACK
+)
+
+var errProbed = errors.New("the other broker accepts a client that is no bridge")
+
+// confirmations is how often the other broker must close a connection with the bridge bit after it
+// has accepted one without. A load balancer may have other brokers that are away.
+const confirmations = 3
+
+// private reports whether the bridge tries the bridge bit.
+func (b *bridge) private() bool { return b.cfg.TryPrivate && mqtt.Version(b.cfg.Version) < mqtt.V5 }
+
+// attempt connects, and runs the connection until its end. Each attempt begins with the bridge bit.
+//
+// A broker that does not know the bit refuses the protocol version, or just closes the connection.
+// But a proxy closes it, too, while nobody is behind it. So that counts only if the other broker
+// accepts a connection without the bit in between.
+func (b *bridge) attempt(ctx context.Context) error {
+	if !b.private() {
+		return b.connect(ctx, withoutBit)
+	}
+	err := b.connect(ctx, withBit)
+	if b.wasClosed(err) {
+		if err := b.connect(ctx, probing); !errors.Is(err, errProbed) {
+			return err
+		}
+		for i := 0; i < confirmations && b.wasClosed(err); i++ {
+			if !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) { // services limit CONNECTs
+				return ctx.Err()
+			}
+			err = b.connect(ctx, withBit)
+		}
+	}
+	if !b.wasClosed(err) && (b.accepted || !errors.Is(err, mqtt.UnsupportedProtocolVersion)) {
+		return err
+	}
+	return b.connect(ctx, withoutBit)
+}
+
+// wasClosed reports whether the last connection, which has ended with err, was closed before
+// CONNACK.
+func (b *bridge) wasClosed(err error) bool {
+	return !b.accepted && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+}
+
+// connect runs one connection, until its end.
+func (b *bridge) connect(ctx context.Context, m manner) error {
+	if b.accepted = false; b.ended {
+		b.link.Load().Close(false)
+		if err := b.open(ctx); err != nil {
+			return err
+		}
+		b.ended = false
+	}
+	a := b.cfg.Addresses[b.address]
+	name := net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
+	b.status.dial(name)
+	nc, err := dial(ctx, b.cfg, a)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer cancel(nil)
+	watch.Go(func() { b.watch(ctx, cancel) })
+	err = b.link.Load().Run(ctx, nc, b.peer(name, m))
+	b.ended = b.accepted && b.cfg.LocalCleanSession
+	return err
+}
+
+// answers reports whether a broker is at an address. A proxy accepts connections even if none is.
+func (b *bridge) answers(ctx context.Context, a config.BridgeAddress) bool {
+	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
+	defer cancel()
+	nc, err := dial(ctx, b.cfg, a)
+	if err != nil {
+		return false
+	}
+	c, err := client.Connect(ctx, nc, client.Options{Connect: b.visitPacket(false)})
+	if err == nil {
+		_ = c.Disconnect(ctx, nil) // it has answered
+		return true
+	}
+	// it may allow only the client id of the bridge
+	return errors.Is(err, mqtt.ClientIdentifierNotValid) || errors.Is(err, mqtt.NotAuthorized) ||
+		errors.Is(err, mqtt.BadUserNameOrPassword)
+}
+
+// peer describes the other broker for one connection.
+func (b *bridge) peer(address string, m manner) broker.Peer {
+	p := broker.Peer{
+		Connect: b.connectPacket(m == withBit), Username: b.cfg.LocalUsername,
+		MaxPacketSize: b.cfg.MaxPacketSize, MaxRate: b.cfg.MaxMessageRate, Fits: b.fits,
+		Incoming: b.incoming, Outgoing: newOutgoing(b),
+		Accepted: func(ack *mqtt.Connack) error {
+			if m == probing {
+				return errProbed
+			}
+			b.accepted = true
+			b.reportFallbacks(ack, m)
+			return nil
+		},
+		Ready: func(codes []mqtt.ReasonCode) {
+			b.status.enter(Connected, nil)
+			b.log.Info("Bridge " + b.cfg.Name + " is connected to " + address + ".")
+			b.notify(true, "")
+			b.reportRefused(codes)
+		},
+		Sent: func(bytes int) {
+			b.status.messagesOut.Add(1)
+			b.status.bytesOut.Add(int64(bytes))
+		},
+		Resent:   func() { b.status.resent.Add(1) },
+		Retried:  func() { b.status.retried.Add(1) },
+		Rejected: b.rejected, Blocked: b.blocked,
+		Unannounced: func(code mqtt.ReasonCode) {
+			b.warn("the other broker refuses the state on %s: %s. 'notifications_local_only true' "+
+				"does not send it", b.cfg.NotificationTopic, code.String())
+		},
+	}
+	if m == probing {
+		p.Connect.Will = nil
+	}
+	p.Subscribe, p.Unsubscribe = b.subscriptions()
+	if b.notifiesRemote() {
+		p.Announce = &mqtt.Publish{
+			Topic: []byte(b.cfg.NotificationTopic), Payload: []byte("1"), QoS: 1, Retain: true,
+		}
+	}
+	return p
+}
+
+// subscriptions returns the subscriptions that the bridge has at the other broker, and the filters
+// that it must not have there.
+func (b *bridge) subscriptions() (wanted []mqtt.Subscription, unwanted []string) {
+	for _, l := range b.cfg.Topics {
+		switch filter := l.Remote + l.Pattern; {
+		case l.In:
+			options := mqtt.SubscribeOptions(l.QoS)
+			if mqtt.Version(b.cfg.Version) == mqtt.V5 {
+				options = options.Bridged()
+			}
+			if sharePrefix(filter) > 0 {
+				options &^= noLocal // [MQTT-3.8.3-4]
+			}
+			wanted = append(wanted, mqtt.Subscription{Filter: filter, Options: options})
+		case b.cfg.AttemptUnsubscribe:
+			unwanted = append(unwanted, filter)
+		}
+	}
+	for _, s := range wanted { // messages between UNSUBSCRIBE and SUBSCRIBE would be lost
+		unwanted = slices.DeleteFunc(unwanted, func(f string) bool { return f == s.Filter })
+	}
+	return wanted, unwanted
+}
+
+// noLocal is the bit of the subscription option No Local.
+const noLocal = 1 << 2
+
+func (b *bridge) notifiesRemote() bool {
+	return b.cfg.Notifications && !b.cfg.NotificationsLocalOnly
+}
+
+func (b *bridge) connectPacket(bit bool) mqtt.Connect {
+	c := b.cfg
+	p := mqtt.Connect{
+		Version: mqtt.Version(c.Version), Bridge: bit, CleanStart: c.CleanSession,
+		KeepAlive: c.KeepAlive, ClientID: c.RemoteClientID,
+		HasUsername: c.RemoteUsername != "", Username: c.RemoteUsername,
+		HasPassword: c.RemotePassword != "", Password: []byte(c.RemotePassword),
+	}
+	if b.notifiesRemote() {
+		p.Will = &mqtt.Will{Topic: c.NotificationTopic, Payload: []byte("0"), QoS: 1, Retain: true}
+	}
+	if p.Version == mqtt.V5 {
+		if !c.CleanSession {
+			p.Properties.SetSessionExpiry(c.SessionExpiry)
+		}
+		p.Properties.SetReceiveMaximum(c.ReceiveMaximum)
+		if c.MaxTopicAlias > 0 {
+			p.Properties.SetTopicAliasMaximum(c.MaxTopicAlias)
+		}
+	}
+	return p
+}
+
+// visitPacket returns a CONNECT that neither touches the session of the bridge nor leaves one.
+func (b *bridge) visitPacket(bit bool) mqtt.Connect {
+	p := b.connectPacket(bit)
+	p.ClientID, p.CleanStart, p.Will = p.ClientID+testSuffix, true, nil
+	p.Properties.Clear(mqtt.PropSessionExpiry)
+	return p
+}
+
+// warn logs a sentence about the bridge.
+func (b *bridge) warn(format string, args ...any) {
+	b.log.Warn("Bridge " + b.cfg.Name + ": " + fmt.Sprintf(format, args...) + ".")
+}
+
+// reportFallbacks logs what this connection does otherwise than the configuration says.
+func (b *bridge) reportFallbacks(ack *mqtt.Connack, m manner) {
+	if m == withoutBit && b.private() {
+		b.warn("the other broker does not accept the bridge bit, so this connection is without " +
+			"it: messages may come back, and lose their retain flag. The next one tries the bit " +
+			"again, unless you set 'try_private false'")
+	}
+	p := &ack.Properties
+	lowered := func(l config.BridgeTopic) bool { return l.Out && l.QoS > p.MaximumQoS }
+	if p.Has(mqtt.PropMaximumQoS) && slices.ContainsFunc(b.cfg.Topics, lowered) {
+		b.warn("the other broker accepts only QoS %d, so messages are sent at this QoS",
+			p.MaximumQoS)
+	}
+	if p.Has(mqtt.PropRetainAvailable) && p.RetainAvailable == 0 && b.cfg.OutgoingRetain {
+		b.warn("the other broker retains no messages, so they are sent without the retain flag")
+	}
+}
+
+// reportRefused logs the topics that the other broker does not send, or sends at a lower QoS.
+func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
+	wanted, _ := b.subscriptions()
+	for i, code := range codes {
+		switch s := wanted[i]; {
+		case code.Failed():
+			b.warn("the other broker refuses to send %s: %s", s.Filter, code.String())
+		case byte(code) < s.Options.QoS():
+			b.warn("the other broker sends %s only at QoS %d", s.Filter, byte(code))
+		}
+	}
+}
+
+// rejected counts a message that is given up because the other broker has not accepted it.
+func (b *bridge) rejected(code mqtt.ReasonCode) {
+	if b.status.rejected.Add(1) == 1 {
+		b.warn("the other broker has refused a message: %s. The status of the bridge counts "+
+			"further ones", code.String())
+	}
+}
+
+// blocked notes why messages stand still; nil: they go on.
+func (b *bridge) blocked(cause error) {
+	switch news := b.status.block(cause); {
+	case news && cause != nil:
+		b.log.Warn("Bridge " + b.cfg.Name + " is blocked: " + cause.Error() + ". Messages wait.")
+	case news:
+		b.log.Info("Bridge " + b.cfg.Name + " is not blocked any more.")
+	}
+}
