@@ -15,15 +15,6 @@ import (
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-func (w *world) aws() []*target {
-	testenv.NPM(w.t, "js")
-	all := []*target{w.s3(), w.sqs(), w.dynamoDB(), w.kinesis()}
-	if *conda != "" {
-		all = append(all, w.minIO())
-	}
-	return all
-}
-
 const signed = "AWS4-HMAC-SHA256 Credential=mqtt/"
 
 func (f *front) service(kind string) string {
@@ -122,6 +113,7 @@ func (w *world) sqs() *target {
 
 // node starts dynalite or kinesalite, and returns its front and what calls its operations.
 func (w *world) node(name, version, api string) (*front, func(operation, in string) []byte) {
+	testenv.NPM(w.t, "js")
 	p := testenv.Talk(w.t, exec.Command("node", "-e", `const s = require('./js/node_modules/`+name+
 		`')({createTableMs: 0, createStreamMs: 0, ssl: false})
 		s.keepAliveTimeout = 0

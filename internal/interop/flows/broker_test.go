@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,17 +73,13 @@ func (w *world) write(name, text string) {
 }
 
 // configure gives each target a flow with its name.
-func (w *world) configure(all ...[]*target) {
-	w.targets = slices.Concat(all...)
+func (w *world) configure() {
 	for kind := range flows.Kinds {
-		if kind != flowfile.Publish && !slices.ContainsFunc(w.targets, func(to *target) bool {
-			return strings.HasPrefix(to.connector, "type = '"+kind+"'")
-		}) {
+		has := func(to *target) bool { return strings.HasPrefix(to.connector, "type = '"+kind+"'") }
+		if *only == "" && kind != flowfile.Publish && !slices.ContainsFunc(w.targets, has) {
 			w.t.Fatalf("no target has the type %s", kind)
 		}
 	}
-	w.targets = slices.DeleteFunc(w.targets,
-		func(to *target) bool { return !regexp.MustCompile(*only).MatchString(to.name) })
 	var file strings.Builder
 	for _, to := range w.targets {
 		fmt.Fprintf(&file, `[flow.%[1]s]

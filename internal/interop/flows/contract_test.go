@@ -21,7 +21,7 @@ import (
 var (
 	conda  = flag.String("conda", "", "the environment with MySQL, MinIO and OpenSearch")
 	doubts = flag.Bool("doubts", false, "also send the messages that are given up after minutes")
-	only   = flag.String("only", "", "a pattern for the names of the targets")
+	only   = flag.String("only", "", "a pattern for the names of the servers")
 	seeds  = flag.Int("seeds", 1, "how often the broker is killed three times")
 	first  = flag.Uint64("seed", 1, "the first seed for that")
 	outage = flag.Duration("outage", 0, "how much longer all targets are away")
@@ -30,6 +30,44 @@ var (
 )
 
 func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
+
+// table has the servers. Each adds its targets to the world.
+var table = []struct {
+	name  string
+	conda bool
+	start func(*world)
+}{
+	{"postgres", false, one((*world).postgres)},
+	{"mariadb", false, one((*world).mariaDB)},
+	{"mysql", true, one((*world).mySQL)},
+	{"sqlite", false, one((*world).sqlite)},
+	{"redis", false, one((*world).redis)},
+	{"file", false, one((*world).file)},
+	{"kafka", false, one((*world).kafka)},
+	{"nats", false, several((*world).nats)},
+	{"rabbitmq", false, several((*world).rabbitMQ)},
+	{"influxdb", false, one((*world).influxDB)},
+	{"victoria", false, one((*world).victoriaMetrics)},
+	{"clickhouse", false, one((*world).clickHouse)},
+	{"webhook", false, one((*world).webhook)},
+	{"elasticsearch", false, one((*world).elasticsearch)},
+	{"opensearch", true, one((*world).openSearch)},
+	{"splunk", false, one((*world).splunk)},
+	{"loki", false, one((*world).loki)},
+	{"s3", false, one((*world).s3)},
+	{"minio", true, one((*world).minIO)},
+	{"sqs", false, one((*world).sqs)},
+	{"dynamodb", false, one((*world).dynamoDB)},
+	{"kinesis", false, one((*world).kinesis)},
+}
+
+func one(start func(*world) *target) func(*world) {
+	return func(w *world) { w.targets = append(w.targets, start(w)) }
+}
+
+func several(start func(*world) []*target) func(*world) {
+	return func(w *world) { w.targets = append(w.targets, start(w)...) }
+}
 
 // target is a server that a flow puts messages into.
 type target struct {
@@ -62,7 +100,12 @@ type trouble struct {
 // client certificate.
 func TestEverySinkKeepsTheContract(t *testing.T) {
 	w := newWorld(t)
-	w.configure(w.databases(), w.queues(), w.webServers(), w.aws())
+	for _, row := range table {
+		if regexp.MustCompile(*only).MatchString(row.name) && (!row.conda || *conda != "") {
+			row.start(w)
+		}
+	}
+	w.configure()
 	for _, step := range []struct {
 		name string
 		run  func()

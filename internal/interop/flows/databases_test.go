@@ -31,20 +31,6 @@ func (w *world) hostOf(text string) string {
 	return u.Host
 }
 
-func (w *world) databases() []*target {
-	w.must(mysql.RegisterTLSConfig("gate",
-		&tls.Config{RootCAs: w.tls.ClientCAs, Certificates: w.tls.Certificates}))
-	all := []*target{
-		w.postgres(), w.mySQL("mariadb", servers.SecureMariaDB(w.t, w.pem), "tx_read_only"),
-		w.sqlite(), w.redis(), w.file(),
-	}
-	if *conda != "" {
-		all = append(all,
-			w.mySQL("mysql", servers.Conda(*conda).MySQL(w.t, w.pem), "transaction_read_only"))
-	}
-	return all
-}
-
 // database is the test's own connection to a database.
 type database struct {
 	*world
@@ -144,7 +130,17 @@ func (w *world) postgres() *target {
 	return to
 }
 
-func (w *world) mySQL(name, at, readOnly string) *target {
+func (w *world) mariaDB() *target {
+	return w.likeMySQL("mariadb", servers.SecureMariaDB(w.t, w.pem), "tx_read_only")
+}
+
+func (w *world) mySQL() *target {
+	return w.likeMySQL("mysql", servers.Conda(*conda).MySQL(w.t, w.pem), "transaction_read_only")
+}
+
+func (w *world) likeMySQL(name, at, readOnly string) *target {
+	w.must(mysql.RegisterTLSConfig("gate",
+		&tls.Config{RootCAs: w.tls.ClientCAs, Certificates: w.tls.Certificates}))
 	host := w.hostOf(at)
 	d := w.open("mysql", "mqtt:"+servers.Password+"@tcp("+host+")/mqtt?tls=gate",
 		"CREATE TABLE t (id text, n int, v int, b blob, c blob, x date, CHECK (v > 0)) "+

@@ -18,8 +18,6 @@ import (
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-func (w *world) queues() []*target { return append(append(w.nats(), w.kafka()), w.rabbitMQ()...) }
-
 // large returns a message that does not shrink much if it is compressed.
 func large(size int) []message {
 	text := make([]byte, size)

@@ -16,17 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/testenv"
 )
 
-func (w *world) webServers() []*target {
-	all := []*target{
-		w.influxDB(), w.victoriaMetrics(), w.clickHouse(),
-		w.webhook(), w.elasticsearch(), w.splunk(), w.loki(),
-	}
-	if *conda != "" {
-		all = append(all, w.openSearch())
-	}
-	return all
-}
-
 const (
 	token  = "\ntoken_file = 'DIR/password'"
 	bearer = "Bearer " + servers.Password
