@@ -1,6 +1,7 @@
 package flows_test
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -13,7 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/sink"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -97,5 +101,36 @@ func TestKafkaLogsInWithAToken(t *testing.T) {
 		if result := send("a"); result != "t" || !strings.Contains(got.String(), want) {
 			t.Errorf("%s: %s after %q", keys, result, got)
 		}
+	}
+}
+
+func TestKafkaGetsARecordOnceThatOutlivesItsAttempt(t *testing.T) {
+	t.Parallel()
+	k, connector := kafkaServer(t)
+	f, err := flowfile.Parse("", []byte(flowTo(connector, "topic = 't'")), flows.Kinds)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	a, records := f.Flows["f"].Actions[0], []sink.Record{&kgo.Record{Topic: "t"}}
+	attempt, timeout := context.WithCancel(t.Context())
+	late := make(chan struct{})
+	k.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		k.DropControl()
+		timeout()
+		k.SleepControl(func() { <-late })
+		return nil, nil, false
+	})
+	err = a.Send(attempt, records)
+	close(late)
+	if again := a.Send(t.Context(), records); err == nil || again != nil {
+		t.Fatalf("%v, and then %v", err, again)
+	}
+	var n int64
+	for _, p := range k.PartitionInfos("t") {
+		n += p.HighWatermark
+	}
+	if n != 1 {
+		t.Errorf("the topic has %d records", n)
 	}
 }

@@ -199,24 +199,54 @@ func (a *action) produce(ctx context.Context, turns int64, all []sink.Record) si
 		return results
 	}
 	defer a.turns.Release(turns)
-	type answer struct {
-		i   int
-		err error
-	}
-	answers := make(chan answer, len(all))
+	flights := make([]*flight, len(all))
 	for i, r := range all {
-		record := *r.(*kgo.Record) // the client writes into it, and may do so after ctx has ended
-		a.client.Produce(ctx, &record, func(_ *kgo.Record, err error) { answers <- answer{i, err} })
+		flights[i] = a.launch(ctx, r.(*kgo.Record))
 	}
-	for range all {
+	for i, f := range flights {
 		select {
-		case got := <-answers:
-			results[got.i] = got.err
+		case <-f.done:
 		case <-ctx.Done():
-			return results
+		}
+		if f.ended() {
+			results[i] = f.err
 		}
 	}
 	return results
+}
+
+// flight is the stay of a record in the client. The Context of the record has the last one.
+type flight struct {
+	done chan struct{}
+	err  error // valid after done
+}
+
+type flightKey struct{}
+
+func (f *flight) ended() bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// launch gives a record to the client, unless that still has it from an attempt that has timed out,
+// or has delivered it since.
+func (a *action) launch(ctx context.Context, r *kgo.Record) *flight {
+	if r.Context != nil {
+		if f := r.Context.Value(flightKey{}).(*flight); !f.ended() || f.err == nil {
+			return f
+		}
+	}
+	f, record := &flight{done: make(chan struct{})}, *r // the client writes into the copy
+	r.Context, record.Context = context.WithValue(context.Background(), flightKey{}, f), ctx
+	a.client.Produce(ctx, &record, func(_ *kgo.Record, err error) {
+		f.err = err
+		close(f.done)
+	})
+	return f
 }
 
 // isolate finds the records that are at fault. The client fails all that wait for a partition with
