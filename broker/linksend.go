@@ -21,7 +21,8 @@ const (
 	// carefulTime is how long messages leave one at a time after a refusal.
 	carefulTime = 30 * time.Second
 	// doubtTime is how long a message is repeated if the refusal does not say why.
-	doubtTime = time.Minute
+	// briefDoubt is for the next ones with that code, if others are accepted in between.
+	doubtTime, briefDoubt = time.Minute, 10 * time.Second
 	// lateTime is how long a message may wait for its answer before the Link looks into it.
 	lateTime = 2 * time.Second
 	// The Link then sends a PINGREQ each second. An answer is missing, and not just behind other
@@ -181,7 +182,11 @@ func (pe *peer) keeps(a *mqtt.Ack, now time.Time) bool {
 	if i < 0 || a.Kind == mqtt.PUBCOMP || (a.Kind == mqtt.PUBACK) != (pe.flights[i].QoS == 1) {
 		return false
 	}
-	if !a.Reason.Failed() || pe.isFinal(a, i == 0 && now.Sub(pe.first) >= doubtTime) {
+	var refused time.Duration
+	if i == 0 {
+		refused = now.Sub(pe.first)
+	}
+	if !a.Reason.Failed() || pe.isFinal(a, refused) {
 		pe.accepted = !a.Reason.Failed()
 		pe.land(i, now)
 		return false
@@ -195,8 +200,8 @@ func (pe *peer) keeps(a *mqtt.Ack, now time.Time) bool {
 }
 
 // isFinal reports whether a refusal is about the message itself, so that waiting does not help.
-// long says that the message has been refused for doubtTime.
-func (pe *peer) isFinal(a *mqtt.Ack, long bool) bool {
+// refused is for how long the message has been refused.
+func (pe *peer) isFinal(a *mqtt.Ack, refused time.Duration) bool {
 	switch a.Reason {
 	case mqtt.QuotaExceeded:
 		return string(a.Properties.ReasonString) == DropOversize.String() // see conn.admit
@@ -204,10 +209,11 @@ func (pe *peer) isFinal(a *mqtt.Ack, long bool) bool {
 		mqtt.ServerUnavailable:
 		return false
 	case mqtt.UnspecifiedError, mqtt.ImplementationSpecificError:
-		if long {
+		if refused >= doubtTime {
 			pe.doubted = a.Reason
+			return true
 		}
-		return long || pe.doubted == a.Reason && pe.accepted
+		return refused >= briefDoubt && pe.doubted == a.Reason && pe.accepted
 	default:
 		return true
 	}

@@ -159,7 +159,10 @@ func TestALinkGivesUpOnlyWhatCanNeverArrive(t *testing.T) {
 		l.put(1, 5, 7)
 		l.answer(l.take(5), mqtt.ImplementationSpecificError) // that may still be an outage
 		l.answer(l.take(5), mqtt.Success)
-		l.answer(l.take(6), mqtt.ImplementationSpecificError)
+		for began := time.Now(); time.Since(began) < 10*time.Second; {
+			l.expectState(1, 5, "")
+			l.answer(l.take(6), mqtt.ImplementationSpecificError)
+		}
 		l.expectState(0, 6, "")
 		l.leave()
 	})

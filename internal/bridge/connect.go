@@ -29,9 +29,10 @@ const (
 
 var errProbed = errors.New("the other broker accepts a client that is no bridge")
 
-// confirmations is how often the other broker must close a connection with the bridge bit after it
-// has accepted one without. A load balancer may have other brokers that are away.
-const confirmations = 3
+// experiment shows that the other broker closes connections because of the bridge bit: it must
+// accept each probe, and close each of the others. The order is irregular, because a load balancer
+// may take turns between brokers of which some are away.
+var experiment = []manner{probing, withBit, withBit, withBit, probing, probing, withBit}
 
 // private reports whether the bridge tries the bridge bit.
 func (b *bridge) private() bool { return b.cfg.TryPrivate && mqtt.Version(b.cfg.Version) < mqtt.V5 }
@@ -39,22 +40,21 @@ func (b *bridge) private() bool { return b.cfg.TryPrivate && mqtt.Version(b.cfg.
 // attempt connects, and runs the connection until its end. Each attempt begins with the bridge bit.
 //
 // A broker that does not know the bit refuses the protocol version, or just closes the connection.
-// But a proxy closes it, too, while nobody is behind it. So that counts only if the other broker
-// accepts a connection without the bit in between.
+// But a proxy closes it, too, while nobody is behind it. So that counts only after an experiment.
 func (b *bridge) attempt(ctx context.Context) error {
 	if !b.private() {
 		return b.connect(ctx, withoutBit)
 	}
 	err := b.connect(ctx, withBit)
 	if b.wasClosed(err) {
-		if err := b.connect(ctx, probing); !errors.Is(err, errProbed) {
-			return err
-		}
-		for i := 0; i < confirmations && b.wasClosed(err); i++ {
-			if !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) { // services limit CONNECTs
+		for i, m := range experiment {
+			if i > 0 && !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) { // services limit CONNECTs
 				return ctx.Err()
 			}
-			err = b.connect(ctx, withBit)
+			err = b.connect(ctx, m)
+			if m == probing && !errors.Is(err, errProbed) || m == withBit && !b.wasClosed(err) {
+				return err
+			}
 		}
 	}
 	if !b.wasClosed(err) && (b.accepted || !errors.Is(err, mqtt.UnsupportedProtocolVersion)) {
@@ -248,7 +248,9 @@ func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
 	for i, code := range codes {
 		switch s := wanted[i]; {
 		case code.Failed():
-			b.warn("the other broker refuses to send %s: %s", s.Filter, code.String())
+			cause := fmt.Errorf("the other broker refuses to send %s: %s", s.Filter, code.String())
+			b.status.deny(cause)
+			b.warn("%v", cause)
 		case byte(code) < s.Options.QoS():
 			b.warn("the other broker sends %s only at QoS %d", s.Filter, byte(code))
 		}

@@ -73,6 +73,7 @@ func TestAnOutageBehindAProxyLeavesTheBridgeBit(t *testing.T) {
 		"back later":                     func(n int) bool { return n >= 7 },
 		"one of two brokers is away":     func(n int) bool { return n%2 == 1 },
 		"two of three brokers are away":  func(n int) bool { return n%3 == 1 },
+		"three of four brokers are away": func(n int) bool { return n%4 == 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -129,6 +130,20 @@ func TestAProxyWithoutABrokerIsNoReasonToLeaveTheSecondAddress(t *testing.T) {
 	})
 	if s := a.bridges.List()[0]; s.Connections != 2 {
 		t.Errorf("the status is %+v", s)
+	}
+}
+
+func TestARefusedSubscriptionIsShown(t *testing.T) {
+	t.Parallel()
+	a, b := begin(t), begin(t)
+	b.broker.Reconfigure(broker.Options{Limits: broker.Limits{MaxSubscriptions: 1}})
+	a.reload(to(b, "x", 5,
+		config.BridgeTopic{Pattern: "a", In: true}, config.BridgeTopic{Pattern: "b", In: true}))
+	if err := a.bridges.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if a.await(bridge.Blocked); !strings.Contains(a.bridges.List()[0].Cause, "refuses to send b") {
+		t.Errorf("the status is %+v", a.bridges.List()[0])
 	}
 }
 

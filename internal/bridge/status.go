@@ -16,7 +16,7 @@ const (
 	Waiting    State = "waiting"    // it connects again after a time
 	Connecting State = "connecting" // it dials, or waits for CONNACK
 	Connected  State = "connected"
-	Blocked    State = "blocked" // connected, but one of the brokers takes no messages for now
+	Blocked    State = "blocked" // connected, but one of the brokers takes or sends no messages
 	Idle       State = "idle"    // a lazy bridge that has nothing to send
 	Ended      State = "ended"   // start_type once: it does not connect again
 	// another machine of the cluster runs it, or none for now
@@ -72,6 +72,7 @@ type status struct {
 	node     string
 	cause    error
 	obstacle error     // why the connection is blocked; nil: it is not
+	denied   error     // about a subscription of this connection
 	blocked  time.Time // since when
 	warned   time.Time // when the log was last told of an obstacle
 	accepted int64
@@ -118,10 +119,17 @@ func (s *status) block(cause error) (news bool) {
 	return news
 }
 
+// deny notes that the other broker has refused a subscription.
+func (s *status) deny(cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.denied = cause
+}
+
 func (s *status) enter(state State, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.state, s.since = state, time.Now()
+	s.state, s.since, s.denied = state, time.Now(), nil
 	switch state {
 	case Connected:
 		s.accepted++
@@ -180,6 +188,9 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 	}
 	if s.cause != nil {
 		r.Cause = s.cause.Error()
+	}
+	if s.denied != nil {
+		r.State, r.Cause = Blocked, s.denied.Error()
 	}
 	if s.obstacle != nil && s.state == Connected {
 		r.State, r.Since, r.Cause = Blocked, s.blocked, s.obstacle.Error()
