@@ -253,6 +253,18 @@ func (s Session) QueueLimit() store.Limit {
 	return o.queueLimit()
 }
 
+// CountStored returns exactly how many messages the store has for the session. It reads them all.
+func (s Session) CountStored() (n int, _ error) {
+	buffer := make([]store.Delivery, 0, 256)
+	for last := uint64(0); ; {
+		part, err := s.Peek(last, buffer)
+		if n += len(part); err != nil || len(part) < cap(buffer) {
+			return n, err
+		}
+		last = part[len(part)-1].Ordinal
+	}
+}
+
 // Peek appends the messages of the queue to dst, up to its capacity, without changing the queue:
 // those with an ordinal above after. The first ones may be in flight. Peek may wait for a disk. A
 // session that is not stored shows nothing.

@@ -82,6 +82,9 @@ func (b *bridge) end(forget bool) error {
 		return nil
 	}
 	b.notify(false, "the bridge has ended")
+	if n := l.Waiting(); forget && n > 0 {
+		b.warn(removed, n)
+	}
 	l.Close(forget)
 	if forget {
 		return b.remember(false)

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/sink"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/store"
 )
 
@@ -26,6 +27,7 @@ type scripted struct {
 	b     *broker.Broker
 	flows *Flows
 	file  string
+	log   testenv.Buffer
 	whole bool // one error fails the batch, as in a transaction
 
 	mu       sync.Mutex
@@ -40,7 +42,8 @@ func script(t *testing.T, keys string, answer func(string) error, play func(s *s
 		file := filepath.Join(t.TempDir(), "flows.toml")
 		synctest.Test(t, func(t *testing.T) {
 			s := &scripted{t: t, b: broker.Make(), file: file, whole: whole, answer: answer}
-			s.flows = New(Options{Log: slog.New(slog.DiscardHandler), Broker: s.b, Changed: func() {}})
+			log := slog.New(slog.NewTextHandler(&s.log, nil))
+			s.flows = New(Options{Log: log, Broker: s.b, Changed: func() {}})
 			s.load(keys)
 			var o broker.Options
 			s.flows.AddHooks(&o)
@@ -236,7 +239,11 @@ func TestMessagesInMemoryOutliveAReloadOrAreCounted(t *testing.T) {
 	})
 	script(t, "", failing("", plain), func(s *scripted) {
 		s.publish(0, "m", 300)
+		s.publish(1, "m", 400)
 		s.load("name = 'other'")
+		if log := s.log.String(); !strings.Contains(log, "its 400 stored messages") {
+			t.Error(log)
+		}
 		if n := s.b.Stats().Dropped[broker.DropQueueFull]; n != 300 {
 			t.Errorf("%d are counted", n)
 		}

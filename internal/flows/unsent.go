@@ -51,6 +51,6 @@ func (s *Flows) closeMailbox(id string) {
 	}
 	if n := r.c.Abandon(read); n > 0 {
 		s.o.Log.Warn(fmt.Sprintf("The action %s ends, and drops %d messages that waited only in "+
-			"memory. store_qos0 would keep them.", id[len(mailboxIDs):], n))
+			"memory.", id[len(mailboxIDs):], n))
 	}
 }
