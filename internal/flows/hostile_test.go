@@ -210,9 +210,6 @@ func webPlaces() []place {
 			V []string `xml:",any"`
 		}
 		_ = xml.Unmarshal([]byte(got.(request).body), &r) // then there is nothing
-		for i := range r.V {                              // a reader of XML makes a line feed of it
-			r.V[i] = strings.Replace(r.V[i], "a\nb", "a\rb", 1)
-		}
 		return r.V
 	}
 	return []place{
@@ -457,6 +454,11 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 		{webhook, `body = '[${t}] "${v}"'`, `"`, `[a/b c] """`},
 		{webhook, `body = '{"a":${v}}'`, `{"b": [1, "c"]}`, `{"a":{"b": [1, "c"]}}`},
 		{webhook + "headers = {Content-Type = 'text/xml'}", "body = 'a${v}'", "\t\n", "a&#9;&#10;"},
+		{
+			webhook + "headers = {Content-Type = 'text/xml'}",
+			`body = '<${v} a${v}="${t}"><!-- ${t} -->${t}</${v}>'`, "x-1",
+			`<x-1 ax-1="a/b c"><!-- a/b c -->a/b c</x-1>`,
+		},
 		{webhook, `body = '{"a":[${v}]}'`, `1,2`, `{"a":[1,2]}`},
 		{webhook, `body = '{"a":1,${v}}'`, `"b":2`, `{"a":1,"b":2}`},
 		{webhook, `body = '{"a":"${raw(lower(v))}","b":"${v}"}'`, `\"`, `{"a":"\"","b":"\\\""}`},
@@ -477,7 +479,14 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 }
 
 func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
+	const asXML = webhook + "headers = {Content-Type = 'text/xml'}"
 	for _, c := range [][3]string{
+		{asXML, "<${v}/>", "pump 1"},
+		{asXML, "<${v}/>", "1"},
+		{asXML, `<a b=">" ${v}="1"/>`, "c=d"},
+		{asXML, "<!-- ${v} -->", "a--b"},
+		{asXML, "<!-- ${v}-->", "a-"},
+		{influx, "m n=${v}i", `"q"`},
 		{influx, "m n=${v}", "a\x00b"},
 		{influx, "m a=1,${v}=2", "time"},
 		{house + "CSV'", "${v}a,1", " x"},
@@ -487,7 +496,6 @@ func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
 			t.Errorf("%s takes %q", c[1], c[2])
 		}
 	}
-	const asXML = "type = 'http'\nurl = 'WEB'\nheaders = {Content-Type = 'text/xml'}"
 	for _, body := range []string{"<v>${v}</v>", "<v><![CDATA[${v}]]></v>"} {
 		_, give := newBench(t).action(asXML, "body = '"+body+"'")
 		for v, refused := range map[string]bool{"a\x00": true, "\x1b[m": true, "a\tb\n": false} {

@@ -60,7 +60,8 @@ func putLine(dst []byte, v value) ([]byte, error) {
 	case v.at == fieldValue, v.at == timestamp:
 		syntax := strings.ContainsAny(v.text, `, "\=`) ||
 			strings.ContainsFunc(v.text, unicode.IsControl)
-		if syntax && (!v.follows("=") || !quoted.MatchString(v.text)) {
+		whole := v.follows("=") && (v.After == "" || in(", \r\n", v.After[0]))
+		if syntax && (!whole || !quoted.MatchString(v.text)) {
 			return nil, v.refuse("in a field or a timestamp without quotation marks")
 		}
 		return append(dst, v.text...), nil

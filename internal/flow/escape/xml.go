@@ -2,6 +2,7 @@ package escape
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -10,12 +11,30 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 	if !utf8.ValidString(v.text) || strings.ContainsFunc(v.text, notInXML) {
 		return nil, v.refuse("in XML, which has no such character")
 	}
-	if !inCDATA(v.lead()) {
-		return append(dst, entities.Replace(v.text)...), nil
+	switch openPart(v.lead()) {
+	case cdata:
+		return appendCDATA(dst, v), nil
+	case comment:
+		if strings.Contains(string(dst[max(len(dst)-1, 0):])+v.text, "--") ||
+			strings.HasSuffix(v.text, "-") && v.After != "" && in("-"+Mark, v.After[0]) {
+			return nil, v.refuse("in a comment, because it has two dashes in a row there")
+		}
+	case tag:
+		if !xmlName.MatchString(v.text) || v.follows("</ \t\r\n") && !xmlStart.MatchString(v.text) {
+			return nil, v.refuse("in a tag without quotation marks, because it is no name")
+		}
 	}
+	return append(dst, entities.Replace(v.text)...), nil
+}}
+
+func appendCDATA(dst []byte, v value) []byte {
 	// A new section divides each ]]>, also one of which the value is only a part.
 	const anew = "]]><![CDATA["
 	for _, c := range []byte(v.text) {
+		if c == '\r' {
+			dst = append(dst, "]]>&#13;<![CDATA["...)
+			continue
+		}
 		if c == '>' && bytes.HasSuffix(dst, []byte("]]")) {
 			dst = append(dst, anew...)
 		}
@@ -25,8 +44,8 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 		bytes.HasSuffix(dst, []byte("]")) && strings.HasPrefix(v.After, "]>") {
 		dst = append(dst, anew...)
 	}
-	return dst, nil
-}}
+	return dst
+}
 
 // notInXML reports whether XML 1.0 forbids a character, also as a reference.
 func notInXML(r rune) bool {
@@ -38,17 +57,46 @@ var entities = strings.NewReplacer(
 	"&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;",
 	"\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
-// inCDATA reports whether a text ends in a CDATA section.
-func inCDATA(text string) bool {
-	for found := true; found; {
-		switch _, text, found = strings.Cut(text, "<!"); {
-		case strings.HasPrefix(text, "--"):
-			_, text, _ = strings.Cut(text, "-->")
-		case strings.HasPrefix(text, "[CDATA["):
-			if _, text, found = strings.Cut(text, "]]>"); !found {
-				return true
+var (
+	xmlName  = regexp.MustCompile(`^[\pL\pM\pN_:.-]*$`)
+	xmlStart = regexp.MustCompile(`^[\pL_:]`)
+)
+
+// The beginnings of the parts of XML in which a value is not just text.
+const (
+	cdata   = "<![CDATA["
+	comment = "<!--"
+	tag     = "<"
+)
+
+// openPart returns the part in which a text ends; "" for content, and for the value of an attribute.
+func openPart(text string) string {
+	for {
+		at := strings.Index(text, tag)
+		if at < 0 {
+			return ""
+		}
+		var ends bool
+		switch text = text[at:]; {
+		case strings.HasPrefix(text, cdata):
+			if _, text, ends = strings.Cut(text, "]]>"); !ends {
+				return cdata
+			}
+		case strings.HasPrefix(text, comment):
+			if _, text, ends = strings.Cut(text[len(comment):], "-->"); !ends {
+				return comment
+			}
+		default:
+			for end := byte(0); end != '>'; {
+				if at = strings.IndexAny(text, `>"'`); at < 0 {
+					return tag
+				}
+				if end, text = text[at], text[at+1:]; end != '>' {
+					if _, text, ends = strings.Cut(text, string(end)); !ends {
+						return ""
+					}
+				}
 			}
 		}
 	}
-	return false
 }

@@ -184,6 +184,9 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		connector: c, exchange: o.Exchange, kind: o.ContentType, mandatory: o.Mandatory,
 		key: t.Template("routing_key", o.RoutingKey),
 	}
+	if strings.Contains(o.Exchange, "${") {
+		t.Wrong("exchange", "expected a fixed name: only routing_key and body are templates")
+	}
 	if o.Exchange == "" && o.RoutingKey == "" {
 		t.Wrong("routing_key", "expected routing_key with the name of a queue, or exchange")
 	}

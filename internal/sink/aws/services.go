@@ -31,6 +31,8 @@ func (c *connector) destination(t sink.Table, option string) destination {
 	d := destination{connector: c, name: t.Text(option)}
 	if d.name == "" {
 		t.Wrong(option, "expected %s, where the results go", option)
+	} else if strings.Contains(d.name, "${") {
+		t.Wrong(option, "expected a fixed name: only key and body are templates")
 	}
 	if body := t.Text("body"); body != "" {
 		d.body = t.Template("body", body)

@@ -44,7 +44,7 @@ var coarseTime = regexp.MustCompile(` \$\{timestamp(\(\))?\}000000\b`)
 // point finds a point of the line protocol: all up to the end of its fields, and what follows. Only
 // the value of a field may be in quotation marks, and then it may have line breaks.
 var point = regexp.MustCompile(`(?m)^[ \t]*([^#\s](?:[^ \\\n]|\\.)* +` +
-	`(?:="(?:[^"\\]|\\(?s:.))*"|[^ \\\r\n]|\\.)+)([^\n]*)`)
+	`(?:="(?:[^"\\]|\\(?s:.))*"|[^ \\\n]|\\.)+)([^\n]*)`)
 
 // stamp gives a time to the points that have none. With coarse it also does to those that have the
 // whole millisecond of that time.
@@ -58,7 +58,7 @@ func stamp(lines []byte, at time.Time, precision string, coarse bool) []byte {
 	for _, m := range point.FindAllSubmatchIndex(lines, -1) {
 		own := bytes.TrimSpace(lines[m[4]:m[5]])
 		if len(own) == 0 || coarse && string(own) == whole {
-			stamped = append(append(stamped, lines[done:m[3]]...), ' ')
+			stamped = append(append(stamped, bytes.TrimRight(lines[done:m[3]], "\r")...), ' ')
 			stamped, done = strconv.AppendInt(stamped, at.UnixNano()/int64(unit), 10), m[5]
 		}
 	}

@@ -44,6 +44,7 @@ func TestAPointWithoutATimeGetsOne(t *testing.T) {
 		{`m\ n,t="a\ b v="x \" 1",w\ =2`, "s", false, `m\ n,t="a\ b v="x \" 1",w\ =2 5`},
 		{"m v=\"a\nb c=1\"\nm v=\"\\\\\"", "s", false, "m v=\"a\nb c=1\" 5\nm v=\"\\\\\" 5"},
 		{"m v=\"\xff\"", "s", false, "m v=\"\xff\" 5"},
+		{"m a\r=1,b=2\r\nm v=2", "s", false, "m a\r=1,b=2 5\nm v=2 5"},
 		{"none", "", false, "none"},
 	} {
 		got := stamp([]byte(c.lines), time.Unix(5, 1_000_007), c.precision, c.coarse)
