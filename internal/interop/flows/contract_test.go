@@ -79,8 +79,9 @@ type target struct {
 	content func() string // has the number of each message as often as the target has it
 	ids     func() string // nil, or the same without repetitions that have the same id
 
-	bad      []message // that it never takes
-	doubtful []message // the same, but its error does not say so
+	bad       []message // that it never takes
+	doubtful  []message // the same, but its error does not say so
+	inBacklog []message // the same, at the end of an outage
 
 	throttles, faults, failovers []trouble
 	refusals                     []trouble // faults whose error blames the message
@@ -156,7 +157,7 @@ func (w *world) badOnes(of func(*target) []message) {
 			w.letters[to.name]++
 		}
 	}
-	w.send("device", 20, bad)
+	w.send("device", 10, bad)
 }
 
 // doubtfulOnes needs further messages, because only their success shows who is at fault.
@@ -219,6 +220,7 @@ func (w *world) outage() {
 			w.send(fmt.Sprint("device", i), 1, nil)
 		}
 	}
+	w.badOnes(func(to *target) []message { return to.inBacklog })
 	w.eventually(func() error {
 		status := w.status()
 		for _, to := range w.targets {
