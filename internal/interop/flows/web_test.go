@@ -235,7 +235,8 @@ func (w *world) loki() *target {
 			return status, answer
 		})
 	return f.complete(target{
-		name: "loki", connector: f.connector("loki", "") + token, bad: noNumber, inBacklog: noNumber,
+		name: "loki", connector: f.connector("loki", "") + token,
+		bad: noNumber, inBacklog: noNumber,
 		content: func() (all string) {
 			f.locked(func() { all = fmt.Sprint(lines) })
 			return all
