@@ -60,9 +60,9 @@ func (b *Broker) Consume(ctx context.Context, o MailboxOptions) (*Consumer, erro
 	return b.ConsumeAfter(ctx, nil, o)
 }
 
-// ConsumeAfter is Consume for a stored mailbox that an earlier Consumer may still have open. The new
-// one takes its place, also for the messages in memory, so none is lost between the two. The earlier
-// one may be nil, and must not be in use any more.
+// ConsumeAfter is Consume for a stored mailbox that an earlier Consumer may still have open. The
+// new one takes its place, also for the messages in memory, so none is lost between the two. The
+// earlier one may be nil, and must not be in use any more.
 func (b *Broker) ConsumeAfter(
 	ctx context.Context, earlier *Consumer, o MailboxOptions,
 ) (*Consumer, error) {

@@ -48,7 +48,8 @@ func (b *bridge) attempt(ctx context.Context) error {
 	err := b.connect(ctx, withBit)
 	if b.wasClosed(err) {
 		for i, m := range experiment {
-			if i > 0 && !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) { // services limit CONNECTs
+			// services limit CONNECTs
+			if i > 0 && !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) {
 				return ctx.Err()
 			}
 			err = b.connect(ctx, m)

@@ -10,9 +10,9 @@ import (
 func TestWhatNeverHasAValueIsReported(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[string]string{
-		`SELECT * FROM "$events/client_conected"`:              "mistake line 1, column 15: there is no event",
+		`SELECT * FROM "$events/client_connexion"`:             "mistake line 1, column 15: there is no event",
 		`SELECT * FROM "$events/sys/#"`:                        "mistake line 1, column 15: there is no event",
-		`SELECT * FROM "t", "$events/client_conected"`:         "warning line 1, column 20: there is no event",
+		`SELECT * FROM "t", "$events/client_connexion"`:        "warning line 1, column 20: there is no event",
 		`SELECT conn_props FROM "$events/client/+"`:            "warning line 1, column 8: conn_props is always",
 		`SELECT from_clientid FROM "t"`:                        "warning line 1, column 8: from_clientid is always",
 		`SELECT parse_time('yyyy q', 0) AS t FROM "t"`:         "warning line 1, column 19: parse_time never",

@@ -44,7 +44,8 @@ func TestStoredBirthsEndAtAGap(t *testing.T) {
 	}
 	before := &births{id: "$flow/f/a"}
 	before.born("t", 10, []byte("a"))
-	if err := before.save(s); err != nil || store.ShardOf(before.key("t")) != store.ShardOf(before.id) {
+	if err := before.save(s); err != nil ||
+		store.ShardOf(before.key("t")) != store.ShardOf(before.id) {
 		t.Fatal(err, before.key("t"))
 	}
 	after := &births{id: before.id, gap: true, first: 20}

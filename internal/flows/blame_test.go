@@ -110,7 +110,8 @@ func (s *scripted) mend() {
 func (s *scripted) publish(qos byte, prefix string, n int) (all []string) {
 	for i := range n {
 		all = append(all, fmt.Sprint(prefix, i))
-		if err := s.b.Publish(&store.Message{Topic: "a", Payload: []byte(all[i]), QoS: qos}); err != nil {
+		m := &store.Message{Topic: "a", Payload: []byte(all[i]), QoS: qos}
+		if err := s.b.Publish(m); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(time.Millisecond)
@@ -125,7 +126,8 @@ func (s *scripted) after(d time.Duration, state State, queue, letters int, want 
 	synctest.Wait()
 	f := s.flows.List()[0]
 	if a := f.Actions[0]; a.State != state || a.Queue != queue || f.Letters != letters {
-		s.t.Fatalf("whole %v: %+v, want %s, %d queued, %d letters", s.whole, f, state, queue, letters)
+		s.t.Fatalf("whole %v: %+v, want %s, %d queued, %d letters",
+			s.whole, f, state, queue, letters)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,7 +213,8 @@ func TestMessagesStayInTheQueueWhileTheLettersAreFull(t *testing.T) {
 			return
 		}
 		for range maxLetters + 50 {
-			if err := s.b.Publish(&store.Message{Topic: "a", Payload: []byte("x"), QoS: 1}); err != nil {
+			m := &store.Message{Topic: "a", Payload: []byte("x"), QoS: 1}
+			if err := s.b.Publish(m); err != nil {
 				t.Fatal(err)
 			}
 		}

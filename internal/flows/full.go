@@ -48,7 +48,8 @@ func (s *Flows) TakeFull(ids []string) {
 	for _, id := range ids {
 		e.since[id] = time.Now()
 	}
-	maps.DeleteFunc(e.since, func(_ string, t time.Time) bool { return time.Since(t) > fullTimeout })
+	maps.DeleteFunc(e.since,
+		func(_ string, t time.Time) bool { return time.Since(t) > fullTimeout })
 	var refusing []broker.MailboxOptions
 	for id := range e.since {
 		if r := s.current.Load().runners[id]; r != nil && r.a.Refuse {

@@ -90,7 +90,8 @@ func TestKafkaLogsInWithAToken(t *testing.T) {
 			k.KeepControl()
 			return r.ResponseKind(), nil, true
 		})
-		k.ControlKey(kmsg.SASLAuthenticate.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		login := kmsg.SASLAuthenticate.Int16()
+		k.ControlKey(login, func(r kmsg.Request) (kmsg.Response, error, bool) {
 			k.KeepControl()
 			_, _ = got.Write(r.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
 			return r.ResponseKind(), nil, true

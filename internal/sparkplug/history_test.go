@@ -25,7 +25,7 @@ func TestMessagesHaveTheTopicsOfTheirBirths(t *testing.T) {
 	}
 }
 
-// Births and messages share milliseconds. With odd seeds payloads repeat, and the clock is set back.
+// Births and messages share milliseconds. With odd seeds payloads repeat, and the clock goes back.
 func TestAMessageNeverFindsAnotherBirthThanItsOwn(t *testing.T) {
 	t.Parallel()
 	type message struct {
@@ -54,7 +54,8 @@ func TestAMessageNeverFindsAnotherBirthThanItsOwn(t *testing.T) {
 			h.Note(at, []byte(strconv.Itoa(i)))
 		}
 		for _, m := range all {
-			if got := string(h.Find(m.at, []byte(m.payload))); got != m.birth && (got != "" || !rough) {
+			got := string(h.Find(m.at, []byte(m.payload)))
+			if got != m.birth && (got != "" || !rough) {
 				t.Fatalf("seed %d: %v finds %q in %+v", seed, m, got, h.Births)
 			}
 		}

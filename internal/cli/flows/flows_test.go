@@ -38,7 +38,10 @@ func TestEvalPrintsTheResultOrWhyThereIsNone(t *testing.T) {
 		{[]string{hot, "-t", "cellar/1"}, 1, "no result: FROM takes plant/#, not the topic cellar/1"},
 		{[]string{hot, "-m", `{"temp":20}`}, 1, "no result: the condition of WHERE is not fulfilled"},
 		{[]string{hot, "-m", "x"}, 1, "no result: the condition of WHERE: line 1, column 18: the payload is not JSON, so it has no fields: byte 1: expected a value"},
-		{[]string{"/* a comment */ SELECT a", "--profile", "aws", "-m", `{"a":1}`}, 0, `{"a":1}` + "\n"},
+		{
+			[]string{"/* a comment */ SELECT a", "--profile", "aws", "-m", `{"a":1}`},
+			0, `{"a":1}` + "\n",
+		},
 		{[]string{hot, "-m", `{"temp":"x"}`}, 1, "no result: the condition of WHERE: line 1, column 59: a number cannot be compared with a text that is none"},
 		{[]string{`FOREACH payload.a FROM "t"`, "-m", "{}"}, 1, "no result: FOREACH has found no array, or no item that fulfils INCASE"},
 		{[]string{`SELECT temp FROM "t"`}, 3, "line 1, column 8: there is no attribute temp: a field of the payload is payload.temp"},

@@ -69,7 +69,7 @@ const (
 	tag     = "<"
 )
 
-// openPart returns the part in which a text ends; "" for content, and for the value of an attribute.
+// openPart returns the part in which a text ends; "" for content, or the value of an attribute.
 func openPart(text string) string {
 	for {
 		at := strings.Index(text, tag)

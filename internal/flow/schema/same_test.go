@@ -180,7 +180,8 @@ func (r random) field(
 	default:
 		v = map[string]any{
 			"bool": r.IntN(2) == 0, "float": float32(r.float()), "double": r.float(),
-			"string": r.text(), "bytes": r.bytes(r.IntN(4)), "enum": protoreflect.EnumNumber(r.IntN(3)),
+			"string": r.text(), "bytes": r.bytes(r.IntN(4)),
+			"enum": protoreflect.EnumNumber(r.IntN(3)),
 		}[kind]
 	}
 	return protoreflect.ValueOf(v)
@@ -281,7 +282,8 @@ func sparkplugOf(t *testing.T, metrics string) []byte {
 func TestSparkplugIsDecodedByItsDatatypesAndItsBirth(t *testing.T) {
 	t.Parallel()
 	birth := BirthOf(nil, sparkplugOf(t, `{"name": "a", "alias": 0, "datatype": 3, "int_value": 1},
-		{"name": "u", "alias": 2, "datatype": 8}, {"name": "x", "alias": 3}, {"name": "y", "alias": 3},
+		{"name": "u", "alias": 2, "datatype": 8},
+		{"name": "x", "alias": 3}, {"name": "y", "alias": 3},
 		{"name": "t", "alias": 4, "template_value": {"metrics": [{"name": "m", "datatype": 4}]}}`))
 	for _, c := range []struct {
 		metrics, want string

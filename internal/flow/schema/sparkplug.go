@@ -70,6 +70,7 @@ func appendMetrics(b *value.Budget, dst, data []byte, depth int) []byte {
 			case fieldTemplate:
 				kept = protowire.AppendTag(kept, number, protowire.BytesType)
 				kept = protowire.AppendBytes(kept, appendMetrics(b, nil, inner, depth+1))
+			default:
 			}
 		})
 		b.Alloc(len(kept), 2)
@@ -129,6 +130,7 @@ func (birth Birth) find(b *value.Budget, metrics value.Value) map[string]*declar
 				d.datatype = int64(uint32(n))
 			case fieldTemplate:
 				d.members = inner
+			default:
 			}
 		})
 		note := func(key []byte) {

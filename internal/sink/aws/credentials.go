@@ -72,8 +72,8 @@ func (o *identity) provider(t sink.Table, region string) aws.CredentialsProvider
 
 func (o *identity) check(t sink.Table, secret, session string) bool {
 	sources := 0
-	for _, given := range []string{o.Key + secret + session, o.Credentials + o.Profile, o.TokenFile} {
-		sources += min(len(given), 1)
+	for _, s := range []string{o.Key + secret + session, o.Credentials + o.Profile, o.TokenFile} {
+		sources += min(len(s), 1)
 	}
 	switch {
 	case t.Reach().Confined && cmp.Or(o.Credentials, o.Profile, o.TokenFile, o.Role) != "":

@@ -128,6 +128,8 @@ func (o *options) webClient(t sink.Table) *http.Client {
 		Transport: &http.Transport{
 			DialContext: sink.NewDialer(t), TLSClientConfig: config, DisableKeepAlives: true,
 		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 }

@@ -186,7 +186,8 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	for i := range all {
 		_, err := redigo.ReceiveContext(c, ctx)
 		if refused, ok := errors.AsType[redigo.Error](err); ok {
-			results[i], replica = classify(refused), replica || isReplica.MatchString(string(refused))
+			results[i] = classify(refused)
+			replica = replica || isReplica.MatchString(string(refused))
 		} else if err != nil {
 			results.Fill(i, err)
 			break
