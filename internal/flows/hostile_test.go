@@ -459,6 +459,8 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 			`body = '<${v} a${v}="${t}"><!-- ${t} -->${t}</${v}>'`, "x-1",
 			`<x-1 ax-1="a/b c"><!-- a/b c -->a/b c</x-1>`,
 		},
+		{webhook, `body = '[${v}]'`, `1,"a"`, `[1,"a"]`},
+		{webhook, `body = '{${v}}'`, `"a":1`, `{"a":1}`},
 		{webhook, `body = '{"a":[${v}]}'`, `1,2`, `{"a":[1,2]}`},
 		{webhook, `body = '{"a":1,${v}}'`, `"b":2`, `{"a":1,"b":2}`},
 		{webhook, `body = '{"a":"${raw(lower(v))}","b":"${v}"}'`, `\"`, `{"a":"\"","b":"\\\""}`},
@@ -482,6 +484,8 @@ func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
 	const asXML = webhook + "headers = {Content-Type = 'text/xml'}"
 	for _, c := range [][3]string{
 		{asXML, "<${v}/>", "pump 1"},
+		{webhook, "[ ${v} ]", "2],[666"},
+		{webhook, "{${v}}", `"a":1},{"a":2`},
 		{asXML, "<${v}/>", "1"},
 		{asXML, `<a b=">" ${v}="1"/>`, "c=d"},
 		{asXML, "<!-- ${v} -->", "a--b"},

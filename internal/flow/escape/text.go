@@ -32,8 +32,9 @@ var JSON = &Syntax{step: quotes(`"`), put: putJSON}
 
 // A digit in these may be a Mark.
 var (
-	beginsAsJSON = regexp.MustCompile(`^[\s\[]*\{(\s*"|\s*1\s*[:,](?s:.*)[}\]]\s*$)`)
-	hasJSON      = regexp.MustCompile(`[{\[][\s\d:,{\[]*"`)
+	beginsAsJSON = regexp.MustCompile(
+		`^[\s\[]*\{(\s*"|\s*1\s*[:,](?s:.*)[}\]]\s*$|\s*1\s*}[\s\]]*$)`)
+	hasJSON = regexp.MustCompile(`[{\[][\s\d:,{\[]*"`)
 )
 
 // Guess returns a syntax for the outline of a template that looks like JSON, or has some in it.
@@ -41,7 +42,7 @@ var (
 func Guess(outline string) *Syntax {
 	switch {
 	case beginsAsJSON.MatchString(outline),
-		strings.ContainsAny(outline, `",`) && json.Valid([]byte(outline)):
+		strings.ContainsAny(outline, `",[`) && json.Valid([]byte(outline)):
 		return JSON
 	case hasJSON.MatchString(outline):
 		return withJSON
