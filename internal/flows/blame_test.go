@@ -232,8 +232,10 @@ func TestMessagesStayInTheQueueWhileTheLettersAreFull(t *testing.T) {
 
 func TestMessagesInMemoryOutliveAReloadOrAreCounted(t *testing.T) {
 	script(t, "", failing("", plain), func(s *scripted) {
-		want := s.publish(0, "m", 300)
+		want := slices.Concat(s.publish(0, "k", 10), s.publish(1, "l", 270), s.publish(0, "m", 10),
+			s.publish(1, "o", 5), s.publish(0, "p", 5))
 		s.after(time.Second, Failing, 300, 0)
+		s.load("workers = 3")
 		s.load("workers = 2")
 		want = append(want, s.publish(0, "n", 3)...)
 		s.after(time.Second, Failing, 303, 0)

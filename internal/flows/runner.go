@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -84,15 +84,11 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 		w.jobs.Close()
 	}
 	workers.Wait()
-	left.jobs = nil
+	var unfinished []*job
 	for _, w := range in.workers {
-		left.jobs = append(left.jobs, w.left()...)
+		unfinished = append(unfinished, w.left()...)
 	}
-	left.jobs = slices.DeleteFunc(append(left.jobs, unread...),
-		func(j *job) bool { return j.done || j.delivery.Ordinal != 0 })
-	for _, j := range left.jobs {
-		*j = job{delivery: j.delivery, m: j.m, id: j.id, size: j.size}
-	}
+	left.jobs = unstored(append(unfinished, unread...))
 	return context.Cause(ctx)
 }
 
@@ -163,37 +159,70 @@ type reader struct {
 	message flow.Message
 	fail    context.CancelCauseFunc
 	unkept  uint64 // numbers the messages that are only in memory
+	newest  uint64 // the ordinal of the last stored message that was read
+	earlier []*job // of an earlier run, and not given out yet
 }
 
-// read gives out some jobs, and then those of the mailbox. When ctx ends, it returns the rest.
-func (in *reader) read(ctx context.Context, jobs []*job) []*job {
+// read gives out the jobs of the mailbox, and those of an earlier run at their places among them.
+// When ctx ends, it returns the rest.
+func (in *reader) read(ctx context.Context, earlier []*job) []*job {
 	buffer := make([]store.Delivery, 0, readSize)
-	for {
-		for _, j := range jobs {
-			in.r.status.count(j, 1)
+	in.earlier = earlier
+	in.r.status.unstored.Add(int64(len(earlier)))
+	for jobs := []*job(nil); ; jobs = jobs[:0] {
+		all := in.c.Next(buffer)
+		for _, d := range all {
+			if err := in.r.recoverBirth(d); err != nil {
+				in.fail(err)
+			}
+			jobs = in.add(jobs, in.job(d))
+		}
+		jobs = in.due(jobs, in.newest)
+		if clear(all); len(all)+len(jobs) == 0 {
+			var late <-chan time.Time
+			if len(in.earlier) > 0 {
+				late = time.After(grace)
+			}
+			select {
+			case <-in.c.Ready():
+			case <-late: // the store has lost what they wait for
+				jobs = in.due(jobs, math.MaxUint64)
+			case <-ctx.Done():
+				return in.earlier
+			}
 		}
 		for i, j := range jobs {
 			if in.room.Acquire(ctx, j.size) != nil {
-				return jobs[i:]
+				return append(jobs[i:], in.earlier...)
 			}
 			in.worker(ctx, j).jobs.Put(j)
 		}
 		clear(jobs)
-		jobs = jobs[:0]
-		for _, d := range in.c.Next(buffer) {
-			if err := in.r.recoverBirth(d); err != nil {
-				in.fail(err)
-			}
-			jobs = append(jobs, in.job(d))
-		}
-		if clear(buffer[:len(jobs)]); len(jobs) == 0 {
-			select {
-			case <-in.c.Ready():
-			case <-ctx.Done():
-				return nil
-			}
-		}
 	}
+}
+
+// add appends a new job, after those of an earlier run that have come before it.
+func (in *reader) add(jobs []*job, j *job) []*job {
+	in.r.status.count(j, 1)
+	switch n := len(in.earlier); {
+	case j.delivery.Ordinal != 0:
+		in.newest = j.delivery.Ordinal
+		return append(in.due(jobs, in.newest-1), j)
+	case n > 0:
+		j.after, in.earlier = in.earlier[n-1].after, append(in.earlier, j)
+		return jobs
+	}
+	j.after = in.newest
+	return append(jobs, j)
+}
+
+// due appends the jobs of an earlier run that wait for no ordinal above one.
+func (in *reader) due(jobs []*job, ordinal uint64) []*job {
+	for len(in.earlier) > 0 && in.earlier[0].after <= ordinal {
+		jobs = append(jobs, in.earlier[0])
+		in.earlier[0], in.earlier = nil, in.earlier[1:]
+	}
+	return jobs
 }
 
 // job returns what is to be done for a delivery. Its id has the time, because ordinals come a

@@ -1,7 +1,9 @@
 package flows
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
@@ -19,6 +21,27 @@ type unsent struct {
 type remains struct {
 	c    *broker.Consumer
 	jobs []*job // they have left c already
+}
+
+// unstored returns the jobs that the store will not bring again, as new ones. Each of them then
+// comes after a stored message that it will bring.
+func unstored(all []*job) (jobs []*job) {
+	stored := []uint64{0}
+	for _, j := range all {
+		if !j.done && j.delivery.Ordinal != 0 {
+			stored = append(stored, j.delivery.Ordinal)
+		}
+	}
+	slices.Sort(stored)
+	for _, j := range all {
+		if !j.done && j.delivery.Ordinal == 0 {
+			i, _ := slices.BinarySearch(stored, j.after+1)
+			jobs = append(jobs,
+				&job{delivery: j.delivery, m: j.m, id: j.id, size: j.size, after: stored[i-1]})
+		}
+	}
+	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(a.after, b.after) })
+	return jobs
 }
 
 func (u *unsent) put(id string, r remains) {

@@ -25,6 +25,7 @@ type job struct {
 	m        *store.Message // the message that the flow is about
 	id       string         // the same each time that the message is sent
 	size     int64
+	after    uint64        // of a message in memory: the ordinal of the stored one before it
 	records  []sink.Record // nil: they are not made yet
 	written  int           // about how many bytes the records have
 	taken    []bool        // which records the target has
