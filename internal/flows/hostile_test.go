@@ -480,6 +480,29 @@ func TestWhatIsMeantAsSyntaxStays(t *testing.T) {
 	}
 }
 
+func TestAPayloadTakesInNoOtherOfItsBatch(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	_, give := b.action(webhook, "batch = 9\nbody = '${v}'")
+	for v, refused := range map[string]bool{`{"a":[0`: true, `1,2`: true, ``: true, `[1,2]`: false} {
+		if got := give(v); got == nil != refused {
+			t.Errorf("%q: %v", v, got)
+		}
+	}
+	for format, row := range map[string]string{"JSONEachRow": `{"a":1}`, "CSV": "1"} {
+		to := serve(t, ok)
+		connector := strings.Replace(house, "WEB", to.URL, 1) + format + "'"
+		if got := sender(t, connector, "body = '${v}'")(row, row, `"a`, row); got != "tttt" {
+			t.Fatal(got)
+		}
+		for _, want := range []string{row + "\n" + row, `"a`, row} {
+			if got := strings.TrimSpace(<-to.got); got != want {
+				t.Errorf("%s: got %q, want %q", format, got, want)
+			}
+		}
+	}
+}
+
 func TestAValueThatTheTargetWouldChangeOrMisreadIsRefused(t *testing.T) {
 	const asXML = webhook + "headers = {Content-Type = 'text/xml'}"
 	for _, c := range [][3]string{

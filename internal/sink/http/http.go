@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -127,6 +128,7 @@ type record struct {
 	to     *url.URL
 	header http.Header
 	body   []byte
+	alone  bool // it must not share its request
 }
 
 // Action implements sink.Connector.
@@ -222,6 +224,13 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	if a.format.header && !bytes.Contains(bytes.TrimSuffix(r.body, newline), newline) {
 		return nil, errors.New("expected a line with the names of the columns before the row")
 	}
+	if a.format.kind == "" && a.most > 1 && !a.isItem(r.body) {
+		return nil, errors.New("expected one value of JSON, because a batch is an array of them")
+	}
+	if a.format.adapt != nil && a.isLone() { // an open string or bracket would take in other rows
+		r.alone = bytes.ContainsAny(r.body, `"'\{[(`) &&
+			(a.format.syntax != escape.JSON || !json.Valid(r.body))
+	}
 	if a.path != nil {
 		if r.to, err = a.locate(o); err != nil {
 			return nil, err
@@ -243,6 +252,21 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 		}
 	}
 	return r, nil
+}
+
+// isLone reports whether the body is one placeholder and nothing else.
+func (a *action) isLone() bool {
+	if a.body == nil {
+		return false
+	}
+	texts := a.body.Texts()
+	return len(texts) == 2 && strings.TrimSpace(texts[0]+texts[1]) == ""
+}
+
+// isItem reports whether a body can stand in an array. Only the template may make several items.
+func (a *action) isItem(body []byte) bool {
+	return a.body == nil || json.Valid(body) || !a.isLone() && len(bytes.TrimSpace(body)) > 0 &&
+		json.Valid(slices.Concat([]byte("["), body, []byte("]")))
 }
 
 // Segments that a server may resolve, also after it has decoded the path.
@@ -318,6 +342,9 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 // together returns the first records, as many as may be in one request.
 func (a *action) together(all []sink.Record) []sink.Record {
 	for i, r := range all {
+		if r.(*record).alone {
+			return all[:max(i, 1)]
+		}
 		if span := a.format.span; span > 0 && r.(*record).at.Sub(all[0].(*record).at).Abs() > span {
 			return all[:i]
 		}
