@@ -489,6 +489,10 @@ func TestAPayloadTakesInNoOtherOfItsBatch(t *testing.T) {
 			t.Errorf("%q: %v", v, got)
 		}
 	}
+	_, give = b.action(webhook, "batch = 9\nbody = '[\"${hexstr2bin(v)}\"]'")
+	if give("41") == nil || give("ff") != nil {
+		t.Error("expected that only what is not UTF-8 is refused")
+	}
 	for format, row := range map[string]string{"JSONEachRow": `{"a":1}`, "CSV": "1"} {
 		to := serve(t, ok)
 		connector := strings.Replace(house, "WEB", to.URL, 1) + format + "'"

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/escape"
@@ -265,6 +266,9 @@ func (a *action) isLone() bool {
 
 // isItem reports whether a body can stand in an array. Only the template may make several items.
 func (a *action) isItem(body []byte) bool {
+	if !utf8.Valid(body) { // json.Valid does not look
+		return false
+	}
 	return a.body == nil || json.Valid(body) || !a.isLone() && len(bytes.TrimSpace(body)) > 0 &&
 		json.Valid(slices.Concat([]byte("["), body, []byte("]")))
 }
