@@ -84,6 +84,7 @@ func FuzzParse(f *testing.F) {
 		`SET @a = 1.5e3 SELECT VALUE (SELECT VALUE n FROM e WHERE n = @a) FROM 't'`,
 		`SELECT CASE x WHEN 1 THEN {"a": [1, 2], } ELSE cast(a AS int) END FROM t -- end`,
 		"SELECT `end` || \"a\"\"b\" FROM t",
+		"SELECT p",
 	} {
 		f.Add(seed, false)
 		f.Add(seed, true)
@@ -95,7 +96,8 @@ func FuzzParse(f *testing.F) {
 		}
 		s, err := Parse(text, profile)
 		if err == nil {
-			if len(s.From) == 0 || len(s.Items) == 0 && len(s.Foreach) == 0 {
+			// only AWS IoT has statements without FROM
+			if len(s.From) == 0 && !aws || len(s.Items) == 0 && len(s.Foreach) == 0 {
 				t.Errorf("a statement without FROM or without a result: %+v", s)
 			}
 			return
