@@ -208,21 +208,26 @@ func (r *Replica) post(fn func(*inbox)) {
 	}
 }
 
-// call runs fn in the loop, and waits for it. It returns false if the Replica is closed.
-func (r *Replica) call(fn func()) bool {
+// call runs fn in the loop, and waits for it. It returns false if the Replica was closed first, and
+// fn then never runs. So the caller may always read what fn writes.
+func (r *Replica) call(fn func()) (ran bool) {
+	var once sync.Once
 	done := make(chan struct{})
 	r.post(func(in *inbox) {
 		in.calls = append(in.calls, func() {
-			fn()
+			once.Do(func() {
+				fn()
+				ran = true
+			})
 			close(done)
 		})
 	})
 	select {
 	case <-done:
-		return true
 	case <-r.stop.Done():
-		return false
+		once.Do(func() {}) // waits for fn, or keeps it from running
 	}
+	return ran
 }
 
 // Propose implements disk.Replicator.
