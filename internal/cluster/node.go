@@ -64,6 +64,7 @@ type Node struct {
 	looked  time.Time             // at the listeners
 	links   map[uint64]*link      // to other nodes, and to this one
 	members int                   // see SetMembers
+	level   int                   // see SetLevel
 	nodes   map[uint64]*nodeView  // with links, or that had one until lately
 	routes  *topic.Index[*place]
 	found   topic.Matches[*place]
@@ -184,6 +185,9 @@ func (n *Node) SetMembers(count int) {
 		n.settle(time.Now())
 	})
 }
+
+// SetLevel tells the level of the format that all nodes know: see wire.Newest.
+func (n *Node) SetLevel(level int) { n.do(func() { n.level = level }) }
 
 // Counts returns how many machines the cluster has, how many of them are linked with this one,
 // itself included, and how many shards this one owns.

@@ -599,6 +599,7 @@ func (p *Part) membersChanged(all []replica.Member) {
 	}
 	p.members.Store(&all)
 	p.mesh.SetPeers(peers)
+	p.node.SetLevel(p.Level())
 	p.node.SetMembers(len(all))
 	p.follow(all)
 }
