@@ -184,7 +184,7 @@ func (s *Server) make() {
 		},
 	})
 	s.flows = s.newFlows()
-	s.cluster.TakeKeys, s.cluster.TakeFull = s.flows.TakeKeys, s.flows.TakeFull
+	s.cluster.TakeKeys = s.flows.TakeKeys
 	s.memory = heap.New(log, b, s.access.Gate.Held)
 	s.spans = otlp.New(log)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})

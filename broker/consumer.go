@@ -205,7 +205,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	for i := range u.Settle {
 		if ordinal := u.Settle[i].Ordinal; ordinal != 0 {
 			tx.Settle(c.mailbox.sub.ref(), ordinal)
-			raise(&c.mailbox.taken, ordinal)
+			c.mailbox.left(ordinal)
 			c.unsettled.Add(-1)
 		}
 	}

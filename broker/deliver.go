@@ -363,7 +363,7 @@ func (c *conn) pull(bt *batch) {
 		if len(ds) > 0 {
 			c.taken()
 			if c.ln.peer != nil {
-				raise(&c.ln.peer.link.mailbox.taken, c.cursor)
+				c.ln.peer.link.mailbox.left(c.cursor)
 			}
 		}
 		if sent > 0 {

@@ -71,6 +71,9 @@ func (l *Link) Waiting() int {
 	return n
 }
 
+// Full reports whether MaxMessages or more wait in the store.
+func (l *Link) Full() bool { return l.mailbox.isFull(l.mailbox.b.options.Load()) }
+
 // Close ends the Link after Run has returned. The rest is as for [Consumer.Close].
 func (l *Link) Close(end bool) { l.mailbox.close(end) }
 

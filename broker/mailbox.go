@@ -55,6 +55,9 @@ type MailboxOptions struct {
 	// In a cluster, other brokers refuse messages only after [Broker.SetFullElsewhere]. The mailbox
 	// gets those that they accept while it is full, until 4 GiB wait in it.
 	Refuse bool
+	// Filled, if it is set, is called when a mailbox with Refuse is opened, or gets a message, and
+	// is full then. It must not wait.
+	Filled func()
 	// Match, if it is set, is asked about each message that the filters match, before the message
 	// is stored. The mailbox gets only messages for which Match returns true. Match is called while
 	// the broker routes, so it must be fast, and must not wait. m is valid only during the call.
@@ -346,8 +349,24 @@ func (m *mailbox) arrived(ordinal uint64) {
 
 // noteFull makes publishers ask overflows if the mailbox is full and refuses messages.
 func (m *mailbox) noteFull() {
-	if m.o.Refuse && m.isFull(m.b.options.Load()) && m.full.CompareAndSwap(false, true) {
+	if !m.o.Refuse || !m.isFull(m.b.options.Load()) {
+		return
+	}
+	if m.full.CompareAndSwap(false, true) {
 		m.b.fullMailboxes.Add(1)
+	}
+	if m.o.Filled != nil {
+		m.o.Filled()
+	}
+}
+
+// left records the ordinal of a delivery that has left the queue. Clients that wait for room may
+// publish nothing meanwhile, so overflows alone would not notice it.
+func (m *mailbox) left(ordinal uint64) {
+	raise(&m.taken, ordinal)
+	if m.full.Load() && !m.isFull(m.b.options.Load()) && m.full.CompareAndSwap(true, false) {
+		m.b.fullMailboxes.Add(-1)
+		m.noteFull() // a message may have arrived in between
 	}
 }
 

@@ -26,11 +26,12 @@ import (
 
 // bridge is one connection line of the configuration, while the broker runs.
 type bridge struct {
-	log    *slog.Logger
-	broker *broker.Broker
-	cfg    *config.Bridge
-	topics topics
-	room   room
+	log     *slog.Logger
+	broker  *broker.Broker
+	cfg     *config.Bridge
+	topics  topics
+	room    room
+	cluster Cluster // nil: the broker is alone
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -50,8 +51,10 @@ type bridge struct {
 
 // start starts the bridge. If the broker is alone, messages wait for the bridge from the time that
 // start returns. In a cluster, this is so as soon as one machine runs it.
-func (b *bridge) start(clustered bool) error {
-	if clustered {
+func (b *bridge) start() error {
+	unshare := func() {}
+	if b.cluster != nil {
+		unshare = b.cluster.ShareFull(b.mailbox(), b.refuses)
 		b.status.enter(Elsewhere, nil)
 	} else {
 		b.status.enter(Waiting, nil)
@@ -62,6 +65,7 @@ func (b *bridge) start(clustered bool) error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
 	b.done.Go(func() {
+		defer unshare()
 		b.broker.RunOnOne(ctx, b.cfg.LocalClientID, func(here context.Context) {
 			b.host(here)
 			if ctx.Err() == nil {
@@ -123,8 +127,14 @@ func (b *bridge) leave() {
 	b.ended = false
 }
 
-// open opens the mailbox of the bridge.
-func (b *bridge) open(ctx context.Context) error {
+// refuses reports whether the bridge runs here, and refuses messages because its queue is full.
+func (b *bridge) refuses() bool {
+	l := b.link.Load()
+	return l != nil && b.cfg.RefuseWhenFull && l.Full()
+}
+
+// mailbox describes the mailbox of the bridge.
+func (b *bridge) mailbox() broker.MailboxOptions {
 	o := broker.MailboxOptions{
 		ID: b.cfg.LocalClientID, Stored: !b.cfg.LocalCleanSession, Refuse: b.cfg.RefuseWhenFull,
 	}
@@ -137,7 +147,15 @@ func (b *bridge) open(ctx context.Context) error {
 		}
 	}
 	o.Match = b.withoutOwnState(o.Filters)
-	link, err := b.broker.OpenLink(ctx, o)
+	if b.cluster != nil {
+		o.Filled = b.cluster.Filled
+	}
+	return o
+}
+
+// open opens the mailbox of the bridge.
+func (b *bridge) open(ctx context.Context) error {
+	link, err := b.broker.OpenLink(ctx, b.mailbox())
 	if err != nil {
 		return err
 	}

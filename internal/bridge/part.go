@@ -161,7 +161,10 @@ func (s *Bridges) apply() error {
 			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
 			room: s.rooms[name],
 		}
-		if err := b.start(s.clustered); err != nil {
+		if s.clustered {
+			b.cluster = s.Cluster
+		}
+		if err := b.start(); err != nil {
 			errs = append(errs, fmt.Errorf("bridge %s: %w", name, err))
 			continue
 		}

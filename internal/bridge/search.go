@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/uniomq/unio/broker"
 )
 
 // Cluster says on which machine a bridge runs.
@@ -13,6 +15,10 @@ type Cluster interface {
 	Home(id string) string
 	// Runs asks that machine whether it runs the program.
 	Runs(ctx context.Context, id string) (bool, error)
+	// ShareFull makes all machines refuse messages for a mailbox that is full. full is asked after
+	// Filled.
+	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
+	Filled()
 }
 
 // search is what this machine knows about a bridge that another one should run. Only the goroutine

@@ -72,8 +72,6 @@ type Part struct {
 	Answer func(net.Conn)
 	// TakeKeys answers ShareKeys of another machine. Set it before Start.
 	TakeKeys func(keys []string) []string
-	// TakeFull gets what another machine gives to TellFull. Set it before Start.
-	TakeFull func(ids []string)
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
 
@@ -92,6 +90,7 @@ type Part struct {
 	front       bool          // this machine gets no data
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
 	members     atomic.Pointer[[]replica.Member]
+	full        *fullness
 
 	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
 
@@ -114,6 +113,7 @@ func New(
 	p := &Part{log: log, b: b, failed: failed, Files: documents.New(log, user)}
 	p.Timeouts = defaultTimeouts
 	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
+	p.full = newFullness()
 	p.Files.NameOf = p.nameOf
 	p.stop, p.end = context.WithCancel(context.Background())
 	p.sound, p.abort = context.WithCancelCause(p.stop)
@@ -316,7 +316,7 @@ type request struct {
 	Operator bool `json:"operator,omitempty"`
 	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
 	Keys bool `json:"keys,omitempty"`
-	// Full has the ids of mailboxes that are full: see Part.TellFull.
+	// Full has the ids of mailboxes that are full: see Part.ShareFull.
 	Full []string `json:"full,omitempty"`
 }
 
@@ -456,6 +456,7 @@ func (p *Part) Start() error {
 		return err
 	}
 	p.wg.Go(p.announce)
+	p.wg.Go(p.tellFull)
 	patience := p.Timeouts.Ready
 	if p.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
@@ -631,7 +632,7 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	case r.Keys:
 		p.serveKeys(conn)
 	case r.Full != nil:
-		p.TakeFull(r.Full)
+		p.serveFull(r.Full)
 	case r.About:
 		_ = json.NewEncoder(conn).Encode(p.about()) // the other machine notices an error
 	case r.Program != nil:

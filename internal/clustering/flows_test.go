@@ -40,8 +40,23 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 		return list.Items[0].Actions[0]
 	}
 	testenv.Until(t, "the flow runs", func() bool { return action().State == flows.Running })
-	acknowledged := 0
-	for i, m := range []*machine{a, b, c} {
+	acknowledged := untilAllRefuse(t, a, b, c)
+	testenv.Until(t, "all acknowledged messages wait", func() bool {
+		return action().Queue >= acknowledged
+	})
+}
+
+func TestAllNodesRefuseForABridgeThatIsFull(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, "connection far", "address 127.0.0.1:1", "remote_clientid far",
+		"topic a out 1", "bridge_max_queued_messages 1", "bridge_queue_full refuse")
+	untilAllRefuse(t, a, b, c)
+}
+
+// untilAllRefuse publishes on the topic a at each node until it refuses.
+func untilAllRefuse(t *testing.T, all ...*machine) (acknowledged int) {
+	t.Helper()
+	for i, m := range all {
 		// a session that is not stored stays at its machine
 		conn, _ := servertest.Connect(t, m.Addrs()[0],
 			mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("pub", i), CleanStart: true})
@@ -54,12 +69,10 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 			return reason == mqtt.QuotaExceeded
 		})
 	}
-	testenv.Until(t, "all acknowledged messages wait", func() bool {
-		return action().Queue >= acknowledged
-	})
 	if acknowledged == 0 {
 		t.Error("no message was acknowledged")
 	}
+	return acknowledged
 }
 
 // An operator makes a flow at one machine. Its message waits for the target, and the machine that

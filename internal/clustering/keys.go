@@ -23,34 +23,29 @@ func (p *Part) Level() (level int) {
 	return level
 }
 
+// otherNodes returns all members but this one.
+func (p *Part) otherNodes() []replica.Member {
+	return slices.DeleteFunc(slices.Clone(p.Members()),
+		func(m replica.Member) bool { return m.ID == p.id.Machine })
+}
+
 // ShareKeys calls TakeKeys on all other nodes, and returns their answers; nil for one that gives
 // none. The keys of connectors go this way, so that they are in no log. It needs level 2.
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
-	return p.exchange(ctx, request{Keys: true}, keys)
-}
-
-// TellFull calls TakeFull on all other nodes. It needs level 2.
-func (p *Part) TellFull(ctx context.Context, ids []string) {
-	p.exchange(ctx, request{Full: ids}, nil)
-}
-
-// exchange sends a request to all other nodes, and exchanges keys with each if it asks for that.
-func (p *Part) exchange(ctx context.Context, r request, keys []string) [][]string {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(p.Members()),
-		func(m replica.Member) bool { return m.ID == p.id.Machine })
+	others := p.otherNodes()
 	answers := make([][]string, len(others))
 	var asked sync.WaitGroup
 	for i, m := range others {
 		asked.Go(func() {
-			conn, err := p.mesh.Open(ctx, m.ID, r)
+			conn, err := p.mesh.Open(ctx, m.ID, request{Keys: true})
 			if err != nil {
 				return
 			}
 			defer func() { _ = conn.Close() }()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if r.Keys && json.NewEncoder(conn).Encode(keys) == nil {
+			if json.NewEncoder(conn).Encode(keys) == nil {
 				answers[i], _ = receiveKeys(conn) // then there is no answer
 			}
 		})

@@ -32,14 +32,21 @@ const (
 )
 
 func (l *letters) start() {
-	l.stop = l.s.host(broker.MailboxOptions{
+	filled, unshare := l.s.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
+	stop := l.s.host(broker.MailboxOptions{
 		ID: l.id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
 		Filters: subscriptions(deadTopics + l.flow),
-		Match:   func(m *store.Message, _ *broker.Memo) bool { return m.ClientID == "" },
+		Match: func(m *store.Message, _ *broker.Memo) bool {
+			if m.ClientID == "" {
+				filled()
+			}
+			return m.ClientID == ""
+		},
 	}, func(err error) {
 		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
 	}, func(ctx context.Context, r *remains, _ string) error {
 		l.c.Store(r.c)
+		filled()
 		<-ctx.Done()
 		l.c.Store(nil)
 		l.mu.Lock()
@@ -47,12 +54,18 @@ func (l *letters) start() {
 		l.read = nil
 		return nil
 	})
+	l.stop = func() {
+		stop()
+		unshare()
+	}
 }
 
 var errLettersFull = errors.New("its dead letters are full, so messages that fail stay in the " +
 	"queue and hold up others: retry or delete the letters")
 
-func (l *letters) full() bool { return l.fullHere() || l.s.elsewhere.has(l.id) }
+func (l *letters) full() bool {
+	return l.fullHere() || l.s.clustered && l.s.o.Cluster.FullElsewhere(l.id)
+}
 
 func (l *letters) fullHere() bool {
 	n := waiting(&l.c)

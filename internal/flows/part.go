@@ -60,9 +60,8 @@ type Flows struct {
 	seats   *seats
 	secrets *secrets
 
-	births    sync.Map // *births, by the ids of the mailboxes
-	unsent    unsent
-	elsewhere fullElsewhere
+	births sync.Map // *births, by the ids of the mailboxes
+	unsent unsent
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -196,16 +195,13 @@ func (s *Flows) Start() (err error) {
 			}
 		}
 	}
-	if s.secrets.start(); s.clustered {
-		s.shareFull()
-	}
+	s.secrets.start()
 	return s.forgetOld()
 }
 
 // Close implements part.Part.
 func (s *Flows) Close(context.Context) error {
 	s.secrets.end()
-	s.elsewhere.end()
 	s.events.end()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -65,6 +65,15 @@ func (s *Flows) host(
 	}
 }
 
+// shareFull makes all nodes of a cluster know when a mailbox is full, until stop is called. filled
+// says that it may be full now.
+func (s *Flows) shareFull(o broker.MailboxOptions, full func() bool) (filled, stop func()) {
+	if !s.clustered {
+		return func() {}, func() {}
+	}
+	return s.o.Cluster.Filled, s.o.Cluster.ShareFull(o, full)
+}
+
 // table has a name for each mailbox of a flow that the store has. The name is a part of the ids of
 // its messages. It is another one after the mailbox was removed, because the ordinals then begin
 // again. The table also tells which mailboxes there are.

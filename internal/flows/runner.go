@@ -43,7 +43,19 @@ const (
 )
 
 func (r *runner) start() {
-	r.stop = r.f.s.host(r.mailbox(), func(err error) { r.fail("does not run", err) }, r.run)
+	o := r.mailbox()
+	elsewhere := o
+	elsewhere.Match = r.match // births are kept where the action runs
+	filled, unshare := r.f.s.shareFull(elsewhere, func() bool {
+		c := r.status.consumer.Load()
+		return c != nil && o.Refuse && c.Full()
+	})
+	o.Filled = filled
+	stop := r.f.s.host(o, func(err error) { r.fail("does not run", err) }, r.run)
+	r.stop = func() {
+		stop()
+		unshare()
+	}
 }
 
 // run works until ctx ends or something fails. It begins with the jobs that are left, and leaves

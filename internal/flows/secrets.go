@@ -11,19 +11,22 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/store"
 )
 
-// Cluster is what the secrets of connectors need of the other nodes.
+// Cluster is what flows need of the other nodes.
 type Cluster interface {
 	// Level returns the level of the format that all nodes know.
 	Level() int
 	// ShareKeys calls TakeKeys on all other nodes. It returns an answer for each of them; nil if
 	// it has given none.
 	ShareKeys(ctx context.Context, keys []string) [][]string
-	// TellFull calls TakeFull on all other nodes.
-	TellFull(ctx context.Context, ids []string)
+	// ShareFull makes all nodes know when a mailbox is full. full is asked after Filled.
+	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
+	Filled()
+	FullElsewhere(id string) bool
 	// PurgeLogs removes earlier versions of the Document from the disk of this node.
 	PurgeLogs(ctx context.Context) error
 }
