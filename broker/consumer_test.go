@@ -241,3 +241,32 @@ func TestAFullConsumerRefusesMessages(t *testing.T) {
 		}
 	}
 }
+
+// Before v5 a refused message gets no acknowledgement, and only a new connection repeats it.
+func TestARefusedOldClientIsDisconnectedWhenThereIsRoom(t *testing.T) {
+	t.Parallel()
+	message := func(id uint16, payload string) *mqtt.Publish {
+		return &mqtt.Publish{QoS: 1, PacketID: id, Topic: []byte("in"), Payload: []byte(payload)}
+	}
+	for _, then := range []mqtt.Packet{message(3, "overtakes"), &mqtt.Pingreq{}} {
+		b, l := serve(t, broker.Options{})
+		c := consume(t, b, broker.MailboxOptions{
+			ID: "a", Stored: true, Filters: toGet(1, "in"), MaxMessages: 1, Refuse: true,
+		})
+		old := mqtt.Connect{Version: mqtt.V311, ClientID: "old"}
+		s, _ := connect(t, l, old)
+		s.publish("in", "first")
+		s.send(message(2, "refused"))
+		s.quiet()
+		ds, _ := next(t, c, 1)
+		commit(t, c, broker.Unit{Settle: ds})
+		if s.send(then); s.read() != nil {
+			t.Errorf("the connection goes on after %v", then)
+		}
+		s, _ = connect(t, l, old)
+		s.publish("in", "refused")
+		if _, got := next(t, c, 1); got != "refused" {
+			t.Errorf("got %s", got)
+		}
+	}
+}
