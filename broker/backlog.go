@@ -183,6 +183,9 @@ func (c *conn) sendRetained(bt *batch) {
 	if bl == nil || bl.staged || bl.full || bl.search || c.cursor < bl.until {
 		return
 	}
+	if bl.opening > 0 && c.b.cluster != nil {
+		return // until SUBACK, messages that were routed without the subscription may be retained
+	}
 	chunk := bt.commands() + chunkOf(bt.o.queueLimit())
 	for i := 0; i < len(bl.cursors); {
 		cur := bl.cursors[i]

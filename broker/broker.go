@@ -28,6 +28,7 @@ type Broker struct {
 	store   store.Store
 	staller store.Staller // the store, if it is one
 	cluster Cluster       // nil: the broker is alone
+	orderly orderly       // the cluster, if it has these methods
 	shards  shardsHere    // with a cluster
 	names   namesByShard  // with a cluster
 	// with a cluster: sessions in a shard that is being gained, which must end
@@ -122,6 +123,7 @@ func (b *Broker) Start(o Options) error {
 	left := new(undelivered)
 	r.Parcel = left.add
 	if b.cluster = o.Cluster; b.cluster != nil {
+		b.orderly, _ = b.cluster.(orderly)
 		r.RetainedOf, r.Parcel, r.Gained, r.Lost =
 			b.ReplaceRetained, b.feedParcel, b.gainShard, b.loseShard
 	}

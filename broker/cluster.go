@@ -24,7 +24,7 @@ import (
 //
 // A message at QoS 2 from a stored session, the will of one, and what it publishes together with
 // what it settles, are in the outbox of its shard first. They leave it when all others have them.
-// So they arrive exactly once, even if this broker ends.
+// So they arrive exactly once, even if this broker ends. Its retained messages take that way, too.
 //
 // The broker calls the methods without locks. They must not wait.
 type Cluster interface {
@@ -206,6 +206,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 		} else {
 			p.Retain = true
 			p.Shards.Add(store.ShardOf(string(m.topic)))
+			bt.beginRetaining()
 		}
 	}
 	n := b.spread(bt, "")
@@ -244,14 +245,9 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 }
 
 // sendParcels makes a commit wait until others have what they must know before its acknowledgements
-// are sent.
-func (bt *batch) sendParcels(cm *commit) {
-	ready := func(err error) {
-		if err != nil {
-			cm.failed.CompareAndSwap(nil, &err)
-		}
-		cm.event()
-	}
+// are sent. c is as for finish.
+func (bt *batch) sendParcels(cm *commit, c *conn) {
+	ready := cm.heard
 	cm.events.Add(int32(len(bt.parcels)))
 	for i, p := range bt.parcels {
 		done := ready
@@ -269,9 +265,22 @@ func (bt *batch) sendParcels(cm *commit) {
 	bt.parcels = bt.parcels[:0]
 	if bt.announces {
 		bt.announces = false
+		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
-		bt.b.cluster.Announced(func() { ready(nil) })
+		if o := bt.b.orderly; o != nil && c != nil && c.sub.ref() != 0 {
+			o.AnnouncedToMost(cm.heard)
+		} else {
+			bt.b.cluster.Announced(cm.event)
+		}
 	}
+}
+
+// heard notes an answer of the Cluster that the commit waits for.
+func (cm *commit) heard(err error) {
+	if err != nil {
+		cm.failed.CompareAndSwap(nil, &err)
+	}
+	cm.event()
 }
 
 // passOnParcel passes on a delivery that an ended session has left in a shared subscription.

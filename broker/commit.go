@@ -37,6 +37,8 @@ type commit struct {
 	staged    []stagedRetained // the retained messages that tx puts into queues
 	// the acks may be sent after those of earlier commits; the lock of c guards this
 	done bool
+	// ends what orderly.Retaining has begun; nil: nothing
+	retaining func()
 	// messages that somebody follows
 	journeys []journey
 	// when the packets came that acks are for, and when the store got tx; zero: nobody measures
@@ -68,7 +70,7 @@ func (b *Broker) newCommit() *commit {
 func (bt *batch) settleUp(c *conn) {
 	if len(bt.parcels) > 0 || bt.announces {
 		bt.stage()
-		bt.sendParcels(bt.commit)
+		bt.sendParcels(bt.commit, c)
 	}
 	cm := bt.commit
 	if cm == nil {
@@ -145,6 +147,9 @@ func (cm *commit) durable(err error) {
 	if !cm.asked.IsZero() {
 		cm.b.counters.observe(CommitLatency, cm.asked)
 	}
+	if err == nil && cm.c != nil && cm.b.orderly != nil {
+		cm.awaitOutbox()
+	}
 	cm.event()
 }
 
@@ -163,6 +168,7 @@ func (cm *commit) event() {
 // has failed, it closes the connection instead. After DISCONNECT it sends no acknowledgement.
 // [MQTT-4.6.0-3, MQTT-4.8.0-2]
 func (cm *commit) release(bt *batch) {
+	cm.endRetaining()
 	if err := cm.failed.Load(); err != nil && cm.err == nil {
 		cm.err = *err
 	}

@@ -51,6 +51,8 @@ type conn struct {
 	placed bool
 	// a message got no acknowledgement for lack of room; only the reader uses it
 	unanswered bool
+	// a message has gone into the outbox, and may still be there; only the reader uses it
+	outboxed bool
 
 	// The lock of the connection guards the fields below, and the Outbound half of sess.
 	phase  session.Phase

@@ -138,7 +138,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	if c.ln.peer != nil {
 		bt.message.origin = store.OriginBridge
 	}
-	if p.QoS == 2 || p.QoS == 1 && p.Retain { // so that the last one is retained in the end
+	if p.QoS > 0 && c.b.cluster != nil && c.usesOutbox(bt, p) {
 		bt.message.outbox = c.sub.ref()
 	}
 }

@@ -80,8 +80,8 @@ func lastOf(all []mqtt.Subscription) map[string]int {
 }
 
 // begin makes the retained messages of new subscriptions wait until SUBACK is sent. For a stored
-// session, the first of them go to the session's queue in the same transaction as the
-// subscriptions.
+// session of a broker that is alone, the first of them go to the session's queue in the same
+// transaction as the subscriptions.
 func (c *conn) begin(bt *batch) {
 	c.Lock()
 	defer c.Unlock()

@@ -16,6 +16,7 @@ type arrival struct {
 	number uint64 // of the frame
 	a      broker.Arrival
 	asked  store.ShardSet // all shards that the frame is for
+	paced  bool           // the message is of a backlog
 
 	mu      sync.Mutex
 	left    int // Deliver must return, and the store must have everything
@@ -25,8 +26,8 @@ type arrival struct {
 }
 
 // arrive gives a message to the broker, and replies when that is durable.
-func (n *Node) arrive(from uint64, d *wire.Decoder) error {
-	in := &arrival{n: n, from: from, left: 2, taken: true}
+func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool) error {
+	in := &arrival{n: n, from: from, paced: paced, left: 2, taken: true}
 	in.number, in.a.Source, in.a.Number = d.Uint(), d.Fixed(), d.Uint()
 	fresh := readShards(d)
 	if d.Bad {
@@ -41,7 +42,7 @@ func (n *Node) arrive(from uint64, d *wire.Decoder) error {
 	in.a.Here = slices.Contains(p.Nodes, n.id)
 	n.do(func() { in.accept(&fresh) })
 	if !in.a.Here && in.a.Shards.Empty() {
-		in.left = 1
+		in.left, in.paced = 1, false
 		in.event(nil)
 		return nil
 	}
@@ -130,13 +131,17 @@ func (in *arrival) event(err error) {
 	topic := store.ShardOf(in.a.Message.Topic)
 	if in.a.Retain && in.a.Shards.Has(topic) && !in.missing.Has(topic) {
 		in.n.do(func() { in.n.tell(retainedFrame(in.a.Message)) })
-		in.n.announce(frameAsk, in.reply)
+		in.n.announce(frameAsk, func(int) { in.reply() })
 		return
 	}
 	in.reply()
 }
 
 func (in *arrival) reply() {
+	if in.paced && in.n.b.Crowded(&in.a) {
+		in.n.do(func() { in.n.held = append(in.n.held, in) })
+		return
+	}
 	in.n.do(func() {
 		if in.n.links[in.from] != nil {
 			in.n.o.Mesh.Send(in.from, replyFrame(in.number, &in.missing, in.taken))

@@ -103,15 +103,44 @@ func (n *Node) Gained(shard byte, epoch uint64) {
 			return // the loss of the shard follows
 		}
 		v.owner, v.epoch = n.id, epoch
+		n.lift(shard)
 		n.replace(v, nil)
 		for filter := range n.mine[shard] {
 			n.shared(filter, &v.place, true)
 		}
 		n.quiet = time.Now().Add(n.o.Grace)
-		n.tell(n.shardFrame(shard))
+		for to, l := range n.links {
+			if to != n.id {
+				l.unfed.Add(shard)
+				n.feed(l)
+			}
+		}
 		n.restart(&v.place)
 		n.repeatClaims(shard, n.id)
 		n.checkReady()
+	})
+}
+
+// feedWindow is how many bytes of feeds may be on their way to a node, and one feed more.
+const feedWindow = 4 << 20
+
+// feed sends the feeds that a link lacks, as fast as the other node takes them.
+func (n *Node) feed(l *link) {
+	l.unfed.All(func(shard byte) bool {
+		if l.awaited != 0 {
+			return false
+		}
+		if l.unfed.Remove(shard); n.shards[shard].owner != n.id {
+			return true
+		}
+		frame := n.shardFrame(shard)
+		n.o.Mesh.Send(l.to, frame)
+		if l.fedBytes += len(frame); l.fedBytes >= feedWindow {
+			n.announced++
+			l.awaited, l.fedBytes = n.announced, 0
+			n.o.Mesh.Send(l.to, numberFrame(frameAsk, l.awaited))
+		}
+		return true
 	})
 }
 
@@ -126,7 +155,7 @@ func (n *Node) Lost(shard byte) {
 		if v.owner == n.id {
 			// the next owner has the same sessions, and tells so later
 			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
-			v.owner, v.fed = 0, false
+			v.owner, v.fed, v.unowned = 0, false, time.Now()
 			n.tell(lostFrame(shard, v.epoch))
 			n.restart(&v.place)
 		}
@@ -161,6 +190,7 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 		return // an earlier owner
 	}
 	v.owner, v.epoch = from, f.epoch
+	n.lift(f.shard)
 	n.replace(v, f.filters)
 	n.after = append(n.after, func() { n.b.ReplaceRetained(f.shard, f.retained) })
 	n.restart(&v.place)
@@ -170,7 +200,8 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 
 func (n *Node) learnLost(from uint64, shard byte, epoch uint64) {
 	if v := &n.shards[shard]; v.owner == from && v.epoch == epoch {
-		v.owner, v.fed = 0, false // the filters stay, because the next owner has the same sessions
+		// the filters stay, because the next owner has the same sessions
+		v.owner, v.fed, v.unowned = 0, false, time.Now()
 		n.restart(&v.place)
 	}
 }
@@ -211,105 +242,29 @@ func (n *Node) learnRetained(from uint64, m *store.Message) {
 	}
 }
 
-// checkReady closes n.ready if all shards have an owner whom the node knows.
+// checkReady closes n.ready if the node knows all shards, and the other nodes have had the time to
+// link with it.
 func (n *Node) checkReady() {
+	if n.knowsAll() && (len(n.links) >= n.members || time.Now().After(n.quiet)) {
+		n.readyOnce.Do(func() { close(n.ready) })
+	}
+}
+
+// knowsAll reports whether the node knows the subscriptions of all shards.
+func (n *Node) knowsAll() bool {
 	for i := range n.shards {
-		if !n.shards[i].fed {
-			return
+		if !n.knows(byte(i)) {
+			return false
 		}
 	}
-	n.readyOnce.Do(func() { close(n.ready) })
+	return true
 }
+
+func (n *Node) knows(shard byte) bool { return n.shards[shard].fed || n.ownerless.Has(shard) }
 
 // Owner returns the node that owns a shard, as far as this node knows; 0: none.
 func (n *Node) Owner(shard byte) uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.shards[shard].owner
-}
-
-// announcement waits until the others know what a node has told them.
-type announcement struct {
-	number  uint64
-	missing map[uint64]struct{} // nodes that have not answered
-	done    func()
-}
-
-// question is an announcement of another node about new subscriptions. It is answered when the
-// messages that this node has routed before it knew them are retained everywhere. So a new
-// subscription gets them as retained messages.
-type question struct {
-	from, number uint64
-	after        uint64 // the last flight that it waits for
-}
-
-// answer answers the questions that need not wait any more.
-func (n *Node) answer() {
-	n.asked = slices.DeleteFunc(n.asked, func(q question) bool {
-		for f := range n.retaining {
-			if f.launch <= q.after {
-				return false
-			}
-		}
-		n.o.Mesh.Send(q.from, numberFrame(frameAnswer, q.number))
-		return true
-	})
-}
-
-// retained notes that the message of a flight is retained everywhere, or will not be.
-func (n *Node) retained(f *flight) {
-	if _, ok := n.retaining[f]; ok {
-		delete(n.retaining, f)
-		n.answer()
-	}
-}
-
-// Announced implements broker.Cluster.
-func (n *Node) Announced(done func()) { n.announce(frameAskAll, done) }
-
-// announce asks the others whether they know everything, and calls done when they do.
-func (n *Node) announce(kind byte, done func()) {
-	n.do(func() {
-		n.announced++
-		a := &announcement{
-			number: n.announced, missing: make(map[uint64]struct{}, len(n.links)), done: done,
-		}
-		for to := range n.links {
-			if to != n.id {
-				a.missing[to] = struct{}{}
-				n.o.Mesh.Send(to, numberFrame(kind, a.number))
-			}
-		}
-		n.announcements = append(n.announcements, a)
-		n.settle(time.Now())
-	})
-}
-
-// answered notes that a node knows everything up to an announcement.
-func (n *Node) answered(from, number uint64) {
-	for _, a := range n.announcements {
-		if a.number <= number {
-			delete(a.missing, from)
-		}
-	}
-	n.settle(time.Now())
-}
-
-// settle ends the announcements that all others know. A node without a link knows little, and
-// notices that after some time at the latest. From then on it sends all messages to the owners of
-// shards.
-func (n *Node) settle(now time.Time) {
-	if len(n.links) < n.members && now.Before(n.quiet) {
-		return
-	}
-	left := n.announcements[:0]
-	for _, a := range n.announcements {
-		if len(a.missing) > 0 {
-			left = append(left, a)
-		} else {
-			n.after = append(n.after, a.done)
-		}
-	}
-	clear(n.announcements[len(left):])
-	n.announcements = left
 }

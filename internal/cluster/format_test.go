@@ -46,6 +46,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
 		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
 		parcelFrame(300, sent, &shards), replyFrame(300, &shards, true),
+		ownerlessFrame(7, filters{"a/#": 1}),
 		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
 		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
 	} {

@@ -32,6 +32,12 @@ const (
 	frameDoors        = 'O' // the listeners of the sender, for clients that are sent there
 	frameAbsent       = 'a' // shards, a shared subscription: all its members there are away
 	frameReply        = 'Y' // number of the frame, missing shards, taken
+
+	// from level 2 on
+	framePaced     = 'p' // frameParcel for a message of a backlog: the reply waits for room
+	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
+	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
+	frameOwned     = 'n' // shard: the sender knows an owner again
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -80,6 +86,10 @@ func lostFrame(shard byte, epoch uint64) []byte {
 	return binary.AppendUvarint([]byte{frameLost, shard}, epoch)
 }
 
+func ownerlessFrame(shard byte, last filters) []byte {
+	return appendFilters([]byte{frameOwnerless, shard}, last)
+}
+
 func filterFrame(kind byte, stored bool, shard byte, filter string) []byte {
 	b := []byte{kind, 0, shard}
 	if stored {
@@ -115,6 +125,9 @@ func parcelFrame(number uint64, to *sentFrame, fresh *store.ShardSet) []byte {
 		}
 	}
 	b := binary.AppendUvarint([]byte{frameParcel}, number)
+	if to.paced {
+		b[0] = framePaced
+	}
 	b = binary.BigEndian.AppendUint64(b, f.source)
 	return p.Append(appendShards(binary.AppendUvarint(b, f.number), fresh))
 }
@@ -148,8 +161,19 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 	d := &wire.Decoder{P: frame}
 	var learn func()
 	switch kind := d.Byte(); kind {
-	case frameParcel:
-		return n.arrive(from, d)
+	case frameParcel, framePaced:
+		return n.arrive(from, d, kind == framePaced)
+	case frameGap:
+		learn = n.endGaps
+	case frameOwnerless:
+		shard, all := d.Byte(), readFilters(d)
+		learn = func() { n.links[from].records[shard] = all }
+	case frameOwned:
+		shard := d.Byte()
+		learn = func() {
+			delete(n.links[from].records, shard)
+			n.count()
+		}
 	case frameCast:
 		return n.arriveCast(d)
 	case frameShard:
@@ -202,12 +226,8 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		number := d.Uint()
 		learn = func() { n.o.Mesh.Send(from, numberFrame(frameAnswer, number)) }
 	case frameAskAll:
-		q := question{from: from, number: d.Uint()}
-		learn = func() {
-			q.after = n.launches
-			n.asked = append(n.asked, q)
-			n.answer()
-		}
+		number := d.Uint()
+		learn = func() { n.learnQuestion(from, number) }
 	case frameAnswer:
 		number := d.Uint()
 		learn = func() { n.answered(from, number) }

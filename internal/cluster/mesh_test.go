@@ -41,6 +41,8 @@ type wire struct {
 	more     sync.Cond
 	frames   []frame
 	cut      bool
+	bytes    int // of frames
+	most     int // that bytes has been
 	ended    chan struct{}
 }
 
@@ -93,6 +95,8 @@ func (w *wire) put(f frame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.frames = append(w.frames, f)
+	w.bytes += len(f.data)
+	w.most = max(w.most, w.bytes)
 	w.more.Signal()
 }
 
@@ -106,7 +110,7 @@ func (w *wire) carry() {
 			w.more.Wait()
 		}
 		frames, cut := w.frames, w.cut
-		w.frames = nil
+		w.frames, w.bytes = nil, 0
 		w.mu.Unlock()
 		if cut {
 			return

@@ -65,7 +65,9 @@ type Node struct {
 	links   map[uint64]*link      // to other nodes, and to this one
 	members int                   // see SetMembers
 	level   int                   // see SetLevel
-	nodes   map[uint64]*nodeView  // with links, or that had one until lately
+	voters  voters
+	gaps    gaps
+	nodes   map[uint64]*nodeView // with links, or that had one until lately
 	routes  *topic.Index[*place]
 	found   topic.Matches[*place]
 
@@ -85,11 +87,16 @@ type Node struct {
 	frames  uint64 // number of the last frame with a message
 	sent    map[uint64]*sentFrame
 	waiting map[*flight]struct{} // publishers wait for them
+	outbox  map[parcelID]*flight // of the outboxes here; a publisher may wait before Relay
+	held    []*arrival           // whose reply waits until queues have room
 	arrived map[uint64]uint64    // the last message of each source for the sessions in live
 
 	quiet         time.Time // before that, a node without a link may still know too little
 	announcements []*announcement
-	announced     uint64 // number of the last announcement
+	again         []func()       // announcements that the next tick repeats
+	ownerless     store.ShardSet // that most voters have recorded as ownerless
+	lifted        time.Time      // before that, others may rely on a record that this node has lifted
+	announced     uint64         // number of the last announcement
 }
 
 var _ broker.Cluster = (*Node)(nil)
@@ -98,6 +105,12 @@ var _ broker.Cluster = (*Node)(nil)
 type link struct {
 	to     uint64
 	broken store.ShardSet // whose messages from there are refused until they come in order again
+
+	unfed    store.ShardSet // of this node, whose feed is not sent yet
+	fedBytes int            // of feeds, since the last answer
+	awaited  uint64         // the next feed follows the answer with this number; 0: none
+	// the last known filters of the shards that the other node has recorded as ownerless
+	records map[byte][]string
 }
 
 // place is where messages go: to a shard, or to the sessions of a node that are not stored.
@@ -114,6 +127,9 @@ type shardView struct {
 	epoch uint64
 	fed   bool    // the node knows all subscriptions of the shard's sessions
 	has   filters // that are in routes
+
+	relayed uint64    // the last number that Relay has got
+	unowned time.Time // since when it is not fed; zero: it is, or it never was
 }
 
 // nodeView is what a node knows of the sessions of another one that are not stored.
@@ -144,6 +160,7 @@ func New(b *broker.Broker, o Options) *Node {
 		routes:    topic.NewIndex[*place](),
 		sent:      make(map[uint64]*sentFrame),
 		waiting:   make(map[*flight]struct{}),
+		outbox:    make(map[parcelID]*flight),
 		retaining: make(map[*flight]struct{}),
 		arrived:   make(map[uint64]uint64),
 		claims:    make(map[string]*claimed), holders: make(map[string]holder),
@@ -182,6 +199,7 @@ func (n *Node) Close() {
 func (n *Node) SetMembers(count int) {
 	n.do(func() {
 		n.members = count
+		n.checkReady()
 		n.settle(time.Now())
 	})
 }
@@ -228,9 +246,14 @@ func (n *Node) tick() {
 				n.tellDoors(now)
 				n.retry()
 				n.forget(now)
+				n.record(now)
 				n.giveUp(now)
+				n.answer()
+				n.after, n.again = append(n.after, n.again...), nil
 				n.settle(now)
+				n.checkReady()
 			})
+			n.releaseHeld()
 			n.tellAbsent()
 		case <-n.stop:
 			return
@@ -241,18 +264,22 @@ func (n *Node) tick() {
 // Up says that there is a link to another node, or to this one.
 func (n *Node) Up(to uint64) {
 	n.do(func() {
-		n.links[to] = &link{to: to, broken: store.AllShards}
+		l := &link{to: to, broken: store.AllShards, records: make(map[byte][]string)}
+		n.links[to] = l
 		if n.nodes[to] == nil {
 			n.nodes[to] = &nodeView{place: place{node: to}, has: make(filters)}
+			n.tellGap(to)
 		}
 		n.nodes[to].gone = time.Time{}
 		if to != n.id {
+			n.o.Mesh.Send(to, n.liveFrame())
 			for i := range n.shards {
 				if n.shards[i].owner == n.id {
-					n.o.Mesh.Send(to, n.shardFrame(byte(i)))
+					l.unfed.Add(byte(i))
 				}
 			}
-			n.o.Mesh.Send(to, n.liveFrame())
+			n.feed(l)
+			n.repeatRecords(to)
 			n.o.Mesh.Send(to, n.doors)
 			clear(n.nodes[to].absent)
 			for group, absent := range n.self().absent {
@@ -270,7 +297,9 @@ func (n *Node) Down(to uint64) {
 		delete(n.links, to)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })
+		n.asked = slices.DeleteFunc(n.asked, func(q question) bool { return q.from == to })
 		n.quiet = now.Add(n.o.Grace)
+		n.count()
 		for id, f := range n.sent {
 			if f.to == to {
 				delete(n.sent, id)
@@ -278,7 +307,7 @@ func (n *Node) Down(to uint64) {
 		}
 		for i := range n.shards {
 			if v := &n.shards[i]; v.owner == to {
-				v.fed = false
+				v.fed, v.unowned = false, now
 				n.restart(&v.place)
 			}
 		}
@@ -290,9 +319,12 @@ func (n *Node) Down(to uint64) {
 	})
 }
 
-// forget removes nodes whose link has ended some time ago. Their sessions that were not stored are
-// gone.
+// forget removes nodes whose link has ended some time ago. Their sessions that were not stored get
+// no more messages. If it is this node that is cut off, it keeps all others.
 func (n *Node) forget(now time.Time) {
+	if !n.belongs(now) {
+		return
+	}
 	for id, v := range n.nodes {
 		if v.gone.IsZero() || now.Sub(v.gone) < n.o.Grace {
 			continue
@@ -300,8 +332,13 @@ func (n *Node) forget(now time.Time) {
 		for filter := range v.has {
 			n.routes.Unsubscribe(filter, &v.place)
 		}
+		n.noteGap(id, v, now)
 		for _, f := range slices.Clone(v.place.stream.flights) {
-			n.landed(f, &v.place)
+			if f.parcel.Group != "" && f.parcel.Message.QoS == 1 {
+				n.passOn(f, &v.place)
+			} else {
+				n.landed(f, &v.place)
+			}
 		}
 		delete(n.nodes, id)
 	}

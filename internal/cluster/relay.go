@@ -16,12 +16,13 @@ type flight struct {
 	parcel         *broker.Parcel
 	source, number uint64 // as in broker.Arrival
 	left           int    // places
-	// the outbox that has the Parcel; without one, done is called at the end, and may be nil
+	// the outbox that has the Parcel
 	relayed bool
 	shard   byte
-	done    func(error)
-	until   time.Time // when done is called in any case
-	launch  uint64    // number of the flight among all of this node
+	done    func(error) // called at the end; may be nil
+	until   time.Time   // when done is called in any case
+	holds   time.Time   // until when questions wait for it
+	launch  uint64      // number of the flight among all of this node
 }
 
 // stream has the flights to one place, in order. The first ones were sent, and are not answered
@@ -32,6 +33,8 @@ type stream struct {
 	sent    int
 	since   uint64 // the frame that began the series; 0: the next frame begins it
 	refused bool   // wait for the next owner, or for the next retry
+	// until then the flights are a backlog: see pace.go; zero: they are none
+	paced time.Time
 }
 
 // sentFrame is a frame with a message that is not answered yet.
@@ -39,6 +42,7 @@ type sentFrame struct {
 	to     uint64
 	flight *flight
 	places []*place
+	paced  bool
 }
 
 // Route implements broker.Cluster.
@@ -58,10 +62,11 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	n.found.Reset()
 	if qos > 0 {
 		for i := range n.shards {
-			if !n.shards[i].fed {
+			if !n.knows(byte(i)) {
 				p.Shards.Add(byte(i))
 			}
 		}
+		n.addUnknown(name, p)
 	}
 	return groups
 }
@@ -143,30 +148,25 @@ func (n *Node) cast(p *broker.Parcel) {
 	}
 }
 
-// Relay implements broker.Cluster.
-func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
-	n.do(func() {
-		n.launch(&flight{
-			parcel: p, source: store.OutboxOf(shard), number: number, relayed: true, shard: shard,
-		})
-	})
-}
-
 // launch puts a flight into the streams of its places, and sends one frame to each node that has
 // some of them.
 func (n *Node) launch(f *flight) {
 	n.launches++
 	if f.launch = n.launches; f.parcel.Retain {
-		n.retaining[f] = struct{}{}
+		n.retain(f)
 	}
 	var places []*place
 	f.parcel.Shards.All(func(shard byte) bool {
-		places = append(places, &n.shards[shard].place)
+		if !n.spares(shard, f.parcel) {
+			places = append(places, &n.shards[shard].place)
+		}
 		return true
 	})
 	for _, node := range f.parcel.Nodes {
 		if v := n.nodes[node]; v != nil {
 			places = append(places, &v.place)
+		} else {
+			n.gaps.last = time.Now()
 		}
 	}
 	f.left = len(places)
@@ -178,6 +178,13 @@ func (n *Node) launch(f *flight) {
 	for _, to := range places {
 		st := &to.stream
 		st.flights = append(st.flights, f)
+		if f.relayed && n.shards[f.shard].owner != n.id { // an earlier owner has left it
+			st.pace()
+		}
+		if !st.paced.IsZero() {
+			n.resume(to)
+			continue
+		}
 		node := n.nodeOf(to)
 		if n.links[node] == nil || st.refused || st.sent < len(st.flights)-1 {
 			continue // it has to wait
@@ -221,21 +228,23 @@ func (n *Node) send(frame *sentFrame) {
 func (n *Node) restart(to *place) {
 	st := &to.stream
 	st.sent, st.since, st.refused = 0, 0, false
-	node := n.nodeOf(to)
-	if n.links[node] == nil {
-		return
-	}
-	for st.sent < len(st.flights) {
-		n.send(&sentFrame{to: node, flight: st.flights[st.sent], places: []*place{to}})
+	if len(st.flights) > 0 {
+		st.pace()
+		n.resume(to)
 	}
 }
 
-// retry sends again what was refused.
+// retry sends again what was refused, and the backlogs whose time is over.
 func (n *Node) retry() {
 	for i := range n.shards {
-		if n.shards[i].place.stream.refused {
-			n.restart(&n.shards[i].place)
+		if to := &n.shards[i].place; to.stream.refused {
+			n.restart(to)
+		} else {
+			n.resume(to)
 		}
+	}
+	for _, v := range n.nodes {
+		n.resume(&v.place)
 	}
 }
 
@@ -258,6 +267,7 @@ func (n *Node) reply(number uint64, missing *store.ShardSet, taken bool) {
 		default:
 			n.landed(frame.flight, to)
 		}
+		n.resume(to)
 	}
 }
 
@@ -286,16 +296,22 @@ func (st *stream) remove(f *flight) bool {
 
 // finish ends a flight that has arrived everywhere.
 func (n *Node) finish(f *flight) {
-	delete(n.waiting, f)
 	n.retained(f)
-	switch {
-	case f.relayed:
+	if f.relayed {
+		delete(n.outbox, parcelID{f.shard, f.number})
 		tx := &store.Tx{Done: func(error) {}} // if it fails, the next owner sends the Parcel again
 		tx.Unsend(f.shard, f.number)
 		n.after = append(n.after, func() { n.b.Store().Commit(tx) })
-	case f.done != nil:
-		done := f.done
-		n.after = append(n.after, func() { done(nil) })
+	}
+	n.release(f, nil)
+}
+
+// release lets the publisher go on that waits for a flight, if there is one.
+func (n *Node) release(f *flight, err error) {
+	delete(n.waiting, f)
+	if done := f.done; done != nil {
+		f.done = nil
+		n.after = append(n.after, func() { done(err) })
 	}
 }
 
@@ -314,26 +330,18 @@ func (n *Node) passOn(f *flight, to *place) {
 		return
 	}
 	next.Message = f.parcel.Message
-	delete(n.waiting, f)
 	if !f.relayed {
+		delete(n.waiting, f)
 		n.after = append(n.after, func() { n.Send(next, f.done) })
 		return
 	}
+	delete(n.outbox, parcelID{f.shard, f.number})
+	n.release(f, nil)
 	tx := new(store.Tx)
 	tx.Unsend(f.shard, f.number)
 	tx.Send(f.shard, next.Append(nil))
 	tx.Done = func(error) {} // if it fails, the next owner sends the first Parcel again
 	n.after = append(n.after, func() { n.b.Store().Commit(tx) })
-}
-
-// drop forgets what the outbox of a shard has. Its next owner continues.
-func (n *Node) drop(shard byte) {
-	for f := range n.retaining {
-		if f.relayed && f.shard == shard {
-			n.retained(f)
-		}
-	}
-	n.removeAll(func(f *flight) bool { return f.relayed && f.shard == shard })
 }
 
 // removeAll removes flights from all streams.
@@ -357,15 +365,19 @@ func (n *Node) removeAll(which func(*flight) bool) {
 var errTimeout = fmt.Errorf("the broker with some of the sessions does not answer: %w",
 	mqtt.ServerUnavailable)
 
-// giveUp stops what publishers have waited for too long. They may send the message again.
+// giveUp stops what publishers have waited for too long. They may send the message again. What an
+// outbox has is safe, so it goes on.
 func (n *Node) giveUp(now time.Time) {
 	late := make(map[*flight]bool)
 	for f := range n.waiting {
-		if !now.Before(f.until) {
+		switch {
+		case now.Before(f.until):
+		case f.relayed:
+			n.release(f, nil)
+		default:
 			late[f] = true
-			delete(n.waiting, f)
 			n.retained(f)
-			n.after = append(n.after, func() { f.done(errTimeout) })
+			n.release(f, errTimeout)
 		}
 	}
 	if len(late) > 0 {

@@ -144,6 +144,7 @@ func (m *machine) boot() {
 	p.node = cluster.New(p.b, cluster.Options{
 		Mesh: p.port, Grace: grace, Timeout: 5 * time.Second,
 	})
+	p.node.SetLevel(2)
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
 	err = p.b.Start(broker.Options{

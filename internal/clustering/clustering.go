@@ -599,8 +599,17 @@ func (p *Part) membersChanged(all []replica.Member) {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
 	p.members.Store(&all)
+	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.node.SetLevel(p.Level())
+	data := slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool { return m.Front })
+	p.node.SetVoters(len(data), func(node uint64) bool {
+		id := p.id.Machine
+		if node != p.node.Node() {
+			id = p.mesh.Machine(node)
+		}
+		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
+	})
 	p.node.SetMembers(len(all))
 	p.follow(all)
 }

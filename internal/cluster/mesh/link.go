@@ -14,6 +14,7 @@ import (
 // link is one lasting connection to a machine.
 type link struct {
 	conn net.Conn
+	via  uint64 // the machine that relays it; 0: none
 
 	mu     sync.Mutex // guards the rest
 	more   sync.Cond
@@ -22,13 +23,17 @@ type link struct {
 }
 
 // run uses a connection until it ends.
-func (m *Mesh) run(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint64) {
+func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
+	conn, r, node := c.conn, c.r, c.theirs.Node
 	defer m.hold(conn)()
-	l := &link{conn: conn}
+	l := &link{conn: conn, via: via}
 	l.more.L = &l.mu
 	m.mu.Lock()
 	old := p.links[kind]
 	p.links[kind] = l
+	if kind == forNodes {
+		p.node = 0 // until Down of the old link, frames would go to the new one
+	}
 	m.mu.Unlock()
 	if old != nil { // the other machine has started again, and this is not noticed yet
 		old.close()
@@ -57,6 +62,9 @@ func (m *Mesh) run(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint6
 func (m *Mesh) forget(p *peer, kind int, l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if kind == forNodes && l.via == 0 {
+		m.loosen(p)
+	}
 	if p.links[kind] == l {
 		p.links[kind] = nil
 		if kind == forNodes {
@@ -118,7 +126,7 @@ func (l *link) put(frame []byte) {
 	if l.closed {
 		return
 	}
-	if len(l.queue)+len(frame) > maxQueued {
+	if len(l.queue) > maxQueued {
 		l.closed = true
 		_ = l.conn.Close()
 		return
@@ -129,9 +137,9 @@ func (l *link) put(frame []byte) {
 
 func (l *link) close() {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.closed = true
 	l.more.Signal()
+	l.mu.Unlock()
 	_ = l.conn.Close()
 }
 

@@ -4,10 +4,13 @@
 // Each pair of machines has two lasting connections. One carries the frames of the nodes, and the
 // other one those of the logs, so that a large message delays no election. More connections are
 // made for what has an end: a shard that is copied, and a client that is served by another machine.
+// Those end when the lasting ones stay away (tied.go). A third machine relays all of them if two
+// cannot reach each other (relay.go).
 package mesh
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -65,8 +68,8 @@ const (
 // maxFrame is the largest frame, in bytes.
 const maxFrame = 512 << 20
 
-// maxQueued is how many bytes may wait for a machine. Then the connection ends, because the other
-// side does not keep up.
+// maxQueued is how many bytes may wait for a machine. The next frame ends the connection, because
+// the other side does not keep up.
 const maxQueued = 256 << 20
 
 // Mesh is this machine's part of the network.
@@ -78,6 +81,7 @@ type Mesh struct {
 	door  *door
 
 	mu    sync.Mutex // guards the rest
+	level int        // see SetLevel
 	peers map[uint64]*peer
 	ups   map[uint64]*sync.Mutex // of all machines that there were
 	conns map[net.Conn]struct{}
@@ -92,6 +96,9 @@ type peer struct {
 	quit  context.CancelFunc
 	up    *sync.Mutex // held from Up to Down, so that they alternate
 	node  uint64      // at the other end of the link; 0: there is none
+
+	tied   sync.Map // its keys are of the type *tied
+	breaks int      // how often the direct link has ended
 }
 
 // The kinds of lasting connections.
@@ -112,6 +119,16 @@ type hello struct {
 	Kind    string          `json:"kind,omitempty"`
 	Request json.RawMessage `json:"request,omitempty"` // of a connection that Open makes
 	Error   string          `json:"error,omitempty"`
+
+	To  uint64 `json:"to,omitempty,string"`  // the other side is to relay to this machine
+	Via uint64 `json:"via,omitempty,string"` // this machine relays the connection
+}
+
+// call is a connection on which both sides have said hello.
+type call struct {
+	conn   net.Conn
+	r      *bufio.Reader
+	theirs hello
 }
 
 const protocol = 1
@@ -205,20 +222,26 @@ func (m *Mesh) addressOf(p *peer) string {
 	return p.Address
 }
 
-// keep keeps a connection to a machine.
+// keep keeps a connection to a machine. It tries a direct one even while a relayed one works.
 func (m *Mesh) keep(p *peer, kind int) {
 	pause := firstRetry
 	for p.ctx.Err() == nil {
-		address := m.addressOf(p)
-		conn, r, theirs, err := m.dial(p.ctx, address, hello{Kind: kinds[kind]})
-		if err == nil && theirs.Machine != p.ID {
-			err = fmt.Errorf("%s is the machine %d, expected %d", address, theirs.Machine, p.ID)
-			_ = conn.Close()
+		address, patience := m.addressOf(p), dialTime
+		if m.relayFor(p) != nil {
+			patience = silence
+		}
+		c, err := m.dial(p.ctx, address, hello{Kind: kinds[kind]}, patience)
+		if err == nil && c.theirs.Machine != p.ID {
+			err = fmt.Errorf("%s is the machine %d, expected %d", address, c.theirs.Machine, p.ID)
+			_ = c.conn.Close()
 		}
 		if err == nil {
 			pause = firstRetry
-			m.run(p, kind, conn, r, theirs.Node)
+			m.run(p, kind, c, 0)
 			continue
+		}
+		if via := m.relayFor(p); via != nil {
+			m.keepRelayed(p, via, kind)
 		}
 		switch {
 		case errors.Is(err, ErrOther):
@@ -242,37 +265,45 @@ func Ask(ctx context.Context, o Options, id uint64, address string, request any)
 		return nil, err
 	}
 	o.ID = id
-	conn, r, _, err := (&Mesh{o: o}).dial(ctx, address, hello{Request: data})
+	c, err := (&Mesh{o: o}).dial(ctx, address, hello{Request: data}, dialTime)
 	if err != nil {
 		return nil, err
 	}
-	return unbuffered(conn, r), nil
+	return unbuffered(c.conn, c.r), nil
 }
 
-// dial connects to a machine, and says what for.
+// dial connects to a machine, and says what for. TCP must connect within patience.
 func (m *Mesh) dial(
-	ctx context.Context, address string, h hello,
-) (conn net.Conn, r *bufio.Reader, theirs hello, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	if conn, err = new(net.Dialer).DialContext(ctx, "tcp", address); err != nil {
-		return nil, nil, theirs, err
+	ctx context.Context, address string, h hello, patience time.Duration,
+) (*call, error) {
+	conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
 	}
+	return m.introduce(conn, h)
+}
+
+// introduce says what a new connection is for. It closes the connection after an error.
+func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 	if m.o.TLS != nil {
 		conn = tls.Client(conn, m.o.TLS())
 	}
 	_ = conn.SetDeadline(time.Now().Add(dialTime))
-	r = reader(conn)
-	if err = m.say(conn, h); err == nil {
-		theirs, err = m.hear(r)
+	c := &call{conn: conn, r: reader(conn)}
+	err := m.say(conn, h)
+	if err == nil {
+		c.theirs, err = m.hear(c.r)
 	}
-	if err == nil && theirs.Error != "" {
-		err = errors.New(theirs.Error)
+	if err == nil && c.theirs.Error != "" {
+		err = errors.New(c.theirs.Error)
+	}
+	if err == nil {
+		err = conn.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		return nil, nil, theirs, errors.Join(err, conn.Close())
+		return nil, errors.Join(err, conn.Close())
 	}
-	return conn, r, theirs, conn.SetDeadline(time.Time{})
+	return c, nil
 }
 
 // ErrOther is the error if two machines are in clusters that only have the same name.
@@ -376,10 +407,16 @@ func (m *Mesh) greet(plain net.Conn) {
 	}
 	m.door.leave(plain)
 	defer m.door.pass(plain)()
-	if err := m.say(conn, hello{}); err != nil {
+	if h.Kind == "" || h.Via != 0 {
+		defer m.hold(m.tie(cmp.Or(h.Via, h.Machine), plain))()
+	}
+	if h.To != 0 {
+		m.relay(conn, r, h.To)
 		return
 	}
-	_ = conn.SetDeadline(time.Time{})
+	if m.welcome(conn) != nil {
+		return
+	}
 	for kind, name := range kinds {
 		if h.Kind != name {
 			continue
@@ -390,10 +427,15 @@ func (m *Mesh) greet(plain net.Conn) {
 			p = m.addPeer(h.Machine)
 		}
 		m.mu.Unlock()
-		m.run(p, kind, conn, r, h.Node)
+		m.run(p, kind, &call{conn, r, h}, h.Via)
 		return
 	}
 	m.o.Handler.Serve(h.Request, unbuffered(conn, r))
+}
+
+// welcome answers the hello of a connection that is accepted.
+func (m *Mesh) welcome(conn net.Conn) error {
+	return errors.Join(m.say(conn, hello{}), conn.SetDeadline(time.Time{}))
 }
 
 // hold makes Close close a connection. The caller must call the result when it does not use the
@@ -462,18 +504,23 @@ func (m *Mesh) Open(ctx context.Context, machine uint64, request any) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
+	relay := m.Via(machine)
 	m.mu.Lock()
-	address := ""
-	if p := m.peers[machine]; p != nil {
-		address = p.Address
-	}
+	p, via := m.peers[machine], m.peers[relay]
 	m.mu.Unlock()
-	if address == "" {
+	if p == nil || m.addressOf(p) == "" {
 		return nil, fmt.Errorf("the machine %d is not known", machine)
 	}
-	conn, r, _, err := m.dial(ctx, address, hello{Request: data})
+	if via != nil {
+		c, err := m.dialVia(ctx, via, machine, hello{Request: data})
+		if err != nil {
+			return nil, err
+		}
+		return unbuffered(c.conn, c.r), nil
+	}
+	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data}, dialTime)
 	if err != nil {
 		return nil, err
 	}
-	return unbuffered(conn, r), nil
+	return m.tie(machine, unbuffered(c.conn, c.r)), nil
 }

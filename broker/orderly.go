@@ -1,0 +1,121 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// orderly is a Cluster that can give clients the order of a single broker: see ADR 87. Its methods
+// must not wait.
+type orderly interface {
+	// Relayed calls done when all places have a Parcel of an outbox, or when that takes too long.
+	// After an error the shard has another owner. Relay may come later.
+	Relayed(shard byte, number uint64, done func(error))
+	// Retaining says that a retained message is about to be routed. Until end is called,
+	// announcements wait: the subscriptions that the message misses then get it as a retained one.
+	Retaining() (end func())
+	// AnnouncedToMost is Announced for a stored session. It fails if too few brokers answer.
+	AnnouncedToMost(done func(error))
+}
+
+// usesOutbox reports whether a message at QoS 1 or 2 goes through the outbox of the session. One at
+// QoS 2 must arrive once, and a retained one must be the last in the end. Others follow them while
+// they are not acknowledged, so that they do not overtake [MQTT-4.6.0-6].
+func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
+	switch {
+	case p.QoS == 2 || p.Retain:
+		c.outboxed = c.sub.ref() != 0
+	case c.outboxed && len(bt.acks) == 0:
+		c.Lock()
+		c.outboxed = c.pending() > 0
+		c.Unlock()
+	}
+	return c.outboxed
+}
+
+// awaitOutbox makes the acknowledgements of a durable commit wait for what it has put into an
+// outbox.
+func (cm *commit) awaitOutbox() {
+	for i := range cm.tx.Commands {
+		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
+			cm.events.Add(1)
+			cm.b.orderly.Relayed(c.Ref.Shard(), c.Ordinal, cm.heard)
+		}
+	}
+}
+
+// beginRetaining is called before bt.message, which is to be retained, is matched.
+func (bt *batch) beginRetaining() {
+	if bt.message.qos == 0 || bt.b.orderly == nil {
+		return
+	}
+	if bt.stage(); bt.commit.retaining == nil {
+		bt.commit.retaining = bt.b.orderly.Retaining()
+	}
+}
+
+func (cm *commit) endRetaining() {
+	if end := cm.retaining; end != nil {
+		cm.retaining = nil
+		end()
+	}
+}
+
+// Crowded reports whether a client that an Arrival is for takes its messages, and still has more
+// than half of its queue to take. A Cluster then holds back the rest of a backlog.
+func (b *Broker) Crowded(a *Arrival) bool {
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	bt.use(a.Message)
+	bt.arrival = a
+	defer func() { bt.arrival = nil }()
+	bt.resetRouting()
+	b.match(bt)
+	subs := bt.matches.Subs
+	if g := b.index.Group(a.Group); g != nil {
+		subs = g.Members()
+	}
+	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
+		c := s.Key.conn.Load()
+		return c != nil && !bt.excludes(s.Key) && bt.now.Sub(c.seenAt()) < time.Second &&
+			c.crowded(bt.o.queueLimit())
+	})
+}
+
+// crowded reports whether more than half of a limit waits for the client.
+func (c *conn) crowded(limit store.Limit) bool {
+	c.Lock()
+	w := store.Waiting{Messages: c.sess.Waiting(), Bytes: c.sess.WaitingBytes()}
+	c.Unlock()
+	if ref := c.sub.ref(); ref != 0 {
+		w, _ = c.b.store.Waiting(ref) // after an error the connection ends
+	}
+	return limit.Messages > 0 && 2*w.Messages > limit.Messages ||
+		limit.Bytes > 0 && 2*w.Bytes > limit.Bytes
+}
+
+// errGap ends the connections that EndGaps is for.
+var errGap = fmt.Errorf("this broker was cut off from its cluster, so the session may have "+
+	"missed messages: %w", mqtt.ServerBusy)
+
+// EndGaps disconnects the clients that have subscribed at QoS 1 or 2 without a stored session, and
+// returns their number. A Cluster calls it if other brokers have acknowledged messages without
+// this one.
+func (b *Broker) EndGaps() (n int) {
+	for _, sub := range b.registry.part(nil, 0, 1) {
+		c := sub.conn.Load()
+		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), func(f string) bool {
+			s, ok := b.index.Get(f, sub)
+			return ok && !isSys([]byte(f)) && mqtt.SubscribeOptions(s.Options).QoS() > 0
+		}) {
+			c.Close(errGap)
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,53 @@
+package mesh
+
+import (
+	"net"
+	"time"
+)
+
+// Only links have signs of life. The other connections of a machine that loses its power would stay
+// open for minutes. So they are tied to its link, and end if that stays away.
+
+// linger is how long a tied connection outlives the direct link to its machine.
+const linger = 3 * silence / 2
+
+// tied is a connection that ends with the link to a machine.
+type tied struct {
+	net.Conn
+	p *peer
+}
+
+// tie ties a connection to the link to a machine, if the machine is known.
+func (m *Mesh) tie(machine uint64, conn net.Conn) net.Conn {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.peers[machine]
+	if p == nil {
+		return conn
+	}
+	t := &tied{conn, p}
+	p.tied.Store(t, nil)
+	return t
+}
+
+func (t *tied) Close() error {
+	t.p.tied.Delete(t)
+	return t.Conn.Close()
+}
+
+// loosen ends what is tied to a machine, unless its direct link comes back in time. The lock is
+// held.
+func (m *Mesh) loosen(p *peer) {
+	p.breaks++
+	breaks := p.breaks
+	time.AfterFunc(linger, func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if p.direct() || p.breaks != breaks {
+			return
+		}
+		for t := range p.tied.Range {
+			go func() { _ = t.(*tied).Close() }() // TLS says goodbye, and may wait for that
+		}
+	})
+}
