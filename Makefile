@@ -11,7 +11,7 @@ SIDE_SINCE = d502664ff45c5fe6a53ff92dbdefd628be994d50
 .DEFAULT_GOAL := help
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
-.PHONY: help build test e2e race compat lint platforms types fmt fuzz benchcheck compare growth durable second \
+.PHONY: help build test e2e fullsize race compat lint platforms types fmt fuzz benchcheck compare growth durable second \
 	conformance interop sinks windows crash chaos simulate release installtest web webtest check
 
 help: ## list the targets
@@ -23,11 +23,13 @@ build: ## build bin/unio
 test: ## run the quick tests, which need only Go
 	go test ./...
 
-# With the race detector, Pebble's search for a flipped bit takes minutes: the second run has it.
+# With the race detector, Pebble's search for a flipped bit takes minutes: fullsize has it.
 # internal/arch only reads the source.
-e2e: ## run all tests with the race detector, also those with other programs and many processes
+e2e: fullsize ## run all tests with the race detector, also those with other programs and many processes
 	GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -tags e2e -timeout 30m -skip '/BitFlips' \
 		$$(go list -tags e2e ./... | grep -vE '/internal/(arch|compat)$$')
+
+fullsize: ## run the simulations and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
 
 race: ## run the quick tests with the race detector

@@ -42,8 +42,10 @@ func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
 		n.gaps.last = time.Now()
 	}
 	for id, v := range n.nodes {
-		// after the end of a link, SUBACKs wait for Grace
-		if id != n.id && !v.fed && time.Since(v.gone) > n.o.Grace/2 && !slices.Contains(p.Nodes, id) {
+		if id == n.id || v.fed || slices.Contains(p.Nodes, id) {
+			continue
+		}
+		if time.Since(v.gone) > n.o.Grace/2 { // after the end of a link, SUBACKs wait for Grace
 			p.Nodes = append(p.Nodes, id)
 		}
 	}

@@ -95,7 +95,7 @@ type Node struct {
 	announcements []*announcement
 	again         []func()       // announcements that the next tick repeats
 	ownerless     store.ShardSet // that most voters have recorded as ownerless
-	lifted        time.Time      // before that, others may rely on a record that this node has lifted
+	lifted        time.Time      // before that, others may rely on a record that is lifted
 	announced     uint64         // number of the last announcement
 }
 

@@ -301,7 +301,8 @@ func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 		pause(grace / 4)
 		w.net.link(a.port, b.port)
 
-		unwanted, wanted := other.publish("unwanted", 0, 1, false), from.publish("wanted", 0, 1, false)
+		unwanted := other.publish("unwanted", 0, 1, false)
+		wanted := from.publish("wanted", 0, 1, false)
 		if within(grace, unwanted) {
 			t.Error("a message has passed before the shard was recorded")
 		}
