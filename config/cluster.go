@@ -17,6 +17,8 @@ type Cluster struct {
 	Advertised string
 	// Seeds are machines of the cluster, as host:port. A new machine asks them to let it in.
 	Seeds []string
+	// JoinOnly keeps a machine without data from beginning a cluster: cluster_bootstrap false.
+	JoinOnly bool
 	// SecretFile has the secret that all machines of the cluster share.
 	SecretFile string
 	// Insecure allows connections to other machines without TLS.
@@ -57,6 +59,16 @@ var clusterOptions = []Option{
 				return expected("a host and a port, such as node1.example:7883, not %q", v.text)
 			}
 			return setOnce(&t.cfg.Cluster.Advertised, v.text)
+		},
+	},
+	{
+		Name: "cluster_bootstrap", Kind: Bool, Default: "true", Fixed: true,
+		Doc: "Lets a node that has no data begin the cluster, if cluster_seed names it first or " +
+			"is missing. With false it only joins. unio cluster init writes false, because it " +
+			"has begun the cluster itself.",
+		set: func(t *target, v value) error {
+			t.cfg.Cluster.JoinOnly = !v.on
+			return nil
 		},
 	},
 	brokerNumber("cluster_copy_rate", 0, 1<<40, "bytes", "100000000",
@@ -114,8 +126,8 @@ var clusterOptions = []Option{
 		Syntax:   "host:port, several with blanks",
 		Doc: "Machines of the cluster. A new machine asks them to let it in; later it knows all " +
 			"others. A name may stand for several addresses. The machine that is named first begins " +
-			"a new cluster if no other one has begun it. Without the line the machine begins one " +
-			"alone.",
+			"a new cluster when all others have said that there is none. Without the line the " +
+			"machine begins one alone.",
 		set: func(t *target, v value) error {
 			for seed := range strings.FieldsSeq(v.text) {
 				if _, _, err := net.SplitHostPort(seed); err != nil {

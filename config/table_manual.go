@@ -19,7 +19,7 @@ var newOptions = map[string]string{
 	"admin_file": "Unio", "admin_frame_ancestors": "Unio", "admin_host": "Unio",
 	"admin_listener": "Unio", "admin_settings_locked": "Unio", "unix_socket_mode": "Unio",
 	"server_reference": "Unio", "auth_hash_memory": "Unio",
-	"cluster_address": "Unio", "cluster_data": "Unio",
+	"cluster_address": "Unio", "cluster_data": "Unio", "cluster_bootstrap": "Unio",
 	"cluster_insecure": "Unio", "cluster_listener": "Unio",
 	"cluster_name": "Unio", "cluster_secret_file": "Unio", "cluster_seed": "Unio",
 	"cluster_share_access": "Unio", "cluster_copy_rate": "Unio",

@@ -11,13 +11,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,7 +45,8 @@ type Timeouts struct {
 	Ask       time.Duration // how long a machine may take to say something of itself
 	Leave     time.Duration // for others to take over the sessions
 	JoinRetry time.Duration
-	Found     time.Duration // how long the first seed looks for a cluster before it begins one
+	Found     time.Duration // how long a new node listens for a cluster before it begins one
+	Watch     time.Duration // between two looks at the other nodes
 	Tick      time.Duration // see replica.Options
 	CareEvery int           // see replica.Options
 }
@@ -57,7 +56,7 @@ type Timeouts struct {
 var defaultTimeouts = Timeouts{
 	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
 	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
-	JoinRetry: time.Second, Found: 3 * time.Second,
+	JoinRetry: time.Second, Found: 2 * time.Second, Watch: 500 * time.Millisecond,
 }
 
 // Part is the part of a server that connects it with the others of its cluster. Without
@@ -318,69 +317,14 @@ type request struct {
 	Keys bool `json:"keys,omitempty"`
 	// Full has the ids of mailboxes that are full: see Part.ShareFull.
 	Full []string `json:"full,omitempty"`
+	// Invite is the address of a member that misses a node. If a new one is there, it joins.
+	Invite string `json:"invite,omitempty"`
 }
 
 type joinAnswer struct {
 	Cluster string           `json:"cluster"`
 	Members []replica.Member `json:"members"`
 	Error   string           `json:"error,omitempty"`
-}
-
-// enter makes this machine one of a cluster. It asks the seeds to let it in. If it is the first of
-// them, and no other one is in a cluster, it begins one.
-func (p *Part) enter(o *mesh.Options) (*identity, error) {
-	id := &identity{Machine: number()}
-	seeds, founds := seedsOf(p.cfg, p.address)
-	if !founds {
-		if err := checkEmpty(p.cfg); err != nil {
-			return nil, err
-		}
-	}
-	if !founds && len(seeds) == 0 {
-		return nil, errors.New("cluster_data is false, so the machine cannot begin a cluster: name one " +
-			"that has data by cluster_seed")
-	}
-	began := time.Now()
-	for len(seeds) > 0 {
-		var last error
-		for _, seed := range seeds {
-			a, err := p.askToJoin(o, id, seed)
-			if err == nil {
-				id.Cluster, id.Members = a.Cluster, a.Members
-				p.log.Info(fmt.Sprintf("cluster %s: %s has let this machine in", o.Cluster, seed))
-				return id, nil
-			}
-			last = err
-		}
-		if founds && time.Since(began) > p.Timeouts.Found {
-			break
-		}
-		p.log.Info(
-			fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v", o.Cluster, last),
-		)
-		select {
-		case <-time.After(p.Timeouts.JoinRetry):
-		case <-p.stop.Done():
-			return nil, errors.New("stopped while it waited for the cluster to let it in")
-		}
-	}
-	id.Cluster, id.Founder = newNumber(), true
-	p.log.Info(fmt.Sprintf("cluster %s: this machine begins it", o.Cluster))
-	return id, nil
-}
-
-// seedsOf returns the seeds that are other machines, and whether this one begins a cluster if there
-// is none. One without data cannot do so.
-func seedsOf(cfg *config.Config, address string) (others []string, founds bool) {
-	founds = len(cfg.Cluster.Seeds) == 0
-	for i, seed := range cfg.Cluster.Seeds {
-		if sameMachine(seed, address) {
-			founds = founds || i == 0
-			continue
-		}
-		others = append(others, seed)
-	}
-	return others, founds && cfg.Cluster.Data
 }
 
 // Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
@@ -392,40 +336,6 @@ func (p *Part) Recall(cfg *config.Config) {
 	// Open reports what is wrong here
 	id, _ := readIdentity(cfg.ClusterFolder())
 	p.Files.Recall(cfg, id == nil && !wouldFound(cfg))
-}
-
-// wouldFound reports whether a new machine begins a cluster if there is none.
-func wouldFound(cfg *config.Config) bool {
-	_, err := os.Stat(cfg.ClusterSecret())
-	_, address := places(cfg, !errors.Is(err, fs.ErrNotExist))
-	_, founds := seedsOf(cfg, address)
-	return founds
-}
-
-// sameMachine reports whether a seed is the machine with an address. The seed may have only the
-// beginning of its name.
-func sameMachine(seed, address string) bool {
-	host, port, _ := net.SplitHostPort(seed)
-	full, its, _ := net.SplitHostPort(address)
-	return port == its && (host == full || strings.HasPrefix(full, host+"."))
-}
-
-func (p *Part) askToJoin(o *mesh.Options, id *identity, seed string) (a joinAnswer, err error) {
-	me := p.member(id.Machine)
-	ctx, cancel := context.WithTimeout(p.stop, 10*time.Second)
-	defer cancel()
-	conn, err := mesh.Ask(ctx, *o, id.Machine, seed, request{Join: &me})
-	if err != nil {
-		return a, fmt.Errorf("%s: %w", seed, err)
-	}
-	defer func() { _ = conn.Close() }()
-	if err := json.NewDecoder(conn).Decode(&a); err != nil {
-		return a, fmt.Errorf("%s: %w", seed, err)
-	}
-	if a.Error != "" {
-		return a, fmt.Errorf("%s: %s", seed, a.Error)
-	}
-	return a, nil
 }
 
 // Identity returns a text that only the machines of this cluster have. It is empty without one.
@@ -457,6 +367,7 @@ func (p *Part) Start() error {
 	}
 	p.wg.Go(p.announce)
 	p.wg.Go(p.tellFull)
+	p.wg.Go(p.watch)
 	patience := p.Timeouts.Ready
 	if p.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
@@ -666,26 +577,4 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		a.Members = p.replica.Members()
 		_ = json.NewEncoder(conn).Encode(a)
 	}
-}
-
-// letIn adds a machine to the cluster, and waits for that.
-func (p *Part) letIn(m replica.Member) error {
-	host, _, err := net.SplitHostPort(m.Address)
-	if err != nil || strings.TrimSpace(host) == "" {
-		return fmt.Errorf(
-			"its address is %q, expected a host and a port: set cluster_address there",
-			m.Address,
-		)
-	}
-	if level := p.replica.Level(); m.Level < level {
-		return fmt.Errorf(
-			"the cluster uses the level %d of the format, and the new machine knows only "+
-				"%d: install a newer version of Unio there",
-			level,
-			m.Level,
-		)
-	}
-	return p.settle(func(all []replica.Member) bool {
-		return slices.ContainsFunc(all, func(known replica.Member) bool { return known.ID == m.ID })
-	}, func() error { return p.replica.Set(m) })
 }

@@ -179,13 +179,22 @@ func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present boo
 
 func hasAll(n *rest.Node) bool { return n.Copies == 100 }
 
-// A session goes on at another machine when the one that had it is drained, removed and stopped.
+// A session goes on when the first machine comes back with an empty disk, and when it is drained,
+// removed and stopped.
 func TestAMachineIsReplaced(t *testing.T) {
 	t.Parallel()
-	a, b, c := trio(t, clustering.NewSecret())
+	secret := clustering.NewSecret()
+	a, b, c := trio(t, secret)
 	b.subscribe("x")
 
+	first := c.await(a, hasAll)
+	a.stop()
+	a.dir, a.lines = newMachine(t, "", secret).dir, []string{"cluster_bootstrap false"}
+	a.start() // it has no seed, so the others must invite it
 	old := c.await(a, hasAll)
+	if all := c.nodes(); len(all) != 3 || old == first {
+		t.Fatalf("%s is not replaced: %+v", first, all)
+	}
 	b.do("POST", "/nodes/"+old+"/drain", map[string]any{"seconds": 0}, nil)
 	b.await(a, func(n *rest.Node) bool { return n.State == "drained" })
 	b.do("DELETE", "/nodes/"+old, nil, nil)

@@ -16,5 +16,6 @@ func init() {
 	t := &defaultTimeouts
 	t.Grace, t.Leave = 300*time.Millisecond, 500*time.Millisecond
 	t.JoinRetry, t.CareEvery = 100*time.Millisecond, 2
+	t.Found, t.Watch = 0, 100*time.Millisecond
 	t.Agree, t.Ask = time.Minute, 10*time.Second
 }

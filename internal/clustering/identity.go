@@ -26,6 +26,11 @@ type identity struct {
 	Started bool `json:"started,omitempty"`
 }
 
+// founder returns the identity of a node that begins a cluster.
+func founder(machine uint64) *identity {
+	return &identity{Machine: machine, Cluster: newNumber(), Founder: true}
+}
+
 const identityFile = "machine.json"
 
 const identityVersion format.Version = 1
@@ -100,7 +105,7 @@ func (p *Part) noteStart() {
 
 // checkEmpty returns an error if a machine without an identity cannot join, because it has data.
 func checkEmpty(cfg *config.Config) error {
-	if err := disk.CheckEmpty(cfg.StorePath()); err != nil {
+	if err := disk.CheckEmpty(cfg.StorePath()); err != nil && !unused(cfg.StorePath()) {
 		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have "+
 			"no data: %w. Move the data away, or begin the cluster with this machine. If it was "+
 			"in the cluster before, %s",

@@ -23,6 +23,9 @@ type Machine struct {
 
 // About is what a machine says of itself.
 type About struct {
+	Self uint64 `json:"self,omitempty"` // its ID; 0: a node of level 1
+	New  bool   `json:"new,omitempty"`  // it is in no cluster yet
+
 	Leads   int `json:"leads"`  // groups of shards whose sessions it has
 	Copies  int `json:"copies"` // groups of shards that are on its disk
 	Moving  int `json:"moving"` // groups that it leads, and that move to other machines
@@ -143,11 +146,14 @@ func (p *Part) ask(ctx context.Context, id uint64) *About {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	a := new(About)
-	if json.NewDecoder(conn).Decode(a) != nil {
+	if json.NewDecoder(conn).Decode(a) != nil || !a.is(id) {
 		return nil
 	}
 	return a
 }
+
+// is reports whether a member has answered, and not another node that has its address now.
+func (a *About) is(id uint64) bool { return a.Self == id || a.Self == 0 }
 
 func (p *Part) about() *About {
 	description, err := json.Marshal(p.Describe())
@@ -155,6 +161,7 @@ func (p *Part) about() *About {
 		description = []byte("{}")
 	}
 	return &About{
+		Self:  p.id.Machine,
 		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
 		Clients: int(p.b.Stats().Connections), Description: description,
 	}
@@ -196,9 +203,8 @@ func (p *Part) Remove(ctx context.Context, id uint64) error {
 			return fmt.Errorf("%w: it is there, and has copies of data. Drain it first, and wait for that",
 				ErrNeeded)
 		}
-		return p.settle(func(all []replica.Member) bool {
-			return !slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
-		}, func() error { return p.replica.Remove(id) })
+		return p.settle(func(all []replica.Member) bool { return !has(all, id) },
+			func() error { return p.replica.Remove(id) })
 	})
 }
 

@@ -2,7 +2,6 @@ package clustering
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -117,13 +116,8 @@ func answering(
 
 // answers reports whether a member runs.
 func answers(ctx context.Context, o mesh.Options, from uint64, m replica.Member) bool {
-	conn, err := mesh.Ask(ctx, o, from, m.Address, request{About: true})
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	return json.NewDecoder(conn).Decode(new(About)) == nil
+	var a About
+	return call(ctx, &o, from, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
 }
 
 // Majority reports whether the members that run need no recovery.
@@ -176,31 +170,50 @@ func Begin(cfg *config.Config) error {
 	if err := os.RemoveAll(logsFolder(cfg)); err != nil {
 		return err
 	}
-	id := &identity{Machine: number(), Cluster: newNumber(), Founder: true}
-	return id.write(cfg.ClusterFolder())
+	return founder(number()).write(cfg.ClusterFolder())
 }
 
-// Forget removes everything that a stopped machine has stored, and its secret, so that it can join
-// a cluster as a new machine.
-func Forget(cfg *config.Config) error {
+// Init is Begin, unless the machine has been in a cluster.
+func Init(cfg *config.Config) error {
+	if id, err := readState(cfg); id != nil || err != nil {
+		return err
+	}
+	return Begin(cfg)
+}
+
+// CheckStopped returns an error if a broker uses the store.
+func CheckStopped(cfg *config.Config) error {
 	r, err := disk.OpenReader(cfg.StorePath())
 	switch {
 	case errors.Is(err, disk.ErrInUse):
 		return fmt.Errorf("%w: stop the broker first", err)
 	case err == nil:
-		if err := r.Close(); err != nil {
-			return err
-		}
-	default: // there is no store, or a damaged one
+		return r.Close()
 	}
-	folder := cfg.ClusterFolder()
+	return nil // there is no store, or a damaged one
+}
+
+// Forget removes everything that a stopped machine has stored, and its secret, so that it can join
+// a cluster as a new machine.
+func Forget(cfg *config.Config) error {
+	if err := CheckStopped(cfg); err != nil {
+		return err
+	}
 	for _, path := range []string{
+		cfg.ClusterSecret(), // first, because it may be in a folder that cannot be written
 		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg),
-		filepath.Join(folder, identityFile), cfg.ClusterSecret(),
+		filepath.Join(cfg.ClusterFolder(), identityFile),
 	} {
-		if err := os.RemoveAll(path); err != nil {
+		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays
 			return err
 		}
 	}
 	return nil
+}
+
+// unused reports whether a folder has only what a new file system has.
+func unused(folder string) bool {
+	all, err := os.ReadDir(folder)
+	return err == nil &&
+		!slices.ContainsFunc(all, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
 }

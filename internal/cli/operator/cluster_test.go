@@ -3,6 +3,7 @@
 package operator_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,7 +48,12 @@ func TestAMachineJoinsAgain(t *testing.T) {
 		return strings.TrimSpace(out)
 	}
 	first, second := token("first"), token("second")
-	conf := clitest.File(t, "persistence true", "persistence_location "+t.TempDir(), "user root")
+	if _, err := os.Stat(filepath.Join(dir, "first/data/cluster/machine.json")); err != nil {
+		t.Errorf("init has not begun the cluster: %v", err)
+	}
+	data, users := t.TempDir(), clitest.File(t, "")
+	conf := clitest.File(t, "persistence true", "persistence_location "+data, "user nobody",
+		"password_file "+users)
 	join := func(want int, args ...string) string {
 		t.Helper()
 		args = append([]string{"cluster", "join", "-c", conf}, args...)
@@ -60,6 +66,15 @@ func TestAMachineJoinsAgain(t *testing.T) {
 	shows(t, join(exit.Failure, "--token-file", filepath.Join(dir, "none")), "read the token")
 	join(exit.OK, "--token-file", clitest.File(t, "\ufeff"+first+"\r"))
 	shows(t, join(exit.Failure, second), "With --force")
+	// A file with two names is not given away. That is found before anything is removed.
+	if err := os.Link(users, users+"2"); err != nil {
+		t.Fatal(err)
+	}
+	shows(t, join(exit.Failure, second, "--force"), "another name")
+	_, err := os.Stat(filepath.Join(data, "cluster/secret"))
+	if err := errors.Join(err, os.Remove(users+"2")); err != nil {
+		t.Fatal(err)
+	}
 	join(exit.OK, second, "--force")
 	text, err := os.ReadFile(conf)
 	if err != nil {

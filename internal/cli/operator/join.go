@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -178,27 +179,15 @@ func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 	if m.file = m.t.configFile; m.file == "" {
 		return exit.Usage(exit.Invalid, errors.New("expected -c with the broker's configuration file"))
 	}
-	if err := m.writeConfig(i); err != nil {
-		return err
+	cfg, forgets, err := m.writeConfig(cmd, i)
+	if err == nil && forgets { // only now, when all has worked that can be taken back
+		err = clustering.Forget(cfg)
 	}
-	cfg, err := m.t.load(m.file)
+	if err == nil {
+		err = writeState(cfg, i)
+	}
 	if err != nil {
 		return err
-	}
-	if err := clustering.WriteSecret(cfg.ClusterSecret(), i.Secret); err != nil {
-		if errors.Is(err, fs.ErrExist) {
-			err = fmt.Errorf("%s exists: the machine is in a cluster already", cfg.ClusterSecret())
-		}
-		return err
-	}
-	if user, err := account.Of(cfg); err != nil {
-		return err
-	} else if user != nil { // the broker reads the secret after it has changed to this user
-		err := errors.Join(files.GiveFolder(cfg.PersistenceLocation, user.Owner()),
-			files.GiveTree(cfg.ClusterFolder(), user.Owner()), giveFiles(cmd, cfg, user))
-		if err != nil {
-			return err
-		}
 	}
 	if m.start {
 		if err := m.run(cmd); err != nil {
@@ -213,8 +202,40 @@ func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 	return printToken(cmd, i)
 }
 
+// writeState writes the secret and, for the first machine, the identity.
+func writeState(cfg *config.Config, i invitation) error {
+	err := clustering.WriteSecret(cfg.ClusterSecret(), i.Secret)
+	if errors.Is(err, fs.ErrExist) {
+		return hasSecret(cfg)
+	}
+	if err == nil && i.Seed == "" {
+		err = clustering.Init(cfg)
+	}
+	if err != nil {
+		return err
+	}
+	user, err := account.Of(cfg)
+	if err != nil || user == nil {
+		return err
+	}
+	// the broker reads the secret after it has changed to this user
+	return errors.Join(files.GiveFolder(cfg.PersistenceLocation, user.Owner()),
+		files.GiveTree(cfg.ClusterFolder(), user.Owner()))
+}
+
+func hasSecret(cfg *config.Config) error {
+	return fmt.Errorf("%s exists: the machine is in a cluster already", cfg.ClusterSecret())
+}
+
 // giveFiles gives the files that all machines share to the user of the broker, which writes them.
-func giveFiles(cmd *cobra.Command, cfg *config.Config, user *account.Account) error {
+func giveFiles(cmd *cobra.Command, cfg *config.Config) error {
+	user, err := account.Of(cfg)
+	if err != nil || user == nil {
+		return err
+	}
+	if err := files.GiveFolder(cfg.PersistenceLocation, user.Owner()); err != nil {
+		return err
+	}
 	for _, f := range documents.FilesOf(cfg) {
 		if _, err := os.Stat(f.Path); err != nil {
 			continue // the broker gets it from the others
@@ -229,60 +250,77 @@ func giveFiles(cmd *cobra.Command, cfg *config.Config, user *account.Account) er
 	return nil
 }
 
-// writeConfig adds the lines about the cluster to the configuration, or makes one.
-func (m *machine) writeConfig(i invitation) error {
-	lines := fmt.Sprintf("cluster_name %s\n", i.Name)
-	if i.Seed != "" {
-		lines += fmt.Sprintf("cluster_seed %s\n", i.Seed)
+// writeConfig adds the lines about the cluster to the configuration, or makes one, and gives away
+// the files that it names. forgets says that the machine was in a cluster before.
+func (m *machine) writeConfig(cmd *cobra.Command, i invitation) (
+	cfg *config.Config, forgets bool, err error,
+) {
+	lines := fmt.Sprintf("cluster_name %s\ncluster_seed %s\n", i.Name, i.Seed)
+	if i.Seed == "" {
+		lines = fmt.Sprintf("cluster_name %s\ncluster_bootstrap false\n", i.Name)
 	}
-	text, err := files.Read(m.file, files.MaxText)
-	if errors.Is(err, fs.ErrNotExist) {
-		trial, err := m.trial()
-		if err != nil {
-			return err
+	before, err := files.Read(m.file, files.MaxText)
+	var text string
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		text, err = m.trial()
+		before, text = []byte(text), text+lines
+	case err == nil:
+		// the options are for the broker, so they must come before listeners and bridges
+		if forgets, err = m.check(i); forgets {
+			text = lines + "\n" + string(withoutCluster(before))
+		} else {
+			text = lines + "\n" + string(before)
 		}
-		return files.Replace(m.file, []byte(trial+lines))
+	}
+	if err == nil {
+		err = files.Replace(m.file, []byte(text))
 	}
 	if err != nil {
-		return err
+		return nil, false, err
 	}
+	if cfg, err = m.t.load(m.file); err == nil { // for example, bridges need more in a cluster
+		err = giveFiles(cmd, cfg)
+	}
+	if err != nil {
+		return nil, false, errors.Join(err, files.Replace(m.file, before))
+	}
+	return cfg, forgets, nil
+}
+
+// check returns why the configuration cannot take an invitation, and whether it is in a cluster.
+func (m *machine) check(i invitation) (member bool, err error) {
 	cfg, err := m.t.load(m.file)
 	switch {
 	case err != nil:
-		return err
+		return false, err
 	case cfg.Cluster.Name != "" && i.Seed != "" && !m.force:
-		return fmt.Errorf("%s is in the cluster %s already. With --force it joins as a new machine, "+
-			"and its data is removed", m.file, cfg.Cluster.Name)
+		return true, fmt.Errorf("%s is in the cluster %s already. With --force it joins as a new "+
+			"machine, and its data is removed", m.file, cfg.Cluster.Name)
 	case cfg.Cluster.Name != "" && !m.force:
-		return fmt.Errorf("%s is in the cluster %s already", m.file, cfg.Cluster.Name)
+		return true, fmt.Errorf("%s is in the cluster %s already", m.file, cfg.Cluster.Name)
 	case !cfg.Persistence:
-		return fmt.Errorf("%s needs the line 'persistence true': the machines of a cluster keep the "+
-			"sessions on their disks", m.file)
+		return false, fmt.Errorf("%s needs the line 'persistence true': the machines of a cluster "+
+			"keep the sessions on their disks", m.file)
+	case !cfg.Cluster.Data && i.Seed == "":
+		return false, errors.New("cluster_data is false, so the machine cannot begin a cluster")
+	case cfg.Cluster.Name != "":
+		return true, clustering.CheckStopped(cfg)
 	}
-	if cfg.Cluster.Name != "" {
-		if err := clustering.Forget(cfg); err != nil {
-			return err
-		}
-		text = withoutCluster(text)
+	if _, err := os.Lstat(cfg.ClusterSecret()); err == nil {
+		return false, hasSecret(cfg)
 	}
-	// the options are for the broker, so they must come before listeners and bridges
-	if err := files.Replace(m.file, []byte(lines+"\n"+string(text))); err != nil {
-		return err
-	}
-	if _, err := m.t.load(m.file); err != nil { // for example, bridges need more in a cluster
-		return errors.Join(err, files.Replace(m.file, text))
-	}
-	return nil
+	return false, nil
 }
 
 // withoutCluster removes the lines that writeConfig has added to a configuration.
 func withoutCluster(text []byte) []byte {
 	var left []byte
+	added := []string{"cluster_name", "cluster_seed", "cluster_bootstrap"}
 	for line := range bytes.Lines(text) {
 		switch fields := bytes.Fields(line); {
 		case len(fields) == 0 && len(left) == 0: // it was between these lines and the others
-		case len(fields) > 0 &&
-			(string(fields[0]) == "cluster_name" || string(fields[0]) == "cluster_seed"):
+		case len(fields) > 0 && slices.Contains(added, string(fields[0])):
 		default:
 			left = append(left, line...)
 		}

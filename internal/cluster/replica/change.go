@@ -34,6 +34,9 @@ type Member struct {
 	Level int `json:"level,omitempty"`
 }
 
+// ReportLevel is the level from which nodes tell each other more than Raft needs.
+const ReportLevel = 2
+
 // Copies is how many machines have each group, if there are as many.
 const Copies = 3
 
@@ -141,6 +144,11 @@ func (r *Replica) Set(m Member) error { return r.change(memberChange{Set: &m}) }
 
 // Remove removes a member that has left, or will not come back. Its groups get others instead.
 func (r *Replica) Remove(id uint64) error { return r.change(memberChange{Remove: id}) }
+
+// Replace is Remove and Set in one step.
+func (r *Replica) Replace(old uint64, m Member) error {
+	return r.change(memberChange{Set: &m, Remove: old})
+}
 
 // Members returns the members of the cluster.
 func (r *Replica) Members() (all []Member) {

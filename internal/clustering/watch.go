@@ -1,0 +1,60 @@
+package clustering
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// watch looks after the other nodes until the part stops.
+func (p *Part) watch() {
+	t := time.NewTicker(p.Timeouts.Watch)
+	defer t.Stop()
+	var inviting sync.Map // by the ID of a member
+	for warned := false; ; {
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+		all := p.Members()
+		if !warned && len(all) > 1 {
+			warned = true
+			p.warnOfFounding()
+		}
+		for _, m := range all {
+			if p.linked(m.ID) || p.Level() < replica.ReportLevel {
+				continue
+			}
+			if _, busy := inviting.LoadOrStore(m.ID, nil); !busy {
+				p.wg.Go(func() {
+					defer inviting.Delete(m.ID)
+					p.invite(m.Address)
+				})
+			}
+		}
+	}
+}
+
+func (p *Part) linked(id uint64) bool { return id == p.id.Machine || p.mesh.Linked(id) }
+
+// invite tells whoever is at the address of a lost node that the cluster exists.
+func (p *Part) invite(address string) {
+	conn, err := mesh.Ask(p.stop, p.meshOptions, p.id.Machine, address, request{Invite: p.address})
+	if err == nil {
+		_ = conn.Close()
+	}
+}
+
+// warnOfFounding warns if nothing would tell this node of its cluster after the loss of its folder:
+// it has no seeds, and without the secret it cannot be invited.
+func (p *Part) warnOfFounding() {
+	seeds, founds := seedsOf(p.cfg, p.address)
+	if founds && len(seeds) == 0 && p.meshOptions.TLS != nil && p.cfg.Cluster.SecretFile == "" {
+		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node begins a second cluster. "+
+			"Prevent that by the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
+	}
+}
