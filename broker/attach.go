@@ -49,6 +49,9 @@ func (b *Broker) attach(
 		sub.setRef(at.Ref)
 	}
 	b.timers.set(sub, time.Time{})
+	if b.keeper != nil {
+		b.keepWill(ctx, c, sub)
+	}
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
 	c.take(sub, session.New(c.sessionConfig(at))) // [MQTT-3.1.3-9] also discards a delayed will
@@ -255,13 +258,17 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	}
 	now := time.Now()
 	if sub.ref() == 0 || c.expiry == 0 {
-		b.publishWill(w, sub.ref())
+		if b.keeper != nil && sub.ref() == 0 && c.will() != nil {
+			b.endKeptWill(c, w)
+		} else {
+			b.publishWill(w, sub)
+		}
 		b.removeSession(sub, c)
 		b.passOnLater(0, c.orphans(), func() {})
 		return
 	}
 	if w != nil && w.Delay == 0 {
-		b.publishWill(w, sub.ref())
+		b.publishWill(w, sub)
 		w = nil
 	}
 	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
@@ -323,7 +330,7 @@ func (b *Broker) endSession(sub *subscriber) {
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil
-		b.publishWill(w, sub.ref())
+		b.publishWill(w, sub)
 	}
 }
 
@@ -347,7 +354,7 @@ func (b *Broker) publishDue(sub *subscriber) {
 	if away != nil && away.will != nil && !time.Now().Before(away.will.At) {
 		w := away.will
 		away.will = nil
-		b.publishWill(w, sub.ref())
+		b.publishWill(w, sub)
 	}
 }
 
@@ -407,13 +414,8 @@ func (b *Broker) feedSession(s store.Session) error {
 		b.subscribe(sub, f)
 	}
 	if s.Will != nil {
-		m := s.Will.Message
-		owner := &Client{
-			ID: s.ClientID, Username: m.Username, HasUsername: m.Username != "", HasWill: true,
-			Partial: true,
-		}
-		owner.Listener, owner.Granted = listenerOf(m.Listener)
-		left.will = &will{client: owner, Will: *s.Will}
+		left.will = storedWill(s.Will)
+		left.will.client.ID = s.ClientID
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)

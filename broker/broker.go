@@ -29,6 +29,7 @@ type Broker struct {
 	staller store.Staller // the store, if it is one
 	cluster Cluster       // nil: the broker is alone
 	orderly orderly       // the cluster, if it has these methods
+	keeper  willKeeper    // the same
 	shards  shardsHere    // with a cluster
 	names   namesByShard  // with a cluster
 	// with a cluster: sessions in a shard that is being gained, which must end
@@ -124,6 +125,7 @@ func (b *Broker) Start(o Options) error {
 	r.Parcel = left.add
 	if b.cluster = o.Cluster; b.cluster != nil {
 		b.orderly, _ = b.cluster.(orderly)
+		b.keeper, _ = b.cluster.(willKeeper)
 		r.RetainedOf, r.Parcel, r.Gained, r.Lost =
 			b.ReplaceRetained, b.feedParcel, b.gainShard, b.loseShard
 	}

@@ -140,9 +140,10 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	return missing, taken
 }
 
-// number stages the number of the Arrival, once for each shard that something is staged for.
+// number stages the number of the Arrival, once for each of its shards that gets something.
 func (bt *batch) number(shard byte) {
-	if a := bt.arrival; a != nil && a.Source != 0 && !bt.numbered.Has(shard) {
+	a := bt.arrival
+	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {
 		bt.numbered.Add(shard)
 		bt.stage().Once(shard, a.Source, a.Number)
 	}
@@ -183,9 +184,9 @@ func (bt *batch) excludes(sub *subscriber) bool {
 func (bt *batch) collects(sub *subscriber) bool {
 	m := &bt.message
 	switch ref := sub.ref(); {
-	case m.qos == 0:
+	case m.qos == 0 && m.origin != store.OriginWill:
 		return false
-	case ref != 0:
+	case ref != 0 && m.qos > 0:
 		bt.parcel.Shards.Add(ref.Shard())
 	case m.outbox == 0:
 		return false
@@ -233,7 +234,7 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 		n++
 		p.Message = bt.kept()
 		switch {
-		case m.qos == 0:
+		case m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill):
 			b.cluster.Send(p, nil)
 		case m.outbox != 0:
 			bt.stage().Send(m.outbox.Shard(), p.Append(nil))
@@ -387,6 +388,7 @@ func (b *Broker) Evict(key string, stored bool) error {
 		return nil // the client has come back meanwhile
 	}
 	if c != nil {
+		c.readRest(b.ctx) // it may have DISCONNECT
 		c.Close(mqtt.SessionTakenOver)
 	}
 	if stored || sub.ref() == 0 || !b.registry.hold(sub) {

@@ -19,7 +19,6 @@ type Source struct {
 	Origin store.Origin
 	Hops   uint8 // how many brokers the message has come through
 
-	outbox  store.Ref       // as in message
 	waiting context.Context // nil: the Interceptor must not wait
 }
 
@@ -107,7 +106,7 @@ func (o *Options) mayBlock(topic []byte, size int) bool {
 	return false
 }
 
-// publishFrom routes a will, or a message of the program that the broker is part of.
+// publishFrom routes a message of the program that the broker is part of.
 func (bt *batch) publishFrom(from Source, m store.Message) error {
 	taken, err := bt.accept(from, m)
 	if err != nil || taken {
@@ -137,7 +136,7 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 		m.Address = bt.addressOf(from.Client)
 	}
 	bt.use(&m)
-	bt.message.outbox, bt.message.publisher = from.outbox, from.Client
+	bt.message.publisher = from.Client
 	if from.Origin != store.OriginNode && bt.o.concerns(bt.message.topic) {
 		p, err := bt.message.packet()
 		if err != nil {

@@ -24,7 +24,7 @@ type message struct {
 	hops      uint8
 	matched   bool // batch.memo and batch.lent are about this message
 	unstored  bool // there is no room in the store, so only connected clients get the message
-	// the publisher's session; nil: the message is not from a connected client
+	// the publisher's session; nil: the message is not from a client of this broker
 	from      *subscriber
 	clientID  string
 	username  string

@@ -70,39 +70,68 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 	}, nil
 }
 
+// storedWill returns the will of a client that this broker has not seen.
+func storedWill(w *store.Will) *will {
+	m := w.Message
+	c := &Client{
+		ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", HasWill: true,
+		Partial: true,
+	}
+	c.Listener, c.Granted = listenerOf(m.Listener)
+	return &will{client: c, Will: *w}
+}
+
 // publishWill publishes a will [MQTT-3.1.2-8]. w may be nil. publishWill does not wait: if an
 // Interceptor may have to wait, a goroutine publishes the will. [MQTT-3.1.2-14, -15, -16, -17]
 //
-// ref is the session of the client, if it is stored. The transaction with the will also says that
+// sub is the session of the client. If it is stored, the transaction with the will also says that
 // the will is no longer pending. So it is published exactly once, even if the broker ends.
-func (b *Broker) publishWill(w *will, ref store.Ref) {
+func (b *Broker) publishWill(w *will, sub *subscriber) {
 	if w == nil {
 		return
+	}
+	ref := sub.ref()
+	var arrived func()
+	if b.keeper != nil {
+		arrived = b.keeper.Publishing(w.client.ID)
+	}
+	publish := func(bt *batch) {
+		if m := b.acceptWill(w); m != nil {
+			bt.routeWill(w.client, sub, m, ref)
+		}
+		if arrived != nil {
+			bt.afterOutbox(arrived)
+		}
+		bt.finish(nil)
 	}
 	bt := b.newBatch()
 	if ref != 0 {
 		bt.stage().ClearWill(ref)
 	}
-	m := w.Message
-	if b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties)) {
+	if b.mayBlockOn(w) {
 		// the session may have another will when this one is published, so it is cleared now
 		bt.finish(nil)
-		b.wg.Go(func() { b.publishWillIn(b.newBatch(), w, ref) })
+		b.wg.Go(func() { publish(b.newBatch()) })
 		return
 	}
-	b.publishWillIn(bt, w, ref)
+	publish(bt)
 }
 
-// publishWillIn publishes a will, and finishes the batch.
-func (b *Broker) publishWillIn(bt *batch, w *will, ref store.Ref) {
+// mayBlockOn reports whether an Interceptor may wait when it is asked about a will.
+func (b *Broker) mayBlockOn(w *will) bool {
+	m := w.Message
+	return b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties))
+}
+
+// acceptWill asks the hooks about a will, which may be nil. It returns the message that must be
+// routed, or nil.
+func (b *Broker) acceptWill(w *will) *store.Message {
+	if w == nil {
+		return nil
+	}
+	bt := b.newBatch()
 	defer bt.finish(nil)
-	defer func() {
-		// no caller recovers from a panic: the connection has ended, or this is the goroutine for
-		// all timers
-		if v := recover(); v != nil {
-			b.panicked(w.client, v, nil)
-		}
-	}()
+	defer b.containWill(w.client)
 	m := *w.Message
 	a := Access{
 		Client: w.client, Action: ActionWill, Topic: []byte(m.Topic), QoS: m.QoS, Retain: m.Retain,
@@ -112,11 +141,36 @@ func (b *Broker) publishWillIn(bt *batch, w *will, ref store.Ref) {
 		!bt.judged(a.Action, bt.o.may(&a)) {
 		// checked again, because the rules or the broker may have changed since CONNECT
 		lose(b, w.client.ID, DropUnauthorized, m.Topic)
-		return
+		return nil
 	}
 	if w.HasExpiry { // [MQTT-3.1.3.2] the interval counts from the publication
 		m.Expires = bt.date + 1000*int64(w.Expiry)
 	}
-	// a refusal is counted already, and the client has gone
-	_ = bt.publishFrom(Source{Client: w.client, Origin: store.OriginWill, outbox: ref}, m)
+	taken, err := bt.accept(Source{Client: w.client, Origin: store.OriginWill}, m)
+	if taken || err != nil {
+		return nil // a refusal is counted already, and the client has gone
+	}
+	return bt.kept()
+}
+
+// routeWill routes what acceptWill has returned. Nobody would send it again, so a full mailbox gets
+// it, too. c and from may be nil. from and outbox are as in message.
+func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox store.Ref) {
+	m.Origin = store.OriginWill
+	if c == nil {
+		c = storedWill(&store.Will{Message: m}).client
+	}
+	defer bt.b.containWill(c)
+	bt.use(m)
+	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
+	bt.message.unstored = !bt.b.mayDefer(bt)
+	bt.b.publish(bt)
+}
+
+// containWill is deferred, and reports a panic of a hook. No caller recovers from it: the
+// connection has ended, or this is the goroutine for all timers.
+func (b *Broker) containWill(c *Client) {
+	if v := recover(); v != nil {
+		b.panicked(c, v, nil)
+	}
 }

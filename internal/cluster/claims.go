@@ -20,12 +20,16 @@ type claimed struct {
 	granted chan struct{} // closed when the owner has answered
 	done    bool          // granted is closed
 	moved   chan struct{} // the shard has another owner
+
+	accepted bool      // the client gets CONNACK
+	since    time.Time // when it was accepted; before that, when the claim has begun
 }
 
 // holder is the node that has the connection of a client id.
 type holder struct {
 	node, number uint64
 	stored       bool
+	waits        bool // the claim is not granted yet
 }
 
 // A client waits until other connections and sessions with its id are known to end. If the owner of
@@ -65,9 +69,13 @@ func (n *Node) Claim(
 	ctx context.Context, key string, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
 	c := &claimed{stored: stored, granted: make(chan struct{}), moved: make(chan struct{}, 1)}
+	c.since = time.Now()
 	n.do(func() {
 		if old := n.claims[key]; old != nil {
-			old.grant() // it does not wait for nothing
+			old.grant()                                         // it does not wait for nothing
+			if n.ownWill(key) != nil && n.level >= willsLevel { // the owner waits for the will
+				n.evict(key, true)
+			}
 		}
 		n.numbers++
 		c.number = n.numbers
@@ -231,15 +239,17 @@ func (n *Node) Holds(key string, claim uint64) bool {
 // Release implements broker.Cluster.
 func (n *Node) Release(key string, claim uint64) {
 	n.do(func() {
-		c := n.claims[key]
-		if c == nil || c.number != claim {
-			return
-		}
-		delete(n.claims, key)
-		if owner := n.shards[store.ShardOf(key)].owner; n.links[owner] != nil {
-			n.o.Mesh.Send(owner, claimFrame(frameRelease, key, c.number, false))
+		if c := n.claims[key]; c != nil && c.number == claim {
+			n.unclaim(key, c)
 		}
 	})
+}
+
+func (n *Node) unclaim(key string, c *claimed) {
+	delete(n.claims, key)
+	if owner := n.shards[store.ShardOf(key)].owner; n.links[owner] != nil {
+		n.o.Mesh.Send(owner, claimFrame(frameRelease, key, c.number, false))
+	}
 }
 
 // learnClaim notes which node has a client, and tells the one that had it before.
@@ -251,7 +261,7 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 		return // the sender asks again
 	}
 	had, ok := n.holders[key]
-	n.holders[key] = holder{from, number, stored}
+	n.holders[key] = holder{from, number, stored, true}
 	switch {
 	case !ok || had.node == from:
 	case had.node == n.id:
@@ -260,24 +270,22 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 		n.o.Mesh.Send(had.node, claimFrame(frameEvict, key, had.number, stored))
 	}
 	grant := func() {
-		n.do(func() {
-			if n.links[from] != nil {
-				n.o.Mesh.Send(from, claimFrame(frameGrant, key, number, stored))
-			}
-		})
+		if h := n.holders[key]; h.node == from && h.number == number {
+			n.holders[key] = holder{from, number, stored, false}
+			n.o.Mesh.Send(from, claimFrame(frameGrant, key, number, stored))
+		}
 	}
-	if from == n.id || stored {
-		n.after = append(n.after, grant)
+	here := from == n.id || stored // otherwise a stored session of the client ends here
+	if here && len(n.earlierWills(key, from, number)) == 0 {
+		grant()
 		return
 	}
-	// the stored session of the client is here, and ends
-	n.after = append(n.after, func() {
-		go func() {
-			if n.b.Evict(key, stored) == nil { // otherwise the next owner of the shard is asked
-				grant()
-			}
-		}()
-	})
+	go func() {
+		// after a failure the sender asks again, perhaps the next owner of the shard
+		if (here || n.b.Evict(key, stored) == nil) && n.awaitWills(key, from, number) {
+			n.do(grant)
+		}
+	}()
 }
 
 func (n *Node) learnRelease(from, number uint64, key string) {
@@ -294,8 +302,11 @@ func (n *Node) learnEvict(number uint64, key string, stored bool) {
 	}
 	delete(n.claims, key)
 	c.grant()
-	n.after = append(n.after, func() { go func() { _ = n.b.Evict(key, stored) }() })
+	n.evict(key, stored)
 }
+
+// evict calls Broker.Evict, and does not wait for it.
+func (n *Node) evict(key string, stored bool) { go func() { _ = n.b.Evict(key, stored) }() }
 
 func (n *Node) learnGrant(number uint64, key string) {
 	if c := n.claims[key]; c != nil && c.number == number {
@@ -308,6 +319,7 @@ func (n *Node) repeatClaims(shard byte, owner uint64) {
 	if n.links[owner] == nil {
 		return
 	}
+	n.willsMoved(shard)
 	for key, c := range n.claims {
 		if store.ShardOf(key) != shard {
 			continue
@@ -329,7 +341,7 @@ func (n *Node) learnHave(from, number uint64, key string, stored bool) {
 		return
 	}
 	if h, ok := n.holders[key]; !ok {
-		n.holders[key] = holder{from, number, stored}
+		n.holders[key] = holder{from, number, stored, false}
 	} else if h.node != from {
 		n.o.Mesh.Send(from, claimFrame(frameEvict, key, number, h.stored))
 	}

@@ -58,8 +58,8 @@ func (w *world) clients() *clients {
 	for _, s := range append(slices.Concat(cs.subscribers, cs.members), cs.heir, cs.copies) {
 		<-s.ready
 	}
-	for i := range 3 {
-		m := &mortal{w: w, id: fmt.Sprint("mortal", i)}
+	for i := range 5 {
+		m := &mortal{w: w, id: fmt.Sprint("mortal", i), stored: i < 3}
 		cs.mortals = append(cs.mortals, m)
 		cs.publishing.Go(m.play)
 	}
@@ -106,7 +106,8 @@ func (cs *clients) finish() {
 		}
 	}
 	for _, m := range cs.mortals {
-		for will, certain := range m.wills {
+		for will, accepted := range m.wills {
+			certain := !accepted.IsZero() && (m.stored || accepted.After(cs.w.dark))
 			cs.check("the heir", cs.heir.got, will, certain, 2)
 			cs.w.wills++
 		}
@@ -372,26 +373,31 @@ func (p *publisher) collect(waiting []delivery) []delivery {
 	})
 }
 
-// mortal is a client with a stored session that leaves without DISCONNECT.
+// mortal is a client that leaves without DISCONNECT.
 type mortal struct {
-	w     *world
-	id    string
-	wills map[string]bool // of each connection; true: it must be published
+	w      *world
+	id     string
+	stored bool
+	wills  map[string]time.Time // when each connection was accepted; zero: the client does not know
 }
 
 func (m *mortal) play() {
-	m.wills = make(map[string]bool)
+	m.wills = make(map[string]time.Time)
 	for life := 0; ; life++ {
 		will := fmt.Sprint(m.id, " life ", life)
 		o := client.Options{Connect: mqtt.Connect{
 			Version: mqtt.V5, ClientID: m.id, KeepAlive: 10,
 			Will: &mqtt.Will{Topic: "will/" + m.id, Payload: []byte(will), QoS: 2},
 		}}
-		o.Connect.Properties.SetSessionExpiry(store.ExpiryNever)
-		m.wills[will] = false // the broker may have accepted the client, and the client not know it
-		c := m.w.try(o, true)
+		if m.stored {
+			o.Connect.Properties.SetSessionExpiry(store.ExpiryNever)
+		} else { // a later connection of the same client might revoke the will
+			o.Connect.ClientID, o.Connect.CleanStart = will, true
+		}
+		m.wills[will] = time.Time{}
+		c := m.w.try(o, m.stored)
 		if c != nil {
-			m.wills[will] = true
+			m.wills[will] = time.Now()
 			select {
 			case <-c.Done():
 			case <-m.w.ended:

@@ -52,5 +52,8 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	} {
 		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
 	}
+	for _, frame := range willFrames(m) {
+		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
+	}
 	golden.Level(t, "frames", lines)
 }

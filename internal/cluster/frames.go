@@ -38,6 +38,15 @@ const (
 	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
 	frameOwned     = 'n' // shard: the sender knows an owner again
+
+	// of wills, from level 2 on: see willframes.go
+	frameWills    = 'B' // a part of a book
+	frameCopied   = 'b' // origin, highest, last: the sender has got this part
+	frameDiscard  = 'X' // shard, number, position: a will has left the book of the sender
+	framePosition = 'x' // origin, position: how late the sender's copy of a book is
+	framePublish  = 'T' // shard, origin, up to, wills: a request
+	frameEntry    = 't' // shard, an entry of its ledger
+	frameRecent   = 'J' // digests and ages: see recent
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -234,6 +243,9 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 	case frameReply:
 		number, missing, taken := d.Uint(), readShards(d), d.Byte() != 0
 		learn = func() { n.reply(number, &missing, taken) }
+	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry,
+		frameRecent:
+		learn = n.readWillFrame(from, kind, d)
 	default:
 		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version", kind)
 	}

@@ -74,6 +74,7 @@ type Node struct {
 	claims  map[string]*claimed // of the clients that are connected here, by store.Key
 	numbers uint64              // the last number of a claim
 	holders map[string]holder   // of all clients in the shards of this node
+	wills   wills
 	// inquiries are questions of Waits.
 	inquiries map[uint64]chan bool
 	ticked    time.Time // when the node has run last
@@ -171,6 +172,7 @@ func New(b *broker.Broker, o Options) *Node {
 	for i := range n.shards {
 		n.shards[i].place.shard = byte(i)
 	}
+	n.wills.init(n.id)
 	n.stopped.Go(n.tick)
 	return n
 }
@@ -248,6 +250,7 @@ func (n *Node) tick() {
 				n.forget(now)
 				n.record(now)
 				n.giveUp(now)
+				n.tickWills(now)
 				n.answer()
 				n.after, n.again = append(n.after, n.again...), nil
 				n.settle(now)
@@ -273,6 +276,7 @@ func (n *Node) Up(to uint64) {
 		n.nodes[to].gone = time.Time{}
 		if to != n.id {
 			n.o.Mesh.Send(to, n.liveFrame())
+			n.willsUp(to)
 			for i := range n.shards {
 				if n.shards[i].owner == n.id {
 					l.unfed.Add(byte(i))
@@ -295,6 +299,7 @@ func (n *Node) Down(to uint64) {
 	n.do(func() {
 		now := time.Now()
 		delete(n.links, to)
+		n.willsDown(to, now)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })
 		n.asked = slices.DeleteFunc(n.asked, func(q question) bool { return q.from == to })

@@ -113,12 +113,14 @@ func (slowLogin) Authenticate(context.Context, *broker.Client, []byte) error {
 	return nil
 }
 
+// Before all nodes have level 2, a will does not wait for them.
 func TestAWillThatReachesNoOwnerIsCounted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, false)
 		defer w.end()
 		here, will := w.nodes[0].p, "t"
+		here.node.SetLevel(1)
 		for w.ownerOf(store.ShardOf(will)) == here {
 			will += "t"
 		}

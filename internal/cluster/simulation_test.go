@@ -72,6 +72,7 @@ type world struct {
 	nodes  [3]*machine
 	far    *outside      // nil: the processes run no programs
 	ended  chan struct{} // closed when publishers must come to an end
+	dark   time.Time     // when all machines were down for the last time
 
 	*account
 }
@@ -428,6 +429,7 @@ func (w *world) blackout() {
 	}
 	all.Wait()
 	time.Sleep(grace)
+	w.dark = time.Now()
 	for _, m := range w.nodes {
 		m.boot()
 	}

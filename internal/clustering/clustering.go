@@ -465,6 +465,9 @@ func (p *Part) Close(ctx context.Context) error {
 		p.node.Close()
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
+	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
+	p.node.EndWills(wills)
+	cancel()
 	p.replica.HandOver(func(byte) bool { return true })
 	until := time.Now().Add(p.Timeouts.Leave)
 	for len(p.replica.Members()) > 1 && p.replica.Leads() > 0 &&

@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/store"
+)
+
+// willKeeper is a Cluster that keeps the wills of sessions that are not stored, so that they
+// outlive this broker: see ADR 83. Only Accept may wait.
+type willKeeper interface {
+	orderly
+	// Accept is called before CONNACK. It waits until the wills of earlier connections have
+	// arrived, and until other brokers have w, which may be nil. The Cluster calls end if it has
+	// published w while the connection lasts.
+	Accept(ctx context.Context, key string, claim uint64, w *store.Will, end func(error))
+	// EndWill says that the connection has ended. m is what must be published, or nil. If kept is
+	// false, the broker publishes it. After an error nobody does.
+	EndWill(key string, claim uint64, m *store.Message) (kept bool, err error)
+	// Publishing says that a will of a client is on its way until done is called.
+	Publishing(clientID string) (done func())
+}
+
+// keepWill is the last step before CONNACK in a cluster.
+func (b *Broker) keepWill(ctx context.Context, c *conn, sub *subscriber) {
+	if w := c.will(); w != nil && sub.ref() == 0 {
+		b.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
+	} else {
+		b.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)
+	}
+}
+
+// endKeptWill is publishWill for a will that the Cluster keeps. w is nil if the client has
+// discarded it.
+func (b *Broker) endKeptWill(c *conn, w *will) {
+	end := func() {
+		m := b.acceptWill(w)
+		kept, err := b.keeper.EndWill(c.sessionKey(), c.claim(), m)
+		switch {
+		case err != nil:
+			lose(b, m.ClientID, DropStoreFull, m.Topic)
+		case !kept && m != nil:
+			bt := b.newBatch()
+			bt.routeWill(w.client, nil, m, 0)
+			bt.finish(nil)
+		}
+	}
+	if w != nil && b.mayBlockOn(w) {
+		b.wg.Go(end)
+	} else {
+		end()
+	}
+}
+
+// AcceptWill asks the Authorizer and the Interceptors about the will of a client whose broker is
+// lost. It returns the message for [Broker.PublishWills], or nil if there is none. It may wait for
+// a [Blocking] Interceptor. It is for a Cluster.
+func (b *Broker) AcceptWill(w *store.Will) *store.Message { return b.acceptWill(storedWill(w)) }
+
+// PublishWills puts wills into the outbox of a shard of this broker, in one transaction with a
+// value of this shard. It calls done when that is durable, or with the error of the store. It is
+// for a Cluster, which notes in the value that the wills are published.
+func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(error)) {
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	if err := bt.stage().Put(v.Table, v.Key, v.Data); err != nil {
+		done(err)
+		return
+	}
+	bt.commit.then = done
+	var arrived []func()
+	for _, m := range wills {
+		bt.routeWill(nil, nil, m, store.RefOf(store.ShardOf(v.Key), 1))
+		if b.keeper != nil {
+			arrived = append(arrived, b.keeper.Publishing(m.ClientID))
+		}
+	}
+	if len(arrived) > 0 {
+		bt.afterOutbox(arrived...)
+	}
+}
+
+// afterOutbox calls each function when all that the batch puts into an outbox has arrived, or has
+// failed.
+func (bt *batch) afterOutbox(all ...func()) {
+	bt.stage()
+	cm, keeper, before := bt.commit, bt.b.keeper, bt.commit.then
+	var left atomic.Int64
+	arrived := func(error) {
+		if left.Add(-1) == 0 {
+			for _, done := range all {
+				done()
+			}
+		}
+	}
+	cm.then = func(err error) {
+		left.Add(1)
+		for i := range cm.tx.Commands {
+			if c := &cm.tx.Commands[i]; err == nil && c.Op == store.Send {
+				left.Add(1)
+				keeper.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
+			}
+		}
+		arrived(nil)
+		if before != nil {
+			before(err)
+		}
+	}
+}
