@@ -94,7 +94,7 @@ func (n *Node) Claim(
 			return c.number
 		case <-c.moved:
 		case <-t.C:
-			if time.Since(began) >= claimTime && !n.hasMost() {
+			if time.Since(began) >= claimTime && !n.hasMost() || n.Ownerless(store.ShardOf(key)) {
 				return c.number
 			}
 		}

@@ -312,6 +312,14 @@ func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 		if within(grace, wanted) {
 			t.Error("a message has passed that the shard matches")
 		}
+		began, id := time.Now(), "c"
+		for store.ShardOf(id) != shard {
+			id += "c"
+		}
+		o := client.Options{Connect: mqtt.Connect{ClientID: id, CleanStart: true}}
+		if _ = w.connect(o, false, nil).Close(); time.Since(began) > time.Second {
+			t.Errorf("a clean client of the shard has waited for %v", time.Since(began))
+		}
 		w.elect()
 		if !within(grace, wanted) {
 			t.Error("the message waits although the shard has an owner")
