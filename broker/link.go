@@ -99,6 +99,9 @@ type Peer struct {
 	// MaxRate is how many messages leave in a second at most; 0: no limit. The others wait, at QoS
 	// 0 in memory.
 	MaxRate int
+	// MaxInflightQoS2 is how many messages at QoS 2 may wait for their PUBCOMP; 0: no limit but the
+	// window. At the limit, messages at QoS 1 wait, too.
+	MaxInflightQoS2 int
 	// Accepted is called with the CONNACK that accepts the connection. An error ends the connection
 	// before anything else is sent or read.
 	Accepted func(ack *mqtt.Connack) error
@@ -151,6 +154,8 @@ type peer struct {
 	Peer
 	link *Link
 	gone chan struct{} // closed at the end of the connection
+	// of the connection, whose lock guards it
+	session *session.Outbound
 
 	present bool // the other broker has kept the session
 	// seconds between two packets to the other broker, at most; sent once, after CONNACK
@@ -430,6 +435,7 @@ func (c *conn) takeMailbox() error {
 		cfg.AliasMaximum = p.TopicAliasMaximum
 	}
 	c.take(sub, session.New(cfg))
+	pe.session = &c.sess.Outbound
 	id, waiting := c.freeID()
 	if a := pe.Announce; a != nil {
 		if waiting && pe.present {

@@ -79,6 +79,11 @@ func (pe *peer) holds(bt *batch, qos byte) bool {
 	if qos > 0 && len(pe.flights) > 0 && (pe.due > 0 || bt.now.Before(pe.careful)) {
 		return true
 	}
+	// A message could follow a PUBREL at once. But Mosquitto's PUBREC would then wait behind its
+	// PUBCOMP for a delayed ACK of TCP (Nagle's algorithm), which takes longer.
+	if qos > 0 && pe.MaxInflightQoS2 > 0 && pe.session.InFlightQoS2() >= pe.MaxInflightQoS2 {
+		return true
+	}
 	return pe.tooFast()
 }
 

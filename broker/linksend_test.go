@@ -410,3 +410,24 @@ func TestALinkPassesOverPacketsThatAreTooLarge(t *testing.T) {
 		})
 	}
 }
+
+func TestALinkWaitsUntilAMessageAtQoS2IsComplete(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine(t, mqtt.V311, broker.Options{})
+		l.peer.MaxInflightQoS2 = 1
+		l.connect(t)
+		l.put(2, 0, 2)
+		l.put(1, 2, 4)
+		for n := range 2 {
+			id := l.take(n).PacketID
+			l.sync()
+			l.send(&mqtt.Ack{Kind: mqtt.PUBREC, PacketID: id})
+			l.acknowledged(mqtt.PUBREL, id)
+			l.sync()
+			l.send(&mqtt.Ack{Kind: mqtt.PUBCOMP, PacketID: id})
+		}
+		l.take(2)
+		l.take(3)
+	})
+}

@@ -67,6 +67,9 @@ type Bridge struct {
 	// MaxPayloadSize and MaxTopicLength, in bytes, and MaxTopicLevels limit the messages that are
 	// sent to the other broker. MaxMessageRate is how many leave in a second. 0 for no limit.
 	MaxPayloadSize, MaxTopicLength, MaxTopicLevels, MaxMessageRate int
+	// MaxInflightQoS2 is the number of QoS 2 messages to the other broker that may be in flight.
+	// 0: one before 5.0, and with 5.0 as many as that broker allows.
+	MaxInflightQoS2 int
 	// MaxTopicAlias is the number of topic aliases that the other broker may use, with 5.0.
 	MaxTopicAlias uint16
 	// ReceiveMaximum is the number of QoS 1 and 2 messages that the other broker may send without

@@ -50,6 +50,11 @@ var bridgeOptions = []Option{
 	bridgeText("bridge_keyfile", "A PEM file with the private key for bridge_certfile, not "+
 		"encrypted.",
 		func(b *Bridge) *string { return &b.TLS.KeyFile }),
+	bridgeNumber("bridge_max_inflight_qos2", 0, math.MaxUint16, "messages", "0",
+		"The number of QoS 2 messages to the other broker that are in flight at most. 0 "+
+			"for one before 5.0, and with 5.0 for as many as the other broker allows. More are "+
+			"faster, but Mosquitto 2.0 discards those beyond its max_inflight_messages.",
+		func(b *Bridge) *int { return &b.MaxInflightQoS2 }),
 	bridgeNumber("bridge_max_message_rate", 0, 1_000_000, "messages", "0",
 		"The number of messages that the bridge sends in a second at most; 0 for no limit. The "+
 			"others wait.",

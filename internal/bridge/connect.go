@@ -146,6 +146,11 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 				"does not send it", b.cfg.NotificationTopic, code.String())
 		},
 	}
+	// Before 5.0 a broker cannot name its limit. Mosquitto 2.0 acknowledges what exceeds it, at QoS
+	// 1 too, and discards it (process_bad_message in its handle_publish.c).
+	if p.MaxInflightQoS2 = b.cfg.MaxInflightQoS2; p.Connect.Version < mqtt.V5 {
+		p.MaxInflightQoS2 = max(p.MaxInflightQoS2, 1)
+	}
 	if m == probing {
 		p.Connect.Will = nil
 	}

@@ -73,6 +73,18 @@ func (o *Outbound) InFlight() int {
 	return o.used.count
 }
 
+// InFlightQoS2 returns how many of them have QoS 2. It looks at each one.
+func (o *Outbound) InFlightQoS2() (n int) {
+	if u := o.used; u != nil {
+		for _, f := range u.flights[u.head:] {
+			if f.qos == 2 && f.state != store.Queued {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // CanSend reports whether a QoS 1 or 2 delivery with the packet id may be sent now. For this the
 // window must be open, in messages and in bytes, and the id must not be between the ids that are
 // still in flight. The window in bytes is open as long as less than windowBytes is in flight, so

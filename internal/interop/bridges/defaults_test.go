@@ -43,6 +43,24 @@ func TestMoreWaitsForABridgeThanForAClient(t *testing.T) {
 	}
 }
 
+// Before 5.0 Mosquitto acknowledges what exceeds its limit, and discards it.
+func TestMosquittoWithASmallWindowGetsAllMessages(t *testing.T) {
+	t.Parallel()
+	const count = 60
+	b := begin(t, mosquitto, "max_inflight_messages 1")
+	w := newWire(t, b)
+	w.Cut(true)
+	a := begin(t, unio, section(w.Port(), "topic out/# out 2")...)
+	near, far := a.join("none", 0), b.join("out/#", 1)
+	for n := range count {
+		near.publish("out/x", fmt.Sprint(n), byte(min(n%3+1, 2)))
+	}
+	w.Cut(false)
+	for n := range count {
+		far.expect(fmt.Sprint("out/x ", n))
+	}
+}
+
 // Mosquitto refuses it with a reason code that PUBACK and PUBREC must not have.
 func TestAMessageThatIsTooLargeForMosquittoHoldsNoOthers(t *testing.T) {
 	t.Parallel()
