@@ -291,7 +291,7 @@ func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos by
 		return 0, false
 	}
 	if !bt.mayStillPublish(m) {
-		drop(c.b, c.sub, DropUnauthorized, m.Topic)
+		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return 0, false
 	}
 	return qos, true

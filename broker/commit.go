@@ -246,7 +246,8 @@ func (cm *commit) reportDrops() {
 		queued = queued[1:]
 		switch {
 		case cmd.Dropped:
-			drop(cm.b, sub, DropQueueFull, cmd.Delivery.Message.Topic)
+			m := cmd.Delivery.Message
+			drop(cm.b, sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && cmd.Delivery.Group != "" && !cm.repeats(cmd):
 			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
 		case cm.mailboxes && cm.err == nil:

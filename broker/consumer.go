@@ -130,8 +130,8 @@ func (c *Consumer) Abandon(read []store.Delivery) (n int) {
 	c.bytes = 0
 	c.mu.Unlock()
 	for i := range read {
-		if read[i].Ordinal == 0 {
-			lose(c.mailbox.b, c.mailbox.o.ID, DropQueueFull, read[i].Message.Topic)
+		if m := read[i].Message; read[i].Ordinal == 0 {
+			loseFrom(c.mailbox.b, c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
 			n++
 		}
 	}

@@ -406,17 +406,17 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
 	if d.State == store.Queued && c.b.expired(m, bt.date) {
 		c.sess.Skip(d)
-		drop(c.b, c.sub, DropExpired, m.Topic)
+		drop(c.b, c.sub, DropExpired, m.Topic, m.ClientID)
 		return false
 	}
 	bt.scratch = append(bt.scratch[:0], m.Topic...)
 	if !c.mayReceive(bt, bt.scratch, len(m.Payload), d) || c.sub.isRevoked(m.Topic) {
-		drop(c.b, c.sub, DropUnauthorized, m.Topic)
+		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return false
 	}
 	bt.prepareKept(d)
 	if fate := c.transmit(bt, d); fate != delivered { // the delivery then counts as finished
-		drop(c.b, c.sub, fate, m.Topic)
+		drop(c.b, c.sub, fate, m.Topic, m.ClientID)
 		return false
 	}
 	return true

@@ -268,7 +268,7 @@ func (c *conn) abandon(bt *batch, f *flight) {
 	if ref := c.sub.ref(); ref != 0 {
 		bt.stage().Settle(ref, f.Ordinal)
 	}
-	drop(c.b, c.sub, DropExpired, f.Message.Topic)
+	drop(c.b, c.sub, DropExpired, f.Message.Topic, f.Message.ClientID)
 }
 
 // findMissing finds the messages whose answers will not come. The error ends the connection.
@@ -313,13 +313,13 @@ func (c *conn) review() error {
 	defer c.Unlock()
 	pe, l := c.ln.peer, c.ln.peer.link
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
-		drop(c.b, c.sub, DropQueueFull, d.Message.Topic)
+		drop(c.b, c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()
 	}
 	if c.sub.ref() == 0 {
 		for i := range pe.flights {
 			if f := &pe.flights[i]; f.trouble != nil {
-				drop(c.b, c.sub, DropRefused, f.Message.Topic)
+				drop(c.b, c.sub, DropRefused, f.Message.Topic, f.Message.ClientID)
 			}
 		}
 		l.unanswered.Store(0)

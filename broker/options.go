@@ -27,8 +27,10 @@ type Options struct {
 	// Delivering is told about each message that the Deliveries have let pass, and who has
 	// published it. It costs as much as one of them, has the same rules, and must not change p.
 	Delivering func(to *Client, p *mqtt.Publish, fromID, fromUsername string)
-	Events     Events
-	Follower   Follower // nil: nobody follows messages
+	// Dropping is like Events.Dropped, and also gets the client id of the publisher, or "".
+	Dropping func(clientID string, cause DropCause, topic, fromID string)
+	Events   Events
+	Follower Follower // nil: nobody follows messages
 	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.
 	KeepAddresses bool
 	// Explain returns why the Authorizer denied something. A v5 client gets the text as reason

@@ -110,7 +110,7 @@ func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 		}
 	}()
 	if b.expired(d.Message, bt.date) {
-		lose(b, "", DropExpired, d.Message.Topic)
+		loseFrom(b, "", DropExpired, d.Message.Topic, d.Message.ClientID)
 		return
 	}
 	if b.cluster != nil {

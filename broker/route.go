@@ -283,7 +283,7 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 		}
 	}
 	if lost < dropCauses {
-		drop(b, loser, lost, bt.message.topic)
+		drop(b, loser, lost, bt.message.topic, bt.message.clientID)
 	}
 	return members
 }
@@ -291,7 +291,7 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 // deliver delivers a copy of bt.message to one subscription, and counts a drop if that fails.
 func (b *Broker) deliver(bt *batch, s *topic.Subscription[*subscriber]) {
 	if fate := b.offer(bt, s, ""); fate < dropCauses {
-		drop(b, s.Key, fate, bt.message.topic)
+		drop(b, s.Key, fate, bt.message.topic, bt.message.clientID)
 	}
 }
 

@@ -216,22 +216,30 @@ func (n *counters) readTraffic(s *Stats) {
 // lose counts and reports a message that the client clientID will not get, or that the broker has
 // refused from it.
 func lose[T string | []byte](b *Broker, clientID string, cause DropCause, topic T) {
+	loseFrom(b, clientID, cause, topic, clientID)
+}
+
+// loseFrom is lose for a message of another client, whose id is from.
+func loseFrom[T string | []byte](b *Broker, id string, cause DropCause, topic T, from string) {
 	b.counters.dropped[cause].Add(1)
 	o := b.options.Load()
+	if o.Dropping != nil {
+		o.Dropping(id, cause, string(topic), from)
+	}
 	if event := o.Events.Dropped; event != nil {
-		event(clientID, cause, string(topic))
+		event(id, cause, string(topic))
 	}
 	if len(o.tracers) > 0 {
-		o.traceDropped(clientID, cause, string(topic))
+		o.traceDropped(id, cause, string(topic))
 	}
 }
 
-// drop is lose for a message to the client of a session.
-func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T) {
+// drop is loseFrom for a message to the client of a session.
+func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T, from string) {
 	if t := to.tally(); t != nil {
 		t.Out.Dropped.Add(1)
 	}
-	lose(b, to.clientID(), cause, topic)
+	loseFrom(b, to.clientID(), cause, topic, from)
 }
 
 // dismiss is lose for a message from the client of c.

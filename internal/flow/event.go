@@ -35,12 +35,13 @@ var earlierTopics = map[string]string{
 var (
 	sessionEvents = []string{"session/subscribed", "session/unsubscribed"}
 	messageEvents = []string{"message/delivered", "message/acked"}
+	dropEvents    = []string{"message/dropped", "message/delivery_dropped"}
 	// those about a connection
 	clientEvents = slices.Concat(sessionEvents, messageEvents, []string{
 		"client/connected", "client/connack", "client/disconnected", "auth/check_authz_complete",
 		"schema_validation/failed",
 	})
-	allEvents = slices.Concat(clientEvents, []string{"message/dropped", "message/delivery_dropped"})
+	allEvents = slices.Concat(clientEvents, dropEvents)
 )
 
 // eventFields are the attributes of EMQX that messages do not have, with the events that do.
@@ -52,7 +53,7 @@ var eventFields = map[string][]string{
 	"disconnected_at": {"client/disconnected"}, "validation": {"schema_validation/failed"},
 	"client_attrs": clientEvents, "connected_at": clientEvents, "peername": clientEvents,
 	"sockname":      clientEvents,
-	"from_clientid": append([]string{"message/dropped"}, messageEvents...),
+	"from_clientid": slices.Concat(dropEvents, messageEvents),
 	"from_username": messageEvents,
 	"reason": {
 		"client/disconnected", "message/dropped", "message/delivery_dropped",

@@ -130,6 +130,29 @@ func TestEventsSayWhoHasSentAndSinceWhen(t *testing.T) {
 	}
 }
 
+func TestAnUndeliveredMessageNamesItsPublisher(t *testing.T) {
+	t.Parallel()
+	w := serve(t, func(string) int { return http.StatusOK })
+	s := begin(t, t.TempDir(), fmt.Sprintf(`
+		connector.web = {type = "http", url = %q}
+		[flow.f]
+		sql = "SELECT clientid, from_clientid FROM '$events/message/delivery_dropped'"
+		action = [{connector = "web"}]`, w.URL))
+	defer s.end()
+	o := broker.Options{Store: s.store}
+	s.flows.AddHooks(&o)
+	s.broker.Reconfigure(o)
+	addr, small := s.listen(), mqtt.Connect{Version: mqtt.V5, ClientID: "to"}
+	small.Properties.SetMaximumPacketSize(100)
+	to, _ := servertest.Connect(t, addr, small)
+	from, _ := servertest.Connect(t, addr, mqtt.Connect{Version: mqtt.V5, ClientID: "from"})
+	to.Subscribe("t", 1)
+	from.Publish("t", strings.Repeat("x", 100), 1)
+	if got := testenv.Receive(t, w.got); got != `{"clientid":"to","from_clientid":"from"}` {
+		t.Error(got)
+	}
+}
+
 func TestQoSAndRetainMayBeTemplates(t *testing.T) {
 	t.Parallel()
 	s := begin(t, t.TempDir(), `

@@ -17,8 +17,8 @@ func (e *events) addHooks(o *broker.Options, w *wanted) {
 		o.Events = broker.Tee(o.Events, broker.Events{
 			Connected: e.connected, Disconnected: e.disconnected, Refused: e.refused,
 			Subscribed: e.subscribed, Unsubscribed: e.unsubscribed, Denied: e.denied,
-			Dropped: e.dropped,
 		})
+		o.Dropping = e.dropped
 	}
 	if !w.kinds[delivered] && !w.kinds[acked] {
 		return
@@ -77,15 +77,15 @@ func (e *events) denied(a broker.Access) {
 	}
 }
 
-func (e *events) dropped(clientID string, cause broker.DropCause, topic string) {
+func (e *events) dropped(clientID string, cause broker.DropCause, topic, from string) {
 	k := undelivered
 	if cause >= broker.DropUnauthorized { // the broker has not accepted it from its publisher
 		k = dropped
 	}
 	if e.wanted().about(k, topic) {
 		fields := Keys{"clientid": clientID, "topic": topic, "reason": reason.Word(cause)}
-		if k == dropped {
-			fields["from_clientid"] = clientID
+		if from != "" {
+			fields["from_clientid"] = from
 		}
 		e.tell(k, nil, fields)
 	}
