@@ -39,6 +39,8 @@ type batch struct {
 	memo       Memo          // see MailboxOptions.Match
 	lent       store.Message // what Match sees of a message that has no copy yet
 	address    *netip.Addr   // the last result of addressOf
+	attributes *string       // the last result of attributesOf
+	attributed *Client       // whose they are
 	matches    topic.Matches[*subscriber]
 	seen       map[*subscriber]int // index in matches.Subs, see once
 	frames     [frameKinds]frame
@@ -123,7 +125,7 @@ func (bt *batch) finish(c *conn) {
 	bt.message, bt.delivery, bt.handling, bt.why = message{}, store.Delivery{}, nil, ""
 	bt.matches.Reset()
 	bt.publish.Payload, bt.out.Payload, bt.out.Topic = nil, nil, nil
-	bt.b, bt.o, bt.round = nil, nil, nil
+	bt.b, bt.o, bt.round, bt.attributed = nil, nil, nil, nil
 	batches.Put(bt)
 }
 

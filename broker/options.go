@@ -33,6 +33,9 @@ type Options struct {
 	Follower Follower // nil: nobody follows messages
 	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.
 	KeepAddresses bool
+	// KeepAttributes, if it is set, returns store.Message.Attributes for the messages of a client
+	// that has Attributes. It must not wait.
+	KeepAttributes func(c *Client) *string
 	// Explain returns why the Authorizer denied something. A v5 client gets the text as reason
 	// string. Nil or "": no reason string.
 	Explain func(Access) string

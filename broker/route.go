@@ -67,6 +67,18 @@ func (bt *batch) lend(s *store.Message) {
 	if bt.o.KeepAddresses {
 		s.Address = bt.addressOf(m.publisher)
 	}
+	s.Attributes = bt.attributesOf(m.publisher)
+}
+
+// attributesOf returns store.Message.Attributes for a client, which may be nil.
+func (bt *batch) attributesOf(c *Client) *string {
+	if bt.o.KeepAttributes == nil || c == nil || len(c.Attributes) == 0 {
+		return nil
+	}
+	if bt.attributed != c {
+		bt.attributed, bt.attributes = c, bt.o.KeepAttributes(c)
+	}
+	return bt.attributes
 }
 
 // addressOf returns the IP address of a client, or nil if it has none. c may be nil. Messages that

@@ -28,9 +28,10 @@ type compiler struct {
 	bytes   int      // that the compiled text keeps, besides what grows with its length
 	err     *syntax.Error
 
-	topics    []string // of FROM; nil outside of a statement
-	warnings  []error
-	sparkplug bool // a call decodes Sparkplug B
+	topics     []string // of FROM; nil outside of a statement
+	warnings   []error
+	sparkplug  bool // a call decodes Sparkplug B
+	attributes bool // a name is client_attrs of a message
 }
 
 // alias is a name that the statement itself has given to a value: by AS, or an item of FOREACH.
@@ -58,6 +59,7 @@ func Parse(text string, profile Profile) (_ *Statement, err error) {
 		return nil, c.err
 	}
 	s.schemas, s.warnings, s.sparkplug = c.schemas, c.warnings, c.sparkplug
+	s.attributes = c.attributes
 	return s, nil
 }
 

@@ -88,6 +88,11 @@ func (c *compiler) from(all []syntax.Topic) {
 // checkField warns of an attribute that nothing in FROM has.
 func (c *compiler) checkField(name *syntax.Name) {
 	events, ok := eventFields[name.Name]
+	ofMessages := func(f string) bool { return !strings.HasPrefix(f, EventTopics) }
+	if name.Name == clientAttrs && (c.topics == nil || slices.ContainsFunc(c.topics, ofMessages)) {
+		c.attributes = true
+		return
+	}
 	if !ok || c.topics == nil {
 		return
 	}

@@ -16,6 +16,7 @@ func TestWhatNeverHasAValueIsReported(t *testing.T) {
 		`SELECT conn_props FROM "$events/client/+"`:            "warning line 1, column 8: conn_props is always",
 		`SELECT from_clientid FROM "t"`:                        "warning line 1, column 8: from_clientid is always",
 		`SELECT parse_time('yyyy q', 0) AS t FROM "t"`:         "warning line 1, column 19: parse_time never",
+		`SELECT client_attrs.site FROM "t"`:                    "warning <nil>",
 		`SELECT from_clientid FROM "$events/message_acked"`:    "warning <nil>",
 		`SELECT client_attrs, connected_at FROM "$events/+/+"`: "warning <nil>",
 	} {

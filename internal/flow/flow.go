@@ -37,16 +37,17 @@ const (
 
 // Statement is a statement that can be applied to messages.
 type Statement struct {
-	profile   Profile
-	text      string
-	topics    []string
-	schemas   []string
-	warnings  []error
-	ingests   bool // it has no FROM
-	sparkplug bool
-	where     condition // nil: all messages match
-	variables map[string]variable
-	needs     needs
+	profile    Profile
+	text       string
+	topics     []string
+	schemas    []string
+	warnings   []error
+	ingests    bool // it has no FROM
+	sparkplug  bool
+	attributes bool
+	where      condition // nil: all messages match
+	variables  map[string]variable
+	needs      needs
 
 	// array is the array that FOREACH goes through; nil in a SELECT
 	array  expression
@@ -83,6 +84,9 @@ func (s *Statement) Warnings() []error { return s.warnings }
 
 // NeedsBirths reports whether the statement decodes Sparkplug B: see [Message.Birth].
 func (s *Statement) NeedsBirths() bool { return s.sparkplug }
+
+// NeedsClientAttrs reports whether the statement reads [Message.ClientAttrs].
+func (s *Statement) NeedsClientAttrs() bool { return s.attributes }
 
 // Text returns the statement as it was written.
 func (s *Statement) Text() string { return s.text }
@@ -233,9 +237,12 @@ func ParseExpression(text string, profile Profile) (_ *Expression, err error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	x.statement = Statement{profile: profile, text: text, needs: c.needs}
+	x.statement = Statement{profile: profile, text: text, needs: c.needs, attributes: c.attributes}
 	return x, nil
 }
+
+// NeedsClientAttrs is like [Statement.NeedsClientAttrs].
+func (x *Expression) NeedsClientAttrs() bool { return x.statement.attributes }
 
 // Eval returns the value of the expression for a message.
 func (x *Expression) Eval(m *Message) (_ value.Value, err error) {

@@ -15,21 +15,22 @@ import (
 // Message is what statements work on: a message that was published, or an event. Its exported
 // fields may change only before a [Message.Reset].
 type Message struct {
-	ID         string
-	Topic      string
-	Payload    []byte
-	QoS        byte
-	Retain     bool
-	Dup        bool
-	ClientID   string
-	Username   string
-	Peer       netip.Addr // of the publisher
-	Properties []byte     // in the form of store.Message
-	Expires    time.Time  // zero: never
-	Timestamp  time.Time  // when the broker has received the message; the time for all functions
-	Hops       uint8      // how many brokers and flows the message has come through
-	Node       string     // the broker
-	Event      string     // what has happened, such as client.connected; "" for a message
+	ID          string
+	Topic       string
+	Payload     []byte
+	QoS         byte
+	Retain      bool
+	Dup         bool
+	ClientID    string
+	Username    string
+	Peer        netip.Addr // of the publisher
+	ClientAttrs string     // of the publisher's login: an object in JSON, or ""
+	Properties  []byte     // in the form of store.Message
+	Expires     time.Time  // zero: never
+	Timestamp   time.Time  // when the broker has received the message; the time for all functions
+	Hops        uint8      // how many brokers and flows the message has come through
+	Node        string     // the broker
+	Event       string     // what has happened, such as client.connected; "" for a message
 	// Fields are further attributes, which events have: an object.
 	Fields value.Value
 	// Schemas are those that functions may name.
@@ -202,8 +203,12 @@ var attributes = []attribute{
 	{"event", "What has happened. It is `message.publish` for a message.", (*Message).event},
 }
 
-// hidden are attributes that SELECT * does not have, because messages have them in flags.
+// clientAttrs is the attribute that messages have only while a statement names it.
+const clientAttrs = "client_attrs"
+
+// hidden are attributes that SELECT * does not have.
 var hidden = []attribute{
+	{clientAttrs, "", (*Message).clientAttrs},
 	{"retain", "", func(m *Message) value.Value { return value.OfBool(m.Retain) }},
 	{"dup", "", func(m *Message) value.Value { return value.OfBool(m.Dup) }},
 }
@@ -266,6 +271,13 @@ func (m *Message) peer() value.Value {
 	}
 	m.Budget.Alloc(1, value.BodyBytes)
 	return value.OfText(m.Peer.Unmap().String())
+}
+
+func (m *Message) clientAttrs() value.Value {
+	if m.Event != "" || m.ClientAttrs == "" {
+		return m.Fields.Get(clientAttrs)
+	}
+	return m.Parse(m.ClientAttrs)
 }
 
 func (m *Message) flags() value.Value {

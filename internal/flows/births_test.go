@@ -130,6 +130,45 @@ func TestEventsSayWhoHasSentAndSinceWhen(t *testing.T) {
 	}
 }
 
+func TestMessagesKeepTheAttributesOfTheirPublisher(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int64
+	status.Store(http.StatusServiceUnavailable)
+	taken := make(chan string, 10)
+	w := serve(t, func(body string) int {
+		now := int(status.Load())
+		if now == http.StatusOK {
+			taken <- body
+		}
+		return now
+	})
+	file := fmt.Sprintf(`
+		connector.web = {type = "http", url = %q}
+		[flow.f]
+		sql = "SELECT client_attrs FROM 't' WHERE client_attrs.site = 'north'"
+		action = [{connector = "web"}]`, w.URL)
+	dir := t.TempDir()
+	s := begin(t, dir, file)
+	o := broker.Options{Store: s.store, Authenticator: withAttributes{}}
+	s.flows.AddHooks(&o)
+	s.broker.Reconfigure(o)
+	c, _ := servertest.Connect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, ClientID: "c"})
+	c.Publish("t", "x", 1)
+	s.end()
+
+	status.Store(http.StatusBadRequest)
+	s = begin(t, dir, file)
+	defer s.end()
+	s.until(func(_ flows.ActionStatus, dead int) bool { return dead == 1 })
+	status.Store(http.StatusOK)
+	if _, err := s.flows.Retry(t.Context(), "f"); err != nil {
+		t.Fatal(err)
+	}
+	if got := testenv.Receive(t, taken); got != `{"client_attrs":{"site":"north"}}` {
+		t.Error(got)
+	}
+}
+
 func TestAnUndeliveredMessageNamesItsPublisher(t *testing.T) {
 	t.Parallel()
 	w := serve(t, func(string) int { return http.StatusOK })

@@ -118,7 +118,7 @@ func (l *letters) take(
 }
 
 // readLetter returns the letter in a message, unless a client has made it up.
-func readLetter(m *store.Message) (l Letter, err error) {
+func readLetter(m *store.Message) (l keptLetter, err error) {
 	if m.ClientID != "" {
 		return l, errors.New("a client has published it")
 	}
@@ -140,7 +140,7 @@ func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, las
 	found, err := session.Peek(after, make([]store.Delivery, 0, limit))
 	for i := range found {
 		if letter, err := readLetter(found[i].Message); err == nil {
-			all = append(all, letter)
+			all = append(all, letter.Letter)
 		} else if errors.Is(err, format.ErrNewer) {
 			err = fmt.Errorf("dead letter %d of %s: %w", found[i].Ordinal, flow, err)
 			return nil, 0, Mistake{err}

@@ -220,17 +220,6 @@ func (e *events) tell(k kind, c *broker.Client, fields Keys) {
 	e.put(eventNames[k].topic, fields)
 }
 
-// attributesOf returns the attributes of a client's login. One with several values is a list.
-func attributesOf(c *broker.Client) Keys {
-	all := make(Keys, len(c.Attributes))
-	for name, values := range c.Attributes {
-		if all[name] = values; len(values) == 1 {
-			all[name] = values[0]
-		}
-	}
-	return all
-}
-
 // tellAWS adds an event in the form of AWS IoT, if a flow asks for such events.
 func (e *events) tellAWS(group, name string, c *broker.Client, fields Keys) {
 	if e.wanted().aws && !strings.ContainsAny(c.ID, "+#") {

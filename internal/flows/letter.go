@@ -46,6 +46,13 @@ type Letter struct {
 	Failures   []Failure   `json:"failures"`
 }
 
+// keptLetter is a Letter in the store.
+type keptLetter struct {
+	Letter
+	// ClientAttrs is an object in JSON, for a retry. It is there only if the flow reads it.
+	ClientAttrs *string `json:"clientAttrs,omitempty"`
+}
+
 // letterVersion is that of a stored Letter.
 const letterVersion format.Version = 1
 
@@ -91,6 +98,9 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	}
 	if r.f.Failed != nil && toErrorAction {
 		w.tellErrorAction(j, dead)
+	}
+	if j.m.Attributes != nil && r.f.needsAttributes() {
+		plain, _ = json.Marshal(keptLetter{letter, j.m.Attributes}) // it has worked above
 	}
 	stored := *dead
 	stored.Payload = letterVersion.Add(plain)
@@ -142,6 +152,6 @@ func (j *job) again() {
 	j.m = &store.Message{
 		Topic: l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
 		Username: l.Username, QoS: l.QoS, Retain: l.Retain, Accepted: l.Accepted,
-		Address: l.Address,
+		Address: l.Address, Attributes: l.ClientAttrs,
 	}
 }

@@ -297,6 +297,11 @@ func (s *Flows) AddHooks(o *broker.Options) {
 		o.Interceptors = append(o.Interceptors, v)
 	}
 	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
+	for _, f := range now.flows {
+		if f.needsAttributes() {
+			o.KeepAttributes = s.keepAttributes
+		}
+	}
 	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
 	s.events.addHooks(o, now.wanted)
 }

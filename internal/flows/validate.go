@@ -62,6 +62,9 @@ func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, 
 		}, "")
 		if c := from.Client; c != nil {
 			m.ClientID, m.Username, m.Peer = c.ID, c.Username, c.IP()
+			if v.Statement.NeedsClientAttrs() {
+				m.ClientAttrs = attributesJSON(c)
+			}
 		}
 		payload, err = v.Check(m)
 		return err
