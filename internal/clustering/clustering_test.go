@@ -34,6 +34,7 @@ type machine struct {
 	// lines of the configuration, in which DIR is the folder
 	lines []string
 	more  []string // lines for the listener
+	log   testenv.Buffer
 	*unio.Server
 }
 
@@ -77,7 +78,7 @@ func (m *machine) config() *config.Config {
 // start starts the machine. It joins the cluster if it is new, and stops at the end of the test.
 func (m *machine) start() {
 	m.t.Helper()
-	s, err := unio.New(m.config(), nil)
+	s, err := unio.New(m.config(), slog.New(slog.NewTextHandler(&m.log, nil)))
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -156,3 +156,59 @@ func TestAllNodesGetTheKeyOfConnectors(t *testing.T) {
 		}
 	}
 }
+
+// One edge node was born before the node with the action stops, and one while nobody runs it.
+func TestTheNodeThatTakesOverKnowsTheBirths(t *testing.T) {
+	t.Parallel()
+	got := new(testenv.Buffer)
+	web := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(got, r.Body)
+	}))
+	defer web.Close()
+	a, b, c := three(t, "flow_allow_hosts 127.0.0.1")
+	testenv.Until(t, "the flow is made", func() bool {
+		keys := flows.Keys{"type": "http", "url": web.URL}
+		return a.try("PUT", "/connectors/w", keys, nil) == nil &&
+			a.try("PUT", "/flows/f", flows.Definition{
+				SQL: `FOREACH spb_decode(payload).metrics AS m DO m.name AS n, m.int_value AS v
+					FROM "spBv1.0/+/NDATA/#"`,
+				Actions: []flows.Keys{{"connector": "w", "body": "${n}=${v};"}},
+			}, nil) == nil
+	})
+	var list struct{ Items []flows.Status }
+	testenv.Until(t, "the flow runs", func() bool {
+		c.do("GET", "/flows", nil, &list)
+		return len(list.Items) == 1 && list.Items[0].Actions[0].State == flows.Running
+	})
+	all := []*machine{a, b, c}
+	i := slices.IndexFunc(all, func(m *machine) bool {
+		return m.name() == list.Items[0].Actions[0].Node
+	})
+	lost := all[i]
+	conn, _ := servertest.Connect(t, all[(i+1)%3].Addrs()[0],
+		mqtt.Connect{Version: mqtt.V5, ClientID: "edge", CleanStart: true})
+	birth := func(edge, name string) { // one metric: its name, the alias 1, and the datatype Int32
+		conn.Publish("spBv1.0/g/NBIRTH/"+edge, "\x12\x07\x0a\x01"+name+"\x10\x01\x20\x03", 0)
+	}
+	data := func(edge string, n byte) { // the alias 1, and its value
+		conn.Publish("spBv1.0/g/NDATA/"+edge, "\x12\x04\x10\x01\x50"+string(rune(n)), 1)
+	}
+	await := func(want string) {
+		t.Helper()
+		testenv.Until(t, want, func() bool { return strings.Contains(got.String(), want) })
+	}
+	for _, m := range all {
+		testenv.Until(t, "each node can take over",
+			func() bool { return strings.Contains(m.log.String(), "knows the births") })
+	}
+	birth("x", "a")
+	birth("y", "b")
+	data("y", 1)
+	await("b=1;")
+	lost.stop()
+	birth("y", "c")
+	data("x", 2)
+	await("a=2;")
+	data("y", 3)
+	await("c=3;")
+}

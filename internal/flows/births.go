@@ -233,12 +233,14 @@ func (b *births) find(m *flow.Message) schema.Birth {
 
 // load reads the store, unless that was done. It forgets the births that the filters do not match,
 // because it would miss the next ones. The mailbox is open.
-func (b *births) load(from store.Store, filters []string) error {
+func (b *births) load(from store.Store, filters []string, watched *standby) error {
 	b.mu.Lock()
 	loaded := b.loaded != 0
 	b.mu.Unlock()
-	var all []birthsOf
+	var all, seen []birthsOf
+	complete := false
 	if !loaded {
+		seen, complete = watched.births()
 		var wrong error
 		err := from.Scan(birthRange(b.id), func(_ string, data []byte) bool {
 			all = append(all, birthsOf{})
@@ -252,15 +254,21 @@ func (b *births) load(from store.Store, filters []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.loaded = cmp.Or(b.loaded, clock.Now().UnixMilli())
+	gap := b.gap && !complete
 	for _, old := range all {
-		if n := len(old.Births); b.gap && n > 0 && len(old.Births[n-1].Metrics) > 0 {
+		if n := len(old.Births); gap && n > 0 && len(old.Births[n-1].Metrics) > 0 {
 			old.Births = append(old.Births, sparkplug.Declaration{At: cmp.Or(b.first, b.loaded)})
 		}
 		b.edit(old.Topic, func(one *birthsOf) bool {
 			one.stored = true
 			one.Restore(old.Births)
-			return b.gap
+			return gap
 		})
+	}
+	for _, other := range seen {
+		for _, d := range other.Births {
+			b.edit(other.Topic, func(one *birthsOf) bool { return one.Recover(d.At, d.Metrics) })
+		}
 	}
 	for name, one := range b.all {
 		if !slices.ContainsFunc(filters, func(f string) bool { return topic.Match(f, name) }) {
@@ -314,7 +322,7 @@ func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(),
 	if b == nil { // it may have had some before a change
 		return func() {}, r.f.s.forgetBirths(r.id)
 	}
-	if err := b.load(s, r.filters()); err != nil {
+	if err := b.load(s, r.filters(), r.standby); err != nil {
 		return nil, err
 	}
 	var done sync.WaitGroup

@@ -49,7 +49,7 @@ func TestStoredBirthsEndAtAGap(t *testing.T) {
 		t.Fatal(err, before.key("t"))
 	}
 	after := &births{id: before.id, gap: true, first: 20}
-	if err := after.load(s, []string{"#"}); err != nil {
+	if err := after.load(s, []string{"#"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if h := after.all["t"]; string(h.Find(19, nil)) != "a" || h.Find(20, nil) != nil {

@@ -49,7 +49,9 @@ func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 		r.status.oldest = make([]atomic.Int64, a.Workers)
 		r.status.enter(Elsewhere)
 		if a.NeedsBirths {
-			r.births = s.birthsFor(r.id)
+			if r.births = s.birthsFor(r.id); s.clustered {
+				r.standby = new(standby)
+			}
 		}
 		f.runners = append(f.runners, r)
 	}

@@ -22,13 +22,14 @@ import (
 
 // runner runs one action of a flow.
 type runner struct {
-	f      *running
-	a      *flowfile.Action
-	id     string // of the mailbox
-	status status
-	streak streak
-	stop   func()
-	births *births // nil: the action does not decode Sparkplug
+	f       *running
+	a       *flowfile.Action
+	id      string // of the mailbox
+	status  status
+	streak  streak
+	stop    func()
+	births  *births  // nil: the action does not decode Sparkplug
+	standby *standby // nil without births, or without a cluster
 }
 
 const (
@@ -51,9 +52,11 @@ func (r *runner) start() {
 		return c != nil && o.Refuse && c.Full()
 	})
 	o.Filled = filled
+	standDown := r.standBy()
 	stop := r.f.s.host(o, func(err error) { r.fail("does not run", err) }, r.run)
 	r.stop = func() {
 		stop()
+		standDown()
 		unshare()
 	}
 }

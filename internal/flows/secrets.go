@@ -23,6 +23,8 @@ type Cluster interface {
 	// ShareKeys calls TakeKeys on all other nodes. It returns an answer for each of them; nil if
 	// it has given none.
 	ShareKeys(ctx context.Context, keys []string) [][]string
+	// Runs reports whether some node has opened the mailbox with an id.
+	Runs(ctx context.Context, id string) (bool, error)
 	// ShareFull makes all nodes know when a mailbox is full. full is asked after Filled.
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()

@@ -42,6 +42,19 @@ func WithBirths(filters []string) []string {
 	return all
 }
 
+// BirthFilters returns filters for all births that some filters match, and for little else.
+func BirthFilters(filters []string) (all []string) {
+	for _, filter := range filters {
+		if prefix, _, ok := strings.Cut(filter, "spBv1.0/"); ok {
+			all = append(all, prefix+"spBv1.0/+/NBIRTH/#", prefix+"spBv1.0/+/DBIRTH/#")
+		} else {
+			all = append(all, filter)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // History has the last births of one edge node or device. It tells for a message that has waited
 // which of them came before it. Times are those at which the broker has accepted the messages, in
 // milliseconds. One goroutine at a time may use a History.
