@@ -81,11 +81,20 @@ func RetryAfter(err error) time.Duration {
 	return e.wait
 }
 
-// Missing marks the error about a destination that does not exist, or that the user may not write
-// to. If its name comes from the message, the message is at fault.
+// Missing marks the error about a destination that does not exist. If its name comes from the
+// message, the message is at fault.
 func Missing(name *flow.Template, err error) error {
 	if Varies(name) {
 		return Permanent(err)
+	}
+	return err
+}
+
+// Denied marks the error about a destination that the user may not write to. An operator can mend
+// that. But if the name comes from the message, the message may be at fault, too.
+func Denied(name *flow.Template, err error) error {
+	if Varies(name) {
+		return Doubtful(err)
 	}
 	return err
 }

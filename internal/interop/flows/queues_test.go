@@ -55,6 +55,7 @@ func (w *world) kafka() *target {
 			}
 		}
 	}
+	denied := []trouble{{cause: "AUTHORIZATION", set: fail(kerr.TopicAuthorizationFailed)}}
 	var got strings.Builder
 	return &target{
 		name: "kafka", action: "topic = '${place}'", patient: true,
@@ -72,7 +73,7 @@ func (w *world) kafka() *target {
 		throttles: []trouble{
 			{set: fail(kerr.NotEnoughReplicas), met: func() bool { return failing.Hits() > 0 }},
 		},
-		refusals: []trouble{{cause: "AUTHORIZATION", set: fail(kerr.TopicAuthorizationFailed)}},
+		faults: denied, refusals: denied,
 		failovers: []trouble{{met: func() bool { return true }, set: func(on bool) {
 			for p := int32(0); on && p < 2; p++ {
 				w.must(k.MoveTopicPartition("t", p, 1-k.LeaderFor("t", p)))

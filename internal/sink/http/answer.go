@@ -44,7 +44,9 @@ func (a answer) judge() error {
 }
 
 var (
-	influxBusy  = regexp.MustCompile(`^\{"error":"(timeout|engine: cache|retention policy not)`)
+	// the first form is that of InfluxDB 1, the second one that of 2
+	influxBusy = regexp.MustCompile(`^\{("error":"|"code":"internal error","message":"` +
+		`unexpected error writing points to database: )(timeout|engine: |retention policy not)`)
 	influxLimit = regexp.MustCompile(`^\{"error":"(partial write: )?max-(series|values)-per-`)
 )
 
@@ -61,10 +63,10 @@ func readInfluxDB(a answer, _ int) error {
 }
 
 var (
-	// no column, table or database; read-only; login; quota; too many queries; memory; disk; too
-	// many parts; privilege; Keeper
+	// From src/Common/ErrorCodes.cpp: no column, table or database; read-only; login; quota; too
+	// many queries; memory; disk; too many parts; privilege; Keeper; the quorum of replicas.
 	clickHouseFault = regexp.MustCompile(
-		`^Code: (16|60|81|164|242|19[2-5]|516|201|202|241|243|252|497|999)\b`)
+		`^Code: (16|60|81|164|242|19[2-5]|516|201|202|241|243|252|291|497|225|999|285|286)\b`)
 	// it cannot read a row, or a constraint is violated
 	clickHouseRow = regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`)
 )
@@ -80,7 +82,8 @@ func readClickHouse(a answer, _ int) error {
 	return a.judge()
 }
 
-// lokiBlocked is the status of a tenant whose ingestion is blocked. Loki discards the entries.
+// lokiBlocked is the default status for a tenant whose ingestion is blocked. Loki discards the
+// entries.
 const lokiBlocked = 260
 
 // readLoki treats a refusal of some entries as one of the request. Loki shows an entry once that
@@ -101,7 +104,7 @@ func readSplunk(a answer, n int) error {
 		return a.judge()
 	}
 	switch body.Code {
-	case 7, 10, 11, 14, 16: // the index, the channel or the token, which all events have in common
+	case 7, 10, 11, 14, 16, 21, 22: // the index, the channel or the token, which all events share
 		return a.mendable()
 	case 5, 6, 12, 13, 15: // no data, its format, the field event, indexed fields
 		if at := body.Event; at != nil && *at >= 0 && *at < n {

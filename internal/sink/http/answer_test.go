@@ -49,6 +49,11 @@ func TestAnAnswerSaysWhoIsAtFault(t *testing.T) {
 		{"influxdb", 400, `{"error":"partial write: field type conflict"}`, "record", ""},
 		{"influxdb", 400, `{"error":"partial write: max-values-per-tag limit"}`, "doubt", ""},
 		{"influxdb", 500, `{"error":"timeout"}`, "target", "doubt"},
+		{"influxdb", 500, `{"code":"internal error","message":"unexpected error writing points ` +
+			`to database: engine: error writing WAL entry"}`, "target", "doubt"},
+		{"loki", 260, "ingestion blocked", "target", ""},
+		{"splunk", 400, `{"code":22}`, "target", "doubt"},
+		{"clickhouse", 500, "Code: 285. Number of alive replicas", "target", "doubt"},
 		{"clickhouse", 500, "Code: 252. Too many parts", "target", "doubt"},
 		{"clickhouse", 500, "Code: 131. Too long (at row 2)", "record", ""},
 		{"clickhouse", 500, "Code: 395. Code: 252.", "doubt", ""},

@@ -286,8 +286,9 @@ func (a *action) classify(err error) error {
 	switch {
 	case aboutRecord(err):
 		return sink.Permanent(err)
-	case isOneOf(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed,
-		kerr.InvalidTopicException):
+	case isOneOf(err, kerr.TopicAuthorizationFailed):
+		return sink.Denied(a.topic, err)
+	case isOneOf(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException):
 		return sink.Missing(a.topic, err)
 	}
 	return err

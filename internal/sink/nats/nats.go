@@ -238,7 +238,7 @@ func (a *action) denials(l *link, all []sink.Record, results sink.Results, last 
 		switch {
 		case results[i] != nil:
 		case at >= 0:
-			results[i], found = sink.Missing(a.subject, errors.New(l.denied[at])), found+1
+			results[i], found = sink.Denied(a.subject, errors.New(l.denied[at])), found+1
 		case a.stored: // its answer is lost, and the stream leaves out the repetition
 			results[i] = errors.New("the server has denied another message")
 		}
