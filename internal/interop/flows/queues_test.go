@@ -4,6 +4,7 @@ package flows
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -117,15 +118,25 @@ func (w *world) nats() []*target {
 	w.must(err)
 	_, err = c.Subscribe("core", func(m *nats.Msg) { _, _ = passed.Write(m.Data) })
 	w.must(err)
-	to := connector("nats", n.ClientURL()) + login
+	// Two addresses lead to the server, but only one at a time.
+	old, next := n.Addr().String(), fmt.Sprint("127.0.0.1:", testenv.FreePort(w.t))
+	w.routes.Store(next, "")
+	failovers := []trouble{{met: func() bool { return true }, set: func(on bool) {
+		if on {
+			w.routes.Store(next, old)
+			w.routes.Store(old, "")
+			w.drop(old)
+		}
+	}}}
+	to := connector("nats", "nats://"+old+",nats://"+next) + login
 	return []*target{
 		{
 			name: "nats", connector: to, action: "subject = 'core'", content: passed.String,
-			bad: large(20_000),
+			bad: large(20_000), failovers: failovers,
 		},
 		{
 			name: "jetstream", connector: to, action: "subject = '${place}'\njetstream = true",
-			content: stored.String, bad: large(2000), doubtful: nowhere,
+			content: stored.String, bad: large(2000), doubtful: nowhere, failovers: failovers,
 			throttles: changed("maximum messages", func(c *nats.StreamConfig) { c.MaxMsgs = 1 }),
 			faults: changed("no response",
 				func(c *nats.StreamConfig) { c.Subjects = []string{"other"} }),
@@ -155,6 +166,12 @@ func (w *world) rabbitMQ() []*target {
 	fixed.connector = connector("amqp", "amqps://guest@"+w.secure(host)) +
 		"\npassword_file = 'DIR/guest'"
 	varying.connector = fixed.connector
+	// A connector has one address. Behind it a load balancer ends the connections to a lost node.
+	fixed.failovers = []trouble{{met: func() bool { return true }, set: func(on bool) {
+		if on {
+			w.drop(host)
+		}
+	}}}
 	return []*target{fixed, varying}
 }
 
