@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -86,11 +87,8 @@ func (b *bridge) end(forget bool) error {
 		return nil
 	}
 	b.notify(false, "the bridge has ended")
-	if n := l.Waiting(); forget && n > 0 {
-		b.warn(removed, n)
-	}
-	l.Close(forget)
-	if forget {
+	if l.Close(false); forget {
+		part.RemoveMailbox(b.log, b.broker, b.cfg.LocalClientID, "Bridge "+b.cfg.Name)
 		return b.remember(false)
 	}
 	return nil

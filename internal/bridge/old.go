@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -16,8 +17,6 @@ const table = format.BridgeMailboxTable
 
 // nameVersion is that of the values in table. Version 1 is the bare name of the bridge.
 const nameVersion = format.BridgeMailbox
-
-const removed = "it is removed, and with it the %d messages that wait"
 
 // remember notes that the bridge has a mailbox, or that it has none any more. The note is in the
 // shard of the mailbox.
@@ -68,12 +67,7 @@ func (s *Bridges) forgetOld() error {
 				"it any more, end its session with 'unio kick --remove %s'.", name, id))
 			continue
 		}
-		if session, ok := s.broker.Session(id, ""); ok {
-			if n, _ := session.CountStored(); n > 0 { // after an error of the store the broker ends
-				s.log.Warn("Bridge " + name + ": " + fmt.Sprintf(removed, n) + ".")
-			}
-		}
-		s.broker.RemoveSession(id)
+		part.RemoveMailbox(s.log, s.broker, id, "Bridge "+name)
 		errs = append(errs, remember(s.broker.Store(), id, name, false))
 	}
 	return errors.Join(errs...)

@@ -23,6 +23,7 @@ type Template struct {
 	parts   []part
 	needs   needs
 	births  bool
+	lone    bool
 	syntax  *escape.Syntax // nil: values are inserted as they are
 }
 
@@ -81,12 +82,13 @@ func (t *Template) outline() {
 	texts := t.Texts()
 	all := strings.Join(texts, escape.Mark)
 	t.syntax = escape.Guess(all)
-	rest, whole := all, len(texts) == 2 && strings.TrimSpace(all) == escape.Mark
+	t.lone = len(texts) == 2 && strings.TrimSpace(all) == escape.Mark
+	rest := all
 	for i := range t.parts {
 		p := &t.parts[i]
 		if rest = rest[len(p.text):]; p.read != nil {
 			rest = rest[len(escape.Mark):]
-			p.slot.Outline, p.slot.After, p.slot.Whole = all, rest, whole
+			p.slot.Outline, p.slot.After, p.slot.Whole = all, rest, t.lone
 		}
 	}
 }
@@ -101,6 +103,9 @@ func (t *Template) As(s *escape.Syntax) *Template {
 
 // NeedsBirths is like [Statement.NeedsBirths].
 func (t *Template) NeedsBirths() bool { return t.births }
+
+// Lone reports whether the template is one placeholder and nothing else. t may be nil.
+func (t *Template) Lone() bool { return t != nil && t.lone }
 
 // HasRaw reports whether a placeholder is ${raw(x)}.
 func (t *Template) HasRaw() bool {

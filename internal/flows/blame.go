@@ -82,14 +82,22 @@ func (w *worker) refuses(j *job, err error) bool {
 		sink.IsDoubtful(err) && (w.refused.waiting || j.doubts >= patience)
 }
 
+// retries reports whether a message that has failed is simply sent again, and counts the attempt.
+func (w *worker) retries(j *job) bool {
+	if w.refuses(j, j.err) {
+		return false
+	}
+	if sink.IsDoubtful(j.err) {
+		j.doubts++
+	}
+	return true
+}
+
 // judge looks at a message that has failed. It returns false if the message must be sent again.
 func (w *worker) judge(j *job) bool {
 	_, published := w.r.a.Action.(*publisher)
 	switch {
-	case !w.refuses(j, j.err):
-		if sink.IsDoubtful(j.err) {
-			j.doubts++
-		}
+	case w.retries(j):
 		w.traced("retried", j.err, j)
 		return w.expire(j)
 	case published, j.waited && w.refused.final:

@@ -127,14 +127,8 @@ func (w *worker) tellErrorAction(about *job, letter *store.Message) {
 		return
 	}
 	for w.ctx.Err() == nil {
-		if w.try(a, []*job{j}); j.done || w.refuses(j, j.err) {
+		if w.try(a, []*job{j}); j.done || !w.retries(j) || w.tooOld(j) {
 			break
-		}
-		if w.tooOld(j) {
-			break
-		}
-		if sink.IsDoubtful(j.err) {
-			j.doubts++
 		}
 		w.retryLater(j.err)
 		sleep(w.ctx, min(sink.RetryAfter(j.err), maxPause))

@@ -333,13 +333,7 @@ func (s *Flows) forgetOld() error {
 
 // forget removes a mailbox that is closed, if this machine has it.
 func (s *Flows) forget(id string) {
-	if session, ok := s.o.Broker.Session(id, ""); ok {
-		if n, _ := session.CountStored(); n > 0 { // after an error of the store the broker ends
-			s.o.Log.Warn(fmt.Sprintf("%s is not among the flows and actions any more, so its %d "+
-				"stored messages or dead letters are removed.", id[len(mailboxIDs):], n))
-		}
-	}
-	s.o.Broker.RemoveSession(id)
+	part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):])
 	_ = s.forgetBirths(id)             // the store fails, or another node has them
 	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
 }

@@ -102,7 +102,10 @@ func inParts[T any](items []T, most int, refuses func(error) bool, send func([]T
 	var results []error
 	stops := func(err error) bool { return err != nil && !refuses(err) }
 	for some := range slices.Chunk(items, most) {
-		err := send(some)
+		from, err := len(results), send(some)
+		if p, ok := errors.AsType[*sink.Partial](err); ok {
+			results, some, err = append(results, p.First...), some[len(p.First):], p.Rest
+		}
 		each, ok := errors.AsType[sink.Results](err)
 		switch {
 		case ok && len(each) == len(some):
@@ -112,6 +115,7 @@ func inParts[T any](items []T, most int, refuses func(error) bool, send func([]T
 			each = slices.Repeat([]error{err}, len(some))
 		}
 		results = append(results, each...)
+		each = results[from:]
 		if i := slices.IndexFunc(each, stops); i >= 0 {
 			return append(results, slices.Repeat(each[i:i+1], len(items)-len(results))...)
 		}
@@ -137,6 +141,9 @@ func sendTo(ctx context.Context, a *flowfile.Action, records []sink.Record) (err
 		return err
 	}
 	err = a.Send(ctx, records)
+	if p, ok := errors.AsType[*sink.Partial](err); ok {
+		return p.First.Then(explain(p.Rest))
+	}
 	if each, ok := errors.AsType[sink.Results](err); ok {
 		for i := range each {
 			each[i] = explain(each[i])

@@ -26,6 +26,22 @@ func (r Results) Err() error {
 	return r
 }
 
+// Then returns the error of a Send that has these results for its first records, and then fails.
+func (r Results) Then(err error) error {
+	if len(r) == 0 {
+		return err
+	}
+	return &Partial{r, err}
+}
+
+// Partial has the results of the first records. Rest is the error for all others as a whole.
+type Partial struct {
+	First Results
+	Rest  error
+}
+
+func (p *Partial) Error() string { return p.Rest.Error() }
+
 func (r Results) Error() string { return r.first().Error() }
 
 func (r Results) first() error {

@@ -65,8 +65,8 @@ type Action interface {
 	// Most is how many records Send takes at once.
 	Most() int
 	// Send puts records into the target, in their order. It returns nil when the target has all of
-	// them, and would not lose them. If it has only some, the error is [Results]. Any other error
-	// counts for all records.
+	// them, and would not lose them. If it has only some, the error is [Results] or [Partial].
+	// Any other error counts for all records.
 	Send(ctx context.Context, all []Record) error
 }
 

@@ -241,11 +241,8 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 		case err == nil:
 		case to-from == 1 && sink.IsPermanent(err):
 			results[from] = err
-		case from+n == 0:
-			return err
-		default: // the next attempt begins here, and finds out which record is at fault
-			results.Fill(from+n, errors.New(err.Error()))
-			return results
+		default:
+			return results[:from+n].Then(err)
 		}
 	}
 	return results.Err()

@@ -228,7 +228,7 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	if a.format.kind == "" && a.most > 1 && !a.isItem(r.body) {
 		return nil, errors.New("expected one value of JSON, because a batch is an array of them")
 	}
-	if a.format.adapt != nil && a.isLone() { // an open string or bracket would take in other rows
+	if a.format.adapt != nil && a.body.Lone() { // an open string or bracket takes in other rows
 		r.alone = bytes.ContainsAny(r.body, `"'\{[(`) &&
 			(a.format.syntax != escape.JSON || !json.Valid(r.body))
 	}
@@ -255,21 +255,12 @@ func (a *action) Make(m *flow.Message, o flow.Output) (sink.Record, error) {
 	return r, nil
 }
 
-// isLone reports whether the body is one placeholder and nothing else.
-func (a *action) isLone() bool {
-	if a.body == nil {
-		return false
-	}
-	texts := a.body.Texts()
-	return len(texts) == 2 && strings.TrimSpace(texts[0]+texts[1]) == ""
-}
-
 // isItem reports whether a body can stand in an array. Only the template may make several items.
 func (a *action) isItem(body []byte) bool {
 	if !utf8.Valid(body) { // json.Valid does not look
 		return false
 	}
-	return a.body == nil || json.Valid(body) || !a.isLone() && len(bytes.TrimSpace(body)) > 0 &&
+	return a.body == nil || json.Valid(body) || !a.body.Lone() && len(bytes.TrimSpace(body)) > 0 &&
 		json.Valid(slices.Concat([]byte("["), body, []byte("]")))
 }
 
@@ -330,13 +321,8 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 		case ok:
 		case err == nil:
 			each = make(sink.Results, len(some))
-		case len(results) == 0:
-			return err
 		default:
-			if sink.IsPermanent(err) { // not of all the rest: the next attempt finds the record
-				err = errors.New(err.Error())
-			}
-			each = slices.Repeat(sink.Results{err}, len(all)-len(results))
+			return results.Then(err)
 		}
 		results = append(results, each...)
 	}

@@ -1,0 +1,19 @@
+package part
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/uniomq/unio/broker"
+)
+
+// RemoveMailbox removes a closed mailbox that a part does not need any more, and logs how many
+// messages go with it. owner names it, such as "Bridge cloud".
+func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) {
+	if session, ok := b.Session(id, ""); ok {
+		if n, _ := session.CountStored(); n > 0 { // after an error of the store the broker ends
+			log.Warn(fmt.Sprintf("%s is removed, and with it the %d messages that wait.", owner, n))
+		}
+	}
+	b.RemoveSession(id)
+}
