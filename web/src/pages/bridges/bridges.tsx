@@ -62,6 +62,7 @@ export function Bridges() {
                       ['Failed attempts', b.failures > 0 && exact(b.failures)],
                       ['Refused there', b.rejected > 0 && exact(b.rejected)],
                       ['Dropped', dropped.length > 0 && dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', ')],
+                      ['Sent again, refused or unanswered', !!b.retried && exact(b.retried)],
                       ['Sent again after a lost session', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
                       ['Session', <Link key="s" to="/clients/client" search={{ id: b.name }}>Queue and timeline</Link>],
                     ]}
