@@ -25,6 +25,8 @@ type Cluster struct {
 	Insecure bool
 	// Data says that this machine has a part of the cluster's data.
 	Data bool
+	// Replicas is how many machines should have each shard; 0: the cluster chooses.
+	Replicas int
 	// CopyRate is how many bytes of shards this machine fetches in a second at most; 0: no limit.
 	CopyRate int64
 	// ShareAccess makes all machines have the same files that say who may do what.
@@ -111,6 +113,11 @@ var clusterOptions = []Option{
 			"docs/cluster.md. Without it the broker is alone. It needs persistence true.",
 		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.Name, v.text) },
 	},
+	brokerNumber("cluster_replicas", 3, 9, "", "",
+		"How many nodes have a copy of each shard. With 3, one node may fail; with 5, two. If "+
+			"the nodes differ, the highest number counts. If no node has the line, there are 3 "+
+			"copies, and 5 from five data nodes on. A cluster that d502664f has begun stays at 3.",
+		func(c *Config) *int { return &c.Cluster.Replicas }),
 	{
 		Name: "cluster_secret_file", Kind: Text, Fixed: true,
 		Doc: "The file with the secret that all machines of the cluster share, as unio cluster " +

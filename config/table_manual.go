@@ -22,7 +22,7 @@ var newOptions = map[string]string{
 	"cluster_address": "Unio", "cluster_data": "Unio", "cluster_bootstrap": "Unio",
 	"cluster_insecure": "Unio", "cluster_listener": "Unio",
 	"cluster_name": "Unio", "cluster_secret_file": "Unio", "cluster_seed": "Unio",
-	"cluster_share_access": "Unio", "cluster_copy_rate": "Unio",
+	"cluster_share_access": "Unio", "cluster_copy_rate": "Unio", "cluster_replicas": "Unio",
 	"audit_log": "Unio", "log_format": "Unio", "persistence_sync": "Unio",
 	"persistence_reserve": "Unio", "flow_allow_hosts": "Unio", "flow_key_file": "Unio",
 	"explain_to_client": "Unio", "flow_file": "Unio", "rules_file": "Unio",

@@ -87,6 +87,7 @@ type Part struct {
 	store       *disk.Store
 	address     string        // of this machine, for others
 	front       bool          // this machine gets no data
+	replicas    atomic.Int32  // cluster_replicas
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
@@ -130,6 +131,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			p.cfg = cfg
 		}
 		p.Files.Follow(cfg)
+		p.replicas.Store(int32(c.Replicas))
 		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
 	}}
 	if p.cfg != nil {
@@ -259,6 +261,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
+		ro.Founders[0].Grows = p.id.Grows
 	}
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
 		return err
@@ -288,6 +291,7 @@ func (p *Part) member(id uint64) replica.Member {
 	name, _ := os.Hostname()
 	return replica.Member{
 		ID: id, Name: name, Address: p.address, Level: wire.Newest(), Front: p.front,
+		Replicas: int(p.replicas.Load()),
 	}
 }
 
@@ -418,7 +422,7 @@ func (p *Part) agree() error {
 	return p.Files.Agree(ctx)
 }
 
-// announce tells the others what has changed about this machine since its last start.
+// announce tells the others what has changed about this machine, until the part stops.
 func (p *Part) announce() {
 	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
@@ -427,11 +431,13 @@ func (p *Part) announce() {
 		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
 		if i >= 0 { // otherwise the machine has not got the members yet
 			now := p.member(p.id.Machine)
-			now.Leaving, now.Over = all[i].Leaving, all[i].Over
-			if now == all[i] {
-				return
+			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
+			if p.Level() < replica.ReportLevel {
+				now.Replicas = 0 // an earlier release would place the groups without it
 			}
-			_ = p.replica.Set(now) // it is tried again
+			if now != all[i] {
+				_ = p.replica.Set(now) // it is tried again
+			}
 		}
 		select {
 		case <-t.C:

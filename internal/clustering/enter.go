@@ -194,7 +194,11 @@ func (p *Part) letIn(m replica.Member) error {
 			m.Level,
 		)
 	}
-	for _, old := range p.replica.Members() {
+	all := p.replica.Members()
+	if m.Grows = replica.Grows(all); p.Level() < replica.ReportLevel {
+		m.Replicas = 0 // see announce
+	}
+	for _, old := range all {
 		if old.ID != m.ID && old.Address == m.Address {
 			if err := p.replace(&old, m); err != nil {
 				return err

@@ -20,6 +20,8 @@ type identity struct {
 	Machine uint64 `json:"machine,string"`
 	Cluster string `json:"cluster"` // a random number that its first machine has chosen
 	Founder bool   `json:"founder,omitempty"`
+	// Grows is replica.Member.Grows of a founder. Releases up to d502664f do not set it.
+	Grows bool `json:"grows,omitempty"`
 	// Members are those that the machine knew when it was let in. Later the logs have them.
 	Members []replica.Member `json:"members,omitempty"`
 	// Started says that the machine has a store and logs. Releases up to d502664f do not set it.
@@ -28,7 +30,7 @@ type identity struct {
 
 // founder returns the identity of a node that begins a cluster.
 func founder(machine uint64) *identity {
-	return &identity{Machine: machine, Cluster: newNumber(), Founder: true}
+	return &identity{Machine: machine, Cluster: newNumber(), Founder: true, Grows: true}
 }
 
 const identityFile = "machine.json"

@@ -143,6 +143,7 @@ func Recover(cfg *config.Config, r *Remains) error {
 		return err
 	}
 	self := (&Part{address: Advertised(cfg)}).member(r.Machine)
+	self.Grows = replica.Grows(r.Members)
 	for _, m := range r.Members {
 		if m.ID == self.ID {
 			self.Address = m.Address // perhaps the machine itself has chosen it: see Part.open

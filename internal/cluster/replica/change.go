@@ -32,13 +32,17 @@ type Member struct {
 	Front bool `json:"front,omitempty"`
 	// Level is the highest level of the format that its program knows: see wire.Newest.
 	Level int `json:"level,omitempty"`
+	// Replicas is its cluster_replicas, and Grows says that its cluster was begun at level 2 or
+	// later: see Replicas.
+	Replicas int  `json:"replicas,omitempty"`
+	Grows    bool `json:"grows,omitempty"`
 }
+
+// hosts reports whether the member should have data.
+func (m *Member) hosts() bool { return !m.Leaving && !m.Front }
 
 // ReportLevel is the level from which nodes tell each other more than Raft needs.
 const ReportLevel = 2
-
-// Copies is how many machines have each group, if there are as many.
-const Copies = 3
 
 // members are the machines of the cluster, by ID. The group meta has them.
 type members map[uint64]Member
@@ -173,11 +177,11 @@ func (r *Replica) replaceMembers() error {
 	all := r.members.list()
 	r.hosts = nil
 	for _, m := range all {
-		if !m.Leaving && !m.Front {
+		if m.hosts() {
 			r.hosts = append(r.hosts, m.ID)
 		}
 	}
-	r.places = place(r.hosts)
+	r.places = place(r.hosts, Replicas(all))
 	r.o.Changed(all)
 	return nil
 }
@@ -225,7 +229,7 @@ func (r *Replica) changeMembers(g *group) {
 			add(raftpb.ConfChangeAddLearnerNode, id) // this also takes its vote
 		}
 	}
-	ready := true
+	ready := r.majority(wanted) // otherwise the change would cost the group its quorum
 	for _, id := range wanted {
 		switch {
 		case g.loads[id] && g.has(id):
@@ -256,6 +260,27 @@ func (r *Replica) changeMembers(g *group) {
 		return
 	}
 	r.balance(g, wanted)
+}
+
+// silentTicks is after how many ticks without a message a leader does not count on a machine.
+const silentTicks = 15
+
+// hears reports whether a machine has sent something lately, or is this one.
+func (r *Replica) hears(id uint64) bool {
+	at, ok := r.heard[id]
+	return id == r.o.ID || ok && r.ticks-at <= silentTicks
+}
+
+// majority reports whether this machine hears most of some.
+func (r *Replica) majority(ids []uint64) bool { return 2*count(ids, r.hears) > len(ids) }
+
+func count(ids []uint64, is func(uint64) bool) (n int) {
+	for _, id := range ids {
+		if is(id) {
+			n++
+		}
+	}
+	return n
 }
 
 // behind reports whether a machine lacks the shards, or more than a little of the log.
@@ -366,7 +391,7 @@ func (r *Replica) step(frame []byte) {
 			continue
 		}
 		g := r.groups[group]
-		g.loads[m.GetFrom()] = loads
+		g.loads[m.GetFrom()], r.heard[m.GetFrom()] = loads, r.ticks
 		if m.GetType() == checked {
 			r.compare(g, m)
 		} else if !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow) {

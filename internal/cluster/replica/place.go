@@ -5,6 +5,43 @@ import (
 	"slices"
 )
 
+// The numbers of copies without cluster_replicas.
+const (
+	fewCopies  = 3
+	manyCopies = 5
+)
+
+// MinReplicas returns the highest cluster_replicas of the members, or 3 if none has the option.
+// With fewer data nodes a cluster has too few copies.
+func MinReplicas(all []Member) int { return cmp.Or(fixedReplicas(all), fewCopies) }
+
+func fixedReplicas(all []Member) (n int) {
+	for _, m := range all {
+		n = max(n, m.Replicas)
+	}
+	return n
+}
+
+// Grows reports whether a cluster goes to 5 copies by itself.
+func Grows(all []Member) bool {
+	return slices.ContainsFunc(all, func(m Member) bool { return m.Grows })
+}
+
+// Replicas returns how many machines should have each group. It depends on the members alone, so
+// all of them agree, whatever their own configuration says.
+func Replicas(all []Member) int {
+	hosts := 0
+	for _, m := range all {
+		if m.hosts() {
+			hosts++
+		}
+	}
+	if fixedReplicas(all) == 0 && Grows(all) && hosts >= manyCopies {
+		return manyCopies
+	}
+	return min(MinReplicas(all), hosts)
+}
+
 // places says which machines should have each group. The first one of them should lead it.
 type places [Groups][]uint64
 
@@ -13,8 +50,7 @@ type places [Groups][]uint64
 //
 // First each group chooses by a hash. So only few groups move when a machine comes or goes. Then
 // those machines that have too many give some to those that have too few.
-func place(machines []uint64) (p places) {
-	copies := min(Copies, len(machines))
+func place(machines []uint64, copies int) (p places) {
 	if copies == 0 {
 		return p
 	}

@@ -41,7 +41,7 @@ func moved(before, after *places) (copies, leaders int) {
 
 func TestGroupsAreSpreadEvenly(t *testing.T) {
 	t.Parallel()
-	const tries = 20
+	const tries, each = 20, fewCopies
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, size := range []int{3, 4, 5, 7, 20} {
 		var copies, leaders, movedCopies, movedLeaders int // the worst ones, and the sums
@@ -50,9 +50,9 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			for i := range machines {
 				machines[i] = r.Uint64()>>1 | 1
 			}
-			p := place(machines[:size])
+			p := place(machines[:size], each)
 			for n, all := range p {
-				if len(all) != Copies || all[0] == all[1] || all[1] == all[2] || all[0] == all[2] {
+				if len(all) != each || all[0] == all[1] || all[1] == all[2] || all[0] == all[2] {
 					t.Fatalf("group %d has the machines %v", n, all)
 				}
 			}
@@ -60,19 +60,42 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			copies = max(copies, most-least)
 			least, most = spread(machines[:size], &p, true)
 			leaders = max(leaders, most-least)
-			more := place(machines)
+			more := place(machines, each)
 			c, l := moved(&p, &more)
 			movedCopies, movedLeaders = movedCopies+c, movedLeaders+l
 		}
 		t.Logf("%d machines: one has up to %d groups more than another, and leads up to %d more; one "+
 			"more machine moves %d copies, where %d are needed, and %d leaders, where %d are",
-			size, copies, leaders, movedCopies/tries, Copies*Groups/(size+1), movedLeaders/tries,
+			size, copies, leaders, movedCopies/tries, each*Groups/(size+1), movedLeaders/tries,
 			Groups/(size+1))
 		if copies > 1 || leaders > 1 {
 			t.Errorf("%d machines: the groups are not even", size)
 		}
-		if movedCopies/tries > Copies*Groups/(size+1)+20 {
+		if movedCopies/tries > each*Groups/(size+1)+20 {
 			t.Errorf("%d machines: %d copies move for one more", size, movedCopies/tries)
+		}
+	}
+}
+
+func TestAllMembersComeToTheSameNumberOfCopies(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		others int // data nodes without the option
+		some   []Member
+		want   int
+	}{
+		"two nodes":                  {1, []Member{{Grows: true}}, 2},
+		"four nodes":                 {3, []Member{{Grows: true}}, 3},
+		"five nodes":                 {4, []Member{{Grows: true}}, 5},
+		"nine nodes":                 {8, []Member{{Grows: true}}, 5},
+		"five of an earlier release": {5, nil, 3},
+		"four with data":             {4, []Member{{Grows: true, Front: true}, {Leaving: true}}, 3},
+		"one has the option":         {4, []Member{{Grows: true, Replicas: 3}}, 3},
+		"the options differ":         {5, []Member{{Replicas: 5}, {Replicas: 3}}, 5},
+		"too few for the option":     {3, []Member{{Replicas: 7}}, 4},
+	} {
+		if got := Replicas(append(make([]Member, c.others), c.some...)); got != c.want {
+			t.Errorf("%s: %d copies, want %d", name, got, c.want)
 		}
 	}
 }

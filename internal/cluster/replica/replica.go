@@ -93,6 +93,8 @@ type Replica struct {
 	hosts   []uint64 // the members that should have data
 	places  places   // on them
 
+	heard map[uint64]int // the tick of each machine's last message, unless it is unreachable
+
 	progress  *integrity.Tracker // below disk
 	documents *documents
 	wishes    pipe.Pipe[*wish]
@@ -157,7 +159,7 @@ func Open(o Options) (*Replica, error) {
 	r := &Replica{
 		o: o, wake: make(chan struct{}, 1), out: make(map[uint64][]byte),
 		readings: rand.Uint64(), settled: make(chan struct{}, 1),
-		fetches: make(chan struct{}, maxFetches),
+		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
 	}
 	if err := r.openDisk(); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
@@ -248,6 +250,7 @@ func (r *Replica) Receive(frame []byte) {
 func (r *Replica) Unreachable(id uint64) {
 	r.post(func(in *inbox) {
 		in.calls = append(in.calls, func() {
+			delete(r.heard, id)
 			for _, g := range r.groups {
 				g.node.ReportUnreachable(id)
 				if g.node.BasicStatus().Lead == id {
