@@ -107,6 +107,9 @@ func (s *Server) fault() error {
 	if err := cmp.Or(s.broker.Stalled(), s.cluster.Stalled()); err != nil {
 		return fmt.Errorf("nothing can be written, so all that must be stored is refused: %w", err)
 	}
+	if err := s.cluster.Apart(); err != nil {
+		return err
+	}
 	if s.broker.Stats().StoreFull {
 		return errors.New("the disk is full, so messages that must be stored are refused")
 	}

@@ -192,7 +192,7 @@ func (s *Server) make() {
 		Store: s.engine.StoreStats, Bridges: s.bridges.List, Flows: s.flows,
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
-		Cluster: s.cluster.Counts, Differences: s.cluster.Differences,
+		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
 	}}
 	s.listening = listening.New(listening.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,

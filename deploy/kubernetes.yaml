@@ -106,8 +106,9 @@ spec:
                 seconds: 5
           readinessProbe:
             periodSeconds: 5
+            timeoutSeconds: 5
             exec:
-              command: [unio, health, -c, /config/mosquitto.conf]
+              command: [unio, health, --ready, -c, /config/mosquitto.conf]
           volumeMounts:
             - name: data
               mountPath: /data

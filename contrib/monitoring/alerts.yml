@@ -28,13 +28,49 @@ groups:
           description: "unio cluster status says which. docs/cluster.md says how to replace a lost one."
 
       - alert: UnioMajorityLost
-        expr: unio_cluster_connected_machines * 2 <= unio_cluster_machines and unio_cluster_machines > 0
+        expr: unio_cluster_quorum == 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} reaches too few machines of its cluster: it refuses clients with stored sessions"
           description: "Start the others again. docs/cluster.md says what to do if most machines are lost for ever."
+
+      - alert: UnioShardsWithoutQuorum
+        expr: unio_cluster_shards_without_quorum > 0 and unio_cluster_quorum == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} of 256 shards have no quorum, says {{ $labels.instance }}: their sessions are not served"
+          description: "Start the lost nodes again. docs/cluster.md says what to do if they are lost for ever."
+
+      - alert: UnioTooFewCopies
+        expr: unio_cluster_shards_underreplicated > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} of 256 shards have too few copies, says {{ $labels.instance }}"
+          description: "unio cluster status says which node is lost, or has no data yet."
+
+      - alert: UnioNoNodeMayFail
+        expr: unio_cluster_tolerated_failures == 0 and unio_cluster_machines > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "One more failure stops the cluster of {{ $labels.instance }}, or a part of it"
+          description: "Replace the lost nodes, or add nodes until there are three with data."
+
+      - alert: UnioLinkBroken
+        expr: unio_cluster_broken_links > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} reaches a node of its cluster only by way of a third one"
+          description: "unio cluster status says which. Repair the network between the two."
 
       - alert: UnioCopiesDiffer
         expr: increase(unio_cluster_differences_total[1d]) > 0

@@ -148,6 +148,24 @@ func (c *Client) Do(
 	return nil
 }
 
+// Ready returns the reason that /readyz gives if the broker does not serve clients, or nil.
+func (c *Client) Ready(ctx context.Context) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return fmt.Errorf("the broker does not answer: %w", err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode == http.StatusOK {
+		return nil
+	}
+	why, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says enough
+	return fmt.Errorf("the broker is not ready: %s", bytes.TrimSpace(why))
+}
+
 // Open is like Do, but returns the answer, which the caller reads and closes. It may last, such as
 // a stream of events.
 func (c *Client) Open(

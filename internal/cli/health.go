@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/client"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -23,15 +24,18 @@ const healthTimeout = 5 * time.Second
 // healthCommand returns the command "unio health". Programs that watch containers run it.
 func healthCommand() *cobra.Command {
 	var file string
+	var ready bool
 	cmd := &cobra.Command{
-		Use:   "health [-c FILE]",
+		Use:   "health [-c FILE] [--ready]",
 		Short: "Checks that the broker of this machine answers.",
 		Long: `Health connects to the broker that runs with a configuration. The exit status is 0
 if the broker answers, also if it refuses the connection because the command has no password.
 The status is 1 if there is no answer within 5 seconds.
 
 If no listener speaks MQTT without TLS and without the PROXY protocol, health only checks that
-the first listener accepts connections.`,
+the first listener accepts connections.
+
+With --ready it also asks /readyz over the admin socket, and prints why the broker is not ready.`,
 		Args: exit.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
 			cfg, err := load(file)
@@ -43,6 +47,9 @@ the first listener accepts connections.`,
 			if err := probe(ctx, cfg); err != nil {
 				return exit.With(exit.Failure, fmt.Errorf("the broker does not answer: %w", err))
 			}
+			if ready {
+				return operator.Ready(ctx, load, file)
+			}
 			return nil
 		},
 		DisableFlagsInUseLine: true,
@@ -50,6 +57,8 @@ the first listener accepts connections.`,
 	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	cmd.Flags().StringVarP(&file, "config-file", "c", "",
 		"the `FILE` that the broker was started with")
+	cmd.Flags().BoolVar(&ready, "ready", false,
+		"also fail if it cannot serve clients, such as without a quorum")
 	return cmd
 }
 

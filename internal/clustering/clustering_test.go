@@ -196,6 +196,9 @@ func TestAMachineIsReplaced(t *testing.T) {
 	if all := c.nodes(); len(all) != 3 || old == first {
 		t.Fatalf("%s is not replaced: %+v", first, all)
 	}
+	c.await(c, func(n *rest.Node) bool {
+		return n.Cluster.Tolerates == 1 && len(n.Cluster.Problems) == 0 && n.DrainRisk != ""
+	})
 	b.do("POST", "/nodes/"+old+"/drain", map[string]any{"seconds": 0}, nil)
 	b.await(a, func(n *rest.Node) bool { return n.State == "drained" })
 	b.do("DELETE", "/nodes/"+old, nil, nil)
@@ -207,6 +210,13 @@ func TestAMachineIsReplaced(t *testing.T) {
 	b.publish()
 	c.expect("x")
 	b.stop()
+	testenv.Until(t, "one of two is not ready", func() bool {
+		err := c.admin.Ready(t.Context())
+		return err != nil && strings.Contains(err.Error(), "no quorum")
+	})
+	c.await(c, func(n *rest.Node) bool {
+		return !n.Cluster.Quorum && n.Cluster.WithoutQuorum == 256 && len(n.Cluster.Problems) == 2
+	})
 	c.stop()
 }
 

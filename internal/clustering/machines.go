@@ -30,6 +30,8 @@ type About struct {
 	Copies  int `json:"copies"` // groups of shards that are on its disk
 	Moving  int `json:"moving"` // groups that it leads, and that move to other machines
 	Clients int `json:"clients"`
+	// Relayed are the nodes to which its direct link is broken.
+	Relayed []uint64 `json:"relayed,omitempty"`
 	// Description is what Part.Describe has returned.
 	Description json.RawMessage `json:"description"`
 }
@@ -163,7 +165,7 @@ func (p *Part) about() *About {
 	return &About{
 		Self:  p.id.Machine,
 		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Clients: int(p.b.Stats().Connections), Description: description,
+		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }
 

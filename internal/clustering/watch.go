@@ -14,6 +14,7 @@ func (p *Part) watch() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
 	var inviting sync.Map // by the ID of a member
+	news := newsOf(p.log)
 	for warned := false; ; {
 		select {
 		case <-t.C:
@@ -25,6 +26,7 @@ func (p *Part) watch() {
 			warned = true
 			p.warnOfFounding()
 		}
+		news.tell(time.Now(), p.facts(all))
 		for _, m := range all {
 			if p.linked(m.ID) || p.Level() < replica.ReportLevel {
 				continue

@@ -46,10 +46,12 @@ var (
 	larger = []string{
 		"unio_build_info", "unio_uptime_seconds", "unio_retained_messages", "unio_retained_bytes",
 		"unio_store_full", "unio_cluster_machines", "unio_cluster_connected_machines",
-		"unio_bridge_queue_age_seconds",
+		"unio_bridge_queue_age_seconds", "unio_cluster_replicas", "unio_cluster_broken_links",
+		"unio_cluster_shards_without_quorum", "unio_cluster_shards_underreplicated",
 	}
 	smaller = []string{
 		"unio_certificate_not_after_seconds", "unio_store_free_bytes", "unio_bridge_up",
+		"unio_cluster_quorum", "unio_cluster_tolerated_failures",
 	}
 )
 

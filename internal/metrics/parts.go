@@ -5,6 +5,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -26,6 +27,8 @@ type Sources struct {
 	Cluster func() (machines, linked, shards int)
 	// Differences returns how often the data of another machine was not equal to that of this one.
 	Differences func() int64
+	// Health returns false without a cluster.
+	Health func() (clustering.Health, bool)
 }
 
 // storeMetrics are the numbers of the store on a disk.
@@ -102,6 +105,42 @@ func clusterMetrics() []Metric {
 				}
 			},
 		},
+	}
+}
+
+// healthMetrics say how the cluster is, as this node sees it.
+func healthMetrics() []Metric {
+	number := func(name, help string, read func(*clustering.Health) int) Metric {
+		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add adder) {
+			if s.source.Health == nil {
+				return
+			}
+			if h, ok := s.source.Health(); ok {
+				add(float64(read(&h)))
+			}
+		}}
+	}
+	return []Metric{
+		number("unio_cluster_quorum", "1 if this node reaches most data nodes, and else 0.",
+			func(h *clustering.Health) int {
+				if h.Quorum {
+					return 1
+				}
+				return 0
+			}),
+		number("unio_cluster_replicas", "How many copies each shard should have.",
+			func(h *clustering.Health) int { return h.Replicas }),
+		number("unio_cluster_tolerated_failures",
+			"How many more nodes may fail now, whichever they are.",
+			func(h *clustering.Health) int { return h.Tolerates }),
+		number("unio_cluster_shards_without_quorum", "Shards whose sessions are not served.",
+			func(h *clustering.Health) int { return h.WithoutQuorum }),
+		number("unio_cluster_shards_underreplicated",
+			"Shards that have a quorum, but too few copies on nodes that run.",
+			func(h *clustering.Health) int { return h.Underreplicated }),
+		number("unio_cluster_broken_links",
+			"Nodes that this one reaches only by way of a third one.",
+			func(h *clustering.Health) int { return h.BrokenLinks }),
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 func Table() []Metric {
 	return slices.Concat(processMetrics(), connectionMetrics(), accessMetrics(), trafficMetrics(),
 		messageMetrics(), queueMetrics(), keptMetrics(), storeMetrics(), latencyMetrics(),
-		bridgeMetrics(), flowMetrics(), clusterMetrics(), spanMetrics())
+		bridgeMetrics(), flowMetrics(), clusterMetrics(), healthMetrics(), spanMetrics())
 }
 
 func processMetrics() []Metric {

@@ -39,6 +39,15 @@ type Node struct {
 	Copies   int    `json:"copies" doc:"percentage of the stored data that it has on disk"`
 	Level    int    `json:"level,omitempty" doc:"of the cluster's format that its version knows; the cluster uses the lowest one"`
 	Moving   int    `json:"moving" doc:"percentage of the stored sessions that it serves, and that move to other machines, or whose data does"`
+
+	DrainRisk string         `json:"drain_risk,omitempty" doc:"why a drain of it would leave too few copies"`
+	Cluster   *ClusterHealth `json:"cluster,omitempty" doc:"only of the node that has answered"`
+}
+
+// ClusterHealth is how the cluster is, as one node sees it.
+type ClusterHealth struct {
+	clustering.Health
+	Problems []string `json:"problems,omitempty" doc:"lost nodes, broken links, and shards in trouble"`
 }
 
 type (
@@ -135,6 +144,10 @@ func (n nodes) list(ctx context.Context) []Node {
 		node := Node{
 			ID: strconv.FormatUint(m.ID, 10), Here: m.Here, Address: m.Address, State: "lost",
 			Description: Description{Name: m.Name}, Level: m.Level,
+			DrainRisk: clustering.DrainRisk(machines, m.ID),
+		}
+		if h, ok := n.Cluster.Health(); ok && m.Here {
+			node.Cluster = &ClusterHealth{h, h.Problems(machines)}
 		}
 		if m.About != nil {
 			node.State = "running"

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/machines"
+	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/reason"
 	"github.com/uniomq/unio/internal/timeline"
 )
@@ -60,6 +61,7 @@ func (o *Operations) mountProblems(a *admin.API) {
 					Kind: "machine", Text: name + " does not answer", Count: 1,
 				})
 			}
+			all.Body.Items = append(all.Body.Items, o.ofCluster(ctx)...)
 			if len(found.All)+len(found.Missing) > 1 {
 				slices.SortStableFunc(all.Body.Items, func(a, b Finding) int {
 					return slices.Index(kinds[:], a.Kind) - slices.Index(kinds[:], b.Kind)
@@ -73,6 +75,20 @@ func (o *Operations) mountProblems(a *admin.API) {
 var kinds = [...]string{
 	"machine", "store", "certificate", "slow", "flapping", "dropped", "denied", "limited",
 	"refused",
+}
+
+// ofCluster returns the problems of the cluster, but for lost nodes, which the question finds.
+func (o *Operations) ofCluster(ctx context.Context) (all []Finding) {
+	h, ok := o.Cluster.Health()
+	if !ok {
+		return nil
+	}
+	running := slices.DeleteFunc(o.Cluster.Machines(ctx),
+		func(m clustering.Machine) bool { return m.About == nil })
+	for _, text := range h.Problems(running) {
+		all = append(all, Finding{Kind: "machine", Text: text, Count: 1})
+	}
+	return all
 }
 
 // endings returns what ends soon: certificates, the room on the disk, and a damaged store.

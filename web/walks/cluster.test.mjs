@@ -56,6 +56,8 @@ test('the console of one machine shows and changes all, and names a lost one', a
   await page.getByRole('row', { name: /lamp-near/ }).waitFor()
   await page.goto(here.url + '#/')
   await each.getByText('does not answer').waitFor()
+  await page.goto(here.url + '#/machines')
+  await page.getByText('is lost').waitFor()
   assert.deepEqual(page.troubles, [])
   await page.context().close()
 })

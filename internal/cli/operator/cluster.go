@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/rest"
 )
@@ -54,8 +55,11 @@ func (t *target) clusterStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the machines of the cluster",
 		Long: `Status shows each machine: how many clients are connected to it, which part of the stored
-sessions it serves, and which part of the data is on its disk. The exit status is 1 if a machine
-is lost, or is not ready because of a problem such as a full disk.`,
+sessions it serves, and which part of the data is on its disk. Standard error says what is wrong,
+and how many more nodes may fail now.
+
+The exit status is 1 if a machine is lost, is not ready or has no data yet, if a link is broken, or
+if shards lack a quorum or copies.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
 			all, err := nodes(cmd, c)
@@ -67,11 +71,30 @@ is lost, or is not ready because of a problem such as a full disk.`,
 				bad = bad || all[i].State == "lost" || all[i].Problem != ""
 			}
 			err = t.showNodes(cmd, all)
+			for i := range all {
+				if h := all[i].Cluster; h != nil { // d502664f does not say it
+					t.showHealth(cmd, h)
+					bad = bad || len(h.Problems) > 0
+				}
+			}
 			if err == nil && bad {
 				err = exit.Reported(exit.Failure)
 			}
 			return err
 		}),
+	}
+}
+
+// showHealth writes to standard error, because scripts take each line of the table for a node.
+func (t *target) showHealth(cmd *cobra.Command, h *rest.ClusterHealth) {
+	if t.asJSON {
+		return
+	}
+	for _, problem := range h.Problems {
+		fmt.Fprintln(cmd.ErrOrStderr(), printable(problem))
+	}
+	if h.WithoutQuorum == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), h.Tolerance())
 	}
 }
 
@@ -106,26 +129,27 @@ func (t *target) showNodes(cmd *cobra.Command, all []rest.Node) error {
 	return err
 }
 
-// find returns the ID of the machine that an argument names: by its ID, or by its name or address.
-func find(cmd *cobra.Command, c *adminclient.Client, name string) (string, error) {
+// find returns the machine that an argument names: by its ID, or by its name or address.
+func find(cmd *cobra.Command, c *adminclient.Client, name string) (*rest.Node, error) {
 	all, err := nodes(cmd, c)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	var node *rest.Node
 	var found []string
 	for i := range all {
 		if n := &all[i]; n.ID == name || n.Name == name || n.Address == name {
-			found = append(found, n.ID)
+			node, found = n, append(found, n.ID)
 		}
 	}
 	switch {
 	case len(found) == 1 && found[0] != "":
-		return found[0], nil
+		return node, nil
 	case len(found) > 1:
-		return "", fmt.Errorf("the machines %s are all called %s: use one of these numbers",
+		return nil, fmt.Errorf("the machines %s are all called %s: use one of these numbers",
 			strings.Join(found, " and "), name)
 	}
-	return "", fmt.Errorf("the cluster has no machine %s: 'unio cluster status' shows all", name)
+	return nil, fmt.Errorf("the cluster has no machine %s: 'unio cluster status' shows all", name)
 }
 
 // changeNode returns a command that does one thing to a machine.
@@ -138,11 +162,11 @@ func (t *target) changeNode(
 		Long:  short + ". A machine is named by its ID, its name or its address, as in the status.",
 		Args:  exit.Arguments("MACHINE"),
 		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
-			id, err := find(cmd, c, args[0])
+			n, err := find(cmd, c, args[0])
 			if err != nil {
 				return err
 			}
-			method, path := request(id)
+			method, path := request(n.ID)
 			if err := c.Do(cmd.Context(), method, path, nil, nil, nil); err != nil {
 				return err
 			}
@@ -155,28 +179,42 @@ func (t *target) changeNode(
 // drainNode returns the command "unio cluster drain".
 func (t *target) drainNode() *cobra.Command {
 	var over time.Duration
+	var yes bool
 	cmd := &cobra.Command{
-		Use:   "drain MACHINE [--over TIME]",
+		Use:   "drain MACHINE [--over TIME] [--yes]",
 		Short: "Move everything from a machine to others, so that it can be removed",
 		Long: `Drain moves the sessions and the data of a machine to others, and disconnects its clients, so
 that they connect elsewhere. It waits until this is done. Then the machine can be stopped and
-removed. A machine that only starts again needs no drain: stop it, and start it.`,
+removed. A machine that only starts again needs no drain: stop it, and start it.
+
+If too few nodes would be left for the copies of the data, it asks first.`,
 		Args: exit.Arguments("MACHINE"),
 		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
-			id, err := find(cmd, c, args[0])
+			n, err := find(cmd, c, args[0])
 			if err != nil {
 				return err
+			}
+			if n.DrainRisk != "" && !yes {
+				fmt.Fprintln(cmd.ErrOrStderr(), printable("Warning: "+n.DrainRisk+"."))
+				ok, err := ask.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), "Drain it anyway?")
+				if err != nil {
+					return fmt.Errorf("%w; add a node first, or agree in advance by --yes", err)
+				}
+				if !ok {
+					return exit.Reported(exit.Failure) // so that a script does not go on to stop it
+				}
 			}
 			body := map[string]any{"seconds": int(over / time.Second)}
-			err = c.Do(cmd.Context(), http.MethodPost, "/nodes/"+id+"/drain", nil, body, nil)
+			err = c.Do(cmd.Context(), http.MethodPost, "/nodes/"+n.ID+"/drain", nil, body, nil)
 			if err != nil {
 				return err
 			}
-			return awaitDrained(cmd, c, id)
+			return awaitDrained(cmd, c, n.ID)
 		}),
 	}
 	cmd.Flags().DurationVar(&over, "over", 10*time.Second,
 		"the `TIME` over which its clients are disconnected")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask, even if too few copies are left")
 	return cmd
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cli/exit"
 )
 
 // Target lets a command of another package ask the admin listener, as those of this one do.
@@ -35,4 +36,13 @@ func (t *Target) Get(
 		return err
 	}
 	return t.t.explain(c.Do(ctx, http.MethodGet, path, nil, nil, out))
+}
+
+// Ready returns why the broker of the configuration in file does not serve clients, or nil.
+func Ready(ctx context.Context, load func(file string) (*config.Config, error), file string) error {
+	c, err := (&target{load: load, configFile: file}).connect()
+	if err != nil {
+		return err
+	}
+	return exit.Failed(c.Ready(ctx))
 }

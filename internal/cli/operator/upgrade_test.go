@@ -65,7 +65,10 @@ func (n *node) restart(program string) {
 func (n *node) awaitLevel(level int) {
 	n.t.Helper()
 	testenv.Eventually(n.t, func() error {
-		out := n.ask("cluster", "status", "--json")
+		status, out, errs := clitest.Unio("cluster", "status", "--json", "-c", n.conf)
+		if status != exit.OK {
+			return fmt.Errorf("status %d\n%s%s", status, out, errs)
+		}
 		for line := range strings.Lines(out) {
 			var machine struct{ Level int }
 			if err := json.Unmarshal([]byte(line), &machine); err != nil {

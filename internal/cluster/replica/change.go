@@ -38,8 +38,8 @@ type Member struct {
 	Grows    bool `json:"grows,omitempty"`
 }
 
-// hosts reports whether the member should have data.
-func (m *Member) hosts() bool { return !m.Leaving && !m.Front }
+// Hosts reports whether the member should have data.
+func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
 
 // ReportLevel is the level from which nodes tell each other more than Raft needs.
 const ReportLevel = 2
@@ -177,7 +177,7 @@ func (r *Replica) replaceMembers() error {
 	all := r.members.list()
 	r.hosts = nil
 	for _, m := range all {
-		if m.hosts() {
+		if m.Hosts() {
 			r.hosts = append(r.hosts, m.ID)
 		}
 	}
@@ -391,10 +391,16 @@ func (r *Replica) step(frame []byte) {
 			continue
 		}
 		g := r.groups[group]
-		g.loads[m.GetFrom()], r.heard[m.GetFrom()] = loads, r.ticks
-		if m.GetType() == checked {
+		g.loads[m.GetFrom()] = loads
+		if m.GetType() != raftpb.MsgPreVote { // that is what a machine sends that hears nobody
+			r.heard[m.GetFrom()] = r.ticks
+		}
+		switch {
+		case m.GetType() == checked:
 			r.compare(g, m)
-		} else if !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow) {
+		case m.GetType() == reported:
+			r.takeReport(m)
+		case !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
 			r.receive(g, m)
 		}
 	}

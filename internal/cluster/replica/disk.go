@@ -113,6 +113,7 @@ func (r *Replica) sitOut(ticks <-chan time.Time) bool {
 		r.stepDown(g)
 	}
 	r.noteLeader()
+	r.forgetReports()
 	for !r.writes() {
 		select {
 		case <-ticks:

@@ -19,12 +19,13 @@ import (
 
 // machines are those of a cluster, by their number less 1.
 type machines struct {
-	all [4]*replica.Replica
+	all [5]*replica.Replica
 	mu  sync.Mutex
 	cut uint64 // no frames reach this machine
 
-	stores [4]*disk.Store
-	disk   vfs.FS // of the only machine; nil: each has a new one
+	stores [5]*disk.Store
+	member replica.Member // what all machines say of themselves, but for the ID
+	disk   vfs.FS         // of the only machine; nil: each has a new one
 	// hold is called when another machine has exported a shard, before it arrives; may be nil
 	hold func(ctx context.Context, shard byte)
 }
@@ -42,6 +43,15 @@ func (ms *machines) cutOff(id uint64) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	ms.cut = id
+}
+
+// lose makes machines hear nothing any more.
+func (ms *machines) lose(ids ...uint64) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for _, id := range ids {
+		ms.all[id-1], ms.stores[id-1] = nil, nil
+	}
 }
 
 func (ms *machines) fetch(
@@ -69,8 +79,9 @@ func (ms *machines) start(t *testing.T, id uint64) {
 	if ms.disk != nil {
 		o.FS = ms.disk
 	}
-	if id == 1 {
-		o.Founders = []replica.Member{{ID: 1}}
+	me := ms.member
+	if me.ID = id; id == 1 {
+		o.Founders = []replica.Member{me}
 	}
 	r, err := replica.Open(o)
 	if err != nil {
@@ -106,7 +117,7 @@ func (ms *machines) start(t *testing.T, id uint64) {
 		}
 	})
 	if id > 1 {
-		ms.set(t, replica.Member{ID: id})
+		ms.set(t, me)
 	}
 }
 
@@ -178,9 +189,8 @@ func TestAMachineThatHasLeftIsNotNeeded(t *testing.T) {
 		ms.await(t, replica.Groups*3/4, 1, 2, 3, 4)
 		ms.set(t, replica.Member{ID: 4, Leaving: true})
 		ms.await(t, 0, 4)
-		ms.mu.Lock()
-		ms.all[2], ms.all[3] = nil, nil
-		ms.mu.Unlock()
+		ms.awaitHealth(t, replica.Health{Quorum: true, Replicas: 3, Spare: 1}, 1, 2, 3)
+		ms.lose(3, 4)
 		ms.set(t, replica.Member{ID: 2, Name: "new"})
 	})
 }

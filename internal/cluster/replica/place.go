@@ -32,7 +32,7 @@ func Grows(all []Member) bool {
 func Replicas(all []Member) int {
 	hosts := 0
 	for _, m := range all {
-		if m.hosts() {
+		if m.Hosts() {
 			hosts++
 		}
 	}

@@ -8,7 +8,8 @@
 //
 // A machine that lacks what the others have removed from a log gets whole shards from another one
 // (load.go). Machines come and go by changes of the groups, one after the other (change.go). They
-// compare their copies from time to time (check.go).
+// compare their copies from time to time (check.go), and tell each other how the groups are
+// (health.go).
 //
 // One more group has what every machine must know: the members of the cluster, and documents
 // (documents.go), which any machine may change (propose.go).
@@ -93,7 +94,10 @@ type Replica struct {
 	hosts   []uint64 // the members that should have data
 	places  places   // on them
 
-	heard map[uint64]int // the tick of each machine's last message, unless it is unreachable
+	heard  map[uint64]int // the tick of each machine's last message, unless it is unreachable
+	views  [Groups + 1]view
+	report []byte // the last one of this machine
+	health atomic.Pointer[Health]
 
 	progress  *integrity.Tracker // below disk
 	documents *documents
@@ -181,6 +185,7 @@ func (r *Replica) Start(s *disk.Store) error {
 		}
 		r.groups[n] = g
 	}
+	r.sumUp()
 	r.tasks.Go(r.run)
 	r.tasks.Go(r.proposeAll)
 	return nil
@@ -341,6 +346,7 @@ func (r *Replica) tick() {
 		}
 	}
 	r.noteLeader()
+	r.assess()
 	if r.ticks%r.o.CheckEvery == 0 {
 		r.proposeCheck()
 	}

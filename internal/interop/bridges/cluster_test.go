@@ -159,7 +159,7 @@ func TestABridgeMovesWithItsSession(t *testing.T) {
 		}
 	}
 	send()
-	other.command("cluster", "drain", runs.address, "--over", "0s")
+	other.command("cluster", "drain", runs.address, "--over", "0s", "--yes")
 	other.until("another machine runs it", func() bool {
 		now := other.bridge()
 		return now.Node != "" && now.Node != runs.name && now.Cause == ""

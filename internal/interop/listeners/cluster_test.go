@@ -119,7 +119,11 @@ func TestAClusterBehindHAProxy(t *testing.T) {
 		t.Error("no machine knows the address of the client")
 	}
 
-	status, out, errs := clitest.Unio("cluster", "drain", first, "--over", "0s", "-c", all[1].conf)
+	drain := []string{"cluster", "drain", first, "--over", "0s", "-c", all[1].conf}
+	if status, _, errs := clitest.Unio(drain...); status != 1 || !strings.Contains(errs, "--yes") {
+		t.Fatalf("a drain that leaves too few copies does not ask: status %d\n%s", status, errs)
+	}
+	status, out, errs := clitest.Unio(append(drain, "--yes")...)
 	if status != 0 {
 		t.Fatalf("unio cluster drain: status %d\n%s%s", status, out, errs)
 	}

@@ -37,6 +37,19 @@ const effects = {
   remove: 'The cluster forgets it. Its folder of data must be removed before it can join again.',
 }
 
+// Health says what is wrong with the cluster, and how many more machines may fail.
+function Health({ of }: { of: Schemas['ClusterHealth'] }) {
+  const spare = of.tolerates === 0 ? 'No machine' : `${of.tolerates} ${of.tolerates === 1 ? 'machine' : 'machines'}`
+  return (
+    <Panel title="Cluster">
+      {of.problems?.map((problem) => <p key={problem} className="break"><State kind="bad">{problem}</State></p>)}
+      {of.shards_without_quorum === 0 && (
+        <p><State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} may fail now. Copies of each shard: {of.replicas}</State></p>
+      )}
+    </Panel>
+  )
+}
+
 export function Machines() {
   const client = useQueryClient()
   const may = useMay('config:write')
@@ -58,8 +71,10 @@ export function Machines() {
       await client.invalidateQueries({ queryKey: ['nodes'] })
     },
   })
+  const health = found.data?.items.find((m) => m.here)?.cluster
   return (
     <Page title="Machines" note="one broker, on one machine or more">
+      {health && <Health of={health} />}
       <Panel>
         <Loaded of={found}>
           {({ items }) => (
@@ -98,6 +113,7 @@ export function Machines() {
           busy={act.isPending} error={act.error} onConfirm={() => act.mutate(asked)} onClose={() => ask(undefined)}
         >
           {effects[asked.step]}
+          {asked.step === 'drain' && asked.machine.drain_risk && <b className="warn"> Warning: {asked.machine.drain_risk}.</b>}
         </Confirm>
       )}
     </Page>

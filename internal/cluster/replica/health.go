@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Only the leader of a group knows how it is. So each machine reports the groups that it leads to
+// all others, while it hears most of their voters. A group that nobody reports has no quorum.
+
+// reported is the type of the message with a report. Raft does not use it between machines. Its
+// Context has three bytes for each group: the number, the spare voters and the copies.
+const reported = raftpb.MsgSnapStatus
+
+// foreign is a flag beside the number of a group in a report: the receiver is not in the group.
+const foreign = 0x80
+
+// The times of reports, in ticks. One is valid for longer than an election takes.
+const (
+	reportEvery = 5
+	reportLife  = 30
+)
+
+// Health is how the groups are, as one machine sees them.
+type Health struct {
+	Quorum     bool // the machine is with most others
+	Replicas   int  // how many copies each group should have
+	Leaderless int  // groups without a quorum
+	Short      int  // other groups with too few complete copies on machines that run
+	Spare      int  // how many more machines may fail, whichever they are
+}
+
+// view is the last report of a group.
+type view struct {
+	by      uint64 // 0: there is none since the start
+	at      int    // the tick
+	spare   int    // voters that it does not need
+	copies  int
+	foreign bool
+}
+
+// Health returns how the groups are. It does not wait.
+func (r *Replica) Health() Health {
+	if h := r.health.Load(); h != nil {
+		return *h
+	}
+	return Health{}
+}
+
+// assess reports the groups that this machine leads, and sums up all reports.
+func (r *Replica) assess() {
+	reports := r.members.level() >= ReportLevel
+	var led []byte
+	for _, g := range r.groups {
+		v, ok := view{}, false
+		if g.leads() {
+			v, ok = judge(g.log.conf.GetConfState(), r.hears, g.loads)
+		} else if !reports {
+			v, ok = r.guess(g)
+		}
+		if ok {
+			v.by, v.at = r.o.ID, r.ticks
+			r.views[g.number] = v
+			led = append(led, g.number, byte(v.spare), byte(min(v.copies, math.MaxUint8)))
+		}
+	}
+	if reports && len(led) > 0 && (r.ticks%reportEvery == 0 || !bytes.Equal(led, r.report)) {
+		for id := range r.members {
+			r.sendReport(id, led)
+		}
+	}
+	r.report = led
+	r.sumUp()
+}
+
+// judge returns how a group is, and whether it has a quorum.
+func judge(conf *raftpb.ConfState, runs func(uint64) bool, loads map[uint64]bool) (view, bool) {
+	complete := func(id uint64) bool { return runs(id) && !loads[id] }
+	v := view{spare: math.MaxUint8, copies: count(conf.GetVoters(), complete)}
+	for i, voters := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
+		if i > 0 && len(voters) == 0 {
+			break
+		}
+		quorum := len(voters)/2 + 1
+		if count(voters, runs) < quorum {
+			return v, false
+		}
+		v.spare = min(v.spare, max(0, count(voters, complete)-quorum))
+	}
+	return v, true
+}
+
+// guess judges a group of another leader at level 1, which has no reports. Followers are silent
+// among each other, so a machine runs unless it is unreachable.
+func (r *Replica) guess(g *group) (view, bool) {
+	conf := g.log.conf.GetConfState()
+	if !g.complete(r.o.ID) || g.left {
+		conf = &raftpb.ConfState{Voters: r.wanted(g)}
+	} else if g.node.BasicStatus().Lead == raft.None {
+		return view{}, false
+	}
+	return judge(conf, func(id uint64) bool {
+		_, heard := r.heard[id]
+		return heard || id == r.o.ID
+	}, nil)
+}
+
+func (r *Replica) sendReport(to uint64, led []byte) {
+	if to == r.o.ID {
+		return
+	}
+	led = slices.Clone(led)
+	for i := 0; i < len(led); i += 3 {
+		if !r.groups[led[i]].has(to) {
+			led[i] |= foreign
+		}
+	}
+	r.send(r.groups[meta], []*raftpb.Message{{
+		Type: reported.Enum(), From: new(r.o.ID), To: new(to), Context: led,
+	}})
+}
+
+func (r *Replica) takeReport(m *raftpb.Message) {
+	for b := range slices.Chunk(m.GetContext(), 3) {
+		if n := b[0] &^ foreign; len(b) == 3 && n <= meta {
+			r.views[n] = view{m.GetFrom(), r.ticks, int(b[1]), int(b[2]), b[0]&foreign != 0}
+		}
+	}
+}
+
+// sumUp makes the result of Health.
+func (r *Replica) sumUp() {
+	h := Health{Replicas: len(r.places[0]), Spare: math.MaxInt}
+	for n, v := range r.views {
+		led := r.ticks-v.at <= reportLife
+		if !led || !r.hears(v.by) {
+			v.spare = 0
+		}
+		h.Spare = min(h.Spare, v.spare)
+		switch {
+		case n == meta:
+			h.Quorum = led
+		case !led:
+			h.Leaderless++
+		case v.copies < h.Replicas:
+			h.Short++
+		}
+	}
+	r.health.Store(&h)
+}
+
+// forgetReports makes Health say that this machine is cut off.
+func (r *Replica) forgetReports() {
+	for n := range r.views {
+		r.views[n] = view{at: -reportLife - 1}
+	}
+	r.sumUp()
+}

@@ -1,0 +1,134 @@
+package clustering
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/store"
+)
+
+// Health is how the cluster is, as one node sees it.
+type Health struct {
+	Quorum   bool `json:"quorum" doc:"the node reaches most data nodes"`
+	Replicas int  `json:"replicas" doc:"how many copies each shard should have"`
+	// Tolerates is the number of further nodes that may fail.
+	Tolerates       int `json:"tolerates" doc:"how many more nodes may fail, whichever they are"`
+	WithoutQuorum   int `json:"shards_without_quorum" doc:"of 256: their sessions are not served"`
+	Underreplicated int `json:"shards_underreplicated" doc:"others with too few copies on nodes that run"`
+	BrokenLinks     int `json:"broken_links" doc:"of this node, which a third one relays"`
+}
+
+// Health returns how the cluster is. It asks nobody. ok is false without a cluster.
+func (p *Part) Health() (h Health, ok bool) {
+	if p.Members() == nil {
+		return h, false
+	}
+	const shards = store.Shards / Groups
+	of := p.replica.Health()
+	return Health{
+		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
+		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
+		BrokenLinks: len(p.relayed()),
+	}, true
+}
+
+// relayed returns the nodes that this one reaches only by way of a third one.
+func (p *Part) relayed() (ids []uint64) {
+	for _, m := range p.Members() {
+		if p.mesh.Via(m.ID) != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+var (
+	errNoQuorum = errors.New("no quorum: this node reaches too few others, so stored sessions " +
+		"and messages for them are refused")
+	errRemoved = errors.New("this node was removed from its cluster: stop it")
+)
+
+// Apart returns why this node cannot serve stored sessions at all, or nil.
+func (p *Part) Apart() error {
+	switch h, ok := p.Health(); {
+	case !ok:
+		return nil
+	case !has(p.Members(), p.id.Machine):
+		return errRemoved
+	case !h.Quorum || h.WithoutQuorum == store.Shards:
+		return errNoQuorum
+	}
+	return nil
+}
+
+func (h *Health) lacksQuorum() string {
+	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served. Start "+
+		"the lost nodes, or see 'unio cluster recover' if they are gone for ever",
+		h.WithoutQuorum, store.Shards)
+}
+
+func (h *Health) lacksCopies() string {
+	return fmt.Sprintf("%d of %d shards have fewer than %d copies", h.Underreplicated,
+		store.Shards, h.Replicas)
+}
+
+// Tolerance says how many more nodes may fail.
+func (h *Health) Tolerance() string {
+	switch h.Tolerates {
+	case 0:
+		return "no node may fail now"
+	case 1:
+		return "1 node may fail now"
+	}
+	return fmt.Sprintf("%d nodes may fail now", h.Tolerates)
+}
+
+// Problems returns what is wrong with a cluster, one sentence each. all is the result of Machines.
+func (h *Health) Problems(all []Machine) (found []string) {
+	if h.WithoutQuorum > 0 {
+		found = append(found, h.lacksQuorum())
+	}
+	if h.Underreplicated > 0 {
+		found = append(found, h.lacksCopies())
+	}
+	for i := range all {
+		m := &all[i]
+		switch {
+		case m.About == nil:
+			found = append(found, m.Name+" is lost")
+		case m.Copies == 0 && m.Hosts():
+			found = append(found, m.Name+" has no data yet")
+		}
+		for k := range all[:i] {
+			if m.relays(all[k].ID) || all[k].relays(m.ID) {
+				found = append(found, fmt.Sprintf("the link between %s and %s is broken, and a "+
+					"third node relays it", all[k].Name, m.Name))
+			}
+		}
+	}
+	return found
+}
+
+func (m *Machine) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }
+
+// DrainRisk returns why a node should not be drained, or an empty text. all is the result of
+// Machines.
+func DrainRisk(all []Machine, id uint64) string {
+	left, members := 0, make([]replica.Member, len(all))
+	for i := range all {
+		m := &all[i]
+		switch members[i] = m.Member; {
+		case m.ID == id && !m.Hosts():
+			return ""
+		case m.ID != id && m.Hosts() && m.About != nil:
+			left++
+		}
+	}
+	if least := replica.MinReplicas(members); left < least {
+		return fmt.Sprintf("without it, running nodes have at most %d of the %d copies that each "+
+			"shard should have", left, least)
+	}
+	return ""
+}

@@ -1,0 +1,54 @@
+package clustering
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
+	t.Parallel()
+	all := []Machine{
+		{Member: replica.Member{ID: 1, Name: "a"}, About: &About{Copies: 48, Relayed: []uint64{2}}},
+		{Member: replica.Member{ID: 2, Name: "b"}, About: &About{Copies: 48, Relayed: []uint64{1}}},
+		{Member: replica.Member{ID: 3, Name: "c"}},
+		{Member: replica.Member{ID: 4, Name: "d"}, About: new(About)},
+		{Member: replica.Member{ID: 5, Name: "e", Front: true}, About: new(About)},
+	}
+	got := (&Health{Replicas: 3, Underreplicated: 8}).Problems(all)
+	if !slices.Equal(got, []string{
+		"8 of 256 shards have fewer than 3 copies",
+		"the link between a and b is broken, and a third node relays it",
+		"c is lost", "d has no data yet",
+	}) {
+		t.Errorf("the problems are %q", got)
+	}
+	for id, risky := range map[uint64]bool{1: true, 3: false, 5: false} {
+		if risk := DrainRisk(all, id); (risk != "") != risky {
+			t.Errorf("node %d: %q", id, risk)
+		}
+	}
+}
+
+func TestTheLogTellsOnceWhatLasts(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	for _, c := range "..x...xxxxx.x...." {
+		f := fact{text: "back"}
+		if c == 'x' {
+			f = fact{"lost", slog.LevelWarn, "lost"}
+		}
+		now = now.Add(500 * time.Millisecond)
+		n.tell(now, map[string]fact{"a": f})
+	}
+	lines := strings.Split(log.String(), "\n")
+	if len(lines) != 3 || !strings.Contains(lines[0], "lost") ||
+		!strings.Contains(lines[1], "back") {
+		t.Errorf("the log is\n%s", log.String())
+	}
+}

@@ -1,0 +1,98 @@
+package clustering
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// A fact is the state of one thing in the cluster. The log tells when it changes.
+type fact struct {
+	state string // empty: as expected
+	level slog.Level
+	text  string
+}
+
+// facts returns how the cluster is, by the name of each thing.
+func (p *Part) facts(all []replica.Member) map[string]fact {
+	if err := p.Apart(); !has(all, p.id.Machine) && err != nil {
+		return map[string]fact{"quorum": {"removed", slog.LevelWarn, err.Error()}}
+	}
+	h, _ := p.Health()
+	facts := map[string]fact{
+		"quorum": {text: "this node has a quorum again"},
+		"shards": {
+			state: fmt.Sprint(h.Replicas, h.Tolerates),
+			text: fmt.Sprintf("all shards have their copies, %d each; %s", h.Replicas,
+				h.Tolerance()),
+		},
+	}
+	switch err := p.Apart(); {
+	case err != nil:
+		facts["quorum"], facts["shards"] = fact{"none", slog.LevelError, err.Error()}, fact{}
+	case h.WithoutQuorum > 0:
+		facts["shards"] = fact{"leaderless", slog.LevelError, h.lacksQuorum()}
+	case h.Underreplicated > 0:
+		text := h.lacksCopies() + "; " + h.Tolerance()
+		facts["shards"] = fact{fmt.Sprint("short", h.Tolerates), slog.LevelWarn, text}
+	}
+	for _, m := range all {
+		f := fact{text: m.Address + " is back"}
+		if via := p.mesh.Via(m.ID); via != 0 {
+			f = fact{"relayed", slog.LevelWarn, fmt.Sprintf("the link to %s is broken, and %s "+
+				"relays it", m.Address, p.nameOf(via))}
+		} else if !p.linked(m.ID) {
+			f = fact{"lost", slog.LevelWarn, m.Address + " is lost"}
+		}
+		facts[m.Address] = f
+	}
+	if own, most := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < most {
+		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(
+			"cluster_replicas is %d here, but the %d of another node counts", own, most)}
+	}
+	return facts
+}
+
+// newsAfter is how long a state must last to be told, so that a node that joins is not called lost.
+const newsAfter = 900 * time.Millisecond
+
+// news writes the changes of facts to a log.
+type news struct {
+	log    *slog.Logger
+	things map[string]*thing
+}
+
+type thing struct {
+	told, seen string    // states
+	since      time.Time // of seen
+}
+
+func newsOf(log *slog.Logger) *news { return &news{log, make(map[string]*thing)} }
+
+func (n *news) tell(now time.Time, facts map[string]fact) {
+	maps.DeleteFunc(n.things, func(name string, _ *thing) bool {
+		_, is := facts[name]
+		return !is
+	})
+	for _, name := range slices.Sorted(maps.Keys(facts)) {
+		f, t := facts[name], n.things[name]
+		if t == nil {
+			t = new(thing)
+			n.things[name] = t
+		}
+		if f.state != t.seen {
+			t.seen, t.since = f.state, now
+		}
+		if f.state == t.told || now.Sub(t.since) < newsAfter {
+			continue
+		}
+		if t.told = f.state; f.text != "" {
+			n.log.Log(context.Background(), f.level, "cluster: "+f.text)
+		}
+	}
+}
