@@ -103,7 +103,7 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	for _, w := range in.workers {
 		unfinished = append(unfinished, w.left()...)
 	}
-	left.jobs = unstored(append(unfinished, unread...))
+	left.jobs = unstored(append(unfinished, unread...), in.newest)
 	return context.Cause(ctx)
 }
 

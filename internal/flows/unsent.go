@@ -24,8 +24,8 @@ type remains struct {
 }
 
 // unstored returns the jobs that the store will not bring again, as new ones. Each of them then
-// comes after a stored message that it will bring.
-func unstored(all []*job) (jobs []*job) {
+// comes after a stored message that it will bring. newest is the last ordinal that was read.
+func unstored(all []*job, newest uint64) (jobs []*job) {
 	stored := []uint64{0}
 	for _, j := range all {
 		if !j.done && j.delivery.Ordinal != 0 {
@@ -35,9 +35,13 @@ func unstored(all []*job) (jobs []*job) {
 	slices.Sort(stored)
 	for _, j := range all {
 		if !j.done && j.delivery.Ordinal == 0 {
-			i, _ := slices.BinarySearch(stored, j.after+1)
+			after := j.after
+			if after <= newest { // or the run has ended before it came to this job
+				i, _ := slices.BinarySearch(stored, after+1)
+				after = stored[i-1]
+			}
 			jobs = append(jobs,
-				&job{delivery: j.delivery, m: j.m, id: j.id, size: j.size, after: stored[i-1]})
+				&job{delivery: j.delivery, m: j.m, id: j.id, size: j.size, after: after})
 		}
 	}
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(a.after, b.after) })
