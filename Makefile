@@ -107,8 +107,14 @@ crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its
 
 chaos: ## make trouble for a cluster, for TIME (5m) with each of SEEDS (20) seeds, the first one is FROM (1): nothing acknowledged may be lost
 	tools/clock.sh bin/unio-clock
-	go run ./internal/crash -cluster -unio bin/unio-clock -clocks -v -rounds 0 -time $(or $(TIME),5m) \
-		-seed $(or $(FROM),1) -seeds $(or $(SEEDS),20)
+	for seed in $$(seq $(or $(FROM),1) $$(( $(or $(FROM),1) + $(or $(SEEDS),20) - 1 ))); do \
+		case $$(( seed % 4 )) in \
+		1) with='-full -namespaces' ;; 2) with='-full -namespaces -nodes 5' ;; 3) with=-full ;; 0) with= ;; \
+		esac; \
+		echo "seed $$seed $$with"; \
+		go run ./internal/crash -cluster -unio bin/unio-clock -clocks -v -rounds 0 -time $(or $(TIME),5m) \
+			-seed $$seed $$with || exit; \
+	done
 
 release: export COMMIT_DATE = $(shell git log -1 --format=%cI)
 release: export SOURCE_DATE_EPOCH = $(shell git log -1 --format=%ct)

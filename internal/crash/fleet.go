@@ -13,14 +13,12 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
-// A fleet has as many members as each session has copies. One more place is for a machine that
-// comes while another one goes.
-const (
-	members = 3
-	places  = members + 1
-)
+// A fleet has three or five members, and each session has as many copies. One more place is for a
+// machine that comes while another one goes.
+const places = 5 + 1
 
 // fleet is a cluster: processes of the real command, and the network between them. Clients connect
 // to any of them. Each crash is a trouble of another kind (trouble.go).
@@ -30,9 +28,10 @@ type fleet struct {
 	w      *world
 	random *rand.Rand
 	net    network
-	all    [places]*member
+	all    []*member
 	deck   []kind   // the troubles that come next
 	crowd  []*rival // see storm
+	drops  map[*testenv.Process]int
 }
 
 // member is a machine of a cluster, or a place for one.
@@ -45,15 +44,30 @@ type member struct {
 }
 
 func newFleet(o options, r *report, dir string) (*fleet, error) {
+	if o.nodes != 3 && o.nodes != 5 {
+		return nil, fmt.Errorf("-nodes is %d, expected 3 or 5", o.nodes)
+	}
 	if len(o.kinds()) == 0 {
 		var names []string
-		for _, k := range kinds {
+		others := o
+		others.only = ""
+		for _, k := range others.kinds() {
 			names = append(names, k.name)
 		}
 		return nil, fmt.Errorf("there is no trouble called %q: expected one of %q", o.only, names)
 	}
-	f := &fleet{o: o, r: r, random: rand.New(rand.NewPCG(o.seed, 9))}
+	f := &fleet{
+		o: o, r: r, random: rand.New(rand.NewPCG(o.seed, 9)), all: make([]*member, o.nodes+1),
+		drops: make(map[*testenv.Process]int),
+	}
 	f.net.place = f.placeOf
+	f.net.failed = func(err error) { r.fault("the network: %v", err) }
+	if o.wired {
+		var err error
+		if f.net.wiring, err = newWiring(); err != nil {
+			return nil, err
+		}
+	}
 	for i := range f.all {
 		port, err := o.ports.Free()
 		if err != nil {
@@ -63,12 +77,24 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 			process: process{o: o, dir: filepath.Join(dir, fmt.Sprint(i)), quiet: true},
 			place:   i, inner: port,
 		}
-		if m.gate, err = f.net.gate(i, fmt.Sprint("127.0.0.1:", port)); err != nil {
+		if f.all[i] = m; o.wired {
+			err = f.plug(m)
+		} else {
+			m.gate, err = f.net.gate(i, fmt.Sprint("127.0.0.1:", port))
+		}
+		if err != nil {
 			return nil, err
 		}
-		f.all[i] = m
 	}
 	return f, nil
+}
+
+// plug gives a machine a new network namespace.
+func (f *fleet) plug(m *member) (err error) {
+	m.host = hostOf(m.place)
+	m.gate = fmt.Sprint(m.host, ":", m.inner)
+	m.enter, err = f.net.wiring.plug(m.place)
+	return err
 }
 
 func (m *member) identity() string { return filepath.Join(m.data(), "cluster", "machine.json") }
@@ -92,7 +118,7 @@ func (f *fleet) placeOf(hello []byte) int {
 
 // members returns the machines of the cluster, in any order.
 func (f *fleet) members() (all []*member) {
-	for _, i := range f.random.Perm(places) {
+	for _, i := range f.random.Perm(len(f.all)) {
 		if f.all[i].in {
 			all = append(all, f.all[i])
 		}
@@ -104,8 +130,11 @@ func (f *fleet) members() (all []*member) {
 func (f *fleet) boot(all ...*member) error {
 	errc := make(chan error, len(all))
 	for _, m := range all {
-		m.lines = fmt.Sprintf("cluster_name chaos\ncluster_listener %d 127.0.0.1\n"+
-			"cluster_address %s\nadmin_listener 0 %s\n", m.inner, m.gate, m.socket())
+		m.lines = fmt.Sprintf("cluster_name chaos\ncluster_listener %d %s\n"+
+			"cluster_address %s\nadmin_listener 0 %s\n", m.inner, m.ip(), m.gate, m.socket())
+		if f.o.wired {
+			m.lines += "cluster_insecure true\n"
+		}
 		for _, other := range f.members() {
 			if other != m {
 				m.lines += "cluster_seed " + other.gate + "\n"
@@ -135,7 +164,7 @@ func (f *fleet) start(w *world) error {
 		f.w = w
 		w.apart = f.net.apart
 		w.join(3)
-		for _, m := range f.all[:members] { // the first one begins the cluster
+		for _, m := range f.all[:f.o.nodes] { // the first one begins the cluster
 			if err := f.boot(m); err != nil {
 				return err
 			}
@@ -145,6 +174,9 @@ func (f *fleet) start(w *world) error {
 		}
 		for i := range 5 {
 			w.enter(&rival{id: fmt.Sprint("rival", i)}, uint64(100+i))
+		}
+		if f.o.full {
+			w.bequeath()
 		}
 	}
 	f.open()
@@ -182,6 +214,9 @@ func (f *fleet) crash(*world) error {
 	if err == nil {
 		err = f.recovers()
 	}
+	if err == nil && f.o.full {
+		f.countDrops()
+	}
 	f.r.over(next.name)
 	if err != nil {
 		f.r.fault("%s: %v", next.name, err)
@@ -206,6 +241,9 @@ func (f *fleet) recovers() error {
 // end implements target.
 func (f *fleet) end(w *world) error {
 	w.shut()
+	if f.o.full {
+		f.r.settle(f.countDrops())
+	}
 	var stopping sync.WaitGroup
 	for _, m := range f.members() {
 		stopping.Go(func() {
@@ -289,9 +327,10 @@ func (f *fleet) whole() error {
 			}
 			copies += n.Copies
 		}
-		lacks := 100*members - copies
+		lacks := 100*f.o.nodes - copies
 		// with more machines than copies, the percentages are rounded
-		return len(all) == len(f.members()) && (lacks <= 0 || lacks <= 2 && len(all) > members)
+		return len(all) == len(f.members()) &&
+			(lacks <= 0 || lacks <= len(all)/2 && len(all) > f.o.nodes)
 	}) {
 		return fmt.Errorf("not all machines have their data after a minute: %+v", all)
 	}

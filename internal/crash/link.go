@@ -49,12 +49,15 @@ func dial(w *world, id string, v mqtt.Version, clean bool) (*link, error) {
 }
 
 func connect(w *world, nc net.Conn, id string, v mqtt.Version, clean bool) (*link, error) {
-	l := &link{nc: nc, version: v}
+	return connectWith(w, nc, &mqtt.Connect{Version: v, ClientID: id, CleanStart: clean})
+}
+
+func connectWith(w *world, nc net.Conn, c *mqtt.Connect) (*link, error) {
+	l := &link{nc: nc, version: c.Version}
 	if w.cluster {
 		l.silence = 2 * impatience
 	}
-	c := &mqtt.Connect{Version: v, ClientID: id, CleanStart: clean}
-	if v == mqtt.V5 && !clean {
+	if c.Version == mqtt.V5 && !c.CleanStart {
 		c.Properties.SetSessionExpiry(sessionLife)
 	}
 	l.send(c)
@@ -67,7 +70,7 @@ func connect(w *world, nc net.Conn, id string, v mqtt.Version, clean bool) (*lin
 	}
 	ack, ok := p.(*mqtt.Connack)
 	if !ok || ack.Reason != mqtt.Success {
-		return nil, errors.Join(fmt.Errorf("%s: got %+v for CONNECT", id, p), nc.Close())
+		return nil, errors.Join(fmt.Errorf("%s: got %+v for CONNECT", c.ClientID, p), nc.Close())
 	}
 	l.present = ack.SessionPresent
 	switch {

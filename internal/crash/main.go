@@ -5,6 +5,7 @@
 //	go run ./internal/crash -rounds 100 -power     # a power cut: data that was not synced is lost
 //	go run ./internal/crash -rounds 100 -scarce    # a full disk, or no file descriptors
 //	go run ./internal/crash -cluster -time 5m      # trouble of all kinds for a cluster
+//	go run ./internal/crash -cluster -full -namespaces -nodes 5
 //
 // The clients are simple, but follow the specification:
 //
@@ -14,12 +15,14 @@
 //   - One client changes its subscriptions.
 //   - One client starts a session and removes it again, in turns.
 //   - In a cluster, some connect by way of all machines at the same time.
+//   - With -full, some subscribe with clean sessions, and some have wills.
 //
 // The command prints each fault when it finds it. The exit status is 1 if there was a fault, and 2
 // if the test could not run.
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -41,6 +44,9 @@ type options struct {
 	cluster bool
 	scarce  bool
 	clocks  bool
+	full    bool
+	wired   bool // see wiring
+	nodes   int  // 0: three
 	jumps   bool
 	only    string
 	verbose bool
@@ -64,11 +70,16 @@ func main() {
 	flag.BoolVar(&o.relay, "relay", false,
 		"with -power: a consumer in the broker publishes each message again")
 	flag.BoolVar(&o.bridge, "bridge", false, "two brokers, and a bridge between them")
-	flag.BoolVar(&o.cluster, "cluster", false, "a cluster of three machines, with trouble of all kinds")
+	flag.BoolVar(&o.cluster, "cluster", false, "a cluster, with trouble of all kinds")
 	flag.BoolVar(&o.scarce, "scarce", false, "fill a small volume, and exhaust file descriptors; "+
 		"needs Linux, and root or user namespaces")
 	flag.BoolVar(&o.clocks, "clocks", false,
 		"with -cluster: the command was built by tools/clock.sh, so clocks can differ")
+	flag.IntVar(&o.nodes, "nodes", 3, "with -cluster: 3 or 5 machines")
+	flag.BoolVar(&o.full, "full", false, "with -cluster: default limits, clean sessions, wills, "+
+		"and more and longer trouble")
+	flag.BoolVar(&o.wired, "namespaces", false, "with -cluster: a network namespace for each "+
+		"machine, and cuts by nft, if the system allows that")
 	flag.BoolVar(&o.jumps, "jumps", false, "the clock of the broker jumps in each round")
 	flag.StringVar(&o.only, "only", "", "with -cluster: one kind of trouble, such as '"+
 		kinds[0].name+"'. '"+brokenPromise+"' breaks a promise on purpose")
@@ -78,8 +89,17 @@ func main() {
 	flag.StringVar(&o.sync, "sync", "always", "persistence_sync; off: without persistence")
 	flag.DurationVar(&o.round, "round", 400*time.Millisecond, "the longest life of a broker")
 	flag.Parse()
+	if o.wired {
+		err := canWire()
+		if err == nil {
+			err = isolate(true)
+		}
+		if o.wired = err == nil; err != nil {
+			fmt.Println("proxies cut the network, and no machine loses its power:", err)
+		}
+	}
 	if o.scarce {
-		if err := isolate(); err != nil {
+		if err := isolate(false); err != nil {
 			fmt.Fprintln(os.Stderr, "crash:", err)
 			os.Exit(2)
 		}
@@ -109,7 +129,9 @@ func run(o options) (*report, error) {
 	}
 	o.ports = new(testenv.Ports)
 	defer o.ports.Release()
+	o.nodes = cmp.Or(o.nodes, 3)
 	r := newReport(o.seed)
+	r.accounts = o.full
 	defer func() { clean(dir, o.logs && len(r.faults) > 0) }()
 	random := rand.New(rand.NewPCG(o.seed, 0))
 	var t target = &process{o: o, dir: dir}
@@ -154,7 +176,7 @@ func run(o options) (*report, error) {
 		w.scarce, w.rest = true, 50*time.Millisecond
 	}
 	if o.cluster {
-		w.cluster, w.rest = true, 300*time.Millisecond
+		w.cluster, w.limited, w.rest = true, o.full, 300*time.Millisecond
 	}
 	defer w.stop()
 	end := time.Now().Add(o.length)

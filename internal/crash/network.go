@@ -12,15 +12,19 @@ import (
 
 // network is between the machines of a cluster. All others reach a machine at the same address.
 // There a gate finds out who connects, so that each direction between two machines can have faults
-// of its own.
+// of its own. With a wiring there are no gates, and the only fault of a way is a cut.
 type network struct {
 	// place returns the place of the machine that has said hello; -1: it is not known yet
 	place func(hello []byte) int
 	ways  [places][places]faultynet.Way // from one place to another
 	gates []net.Listener
 
+	wiring *wiring     // may be nil
+	failed func(error) // is told if the wiring cannot be changed
+
 	mu     sync.Mutex
-	healed time.Time // when a cut was mended last
+	dark   [places]bool // without power
+	healed time.Time    // when a cut was mended last
 }
 
 // gate opens the gate to the machine at a place, and returns its address.
@@ -73,16 +77,41 @@ func (n *network) pass(near net.Conn, place int, to string) {
 }
 
 // cut holds all that goes from one place to another.
-func (n *network) cut(from, to int) { n.ways[from][to].Set(faultynet.Weather{Held: true}) }
+func (n *network) cut(from, to int) {
+	n.ways[from][to].Set(faultynet.Weather{Held: true})
+	n.rewire()
+}
+
+// darken makes a place send nothing, also not to clients. It needs a wiring.
+func (n *network) darken(place int) {
+	n.mu.Lock()
+	n.dark[place] = true
+	n.mu.Unlock()
+	n.isolate(place)
+}
+
+// rewire gives the faults to the wiring, if there is one.
+func (n *network) rewire() {
+	if n.wiring == nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	cut := func(from, to int) bool { return n.ways[from][to].Weather().Held }
+	if err := n.wiring.drop(cut, &n.dark); err != nil {
+		n.failed(err)
+	}
+}
 
 // isolate cuts all ways to and from a place.
 func (n *network) isolate(place int) {
 	for other := range places {
 		if other != place {
-			n.cut(place, other)
-			n.cut(other, place)
+			n.ways[place][other].Set(faultynet.Weather{Held: true})
+			n.ways[other][place].Set(faultynet.Weather{Held: true})
 		}
 	}
+	n.rewire()
 }
 
 // all gives all ways the same weather.
@@ -100,8 +129,10 @@ func (n *network) heal() {
 	if n.isCut() {
 		n.healed = time.Now()
 	}
+	clear(n.dark[:])
 	n.mu.Unlock()
 	n.all(faultynet.Weather{})
+	n.rewire()
 }
 
 func (n *network) isCut() bool {
@@ -126,5 +157,10 @@ func (n *network) close() {
 	n.heal()
 	for _, l := range n.gates {
 		_ = l.Close()
+	}
+	for place := 0; n.wiring != nil && place < places; place++ {
+		if err := n.wiring.unplug(place); err != nil {
+			n.failed(err)
+		}
 	}
 }

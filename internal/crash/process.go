@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +20,8 @@ type process struct {
 	dir   string   // with its configuration, its log, and the folder data
 	lines string   // more lines for the configuration
 	env   []string // more variables of the environment
+	enter []string // the command that runs it in another namespace
+	host  string   // its IP address; empty: loopback
 	port  int
 	files int              // how many it may have open; 0: as many as this process
 	quiet bool             // do not show the errors that the broker logs
@@ -33,7 +37,9 @@ func (p *process) start(w *world) error {
 	return nil
 }
 
-func (p *process) address() string { return fmt.Sprint("127.0.0.1:", p.port) }
+func (p *process) address() string { return fmt.Sprint(p.ip(), ":", p.port) }
+
+func (p *process) ip() string { return cmp.Or(p.host, "127.0.0.1") }
 
 // data returns the folder with all that the broker keeps.
 func (p *process) data() string { return filepath.Join(p.dir, "data") }
@@ -45,9 +51,12 @@ func (p *process) boot() (err error) {
 			return err
 		}
 	}
-	conf := fmt.Sprintf("listener %d 127.0.0.1\nallow_anonymous true\npersistence_location %s/\n"+
-		"max_queued_messages 0\nuser root\nlog_type error\nlog_type warning\nlog_type information\n"+
-		"log_type notice\nadmin_listener off\n%s", p.port, p.data(), p.lines)
+	conf := fmt.Sprintf("listener %d %s\nallow_anonymous true\npersistence_location %s/\n"+
+		"user root\nlog_type error\nlog_type warning\nlog_type information\n"+
+		"log_type notice\nadmin_listener off\n%s", p.port, p.ip(), p.data(), p.lines)
+	if !p.o.full {
+		conf += "max_queued_messages 0\n"
+	}
 	if p.o.sync != "off" {
 		conf += "persistence true\npersistence_sync " + p.o.sync + "\n"
 	}
@@ -56,7 +65,8 @@ func (p *process) boot() (err error) {
 		os.WriteFile(path, []byte(conf), 0o600)); err != nil {
 		return err
 	}
-	cmd := exec.Command(p.o.unio, "-c", path)
+	command := slices.Concat(p.enter, []string{p.o.unio, "-c", path})
+	cmd := exec.Command(command[0], command[1:]...)
 	if p.files > 0 {
 		limited := fmt.Sprintf(`ulimit -n %d && exec "$@"`, p.files)
 		cmd = exec.Command("sh", append([]string{"-c", limited, "sh"}, cmd.Args...)...)

@@ -23,6 +23,7 @@ type publisher struct {
 	had      bool          // the broker has acknowledged a session that it must keep
 	waits    time.Time     // since when the publisher waits for an acknowledgement
 	served   atomic.Int64  // how often it got one
+	begun    atomic.Int64  // next, for other clients
 	done     chan struct{} // closed at the end of the run, when all messages are acknowledged
 	once     sync.Once
 }
@@ -36,7 +37,8 @@ type outgoing struct {
 
 const (
 	window      = 10
-	quota       = 150 // messages in one round, so that the broker's queues stay small
+	quota       = 150         // messages in one round, so that the broker's queues stay small
+	pace        = time.Second // between two windows, if the queues have limits
 	topicPrefix = "p/"
 )
 
@@ -71,11 +73,16 @@ func (p *publisher) play(w *world) error {
 	if w.scarce {
 		most = 1 // otherwise a message could overtake one that was refused
 	}
-	for left := quota; ; {
+	left := quota
+	if w.limited {
+		left = window
+	}
+	for {
 		for !drain && left > 0 && len(p.inFlight) < most {
 			p.id = p.id%65535 + 1
 			p.inFlight = append(p.inFlight, outgoing{number: p.next, id: p.id})
 			p.next++
+			p.begun.Store(int64(p.next))
 			left--
 			p.send(w, l, &p.inFlight[len(p.inFlight)-1], false)
 		}
@@ -88,7 +95,9 @@ func (p *publisher) play(w *world) error {
 			return errDone
 		}
 		if w.cluster && left == 0 && len(p.inFlight) == 0 {
-			p.waits = time.Time{}
+			if p.waits = (time.Time{}); w.limited {
+				time.Sleep(pace)
+			}
 			return nil // and connect to another machine, as if the network had failed
 		}
 		packet, err := l.read()

@@ -20,6 +20,11 @@ type report struct {
 	checks   int // checks of retained messages, subscriptions and sessions
 	faults   []string
 
+	accounts        bool // the broker has limits: see miss
+	missed, dropped int
+	misses          []string
+	wills, visits   int // that the heir has got; messages that visitors have got
+
 	troubles []trouble     // that a cluster had
 	longest  time.Duration // that a publisher has waited since the last trouble began
 }
@@ -105,6 +110,10 @@ func (r *report) String() string {
 	if len(r.troubles) > 0 {
 		fmt.Fprintf(&b, "%d sessions with %s, ", counts[twoOwners], twoOwners)
 	}
+	if r.accounts {
+		fmt.Fprintf(&b, "%d deliveries to clean sessions, %d wills, %d messages missing and %d "+
+			"counted as dropped, ", r.visits, r.wills, r.missed, r.dropped)
+	}
 	fmt.Fprintf(&b, "%d faults in all", len(r.faults))
 	return b.String()
 }
@@ -125,7 +134,7 @@ func (r *report) listTroubles(b *strings.Builder) {
 		fmt.Fprintf(b, "%-34s %6d %13.2fs %11.2fs\n", name, len(all), all[len(all)/2].Seconds(),
 			all[len(all)-1].Seconds())
 	}
-	for _, t := range kinds {
+	for _, t := range slices.Concat(kinds, outages) {
 		if all := pauses[t.name]; len(all) > 0 {
 			line(t.name, all)
 		}

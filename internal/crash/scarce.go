@@ -73,7 +73,7 @@ func mountAll(o options, dir string) (unmountAll func(), err error) {
 	homes := []string{dir}
 	if o.cluster {
 		homes = nil
-		for i := range members {
+		for i := range o.nodes {
 			homes = append(homes, filepath.Join(dir, fmt.Sprint(i)))
 		}
 	}

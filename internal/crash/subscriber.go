@@ -26,7 +26,7 @@ type subscriber struct {
 
 func (s *subscriber) play(w *world) error {
 	drain := w.isDraining()
-	if s.had && !drain && s.rare > 0 && w.life()%s.rare != 0 {
+	if s.had && !drain && s.rare > 0 && !w.limited && w.life()%s.rare != 0 {
 		return nil
 	}
 	if s.had && drain { // when the publishers are done, it is known which messages must come
@@ -132,7 +132,7 @@ func (s *subscriber) deliver(w *world, l *link, p *mqtt.Publish) {
 		s.last[from]++
 		w.r.count(&w.r.received)
 	case n > want:
-		w.r.fault("subscriber %s: %d of %s after %d: %s or %s",
+		w.r.miss(n-want, "subscriber %s: %d of %s after %d: %s or %s",
 			s.name, n, from, want-1, lost, reordered)
 		s.last[from] = n + 1
 	case p.QoS == 2:
@@ -155,7 +155,7 @@ func (s *subscriber) complete(w *world) bool {
 func (s *subscriber) missing(w *world, err error) {
 	for _, p := range w.publishers {
 		if n, first := s.lacks(p); n > 0 {
-			w.r.fault("subscriber %s: %d messages of %s, from %d on, are %s (%v)",
+			w.r.miss(n, "subscriber %s: %d messages of %s, from %d on, are %s (%v)",
 				s.name, n, p.name, first, lost, err)
 		}
 	}

@@ -27,12 +27,12 @@ var kinds = []kind{
 	{"a disk fails", (*fleet).fill},
 	{"a machine stands still", (*fleet).freeze},
 	{"all machines share half a core", (*fleet).starve},
-	{"a clock is wrong", (*fleet).shiftClock},
+	{wrongClock, (*fleet).shiftClock},
 	{"the leader is cut off", (*fleet).isolate},
 	{"two machines are cut off", (*fleet).part},
 	{"one direction is cut", (*fleet).cutWay},
-	{"the network is slow", (*fleet).slow},
-	{"connections break", (*fleet).lossy},
+	{slowNetwork, (*fleet).slow},
+	{breaks, (*fleet).lossy},
 	{"all machines restart in turn", (*fleet).restart},
 	{"a machine comes, and another goes", (*fleet).exchange},
 	{"clients fight for sessions", (*fleet).storm},
@@ -47,18 +47,32 @@ func (o *options) kinds() (all []kind) {
 	if o.scarce {
 		return []kind{scarce}
 	}
-	for _, k := range kinds {
-		if o.only != "" && k.name != o.only || o.only == "" && k.name == brokenPromise ||
-			o.only == "" && k.name == "a clock is wrong" && !o.clocks {
-			continue
-		}
-		all = append(all, k)
+	all = slices.Clone(kinds)
+	if o.full {
+		all = append(all, outages...)
 	}
-	return all
+	return slices.DeleteFunc(all, func(k kind) bool {
+		switch {
+		case o.only != "" && k.name != o.only:
+			return true
+		case k.name == brokenPromise:
+			return o.only == ""
+		case k.name == wrongClock:
+			return o.only == "" && !o.clocks
+		case k.name == slowNetwork || k.name == breaks:
+			return o.wired
+		default:
+			return k.name == powerLoss && !o.wired || k.name == twoLost && o.nodes < 5
+		}
+	})
 }
 
-// last lets time pass, at most so much.
+// last lets time pass, at most so much. With -full it is twice as much, so that the machines give
+// each other up.
 func (f *fleet) last(most time.Duration) {
+	if f.o.full {
+		most *= 2
+	}
 	time.Sleep(most/20 + time.Duration(f.random.Int64N(int64(most))))
 }
 
@@ -85,6 +99,7 @@ func (f *fleet) killAll() error {
 			return err
 		}
 	}
+	f.w.heir.excuse()
 	return f.boot(all...)
 }
 
@@ -241,7 +256,7 @@ func (f *fleet) exchange() error {
 		return err
 	}
 	leaves := f.any()
-	comes := f.all[slices.IndexFunc(f.all[:], func(m *member) bool { return !m.in })]
+	comes := f.all[slices.IndexFunc(f.all, func(m *member) bool { return !m.in })]
 	mended := f.cutSometimes()
 	err := f.boot(comes)
 	f.open()
@@ -312,7 +327,7 @@ func (f *fleet) loseMost() error {
 	f.net.isolate(f.all[0].place) // it has begun the cluster, and would begin it again
 	// A client that chose that node three times in a row would wait there for the whole minute.
 	var others []string
-	for _, m := range f.all[1:members] {
+	for _, m := range f.all[1:f.o.nodes] {
 		others = append(others, m.address())
 	}
 	f.w.shut()

@@ -15,13 +15,17 @@ const isolated = "UNIO_CRASH_ISOLATED"
 
 // isolate runs the command again in a mount namespace of its own, and exits with its status. It
 // returns nil in that second process. So no other program sees its volumes, and they end with it.
-func isolate() error {
+// With network, the same is true for its network.
+func isolate(network bool) error {
 	if os.Getenv(isolated) != "" {
 		return nil
 	}
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolated+"=1"), os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if network {
+		cmd.SysProcAttr.Unshareflags |= syscall.CLONE_NEWNET
+	}
 	if uid := os.Geteuid(); uid != 0 {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
@@ -29,7 +33,7 @@ func isolate() error {
 	}
 	err := cmd.Run()
 	if _, ended := errors.AsType[*exec.ExitError](err); err != nil && !ended {
-		return fmt.Errorf("a mount namespace needs root, or user namespaces: %w", err)
+		return fmt.Errorf("a namespace needs root, or user namespaces: %w", err)
 	}
 	os.Exit(cmd.ProcessState.ExitCode())
 	return nil

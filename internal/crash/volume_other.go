@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-func isolate() error { return errors.New("-scarce needs Linux") }
+func isolate(bool) error { return errors.New("namespaces need Linux") }
 
 func mount(string) (func(), error) { return nil, errors.ErrUnsupported }
 

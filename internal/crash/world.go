@@ -37,6 +37,8 @@ type world struct {
 	prefix  string // of the topics of publishers; the broker removes it
 	cluster bool   // the broker is several machines
 	scarce  bool   // the broker may refuse what it must store
+	limited bool   // the broker has its default limits, so publishers send little
+	heir    *heir  // nil: no client has a will
 	// the connections of the clients were closed while the broker ran
 	cut atomic.Bool
 	// apart reports whether a client may have reached a part of the broker that could not end its
@@ -184,7 +186,7 @@ func (w *world) dial(far bool) (net.Conn, error) {
 }
 
 func (w *world) dialTo(address string) (net.Conn, error) {
-	nc, err := net.Dial("tcp", address)
+	nc, err := net.DialTimeout("tcp", address, impatience) // a machine may be silent
 	if err != nil {
 		return nil, err
 	}
