@@ -193,6 +193,7 @@ func (s *Server) make() {
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
+		Gaps: s.cluster.Gaps,
 	}}
 	s.listening = listening.New(listening.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,

@@ -166,6 +166,10 @@ func (p *parser) checkBridge() {
 	if b.Protocol == MQTT && b.lines["bridge_websockets_path"] {
 		p.warnBridge("bridge_websockets_path", "has no effect without bridge_protocol websockets")
 	}
+	if b.RefuseWhenFull && b.LocalCleanSession {
+		p.warnBridge("bridge_queue_full", "has no effect, because no messages are stored for the "+
+			"bridge: set local_cleansession false")
+	}
 	p.checkBridgeTLS()
 }
 

@@ -128,6 +128,14 @@ func (p *Part) Counts() (machines, linked, shards int) {
 	return p.node.Counts()
 }
 
+// Gaps returns the number of cluster.Node.Gaps; without a cluster it is 0.
+func (p *Part) Gaps() int64 {
+	if p.node == nil {
+		return 0
+	}
+	return p.node.Gaps()
+}
+
 // Differences returns how often the data of another machine was not equal to that of this one.
 func (p *Part) Differences() int64 {
 	if p.replica == nil {

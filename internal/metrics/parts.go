@@ -27,6 +27,8 @@ type Sources struct {
 	Cluster func() (machines, linked, shards int)
 	// Differences returns how often the data of another machine was not equal to that of this one.
 	Differences func() int64
+	// Gaps returns how many clients were disconnected because they may have missed messages.
+	Gaps func() int64
 	// Health returns false without a cluster.
 	Health func() (clustering.Health, bool)
 }
@@ -102,6 +104,15 @@ func clusterMetrics() []Metric {
 			list: func(s *sample, add adder) {
 				if s.source.Differences != nil {
 					add(float64(s.source.Differences()))
+				}
+			},
+		},
+		{
+			Name: "unio_cluster_gaps_total", Kind: Counter,
+			Help: "Clean subscribers that were disconnected because this node had missed messages.",
+			list: func(s *sample, add adder) {
+				if s.source.Gaps != nil {
+					add(float64(s.source.Gaps()))
 				}
 			},
 		},
