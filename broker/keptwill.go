@@ -18,6 +18,9 @@ type willKeeper interface {
 	// EndWill says that the connection has ended. m is what must be published, or nil. If kept is
 	// false, the broker publishes it. After an error nobody does.
 	EndWill(key string, claim uint64, m *store.Message) (kept bool, err error)
+	// SharesWills reports whether all brokers know this. Only then may an outbox have a will at
+	// QoS 0.
+	SharesWills() bool
 	// Publishing says that a will of a client is on its way until done is called.
 	Publishing(clientID string) (done func())
 }

@@ -96,8 +96,12 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 		arrived = b.keeper.Publishing(w.client.ID)
 	}
 	publish := func(bt *batch) {
-		if m := b.acceptWill(w); m != nil {
+		switch m := b.acceptWill(w); {
+		case m == nil:
+		case m.QoS > 0 || b.keeper != nil && b.keeper.SharesWills():
 			bt.routeWill(w.client, sub, m, ref)
+		default:
+			bt.routeWill(w.client, sub, m, 0)
 		}
 		if arrived != nil {
 			bt.afterOutbox(arrived)

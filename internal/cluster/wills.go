@@ -73,6 +73,14 @@ func (ws *wills) init(id uint64) {
 	ws.uncopied, ws.apart = make(map[uint64]*will), time.Now()
 }
 
+// SharesWills reports whether all nodes have willsLevel. It implements an optional method of
+// broker.Cluster.
+func (n *Node) SharesWills() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.level >= willsLevel
+}
+
 // lostTime is how long a node is silent until its wills are published. A broken link is mended or
 // relayed sooner.
 func (n *Node) lostTime() time.Duration { return 3 * n.o.Grace }
