@@ -204,6 +204,9 @@ func (r *role) act() {
 		r.publish(r.topic(), byte(r.r.IntN(3)))
 	case r.device:
 		r.publish("b/"+r.id, r.qos)
+		if n < 8 && r.qos == 0 { // nothing orders these messages with those of the next connection
+			pause(stepTime / 8)
+		}
 		if r.leave(); n < 8 {
 			r.connect()
 			r.publish("b/"+r.id, r.qos)
