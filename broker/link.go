@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -69,6 +70,22 @@ func (l *Link) Waiting() int {
 		n += c.sess.Waiting()
 	}
 	return n
+}
+
+// Age returns how long the oldest of these messages has waited in the store, also before this
+// process began. It may wait for a disk.
+func (l *Link) Age() time.Duration {
+	m := &l.mailbox
+	newest, n := m.newest.Load(), uint64(l.Waiting())
+	if n == 0 || m.sub.ref() == 0 {
+		return 0
+	}
+	// the number is only for operators
+	first, _ := m.b.store.Peek(m.sub.ref(), newest-min(n, newest), make([]store.Delivery, 0, 1))
+	if len(first) == 0 || first[0].Message == nil || first[0].Message.Accepted == 0 {
+		return 0
+	}
+	return max(0, clock.Now().Sub(time.UnixMilli(first[0].Message.Accepted)))
 }
 
 // Full reports whether MaxMessages or more wait in the store.

@@ -28,6 +28,8 @@ const (
 	// The Link then sends a PINGREQ each second. An answer is missing, and not just behind other
 	// packets, if so many later PINGREQs are answered. Then it sends again, or connects again.
 	repeatAfter, reconnectAfter = 5, 10
+	// stuckTime is after how long a message is named as the obstacle, also if all is silent.
+	stuckTime = 10 * time.Second
 	// suspectAfter is how many connections in a row must end at a message until it is named.
 	suspectAfter = 3
 )
@@ -297,9 +299,9 @@ func (pe *peer) obstacle(now time.Time) error {
 		return nil
 	}
 	switch f := &pe.flights[0]; {
-	case f.trouble == nil:
+	case f.trouble == nil && now.Sub(pe.first) < stuckTime:
 		return nil
-	case errors.Is(f.trouble, errNoAck):
+	case f.trouble == nil || errors.Is(f.trouble, errNoAck):
 		return fmt.Errorf("the other broker does not acknowledge %v", f)
 	default:
 		return fmt.Errorf("the other broker refuses %v: %w", f, f.trouble)

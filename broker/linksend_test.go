@@ -224,6 +224,26 @@ func TestALinkDoesNotWaitForEverForAnAcknowledgement(t *testing.T) {
 	})
 }
 
+func TestALinkShowsThatTheOtherBrokerIsFrozen(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine(t, mqtt.V5, broker.Options{})
+		l.connect(t)
+		l.put(1, 0, 1)
+		l.take(0)
+		time.Sleep(12 * time.Second)
+		l.put(1, 1, 2)
+		l.expectState(2, 0, "does not acknowledge")
+		_ = l.nc.Close()
+		<-l.ended
+		l.link.Close(false)
+		l.link = openLink(t, l.b, broker.MailboxOptions{Filters: toGet(2, "out")})
+		if age := l.link.Age(); age != 12*time.Second {
+			t.Errorf("the oldest message has waited for %v", age)
+		}
+	})
+}
+
 func TestALinkNamesTheMessageThatEndsItsConnections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -100,12 +100,14 @@ func (r *Status) numbers() map[string]string {
 
 // report returns the Status of the bridge.
 func (b *bridge) report() Status {
-	got, waiting := uint64(0), 0
+	got, waiting, stored := uint64(0), 0, time.Duration(0)
 	if l := b.link.Load(); l != nil {
-		waiting = l.Waiting()
+		waiting, stored = l.Waiting(), l.Age()
 		got, _ = l.Queue()
 	}
-	return b.status.report(b.cfg.Name, got, waiting)
+	s := b.status.report(b.cfg.Name, got, waiting)
+	s.Age = max(s.Age, stored.Seconds())
+	return s
 }
 
 // reportLosses logs the first message that is lost for each cause.

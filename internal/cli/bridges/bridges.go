@@ -134,11 +134,12 @@ func (f *flags) print(cmd *cobra.Command, answer []byte) error {
 		for _, n := range s.Dropped {
 			dropped += n
 		}
-		state := string(s.State)
-		if s.State == bridge.Elsewhere && s.Node != "" {
-			state = "runs on " + s.Node
+		if s.State == bridge.Elsewhere && s.Node != "" { // only that node has the numbers
+			fmt.Fprintf(w, "%s\truns on %s%s\t%s\n", s.Name, s.Node, strings.Repeat("\t-", 7),
+				s.Cause)
+			continue
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%.0fs\t%d\t%d\t%d\t%s\n", s.Name, state,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%.0fs\t%d\t%d\t%d\t%s\n", s.Name, s.State,
 			s.Since.Format(time.DateTime), s.Address, s.Queue, s.Age, s.MessagesOut, s.MessagesIn,
 			dropped, s.Cause)
 	}
