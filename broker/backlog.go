@@ -39,6 +39,11 @@ type backlog struct {
 	takes  int  // how often the client has taken messages from the queue
 	search bool // only Room may continue the search, because it is long
 
+	// In a cluster a message may arrive before it is retained here. newer has the topics of such
+	// messages, with what begun was then. So the older retained message does not follow.
+	newer map[string]int
+	begun int // number of searches
+
 	spent  int           // names that Room has examined since the last survey
 	survey *topic.Survey // that Room is making; nil: none
 }
@@ -50,6 +55,7 @@ type retainedCursor struct {
 	options mqtt.SubscribeOptions
 	id      uint32 // subscription identifier
 	serial  uint64 // number of the newest retained message when the client subscribed
+	number  int    // backlog.begun, with this search
 	ending  bool   // the client has unsubscribed; the cursor stays until UNSUBACK
 	// only messages at QoS 0 are missing, because the session has got the others through its queue
 	unqueued bool
@@ -112,9 +118,10 @@ func (c *conn) expect(
 		bl.cursors, bl.byFilter[filter] = append(bl.cursors, cur), cur
 		c.b.counters.retainedPending.Add(1)
 	}
+	bl.begun++
 	*cur = retainedCursor{
 		Cursor: topic.NewCursor(rest), filter: filter, options: o, id: id,
-		serial: c.b.serial.Load(),
+		serial: c.b.serial.Load(), number: bl.begun,
 	}
 	if c.b.cluster != nil {
 		// Another broker may have routed a newer message before it knew the subscription. The
@@ -251,7 +258,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 	for _, r := range found {
 		m := r.message
 		qos, ok := c.wants(bt, cur, r)
-		if !ok {
+		if !ok || c.backlog().newer[m.Topic] >= cur.number {
 			continue
 		}
 		d := cur.delivery(m, qos)

@@ -95,7 +95,7 @@ type Arrival struct {
 	Group   string         // as in Parcel
 	Retain  bool
 	// Source and Number prevent that a stored session gets the message twice: see [store.Tx.Once].
-	// Source is 0 at QoS 0 and 1.
+	// With the Source 0 nothing prevents it.
 	Source, Number uint64
 }
 

@@ -66,6 +66,23 @@ func (cm *commit) endRetaining() {
 	}
 }
 
+// maxNewer is how many topics backlog.newer has. Earlier ones are retained by then.
+const maxNewer = 1024
+
+// supersede notes that a client gets a message that is to be retained: see backlog.newer.
+func (c *conn) supersede(name []byte) {
+	c.Lock()
+	defer c.Unlock()
+	bl := c.backlog()
+	if bl == nil {
+		return
+	}
+	if bl.newer == nil || len(bl.newer) == maxNewer {
+		bl.newer = make(map[string]int)
+	}
+	bl.newer[string(name)] = bl.begun
+}
+
 // Crowded reports whether a client that an Arrival is for takes its messages, and still has more
 // than half of its queue to take. A Cluster then holds back the rest of a backlog.
 func (b *Broker) Crowded(a *Arrival) bool {

@@ -330,6 +330,11 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
 		return skipped
 	}
+	if m.retain && b.cluster != nil && group == "" && b.counters.retainedPending.Load() > 0 {
+		if c := sub.conn.Load(); c != nil {
+			c.supersede(m.topic)
+		}
+	}
 	qos := bt.o.deliveryQoS(m.qos, o)
 	if o&storesQoS0 != 0 {
 		qos = max(qos, 1)

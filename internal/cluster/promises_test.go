@@ -147,17 +147,26 @@ func TestANewSubscriptionGetsTheLastRetainedValue(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		from := w.device(w.nodes[0].p, "publisher", true)
 		topic := w.nameAt(w.nodes[1].p, "t")
-		for i := range 24 {
+		pause(time.Second)
+		for i := range 60 {
 			d := w.device(w.nodes[i%3].p, fmt.Sprint("reader", i, "-"), i%2 == 0)
-			acknowledged := from.publish(topic, i, 1, true)
-			if i%4 > 1 {
-				<-acknowledged
+			switch i % 5 {
+			case 0:
+				<-from.publish(topic, i, 1, true)
+				d.subscribe(topic, 1)
+			case 1:
+				from.publish(topic, i, 1, true)
+				d.subscribe(topic, 1)
+			default:
+				time.AfterFunc(w.within(time.Millisecond), func() {
+					from.publish(topic, i, 1, true)
+				})
+				d.subscribe(topic, 1)
 			}
-			d.subscribe(topic, 1)
 			pause(3 * time.Second)
-			_ = d.Close()
+			_ = d.Disconnect(t.Context(), nil)
 			got := d.messages()
-			if len(got) == 0 || got[len(got)-1] != strconv.Itoa(i) || i%4 > 1 && len(got) > 1 {
+			if len(got) == 0 || got[len(got)-1] != strconv.Itoa(i) || i%5 == 0 && len(got) > 1 {
 				t.Errorf("%d: %v", i, got)
 			}
 		}
@@ -265,6 +274,30 @@ func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {
 		pause(20 * time.Second)
 		if got := d.messages(); !slices.Equal(got, upTo(count)) {
 			t.Errorf("%d of %d messages have come", len(got), count)
+		}
+	})
+}
+
+func TestAParcelThatIsRepeatedArrivesOnceAtQoS1(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		all := []*device{w.device(there, "stored", true), w.device(there, "clean", false)}
+		for _, d := range all {
+			d.subscribe("t", 1)
+		}
+		from := w.device(here, "publisher", false)
+		for i := range 10 {
+			acknowledged := from.publish("t", i, 1, false)
+			pause(w.within(4 * time.Millisecond))
+			w.net.cut(here.port, there.port)
+			w.net.link(here.port, there.port)
+			<-acknowledged
+		}
+		pause(time.Second)
+		for _, d := range all {
+			if got := d.messages(); !slices.Equal(got, upTo(10)) {
+				t.Errorf("%s has got %v", d.ClientID(), got)
+			}
 		}
 	})
 }

@@ -120,10 +120,9 @@ func (n *Node) Send(p *broker.Parcel, done func(error)) {
 			return
 		}
 		n.flights++
-		f := &flight{parcel: p, number: n.flights, done: done, until: time.Now().Add(n.o.Timeout)}
-		if p.Message.QoS == 2 {
-			f.source = n.id
-		}
+		// A number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
+		f := &flight{parcel: p, source: n.id, number: n.flights, done: done}
+		f.until = time.Now().Add(n.o.Timeout)
 		if done != nil {
 			n.waiting[f] = struct{}{}
 		}
