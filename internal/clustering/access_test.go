@@ -122,7 +122,7 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := clustering.Recover(a.config(), left); err != nil {
+	if err := clustering.Recover(t.Context(), a.config(), left); err != nil {
 		t.Fatal(err)
 	}
 	a.start()

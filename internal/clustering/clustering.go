@@ -322,7 +322,8 @@ type request struct {
 	// Full has the ids of mailboxes that are full: see Part.ShareFull.
 	Full []string `json:"full,omitempty"`
 	// Invite is the address of a member that misses a node. If a new one is there, it joins.
-	Invite string `json:"invite,omitempty"`
+	Invite  string    `json:"invite,omitempty"`
+	Recover *recovery `json:"recover,omitempty"`
 }
 
 type joinAnswer struct {
@@ -566,6 +567,8 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		_ = json.NewEncoder(conn).Encode(p.about()) // the other machine notices an error
 	case r.Program != nil:
 		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+	case r.Recover != nil:
+		p.serveRecovery(r.Recover, conn)
 	case r.Balance:
 		p.replica.Balance()
 	case r.Client != nil:

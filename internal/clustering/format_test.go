@@ -50,5 +50,6 @@ func TestRequestsKeepTheirLevel(t *testing.T) {
 	golden.Level(t, "requests", slices.Concat(
 		golden.Shape("request", reflect.TypeFor[request]()),
 		golden.Shape("joined", reflect.TypeFor[joinAnswer]()),
+		golden.Shape("recovery", reflect.TypeFor[recoveryAnswer]()),
 		golden.Shape("about", reflect.TypeFor[About]())))
 }

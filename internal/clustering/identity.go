@@ -22,6 +22,8 @@ type identity struct {
 	Founder bool   `json:"founder,omitempty"`
 	// Grows is replica.Member.Grows of a founder. Releases up to d502664f do not set it.
 	Grows bool `json:"grows,omitempty"`
+	// Former is the cluster before a recovery, until that has ended.
+	Former string `json:"former,omitempty"`
 	// Members are those that the machine knew when it was let in. Later the logs have them.
 	Members []replica.Member `json:"members,omitempty"`
 	// Started says that the machine has a store and logs. Releases up to d502664f do not set it.

@@ -1,6 +1,7 @@
 package clustering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,12 @@ type Remains struct {
 	replica.Standing
 	// Answering are the IDs of other members that run.
 	Answering []uint64 `json:"answering"`
+	Taken     int      `json:"taken"` // groups of which one of those has a better copy
+	Lost      int      `json:"lost"`  // groups of which neither they nor this machine have one
+	Stuck     bool     `json:"stuck"` // a group has no majority among them and this machine
+
+	others survivors
+	from   [Groups + 1]uint64 // the machine with the best copy
 }
 
 // Survey returns what this machine has of its cluster. The broker must be stopped. Survey changes
@@ -57,8 +64,24 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	if len(r.Members) == 0 {
 		r.Members = id.Members
 	}
-	r.Answering, err = answering(ctx, cfg, id, r.Members)
-	return r, err
+	o := mesh.Options{Cluster: cfg.Cluster.Name, Number: cmp.Or(id.Former, id.Cluster)}
+	k, err := openKeys(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	if k != nil {
+		o.TLS = k.TLS
+	}
+	r.Answering = answering(ctx, o, id, r.Members)
+	r.others = survivors{o, id.Machine, make(map[uint64]string)}
+	old := slices.ContainsFunc(r.Members,
+		func(m replica.Member) bool { return m.Level < replica.ReportLevel })
+	for _, m := range r.Members {
+		if !old && slices.Contains(r.Answering, m.ID) {
+			r.others.address[m.ID] = m.Address
+		}
+	}
+	return r, r.others.choose(ctx, r, false)
 }
 
 func logsFolder(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "logs") }
@@ -86,23 +109,15 @@ func lastWrite(folder string) (last time.Time, err error) {
 
 // answering returns the IDs of the other members that run.
 func answering(
-	ctx context.Context, cfg *config.Config, id *identity, all []replica.Member,
-) (ids []uint64, err error) {
-	o := mesh.Options{Cluster: cfg.Cluster.Name, Number: id.Cluster}
-	k, err := openKeys(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return nil, err
-	}
-	if k != nil {
-		o.TLS = k.TLS
-	}
+	ctx context.Context, o mesh.Options, id *identity, all []replica.Member,
+) (ids []uint64) {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeouts.Ask)
 	defer cancel()
 	there := make([]bool, len(all))
 	var asked sync.WaitGroup
 	for i, m := range all {
 		if m.ID != id.Machine {
-			asked.Go(func() { there[i] = answers(ctx, o, id.Machine, m) })
+			asked.Go(func() { there[i] = answers(ctx, o, m) })
 		}
 	}
 	asked.Wait()
@@ -111,13 +126,13 @@ func answering(
 			ids = append(ids, m.ID)
 		}
 	}
-	return ids, nil
+	return ids
 }
 
 // answers reports whether a member runs.
-func answers(ctx context.Context, o mesh.Options, from uint64, m replica.Member) bool {
+func answers(ctx context.Context, o mesh.Options, m replica.Member) bool {
 	var a About
-	return call(ctx, &o, from, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
+	return call(ctx, &o, outsider, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
 }
 
 // Majority reports whether the members that run need no recovery.
@@ -131,12 +146,13 @@ func (r *Remains) Majority() bool {
 			run++
 		}
 	}
-	return run > all/2
+	return run > all/2 && !r.Stuck
 }
 
-// Recover makes this machine the only one of a new cluster, with everything that it has. The broker
-// must be stopped. Other machines of the old cluster are refused from then on.
-func Recover(cfg *config.Config, r *Remains) error {
+// Recover makes this machine the only one of a new cluster, with the best copy of each group that
+// it or another one that runs has. The broker must be stopped. Other machines of the old cluster
+// are refused from then on.
+func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	folder := cfg.ClusterFolder()
 	id, err := readIdentity(folder)
 	if err != nil {
@@ -149,8 +165,12 @@ func Recover(cfg *config.Config, r *Remains) error {
 			self.Address = m.Address // perhaps the machine itself has chosen it: see Part.open
 		}
 	}
+	if err := r.others.choose(ctx, r, true); err != nil {
+		return fmt.Errorf("%w. Nodes that have answered wait until they start again", err)
+	}
 	// The new number comes first. If something fails later, the machine waits for others that do
 	// not exist, and another call continues.
+	id.Former = cmp.Or(id.Former, id.Cluster)
 	id.Cluster, id.Founder, id.Members = newNumber(), false, nil
 	if err := id.write(folder); err != nil {
 		return err
@@ -160,10 +180,19 @@ func Recover(cfg *config.Config, r *Remains) error {
 			return err
 		}
 	}
-	if err := replica.Recover(logsFolder(cfg), self); err != nil {
+	taken, err := r.others.take(ctx, cfg.StorePath(), r)
+	if err != nil {
+		return fmt.Errorf("copy from other nodes: %w. Run the command again", err)
+	}
+	applied, err := disk.AppliedIn(cfg.StorePath())
+	if err == nil {
+		err = replica.Recover(logsFolder(cfg), self, taken, &applied)
+	}
+	if err != nil {
 		return fmt.Errorf("recover the logs: %w", err)
 	}
-	return nil
+	id.Former = ""
+	return id.write(folder)
 }
 
 // Begin makes a stopped machine the first one of a new cluster, which has the content of the store.

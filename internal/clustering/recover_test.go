@@ -3,18 +3,19 @@
 package clustering_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/clustering"
+	"github.com/uniomq/unio/mqtt"
 )
 
-// When two of three machines are lost for ever, the third one begins a new cluster with all data.
+// One machine begins a new cluster. It gets what it has missed from another one that is left.
 func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {
 	t.Parallel()
 	secret := clustering.NewSecret()
 	a, b, c := trio(t, secret)
 	b.subscribe("x")
-	b.publish()
 	if _, err := clustering.Survey(t.Context(), c.config()); err == nil {
 		t.Error("a machine that runs is surveyed")
 	}
@@ -26,16 +27,25 @@ func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {
 	if !left.Majority() || left.Copies != clustering.Groups || len(left.Members) != 3 {
 		t.Errorf("the machine has %+v, and the others run", left)
 	}
+	b.subscribe("y")
+	b.publish()
+	b.do("POST", "/bans", map[string]any{"user": "bob"}, nil)
 	a.stop()
-	b.stop()
 
-	if left, err = clustering.Survey(t.Context(), c.config()); err != nil || left.Majority() {
-		t.Fatalf("the others have stopped: %+v, %v", left, err)
+	left, err = clustering.Survey(t.Context(), c.config())
+	if err != nil || left.Majority() || left.Taken == 0 || left.Lost > 0 {
+		t.Fatalf("one other machine runs: %+v, %v", left, err)
 	}
-	if err := clustering.Recover(c.config(), left); err != nil {
+	if err := clustering.Recover(t.Context(), c.config(), left); err != nil {
 		t.Fatal(err)
 	}
+	if err := b.admin.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "recover") {
+		t.Errorf("the other machine goes on: %v", err)
+	}
+	b.stop()
 	c.start()
+	c.lets("bob", "", mqtt.Banned)
+	c.expect("y")
 	if all := c.nodes(); len(all) != 1 {
 		t.Errorf("there are %d machines after the recovery of one", len(all))
 	}

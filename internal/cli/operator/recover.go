@@ -22,12 +22,12 @@ func (t *target) recoverCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover -c FILE [--force]",
 		Short: "Begin again with one machine when most of them are lost for ever",
-		Long: `Recover is for a cluster that has lost most of its machines for ever, with their disks. The
-broker must be stopped. Without --force, the command changes nothing: it shows what this machine
-has, and what may be lost. Run it on each machine that is left, to find the one that has most.
+		Long: `Recover is for a cluster that has lost most of its machines for ever, or most
+copies of some shards. Stop the broker on this machine, and let it run on all others that are left.
+Without --force, the command changes nothing: it shows what these have, and what may be lost.
 
-With --force this machine becomes the only one of a new cluster, with everything that it has. Start
-it, and let others join again by 'unio cluster join --force'.`,
+With --force this machine takes each shard from the best copy, and becomes the only one of a new
+cluster. Start it, and let the others join again by 'unio cluster join --force'.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if t.configFile == "" {
@@ -64,15 +64,15 @@ func (t *target) beginAgain(cmd *cobra.Command, cfg *config.Config, force bool) 
 			"one again, or stop the others before you make a new cluster of this one")
 	case !force && !t.asJSON:
 		_, err = fmt.Fprintf(out, `
-Nothing has changed. If most machines are lost for ever, compare the others that are left: the one
-with the most data has the highest position. There, run this:
+Nothing has changed. Start each machine that does not answer but still has its disk, or its data is
+not used. If the rest is lost for ever, run this:
   unio cluster recover -c %s --force
 `, t.configFile)
 		return err
 	case !force:
 		return nil
 	}
-	if err := clustering.Recover(cfg, r); err != nil {
+	if err := clustering.Recover(cmd.Context(), cfg, r); err != nil {
 		return err
 	}
 	if err := giveBack(cfg); err != nil {
@@ -117,15 +117,16 @@ func describeRemains(out io.Writer, r *clustering.Remains) error {
 	}
 	_, err := fmt.Fprintf(out, `
 Data:        %d of %d parts
+From others: %d parts, of which they have a better copy
 Position:    %d
 Last write:  %s
 
 These may be lost:
-- what the others have stored after this machine had contact with them for the last time
-`, r.Copies, clustering.Groups, r.Position, r.Written.Format("2006-01-02 15:04:05"))
-	if n := clustering.Groups - r.Copies; n > 0 && err == nil {
+- what only the machines that do not answer have stored
+`, r.Copies, clustering.Groups, r.Taken, r.Position, r.Written.Format("2006-01-02 15:04:05"))
+	if r.Lost > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "- all sessions and retained messages in %d of %d parts, which have "+
-			"no copy here\n", n, clustering.Groups)
+			"no copy here or on a machine that runs\n", r.Lost, clustering.Groups)
 	}
 	if r.Old > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "- some of %d parts, which this machine was just getting from "+

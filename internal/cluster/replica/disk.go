@@ -95,7 +95,12 @@ func (f fatal) Fatalf(format string, args ...any) {
 }
 
 // Stalled returns why this machine takes no part in the groups for now, or nil.
-func (r *Replica) Stalled() error { return cmp.Or(r.disk.Stalled(), r.store.Stalled()) }
+func (r *Replica) Stalled() error {
+	if r.frozen.Load() {
+		return ErrFrozen
+	}
+	return cmp.Or(r.disk.Stalled(), r.store.Stalled())
+}
 
 func (r *Replica) writes() bool {
 	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil

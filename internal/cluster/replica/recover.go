@@ -12,18 +12,19 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/uniomq/unio/internal/integrity"
+	"github.com/uniomq/unio/store"
 )
 
 // Standing is what the logs of a stopped machine have. If most machines of a cluster are lost for
-// ever, the others are compared by it: Recover is for the one with the most Copies, or else with
-// the highest Position.
+// ever, Recover makes a new one of it.
 type Standing struct {
 	Members  []Member `json:"members"`
 	Copies   int      `json:"copies"`   // groups whose data is here
 	Old      int      `json:"old"`      // of these: not complete, or as of an earlier time
 	Position uint64   `json:"position"` // sum of the entries that were committed
 	// Missing are the shards without a copy here.
-	Missing []byte `json:"-"`
+	Missing   []byte    `json:"-"`
+	Positions Positions `json:"-"`
 }
 
 // ErrRunning means that a process uses the logs.
@@ -86,6 +87,9 @@ func (s *stopped) read() (err error) {
 	return err
 }
 
+// has reports whether the machine has a copy of a group, or a part of one.
+func (s *stopped) has(group int) bool { return s.logs[group].has(s.id) }
+
 // Survey returns what the logs of a stopped machine have. It changes nothing.
 func Survey(dir string, id uint64) (Standing, error) {
 	s, err := openStopped(dir, id, true)
@@ -93,9 +97,14 @@ func Survey(dir string, id uint64) (Standing, error) {
 		return Standing{}, err
 	}
 	at := Standing{Members: s.members.list()}
+	for n, l := range s.logs {
+		if s.has(n) && !s.loading[n] {
+			at.Positions[n] = l.position()
+		}
+	}
 	for n, l := range s.logs[:Groups] {
-		if !l.has(id) {
-			at.Missing = append(at.Missing, (&group{number: byte(n)}).shards()...)
+		if !s.has(n) {
+			at.Missing = append(at.Missing, Shards(byte(n))...)
 			continue
 		}
 		at.Copies++
@@ -109,9 +118,10 @@ func Survey(dir string, id uint64) (Standing, error) {
 }
 
 // Recover makes a stopped machine the only member of all groups. Everything that its logs have
-// counts as committed. What the others alone had is lost. The groups in Standing.Missing begin
-// without data, so the store must have nothing of them.
-func Recover(dir string, self Member) error {
+// counts as committed. taken has the groups that it has from other machines instead, and applied is
+// disk.AppliedIn after that. Other groups in Standing.Missing begin without data, so the store must
+// have nothing of them.
+func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shards]uint64) error {
 	s, err := openStopped(dir, self.ID, false)
 	if err != nil {
 		return err
@@ -126,9 +136,21 @@ func Recover(dir string, self Member) error {
 		at, _ := l.Term(last)
 		term = max(term, l.hard.GetTerm(), at)
 	}
+	for _, t := range taken {
+		term = max(term, t.Term)
+	}
 	b := s.db.NewBatch()
 	for n, l := range s.logs {
-		if err == nil {
+		g := group{number: byte(n)}
+		stored := g.stored(func(shard byte) uint64 { return applied[shard] })
+		last, _ := l.LastIndex()
+		switch t := taken[byte(n)]; {
+		case err != nil:
+		case t != nil && n == meta:
+			err = takeMeta(b, t, term+newEra, self)
+		case t != nil, !s.has(n), stored > last, s.loading[n] && stored == 0:
+			err = beginAfter(b, byte(n), max(1, stored), term+newEra, s.id)
+		default:
 			err = s.keepAlone(b, l, byte(n), term+newEra, self)
 		}
 	}
@@ -138,14 +160,28 @@ func Recover(dir string, self Member) error {
 	return errors.Join(err, s.close())
 }
 
+// beginAfter replaces the log of a group by an empty one with one member.
+func beginAfter(b *pebble.Batch, n byte, index, term, id uint64) error {
+	o := &origin{index: index, term: term, members: []uint64{id}}
+	return errors.Join(b.DeleteRange([]byte{n}, []byte{n + 1}, nil), o.write(b, n))
+}
+
+// takeMeta begins the group meta anew, with the documents of another machine.
+func takeMeta(b *pebble.Batch, t *Tail, term uint64, self Member) error {
+	documents, err := t.documents()
+	if err != nil {
+		return fmt.Errorf("the documents of another machine: %w", err)
+	}
+	alone, err := members{self.ID: self}.encode()
+	return errors.Join(err, beginAfter(b, meta, t.last(), term, self.ID),
+		b.Set([]byte{meta, kindMembers}, alone, nil),
+		b.Set([]byte{meta, kindDocuments}, documents, nil))
+}
+
 // keepAlone makes the machine the only member of a group.
 func (s *stopped) keepAlone(
 	b *pebble.Batch, l *groupLog, n byte, term uint64, self Member,
 ) error {
-	if !l.has(s.id) {
-		o := &origin{index: 1, term: term, members: []uint64{s.id}}
-		return errors.Join(b.DeleteRange([]byte{n}, []byte{n + 1}, nil), o.write(b, n))
-	}
 	var more [][]byte
 	if n == meta {
 		var err error

@@ -155,7 +155,8 @@ func TestAMachineGoesOnAloneAfterARecovery(t *testing.T) {
 	if err := disk.Discard(filepath.Join(m.dir, "store"), at.Missing); err != nil {
 		t.Fatal(err)
 	}
-	if err := Recover(m.logs(), Member{ID: 1}); err != nil {
+	applied, err := disk.AppliedIn(filepath.Join(m.dir, "store"))
+	if err := errors.Join(err, Recover(m.logs(), Member{ID: 1}, nil, &applied)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -88,6 +88,7 @@ type Replica struct {
 	db      *pebble.DB
 	disk    *spool.FS // below db
 	failed  atomic.Bool
+	frozen  atomic.Bool // see Positions
 	store   *disk.Store
 	groups  [Groups + 1]*group
 	members members

@@ -1,0 +1,138 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/store/disk"
+)
+
+// A stopped machine that recovers a cluster takes each group from the survivor with the best copy.
+// The others run, but are frozen first: what they acknowledged later would be lost. ADR 86.
+
+// Position is how far the copy of a group is on one machine.
+type Position struct {
+	Term     uint64   `json:"term,omitempty"`  // of the last entry
+	Index    uint64   `json:"index,omitempty"` // of the last entry; 0: there is no complete copy
+	Voters   []uint64 `json:"voters,omitempty"`
+	Outgoing []uint64 `json:"outgoing,omitempty"` // the other voters during a change
+}
+
+// Positions has those of all groups. The last one is that of the members and the documents.
+type Positions [Groups + 1]Position
+
+func (l *groupLog) position() Position {
+	last, _ := l.LastIndex()
+	term, _ := l.Term(last)
+	conf := l.conf.GetConfState()
+	return Position{term, last, conf.GetVoters(), conf.GetVotersOutgoing()}
+}
+
+// ErrFrozen is the result of Stalled after a recovery has begun.
+var ErrFrozen = errors.New("'unio cluster recover' on another node has taken this one's data. " +
+	"When that has ended, stop this node, and let it join by 'unio cluster join --force'")
+
+// Positions returns how far the copies of this machine are. With freeze they stay so, because the
+// machine takes no part in the groups until its next start.
+func (r *Replica) Positions(freeze bool) (all Positions, err error) {
+	if !r.call(func() {
+		if freeze && !r.frozen.Swap(true) {
+			r.o.Log.Error("cluster: " + ErrFrozen.Error())
+		}
+		for n, g := range r.groups {
+			if !g.loading && g.log.has(r.o.ID) {
+				all[n] = g.log.position()
+			}
+		}
+	}) {
+		err = r.stop.Err()
+	}
+	return all, err
+}
+
+// Best returns for each group the machine with the best copy, by the rule of Raft's elections; 0:
+// none has one. stuck says that a group has no majority among the machines.
+func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck bool) {
+	for n := range from {
+		best := &of[self][n]
+		if best.Index > 0 {
+			from[n] = self
+		}
+		for id, all := range of {
+			at := &all[n]
+			if cmp.Or(cmp.Compare(at.Term, best.Term), cmp.Compare(at.Index, best.Index)) > 0 {
+				best, from[n] = at, id
+			}
+		}
+		_, ok := judge(&raftpb.ConfState{Voters: best.Voters, VotersOutgoing: best.Outgoing},
+			func(id uint64) bool { return of[id] != nil }, nil)
+		stuck = stuck || !ok
+	}
+	return from, stuck
+}
+
+// Tail is the end of a log, which Export leaves out. A leader may have acknowledged these entries
+// without telling this machine.
+type Tail struct {
+	Term      uint64   `json:"term"`    // that the machine knows
+	After     uint64   `json:"after"`   // the index before the first entry
+	Entries   [][]byte `json:"entries"` // empty ones change nothing
+	Documents []byte   `json:"documents,omitempty"`
+}
+
+// Tail returns the end of a group's log on a frozen machine.
+func (r *Replica) Tail(group byte) (t Tail, err error) {
+	if group > meta || !r.frozen.Load() {
+		return t, fmt.Errorf("group %d is not frozen, so the node has started again", group)
+	}
+	if !r.call(func() {
+		g := r.groups[group]
+		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == meta {
+			t.Documents = r.documents.encode()
+		}
+		var all []*raftpb.Entry
+		all, err = g.log.all()
+		for _, e := range all {
+			if e.GetIndex() > t.After && e.GetType() == raftpb.EntryNormal {
+				t.Entries = append(t.Entries, e.GetData())
+			} else if e.GetIndex() > t.After {
+				t.Entries = append(t.Entries, nil)
+			}
+		}
+	}) {
+		err = r.stop.Err()
+	}
+	return t, err
+}
+
+func (t *Tail) last() uint64 { return t.After + uint64(len(t.Entries)) }
+
+// Apply gives the entries to a store that has imported the shards of the group.
+func (t *Tail) Apply(s *disk.Store, group byte) {
+	for i, data := range t.Entries {
+		if len(data) > 0 {
+			s.Apply(data[0], t.After+uint64(i)+1, data[1:])
+		}
+	}
+	for _, shard := range Shards(group) {
+		s.Apply(shard, t.last(), nil)
+	}
+}
+
+// documents returns the documents as of the last entry.
+func (t *Tail) documents() ([]byte, error) {
+	ds := new(documents)
+	err := ds.decode(t.Documents)
+	for _, data := range t.Entries {
+		if err == nil && aboutDocuments(data) {
+			err = ds.apply(data, func(string, Document, uint64) {})
+		}
+	}
+	return ds.encode(), err
+}
+
+// Shards returns the shards of a group.
+func Shards(n byte) []byte { return (&group{number: n}).shards() }
