@@ -4,10 +4,12 @@ package clustering_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"testing"
 
+	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/rest"
 	"github.com/uniomq/unio/mqtt"
@@ -58,6 +60,7 @@ func TestABackupHasTheWholeCluster(t *testing.T) {
 		c.subscribe(ids[i])
 	}
 	b.publish()
+	a.do("POST", "/bans", map[string]any{"user": "bob"}, nil)
 	backup := d.backup()
 	for _, m := range []*machine{a, b, c, d} {
 		m.stop()
@@ -68,7 +71,9 @@ func TestABackupHasTheWholeCluster(t *testing.T) {
 		m.alone = alone
 		_, err := disk.Restore(m.config().StorePath(), bytes.NewReader(backup), disk.NewFolder{})
 		if err == nil && !alone {
-			err = clustering.Begin(m.config())
+			shared, taken := disk.TakeAttachments(m.config().StorePath())
+			_, err = documents.Restore(m.config(), shared)
+			err = errors.Join(taken, err, clustering.Begin(m.config()))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -82,6 +87,7 @@ func TestABackupHasTheWholeCluster(t *testing.T) {
 			other := newMachine(t, m.address(), secret)
 			other.start()
 			m.await(other, hasAll)
+			other.lets("bob", "", mqtt.Banned)
 			other.stop()
 		}
 		m.stop()

@@ -169,8 +169,17 @@ func (p *Part) Open() (disk.Replicator, broker.Cluster, error) {
 	if err := p.open(); err != nil {
 		return nil, nil, fmt.Errorf("cluster %s: %w", p.cfg.Cluster.Name, err)
 	}
-	return p.replica, p.node, nil
+	return replicator{p.replica, p.Files}, p.node, nil
 }
+
+// replicator adds the documents to a backup.
+type replicator struct {
+	*replica.Replica
+	files *documents.Keeper
+}
+
+// Attachments implements disk.Attacher.
+func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Texts() }
 
 func (p *Part) open() error {
 	c := &p.cfg.Cluster

@@ -140,13 +140,13 @@ func (b *backupServer) answer(c net.Conn) {
 		return
 	}
 	begun := false
-	err = b.s.backup(func(folder string) error {
+	err = b.s.backup(func(write func(io.Writer) error) error {
 		begun = true
 		w := bufio.NewWriterSize(timeoutConn{c}, 1<<16)
 		if _, err := w.WriteString(accepted); err != nil {
 			return err
 		}
-		if err := writeBackup(w, b.s.fs, folder, format); err != nil {
+		if err := write(w); err != nil {
 			return err
 		}
 		return w.Flush()

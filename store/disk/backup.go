@@ -51,11 +51,11 @@ const checkpointName = "checkpoint"
 // Backup writes a copy of the store as it is now to w. The store stays in use. Only one backup can
 // be made at a time. With a Gatherer it also has the shards that other machines have.
 func (s *Store) Backup(w io.Writer) error {
-	return s.backup(func(folder string) error { return writeBackup(w, s.fs, folder, format) })
+	return s.backup(func(write func(io.Writer) error) error { return write(w) })
 }
 
-// backup calls fn with a folder that has a copy of the store as it is now.
-func (s *Store) backup(fn func(folder string) error) (err error) {
+// backup makes a copy of the store as it is now, and calls fn with the function that writes it.
+func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 	if !s.copying.TryLock() {
 		return errors.New("another backup is being made")
 	}
@@ -90,7 +90,13 @@ func (s *Store) backup(fn func(folder string) error) (err error) {
 	if err := s.complete(folder, absent); err != nil {
 		return err
 	}
-	return fn(folder)
+	var more map[string][]byte
+	if a, ok := s.o.Replicator.(Attacher); ok {
+		if more, err = a.Attachments(); err != nil {
+			return fmt.Errorf("no backup was made: %w", err)
+		}
+	}
+	return fn(func(w io.Writer) error { return writeBackup(w, s.fs, folder, format, more) })
 }
 
 // findDamage returns the error with which the next start would refuse the files, if there is one.
@@ -123,7 +129,10 @@ func (s *Store) checkCopy(folder string) error {
 
 // BackupFolder writes a copy of a store that no process has open to w. The error may wrap ErrInUse
 // or ErrNoStore.
-func BackupFolder(w io.Writer, dir string) error {
+func BackupFolder(w io.Writer, dir string) error { return BackupFolderWith(w, dir, nil) }
+
+// BackupFolderWith is BackupFolder with attachments: see Attacher.
+func BackupFolderWith(w io.Writer, dir string, attachments map[string][]byte) error {
 	lock, err := lockStore(dir, toRead)
 	if err != nil {
 		return err
@@ -135,11 +144,14 @@ func BackupFolder(w io.Writer, dir string) error {
 	if err != nil {
 		return fmt.Errorf("store: %s: %w", dir, errors.Join(err, lock.Close()))
 	}
-	return errors.Join(writeBackup(w, vfs.Default, dir, cmp.Or(l.version, format)), lock.Close())
+	err = writeBackup(w, vfs.Default, dir, cmp.Or(l.version, format), attachments)
+	return errors.Join(err, lock.Close())
 }
 
 // writeBackup writes the backup of a folder that does not change meanwhile.
-func writeBackup(w io.Writer, fs vfs.FS, folder string, version int) error {
+func writeBackup(
+	w io.Writer, fs vfs.FS, folder string, version int, attachments map[string][]byte,
+) error {
 	names, err := fs.List(folder)
 	if err != nil {
 		return err
@@ -156,6 +168,9 @@ func writeBackup(w io.Writer, fs vfs.FS, folder string, version int) error {
 		if err := b.addFile(fs, fs.PathJoin(folder, name), name); err != nil {
 			return err
 		}
+	}
+	if err := b.attach(attachments); err != nil {
+		return err
 	}
 	if err := b.add(sumsName, int64(b.sums.Len()), &b.sums); err != nil {
 		return err
@@ -174,7 +189,8 @@ const lockName = "LOCK"
 
 func (b *backup) addFile(fs vfs.FS, path, name string) error {
 	info, err := fs.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || name == lockName {
+	if err != nil || !info.Mode().IsRegular() || name == lockName ||
+		strings.HasPrefix(name, attachedPrefix) { // that one is left from an earlier backup
 		return err
 	}
 	f, err := fs.Open(path, vfs.SequentialReadsOption)

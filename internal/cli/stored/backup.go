@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/flows"
 	"github.com/uniomq/unio/internal/format"
@@ -28,7 +31,7 @@ func backupCommand(f *storeFlags) *cobra.Command {
 		Long: `Backup writes the whole store into the file BACKUP, - for standard output.
 A broker that runs goes on, and what it acknowledged before is in the copy. BACKUP has its name only
 when it is complete, and is a tar file with checksums. In a cluster, each machine gives a backup of
-the whole cluster.`,
+the whole cluster, with its users, rules, operators, bans and flows.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, dir, err := f.resolve()
@@ -36,7 +39,7 @@ the whole cluster.`,
 				return err
 			}
 			write := func(w io.Writer) error {
-				runs, err := backUp(w, dir)
+				runs, err := backUp(w, cfg, dir)
 				if err == nil && !runs && cfg != nil && cfg.Cluster.Name != "" {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker does not run, so the backup has "+
 						"only what this machine had of its cluster.")
@@ -53,9 +56,15 @@ the whole cluster.`,
 
 // backUp writes a backup of a store to w. If a broker has the store open, backUp asks that broker
 // for the backup. It reports whether one has.
-func backUp(w io.Writer, dir string) (runs bool, err error) {
+func backUp(w io.Writer, cfg *config.Config, dir string) (runs bool, err error) {
+	var shared map[string][]byte
+	if cfg != nil && dir == cfg.StorePath() {
+		if shared, err = documents.Saved(cfg); err != nil {
+			return false, err
+		}
+	}
 	b := bufio.NewWriterSize(w, 1<<16)
-	err = disk.BackupFolder(b, dir)
+	err = disk.BackupFolderWith(b, dir, shared)
 	if runs = errors.Is(err, disk.ErrInUse); runs {
 		_, err = disk.AskBackup(b, dir)
 	}
@@ -137,18 +146,18 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	o := f.converting(cmd, cfg)
 	o.Replace = force
 	begins := cfg != nil && cfg.Cluster.Name != "" && dir == cfg.StorePath()
-	if begins {
-		finish := o.Finish
-		o.Finish = func(folder string) error { // before the store has its name
-			err := finish(folder)
-			if err == nil {
-				err = clustering.Begin(cfg)
-			}
-			if err == nil {
-				err = f.giveCluster(cfg)
-			}
-			return err
+	var shared map[string][]byte // the documents of a cluster
+	var unused []string
+	finish := o.Finish
+	o.Finish = func(folder string) (err error) { // before the store has its name
+		shared, err = disk.TakeAttachments(folder)
+		if unused = slices.Sorted(maps.Keys(shared)); err == nil && finish != nil {
+			err = finish(folder)
 		}
+		if err == nil && begins {
+			unused, err = f.beginCluster(cfg, shared)
+		}
+		return err
 	}
 	m, err := disk.Restore(dir, bufio.NewReaderSize(in, 1<<16), o)
 	switch {
@@ -161,8 +170,13 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
-	if err := checkConnectors(cfg, dir); err != nil {
+	if err := checkConnectors(cfg, dir, shared[documents.Flows]); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
+	}
+	if len(unused) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: these parts of the backup are not restored: %s. "+
+			"They need a configuration with cluster_name and their options; 'tar xf' unpacks them "+
+			"as store/attached-*.\n", strings.Join(unused, ", "))
 	}
 	if begins {
 		fmt.Fprintln(cmd.OutOrStdout(), "This machine begins a new cluster with it. Others join by "+
@@ -171,11 +185,37 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	return nil
 }
 
-// checkConnectors returns an error that names the connectors in a store whose key is missing.
-// Without a configuration it looks for the key beside the store.
-func checkConnectors(cfg *config.Config, dir string) error {
+// beginCluster makes the machine the first one of a cluster with some documents. Without any, as
+// from an earlier release, it keeps its own. It returns those that it has no use for.
+func (f *storeFlags) beginCluster(
+	cfg *config.Config, shared map[string][]byte,
+) (unused []string, err error) {
+	if err = clustering.Begin(cfg); err == nil && len(shared) > 0 {
+		unused, err = documents.Restore(cfg, shared)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return unused, f.giveCluster(cfg)
+}
+
+// checkConnectors returns an error that names the connectors whose key is missing, in the document
+// of a cluster or else in a store. Without a configuration it looks for the key beside the store.
+func checkConnectors(cfg *config.Config, dir string, shared []byte) error {
 	if cfg == nil {
 		cfg = &config.Config{Persistence: true, PersistenceLocation: filepath.Dir(dir)}
+	}
+	check := func(document []byte) error {
+		names, err := flows.Locked(document, cfg.FlowKey())
+		if len(names) == 0 {
+			return err
+		}
+		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put the "+
+			"key file of the old broker at %s, or save them anew. Their messages wait meanwhile",
+			strings.Join(names, ", "), cfg.FlowKey()))
+	}
+	if len(shared) > 0 {
+		return check(shared)
 	}
 	r, err := disk.OpenReader(dir)
 	if err != nil {
@@ -185,12 +225,6 @@ func checkConnectors(cfg *config.Config, dir string) error {
 		if v.Table != format.FlowTable {
 			return nil
 		}
-		names, err := flows.Locked(v.Data, cfg.FlowKey())
-		if len(names) == 0 {
-			return err
-		}
-		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put the "+
-			"key file of the old broker at %s, or save them anew. Their messages wait meanwhile",
-			strings.Join(names, ", "), cfg.FlowKey()))
+		return check(v.Data)
 	}), r.Close())
 }

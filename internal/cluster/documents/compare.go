@@ -41,8 +41,9 @@ func (k *Keeper) match(e *entry, asked bool) {
 		return
 	}
 	switch {
-	case d.Version == 0 && e.has && e.Version > 0 && (missing || e.knows(own)):
-		// The machine has begun a new cluster. What it had in force may be newer than the file.
+	case d.Version == 0 && e.has && len(e.Sums) > 0 && (missing || e.knows(own)):
+		// The machine has begun a new cluster. What it had in force may be newer than the file,
+		// which it may never have been able to write.
 		k.propose(e, e.text, 0)
 	case d.Version == 0 && missing:
 		k.create(e)

@@ -1,11 +1,14 @@
 package documents
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -331,5 +334,53 @@ func TestEachListenerMayHaveItsFiles(t *testing.T) {
 	cfg.Cluster.ShareAccess = false
 	if all := FilesOf(cfg); len(all) != 2 || all[0].Name != Bans || all[1].Name != Flows {
 		t.Errorf("shared are %v, want only bans and flows", all)
+	}
+}
+
+func TestANewClusterBeginsWithAFileThatWasNeverWritten(t *testing.T) {
+	t.Parallel()
+	c, a, b := two(t)
+	m := c.add(nil)
+	// so that nobody can write a file there
+	if err := os.Symlink("missing/passwd", m.path("passwd")); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range []*machine{a, b, m.start()} {
+		m.stop()
+	}
+	clear(c.all)
+	m.start()
+	if got := string(c.all[Passwords].Data); got != "old" {
+		t.Errorf("the users are %q", got)
+	}
+}
+
+func TestABackupBringsTheDocumentsToANewMachine(t *testing.T) {
+	t.Parallel()
+	c, a, b := two(t)
+	_, err := a.Keeper.Change(Bans, func([]byte) ([]byte, error) { return []byte("joe"), nil })
+	if err == nil {
+		_, err = a.Keeper.Append(a.path("dynsec"), []byte("one"), nil)
+	}
+	texts, failed := a.Keeper.Texts()
+	if err := errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	dynamic := string(a.lines.Text())
+	a.stop()
+	b.stop()
+	if saved, err := Saved(a.config()); err != nil || !maps.EqualFunc(saved, texts, bytes.Equal) {
+		t.Errorf("a stopped machine has %q, want %q: %v", saved, texts, err)
+	}
+	clear(c.all)
+	m := c.add(map[string]string{"passwd": "strange"})
+	texts[ACL] = nil
+	unused, err := Restore(m.config(), texts)
+	if err != nil || !slices.Equal(unused, []string{ACL}) {
+		t.Fatalf("unused: %v, %v", unused, err)
+	}
+	has(t, m.start(), "old")
+	if string(c.all[Bans].Data) != "joe" || m.read("dynsec") != dynamic {
+		t.Errorf("the documents are %v", c.all)
 	}
 }

@@ -1,0 +1,100 @@
+package documents
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/files"
+)
+
+var errStopping = errors.New("the broker stops")
+
+// Texts returns all documents as files, by name, with each change that Document has got before.
+func (k *Keeper) Texts() (map[string][]byte, error) {
+	all, done := make(map[string][]byte), make(chan error, 1)
+	if !k.work.Put(func() { done <- k.collect(all) }) {
+		return nil, errStopping
+	}
+	select {
+	case err := <-done:
+		return all, err
+	case <-k.stop.Done():
+		return nil, errStopping
+	}
+}
+
+func (k *Keeper) collect(texts map[string][]byte) error {
+	entries := k.list()
+	for name, d := range k.documents {
+		if texts[name] = d.Data; len(d.Commands) == 0 {
+			continue
+		}
+		var x Executor
+		for _, e := range entries {
+			if e.Name == name && !e.refused {
+				x = k.user.Executor(&e.File)
+			}
+		}
+		if x == nil {
+			return fmt.Errorf("%s is not in force on this node: ask one where it is", name)
+		}
+		texts[name] = x.Text()
+	}
+	return nil
+}
+
+// Saved is Texts for a machine that does not run.
+func Saved(cfg *config.Config) (map[string][]byte, error) {
+	all := make(map[string][]byte)
+	for _, f := range FilesOf(cfg) {
+		text, err := files.Read(filepath.Join(FolderOf(cfg), f.Name), files.MaxUsers)
+		if err == nil {
+			all[f.Name] = text
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Restore makes a stopped machine begin its next cluster with texts. A file that they will replace
+// is kept in the folder of the Keeper. It returns the names that the configuration has no use for.
+func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err error) {
+	k, left := &Keeper{folder: FolderOf(cfg)}, maps.Clone(texts)
+	records := make(map[string]record)
+	for _, f := range FilesOf(cfg) {
+		text, ok := texts[f.Name]
+		if delete(left, f.Name); !ok {
+			if err := os.RemoveAll(filepath.Join(k.folder, f.Name)); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if err := k.replace(f.Name, text); err != nil {
+			return nil, err
+		}
+		if f.Path == "" {
+			continue
+		}
+		own, _ := files.Read(f.Path, files.MaxUsers) // the broker says what is wrong with it
+		if len(own) > 0 && !bytes.Equal(own, text) {
+			if err := k.replace(f.Name+".before-restore", own); err != nil {
+				return nil, err
+			}
+		}
+		records[f.Name] = record{Version: 1, Sums: []string{sumOf(own)}} // so it is no change
+	}
+	data, err := json.Marshal(records)
+	if err == nil {
+		err = k.replace(recordsFile, data)
+	}
+	return slices.Sorted(maps.Keys(left)), err
+}
