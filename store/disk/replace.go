@@ -30,6 +30,36 @@ func (s *Store) Import(r io.Reader, n byte) error {
 	if err != nil {
 		return err
 	}
+	return s.exchange(n, replace)
+}
+
+// Drop is Import for an empty shard. It also frees the space on the disk, until ctx ends.
+func (s *Store) Drop(ctx context.Context, n byte) error {
+	select {
+	case <-s.counted:
+	case <-s.stop:
+		return store.ErrClosed
+	}
+	all := wholeShard(n)
+	err := s.exchange(n, func() error {
+		return s.db.DeleteRange(all.LowerBound, all.UpperBound, pebble.Sync)
+	})
+	if err == nil {
+		err = s.reading()
+	}
+	if err != nil {
+		return err
+	}
+	defer s.inUse.RUnlock()
+	size, err := s.db.EstimateDiskUsage(all.LowerBound, all.UpperBound)
+	if err != nil || size < smallShard {
+		return err
+	}
+	return s.db.Compact(ctx, all.LowerBound, all.UpperBound, false)
+}
+
+// exchange is swap, and returns when the new shard is counted and on the disk.
+func (s *Store) exchange(n byte, replace func() error) error {
 	then, err := s.swap(n, replace)
 	if err != nil {
 		return err

@@ -426,6 +426,7 @@ func (r *Replica) dismissed(g *group, m *raftpb.Message) bool {
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		g.left = false
+		r.takeBack(g)
 	default:
 	}
 	return false

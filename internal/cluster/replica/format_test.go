@@ -35,6 +35,7 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 		fmt.Sprintf("snapshot %x", snapshot),
 		fmt.Sprintf("message %x", (&group{number: 5, loading: true}).appendPart(nil, []byte("raft"))),
 		fmt.Sprint("own messages ", checked, goodbye),
+		fmt.Sprintf("mark %c %s", kindLoad, droppedMark),
 		fmt.Sprintf("report %v: group|%x spare copies", reported, foreign),
 		fmt.Sprintf("keys %x %c", entryKey(5, 9),
 			[]byte{kindBase, kindHard, kindConf, kindMembers, kindDocuments, kindLoad}),

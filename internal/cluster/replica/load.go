@@ -49,9 +49,13 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if n == meta {
 		return g, errors.Join(r.openMembers(g), r.openDocuments(g))
 	}
-	if _, closer, err := r.db.Get([]byte{n, kindLoad}); err == nil {
-		g.loading = true
-		r.fetchLater(g)
+	if mark, closer, err := r.db.Get([]byte{n, kindLoad}); err == nil {
+		g.loading, g.dropped = true, string(mark) == droppedMark
+		if !g.dropped {
+			r.fetchLater(g)
+		} else if g.stored(r.store.Applied) > 0 {
+			r.dropLater(g)
+		}
 		return g, closer.Close()
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return nil, err
@@ -264,6 +268,7 @@ func (r *Replica) care(g *group) {
 	if g.leads() {
 		r.changeMembers(g)
 	}
+	r.dropUnneeded(g)
 }
 
 // lagging is how many times longer a log may be while another machine lacks a part of it.

@@ -37,6 +37,7 @@ type stopped struct {
 	lock    *pebble.Lock
 	logs    [Groups + 1]*groupLog
 	loading [Groups + 1]bool
+	dropped [Groups + 1]bool
 	members members
 }
 
@@ -68,9 +69,9 @@ func (s *stopped) read() (err error) {
 		if s.logs[n], err = openLog(s.db, byte(n), new(origin)); err != nil {
 			return fmt.Errorf("group %d: %w", n, err)
 		}
-		_, closer, err := s.db.Get([]byte{byte(n), kindLoad})
+		mark, closer, err := s.db.Get([]byte{byte(n), kindLoad})
 		if err == nil {
-			s.loading[n] = true
+			s.loading[n], s.dropped[n] = true, string(mark) == droppedMark
 			err = closer.Close()
 		}
 		if err != nil && !errors.Is(err, pebble.ErrNotFound) {
@@ -88,7 +89,7 @@ func (s *stopped) read() (err error) {
 }
 
 // has reports whether the machine has a copy of a group, or a part of one.
-func (s *stopped) has(group int) bool { return s.logs[group].has(s.id) }
+func (s *stopped) has(group int) bool { return s.logs[group].has(s.id) && !s.dropped[group] }
 
 // Survey returns what the logs of a stopped machine have. It changes nothing.
 func Survey(dir string, id uint64) (Standing, error) {

@@ -499,7 +499,7 @@ func (r *Replica) Copies() (n int) {
 		has := func(g *group) bool {
 			// a learner does not have everything yet
 			return slices.Contains(g.log.conf.GetConfState().GetVoters(), r.o.ID) && !g.left &&
-				(!g.loading || r.members[r.o.ID].Leaving)
+				!g.dropped && (!g.loading || r.members[r.o.ID].Leaving)
 		}
 		for _, g := range r.groups[:Groups] {
 			if has(g) {
@@ -538,6 +538,9 @@ type group struct {
 	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
 	trimming bool
 	checking bool
+	dropped  bool // see dropUnneeded
+	dropping bool // the shards are being removed
+	unneeded int  // ticks
 	left     bool // this machine does not belong to the group any more: see dismiss
 	patience int  // see balance
 	readings []*reading

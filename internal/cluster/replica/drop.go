@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// A machine drops its copy of a group that has moved to others. It keeps its term and its vote, and
+// the group counts as loading. So if the group ever comes back, the machine fetches the shards.
+
+// droppedMark is the value of kindLoad for such a group. It needs level 2.
+const droppedMark = "dropped"
+
+// dropAfter is for how many ticks the leader must report that the machine is not needed.
+const dropAfter = 100
+
+// dropUnneeded drops a group if that is due. care calls it.
+func (r *Replica) dropUnneeded(g *group) {
+	v := r.views[g.number]
+	if g.number == meta || g.applied == 0 || !v.foreign || r.ticks-v.at > silentTicks ||
+		v.copies < len(r.wanted(g)) || slices.Contains(r.wanted(g), r.o.ID) {
+		g.unneeded = 0
+		return
+	}
+	if g.unneeded += r.o.CareEvery; g.unneeded <= dropAfter || g.trimming || g.checking {
+		return
+	}
+	if err := r.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.Sync); err != nil {
+		r.o.Failed(err)
+		return
+	}
+	g.loading, g.dropped, g.unneeded = true, true, 0
+	r.trim(g, g.applied)
+	r.dropLater(g)
+}
+
+// dropLater removes the shards of a group from the store.
+func (r *Replica) dropLater(g *group) {
+	g.dropping = true
+	r.tasks.Go(func() {
+		var err error
+		for _, shard := range g.shards() {
+			err = errors.Join(err, r.store.Drop(r.stop, shard))
+		}
+		if err != nil && r.stop.Err() == nil { // the next start tries again
+			r.o.Log.Warn(fmt.Sprintf("cluster: the old copy of group %d stays: %v", g.number, err))
+		}
+		r.call(func() { g.dropping = false })
+	})
+}
+
+// takeBack fetches a dropped group, because its leader counts on this machine again.
+func (r *Replica) takeBack(g *group) {
+	if g.dropped && !g.dropping { // otherwise the next heartbeat leads here again
+		g.dropped = false
+		r.fetchLater(g)
+	}
+}
