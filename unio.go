@@ -208,6 +208,7 @@ func (s *Server) make() {
 		Log: log, Audit: s.access.Audit.Write,
 	}, b, s.fail)
 	s.machines = machines.New(s.admin.API, s.cluster)
+	s.machines.ShareSessions()
 	s.cluster.Answer = s.machines.Serve
 	s.sys.AddTo(s.admin.API, s.machines)
 	sources := s.sources()

@@ -50,6 +50,7 @@ type API struct {
 	done     chan struct{} // closed by Close; ends streams
 	site     func() string // the URL for browsers; empty if there is none
 	logins   *logins
+	roaming  Roaming
 	renewing sync.WaitGroup // of requests to the identity provider
 }
 
@@ -63,8 +64,13 @@ func New(o Options) *API {
 	if o.Audit == nil {
 		o.Audit = func(string, ...slog.Attr) {}
 	}
+	alone := Roaming{
+		Here: func() string { return "" },
+		Ask:  func(context.Context, string, SessionQuery) *accounts.User { return nil },
+	}
 	a := &API{
-		o: o, mux: http.NewServeMux(), done: make(chan struct{}), logins: newLogins(),
+		roaming: alone,
+		o:       o, mux: http.NewServeMux(), done: make(chan struct{}), logins: newLogins(),
 		site: func() string { return "" },
 	}
 	a.settings.Store(&Settings{})

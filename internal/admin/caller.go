@@ -21,7 +21,7 @@ type Caller struct {
 	Address string
 	Scopes  []accounts.Scope
 
-	token string // of the session
+	token string // the value of the session's cookie
 	byUID bool   // the operating system vouches for the caller, who needs no account
 	// still reports whether the caller has the same rights as when the request came. It does not
 	// keep a session alive. It is nil for one who cannot lose them.
@@ -126,22 +126,16 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 	if s.unix {
 		return s.peer(conn, c)
 	}
-	cookie, err := r.Cookie(cookieName(r.Context(), s.cookie))
-	if err != nil {
+	u, value := s.session(r)
+	if u == nil {
 		return nil, nil
 	}
-	u, ok := s.api.o.Accounts.Session(cookie.Value)
-	if !ok {
-		return nil, nil
-	}
-	c.Name, c.Via, c.Scopes, c.token = u.Name, "session", u.Role.Scopes(), cookie.Value
-	s.api.renew(cookie.Value)
+	c.Name, c.Via, c.Scopes, c.token = u.Name, "session", u.Role.Scopes(), value
 	c.still = func() bool {
-		s.api.renew(cookie.Value)
-		return s.api.o.Accounts.Alive(cookie.Value)
+		return s.api.askHome(context.Background(), value, SessionQuery{}) != nil
 	}
 	if c.stands = c.still; !strings.HasPrefix(u.Name, guestPrefix) {
-		c.stands = func() bool { return s.api.o.Accounts.Unchanged(u) }
+		c.stands = func() bool { return s.api.o.Accounts.Unchanged(*u) }
 	}
 	return c, nil
 }

@@ -53,7 +53,7 @@ func (a *API) addLogin() {
 	Add(a, public, Describe(http.MethodPost, "/logout", "logout", tag, "End the session"),
 		func(ctx context.Context, _ *struct{}) (*farewell, error) {
 			if c := CallerOf(ctx); c != nil && c.token != "" {
-				a.o.Accounts.End(c.token)
+				a.askHome(ctx, c.token, SessionQuery{End: true})
 			}
 			return &farewell{newCookie(ctx, serverOf(ctx).cookie, "", -1)}, nil
 		})
@@ -104,7 +104,7 @@ func (a *API) begin(ctx context.Context, u accounts.User) (*session, error) {
 	}
 	a.arrived(ctx)
 	return &session{
-		SetCookie: newCookie(ctx, serverOf(ctx).cookie, token, accounts.SessionLife),
+		SetCookie: a.sessionCookie(ctx, token),
 		Body:      Me{u.Name, "session", u.Role.Scopes()},
 	}, nil
 }
@@ -113,7 +113,7 @@ func (a *API) begin(ctx context.Context, u accounts.User) (*session, error) {
 // the record of the request count, although nobody had logged in when it came.
 func (a *API) arrived(ctx context.Context) {
 	if c := CallerOf(ctx); c != nil && c.token != "" {
-		a.o.Accounts.End(c.token)
+		a.askHome(ctx, c.token, SessionQuery{End: true})
 	}
 	if r := recordOf(ctx); r != nil {
 		r.proved = true

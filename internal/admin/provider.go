@@ -163,7 +163,7 @@ func (a *API) endLogin(w http.ResponseWriter, r *http.Request, p *Provider) (int
 	}
 	a.record(r, who, http.StatusOK)
 	a.arrived(r.Context())
-	session := newCookie(r.Context(), serverOf(r.Context()).cookie, token, accounts.SessionLife)
+	session := a.sessionCookie(r.Context(), token)
 	http.SetCookie(w, &session)
 	return http.StatusOK, "You are logged in."
 }

@@ -45,7 +45,7 @@ func newServer(a *API, l config.Listener) *Server {
 	s := &Server{
 		api: a, name: l.Name(), unix: l.Port == 0, tls: l.TLS.On(),
 		// browsers send a cookie to all ports of a host, and there may be several brokers
-		cookie: fmt.Sprintf("unio_session_%d", l.Port),
+		cookie: fmt.Sprint(cookiePrefix, l.Port),
 		csrf:   http.NewCrossOriginProtection(), proxies: l.ForwardedFor,
 	}
 	most := l.MaxConnections

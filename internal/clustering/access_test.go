@@ -3,9 +3,11 @@
 package clustering_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/cookiejar"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -35,10 +37,12 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 	a := newMachine(t, "", secret)
 	b, c := newMachine(t, a.address(), secret), newMachine(t, a.address(), secret)
 	servertest.Write(t, filepath.Join(a.dir, "passwd"), "ann:"+servertest.SecretHash+"\n")
-	for _, m := range []*machine{a, b, c} { // b and c have no files yet
+	ports := []int{testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)}
+	for i, m := range []*machine{a, b, c} { // b and c have no files yet
 		m.lines = []string{
 			"password_file DIR/passwd", "plugin /mosquitto_dynamic_security.so",
 			"plugin_opt_config_file DIR/dynsec.json",
+			fmt.Sprintf("admin_listener %d 127.0.0.1", ports[i]),
 		}
 		m.start()
 	}
@@ -83,6 +87,8 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 	if len(operators.Items) != 1 || operators.Items[0].Name != "olga" {
 		t.Errorf("the operators of another machine are %v", operators.Items)
 	}
+
+	roam(t, ports[0], ports[2])
 
 	dynamic := func(m *machine, command map[string]any) {
 		t.Helper()
@@ -152,4 +158,39 @@ func (m *machine) refusesChanges() {
 		!strings.Contains(answer.Responses[0].Error, "too few machines") {
 		m.t.Errorf("deleteClient at the last of three machines: %v", answer)
 	}
+}
+
+// roam checks that olga's session counts at another machine, and ends there.
+func roam(t *testing.T, home, other int) {
+	t.Helper()
+	jar, _ := cookiejar.New(nil) // it never fails
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
+	ask := func(port int, method, path, body string, want int) error {
+		r, err := http.NewRequestWithContext(t.Context(), method,
+			fmt.Sprintf("http://127.0.0.1:%d/api/v1%s", port, path), strings.NewReader(body))
+		if err != nil {
+			return err
+		}
+		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set("Origin", "http://"+r.Host)
+		answer, err := browser.Do(r)
+		if err != nil {
+			return err
+		}
+		defer answer.Body.Close()
+		if answer.StatusCode != want {
+			return fmt.Errorf("%s at port %d: %s", path, port, answer.Status)
+		}
+		return nil
+	}
+	err := ask(home, "POST", "/login", `{"name":"olga","password":"long enough"}`, http.StatusOK)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// on a busy computer the first machine may answer too late
+	testenv.Eventually(t, func() error { return ask(other, "GET", "/me", "", http.StatusOK) })
+	testenv.Eventually(t, func() error {
+		return errors.Join(ask(other, "POST", "/logout", "", http.StatusNoContent),
+			ask(home, "GET", "/me", "", http.StatusUnauthorized))
+	})
 }

@@ -42,10 +42,12 @@ function Health({ of }: { of: Schemas['ClusterHealth'] }) {
   const spare = of.tolerates === 0 ? 'No machine' : `${of.tolerates} ${of.tolerates === 1 ? 'machine' : 'machines'}`
   return (
     <Panel title="Cluster">
-      {of.problems?.map((problem) => <p key={problem} className="break"><State kind="bad">{problem}</State></p>)}
-      {of.shards_without_quorum === 0 && (
-        <p><State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} may fail now. Copies of each shard: {of.replicas}</State></p>
-      )}
+      <div className="panel-body">
+        {of.problems?.map((problem) => <div key={problem} className="break"><State kind="bad">{problem}</State></div>)}
+        {of.shards_without_quorum === 0 && (
+          <State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} may fail now. Copies of each shard: {of.replicas}</State>
+        )}
+      </div>
     </Panel>
   )
 }
