@@ -1576,6 +1576,37 @@ export interface components {
             /** @enum {string} */
             version?: "3.1" | "3.1.1" | "5.0";
         };
+        ClusterHealth: {
+            /**
+             * Format: int64
+             * @description of this node, which a third one relays
+             */
+            broken_links: number;
+            /** @description lost nodes, broken links, and shards in trouble */
+            problems?: string[];
+            /** @description the node reaches most data nodes */
+            quorum: boolean;
+            /**
+             * Format: int64
+             * @description how many copies each shard should have
+             */
+            replicas: number;
+            /**
+             * Format: int64
+             * @description others with too few copies on nodes that run
+             */
+            shards_underreplicated: number;
+            /**
+             * Format: int64
+             * @description of 256: their sessions are not served
+             */
+            shards_without_quorum: number;
+            /**
+             * Format: int64
+             * @description how many more nodes may fail, whichever they are
+             */
+            tolerates: number;
+        };
         ConfigCheck: {
             mistakes: components["schemas"]["ConfigMistake"][];
             ok: boolean;
@@ -2086,6 +2117,8 @@ export interface components {
             address?: string;
             /** Format: int64 */
             clients: number;
+            /** @description only of the node that has answered */
+            cluster?: components["schemas"]["ClusterHealth"];
             /**
              * Format: int64
              * @description percentage of the stored data that it has on disk
@@ -2093,6 +2126,8 @@ export interface components {
             copies: number;
             /** Format: int64 */
             cpus: number;
+            /** @description why a drain of it would leave too few copies */
+            drain_risk?: string;
             /** @description it has answered this request */
             here: boolean;
             /** @description in the cluster */
