@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/internal/acl"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/explain"
@@ -39,8 +40,10 @@ func OpenLog(cfg config.Log) (*Log, error) { return logs.Open(cfg) }
 func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	var warnings []config.Warning
 	var mistakes config.Errors
+	rights, absent := access.Check(), documents.Absent(cfg, clustering.Joins(cfg))
+	rights.Share(absent)
 	for _, checked := range []part.Part{
-		access.Check(), listening.New(listening.Options{}), bridge.New(nil, nil),
+		rights, listening.New(listening.Options{Shared: absent}), bridge.New(nil, nil),
 		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), flows.New(flows.Options{}),
 		engine.New(engine.Options{}),
 	} {

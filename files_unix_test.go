@@ -95,3 +95,20 @@ func TestTheCheckReadsTheSecretOfACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCheckDoesNotMissAFileThatTheClusterHas(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	cfg := servertest.Configure(t, "persistence true", "persistence_location "+dir,
+		"cluster_name c", "password_file "+filepath.Join(dir, "passwd"))
+	if _, err := unio.CheckFiles(cfg); err == nil {
+		t.Error("nobody has the file, and it is not missed")
+	}
+	if err := os.MkdirAll(filepath.Join(dir, "cluster/access"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	servertest.Write(t, filepath.Join(dir, "cluster/access/password_file"), "")
+	if _, err := unio.CheckFiles(cfg); err != nil {
+		t.Error(err)
+	}
+}

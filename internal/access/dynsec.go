@@ -121,7 +121,7 @@ func (o *opener) passwords(path string) (*auth.Passwords, error) {
 // opener returns an opener that keeps using the files in use.
 func (d *dynamicSecurity) opener() *opener {
 	if d.dry {
-		return &opener{dry: true}
+		return &opener{dry: true, options: dynsec.Options{Shared: d.shared}}
 	}
 	o := &opener{
 		options: dynsec.Options{

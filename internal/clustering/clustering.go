@@ -347,9 +347,16 @@ func (p *Part) Recall(cfg *config.Config) {
 	if cfg.Cluster.Name == "" {
 		return
 	}
-	// Open reports what is wrong here
-	id, _ := readIdentity(cfg.ClusterFolder())
-	p.Files.Recall(cfg, id == nil && !wouldFound(cfg))
+	p.Files.Recall(cfg, Joins(cfg))
+}
+
+// Joins reports whether the next start joins a cluster, and gets the shared files from there.
+func Joins(cfg *config.Config) bool {
+	if cfg.Cluster.Name == "" {
+		return false
+	}
+	id, _ := readIdentity(cfg.ClusterFolder()) // Open reports what is wrong here
+	return id == nil && !wouldFound(cfg)
 }
 
 // Identity returns a text that only the machines of this cluster have. It is empty without one.

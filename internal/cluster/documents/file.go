@@ -1,9 +1,14 @@
 package documents
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/files"
 )
 
 // File is a file that all machines have in the same version, or something that is in no file.
@@ -85,4 +90,31 @@ func (f *File) empty() (text []byte, ok bool) {
 		return []byte("{}"), true
 	}
 	return nil, false
+}
+
+// Absent returns the files of a configuration that do not exist, but that a start will not miss:
+// the machine has a copy, or joins a cluster. They are empty. It is for checks.
+func Absent(cfg *config.Config, joins bool) files.Shared {
+	all := absent{texts: make(map[string][]byte)}
+	for _, f := range FilesOf(cfg) {
+		text, needed := f.empty()
+		if _, err := os.Stat(f.Path); !needed || !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(FolderOf(cfg), f.Name)); err == nil || joins {
+			all.texts[f.Path] = text
+		}
+	}
+	return all
+}
+
+type absent struct {
+	files.Alone
+	texts map[string][]byte // by path
+}
+
+// Read implements files.Shared.
+func (a absent) Read(path string) ([]byte, bool) {
+	text, ok := a.texts[path]
+	return text, ok
 }
