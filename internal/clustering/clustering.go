@@ -47,6 +47,7 @@ type Timeouts struct {
 	JoinRetry time.Duration
 	Found     time.Duration // how long a new node listens for a cluster before it begins one
 	Watch     time.Duration // between two looks at the other nodes
+	Silence   time.Duration // see mesh.Options
 	Tick      time.Duration // see replica.Options
 	CareEvery int           // see replica.Options
 }
@@ -251,6 +252,7 @@ func Advertised(cfg *config.Config) string {
 // connect opens the logs, and begins to speak with other machines.
 func (p *Part) connect(l net.Listener, k *keys) error {
 	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
+	o.Silence = p.Timeouts.Silence
 	if k != nil {
 		o.TLS = k.TLS
 	}

@@ -76,7 +76,7 @@ func (m *Mesh) forget(p *peer, kind int, l *link) {
 func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint64) error {
 	var head [4]byte
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
 			return err
 		}
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -90,7 +90,7 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 			return fmt.Errorf("a frame has %d bytes, expected at most %d", size, maxFrame)
 		}
 		frame := make([]byte, size)
-		if err := readSlowly(conn, r, frame); err != nil {
+		if err := m.readSlowly(conn, r, frame); err != nil {
 			return err
 		}
 		if kind == forLogs {
@@ -103,9 +103,9 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 }
 
 // readSlowly reads a frame, which may take as long as something arrives.
-func readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
+func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	for len(frame) > 0 {
-		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
 			return err
 		}
 		n, err := r.Read(frame)

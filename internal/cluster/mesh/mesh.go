@@ -54,6 +54,7 @@ type Options struct {
 	TLS      func() *tls.Config // for a new connection, in both directions; nil: none
 	Handler  Handler
 	Log      *slog.Logger
+	Silence  time.Duration // replaces the constant silence for what is read, unless it is 0
 }
 
 // The times of a connection. A machine that is silent for longer than silence counts as gone.
@@ -135,6 +136,7 @@ const protocol = 1
 
 // New returns a Mesh. Close ends it.
 func New(o Options) *Mesh {
+	o.Silence = cmp.Or(o.Silence, silence)
 	m := &Mesh{
 		o: o, peers: make(map[uint64]*peer), ups: make(map[uint64]*sync.Mutex),
 		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time), door: newDoor(),
