@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/files"
 )
 
 // An Attacher is a Replicator that has more for a backup than the store.
@@ -50,7 +52,7 @@ func TakeAttachments(folder string) (map[string][]byte, error) {
 			continue
 		}
 		path := filepath.Join(folder, e.Name())
-		all[name], err = os.ReadFile(path)
+		all[name], err = files.Read(path, files.MaxUsers)
 		if err := errors.Join(err, os.Remove(path)); err != nil {
 			return nil, err
 		}
