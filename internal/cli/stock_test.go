@@ -270,6 +270,8 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return strconv.Itoa(testenv.FreePort(t))
 	case "unix_socket_mode":
 		return "0660"
+	case "cluster_replicas":
+		return "3"
 	case "cluster_address":
 		return "127.0.0.1:7883"
 	case "listener", "admin_listener", "cluster_listener":
