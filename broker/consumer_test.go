@@ -255,7 +255,7 @@ func TestARefusedOldClientIsDisconnectedWhenThereIsRoom(t *testing.T) {
 		})
 		old := mqtt.Connect{Version: mqtt.V311, ClientID: "old"}
 		s, _ := connect(t, l, old)
-		s.publish("in", "first")
+		_ = s.publish("in", "first") // 3.1.1 has no reason code
 		s.send(message(2, "refused"))
 		s.quiet()
 		ds, _ := next(t, c, 1)
@@ -264,7 +264,7 @@ func TestARefusedOldClientIsDisconnectedWhenThereIsRoom(t *testing.T) {
 			t.Errorf("the connection goes on after %v", then)
 		}
 		s, _ = connect(t, l, old)
-		s.publish("in", "refused")
+		_ = s.publish("in", "refused")
 		if _, got := next(t, c, 1); got != "refused" {
 			t.Errorf("got %s", got)
 		}

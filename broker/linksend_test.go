@@ -235,7 +235,9 @@ func TestALinkShowsThatTheOtherBrokerIsFrozen(t *testing.T) {
 		l.put(1, 1, 2)
 		l.expectState(2, 0, "does not acknowledge")
 		_ = l.nc.Close()
-		<-l.ended
+		if err := <-l.ended; err == nil {
+			t.Error("the connection has ended without a cause")
+		}
 		l.link.Close(false)
 		l.link = openLink(t, l.b, broker.MailboxOptions{Filters: toGet(2, "out")})
 		if age := l.link.Age(); age != 12*time.Second {

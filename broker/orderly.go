@@ -125,11 +125,12 @@ var errGap = fmt.Errorf("this broker was cut off from its cluster, so the sessio
 // this one.
 func (b *Broker) EndGaps() (n int) {
 	for _, sub := range b.registry.part(nil, 0, 1) {
+		promised := func(filter string) bool {
+			s, ok := b.index.Get(filter, sub)
+			return ok && !isSys([]byte(filter)) && mqtt.SubscribeOptions(s.Options).QoS() > 0
+		}
 		c := sub.conn.Load()
-		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), func(f string) bool {
-			s, ok := b.index.Get(f, sub)
-			return ok && !isSys([]byte(f)) && mqtt.SubscribeOptions(s.Options).QoS() > 0
-		}) {
+		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), promised) {
 			c.Close(errGap)
 			n++
 		}

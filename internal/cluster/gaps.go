@@ -78,7 +78,8 @@ func (n *Node) noteGap(id uint64, v *nodeView, now time.Time) {
 	if g.forgotten == nil {
 		g.forgotten = make(map[uint64]time.Time)
 	}
-	maps.DeleteFunc(g.forgotten, func(_ uint64, t time.Time) bool { return now.Sub(t) > remembered })
+	maps.DeleteFunc(g.forgotten,
+		func(_ uint64, t time.Time) bool { return now.Sub(t) > remembered })
 	g.forgotten[id] = now
 }
 

@@ -88,9 +88,10 @@ func (l *link) subscribe(filter string) error {
 func (l *link) answer(p mqtt.Packet) {
 	switch p := p.(type) {
 	case *mqtt.Publish:
-		if p.QoS == 1 {
+		switch p.QoS {
+		case 1:
 			l.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})
-		} else if p.QoS == 2 {
+		case 2:
 			l.send(&mqtt.Ack{Kind: mqtt.PUBREC, PacketID: p.PacketID})
 		}
 	case *mqtt.Ack:

@@ -21,7 +21,7 @@ func TestAttributesNeedNoNewFormat(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	var tx store.Tx
-	if tx.Retain(m); tx.Commands[0].Message.Attributes != nil || m.Attributes == nil {
+	if tx.Retain(m); tx.Commands[0].Delivery.Message.Attributes != nil || m.Attributes == nil {
 		t.Error("only the retained message must lose the attributes")
 	}
 }

@@ -360,9 +360,9 @@ func TestABackupBringsTheDocumentsToANewMachine(t *testing.T) {
 	c, a, b := two(t)
 	_, err := a.Keeper.Change(Bans, func([]byte) ([]byte, error) { return []byte("joe"), nil })
 	if err == nil {
-		_, err = a.Keeper.Append(a.path("dynsec"), []byte("one"), nil)
+		_, err = a.Append(a.path("dynsec"), []byte("one"), nil)
 	}
-	texts, failed := a.Keeper.Texts()
+	texts, failed := a.Texts()
 	if err := errors.Join(err, failed); err != nil {
 		t.Fatal(err)
 	}
