@@ -39,7 +39,7 @@ type batch struct {
 	memo       Memo          // see MailboxOptions.Match
 	lent       store.Message // what Match sees of a message that has no copy yet
 	address    *netip.Addr   // the last result of addressOf
-	attributes *string       // the last result of attributesOf
+	attributes string        // the last result of KeepAttributes
 	attributed *Client       // whose they are
 	matches    topic.Matches[*subscriber]
 	seen       map[*subscriber]int // index in matches.Subs, see once

@@ -135,9 +135,7 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 	if bt.o.KeepAddresses && m.Address == nil {
 		m.Address = bt.addressOf(from.Client)
 	}
-	if m.Attributes == nil {
-		m.Attributes = bt.attributesOf(from.Client)
-	}
+	bt.addAttributes(&m, from.Client)
 	bt.use(&m)
 	bt.message.publisher = from.Client
 	if from.Origin != store.OriginNode && bt.o.concerns(bt.message.topic) {

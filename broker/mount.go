@@ -65,7 +65,7 @@ func (b *Broker) connsOf(clientID string) []*conn {
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
 func (b *Broker) sessionOf(m *store.Message) string {
-	listener, _ := listenerOf(m.Listener)
+	listener, _ := listenerOf(m.ListenerName())
 	for _, mount := range b.mounts.load() {
 		if mount.listener == listener && strings.HasPrefix(m.Topic, mount.point) {
 			return store.Key(m.ClientID, mount.point)

@@ -35,7 +35,7 @@ type Options struct {
 	KeepAddresses bool
 	// KeepAttributes, if it is set, returns store.Message.Attributes for the messages of a client
 	// that has Attributes. It must not wait.
-	KeepAttributes func(c *Client) *string
+	KeepAttributes func(c *Client) string
 	// Explain returns why the Authorizer denied something. A v5 client gets the text as reason
 	// string. Nil or "": no reason string.
 	Explain func(Access) string

@@ -144,7 +144,7 @@ func (bt *batch) mayStillPublish(m *store.Message) bool {
 // returns a Client with the data that the message has about it.
 func (b *Broker) source(m *store.Message) *Client {
 	c := b.connOf(b.sessionOf(m))
-	listener, granted := listenerOf(m.Listener)
+	listener, granted := listenerOf(m.ListenerName())
 	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
 		return c.client
 	}

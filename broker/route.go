@@ -67,18 +67,18 @@ func (bt *batch) lend(s *store.Message) {
 	if bt.o.KeepAddresses {
 		s.Address = bt.addressOf(m.publisher)
 	}
-	s.Attributes = bt.attributesOf(m.publisher)
+	bt.addAttributes(s, m.publisher)
 }
 
-// attributesOf returns store.Message.Attributes for a client, which may be nil.
-func (bt *batch) attributesOf(c *Client) *string {
+// addAttributes gives a message the attributes of its publisher, which may be nil.
+func (bt *batch) addAttributes(m *store.Message, c *Client) {
 	if bt.o.KeepAttributes == nil || c == nil || len(c.Attributes) == 0 {
-		return nil
+		return
 	}
 	if bt.attributed != c {
 		bt.attributed, bt.attributes = c, bt.o.KeepAttributes(c)
 	}
-	return bt.attributes
+	m.SetAttributes(bt.attributes)
 }
 
 // addressOf returns the IP address of a client, or nil if it has none. c may be nil. Messages that

@@ -77,7 +77,7 @@ func storedWill(w *store.Will) *will {
 		ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", HasWill: true,
 		Partial: true,
 	}
-	c.Listener, c.Granted = listenerOf(m.Listener)
+	c.Listener, c.Granted = listenerOf(m.ListenerName())
 	return &will{client: c, Will: *w}
 }
 

@@ -229,13 +229,10 @@ type Message struct {
 	Expires  int64
 	ClientID string // the publisher
 	Username string
-	Listener string      // that received it
+	Listener string      // that received it; see also SetAttributes
 	Address  *netip.Addr // of the publisher; nil: not known
-	// Attributes are those of the publisher's login, in a form that the program chooses; nil: not
-	// known. A retained message does not keep them.
-	Attributes *string
-	QoS        byte
-	Retain     bool
+	QoS      byte
+	Retain   bool
 	// Origin is known in memory only: a store on a disk does not keep it, and returns zero.
 	Origin Origin
 	Hops   uint8 // how many brokers and flows the message has come through, at most MaxHops

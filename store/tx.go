@@ -164,9 +164,9 @@ func (tx *Tx) Unsubscribe(ref Ref, filter string) {
 // Retain stages m as the retained message of its topic. An empty payload clears the retained
 // message.
 func (tx *Tx) Retain(m *Message) {
-	if m.Attributes != nil {
+	if m.Attributes() != "" {
 		m = new(*m)
-		m.Attributes = nil
+		m.SetAttributes("")
 	}
 	c := tx.add(Retain, 0)
 	c.Delivery.Message, c.Message = m, m

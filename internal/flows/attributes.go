@@ -29,11 +29,11 @@ func attributesJSON(c *broker.Client) string {
 }
 
 // keepAttributes is for broker.Options.
-func (s *Flows) keepAttributes(c *broker.Client) *string {
+func (s *Flows) keepAttributes(c *broker.Client) string {
 	if s.clustered && s.o.Cluster.Level() < attributesLevel {
-		return nil
+		return ""
 	}
-	return new(attributesJSON(c))
+	return attributesJSON(c)
 }
 
 // needsAttributes reports whether the flow reads client_attrs of messages.

@@ -131,9 +131,7 @@ func (s *source) fill(to *flow.Message, m *store.Message, id string) {
 	if m.Address != nil {
 		to.Peer = *m.Address
 	}
-	if to.ClientAttrs = ""; m.Attributes != nil {
-		to.ClientAttrs = *m.Attributes
-	}
+	to.ClientAttrs = m.Attributes()
 	to.Schemas, to.Node = s.Schemas, node
 	to.ReadEvent()
 }

@@ -50,7 +50,7 @@ type Letter struct {
 type keptLetter struct {
 	Letter
 	// ClientAttrs is an object in JSON, for a retry. It is there only if the flow reads it.
-	ClientAttrs *string `json:"clientAttrs,omitempty"`
+	ClientAttrs string `json:"clientAttrs,omitempty"`
 }
 
 // letterVersion is that of a stored Letter.
@@ -99,8 +99,8 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	if r.f.Failed != nil && toErrorAction {
 		w.tellErrorAction(j, dead)
 	}
-	if j.m.Attributes != nil && r.f.needsAttributes() {
-		plain, _ = json.Marshal(keptLetter{letter, j.m.Attributes}) // it has worked above
+	if j.m.Attributes() != "" && r.f.needsAttributes() {
+		plain, _ = json.Marshal(keptLetter{letter, j.m.Attributes()}) // it has worked above
 	}
 	stored := *dead
 	stored.Payload = letterVersion.Add(plain)
@@ -146,6 +146,7 @@ func (j *job) again() {
 	j.m = &store.Message{
 		Topic: l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
 		Username: l.Username, QoS: l.QoS, Retain: l.Retain, Accepted: l.Accepted,
-		Address: l.Address, Attributes: l.ClientAttrs,
+		Address: l.Address,
 	}
+	j.m.SetAttributes(l.ClientAttrs)
 }

@@ -78,7 +78,7 @@ func (f *running) mayRead(m *store.Message) bool {
 // may bring the events of AWS IoT.
 func isMadeUp(m *store.Message) bool {
 	return m.ClientID != "" && IsEventOrLetter(m.Topic) &&
-		(isOwn(m.Topic) || m.Listener != broker.LinkListener)
+		(isOwn(m.Topic) || m.ListenerName() != broker.LinkListener)
 }
 
 // IsEventOrLetter reports whether flows believe what a message to a topic says about a client.

@@ -33,7 +33,7 @@ func encodePart(messages []*store.Message) ([]byte, error) {
 	all := make([]deleted, len(messages))
 	for i, m := range messages {
 		all[i] = deleted{
-			m.Topic, m.Payload, m.Properties, m.Expires, m.ClientID, m.Username, m.Listener,
+			m.Topic, m.Payload, m.Properties, m.Expires, m.ClientID, m.Username, m.ListenerName(),
 			m.Address, m.QoS, m.Retain, uint8(m.Origin), m.Hops, m.Accepted,
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -115,10 +114,6 @@ const (
 	flagExtended = 1 << 7
 )
 
-// attributesMark stands between the listener and the attributes of a publisher, which share one
-// string. Earlier releases read that string only of retained messages and wills. See ADR 82.
-const attributesMark = "\x00attributes:"
-
 // AppendMessage appends the flags, the expiry time, when the message was accepted, its hops, the
 // address of its publisher, the lengths of its strings, the strings, and the payload. The payload
 // is always the end of the value.
@@ -146,16 +141,12 @@ func AppendMessage(b []byte, m *store.Message) []byte {
 	if m.Address != nil {
 		b = AppendText(b, m.Address.AsSlice())
 	}
-	listener := m.Listener
-	if m.Attributes != nil {
-		listener += attributesMark + *m.Attributes
-	}
 	for _, n := range [...]int{
-		len(m.Topic), len(m.ClientID), len(m.Username), len(listener), len(m.Properties),
+		len(m.Topic), len(m.ClientID), len(m.Username), len(m.Listener), len(m.Properties),
 	} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
-	b = append(append(append(append(b, m.Topic...), m.ClientID...), m.Username...), listener...)
+	b = append(append(append(append(b, m.Topic...), m.ClientID...), m.Username...), m.Listener...)
 	return append(append(b, m.Properties...), m.Payload...)
 }
 
@@ -191,9 +182,6 @@ func (d *Decoder) Message() *store.Message {
 	m.Topic, names = names[:topic], names[topic:]
 	m.ClientID, names = names[:client], names[client:]
 	m.Username, m.Listener = names[:user], names[user:]
-	if name, attributes, ok := strings.Cut(m.Listener, attributesMark); ok {
-		m.Listener, m.Attributes = name, new(attributes)
-	}
 	body := append([]byte(nil), d.P...)
 	m.Properties, m.Payload = body[:properties:properties], body[properties:]
 	d.P = nil

@@ -242,7 +242,8 @@ type content struct {
 func contentOf(m *store.Message) content {
 	c := content{
 		Topic: m.Topic, AcceptedAt: instant(m.AcceptedAt()), ExpiresAt: instant(m.ExpiresAt()),
-		Publisher: m.ClientID, Username: m.Username, Listener: m.Listener, Address: m.Address,
+		Publisher: m.ClientID, Username: m.Username, Listener: m.ListenerName(),
+		Address: m.Address,
 	}
 	c.Payload, c.Binary = textOrBinary(m.Payload)
 	if len(m.Properties) == 0 {
