@@ -153,6 +153,7 @@ func drain(t *testing.T, c *servertest.Client) (all []*mqtt.Publish) {
 	for {
 		m := receive(c, 1)[0]
 		if string(m.Topic) == end {
+			c.Subscribe(end, 1) // after its SUBACK the store has the PUBACK, too
 			leave(c)
 			return all
 		}
