@@ -151,6 +151,10 @@ func TestAddressesTakeTurns(t *testing.T) {
 
 func TestCanceledWaiterTakesNoCapacity(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testCanceledWaiter)
+}
+
+func testCanceledWaiter(t *testing.T) {
 	g := NewGate()
 	leave := occupy(t, g)
 	var done sync.WaitGroup
@@ -168,8 +172,9 @@ func TestCanceledWaiterTakesNoCapacity(t *testing.T) {
 			queued(t, g, 0)
 			continue
 		}
-		go leave() // at the same time as cancel: either may win
+		synctest.Wait()
 		cancel()
+		leave() // the turn comes before the waiter has left its line, or after that
 		done.Wait()
 		leave = occupy(t, g)
 	}
