@@ -116,10 +116,13 @@ func readHidden(fd int) ([]byte, error) {
 	}
 }
 
+// ErrNoTerminal is the error of Confirm if nobody can answer.
+var ErrNoTerminal = errors.New("nobody can be asked: standard input is no terminal")
+
 // Confirm asks a question that "y" or "yes" accepts. in must be a terminal.
 func Confirm(in io.Reader, prompts io.Writer, question string) (bool, error) {
 	if !isTerminal(in) {
-		return false, errors.New("nobody can be asked: standard input is no terminal")
+		return false, ErrNoTerminal
 	}
 	fmt.Fprint(prompts, question+" [y/N] ")
 	answer, err := bufio.NewReader(in).ReadString('\n')

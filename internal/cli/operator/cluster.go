@@ -187,7 +187,8 @@ func (t *target) drainNode() *cobra.Command {
 that they connect elsewhere. It waits until this is done. Then the machine can be stopped and
 removed. A machine that only starts again needs no drain: stop it, and start it.
 
-If too few nodes would be left for the copies of the data, it asks first.`,
+If too few nodes would be left for the copies of the data, it warns, and on a terminal it asks
+first.`,
 		Args: exit.Arguments("MACHINE"),
 		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
 			n, err := find(cmd, c, args[0])
@@ -197,11 +198,12 @@ If too few nodes would be left for the copies of the data, it asks first.`,
 			if n.DrainRisk != "" && !yes {
 				fmt.Fprintln(cmd.ErrOrStderr(), printable("Warning: "+n.DrainRisk+"."))
 				ok, err := ask.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), "Drain it anyway?")
-				if err != nil {
-					return fmt.Errorf("%w; add a node first, or agree in advance by --yes", err)
-				}
-				if !ok {
-					return exit.Reported(exit.Failure) // so that a script does not go on to stop it
+				switch {
+				case errors.Is(err, ask.ErrNoTerminal): // scripts go on
+				case err != nil:
+					return err
+				case !ok:
+					return exit.Reported(exit.Failure) // so that nothing goes on to stop it
 				}
 			}
 			body := map[string]any{"seconds": int(over / time.Second)}

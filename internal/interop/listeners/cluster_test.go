@@ -1,4 +1,4 @@
-//go:build e2e && unix
+//go:build e2e && linux
 
 package listeners
 
@@ -120,11 +120,13 @@ func TestAClusterBehindHAProxy(t *testing.T) {
 	}
 
 	drain := []string{"cluster", "drain", first, "--over", "0s", "-c", all[1].conf}
-	if status, _, errs := clitest.Unio(drain...); status != 1 || !strings.Contains(errs, "--yes") {
-		t.Fatalf("a drain that leaves too few copies does not ask: status %d\n%s", status, errs)
+	asked := clitest.OnTerminal(t, drain...)
+	asked.Await("Drain it anyway?")
+	if asked.Enter("n\n"); asked.Wait() == nil {
+		t.Fatal("a drain that was declined ends with 0")
 	}
-	status, out, errs := clitest.Unio(append(drain, "--yes")...)
-	if status != 0 {
+	status, out, errs := clitest.Unio(drain...)
+	if status != 0 || !strings.Contains(errs, "Warning: ") {
 		t.Fatalf("unio cluster drain: status %d\n%s%s", status, out, errs)
 	}
 	testenv.Eventually(t, func() error {
