@@ -68,6 +68,7 @@ type batch struct {
 	parcel    *Parcel        // collects where bt.message must go; nil: nowhere else
 	parcels   []*Parcel      // that must have arrived before the acknowledgements are sent
 	announces bool           // others must know new subscriptions before that
+	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
 
 	traffic
 	stripe uint32 // of the counters that the traffic is added to

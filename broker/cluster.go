@@ -265,10 +265,11 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 	}
 	bt.parcels = bt.parcels[:0]
 	if bt.announces {
-		bt.announces = false
+		promises := bt.promises
+		bt.announces, bt.promises = false, false
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
-		if o := bt.b.orderly; o != nil && c != nil && c.sub.ref() != 0 {
+		if o := bt.b.orderly; o != nil && c != nil && (promises || c.sub.ref() != 0) {
 			o.AnnouncedToMost(cm.heard)
 		} else {
 			bt.b.cluster.Announced(cm.event)

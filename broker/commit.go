@@ -148,7 +148,7 @@ func (cm *commit) durable(err error) {
 		cm.b.counters.observe(CommitLatency, cm.asked)
 	}
 	if err == nil && cm.c != nil && cm.b.orderly != nil {
-		cm.awaitOutbox()
+		cm.awaitOutbox(&cm.events, cm.heard)
 	}
 	cm.event()
 }

@@ -53,6 +53,8 @@ type conn struct {
 	unanswered bool
 	// a message has gone into the outbox, and may still be there; only the reader uses it
 	outboxed bool
+	// a retained message may still be on its way in a cluster; only the reader uses it
+	retaining bool
 
 	// The lock of the connection guards the fields below, and the Outbound half of sess.
 	phase  session.Phase

@@ -88,8 +88,8 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 // failed.
 func (bt *batch) afterOutbox(all ...func()) {
 	bt.stage()
-	cm, keeper, before := bt.commit, bt.b.keeper, bt.commit.then
-	var left atomic.Int64
+	cm, before := bt.commit, bt.commit.then
+	var left atomic.Int32
 	arrived := func(error) {
 		if left.Add(-1) == 0 {
 			for _, done := range all {
@@ -99,11 +99,8 @@ func (bt *batch) afterOutbox(all ...func()) {
 	}
 	cm.then = func(err error) {
 		left.Add(1)
-		for i := range cm.tx.Commands {
-			if c := &cm.tx.Commands[i]; err == nil && c.Op == store.Send {
-				left.Add(1)
-				keeper.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
-			}
+		if err == nil {
+			cm.awaitOutbox(&left, arrived)
 		}
 		arrived(nil)
 		if before != nil {

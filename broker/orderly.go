@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/mqtt"
@@ -19,7 +20,8 @@ type orderly interface {
 	// Retaining says that a retained message is about to be routed. Until end is called,
 	// announcements wait: the subscriptions that the message misses then get it as a retained one.
 	Retaining() (end func())
-	// AnnouncedToMost is Announced for a stored session. It fails if too few brokers answer.
+	// AnnouncedToMost is Announced for a stored session, or for a subscription that is promised. It
+	// fails if too few brokers answer.
 	AnnouncedToMost(done func(error))
 }
 
@@ -27,6 +29,7 @@ type orderly interface {
 // QoS 2 must arrive once, and a retained one must be the last in the end. Others follow them while
 // they are not acknowledged, so that they do not overtake [MQTT-4.6.0-6].
 func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
+	c.retaining = c.retaining || p.Retain
 	switch {
 	case p.QoS == 2 || p.Retain:
 		c.outboxed = c.sub.ref() != 0
@@ -38,13 +41,27 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 	return c.outboxed
 }
 
-// awaitOutbox makes the acknowledgements of a durable commit wait for what it has put into an
-// outbox.
-func (cm *commit) awaitOutbox() {
+// awaitRetained makes a retained message at QoS 0 wait until the client's earlier retained messages
+// are acknowledged. It takes the direct way, so an older value could replace it. hold is as for
+// throttle.
+func (c *conn) awaitRetained(bt *batch) (hold bool) {
+	if bt.round != nil {
+		return true
+	}
+	bt.settleUp(c)
+	bt.flush()
+	c.pause(func() bool { return c.pending() > 0 })
+	c.retaining = false
+	return false
+}
+
+// awaitOutbox adds one to left for each Parcel that a durable commit has put into an outbox, and
+// calls arrived for it later.
+func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
 	for i := range cm.tx.Commands {
 		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
-			cm.events.Add(1)
-			cm.b.orderly.Relayed(c.Ref.Shard(), c.Ordinal, cm.heard)
+			left.Add(1)
+			cm.b.orderly.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
 		}
 	}
 }
@@ -120,17 +137,22 @@ func (c *conn) crowded(limit store.Limit) bool {
 var errGap = fmt.Errorf("this broker was cut off from its cluster, so the session may have "+
 	"missed messages: %w", mqtt.ServerBusy)
 
+// promised reports whether a subscription must get the messages that other brokers acknowledge.
+func promised(filter string, o mqtt.SubscribeOptions) bool {
+	return o.QoS() > 0 && !isSys([]byte(filter))
+}
+
 // EndGaps disconnects the clients that have subscribed at QoS 1 or 2 without a stored session, and
-// returns their number. A Cluster calls it if other brokers have acknowledged messages without
+// returns their number. A Cluster calls it if other brokers may have acknowledged messages without
 // this one.
 func (b *Broker) EndGaps() (n int) {
 	for _, sub := range b.registry.part(nil, 0, 1) {
-		promised := func(filter string) bool {
+		suffers := func(filter string) bool {
 			s, ok := b.index.Get(filter, sub)
-			return ok && !isSys([]byte(filter)) && mqtt.SubscribeOptions(s.Options).QoS() > 0
+			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
 		}
 		c := sub.conn.Load()
-		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), promised) {
+		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), suffers) {
 			c.Close(errGap)
 			n++
 		}

@@ -152,16 +152,19 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 	return mqtt.NoMatchingSubscribers
 }
 
-// throttle is called before each packet. It does nothing, except for a QoS 1 PUBLISH that exceeds
-// the Receive Maximum. Then it first sends the PUBACKs that the broker owes the client. If some of
-// them must wait for the store, throttle waits, too. An event loop must not wait: there it returns
-// hold, and the packet is handled later.
+// throttle is called before each packet. Apart from awaitRetained, it acts only on a QoS 1 PUBLISH
+// that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker owes the
+// client. If some of them must wait for the store, throttle waits, too. An event loop must not
+// wait: there it returns hold, and the packet is handled later.
 //
 // The broker decides how fast PUBACKs are sent. Some clients expect them at once, so the broker
 // makes such a client wait, and does not disconnect it. QoS 2 messages that the client has not
 // released also count, but only the client can release them. Waiting does not help there, so the
 // connection ends.
 func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
+	if c.retaining && frame[0] == publishRetainedQoS0 {
+		return c.awaitRetained(bt), nil
+	}
 	if frame[0]&^(publishDup|publishRetain) != publishQoS1 ||
 		!c.sess.Full(int(c.owed.Load())+bt.owed) {
 		return false, nil
@@ -188,6 +191,8 @@ const (
 	publishQoS1   = byte(mqtt.PUBLISH)<<4 | 1<<1
 	publishDup    = 1 << 3
 	publishRetain = 1
+
+	publishRetainedQoS0 = byte(mqtt.PUBLISH)<<4 | publishRetain
 )
 
 // checkPublish returns an error for a PUBLISH that the protocol or the broker's limits forbid. The

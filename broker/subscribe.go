@@ -153,6 +153,7 @@ func (c *conn) subscribe(
 	if c.sub.ref() != 0 {
 		bt.stage().Subscribe(c.sub.ref(), s)
 	}
+	bt.promises = bt.promises || b.cluster != nil && promised(filter, o)
 	if event := b.options.Load().Events.Subscribed; event != nil {
 		event(c.client, filter, qos)
 	}

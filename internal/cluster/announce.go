@@ -87,26 +87,44 @@ func (n *Node) Announced(done func()) { n.announce(frameAskAll, func(int) { done
 // errTooFew is the error if a subscription could be unknown to the nodes that go on.
 var errTooFew = fmt.Errorf("too few nodes of the cluster answer: %w", mqtt.ServerUnavailable)
 
-// AnnouncedToMost is Announced, but half of the voters must answer: see ownerless.go. It implements
-// an optional method of broker.Cluster.
+// poll is an announcement that half of the voters must answer: see ownerless.go and gaps.go.
+type poll struct {
+	until time.Time
+	done  func(error)
+}
+
+// AnnouncedToMost is Announced, but half of the voters must answer. It implements an optional
+// method of broker.Cluster.
 func (n *Node) AnnouncedToMost(done func(error)) {
-	until := time.Now().Add(n.o.Timeout)
-	var try func()
-	try = func() {
-		n.announce(frameAskAll, func(votes int) {
-			var enough bool
-			n.do(func() { enough = 2*votes >= n.voterCount() })
-			switch {
-			case enough:
-				done(nil)
-			case time.Now().After(until):
-				done(errTooFew)
-			default:
-				n.do(func() { n.again = append(n.again, try) })
+	n.poll(poll{time.Now().Add(n.o.Timeout), done})
+}
+
+func (n *Node) poll(p poll) {
+	n.announce(frameAskAll, func(votes int) {
+		n.do(func() {
+			if 2*votes >= n.voterCount() {
+				n.after = append(n.after, func() { p.done(nil) })
+			} else {
+				n.polls = append(n.polls, p)
 			}
 		})
-	}
-	try()
+	})
+}
+
+// repeatPolls repeats the polls that had too few answers, if more can be expected now.
+func (n *Node) repeatPolls(now time.Time) {
+	cutOff := n.cutOff()
+	n.polls = slices.DeleteFunc(n.polls, func(p poll) bool {
+		switch {
+		case now.After(p.until):
+			n.after = append(n.after, func() { p.done(errTooFew) })
+		case cutOff:
+			return false
+		default:
+			n.after = append(n.after, func() { n.poll(p) })
+		}
+		return true
+	})
 }
 
 // announce asks the others whether they know everything, and calls done when they do.

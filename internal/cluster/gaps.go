@@ -12,6 +12,9 @@ import (
 // Publishers wait only for some time for a node without a link: see forget. If the node comes back,
 // its sessions that are not stored may have missed messages that were acknowledged. The others tell
 // it so before they send it more, and it disconnects these clients.
+//
+// A node that is cut off from most voters does not wait for that, because the cut may last. It
+// disconnects these clients at once, and their next SUBACK waits for the voters.
 
 // gaps is what a node knows about that.
 type gaps struct {
@@ -19,8 +22,13 @@ type gaps struct {
 	forgotten map[uint64]time.Time // when nodes were forgotten that had got all until then
 	present   time.Time            // when this node has run among most others
 	returned  time.Time            // when it has come back to them
+	isolated  time.Time            // since when it is cut off; zero: it is not
+	cleared   bool                 // it has disconnected the clients since then
 	ended     int64                // connections
 }
+
+// gapsLevel is the level from which on nodes know frameGap.
+const gapsLevel = 2
 
 // remembered is for how long a node remembers that it has forgotten another one.
 const remembered = time.Hour
@@ -55,7 +63,7 @@ func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
 // from all of them. Each tick calls it.
 func (n *Node) belongs(now time.Time) bool {
 	g := &n.gaps
-	if 2*len(n.links) <= n.members && !n.knowsAll() {
+	if !n.inTouch() {
 		return false
 	}
 	if !g.present.IsZero() && now.Sub(g.present) > n.o.Grace+time.Second {
@@ -63,6 +71,30 @@ func (n *Node) belongs(now time.Time) bool {
 	}
 	g.present = now
 	return now.Sub(g.returned) >= n.o.Grace
+}
+
+// cutOff reports whether the voters without a link to this node can go on without it.
+func (n *Node) cutOff() bool {
+	linked := 0
+	for to := range n.links {
+		if n.votes(to) {
+			linked++
+		}
+	}
+	return 2*linked < n.voterCount()
+}
+
+// noteIsolation ends the gaps once the others may have forgotten this node. Each tick calls it.
+func (n *Node) noteIsolation(now time.Time) {
+	switch g := &n.gaps; {
+	case !n.cutOff():
+		g.isolated, g.cleared = time.Time{}, false
+	case g.isolated.IsZero():
+		g.isolated = now
+	case !g.cleared && now.Sub(g.isolated) >= n.o.Grace:
+		g.cleared = true
+		n.endGaps()
+	}
 }
 
 // noteGap is called for a node that is being forgotten.
@@ -86,7 +118,7 @@ func (n *Node) noteGap(id uint64, v *nodeView, now time.Time) {
 // tellGap tells a node that this one did not know whether a message has left it out.
 func (n *Node) tellGap(to uint64) {
 	g := &n.gaps
-	if to != n.id && n.level >= 2 && !g.last.IsZero() && !g.last.Before(g.forgotten[to]) {
+	if to != n.id && n.level >= gapsLevel && !g.last.IsZero() && !g.last.Before(g.forgotten[to]) {
 		n.o.Mesh.Send(to, []byte{frameGap})
 	}
 	delete(g.forgotten, to)

@@ -94,7 +94,7 @@ type Node struct {
 
 	quiet         time.Time // before that, a node without a link may still know too little
 	announcements []*announcement
-	again         []func()       // announcements that the next tick repeats
+	polls         []poll         // that too few voters have answered
 	ownerless     store.ShardSet // that most voters have recorded as ownerless
 	lifted        time.Time      // before that, others may rely on a record that is lifted
 	announced     uint64         // number of the last announcement
@@ -248,11 +248,12 @@ func (n *Node) tick() {
 				n.tellDoors(now)
 				n.retry()
 				n.forget(now)
+				n.noteIsolation(now)
 				n.record(now)
 				n.giveUp(now)
 				n.tickWills(now)
 				n.answer()
-				n.after, n.again = append(n.after, n.again...), nil
+				n.repeatPolls(now)
 				n.settle(now)
 				n.checkReady()
 			})

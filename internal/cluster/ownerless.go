@@ -18,6 +18,9 @@ import (
 // has it. A node that hears of an owner lifts its record, and answers no announcement until the
 // others know that.
 
+// ownerlessLevel is the level from which on nodes exchange these records.
+const ownerlessLevel = 2
+
 // voters are the nodes with data.
 type voters struct {
 	count int
@@ -51,7 +54,7 @@ func (n *Node) Ownerless(shard byte) bool {
 // record records the shards whose elections have failed. Each tick calls it.
 func (n *Node) record(now time.Time) {
 	self := n.links[n.id]
-	if self == nil || n.level < 2 {
+	if self == nil || n.level < ownerlessLevel {
 		return
 	}
 	for i := range n.shards {

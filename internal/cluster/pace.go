@@ -7,6 +7,7 @@ import "time"
 // way, and the receiver delays its replies while a connected subscriber has much to take.
 
 const (
+	paceLevel  = 2        // from which on receivers delay their replies
 	paceWindow = 64       // messages
 	paceBytes  = 16 << 20 // of their payloads
 	// After paceTime the rest is sent, because a slow subscriber holds up the others of its place.
@@ -28,7 +29,8 @@ func (n *Node) resume(to *place) {
 		if !over && (st.sent >= paceWindow || st.sent*len(f.parcel.Message.Payload) > paceBytes) {
 			return
 		}
-		n.send(&sentFrame{to: node, flight: f, places: []*place{to}, paced: !over && n.level >= 2})
+		paced := !over && n.level >= paceLevel
+		n.send(&sentFrame{to: node, flight: f, places: []*place{to}, paced: paced})
 	}
 	if over || st.sent < paceWindow/4 {
 		st.paced = time.Time{}

@@ -206,7 +206,7 @@ func TestACleanSubscriberHasNoSilentGap(t *testing.T) {
 		publishes, dies, stays bool
 	}{
 		{name: "briefly away", away: 0, publishes: true, stays: true},
-		{name: "nothing missed", away: 5 * time.Second, stays: true},
+		{name: "nothing missed", away: 5 * time.Second},
 		{name: "missed", away: 5 * time.Second, publishes: true},
 		{name: "the sender dies", away: 5 * time.Second, publishes: true, dies: true},
 	} {
@@ -253,6 +253,53 @@ func TestACleanSubscriberHasNoSilentGap(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestANodeThatIsCutOffPromisesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here := w.nodes[0].p
+		early := w.device(here, "early", false).subscribe("t", 1)
+		late, quiet := w.device(here, "late", false), w.device(here, "quiet", false)
+		mend := w.isolate(here)
+		if !within(2*grace, early.Done()) || here.node.Gaps() != 1 {
+			t.Errorf("a subscriber stays, with %d gaps", here.node.Gaps())
+		}
+		quiet.subscribe("t", 0).subscribe("$SYS/#", 1)
+		granted := make(chan struct{})
+		go func() {
+			defer close(granted)
+			_, err := late.Subscribe(t.Context(),
+				&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: "t", Options: 1}}})
+			if err != nil {
+				t.Error(err)
+			}
+		}()
+		if within(4*grace, granted) {
+			t.Error("a node that is cut off grants QoS 1")
+		}
+		quiet.publish("t", 0, 0, false)
+		pause(grace)
+		if got := late.messages(); len(got) != 1 {
+			t.Errorf("of this node's messages it has got %v", got)
+		}
+		if mend(); !within(2*grace, granted) {
+			t.Error("no SUBACK comes afterwards")
+		}
+	})
+}
+
+func TestTheLastRetainedValueStaysAtAnyQoS(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		from, topic := w.device(w.nodes[0].p, "publisher", true), w.nameAt(w.nodes[1].p, "t")
+		for i := 0; i < 12; i += 2 {
+			from.publish(topic, i, byte(1+i/2%2), true)
+			from.publish(topic, i+1, 0, true)
+			pause(time.Second)
+			if got := w.nodes[2].p.b.Retained().Get(topic); string(got.Payload) != strconv.Itoa(i+1) {
+				t.Errorf("%s is retained after %d", got.Payload, i+1)
+			}
+		}
+	})
 }
 
 func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {

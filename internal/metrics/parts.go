@@ -109,7 +109,7 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_gaps_total", Kind: Counter,
-			Help: "Clean subscribers that were disconnected because this node had missed messages.",
+			Help: "Clean subscribers that were disconnected because this node may have missed messages.",
 			list: func(s *sample, add adder) {
 				if s.source.Gaps != nil {
 					add(float64(s.source.Gaps()))
