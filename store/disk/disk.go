@@ -333,10 +333,13 @@ func (s *Store) Close() error {
 // fail makes the store fail for good. It does nothing if err is nil or if the store has already
 // failed.
 func (s *Store) fail(err error) {
-	if err == nil || !s.failure.CompareAndSwap(nil, &err) {
+	if err == nil {
 		return
 	}
 	err = fmt.Errorf("store: %s has failed: %w", s.dir, err)
+	if !s.failure.CompareAndSwap(nil, &err) {
+		return
+	}
 	s.log.Error(err.Error())
 	if s.o.Failed != nil {
 		go s.o.Failed(err)
