@@ -294,9 +294,20 @@ func (n *Node) learnRelease(from, number uint64, key string) {
 	}
 }
 
+// anyClaim is the number in a frameEvict of a node that has accepted a client without an answer of
+// the owner. It does not know who has the earlier connection, so it tells all nodes.
+const anyClaim = 0
+
 // learnEvict ends the connection of a client that is somewhere else now.
 func (n *Node) learnEvict(number uint64, key string, stored bool) {
 	c := n.claims[key]
+	if number == anyClaim {
+		if n.dropWills(key); c != nil && c.accepted && !c.stored {
+			n.unclaim(key, c)
+			n.evict(key, true)
+		}
+		return
+	}
 	if c == nil || c.number != number {
 		return
 	}

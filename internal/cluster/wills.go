@@ -104,6 +104,10 @@ func (n *Node) Accept(
 		if old := n.ownWill(key); old != nil && n.level >= willsLevel {
 			n.discard(old) // it would come after CONNACK
 		}
+		if !c.done && !c.stored && n.level >= willsLevel { // no owner has ended the earlier one
+			n.tell(claimFrame(frameEvict, key, anyClaim, false))
+			n.dropWills(key)
+		}
 		began, c.since, c.accepted = c.since, time.Now(), true
 		c.grant() // also if nobody has answered
 		n.noteRecent(key, c.since)
@@ -115,6 +119,17 @@ func (n *Node) Accept(
 	})
 	if held != nil {
 		n.awaitCopies(ctx, held, began)
+	}
+}
+
+// dropWills forgets the wills of a client, in all books. They would come after its next CONNACK.
+func (n *Node) dropWills(key string) {
+	for w := n.wills.byKey[key]; w != nil; w = n.wills.byKey[key] {
+		if w.own != nil {
+			n.discard(w)
+		} else {
+			n.wills.remove(w)
+		}
 	}
 }
 

@@ -279,3 +279,25 @@ func TestWillsThatCannotWaitAreCounted(t *testing.T) {
 		}
 	})
 }
+
+func TestATakeoverNeedsNoOwner(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		v, owner := w.watch(), w.nodes[1].p
+		d := sensor{id: w.nameAt(owner, "device"), qos: 1}
+		first, shard := d.online(t, w.nodes[0].p), store.ShardOf(d.id)
+		w.orders.mu.Lock()
+		w.orders.owner[shard] = nil
+		w.orders.mu.Unlock()
+		owner.s.Lose(shard)
+		second := d.online(t, w.nodes[2].p)
+		if !within(grace, first.Done()) {
+			t.Error("the earlier connection goes on")
+		}
+		_ = first.Close()
+		w.elect()
+		v.expect(map[string]string{d.id: "online online"})
+		if err := second.Disconnect(t.Context(), nil); err != nil {
+			t.Errorf("the later connection: %v", err)
+		}
+	})
+}
