@@ -34,6 +34,7 @@ type Broker struct {
 	names   namesByShard  // with a cluster
 	// with a cluster: sessions in a shard that is being gained, which must end
 	obsolete refs
+	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
 
 	index    *topic.Index[*subscriber]
 	retained topic.Names[*retainedMessage]

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -332,6 +333,7 @@ func (b *Broker) tellAttendance(sub *subscriber) {
 // one may wait for the store.
 func (b *Broker) gainShard(shard byte, epoch uint64) {
 	b.shards.gain(shard)
+	b.gained.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
 	if left := b.obsolete.take(); len(left) > 0 {
 		bt := b.newBatch()

@@ -100,8 +100,8 @@ func (c *conn) supersede(name []byte) {
 	bl.newer[string(name)] = bl.begun
 }
 
-// Crowded reports whether a client that an Arrival is for takes its messages, and still has more
-// than half of its queue to take. A Cluster then holds back the rest of a backlog.
+// Crowded reports whether a client that an Arrival is for takes its messages, or is about to, and
+// still has half of its queue to take. A Cluster then holds back the rest of a backlog.
 func (b *Broker) Crowded(a *Arrival) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)
@@ -115,22 +115,48 @@ func (b *Broker) Crowded(a *Arrival) bool {
 		subs = g.Members()
 	}
 	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
-		c := s.Key.conn.Load()
-		return c != nil && !bt.excludes(s.Key) && bt.now.Sub(c.seenAt()) < time.Second &&
-			c.crowded(bt.o.queueLimit())
+		if bt.excludes(s.Key) {
+			return false
+		}
+		limit := bt.o.queueLimit()
+		if c := s.Key.conn.Load(); c != nil {
+			return bt.now.Sub(c.seenAt()) < time.Second && exceeds(c.waiting(), limit, 2)
+		}
+		if s.Key.ref() == 0 || !b.expects(s.Key, bt.now) {
+			return false
+		}
+		w, _ := b.store.Waiting(s.Key.ref()) // an error holds up nothing
+		return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 	})
 }
 
-// crowded reports whether more than half of a limit waits for the client.
-func (c *conn) crowded(limit store.Limit) bool {
-	c.Lock()
-	w := store.Waiting{Messages: c.sess.Waiting(), Bytes: c.sess.WaitingBytes()}
-	c.Unlock()
-	if ref := c.sub.ref(); ref != 0 {
-		w, _ = c.b.store.Waiting(ref) // after an error the connection ends
+// reconnectTime is how long a backlog waits for a client that has left, or whose session has moved.
+const reconnectTime = 3 * time.Second
+
+// expects reports whether the client of a session may be about to connect again.
+func (b *Broker) expects(sub *subscriber, now time.Time) bool {
+	left := b.gained.Load()
+	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
+		left = &a.since
 	}
-	return limit.Messages > 0 && 2*w.Messages > limit.Messages ||
-		limit.Bytes > 0 && 2*w.Bytes > limit.Bytes
+	return left != nil && now.Sub(*left) < reconnectTime
+}
+
+// waiting returns what the client has yet to take.
+func (c *conn) waiting() store.Waiting {
+	if ref := c.sub.ref(); ref != 0 {
+		w, _ := c.b.store.Waiting(ref) // after an error the connection ends
+		return w
+	}
+	c.Lock()
+	defer c.Unlock()
+	return store.Waiting{Messages: c.sess.Waiting(), Bytes: c.sess.WaitingBytes()}
+}
+
+// exceeds reports whether w has reached the nth part of a limit.
+func exceeds(w store.Waiting, limit store.Limit, n int) bool {
+	return limit.Messages > 0 && n*w.Messages >= limit.Messages ||
+		limit.Bytes > 0 && int64(n)*w.Bytes >= limit.Bytes
 }
 
 // errGap ends the connections that EndGaps is for.
@@ -145,15 +171,30 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 // EndGaps disconnects the clients that have subscribed at QoS 1 or 2 without a stored session, and
 // returns their number. A Cluster calls it if other brokers may have acknowledged messages without
 // this one.
-func (b *Broker) EndGaps() (n int) {
-	for _, sub := range b.registry.part(nil, 0, 1) {
-		suffers := func(filter string) bool {
-			s, ok := b.index.Get(filter, sub)
+func (b *Broker) EndGaps() int {
+	return b.endClean(errGap, func(c *conn) bool {
+		return slices.ContainsFunc(c.sub.filters.all(), func(filter string) bool {
+			s, ok := b.index.Get(filter, c.sub)
 			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
-		}
-		c := sub.conn.Load()
-		if c != nil && sub.ref() == 0 && slices.ContainsFunc(sub.filters.all(), suffers) {
-			c.Close(errGap)
+		})
+	})
+}
+
+var errUnretained = fmt.Errorf("this broker was cut off from its cluster, so the client's retained "+
+	"messages at QoS 0 may be lost: %w", mqtt.ServerBusy)
+
+// EndUnretained disconnects the clients without a stored session that publish retained messages at
+// QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off. Devices
+// then publish their state again.
+func (b *Broker) EndUnretained() int {
+	return b.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
+}
+
+// endClean disconnects some of the clients without a stored session.
+func (b *Broker) endClean(why error, which func(*conn) bool) (n int) {
+	for _, sub := range b.registry.part(nil, 0, 1) {
+		if c := sub.conn.Load(); c != nil && sub.ref() == 0 && which(c) {
+			c.Close(why)
 			n++
 		}
 	}

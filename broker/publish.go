@@ -133,6 +133,9 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	}
 	if p.Retain {
 		bt.message.listener = c.client.StoredListener()
+		if p.QoS == 0 && c.b.cluster != nil {
+			c.marks.Or(markRetains)
+		}
 	}
 	bt.load(p)
 	if c.ln.peer != nil {

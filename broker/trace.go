@@ -55,6 +55,7 @@ var ErrTracers = errors.New("broker: too many traces at once")
 // The bits of conn.marks.
 const (
 	markAccepted = 1 << iota // CONNACK was sent with success
+	markRetains              // in a cluster: the client has sent a retained message at QoS 0
 	// the connection belongs to the first Tracer; the next bits are for the next ones
 	markTraced
 )
@@ -131,7 +132,7 @@ func (t *Tracer) selects(c *Client) bool { return t.Selects == nil || t.Selects(
 // join marks c for the traces that it belongs to. The caller holds the lock of c, so that a trace
 // which begins or ends meanwhile either finds c or is found here.
 func (c *conn) join() {
-	marks := c.marks.Load() & markAccepted
+	marks := c.marks.Load() & (markTraced - 1)
 	for i, t := range c.b.options.Load().tracers {
 		if t != nil && t.selects(c.client) {
 			marks |= markTraced << i

@@ -37,7 +37,7 @@ func (n *Node) answer() {
 		return
 	}
 	now, oldest := time.Now(), n.launches+1
-	if now.Before(n.lifted) {
+	if now.Before(n.lifted) || n.keeping.kept < n.keeping.lifted {
 		return
 	}
 	for f := range n.retaining {

@@ -29,7 +29,8 @@ type claimed struct {
 type holder struct {
 	node, number uint64
 	stored       bool
-	waits        bool // the claim is not granted yet
+	waits        bool      // the claim is not granted yet
+	since        time.Time // zero: an earlier owner has granted it
 }
 
 // A client waits until other connections and sessions with its id are known to end. If the owner of
@@ -261,7 +262,7 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 		return // the sender asks again
 	}
 	had, ok := n.holders[key]
-	n.holders[key] = holder{from, number, stored, true}
+	n.holders[key] = holder{from, number, stored, true, time.Now()}
 	switch {
 	case !ok || had.node == from:
 	case had.node == n.id:
@@ -271,7 +272,7 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 	}
 	grant := func() {
 		if h := n.holders[key]; h.node == from && h.number == number {
-			n.holders[key] = holder{from, number, stored, false}
+			n.holders[key] = holder{from, number, stored, false, time.Now()}
 			n.o.Mesh.Send(from, claimFrame(frameGrant, key, number, stored))
 		}
 	}
@@ -352,7 +353,7 @@ func (n *Node) learnHave(from, number uint64, key string, stored bool) {
 		return
 	}
 	if h, ok := n.holders[key]; !ok {
-		n.holders[key] = holder{from, number, stored, false}
+		n.holders[key] = holder{node: from, number: number, stored: stored}
 	} else if h.node != from {
 		n.o.Mesh.Send(from, claimFrame(frameEvict, key, number, h.stored))
 	}

@@ -14,7 +14,8 @@ import (
 // it so before they send it more, and it disconnects these clients.
 //
 // A node that is cut off from most voters does not wait for that, because the cut may last. It
-// disconnects these clients at once, and their next SUBACK waits for the voters.
+// disconnects these clients at once, and their next SUBACK waits for the voters. When it is back, it
+// disconnects the clients whose retained messages it may have lost.
 
 // gaps is what a node knows about that.
 type gaps struct {
@@ -23,8 +24,10 @@ type gaps struct {
 	present   time.Time            // when this node has run among most others
 	returned  time.Time            // when it has come back to them
 	isolated  time.Time            // since when it is cut off; zero: it is not
-	cleared   bool                 // it has disconnected the clients since then
+	ending    time.Time            // when it has disconnected subscribers because of that
+	cleared   bool                 // it has done so, and does not know all shards again yet
 	ended     int64                // connections
+	shared    int64                // messages at QoS 2 whose member was on a node that is lost
 }
 
 // gapsLevel is the level from which on nodes know frameGap.
@@ -33,11 +36,12 @@ const gapsLevel = 2
 // remembered is for how long a node remembers that it has forgotten another one.
 const remembered = time.Hour
 
-// Gaps returns how many clients were disconnected because they may have missed messages.
-func (n *Node) Gaps() int64 {
+// Gaps returns how many clients were disconnected because messages may have been lost, and how many
+// messages may have reached no member of a shared subscription.
+func (n *Node) Gaps() (clients, shared int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.gaps.ended
+	return n.gaps.ended, n.gaps.shared
 }
 
 // addUnknown adds the nodes to a Parcel that may have granted subscriptions of which this node has
@@ -88,11 +92,14 @@ func (n *Node) cutOff() bool {
 func (n *Node) noteIsolation(now time.Time) {
 	switch g := &n.gaps; {
 	case !n.cutOff():
-		g.isolated, g.cleared = time.Time{}, false
+		if g.isolated = (time.Time{}); g.cleared && n.knowsAll() {
+			g.cleared = false
+			n.end(n.b.EndUnretained)
+		}
 	case g.isolated.IsZero():
 		g.isolated = now
-	case !g.cleared && now.Sub(g.isolated) >= n.o.Grace:
-		g.cleared = true
+	case g.ending.Before(g.isolated) && now.Sub(g.isolated) >= n.o.Grace:
+		g.cleared, g.ending = true, now
 		n.endGaps()
 	}
 }
@@ -125,9 +132,12 @@ func (n *Node) tellGap(to uint64) {
 }
 
 // endGaps disconnects the clients here that may have missed messages.
-func (n *Node) endGaps() {
+func (n *Node) endGaps() { n.end(n.b.EndGaps) }
+
+// end calls a function that disconnects clients, and counts them.
+func (n *Node) end(clients func() int) {
 	n.after = append(n.after, func() {
-		ended := n.b.EndGaps()
+		ended := clients()
 		n.do(func() { n.gaps.ended += int64(ended) })
 	})
 }

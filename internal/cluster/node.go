@@ -41,6 +41,10 @@ type Options struct {
 	Grace time.Duration
 	// Timeout is how long a publisher waits for its acknowledgement until the broker gives up.
 	Timeout time.Duration
+	// Keep stores the records of ownerless shards, or removes all of them. It may wait, and it may
+	// be nil. Kept is what an earlier run has stored.
+	Keep func(Records) error
+	Kept Records
 }
 
 // Node is one broker of a cluster.
@@ -48,6 +52,8 @@ type Node struct {
 	o  Options
 	id uint64
 	b  *broker.Broker
+
+	began time.Time
 
 	ready     chan struct{} // closed when every shard has had an owner
 	stop      chan struct{}
@@ -89,6 +95,7 @@ type Node struct {
 	sent    map[uint64]*sentFrame
 	waiting map[*flight]struct{} // publishers wait for them
 	outbox  map[parcelID]*flight // of the outboxes here; a publisher may wait before Relay
+	drained time.Time            // when a backlog has become shorter
 	held    []*arrival           // whose reply waits until queues have room
 	arrived map[uint64]uint64    // the last message of each source for the sessions in live
 
@@ -98,6 +105,7 @@ type Node struct {
 	ownerless     store.ShardSet // that most voters have recorded as ownerless
 	lifted        time.Time      // before that, others may rely on a record that is lifted
 	announced     uint64         // number of the last announcement
+	keeping       keeping
 }
 
 var _ broker.Cluster = (*Node)(nil)
@@ -153,6 +161,7 @@ func New(b *broker.Broker, o Options) *Node {
 	n := &Node{
 		o:         o,
 		b:         b,
+		began:     time.Now(),
 		id:        rand.Uint64() | 1<<63, // numbers of shards are lower
 		ready:     make(chan struct{}),
 		stop:      make(chan struct{}),
@@ -250,6 +259,7 @@ func (n *Node) tick() {
 				n.forget(now)
 				n.noteIsolation(now)
 				n.record(now)
+				n.keep()
 				n.giveUp(now)
 				n.tickWills(now)
 				n.answer()
@@ -275,7 +285,9 @@ func (n *Node) Up(to uint64) {
 			n.tellGap(to)
 		}
 		n.nodes[to].gone = time.Time{}
-		if to != n.id {
+		if to == n.id {
+			n.resumeRecords(l)
+		} else {
 			n.o.Mesh.Send(to, n.liveFrame())
 			n.willsUp(to)
 			for i := range n.shards {
@@ -342,9 +354,12 @@ func (n *Node) forget(now time.Time) {
 		for _, f := range slices.Clone(v.place.stream.flights) {
 			if f.parcel.Group != "" && f.parcel.Message.QoS == 1 {
 				n.passOn(f, &v.place)
-			} else {
-				n.landed(f, &v.place)
+				continue
 			}
+			if f.parcel.Group != "" { // the member may have it [MQTT-4.8.2-5]
+				n.gaps.shared++
+			}
+			n.landed(f, &v.place)
 		}
 		delete(n.nodes, id)
 	}

@@ -16,7 +16,7 @@ import (
 //
 // Half of the voters know a filter before a stored session gets its SUBACK, so one of the records
 // has it. A node that hears of an owner lifts its record, and answers no announcement until the
-// others know that.
+// others and its disk know that.
 
 // ownerlessLevel is the level from which on nodes exchange these records.
 const ownerlessLevel = 2
@@ -61,6 +61,7 @@ func (n *Node) record(now time.Time) {
 		v, shard := &n.shards[i], byte(i)
 		if !v.unowned.IsZero() && now.Sub(v.unowned) >= 2*n.o.Grace && !self.recorded(shard) {
 			self.records[shard] = nil
+			n.keeping.changed++
 			n.tell(ownerlessFrame(shard, v.has))
 		}
 	}
@@ -89,6 +90,8 @@ func (n *Node) lift(shard byte) {
 		delete(self.records, shard)
 		n.tell([]byte{frameOwned, shard})
 		n.lifted = time.Now().Add(n.o.Grace)
+		n.keeping.changed++
+		n.keeping.lifted = n.keeping.changed
 	}
 }
 

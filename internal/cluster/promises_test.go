@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -199,6 +200,11 @@ func (w *world) empty(p *process) {
 	}
 }
 
+func (p *process) gaps() int64 {
+	clients, _ := p.node.Gaps()
+	return clients
+}
+
 func TestACleanSubscriberHasNoSilentGap(t *testing.T) {
 	for _, c := range []struct {
 		name                   string
@@ -241,8 +247,8 @@ func TestACleanSubscriberHasNoSilentGap(t *testing.T) {
 					w.net.link(here.port, w.nodes[2].p.port)
 				}
 				if gone := within(3*time.Second, d.Done()); gone == c.stays ||
-					gone != (here.node.Gaps() == 1) {
-					t.Errorf("disconnected: %v, with %d gaps", gone, here.node.Gaps())
+					gone != (here.gaps() == 1) {
+					t.Errorf("disconnected: %v, with %d gaps", gone, here.gaps())
 				}
 				if c.stays && c.publishes && len(d.messages()) != 1 {
 					t.Errorf("it has got %v", d.messages())
@@ -261,8 +267,8 @@ func TestANodeThatIsCutOffPromisesNothing(t *testing.T) {
 		early := w.device(here, "early", false).subscribe("t", 1)
 		late, quiet := w.device(here, "late", false), w.device(here, "quiet", false)
 		mend := w.isolate(here)
-		if !within(2*grace, early.Done()) || here.node.Gaps() != 1 {
-			t.Errorf("a subscriber stays, with %d gaps", here.node.Gaps())
+		if !within(2*grace, early.Done()) || here.gaps() != 1 {
+			t.Errorf("a subscriber stays, with %d gaps", here.gaps())
 		}
 		quiet.subscribe("t", 0).subscribe("$SYS/#", 1)
 		granted := make(chan struct{})
@@ -282,8 +288,14 @@ func TestANodeThatIsCutOffPromisesNothing(t *testing.T) {
 		if got := late.messages(); len(got) != 1 {
 			t.Errorf("of this node's messages it has got %v", got)
 		}
+		retains := w.device(here, "retains", false)
+		retains.publish("state", 0, 0, true)
+		pause(grace)
 		if mend(); !within(2*grace, granted) {
 			t.Error("no SUBACK comes afterwards")
+		}
+		if !within(grace, retains.Done()) || quiet.Err() != nil {
+			t.Errorf("the client whose state is lost: %v; another: %v", retains.Err(), quiet.Err())
 		}
 	})
 }
@@ -321,6 +333,47 @@ func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {
 		pause(20 * time.Second)
 		if got := d.messages(); !slices.Equal(got, upTo(count)) {
 			t.Errorf("%d of %d messages have come", len(got), count)
+		}
+	})
+}
+
+func TestABacklogWaitsForAClientThatReconnects(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const count, limit = 300, 200
+		here, there := w.nodes[0].p, w.nodes[1].p
+		there.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxQueuedMessages: limit}})
+		d := w.device(there, "d", true).subscribe("t", 1)
+		w.net.cut(here.port, there.port)
+		shards := store.ShardSet{}
+		shards.Add(store.ShardOf(d.ClientID()))
+		for range count {
+			here.node.Send(&broker.Parcel{
+				Message: &store.Message{Topic: "t", QoS: 1}, Shards: shards,
+			}, nil)
+		}
+		_ = d.Close()
+		w.net.link(here.port, there.port)
+		pause(2 * time.Second)
+		if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != 0 {
+			t.Errorf("%d messages are dropped at once", dropped)
+		}
+		pause(5 * time.Second)
+		if dropped := there.b.Stats().Dropped[broker.DropQueueFull]; dropped != count-limit {
+			t.Errorf("%d messages are dropped for a client that stays away", dropped)
+		}
+	})
+}
+
+func TestAMessageForALostMemberIsCounted(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		w.device(there, "member", false).subscribe("$share/g/t", 2)
+		from := w.device(here, "publisher", false)
+		w.empty(there)
+		defer w.isolate(there)()
+		<-from.publish("t", 0, 2, false)
+		if _, shared := here.node.Gaps(); shared != 1 {
+			t.Errorf("%d messages are counted", shared)
 		}
 	})
 }
@@ -411,6 +464,42 @@ func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 		if _, err := late.Subscribe(t.Context(),
 			&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: "t"}}}); err == nil {
 			t.Error("a stored session gets a SUBACK that no other node knows of")
+		}
+	})
+}
+
+func TestRecordsOfOwnerlessShardsOutliveARestart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		owner := w.nodes[1].p
+		shard := store.ShardOf(w.device(owner, "d", true).subscribe("wanted", 1).ClientID())
+		w.orders.mu.Lock()
+		w.orders.owner[shard] = nil
+		w.orders.mu.Unlock()
+		owner.s.Lose(shard)
+		pause(3 * grace)
+		kept := w.nodes[0].kept.Load()
+		if kept == nil || !slices.Equal((*kept)[shard], []string{"wanted"}) {
+			t.Fatalf("a node has kept %v", kept)
+		}
+
+		n := cluster.New(broker.Make(), cluster.Options{
+			Mesh: w.nodes[0].p.port, Grace: grace, Kept: *kept,
+		})
+		defer n.Close()
+		n.SetLevel(2)
+		n.SetMembers(1)
+		n.Up(n.Node())
+		pause(5 * grace)
+		var p broker.Parcel
+		n.Route([]byte("wanted"), 1, &p)
+		if !n.Ownerless(shard) || !p.Shards.Has(shard) || n.Blocking() != store.Shards-1 {
+			t.Errorf("ownerless: %v, wanted: %v, %d shards block", n.Ownerless(shard),
+				p.Shards.Has(shard), n.Blocking())
+		}
+
+		w.elect()
+		if pause(grace); len(*w.nodes[0].kept.Load()) != 0 {
+			t.Error("the record stays although the shard has an owner")
 		}
 	})
 }

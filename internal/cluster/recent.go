@@ -53,7 +53,13 @@ func (n *Node) tellRecent(to uint64) {
 }
 
 // learnRecent ends what this node has of earlier connections without a stored session.
-func (n *Node) learnRecent(all map[uint64]time.Time) {
+func (n *Node) learnRecent(from uint64, all map[uint64]time.Time) {
+	for key, h := range n.holders { // or learnHave would end the later connection
+		if h.node != from && !h.stored && all[digest(key)].After(h.since) {
+			delete(n.holders, key)
+			n.o.Mesh.Send(h.node, claimFrame(frameEvict, key, h.number, true))
+		}
+	}
 	for w := range n.wills.own.all() {
 		if all[digest(w.key)].After(w.own.accepted) {
 			n.discard(w)

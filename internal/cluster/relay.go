@@ -275,6 +275,9 @@ func (n *Node) landed(f *flight, to *place) {
 	if !to.stream.remove(f) {
 		return // an earlier answer has said so
 	}
+	if !to.stream.paced.IsZero() {
+		n.drained = time.Now()
+	}
 	if f.left--; f.left == 0 {
 		n.finish(f)
 	}
@@ -365,8 +368,12 @@ var errTimeout = fmt.Errorf("the broker with some of the sessions does not answe
 	mqtt.ServerUnavailable)
 
 // giveUp stops what publishers have waited for too long. They may send the message again. What an
-// outbox has is safe, so it goes on.
+// outbox has is safe, so it goes on. While a backlog drains, publishers wait longer, because their
+// repetitions would make it grow.
 func (n *Node) giveUp(now time.Time) {
+	if now.Sub(n.drained) < 2*n.o.Grace {
+		now = now.Add(-paceTime)
+	}
 	late := make(map[*flight]bool)
 	for f := range n.waiting {
 		switch {

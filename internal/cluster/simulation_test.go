@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -102,6 +103,7 @@ func (a *account) count(n *int) {
 
 // machine is one node with its disk.
 type machine struct {
+	kept   atomic.Pointer[cluster.Records]
 	w      *world
 	number uint64
 	fs     *vfs.MemFS
@@ -142,8 +144,13 @@ func (m *machine) boot() {
 		w.t.Fatal(err)
 	}
 	p.b = broker.Make()
+	m.kept.CompareAndSwap(nil, new(cluster.Records))
 	p.node = cluster.New(p.b, cluster.Options{
-		Mesh: p.port, Grace: grace, Timeout: 5 * time.Second,
+		Mesh: p.port, Grace: grace, Timeout: 5 * time.Second, Kept: *m.kept.Load(),
+		Keep: func(all cluster.Records) error {
+			m.kept.Store(&all)
+			return nil
+		},
 	})
 	p.node.SetLevel(2)
 	p.node.SetMembers(len(w.nodes))

@@ -149,7 +149,7 @@ func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn fun
 		return func() { n.learnEntry(from, shard, e) }
 	default:
 		all := readRecent(d)
-		return func() { n.learnRecent(all) }
+		return func() { n.learnRecent(from, all) }
 	}
 }
 

@@ -301,3 +301,23 @@ func TestATakeoverNeedsNoOwner(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLaterConnectionOutlivesAPartition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		d := sensor{id: w.nameAt(owner, "device")}
+		first := d.connect(t, there)
+		defer first.Close()
+		w.empty(here)
+		w.isolate(here)
+		second := d.connect(t, here)
+		defer second.Close()
+		pause(grace)
+		w.net.link(here.port, owner.port)
+		pause(grace)
+		w.net.link(here.port, there.port)
+		if pause(grace); first.Err() == nil || second.Err() != nil {
+			t.Errorf("the earlier connection: %v; the later one: %v", first.Err(), second.Err())
+		}
+	})
+}

@@ -277,7 +277,10 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
 		return err
 	}
-	var err error
+	kept, err := p.readOwnerless()
+	if err != nil {
+		return err
+	}
 	if p.replica, err = replica.Open(ro); err != nil {
 		return err
 	}
@@ -291,6 +294,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	p.self.Init()
 	p.node = cluster.New(p.b, cluster.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
+		Kept: kept, Keep: p.keepOwnerless,
 	})
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
 	p.meshOptions = o

@@ -53,3 +53,13 @@ func TestRequestsKeepTheirLevel(t *testing.T) {
 		golden.Shape("recovery", reflect.TypeFor[recoveryAnswer]()),
 		golden.Shape("about", reflect.TypeFor[About]())))
 }
+
+func TestRecordsOfOwnerlessShardsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "ownerless", ownerlessVersion, func(text []byte) ([]byte, error) {
+		var kept ownerless
+		if err := ownerlessVersion.Unmarshal(text, &kept); err != nil {
+			return nil, err
+		}
+		return ownerlessVersion.Marshal(kept)
+	})
+}

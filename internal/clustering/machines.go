@@ -128,10 +128,10 @@ func (p *Part) Counts() (machines, linked, shards int) {
 	return p.node.Counts()
 }
 
-// Gaps returns the number of cluster.Node.Gaps; without a cluster it is 0.
-func (p *Part) Gaps() int64 {
+// Gaps returns the numbers of cluster.Node.Gaps; without a cluster they are 0.
+func (p *Part) Gaps() (clients, shared int64) {
 	if p.node == nil {
-		return 0
+		return 0, 0
 	}
 	return p.node.Gaps()
 }

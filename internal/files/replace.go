@@ -23,6 +23,14 @@ func Replace(path string, data []byte) error {
 	return systemCalls{os.Rename, (*os.File).Chown, privileged()}.replace(path, data)
 }
 
+// Remove removes a file, if it exists, so that it does not come back after a crash.
+func Remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return syncFolder(filepath.Dir(path))
+}
+
 // systemCalls has the functions of the operating system that may refuse a request of Replace. Tests
 // replace them.
 type systemCalls struct {

@@ -27,8 +27,8 @@ type Sources struct {
 	Cluster func() (machines, linked, shards int)
 	// Differences returns how often the data of another machine was not equal to that of this one.
 	Differences func() int64
-	// Gaps returns how many clients were disconnected because they may have missed messages.
-	Gaps func() int64
+	// Gaps returns the numbers of cluster.Node.Gaps.
+	Gaps func() (clients, shared int64)
 	// Health returns false without a cluster.
 	Health func() (clustering.Health, bool)
 }
@@ -109,10 +109,21 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_gaps_total", Kind: Counter,
-			Help: "Clean subscribers that were disconnected because this node may have missed messages.",
+			Help: "Clean sessions that were ended because this node was cut off or paused.",
 			list: func(s *sample, add adder) {
 				if s.source.Gaps != nil {
-					add(float64(s.source.Gaps()))
+					clients, _ := s.source.Gaps()
+					add(float64(clients))
+				}
+			},
+		},
+		{
+			Name: "unio_cluster_shared_unconfirmed_total", Kind: Counter,
+			Help: "Messages at QoS 2 for a shared subscription whose clean member was lost with its node.",
+			list: func(s *sample, add adder) {
+				if s.source.Gaps != nil {
+					_, shared := s.source.Gaps()
+					add(float64(shared))
 				}
 			},
 		},

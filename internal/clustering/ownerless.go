@@ -1,0 +1,53 @@
+package clustering
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/format"
+)
+
+// ownerless is the file that keeps a node's cluster.Records. It exists only while there are any.
+type ownerless struct {
+	Shards cluster.Records `json:"shards"`
+}
+
+const (
+	ownerlessFile                   = "ownerless.json"
+	ownerlessVersion format.Version = 1
+	maxOwnerless                    = 1 << 30 // bytes
+)
+
+// readOwnerless returns the records of the last run. A node without them is safe.
+func (p *Part) readOwnerless() (cluster.Records, error) {
+	var kept ownerless
+	path := filepath.Join(p.cfg.ClusterFolder(), ownerlessFile)
+	data, err := files.Read(path, maxOwnerless)
+	if err == nil {
+		err = ownerlessVersion.Unmarshal(data, &kept)
+	}
+	switch {
+	case err == nil, errors.Is(err, fs.ErrNotExist):
+		return kept.Shards, nil
+	case errors.Is(err, format.ErrNewer):
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	p.log.Warn(fmt.Sprintf("cluster: %s is removed: %v", path, err))
+	return nil, files.Remove(path)
+}
+
+// keepOwnerless is cluster.Options.Keep. It removes the file if it cannot write it.
+func (p *Part) keepOwnerless(all cluster.Records) error {
+	path := filepath.Join(p.cfg.ClusterFolder(), ownerlessFile)
+	if len(all) > 0 {
+		data, err := ownerlessVersion.Marshal(ownerless{all})
+		if err == nil && files.Replace(path, data) == nil {
+			return nil
+		}
+	}
+	return files.Remove(path)
+}
