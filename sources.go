@@ -89,11 +89,19 @@ func (s *Server) ready() error {
 	case s.closed.Load():
 		return errors.New("the broker stops")
 	case !s.running.Load():
-		return errors.New("the broker starts")
+		return s.starts()
 	case s.broker.Draining():
 		return errors.New("the broker is drained, so that it can be stopped")
 	}
 	return s.fault()
+}
+
+// starts returns the error for requests that come during the start.
+func (s *Server) starts() error {
+	if why := s.cluster.Waits(); why != "" {
+		return errors.New("the broker starts: " + why)
+	}
+	return errors.New("the broker starts")
 }
 
 // fault returns why a server that has started cannot do all its work, or nil.

@@ -294,12 +294,17 @@ func (s *Server) Start() error {
 	if s.running.Load() || s.closed.Load() {
 		return errors.New("unio: a server starts once")
 	}
-	err := s.start()
-	if err != nil {
+	if err := s.start(); err != nil {
 		return errors.Join(err, s.Shutdown(context.Background()))
 	}
-	s.running.Store(true)
 	return nil
+}
+
+// StartContext is Start, but waits for a cluster only until ctx ends. Its error then wraps that of
+// ctx.
+func (s *Server) StartContext(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { s.cluster.Abort(ctx.Err()) })()
+	return s.Start()
 }
 
 func (s *Server) start() error {
@@ -311,7 +316,13 @@ func (s *Server) start() error {
 	s.spans.Version = s.Version
 	s.sys.Version, s.memory.OwnsProcess = s.Version, s.OwnsProcess
 	s.admin.SetVersion(s.Version)
-	return s.parts.Start()
+	started := s.admin.Starting(s.cluster.Patience(), s.starts)
+	if err := s.parts.Start(); err != nil {
+		return err
+	}
+	s.running.Store(true)
+	started()
+	return nil
 }
 
 // Addrs returns the addresses on which the server listens. If a listener has a host name with
@@ -363,9 +374,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return s.parts.Close(ctx)
 }
 
-// Run calls Start, Wait and Shutdown.
+// Run calls StartContext, Wait and Shutdown.
 func (s *Server) Run(ctx context.Context) error {
-	if err := s.Start(); err != nil {
+	if err := s.StartContext(ctx); err != nil {
 		return err
 	}
 	err := s.Wait(ctx)

@@ -104,6 +104,7 @@ spec:
             preStop:
               sleep:
                 seconds: 5
+          # A liveness probe must not have --ready: a node that waits for the others is not ready.
           readinessProbe:
             periodSeconds: 5
             timeoutSeconds: 5

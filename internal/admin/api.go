@@ -51,6 +51,7 @@ type API struct {
 	site     func() string // the URL for browsers; empty if there is none
 	logins   *logins
 	roaming  Roaming
+	starting *starting      // nil: it serves at once
 	renewing sync.WaitGroup // of requests to the identity provider
 }
 

@@ -74,6 +74,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		p.Write(w)
 		return
 	}
+	if start := s.api.starting; start != nil && start.answers(w, r, s.api.done) {
+		return
+	}
 	client, p := s.clientOf(r)
 	if p != nil {
 		p.Write(w)

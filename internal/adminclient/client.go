@@ -163,8 +163,17 @@ func (c *Client) Ready(ctx context.Context) error {
 		return nil
 	}
 	why, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says enough
-	return fmt.Errorf("the broker is not ready: %s", bytes.TrimSpace(why))
+	if why = bytes.TrimSpace(why); answer.Header.Get("Retry-After") != "" {
+		return StartingError(why)
+	}
+	return fmt.Errorf("the broker is not ready: %s", why)
 }
+
+// StartingError is the error of Ready for a broker that starts. It says what that waits for.
+type StartingError string
+
+// Error implements error.
+func (e StartingError) Error() string { return string(e) }
 
 // Open is like Do, but returns the answer, which the caller reads and closes. It may last, such as
 // a stream of events.

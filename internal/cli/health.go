@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/adminclient"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/client"
@@ -30,20 +31,27 @@ func healthCommand() *cobra.Command {
 		Short: "Checks that the broker of this machine answers.",
 		Long: `Health connects to the broker that runs with a configuration. The exit status is 0
 if the broker answers, also if it refuses the connection because the command has no password.
-The status is 1 if there is no answer within 5 seconds.
+The status is 1 if there is no answer within 5 seconds. For a node that starts and waits for its
+cluster, the status is 0, and the command prints what it waits for.
 
 If no listener speaks MQTT without TLS and without the PROXY protocol, health only checks that
 the first listener accepts connections.
 
 With --ready it also asks /readyz over the admin socket, and prints why the broker is not ready.`,
 		Args: exit.NoArguments,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := load(file)
 			if err != nil {
 				return complain(exit.OfConfig(err), err)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
 			defer cancel()
+			if why := waits(ctx, cfg, file); why != nil && ready {
+				return exit.Failed(why)
+			} else if why != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), why)
+				return nil
+			}
 			if err := probe(ctx, cfg); err != nil {
 				return exit.With(exit.Failure, fmt.Errorf("the broker does not answer: %w", err))
 			}
@@ -60,6 +68,20 @@ With --ready it also asks /readyz over the admin socket, and prints why the brok
 	cmd.Flags().BoolVar(&ready, "ready", false,
 		"also fail if it cannot serve clients, such as without a quorum")
 	return cmd
+}
+
+// waits returns what a node of a cluster waits for while it starts, or nil. Its listeners do not
+// answer meanwhile, and a restart would not help.
+func waits(ctx context.Context, cfg *config.Config, file string) error {
+	if cfg.Cluster.Name == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout/2)
+	defer cancel()
+	if why, ok := errors.AsType[adminclient.StartingError](operator.Ready(ctx, load, file)); ok {
+		return why
+	}
+	return nil
 }
 
 // probe connects to the best listener for it: one that needs nothing below MQTT, or the first.

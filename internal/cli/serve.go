@@ -60,7 +60,10 @@ func serve(ctx context.Context, cmd *cobra.Command, version string, f *flags, re
 	defer p.answerReloads()()
 	defer clock.Follow(os.Getenv(clock.Variable))()
 	defer func() { p.pid.remove() }() // start sets p.pid
-	if err := p.start(); err != nil {
+	if err := p.start(ctx); errors.Is(err, context.Canceled) {
+		log.Info("unio version " + version + " terminating")
+		return nil
+	} else if err != nil {
 		return err
 	}
 	log.Info("unio version " + version + " running")
@@ -83,7 +86,7 @@ func serve(ctx context.Context, cmd *cobra.Command, version string, f *flags, re
 
 // start starts the broker; when it returns nil, clients are served. All that needs root comes
 // first: the process stops being root before it serves the first client.
-func (p *process) start() error {
+func (p *process) start(ctx context.Context) error {
 	user, err := account.Of(p.cfg)
 	if err == nil {
 		err = p.giveLogs(user)
@@ -124,7 +127,9 @@ func (p *process) start() error {
 		err = p.become(user)
 	}
 	if err == nil {
-		err = p.server.Start()
+		if err = p.server.StartContext(ctx); errors.Is(err, context.Canceled) {
+			return err // by a signal, while it waited for its cluster
+		}
 	}
 	if err == nil { // an earlier error must not change the file of a broker that runs
 		err = p.pid.write(p.log.Logger)

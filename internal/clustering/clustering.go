@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,7 @@ type Timeouts struct {
 	Ready     time.Duration // how long clients wait at the start until all is known
 	Agree     time.Duration // for files that all machines share
 	Ask       time.Duration // how long a machine may take to say something of itself
+	Hold      time.Duration // how long requests of operators wait for the start
 	Leave     time.Duration // for others to take over the sessions
 	JoinRetry time.Duration
 	Found     time.Duration // how long a new node listens for a cluster before it begins one
@@ -58,6 +60,7 @@ var defaultTimeouts = Timeouts{
 	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
 	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
 	JoinRetry: time.Second, Found: 2 * time.Second, Watch: 500 * time.Millisecond,
+	Hold: 5 * time.Second,
 }
 
 // Part is the part of a server that connects it with the others of its cluster. Without
@@ -92,6 +95,7 @@ type Part struct {
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
+	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
 	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
 
@@ -268,7 +272,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Send:  func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		Fetch: p.fetch, Changed: p.membersChanged, Document: p.Files.Document, Failed: p.failed,
 		Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
-		Memory: quota.Memory(p.cfg.MemoryLimit),
+		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked,
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
@@ -424,6 +428,30 @@ func (p *Part) Start() error {
 		return err
 	}
 	return cmp.Or(context.Cause(p.sound), err)
+}
+
+// Patience returns how long the requests of operators should wait for the start. It is 0 without a
+// cluster, where the start waits for nobody.
+func (p *Part) Patience() time.Duration {
+	if p.cfg.Cluster.Name == "" {
+		return 0
+	}
+	return p.Timeouts.Hold
+}
+
+// Waits returns what a machine that starts is waiting for, or an empty text. It may be called at
+// any time.
+func (p *Part) Waits() string {
+	if why := p.outside.Load(); why != nil {
+		return *why
+	}
+	if p.Members() == nil {
+		return ""
+	}
+	if lost, _ := p.unlinked(); len(lost) > 0 {
+		return "it waits for a quorum, and has no link to " + strings.Join(lost, ", ")
+	}
+	return "it waits until all shards have an owner"
 }
 
 // Stalled returns why the machine cannot write for now, or nil. It may be called after Start.

@@ -32,6 +32,8 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 	}
 	l := openLobby(*o, id.Machine)
 	defer l.close()
+	defer p.outside.Store(nil)
+	p.outside.Store(new("it looks for its cluster"))
 	for began := time.Now(); ; {
 		listened := time.Since(began) >= p.Timeouts.Found
 		members, why := p.findMembers(o, id, l.seeds(seeds))
@@ -51,19 +53,26 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 			p.log.Info(fmt.Sprintf("cluster %s: this machine begins it", o.Cluster))
 			return founder(id.Machine), nil
 		case founds && why != nil:
-			p.log.Info(fmt.Sprintf("cluster %s: this node begins it when all other seeds have "+
+			p.waitOutside(fmt.Sprintf("cluster %s: this node begins it when all other seeds have "+
 				"said that there is none. Start them, or take them out of cluster_seed: %v",
 				o.Cluster, why))
 		case !founds:
-			p.log.Info(fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v", o.Cluster,
-				cmp.Or(why, errNoSeed)))
+			p.waitOutside(fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v",
+				o.Cluster, cmp.Or(why, errNoSeed)))
 		}
 		select {
 		case <-time.After(p.Timeouts.JoinRetry):
-		case <-p.stop.Done():
-			return nil, errors.New("stopped while it waited for the cluster to let it in")
+		case <-p.sound.Done():
+			return nil, fmt.Errorf("stopped while it waited for the cluster to let it in: %w",
+				context.Cause(p.sound))
 		}
 	}
+}
+
+// waitOutside tells the log, and those who ask, why this node is in no cluster yet.
+func (p *Part) waitOutside(why string) {
+	p.outside.Store(&why)
+	p.log.Info(why)
 }
 
 var errNoSeed = errors.New("no seed is in the cluster. Start the first one, or name a member by " +
@@ -127,7 +136,7 @@ const callTime = 15 * time.Second
 
 // call sends a request to an address, and decodes the answer.
 func (p *Part) call(o *mesh.Options, from uint64, address string, r request, answer any) error {
-	ctx, cancel := context.WithTimeout(p.stop, callTime)
+	ctx, cancel := context.WithTimeout(p.sound, callTime)
 	defer cancel()
 	return call(ctx, o, from, address, r, answer)
 }

@@ -12,6 +12,7 @@ import (
 func init() {
 	t := &defaultTimeouts
 	t.Silence = time.Minute // here a link ends only when its machine closes it
+	t.Hold = 10 * time.Millisecond
 	if testenv.Full {
 		return // it tries the times that users have
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/store"
@@ -25,7 +26,7 @@ func (p *Part) Health() (h Health, ok bool) {
 	if p.Members() == nil {
 		return h, false
 	}
-	const shards = store.Shards / Groups
+	const shards = ShardsPerGroup
 	of := p.replica.Health()
 	return Health{
 		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
@@ -44,11 +45,34 @@ func (p *Part) relayed() (ids []uint64) {
 	return ids
 }
 
-var (
-	errNoQuorum = errors.New("no quorum: this node reaches too few others, so stored sessions " +
-		"and messages for them are refused")
-	errRemoved = errors.New("this node was removed from its cluster: stop it")
-)
+// unlinked returns the addresses of the data nodes to which this one has no link, and whether the
+// rest is too few for a quorum.
+func (p *Part) unlinked() (lost []string, cutOff bool) {
+	data := slices.DeleteFunc(slices.Clone(p.Members()),
+		func(m replica.Member) bool { return m.Front })
+	for _, m := range data {
+		if !p.linked(m.ID) {
+			lost = append(lost, m.Address)
+		}
+	}
+	return lost, len(lost) > 0 && 2*len(lost) >= len(data)
+}
+
+// noQuorum returns the error of a node without a quorum.
+func (p *Part) noQuorum() error {
+	how := "reaches too few others"
+	lost, cutOff := p.unlinked()
+	if cutOff {
+		how = "is cut off"
+	}
+	text := "no quorum: this node " + how + ", so stored sessions and messages for them are refused"
+	if len(lost) > 0 {
+		text += ". It has no link to " + strings.Join(lost, ", ")
+	}
+	return errors.New(text)
+}
+
+var errRemoved = errors.New("this node was removed from its cluster: stop it")
 
 // Apart returns why this node cannot serve stored sessions at all, or nil.
 func (p *Part) Apart() error {
@@ -57,11 +81,13 @@ func (p *Part) Apart() error {
 		return nil
 	case !has(p.Members(), p.id.Machine):
 		return errRemoved
-	case !h.Quorum || h.WithoutQuorum == store.Shards:
-		return errNoQuorum
+	case h.apart():
+		return p.noQuorum()
 	}
 	return nil
 }
+
+func (h *Health) apart() bool { return !h.Quorum || h.WithoutQuorum == store.Shards }
 
 func (h *Health) lacksQuorum() string {
 	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served. Start "+
@@ -87,7 +113,12 @@ func (h *Health) Tolerance() string {
 
 // Problems returns what is wrong with a cluster, one sentence each. all is the result of Machines.
 func (h *Health) Problems(all []Machine) (found []string) {
-	if h.WithoutQuorum > 0 {
+	othersServe := slices.ContainsFunc(all,
+		func(m Machine) bool { return !m.Here && m.About != nil && m.Leads > 0 })
+	if h.apart() && othersServe {
+		found = append(found, "this node has no quorum, but others have one and serve clients. "+
+			"Check the network between them, and ask one of those for the status")
+	} else if h.WithoutQuorum > 0 {
 		found = append(found, h.lacksQuorum())
 	}
 	if h.Underreplicated > 0 {

@@ -19,7 +19,7 @@ func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
 		{Member: replica.Member{ID: 4, Name: "d"}, About: new(About)},
 		{Member: replica.Member{ID: 5, Name: "e", Front: true}, About: new(About)},
 	}
-	got := (&Health{Replicas: 3, Underreplicated: 8}).Problems(all)
+	got := (&Health{Quorum: true, Replicas: 3, Underreplicated: 8}).Problems(all)
 	if !slices.Equal(got, []string{
 		"8 of 256 shards have fewer than 3 copies",
 		"the link between a and b is broken, and a third node relays it",
@@ -50,5 +50,31 @@ func TestTheLogTellsOnceWhatLasts(t *testing.T) {
 	if len(lines) != 3 || !strings.Contains(lines[0], "lost") ||
 		!strings.Contains(lines[1], "back") {
 		t.Errorf("the log is\n%s", log.String())
+	}
+}
+
+func TestANodeThatIsCutOffAdvisesNoRecovery(t *testing.T) {
+	t.Parallel()
+	for leads, advised := range map[int]bool{0: true, Groups: false} {
+		got := (&Health{WithoutQuorum: 256}).Problems([]Machine{
+			{Here: true, About: &About{Copies: Groups}},
+			{About: &About{Copies: Groups, Leads: leads}},
+		})
+		if len(got) != 1 || strings.Contains(got[0], "recover") != advised {
+			t.Errorf("another node leads %d groups: %q", leads, got)
+		}
+	}
+}
+
+func TestTheLogTellsACountThatLasts(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	for _, c := range "112233445566" + strings.Repeat("7", 30) {
+		now = now.Add(time.Second)
+		n.tell(now, map[string]fact{"a": {"short", slog.LevelWarn, string(c) + " shards"}})
+	}
+	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "7 shards") {
+		t.Errorf("the log is\n%s", got)
 	}
 }

@@ -39,6 +39,9 @@ type About struct {
 // Groups is how many groups of shards there are.
 const Groups = replica.Groups
 
+// ShardsPerGroup is how many shards a group has.
+const ShardsPerGroup = store.Shards / Groups
+
 // Machines returns the machines of the cluster, in the order of their names. It is empty without a
 // cluster.
 func (p *Part) Machines(ctx context.Context) []Machine {

@@ -61,6 +61,10 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 // newsAfter is how long a state must last to be told, so that a node that joins is not called lost.
 const newsAfter = 900 * time.Millisecond
 
+// detailsAfter is how long another text of the same state must last to be told. Counts change all
+// the time while data moves.
+const detailsAfter = 10 * time.Second
+
 // news writes the changes of facts to a log.
 type news struct {
 	log    *slog.Logger
@@ -68,8 +72,23 @@ type news struct {
 }
 
 type thing struct {
-	told, seen string    // states
-	since      time.Time // of seen
+	told, seen fact
+	since      time.Time // of the state that is seen
+	worded     time.Time // of its text
+}
+
+// due notes a fact, and reports whether it is to be told now.
+func (t *thing) due(now time.Time, f fact) bool {
+	if f.state != t.seen.state {
+		t.since = now
+	}
+	if f != t.seen {
+		t.seen, t.worded = f, now
+	}
+	if f.state != t.told.state {
+		return now.Sub(t.since) >= newsAfter
+	}
+	return f.state != "" && f != t.told && now.Sub(t.worded) >= detailsAfter
 }
 
 func newsOf(log *slog.Logger) *news { return &news{log, make(map[string]*thing)} }
@@ -85,13 +104,10 @@ func (n *news) tell(now time.Time, facts map[string]fact) {
 			t = new(thing)
 			n.things[name] = t
 		}
-		if f.state != t.seen {
-			t.seen, t.since = f.state, now
-		}
-		if f.state == t.told || now.Sub(t.since) < newsAfter {
+		if !t.due(now, f) {
 			continue
 		}
-		if t.told = f.state; f.text != "" {
+		if t.told = f; f.text != "" {
 			n.log.Log(context.Background(), f.level, "cluster: "+f.text)
 		}
 	}

@@ -13,10 +13,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -29,9 +32,10 @@ type Remains struct {
 	replica.Standing
 	// Answering are the IDs of other members that run.
 	Answering []uint64 `json:"answering"`
-	Taken     int      `json:"taken"` // groups of which one of those has a better copy
-	Lost      int      `json:"lost"`  // groups of which neither they nor this machine have one
-	Stuck     bool     `json:"stuck"` // a group has no majority among them and this machine
+	Taken     int      `json:"taken"`   // groups of which one of those has a better copy
+	Lost      int      `json:"lost"`    // groups of which neither they nor this machine have one
+	Partial   int      `json:"partial"` // groups of which there is only an incomplete copy
+	Stuck     bool     `json:"stuck"`   // a group has no majority among them and this machine
 
 	others survivors
 	from   [Groups + 1]uint64 // the machine with the best copy
@@ -135,6 +139,9 @@ func answers(ctx context.Context, o mesh.Options, m replica.Member) bool {
 	return call(ctx, &o, outsider, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
 }
 
+// Name returns the name of a member, as in Part.Machines.
+func (r *Remains) Name(m *replica.Member) string { return nameOf(m, r.Members) }
+
 // Majority reports whether the members that run need no recovery.
 func (r *Remains) Majority() bool {
 	run, all := 0, 0
@@ -190,6 +197,13 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	}
 	if err != nil {
 		return fmt.Errorf("recover the logs: %w", err)
+	}
+	for _, dir := range []string{cfg.StorePath(), logsFolder(cfg)} { // their PROGRESS is outdated
+		progress, err := integrity.Track(vfs.Default, dir, nil, slog.New(slog.DiscardHandler))
+		if err != nil {
+			return err
+		}
+		progress.Close()
 	}
 	id.Former = ""
 	return id.write(folder)

@@ -44,6 +44,9 @@ func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {
 	}
 	b.stop()
 	c.start()
+	if log := c.log.String(); strings.Contains(log, "PROGRESS") {
+		t.Errorf("the log is\n%s", log)
+	}
 	c.lets("bob", "", mqtt.Banned)
 	c.expect("y")
 	if all := c.nodes(); len(all) != 1 {

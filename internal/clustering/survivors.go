@@ -79,13 +79,15 @@ func (s *survivors) choose(ctx context.Context, r *Remains, freeze bool) error {
 	}
 	r.from, r.Stuck = replica.Best(of, s.self)
 	r.Stuck = r.Stuck && len(s.address) > 0 // nodes of level 1 run, but do not say what they have
-	r.Taken, r.Lost = 0, 0
+	r.Taken, r.Lost, r.Partial = 0, 0, 0
 	for n, id := range r.from[:Groups] {
 		switch {
 		case id != 0 && id != s.self:
 			r.Taken++
 		case slices.Contains(r.Missing, byte(n)): // the first shard of a group has its number
 			r.Lost++
+		case id == 0:
+			r.Partial++
 		}
 	}
 	return nil

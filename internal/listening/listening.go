@@ -63,8 +63,9 @@ type Listening struct {
 	inForce   atomic.Pointer[[]config.Listener] // as configured now; nil before Open
 	listeners []*openListener                   // the sockets of opened
 
-	done    chan struct{} // closed by Close
-	running sync.WaitGroup
+	done      chan struct{} // closed by Close
+	running   sync.WaitGroup
+	accepting sync.Once
 }
 
 // New returns a Listening that has no open sockets yet. A caller that only calls Prepare may leave
@@ -111,11 +112,18 @@ func (s *Listening) use(cfg *config.Config, layers []*layerStack) {
 func (s *Listening) Start() error {
 	s.watchCertificates()
 	s.mountAPIs()
-	for _, l := range s.listeners {
-		s.running.Go(func() { s.serve(l) })
-		<-l.served // afterwards Prepare and Use can change its options
-	}
+	s.Accept()
 	return nil
+}
+
+// Accept begins to accept connections, unless it has done so. Admin listeners can before Start.
+func (s *Listening) Accept() {
+	s.accepting.Do(func() {
+		for _, l := range s.listeners {
+			s.running.Go(func() { s.serve(l) })
+			<-l.served // afterwards Prepare and Use can change its options
+		}
+	})
 }
 
 // serve accepts connections until Close is called or the listener fails.

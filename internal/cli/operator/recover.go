@@ -108,29 +108,30 @@ func describeRemains(out io.Writer, r *clustering.Remains) error {
 		case slices.Contains(r.Answering, m.ID):
 			state = text("runs")
 		}
-		list.add(text(strconv.FormatUint(m.ID, 10)), text(m.Name), text(m.Address), state)
+		list.add(text(strconv.FormatUint(m.ID, 10)), text(r.Name(&m)), text(m.Address), state)
 	}
 	s := on(out)
 	list.write(s)
 	if _, err := s.WriteTo(out); err != nil {
 		return err
 	}
+	const each, all = clustering.ShardsPerGroup, clustering.ShardsPerGroup * clustering.Groups
+	left := all - each*r.Lost
 	_, err := fmt.Fprintf(out, `
-Data:        %d of %d parts
-From others: %d parts, of which they have a better copy
+Data:        %d of %d shards can be recovered: %d from this machine, %d from others
 Position:    %d
 Last write:  %s
 
 These may be lost:
 - what only the machines that do not answer have stored
-`, r.Copies, clustering.Groups, r.Taken, r.Position, r.Written.Format("2006-01-02 15:04:05"))
+`, left, all, left-each*r.Taken, each*r.Taken, r.Position, r.Written.Format("2006-01-02 15:04:05"))
 	if r.Lost > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "- all sessions and retained messages in %d of %d parts, which have "+
-			"no copy here or on a machine that runs\n", r.Lost, clustering.Groups)
+		_, err = fmt.Fprintf(out, "- all sessions and retained messages in %d of %d shards, which "+
+			"have no copy here or on a machine that runs\n", each*r.Lost, all)
 	}
-	if r.Old > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "- some of %d parts, which this machine was just getting from "+
-			"another one\n", r.Old)
+	if r.Partial > 0 && err == nil {
+		_, err = fmt.Fprintf(out, "- a part of %d shards, which this machine was just getting "+
+			"from another one\n", each*r.Partial)
 	}
 	return err
 }

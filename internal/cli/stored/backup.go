@@ -178,6 +178,11 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 			"They need a configuration with cluster_name and their options; 'tar xf' unpacks them "+
 			"as store/attached-*.\n", strings.Join(unused, ", "))
 	}
+	if begins && len(shared) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the backup has no users, rules or operators. If "+
+			"it is from a cluster of d502664f, it has no bans and flows either. This machine "+
+			"keeps those that it has: add the rest again.")
+	}
 	if begins {
 		fmt.Fprintln(cmd.OutOrStdout(), "This machine begins a new cluster with it. Others join by "+
 			"'unio cluster join --force'.")

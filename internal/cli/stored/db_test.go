@@ -152,6 +152,12 @@ func TestABackupRestoresEverything(t *testing.T) {
 		t.Errorf("a second time: %s", got)
 	}
 	told(t, 0, "db", "restore", "--store", to, "--force", backup)
+	node := clitest.File(t, "user root", "persistence true", "persistence_location "+t.TempDir(),
+		"cluster_name c")
+	if _, got := told(t, 0, "db", "restore", "-c", node, backup); !strings.Contains(got,
+		"has no users, rules or operators") {
+		t.Errorf("into a cluster: %s", got)
+	}
 	if err := os.WriteFile(backup, whole[:len(whole)/2], 0o600); err != nil {
 		t.Fatal(err)
 	}

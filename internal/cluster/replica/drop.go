@@ -37,11 +37,11 @@ func (r *Replica) dropUnneeded(g *group) {
 	r.dropLater(g)
 }
 
-// dropLater removes the shards of a group from the store.
+// dropLater removes the shards of a group from the store, and frees the room of its log.
 func (r *Replica) dropLater(g *group) {
 	g.dropping = true
 	r.tasks.Go(func() {
-		var err error
+		err := r.compact(g.number)
 		for _, shard := range g.shards() {
 			err = errors.Join(err, r.store.Drop(r.stop, shard))
 		}
@@ -50,6 +50,19 @@ func (r *Replica) dropLater(g *group) {
 		}
 		r.call(func() { g.dropping = false })
 	})
+}
+
+// smallLog is the size in bytes below which the files of a log are not worth a compaction.
+const smallLog = 64 << 10
+
+// compact removes the trimmed entries of a group from the files. Pebble does so by itself only when
+// more is written.
+func (r *Replica) compact(group byte) error {
+	from, to := []byte{group, kindEntry}, []byte{group, kindEntry + 1}
+	if size, err := r.db.EstimateDiskUsage(from, to); err != nil || size < smallLog {
+		return err
+	}
+	return r.db.Compact(r.stop, from, to, false)
 }
 
 // takeBack fetches a dropped group, because its leader counts on this machine again.

@@ -135,10 +135,19 @@ func (r *Replica) takeReport(m *raftpb.Message) {
 // sumUp makes the result of Health.
 func (r *Replica) sumUp() {
 	h := Health{Replicas: len(r.places[0]), Spare: math.MaxInt}
+	var lost []uint64
+	for id := range r.members {
+		if id != r.o.ID && !r.o.Linked(id) {
+			lost = append(lost, id)
+		}
+	}
 	for n, v := range r.views {
 		led := r.ticks-v.at <= reportLife
 		if !led || !r.hears(v.by) {
 			v.spare = 0
+		}
+		if led && v.by != 0 {
+			r.discount(r.groups[n], &v, lost)
 		}
 		h.Spare = min(h.Spare, v.spare)
 		switch {
@@ -151,6 +160,24 @@ func (r *Replica) sumUp() {
 		}
 	}
 	r.health.Store(&h)
+}
+
+// discount takes the copies on lost machines out of a report, which may be older than their loss.
+func (r *Replica) discount(g *group, v *view, lost []uint64) {
+	runs := func(id uint64) bool {
+		return !slices.Contains(lost, id) && (id != v.by || r.hears(id))
+	}
+	if !runs(v.by) {
+		v.copies, v.spare = v.copies-1, 0
+	}
+	v.copies = min(v.copies, len(r.members)-len(lost))
+	// only a voter knows where the other copies are
+	if conf := g.log.conf.GetConfState(); !v.foreign && g.complete(r.o.ID) && !g.left {
+		now, quorum := judge(conf, runs, nil)
+		if v.copies, v.spare = min(v.copies, now.copies), min(v.spare, now.spare); !quorum {
+			v.spare = 0
+		}
+	}
 }
 
 // forgetReports makes Health say that this machine is cut off.

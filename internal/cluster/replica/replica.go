@@ -65,6 +65,8 @@ type Options struct {
 	// Fetch asks another machine for a shard, as its Replica.Export writes it. latest is for
 	// Export.
 	Fetch func(ctx context.Context, from uint64, shard byte, latest bool) (io.ReadCloser, error)
+	// Linked reports whether another machine is connected. It must not wait. nil: all are.
+	Linked func(id uint64) bool
 	// Changed is called when the members of the cluster have changed. It must not wait.
 	Changed func([]Member)
 	// Document is called when a document has changed, in the order of the changes, and for all of
@@ -157,6 +159,9 @@ func Open(o Options) (*Replica, error) {
 	}
 	if o.CareEvery == 0 {
 		o.CareEvery = 10
+	}
+	if o.Linked == nil {
+		o.Linked = func(uint64) bool { return true }
 	}
 	if o.Document == nil {
 		o.Document = func(string, Document, uint64) {}
