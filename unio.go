@@ -377,6 +377,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Run calls StartContext, Wait and Shutdown.
 func (s *Server) Run(ctx context.Context) error {
 	if err := s.StartContext(ctx); err != nil {
+		if errors.Is(err, ctx.Err()) {
+			return nil // as from Wait
+		}
 		return err
 	}
 	err := s.Wait(ctx)

@@ -180,12 +180,12 @@ func (b *Broker) EndGaps() int {
 	})
 }
 
-var errUnretained = fmt.Errorf("this broker was cut off from its cluster, so the client's retained "+
-	"messages at QoS 0 may be lost: %w", mqtt.ServerBusy)
+var errUnretained = fmt.Errorf("this broker was cut off from its cluster, so the client's "+
+	"retained messages at QoS 0 may be lost: %w", mqtt.ServerBusy)
 
 // EndUnretained disconnects the clients without a stored session that publish retained messages at
-// QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off. Devices
-// then publish their state again.
+// QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off.
+// Devices then publish their state again.
 func (b *Broker) EndUnretained() int {
 	return b.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
 }

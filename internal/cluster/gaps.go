@@ -14,8 +14,8 @@ import (
 // it so before they send it more, and it disconnects these clients.
 //
 // A node that is cut off from most voters does not wait for that, because the cut may last. It
-// disconnects these clients at once, and their next SUBACK waits for the voters. When it is back, it
-// disconnects the clients whose retained messages it may have lost.
+// disconnects these clients at once, and their next SUBACK waits for the voters. When it is back,
+// it disconnects the clients whose retained messages it may have lost.
 
 // gaps is what a node knows about that.
 type gaps struct {

@@ -307,7 +307,8 @@ func TestTheLastRetainedValueStaysAtAnyQoS(t *testing.T) {
 			from.publish(topic, i, byte(1+i/2%2), true)
 			from.publish(topic, i+1, 0, true)
 			pause(time.Second)
-			if got := w.nodes[2].p.b.Retained().Get(topic); string(got.Payload) != strconv.Itoa(i+1) {
+			got := w.nodes[2].p.b.Retained().Get(topic)
+			if string(got.Payload) != strconv.Itoa(i+1) {
 				t.Errorf("%s is retained after %d", got.Payload, i+1)
 			}
 		}

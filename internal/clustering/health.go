@@ -19,6 +19,8 @@ type Health struct {
 	WithoutQuorum   int `json:"shards_without_quorum" doc:"of 256: their sessions are not served"`
 	Underreplicated int `json:"shards_underreplicated" doc:"others with too few copies on nodes that run"`
 	BrokenLinks     int `json:"broken_links" doc:"of this node, which a third one relays"`
+
+	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
 }
 
 // Health returns how the cluster is. It asks nobody. ok is false without a cluster.
@@ -31,7 +33,7 @@ func (p *Part) Health() (h Health, ok bool) {
 	return Health{
 		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
 		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
-		BrokenLinks: len(p.relayed()),
+		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
 	}, true
 }
 
@@ -90,9 +92,13 @@ func (p *Part) Apart() error {
 func (h *Health) apart() bool { return !h.Quorum || h.WithoutQuorum == store.Shards }
 
 func (h *Health) lacksQuorum() string {
-	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served. Start "+
+	also := ""
+	if h.blocked {
+		also = ", and no message at QoS 1 or 2 is acknowledged"
+	}
+	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served%s. Start "+
 		"the lost nodes, or see 'unio cluster recover' if they are gone for ever",
-		h.WithoutQuorum, store.Shards)
+		h.WithoutQuorum, store.Shards, also)
 }
 
 func (h *Health) lacksCopies() string {

@@ -66,6 +66,16 @@ func TestANodeThatIsCutOffAdvisesNoRecovery(t *testing.T) {
 	}
 }
 
+func TestStatusSaysThatAllMessagesWait(t *testing.T) {
+	t.Parallel()
+	for _, blocked := range []bool{false, true} {
+		got := (&Health{Quorum: true, WithoutQuorum: 4, blocked: blocked}).Problems(nil)
+		if len(got) != 1 || strings.Contains(got[0], "QoS 1 or 2") != blocked {
+			t.Errorf("blocked is %t: %q", blocked, got)
+		}
+	}
+}
+
 func TestTheLogTellsACountThatLasts(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder

@@ -36,7 +36,8 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	case err != nil:
 		facts["quorum"], facts["shards"] = fact{"none", slog.LevelError, err.Error()}, fact{}
 	case h.WithoutQuorum > 0:
-		facts["shards"] = fact{"leaderless", slog.LevelError, h.lacksQuorum()}
+		state := fmt.Sprint("leaderless", h.blocked)
+		facts["shards"] = fact{state, slog.LevelError, h.lacksQuorum()}
 	case h.Underreplicated > 0:
 		text := h.lacksCopies() + "; " + h.Tolerance()
 		facts["shards"] = fact{fmt.Sprint("short", h.Tolerates), slog.LevelWarn, text}

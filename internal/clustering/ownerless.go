@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/internal/format"
@@ -17,15 +18,18 @@ type ownerless struct {
 }
 
 const (
-	ownerlessFile                   = "ownerless.json"
 	ownerlessVersion format.Version = 1
 	maxOwnerless                    = 1 << 30 // bytes
 )
 
+func ownerlessPath(cfg *config.Config) string {
+	return filepath.Join(cfg.ClusterFolder(), "ownerless.json")
+}
+
 // readOwnerless returns the records of the last run. A node without them is safe.
 func (p *Part) readOwnerless() (cluster.Records, error) {
 	var kept ownerless
-	path := filepath.Join(p.cfg.ClusterFolder(), ownerlessFile)
+	path := ownerlessPath(p.cfg)
 	data, err := files.Read(path, maxOwnerless)
 	if err == nil {
 		err = ownerlessVersion.Unmarshal(data, &kept)
@@ -42,7 +46,7 @@ func (p *Part) readOwnerless() (cluster.Records, error) {
 
 // keepOwnerless is cluster.Options.Keep. It removes the file if it cannot write it.
 func (p *Part) keepOwnerless(all cluster.Records) error {
-	path := filepath.Join(p.cfg.ClusterFolder(), ownerlessFile)
+	path := ownerlessPath(p.cfg)
 	if len(all) > 0 {
 		data, err := ownerlessVersion.Marshal(ownerless{all})
 		if err == nil && files.Replace(path, data) == nil {

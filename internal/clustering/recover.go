@@ -205,13 +205,16 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		}
 		progress.Close()
 	}
+	if err := os.RemoveAll(ownerlessPath(cfg)); err != nil {
+		return err
+	}
 	id.Former = ""
 	return id.write(folder)
 }
 
 // Begin makes a stopped machine the first one of a new cluster, which has the content of the store.
 func Begin(cfg *config.Config) error {
-	if err := os.RemoveAll(logsFolder(cfg)); err != nil {
+	if err := cmp.Or(os.RemoveAll(logsFolder(cfg)), os.RemoveAll(ownerlessPath(cfg))); err != nil {
 		return err
 	}
 	return founder(number()).write(cfg.ClusterFolder())
@@ -245,7 +248,7 @@ func Forget(cfg *config.Config) error {
 	}
 	for _, path := range []string{
 		cfg.ClusterSecret(), // first, because it may be in a folder that cannot be written
-		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg),
+		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg), ownerlessPath(cfg),
 		filepath.Join(cfg.ClusterFolder(), identityFile),
 	} {
 		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays

@@ -119,7 +119,8 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_shared_unconfirmed_total", Kind: Counter,
-			Help: "Messages at QoS 2 for a shared subscription whose clean member was lost with its node.",
+			Help: "Messages at QoS 2 for a shared subscription whose clean member was lost " +
+				"with its node.",
 			list: func(s *sample, add adder) {
 				if s.source.Gaps != nil {
 					_, shared := s.source.Gaps()
