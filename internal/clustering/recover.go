@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
@@ -198,14 +196,9 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err != nil {
 		return fmt.Errorf("recover the logs: %w", err)
 	}
-	for _, dir := range []string{cfg.StorePath(), logsFolder(cfg)} { // their PROGRESS is outdated
-		progress, err := integrity.Track(vfs.Default, dir, nil, slog.New(slog.DiscardHandler))
-		if err != nil {
-			return err
-		}
-		progress.Close()
-	}
-	if err := os.RemoveAll(ownerlessPath(cfg)); err != nil {
+	err = errors.Join(integrity.Renew(cfg.StorePath()), integrity.Renew(logsFolder(cfg)),
+		os.RemoveAll(ownerlessPath(cfg)))
+	if err != nil {
 		return err
 	}
 	id.Former = ""

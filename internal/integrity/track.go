@@ -58,6 +58,15 @@ func Track(fsys vfs.FS, dir string, f *Folder, log *slog.Logger) (_ *Tracker, er
 	return t, nil
 }
 
+// Renew updates PROGRESS after a database was changed without a Tracker.
+func Renew(dir string) error {
+	t, err := Track(vfs.Default, dir, nil, slog.New(slog.DiscardHandler))
+	if err == nil {
+		t.Close()
+	}
+	return err
+}
+
 // Close syncs and closes PROGRESS.
 func (t *Tracker) Close() {
 	t.mu.Lock()
