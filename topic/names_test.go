@@ -122,7 +122,7 @@ func TestNamesAgreeWithMatch(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	var names Names[string]
 	model := map[string]string{}
-	for step := range testenv.Size(9000, 30_000) {
+	for step := range testenv.Sample(9000, 30_000) {
 		// The names grow in number and shrink again, several times.
 		name := randomName(r) + []string{"", fmt.Sprint("/", r.IntN(300))}[r.IntN(2)]
 		if r.IntN(10) < 2+6*(step/3000%2) {

@@ -360,7 +360,7 @@ func TestCompiledRulesDecideAsTheyAreWritten(t *testing.T) {
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"", "a", "b", "joe", "c", "a/b", "a/", "+", "a#", "$x", "%c", "x"}
-	for range testenv.Size(500, 4000) {
+	for range testenv.Sample(500, 4000) {
 		file := mustParse(t, randomRules(r, false))
 		rules := file.Compile()
 		for range 20 {

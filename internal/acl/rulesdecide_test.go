@@ -248,7 +248,7 @@ func TestCompiledRulesDecideLikeASimpleLoop(t *testing.T) {
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"", "a", "b", "a/b", "+", "a#", "$x", "a%", "v"}
-	for range testenv.Size(400, 1500) {
+	for range testenv.Sample(400, 1500) {
 		rules := mustParseRules(t, randomRulesFile(r)).Compile()
 		for range 20 {
 			c := &broker.Client{

@@ -314,7 +314,9 @@ func TestMosquittoClientsExchangeAMessage(t *testing.T) {
 			t.Errorf("%v: mosquitto_pub: %v", id, err)
 		}
 		s := start(t, sub, append(common, key, "--ciphers", id.String(), "-C", "1")...)
-		s.await(payload)
+		if got := s.await("from " + id.String()); got != payload {
+			t.Errorf("%v: mosquitto_sub got %d bytes of %d", id, len(got), len(payload))
+		}
 		if err := s.Wait(); err != nil {
 			t.Errorf("%v: mosquitto_sub: %v", id, err)
 		}
