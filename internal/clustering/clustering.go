@@ -95,6 +95,7 @@ type Part struct {
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
+	estranged   sync.Map               // IDs of lost members that are in another cluster
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
 	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
@@ -272,7 +273,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Send:  func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		Fetch: p.fetch, Changed: p.membersChanged, Document: p.Files.Document, Failed: p.failed,
 		Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
-		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked,
+		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
@@ -448,7 +449,7 @@ func (p *Part) Waits() string {
 	if p.Members() == nil {
 		return ""
 	}
-	if lost, _ := p.unlinked(); len(lost) > 0 {
+	if lost := p.unlinked(); len(lost) > 0 {
 		return "it waits for a quorum, and has no link to " + strings.Join(lost, ", ")
 	}
 	return "it waits until all shards have an owner"

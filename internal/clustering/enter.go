@@ -54,7 +54,8 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 			return founder(id.Machine), nil
 		case founds && why != nil:
 			p.waitOutside(fmt.Sprintf("cluster %s: this node begins it when all other seeds have "+
-				"said that there is none. Start them, or take them out of cluster_seed: %v",
+				"said that there is none. Start them. Take them out of cluster_seed only if the "+
+				"cluster is new: %v",
 				o.Cluster, why))
 		case !founds:
 			p.waitOutside(fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/testenv"
 )
 
@@ -83,7 +84,7 @@ func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
 	n.Timeouts.Found = time.Hour
 	n.start(t)
 	member.id, member.meshOptions, member.address = &identity{Machine: 1}, member.o, "127.0.0.1:0"
-	member.invite(n.address)
+	member.invite(&replica.Member{Address: n.address})
 	n.awaitLog(t, "nobody has let this machine in")
 }
 

@@ -1,6 +1,7 @@
 package clustering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,28 +48,21 @@ func (p *Part) relayed() (ids []uint64) {
 	return ids
 }
 
-// unlinked returns the addresses of the data nodes to which this one has no link, and whether the
-// rest is too few for a quorum.
-func (p *Part) unlinked() (lost []string, cutOff bool) {
-	data := slices.DeleteFunc(slices.Clone(p.Members()),
-		func(m replica.Member) bool { return m.Front })
-	for _, m := range data {
-		if !p.linked(m.ID) {
+// unlinked returns the addresses of the data nodes to which this one has no link.
+func (p *Part) unlinked() (lost []string) {
+	for _, m := range p.Members() {
+		if !m.Front && !p.linked(m.ID) {
 			lost = append(lost, m.Address)
 		}
 	}
-	return lost, len(lost) > 0 && 2*len(lost) >= len(data)
+	return lost
 }
 
 // noQuorum returns the error of a node without a quorum.
 func (p *Part) noQuorum() error {
-	how := "reaches too few others"
-	lost, cutOff := p.unlinked()
-	if cutOff {
-		how = "is cut off"
-	}
-	text := "no quorum: this node " + how + ", so stored sessions and messages for them are refused"
-	if len(lost) > 0 {
+	text := "no quorum: this node reaches too few others, so stored sessions and messages for " +
+		"them are refused"
+	if lost := p.unlinked(); len(lost) > 0 {
 		text += ". It has no link to " + strings.Join(lost, ", ")
 	}
 	return errors.New(text)
@@ -134,7 +128,7 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		m := &all[i]
 		switch {
 		case m.About == nil:
-			found = append(found, m.Name+" is lost")
+			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
 		case m.Copies == 0 && m.Hosts():
 			found = append(found, m.Name+" has no data yet")
 		}

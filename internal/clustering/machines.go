@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/store"
 )
 
@@ -19,6 +20,8 @@ type Machine struct {
 	replica.Member
 	Here   bool
 	*About // nil: it does not answer
+
+	loss string // see Part.loss
 }
 
 // About is what a machine says of itself.
@@ -54,7 +57,7 @@ func (p *Part) Machines(ctx context.Context) []Machine {
 	all := make([]Machine, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
-		all[i] = Machine{Member: m, Here: m.ID == p.id.Machine}
+		all[i] = Machine{Member: m, Here: m.ID == p.id.Machine, loss: p.loss(m.ID)}
 		all[i].Name = nameOf(&m, members)
 		asked.Go(func() { all[i].About = p.ask(ctx, m.ID) })
 	}
@@ -280,7 +283,7 @@ func (p *Part) settle(done func([]replica.Member) bool, propose func() error) er
 			return errors.New("this machine is stopping")
 		}
 	}
-	return errors.New("too few machines of the cluster are there to change it")
+	return files.ErrTooFew
 }
 
 // nameOf returns the address of a machine, by which operators can tell it from the others.

@@ -48,7 +48,8 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 			f = fact{"relayed", slog.LevelWarn, fmt.Sprintf("the link to %s is broken, and %s "+
 				"relays it", m.Address, p.nameOf(via))}
 		} else if !p.linked(m.ID) {
-			f = fact{"lost", slog.LevelWarn, m.Address + " is lost"}
+			loss := p.loss(m.ID)
+			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
 		}
 		facts[m.Address] = f
 	}

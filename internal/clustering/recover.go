@@ -171,7 +171,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		}
 	}
 	if err := r.others.choose(ctx, r, true); err != nil {
-		return fmt.Errorf("%w. Nodes that have answered wait until they start again", err)
+		return fmt.Errorf("%w. Nodes that have answered are halted: run the command again", err)
 	}
 	// The new number comes first. If something fails later, the machine waits for others that do
 	// not exist, and another call continues.
@@ -197,7 +197,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		return fmt.Errorf("recover the logs: %w", err)
 	}
 	err = errors.Join(integrity.Renew(cfg.StorePath()), integrity.Renew(logsFolder(cfg)),
-		os.RemoveAll(ownerlessPath(cfg)))
+		removeMarks(cfg))
 	if err != nil {
 		return err
 	}
@@ -205,9 +205,14 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	return id.write(folder)
 }
 
+// removeMarks removes what a node has noted about faults of its former cluster.
+func removeMarks(cfg *config.Config) error {
+	return errors.Join(os.RemoveAll(ownerlessPath(cfg)), os.RemoveAll(haltedPath(cfg)))
+}
+
 // Begin makes a stopped machine the first one of a new cluster, which has the content of the store.
 func Begin(cfg *config.Config) error {
-	if err := cmp.Or(os.RemoveAll(logsFolder(cfg)), os.RemoveAll(ownerlessPath(cfg))); err != nil {
+	if err := cmp.Or(os.RemoveAll(logsFolder(cfg)), removeMarks(cfg)); err != nil {
 		return err
 	}
 	return founder(number()).write(cfg.ClusterFolder())
@@ -241,14 +246,14 @@ func Forget(cfg *config.Config) error {
 	}
 	for _, path := range []string{
 		cfg.ClusterSecret(), // first, because it may be in a folder that cannot be written
-		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg), ownerlessPath(cfg),
+		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg),
 		filepath.Join(cfg.ClusterFolder(), identityFile),
 	} {
 		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays
 			return err
 		}
 	}
-	return nil
+	return removeMarks(cfg)
 }
 
 // unused reports whether a folder has only what a new file system has.

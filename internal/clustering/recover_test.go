@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/clustering"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -39,11 +40,22 @@ func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {
 	if err := clustering.Recover(t.Context(), c.config(), left); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.admin.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "recover") {
-		t.Errorf("the other machine goes on: %v", err)
+	halted := func() {
+		t.Helper()
+		err := b.admin.Ready(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "has taken this one's data") {
+			t.Errorf("the other machine goes on: %v", err)
+		}
 	}
+	halted()
 	b.stop()
+	b.start()
+	halted()
 	c.start()
+	testenv.Until(t, "the old cluster tells of the new one", func() bool {
+		return strings.Contains(b.log.String(), "is lost, and it is in another cluster")
+	})
+	b.stop()
 	if log := c.log.String(); strings.Contains(log, "PROGRESS") {
 		t.Errorf("the log is\n%s", log)
 	}

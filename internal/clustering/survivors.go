@@ -7,12 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"golang.org/x/time/rate"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/files"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -38,12 +42,33 @@ func (p *Part) serveRecovery(r *recovery, conn net.Conn) {
 		*a.Tail, err = p.replica.Tail(*r.Tail)
 	} else {
 		a.Positions = new(replica.Positions)
-		*a.Positions, err = p.replica.Positions(r.Freeze)
+		if *a.Positions, err = p.replica.Positions(r.Freeze); err == nil && r.Freeze {
+			p.stayHalted()
+		}
 	}
 	if err != nil {
 		a = recoveryAnswer{Error: err.Error()}
 	}
 	_ = json.NewEncoder(conn).Encode(a) // the other node notices an error
+}
+
+// haltedPath is an empty file that keeps a node frozen across restarts. Otherwise it could form a
+// quorum with a lost node that comes back, beside the new cluster.
+func haltedPath(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "halted") }
+
+func (p *Part) stayHalted() {
+	if err := files.Replace(haltedPath(p.cfg), nil); err != nil { // the recovery needs this node
+		p.log.Error(fmt.Sprintf("cluster: do not restart this node before it joins: %v", err))
+	}
+}
+
+// halted reports whether a recovery has frozen this node before its start.
+func (p *Part) halted() bool {
+	_, err := os.Stat(haltedPath(p.cfg))
+	if err == nil {
+		p.log.Error("cluster: " + replica.ErrFrozen.Error())
+	}
+	return err == nil
 }
 
 // outsider is the ID that a stopped node uses. Connections under its own one would end with its

@@ -1,6 +1,7 @@
 package clustering
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -34,7 +35,7 @@ func (p *Part) watch() {
 			if _, busy := inviting.LoadOrStore(m.ID, nil); !busy {
 				p.wg.Go(func() {
 					defer inviting.Delete(m.ID)
-					p.invite(m.Address)
+					p.invite(&m)
 				})
 			}
 		}
@@ -44,12 +45,28 @@ func (p *Part) watch() {
 func (p *Part) linked(id uint64) bool { return id == p.id.Machine || p.mesh.Linked(id) }
 
 // invite tells whoever is at the address of a lost node that the cluster exists.
-func (p *Part) invite(address string) {
-	conn, err := mesh.Ask(p.stop, p.meshOptions, p.id.Machine, address, request{Invite: p.address})
+func (p *Part) invite(m *replica.Member) {
+	o, r := p.meshOptions, request{Invite: p.address}
+	conn, err := mesh.Ask(p.stop, o, p.id.Machine, m.Address, r)
 	if err == nil {
 		_ = conn.Close()
 	}
+	if errors.Is(err, mesh.ErrOther) {
+		p.estranged.Store(m.ID, nil)
+	} else {
+		p.estranged.Delete(m.ID)
+	}
 }
+
+// loss says of a member without a link what is known about it.
+func (p *Part) loss(id uint64) string {
+	if _, is := p.estranged.Load(id); is {
+		return "is lost, and " + mesh.ErrOther.Error()
+	}
+	return isLost
+}
+
+const isLost = "is lost"
 
 // warnOfFounding warns if nothing would tell this node of its cluster after the loss of its folder:
 // it has no seeds, and without the secret it cannot be invited.

@@ -34,6 +34,13 @@ type Replicator interface {
 	Propose(shard byte, entry []byte)
 }
 
+// A Dropper is a Replicator that knows when it has lost an entry. The store then repeats no entry
+// that is only slow, which would slow the log down further.
+type Dropper interface {
+	// Dropped reports whether an entry of a shard was lost since the last call. It must not wait.
+	Dropped(shard byte) bool
+}
+
 // What an entry has after its epoch and its number.
 const (
 	unitCommands = iota // of a transaction
@@ -43,6 +50,9 @@ const (
 // repeatAfter is the time after which the store proposes again what has not come back.
 const repeatAfter = 100 * time.Millisecond
 
+// repeatAnyway is after how many times repeatAfter it does so although a Dropper has lost nothing.
+const repeatAnyway = 100
+
 // ownership is what the committer knows of a shard that this process owns.
 type ownership struct {
 	epoch    uint64
@@ -50,7 +60,7 @@ type ownership struct {
 	last     uint64     // number of the last proposal
 	proposed []proposal // that have not come back, in order
 	units    []unit     // of the next proposal
-	stuck    bool       // nothing has come back since the last look: see repeat
+	stuck    int        // looks since something has come back: see repeat
 }
 
 type proposal struct {
@@ -209,16 +219,17 @@ func (s *Store) propose() {
 
 // repeat proposes again what has not come back for some time.
 func (s *Store) repeat() {
+	d, knows := s.o.Replicator.(Dropper)
 	for shard, own := range s.owned {
 		if own == nil || len(own.proposed) == 0 {
 			continue
 		}
-		if own.stuck {
+		if own.stuck > 0 && (!knows || d.Dropped(byte(shard)) || own.stuck%repeatAnyway == 0) {
 			for i := range own.proposed {
 				s.o.Replicator.Propose(byte(shard), own.proposed[i].entry)
 			}
 		}
-		own.stuck = true
+		own.stuck++
 	}
 }
 
@@ -265,7 +276,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 		return s.applyUnits(g, &d, len(entry))
 	}
 	p := own.proposed[0] // the first one: only this process proposes in this epoch
-	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
+	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), 0
 	for i := range p.units {
 		if err := s.applyOwn(g, &p.units[i]); err != nil {
 			return err

@@ -22,6 +22,7 @@ type machines struct {
 	all [5]*replica.Replica
 	mu  sync.Mutex
 	cut uint64 // no frames reach this machine
+	got int    // bytes of the frames that have arrived
 
 	stores [5]*disk.Store
 	member replica.Member // what all machines say of themselves, but for the ID
@@ -35,6 +36,7 @@ func (ms *machines) send(to uint64, frame []byte) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if to != ms.cut && ms.all[to-1] != nil {
+		ms.got += len(frame)
 		ms.all[to-1].Receive(frame)
 	}
 }

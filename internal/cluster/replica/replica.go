@@ -82,6 +82,8 @@ type Options struct {
 	// CareEvery is the number of ticks after which a group takes its next step towards the members
 	// that it should have, and its log is trimmed; 0: 10.
 	CareEvery int
+	// Frozen makes the machine begin as Positions has left it.
+	Frozen bool
 }
 
 // Replica is this machine's part of all groups.
@@ -120,6 +122,7 @@ type Replica struct {
 	readings    uint64
 	fetches     chan struct{} // has a value for each group that is being fetched
 	differences atomic.Int64
+	dropped     [store.Shards]atomic.Bool // see Dropped
 
 	stop   context.Context
 	cancel context.CancelFunc
@@ -138,7 +141,10 @@ type proposal struct {
 	data  []byte
 }
 
-var _ disk.Replicator = (*Replica)(nil)
+var (
+	_ disk.Replicator = (*Replica)(nil)
+	_ disk.Dropper    = (*Replica)(nil)
+)
 
 // Open opens the logs. The Replica is for the options of the store.
 func Open(o Options) (*Replica, error) {
@@ -171,6 +177,7 @@ func Open(o Options) (*Replica, error) {
 		readings: rand.Uint64(), settled: make(chan struct{}, 1),
 		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
 	}
+	r.frozen.Store(o.Frozen)
 	if err := r.openDisk(); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
@@ -250,6 +257,10 @@ func (r *Replica) Propose(shard byte, entry []byte) {
 		in.proposals = append(in.proposals, proposal{shard % Groups, append(data, entry...)})
 	})
 }
+
+// Dropped implements disk.Dropper. What a leader has appended is committed, unless it loses the
+// shard.
+func (r *Replica) Dropped(shard byte) bool { return r.dropped[shard].Swap(false) }
 
 // Receive takes a frame from another machine.
 func (r *Replica) Receive(frame []byte) {
@@ -375,8 +386,9 @@ func (r *Replica) takeInbox() {
 		fn()
 	}
 	for _, p := range in.proposals {
-		// the store proposes again what does not come back
-		_ = r.groups[p.group].node.Propose(p.data)
+		if r.groups[p.group].node.Propose(p.data) != nil {
+			r.dropped[p.data[0]].Store(true)
+		}
 	}
 }
 

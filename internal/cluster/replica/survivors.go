@@ -33,7 +33,8 @@ func (l *groupLog) position() Position {
 
 // ErrFrozen is the result of Stalled after a recovery has begun.
 var ErrFrozen = errors.New("'unio cluster recover' on another node has taken this one's data. " +
-	"When that has ended, stop this node, and let it join by 'unio cluster join --force'")
+	"When that has ended, stop this node, and let it join by 'unio cluster join --force'. If the " +
+	"recovery was given up, remove the file cluster/halted, and restart this node")
 
 // Positions returns how far the copies of this machine are. With freeze they stay so, because the
 // machine takes no part in the groups until its next start.
