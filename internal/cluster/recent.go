@@ -58,6 +58,11 @@ func (n *Node) learnRecent(from uint64, all map[uint64]time.Time) {
 		if h.node != from && !h.stored && all[digest(key)].After(h.since) {
 			delete(n.holders, key)
 			n.o.Mesh.Send(h.node, claimFrame(frameEvict, key, h.number, true))
+			for w := n.wills.byKey[key]; w != nil; w = w.next {
+				if w.book.origin == h.node && w.claim == h.number {
+					n.revoke(w) // that node may not have heard of the later connection
+				}
+			}
 		}
 	}
 	for w := range n.wills.own.all() {

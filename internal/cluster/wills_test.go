@@ -321,3 +321,25 @@ func TestTheLaterConnectionOutlivesAPartition(t *testing.T) {
 		}
 	})
 }
+
+// The owner learns of the later connection before the node with the earlier one does.
+func TestNoWillFollowsAConnackInAPartition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		w.empty(here)
+		v, d := w.watch(), sensor{id: w.nameAt(owner, "device"), qos: 1}
+		first := d.online(t, there)
+		defer first.Close()
+		w.isolate(here)
+		if err := d.connect(t, here).Disconnect(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace)
+		w.net.link(here.port, owner.port)
+		if pause(2 * grace); first.Err() == nil {
+			t.Error("the earlier connection goes on")
+		}
+		w.net.link(here.port, there.port)
+		v.expect(map[string]string{d.id: "online"})
+	})
+}
