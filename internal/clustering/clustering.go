@@ -270,9 +270,10 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	}
 	ro := replica.Options{
 		ID: p.id.Machine, Dir: logsFolder(p.cfg), Log: p.log,
-		Send:  func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
-		Fetch: p.fetch, Changed: p.membersChanged, Document: p.Files.Document, Failed: p.failed,
-		Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
+		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
+		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
+		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
+		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 	}
 	if p.id.Founder {

@@ -22,6 +22,7 @@ type Health struct {
 	BrokenLinks     int `json:"broken_links" doc:"of this node, which a third one relays"`
 
 	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
+	linked  bool // no data node is lost
 }
 
 // Health returns how the cluster is. It asks nobody. ok is false without a cluster.
@@ -35,6 +36,7 @@ func (p *Part) Health() (h Health, ok bool) {
 		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
 		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
 		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
+		linked: len(p.unlinked()) == 0,
 	}, true
 }
 
@@ -53,6 +55,9 @@ func (p *Part) unlinked() (lost []string) {
 	for _, m := range p.Members() {
 		if !m.Front && !p.linked(m.ID) {
 			lost = append(lost, m.Address)
+			if _, is := p.estranged.Load(m.ID); is {
+				lost[len(lost)-1] += " (which is in another cluster now: see the log)"
+			}
 		}
 	}
 	return lost
@@ -60,13 +65,16 @@ func (p *Part) unlinked() (lost []string) {
 
 // noQuorum returns the error of a node without a quorum.
 func (p *Part) noQuorum() error {
-	text := "no quorum: this node reaches too few others, so stored sessions and messages for " +
-		"them are refused"
-	if lost := p.unlinked(); len(lost) > 0 {
-		text += ". It has no link to " + strings.Join(lost, ", ")
+	lost := p.unlinked()
+	if len(lost) == 0 {
+		return errors.New("no quorum: too few nodes answer in time, so stored sessions and " +
+			"messages for them may be refused. " + checkLoad)
 	}
-	return errors.New(text)
+	return errors.New("no quorum: this node reaches too few others, so stored sessions and " +
+		"messages for them are refused. It has no link to " + strings.Join(lost, ", "))
 }
+
+const checkLoad = "All nodes are connected: check their status, network, disks and CPUs"
 
 var errRemoved = errors.New("this node was removed from its cluster: stop it")
 
@@ -90,9 +98,13 @@ func (h *Health) lacksQuorum() string {
 	if h.blocked {
 		also = ", and no message at QoS 1 or 2 is acknowledged"
 	}
-	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served%s. Start "+
-		"the lost nodes, or see 'unio cluster recover' if they are gone for ever",
-		h.WithoutQuorum, store.Shards, also)
+	advice := "Start the lost nodes, or see 'unio cluster recover' if they are gone for ever"
+	if h.linked {
+		advice = checkLoad + ". If you have removed nodes with their data, see 'unio cluster " +
+			"recover'"
+	}
+	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served%s. %s",
+		h.WithoutQuorum, store.Shards, also, advice)
 }
 
 func (h *Health) lacksCopies() string {

@@ -85,6 +85,11 @@ func readState(cfg *config.Config) (*identity, error) {
 			"cluster: restore the file, or %s",
 			filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
 	}
+	if id != nil && id.Former != "" {
+		return nil, errors.New("a recovery on this node was interrupted: run 'unio cluster " +
+			"recover --force' again. To give it up, let this node join by 'unio cluster join " +
+			"--force', which removes its data")
+	}
 	if id != nil && id.Started {
 		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
 			if is, err := disk.Exists(dir); !is && err == nil { // opening it reports the error

@@ -73,3 +73,15 @@ func TestADamagedIdentityIsRefused(t *testing.T) {
 		t.Errorf("got %v, want an error that names the file", err)
 	}
 }
+
+func TestAnInterruptedRecoveryIsNamed(t *testing.T) {
+	t.Parallel()
+	cfg := &config.Config{PersistenceLocation: t.TempDir()}
+	id := &identity{Machine: 5, Cluster: "new", Former: "old"}
+	if err := id.write(cfg.ClusterFolder()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readState(cfg); err == nil || !strings.Contains(err.Error(), "was interrupted") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -173,8 +173,8 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err := r.others.choose(ctx, r, true); err != nil {
 		return fmt.Errorf("%w. Nodes that have answered are halted: run the command again", err)
 	}
-	// The new number comes first. If something fails later, the machine waits for others that do
-	// not exist, and another call continues.
+	// The new number comes first. If something fails later, the machine does not start, and another
+	// call continues.
 	id.Former = cmp.Or(id.Former, id.Cluster)
 	id.Cluster, id.Founder, id.Members = newNumber(), false, nil
 	if err := id.write(folder); err != nil {

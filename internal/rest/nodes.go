@@ -118,6 +118,8 @@ func (n nodes) change(name string, fn func(id uint64) error) error {
 		return admin.NotFound("no_node", err.Error())
 	case errors.Is(err, clustering.ErrNeeded):
 		return admin.NewProblem(http.StatusConflict, "node_needed", err.Error())
+	case isDisagreement(err):
+		return disagreement(err)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -46,7 +47,7 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 		m.mu.Unlock()
 		m.o.Handler.Up(node)
 		defer m.o.Handler.Down(node)
-	} else {
+	} else if kind == forLogs {
 		defer m.o.Handler.Unreachable(p.ID)
 	}
 	defer m.forget(p, kind, l)
@@ -93,7 +94,7 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 		if err := m.readSlowly(conn, r, frame); err != nil {
 			return err
 		}
-		if kind == forLogs {
+		if kind != forNodes {
 			m.o.Handler.ReceiveLog(p.ID, frame)
 		} else if err := m.o.Handler.Receive(node, frame); err != nil {
 			m.o.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
@@ -203,11 +204,16 @@ func (m *Mesh) Send(node uint64, frame []byte) {
 }
 
 // SendLog sends a frame of the logs to a machine. It does not wait.
-func (m *Mesh) SendLog(machine uint64, frame []byte) {
+func (m *Mesh) SendLog(machine uint64, frame []byte) { m.sendLog(machine, forLogs, frame) }
+
+// SendUrgent is SendLog for a small frame, which may overtake the others.
+func (m *Mesh) SendUrgent(machine uint64, frame []byte) { m.sendLog(machine, forBeats, frame) }
+
+func (m *Mesh) sendLog(machine uint64, kind int, frame []byte) {
 	m.mu.Lock()
 	var l *link
-	if p := m.peers[machine]; p != nil {
-		l = p.links[forLogs]
+	if p := m.peers[machine]; p != nil && p.links[forLogs] != nil { // no leader without entries
+		l = cmp.Or(p.links[kind], p.links[forLogs])
 	}
 	m.mu.Unlock()
 	l.put(frame)

@@ -1,9 +1,9 @@
 // Package mesh connects the machines of a cluster by TCP, with TLS and certificates on both sides.
 // It knows nothing of what it carries.
 //
-// Each pair of machines has two lasting connections. One carries the frames of the nodes, and the
-// other one those of the logs, so that a large message delays no election. More connections are
-// made for what has an end: a shard that is copied, and a client that is served by another machine.
+// Each pair of machines has three lasting connections: for the frames of the nodes, for those of
+// the logs, and for Raft's heartbeats and votes, which must not wait behind large messages. More
+// are made for what has an end: a shard that is copied, and a client that another machine serves.
 // Those end when the lasting ones stay away (tied.go). A third machine relays all of them if two
 // cannot reach each other (relay.go).
 package mesh
@@ -91,8 +91,8 @@ type Mesh struct {
 
 type peer struct {
 	Peer
-	links [2]*link // by kind; nil: there is none
-	dials bool     // this machine connects to it
+	links [len(kinds)]*link // by kind; nil: there is none
+	dials int               // how many kinds of connections this machine makes to it
 	ctx   context.Context
 	quit  context.CancelFunc
 	up    *sync.Mutex // held from Up to Down, so that they alternate
@@ -106,9 +106,13 @@ type peer struct {
 const (
 	forNodes = iota
 	forLogs
+	forBeats
 )
 
-var kinds = [...]string{"nodes", "logs"}
+// beatsLevel is the level from which on machines know forBeats.
+const beatsLevel = 2
+
+var kinds = [...]string{"nodes", "logs", "beats"}
 
 // hello is what both sides of a connection say first, in one line.
 type hello struct {
@@ -208,11 +212,11 @@ func (m *Mesh) addPeer(id uint64) *peer {
 
 // connect begins to connect to a machine. Of two machines, the one with the lower number does so.
 func (m *Mesh) connect(p *peer) {
-	if p.dials || m.o.ID >= p.ID || p.Address == "" {
+	if m.o.ID >= p.ID || p.Address == "" {
 		return
 	}
-	p.dials = true
-	for kind := range kinds {
+	for ; p.dials < forBeats || p.dials == forBeats && m.level >= beatsLevel; p.dials++ {
+		kind := p.dials
 		m.tasks.Go(func() { m.keep(p, kind) })
 	}
 }

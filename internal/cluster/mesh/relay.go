@@ -21,6 +21,9 @@ func (m *Mesh) SetLevel(level int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.level = level
+	for _, p := range m.peers {
+		m.connect(p)
+	}
 }
 
 // Via returns the machine that relays the link to another one; 0: the link is direct, or there is

@@ -59,6 +59,7 @@ func (r *Replica) assess() {
 		v, ok := view{}, false
 		if g.leads() {
 			v, ok = judge(g.log.conf.GetConfState(), r.hears, g.loads)
+			ok = ok && (g.reigns != 0 || g.number == meta) // until then it serves no sessions
 		} else if !reports {
 			v, ok = r.guess(g)
 		}

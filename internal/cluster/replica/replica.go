@@ -31,7 +31,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/uniomq/unio/internal/integrity"
 	"github.com/uniomq/unio/internal/pipe"
@@ -62,6 +61,8 @@ type Options struct {
 	Log      *slog.Logger // nil: none
 	// Send sends a frame to another machine. It must not wait. Frames may be lost.
 	Send func(to uint64, frame []byte)
+	// SendUrgent is Send for small frames, which may overtake the others. nil: Send gets all.
+	SendUrgent func(to uint64, frame []byte)
 	// Fetch asks another machine for a shard, as its Replica.Export writes it. latest is for
 	// Export.
 	Fetch func(ctx context.Context, from uint64, shard byte, latest bool) (io.ReadCloser, error)
@@ -115,7 +116,7 @@ type Replica struct {
 	mu    sync.Mutex // guards the inbox
 	inbox inbox
 	wake  chan struct{}
-	out   map[uint64][]byte // frames that are collected, by machine
+	out   map[lane][]byte // frames that are collected
 	ticks int
 	hurry int // until this tick Balance has an effect
 	// the number of the last reading; the first one is random
@@ -173,7 +174,7 @@ func Open(o Options) (*Replica, error) {
 		o.Document = func(string, Document, uint64) {}
 	}
 	r := &Replica{
-		o: o, wake: make(chan struct{}, 1), out: make(map[uint64][]byte),
+		o: o, wake: make(chan struct{}, 1), out: make(map[lane][]byte),
 		readings: rand.Uint64(), settled: make(chan struct{}, 1),
 		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
 	}
@@ -275,6 +276,7 @@ func (r *Replica) Unreachable(id uint64) {
 			delete(r.heard, id)
 			for _, g := range r.groups {
 				g.node.ReportUnreachable(id)
+				delete(g.appended, id)
 				if g.node.BasicStatus().Lead == id {
 					_ = g.node.ForgetLeader()
 					g.orphaned = r.turn(g, id)
@@ -562,8 +564,9 @@ type group struct {
 	patience int  // see balance
 	readings []*reading
 	// whether other machines were loading when they sent their last message
-	loads map[uint64]bool
-	check check // the latest one
+	loads    map[uint64]bool
+	check    check               // the latest one
+	appended map[uint64]appended // by follower
 }
 
 // raftLogger ignores what raft logs. It panics where raft cannot go on.
@@ -593,27 +596,4 @@ func (g *group) shards() (all []byte) {
 		all = append(all, byte(shard))
 	}
 	return all
-}
-
-// send collects the messages of a group, for flush.
-func (r *Replica) send(g *group, all []*raftpb.Message) {
-	for _, m := range all {
-		data, err := proto.Marshal(m)
-		if err != nil {
-			r.o.Log.Error(fmt.Sprintf("cluster: %v", err))
-			continue
-		}
-		r.out[m.GetTo()] = g.appendPart(r.out[m.GetTo()], data)
-		if m.GetType() == raftpb.MsgSnap { // the message is small, and may be repeated
-			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
-		}
-	}
-}
-
-// flush sends one frame to each machine.
-func (r *Replica) flush() {
-	for to, frame := range r.out {
-		r.o.Send(to, frame)
-		delete(r.out, to)
-	}
 }

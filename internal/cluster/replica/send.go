@@ -1,0 +1,91 @@
+package replica
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// lane is a way to another machine. Raft does not need an order between the two.
+type lane struct {
+	to     uint64
+	urgent bool
+}
+
+// urgent reports whether a message must not wait behind entries. On a busy link, followers would
+// otherwise take their leader for lost.
+func urgent(m *raftpb.Message) bool {
+	switch m.GetType() {
+	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
+		raftpb.MsgVote, raftpb.MsgVoteResp, reported:
+		return true
+	default:
+		return false
+	}
+}
+
+// send collects the messages of a group, for flush.
+func (r *Replica) send(g *group, all []*raftpb.Message) {
+	for _, m := range all {
+		if m.GetType() == raftpb.MsgApp && r.repeats(g, m) {
+			continue
+		}
+		data, err := proto.Marshal(m)
+		if err != nil {
+			r.o.Log.Error(fmt.Sprintf("cluster: %v", err))
+			continue
+		}
+		l := lane{m.GetTo(), r.o.SendUrgent != nil && urgent(m)}
+		r.out[l] = g.appendPart(r.out[l], data)
+		if m.GetType() == raftpb.MsgSnap { // the message is small, and may be repeated
+			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
+		}
+	}
+}
+
+// appended is the last MsgApp to a follower, if that was a large one.
+type appended struct {
+	term, index uint64
+	at          int // the tick
+}
+
+const (
+	largeAppend = 16 << 10 // bytes
+	repeatLarge = 50       // ticks
+)
+
+// repeats reports whether a large MsgApp is probably still on its way. A leader that probes a
+// follower sends it again after each heartbeat, which would fill a slow link.
+func (r *Replica) repeats(g *group, m *raftpb.Message) bool {
+	size, to := 0, m.GetTo()
+	for _, e := range m.GetEntries() {
+		size += len(e.GetData())
+	}
+	if size < largeAppend || !r.hears(to) {
+		delete(g.appended, to)
+		return false
+	}
+	last, now := g.appended[to], appended{m.GetTerm(), m.GetIndex(), r.ticks}
+	if last.term == now.term && last.index == now.index && now.at-last.at < repeatLarge {
+		return true
+	}
+	if g.appended == nil {
+		g.appended = make(map[uint64]appended)
+	}
+	g.appended[to] = now
+	return false
+}
+
+// flush sends one frame on each lane.
+func (r *Replica) flush() {
+	for l, frame := range r.out {
+		if l.urgent {
+			r.o.SendUrgent(l.to, frame)
+		} else {
+			r.o.Send(l.to, frame)
+		}
+		delete(r.out, l)
+	}
+}
