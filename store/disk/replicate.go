@@ -50,9 +50,6 @@ const (
 // repeatAfter is the time after which the store proposes again what has not come back.
 const repeatAfter = 100 * time.Millisecond
 
-// repeatAnyway is after how many times repeatAfter it does so although a Dropper has lost nothing.
-const repeatAnyway = 100
-
 // ownership is what the committer knows of a shard that this process owns.
 type ownership struct {
 	epoch    uint64
@@ -60,7 +57,7 @@ type ownership struct {
 	last     uint64     // number of the last proposal
 	proposed []proposal // that have not come back, in order
 	units    []unit     // of the next proposal
-	stuck    int        // looks since something has come back: see repeat
+	stuck    bool       // nothing has come back since the last look: see repeat
 }
 
 type proposal struct {
@@ -224,12 +221,12 @@ func (s *Store) repeat() {
 		if own == nil || len(own.proposed) == 0 {
 			continue
 		}
-		if own.stuck > 0 && (!knows || d.Dropped(byte(shard)) || own.stuck%repeatAnyway == 0) {
+		if own.stuck && (!knows || d.Dropped(byte(shard))) {
 			for i := range own.proposed {
 				s.o.Replicator.Propose(byte(shard), own.proposed[i].entry)
 			}
 		}
-		own.stuck++
+		own.stuck = true
 	}
 }
 
@@ -276,7 +273,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 		return s.applyUnits(g, &d, len(entry))
 	}
 	p := own.proposed[0] // the first one: only this process proposes in this epoch
-	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), 0
+	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
 	for i := range p.units {
 		if err := s.applyOwn(g, &p.units[i]); err != nil {
 			return err

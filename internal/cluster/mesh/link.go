@@ -39,7 +39,8 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 	if old != nil { // the other machine has started again, and this is not noticed yet
 		old.close()
 	}
-	if kind == forNodes {
+	switch kind {
+	case forNodes:
 		p.up.Lock()
 		defer p.up.Unlock()
 		m.mu.Lock()
@@ -47,7 +48,7 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 		m.mu.Unlock()
 		m.o.Handler.Up(node)
 		defer m.o.Handler.Down(node)
-	} else if kind == forLogs {
+	case forLogs:
 		defer m.o.Handler.Unreachable(p.ID)
 	}
 	defer m.forget(p, kind, l)

@@ -48,12 +48,12 @@ func (r *Replica) send(g *group, all []*raftpb.Message) {
 // appended is the last MsgApp to a follower, if that was a large one.
 type appended struct {
 	term, index uint64
-	at          int // the tick
+	at, wait    int // the tick, and after how many more it may be repeated
 }
 
 const (
 	largeAppend = 16 << 10 // bytes
-	repeatLarge = 50       // ticks
+	repeatLarge = 50       // ticks until the first repetition; the time doubles
 )
 
 // repeats reports whether a large MsgApp is probably still on its way. A leader that probes a
@@ -67,9 +67,12 @@ func (r *Replica) repeats(g *group, m *raftpb.Message) bool {
 		delete(g.appended, to)
 		return false
 	}
-	last, now := g.appended[to], appended{m.GetTerm(), m.GetIndex(), r.ticks}
-	if last.term == now.term && last.index == now.index && now.at-last.at < repeatLarge {
-		return true
+	last, now := g.appended[to], appended{m.GetTerm(), m.GetIndex(), r.ticks, repeatLarge}
+	if last.term == now.term && last.index == now.index {
+		if now.at-last.at < last.wait {
+			return true
+		}
+		now.wait = 2 * last.wait
 	}
 	if g.appended == nil {
 		g.appended = make(map[uint64]appended)

@@ -17,12 +17,12 @@ func TestALargeProbeIsNotRepeatedAtEachHeartbeat(t *testing.T) {
 		Type: raftpb.MsgApp.Enum(), To: to, Term: new(uint64(1)),
 		Entries: []*raftpb.Entry{{Data: make([]byte, largeAppend)}},
 	}
-	for r.ticks = range repeatLarge + 1 {
+	for r.ticks = range 3 * repeatLarge {
 		r.heard[*to] = r.ticks
 		r.send(g, []*raftpb.Message{{Type: raftpb.MsgHeartbeat.Enum(), To: to}, probe})
 		r.flush()
 	}
-	if entries != 2 || beats != repeatLarge+1 {
+	if entries != 2 || beats != 3*repeatLarge {
 		t.Errorf("%d probes and %d heartbeats were sent", entries, beats)
 	}
 }
