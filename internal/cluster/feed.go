@@ -104,6 +104,10 @@ func (n *Node) Gained(shard byte, epoch uint64) {
 		}
 		v.owner, v.epoch = n.id, epoch
 		n.lift(shard)
+		if len(v.place.stream.flights) > 0 {
+			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
+			n.sift(shard)
+		}
 		n.replace(v, nil)
 		for filter := range n.mine[shard] {
 			n.shared(filter, &v.place, true)
@@ -193,6 +197,7 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 	n.lift(f.shard)
 	n.replace(v, f.filters)
 	n.after = append(n.after, func() { n.b.ReplaceRetained(f.shard, f.retained) })
+	n.sift(f.shard)
 	n.restart(&v.place)
 	n.repeatClaims(f.shard, from)
 	n.checkReady()

@@ -20,6 +20,7 @@ type net struct {
 	t     *testing.T
 	mu    sync.Mutex
 	ports map[uint64]*port
+	sent  int // bytes of the frames of nodes
 }
 
 // port is the cluster.Mesh of one node.
@@ -56,6 +57,7 @@ type frame struct {
 func (p *port) Send(to uint64, data []byte) {
 	p.net.mu.Lock()
 	w := p.out[to]
+	p.net.sent += len(data)
 	p.net.mu.Unlock()
 	w.put(frame{data: data})
 }

@@ -125,17 +125,23 @@ func (n *Node) bypass(shard byte) {
 	}
 	n.replace(v, all)
 	v.fed = false
-	for _, f := range slices.Clone(v.place.stream.flights) {
+	n.sift(shard)
+}
+
+// sift removes the messages that wait for a shard only because its filters were unknown. A backlog
+// has a frame for each place, so it would carry each message for all shards of a lost node.
+func (n *Node) sift(shard byte) {
+	to := &n.shards[shard].place
+	for _, f := range slices.Clone(to.stream.flights) {
 		if n.spares(shard, f.parcel) {
-			n.landed(f, &v.place)
+			n.landed(f, to)
 		}
 	}
 }
 
-// spares reports whether a shard is ownerless, and has no use for a Parcel.
+// spares reports whether a shard, whose filters must be known, has no use for a Parcel.
 func (n *Node) spares(shard byte, p *broker.Parcel) bool {
-	if !n.ownerless.Has(shard) || p.Group != "" ||
-		p.Retain && store.ShardOf(p.Message.Topic) == shard {
+	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
 		return false
 	}
 	defer n.found.Reset()

@@ -23,6 +23,9 @@ func (n *Node) resume(to *place) {
 	if st.paced.IsZero() || st.refused || n.links[node] == nil {
 		return
 	}
+	if to.node == 0 && !n.shards[to.shard].fed {
+		return // the feed begins the stream again
+	}
 	over := time.Now().After(st.paced)
 	for st.sent < len(st.flights) {
 		f := st.flights[st.sent]

@@ -338,6 +338,33 @@ func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {
 	})
 }
 
+func TestABacklogGoesOnlyToShardsThatWantIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const size = 100 << 10
+		here, there := w.nodes[0].p, w.nodes[1].p
+		d := w.device(there, "d", true).subscribe("t", 1)
+		from := w.device(here, "publisher", false)
+		sent := func() int {
+			w.net.mu.Lock()
+			defer w.net.mu.Unlock()
+			return w.net.sent
+		}
+		w.net.cut(here.port, there.port)
+		pause(grace / 10)
+		before := sent()
+		m := &mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, size), QoS: 1}
+		if _, err := from.Publish(t.Context(), m); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace / 10)
+		w.net.link(here.port, there.port)
+		pause(grace)
+		if got, copies := len(d.messages()), (sent()-before)/size; got != 1 || copies > 2 {
+			t.Errorf("%d messages have come, by %d frames", got, copies)
+		}
+	})
+}
+
 func TestABacklogWaitsForAClientThatReconnects(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const count, limit = 300, 200

@@ -156,7 +156,7 @@ func (n *Node) launch(f *flight) {
 	}
 	var places []*place
 	f.parcel.Shards.All(func(shard byte) bool {
-		if !n.spares(shard, f.parcel) {
+		if !n.ownerless.Has(shard) || !n.spares(shard, f.parcel) {
 			places = append(places, &n.shards[shard].place)
 		}
 		return true
