@@ -616,7 +616,9 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	case r.Full != nil:
 		p.serveFull(r.Full)
 	case r.About:
-		_ = json.NewEncoder(conn).Encode(p.about()) // the other machine notices an error
+		if a := p.about(); !p.replica.Closed() { // then it would seem to have no data
+			_ = json.NewEncoder(conn).Encode(a) // the other machine notices an error
+		}
 	case r.Program != nil:
 		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
 	case r.Recover != nil:

@@ -74,7 +74,7 @@ func (p *Part) noQuorum() error {
 		"messages for them are refused. It has no link to " + strings.Join(lost, ", "))
 }
 
-const checkLoad = "All nodes are connected: check their status, network, disks and CPUs"
+const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
 
 var errRemoved = errors.New("this node was removed from its cluster: stop it")
 
@@ -123,6 +123,20 @@ func (h *Health) Tolerance() string {
 	return fmt.Sprintf("%d nodes may fail now", h.Tolerates)
 }
 
+// Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have
+// noticed yet. all is the result of Machines.
+func (h *Health) Discount(all []Machine) {
+	silent := 0
+	for i := range all {
+		if all[i].About == nil && all[i].Hosts() {
+			silent++
+		}
+	}
+	if h.Underreplicated == 0 && silent > 0 {
+		h.Tolerates = max(0, h.Tolerates-silent)
+	}
+}
+
 // Problems returns what is wrong with a cluster, one sentence each. all is the result of Machines.
 func (h *Health) Problems(all []Machine) (found []string) {
 	othersServe := slices.ContainsFunc(all,
@@ -139,6 +153,9 @@ func (h *Health) Problems(all []Machine) (found []string) {
 	for i := range all {
 		m := &all[i]
 		switch {
+		case m.About == nil && m.linked:
+			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
+				"answered in time")
 		case m.About == nil:
 			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
 		case m.Copies == 0 && m.Hosts():

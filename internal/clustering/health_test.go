@@ -76,6 +76,16 @@ func TestStatusSaysThatAllMessagesWait(t *testing.T) {
 	}
 }
 
+func TestANodeThatDoesNotAnswerIsNoSpare(t *testing.T) {
+	t.Parallel()
+	h := Health{Quorum: true, Replicas: 3, Tolerates: 1}
+	all := []Machine{{About: &About{Copies: Groups}}, {linked: true}}
+	h.Discount(all)
+	if got := h.Problems(all); h.Tolerates != 0 || !strings.Contains(got[0], "has a link") {
+		t.Errorf("%s: %q", h.Tolerance(), got)
+	}
+}
+
 func TestTheLogTellsACountThatLasts(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder

@@ -21,7 +21,8 @@ type Machine struct {
 	Here   bool
 	*About // nil: it does not answer
 
-	loss string // see Part.loss
+	loss   string // see Part.loss
+	linked bool
 }
 
 // About is what a machine says of itself.
@@ -58,7 +59,7 @@ func (p *Part) Machines(ctx context.Context) []Machine {
 	var asked sync.WaitGroup
 	for i, m := range members {
 		all[i] = Machine{Member: m, Here: m.ID == p.id.Machine, loss: p.loss(m.ID)}
-		all[i].Name = nameOf(&m, members)
+		all[i].Name, all[i].linked = nameOf(&m, members), p.linked(m.ID)
 		asked.Go(func() { all[i].About = p.ask(ctx, m.ID) })
 	}
 	asked.Wait()

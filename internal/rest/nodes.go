@@ -149,6 +149,7 @@ func (n nodes) list(ctx context.Context) []Node {
 			DrainRisk: clustering.DrainRisk(machines, m.ID),
 		}
 		if h, ok := n.Cluster.Health(); ok && m.Here {
+			h.Discount(machines)
 			node.Cluster = &ClusterHealth{h, h.Problems(machines)}
 		}
 		if m.About != nil {

@@ -251,6 +251,9 @@ func (r *Replica) call(fn func()) (ran bool) {
 	return ran
 }
 
+// Closed reports whether Close was called.
+func (r *Replica) Closed() bool { return r.stop.Err() != nil }
+
 // Propose implements disk.Replicator.
 func (r *Replica) Propose(shard byte, entry []byte) {
 	data := append(make([]byte, 0, 1+len(entry)), shard)
