@@ -214,6 +214,12 @@ func TestMessagesWaitWhileTheOtherBrokerIsFull(t *testing.T) {
 	a.configure(to(b, "x", 5, config.BridgeTopic{Pattern: "t", Out: true, QoS: 2}))
 	for n := range 30 {
 		a.publish("t", fmt.Sprint(n), 2)
+		if n == 2 { // a mailbox takes more than its limit from a burst that is not stored yet
+			testenv.Until(t, "the other broker has stored three messages", func() bool {
+				s := a.bridges.List()[0]
+				return s.MessagesOut == 3 && s.Queue == 0
+			})
+		}
 	}
 	testenv.Eventually(t, func() error {
 		if s := a.bridges.List()[0]; s.State != bridge.Blocked || s.Queue != 27 || s.Retried == 0 {
