@@ -23,7 +23,7 @@ type denials struct {
 	budget *budget.Budget[denial] // by client and action
 
 	mu     sync.Mutex // guards the fields below
-	since  time.Time  // start of the minute
+	since  time.Time  // start of the period
 	seed   maphash.Seed
 	logged map[uint64]struct{} // hashes of the logged denials, because topics may be long
 }
@@ -43,9 +43,9 @@ const (
 	deniedAll  = 6000
 )
 
-func newDenials() denials {
+func newDenials(period time.Duration) denials {
 	return denials{
-		budget: &budget.Budget[denial]{Each: deniedEach, All: deniedAll, Period: time.Minute},
+		budget: &budget.Budget[denial]{Each: deniedEach, All: deniedAll, Period: period},
 	}
 }
 
@@ -54,7 +54,7 @@ func newDenials() denials {
 func (d *denials) enter(now time.Time, what denial) (ok bool, left int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.logged == nil || now.Sub(d.since) >= time.Minute {
+	if d.logged == nil || now.Sub(d.since) >= d.budget.Period {
 		d.since, d.seed, d.logged = now, maphash.MakeSeed(), map[uint64]struct{}{}
 	}
 	hash := maphash.Comparable(d.seed, what)

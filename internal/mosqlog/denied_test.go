@@ -109,7 +109,7 @@ func TestDenialsDoNotFloodTheLog(t *testing.T) {
 // TestLongTopicsAreNotKept uses long topics, because a topic may have up to 64 KiB.
 func TestLongTopicsAreNotKept(t *testing.T) {
 	const topics, size = 500, 64 << 10
-	d := newDenials()
+	d := newDenials(time.Minute)
 	now := time.Now()
 	long := strings.Repeat("x", size)
 	var before, after runtime.MemStats

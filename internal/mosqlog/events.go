@@ -28,6 +28,7 @@ type Observer struct {
 	denials  denials
 	// limits bounds the lines about subscriptions that were refused because of a limit.
 	limits denials
+	drops  denials // bounds the lines about full queues
 	why    func(broker.Access) *reason.Reason // see TellDenials
 	// wills maps a *broker.Client to the lines about the will in its CONNECT, until the client is
 	// accepted or refused.
@@ -37,7 +38,10 @@ type Observer struct {
 // NewObserver returns an Observer that logs to log. find finds the reasons for what it logs, and
 // connectionMessages is the option connection_messages.
 func NewObserver(log *slog.Logger, find *reason.Finder, connectionMessages bool) *Observer {
-	o := &Observer{log: log, find: find, denials: newDenials(), limits: newDenials()}
+	o := &Observer{
+		log: log, find: find, denials: newDenials(time.Minute), limits: newDenials(time.Minute),
+		drops: newDenials(dropPeriod),
+	}
 	o.messages.Store(connectionMessages)
 	return o
 }
@@ -52,13 +56,13 @@ func (o *Observer) Events(packets bool) broker.Events {
 	e := broker.Events{
 		Opened: o.opened, Connected: o.connected, Refused: o.refused, Disconnected: o.disconnected,
 		Subscribed: o.subscribed, Unsubscribed: o.unsubscribed, Limited: o.limited,
-		Panicked: o.panicked, ClockSet: o.clockSet,
+		Dropped: o.dropped, Panicked: o.panicked, ClockSet: o.clockSet,
 	}
 	if o.why != nil {
 		e.Denied = o.denied
 	}
 	if packets || o.takes(LevelDebug) {
-		e.Received, e.Sent, e.Dropped = o.received, o.sent, o.dropped
+		e.Received, e.Sent = o.received, o.sent
 	}
 	return e
 }
@@ -282,7 +286,17 @@ func (o *Observer) limited(c *broker.Client, filter string, cause error) {
 	}
 }
 
+// dropPeriod is the time between two notices about the full queue of a client. It is long because
+// the queue of an abandoned session stays full.
+const dropPeriod = 10 * time.Minute
+
 func (o *Observer) dropped(clientID string, cause broker.DropCause, topic string) {
+	if cause == broker.DropQueueFull && o.takes(LevelNotice) {
+		if ok, _ := o.drops.enter(time.Now(), denial{client: clientID}); ok {
+			o.event(LevelNotice, &broker.Client{ID: clientID}, o.find.OfDrop(cause), topic,
+				"Outgoing messages are being dropped for client "+clientID+".")
+		}
+	}
 	if o.takes(LevelDebug) {
 		o.event(LevelDebug, &broker.Client{ID: clientID}, o.find.OfDrop(cause), topic,
 			fmt.Sprintf("Dropped message for %s ('%s'): %s", clientID, topic, cause))

@@ -270,6 +270,28 @@ func TestDroppedMessageIsLoggedWithClientTopicAndCause(t *testing.T) {
 	}
 }
 
+func TestFullQueueIsLoggedOnceInAPeriodForEachClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		e := NewObserver(slog.New(New(&out, config.Log{Types: config.LogNotice})), finder,
+			true).Events(false)
+		for range 3 {
+			for range 10 {
+				e.Dropped("a", broker.DropQueueFull, "t")
+				e.Dropped("b", broker.DropQueueFull, "t")
+				e.Dropped("c", broker.DropExpired, "t")
+				time.Sleep(dropPeriod / 10)
+			}
+			want := "Outgoing messages are being dropped for client a.\n" +
+				"Outgoing messages are being dropped for client b.\n"
+			if got := out.String(); got != want {
+				t.Errorf("%q, want %q", got, want)
+			}
+			out.Reset()
+		}
+	})
+}
+
 // TestPacketsAreNotObservedWithoutDebug checks that the functions for packets are nil, so that
 // packets cause no cost.
 func TestPacketsAreNotObservedWithoutDebug(t *testing.T) {
@@ -281,7 +303,8 @@ func TestPacketsAreNotObservedWithoutDebug(t *testing.T) {
 	}{
 		{
 			config.LogNotice, false,
-			"Opened Connected Refused Disconnected Subscribed Unsubscribed Limited Panicked ClockSet",
+			"Opened Connected Refused Disconnected Subscribed Unsubscribed Dropped Limited " +
+				"Panicked ClockSet",
 		},
 		{config.LogDebug, false, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Panicked ClockSet"},
 		{config.LogNotice, true, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Panicked ClockSet"},

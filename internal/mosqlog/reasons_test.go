@@ -118,15 +118,17 @@ func TestEachCauseIsLoggedAndExplained(t *testing.T) {
 		if out.Len() == 0 && cause == "shutdown" {
 			return // there may be many clients, and Mosquitto says nothing
 		}
-		var fields map[string]string
-		if err := json.Unmarshal(out.Bytes(), &fields); err != nil {
-			t.Fatalf("%s: %v", &out, err)
-		}
-		_, option := fields["option"]
-		_, limit := fields["limit"]
-		if fields["event"] != string(event) || fields["cause"] != cause ||
-			fields["client"] != "sensor" || fields["reason"] == "" || !option || !limit {
-			t.Errorf("%s: %s: the log has %s", event, cause, &out)
+		for line := range strings.SplitSeq(strings.TrimSpace(out.String()), "\n") {
+			var fields map[string]string
+			if err := json.Unmarshal([]byte(line), &fields); err != nil {
+				t.Fatalf("%s: %v", line, err)
+			}
+			_, option := fields["option"]
+			_, limit := fields["limit"]
+			if fields["event"] != string(event) || fields["cause"] != cause ||
+				fields["client"] != "sensor" || fields["reason"] == "" || !option || !limit {
+				t.Errorf("%s: %s: the log has %s", event, cause, line)
+			}
 		}
 	}
 	for i, err := range refusals {

@@ -4,9 +4,11 @@ package operator_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testenv"
 )
 
 func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {
@@ -14,7 +16,12 @@ func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {
 	s := start(t)
 	s.connect("here")
 	s.leave("away", "one")
-	shows(t, s.ask("top"), `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 away, 0/s refused$`,
+	var view string
+	testenv.Until(t, "the broker has added up its queues", func() bool {
+		view = s.ask("top")
+		return !strings.Contains(view, " 0 messages")
+	})
+	shows(t, view, `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 away, 0/s refused$`,
 		`^in +0/s, `, `^waiting +1 message, `, `^dropped +0/s, 0 since the start$`,
 		`^ +IN/S +OUT/S +QUEUED .* CLIENT`, `^ .* \d+s  here +- +127`)
 	var v struct {

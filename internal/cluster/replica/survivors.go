@@ -37,7 +37,7 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 	"recovery was given up, remove the file cluster/halted, and restart this node")
 
 // Positions returns how far the copies of this machine are. With freeze they stay so, because the
-// machine takes no part in the groups until its next start.
+// node takes no further part in the groups.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	if !r.call(func() {
 		if freeze && !r.frozen.Swap(true) {
