@@ -11,7 +11,8 @@ snapshot: # a commit without a tag
 before:
   hooks:
     - rm -rf bin/generated bin/packages
-    - go run ./packaging/generate -version {{ .Version }} -date {{ .Env.COMMIT_DATE }} bin/generated
+    # With the settings of the builds, so that it shares their compiled packages in any folder.
+    - env CGO_ENABLED=0 go run -trimpath ./packaging/generate -version {{ .Version }} -date {{ .Env.COMMIT_DATE }} bin/generated
 
 # All builds have the same settings. With FEW=1 in the environment only the first one is made: the
 # tests need no more.
