@@ -190,12 +190,14 @@ func (b *Broker) EndUnretained() int {
 	return b.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
 }
 
-// endClean disconnects some of the clients without a stored session.
+// endClean disconnects some of the clients without a stored session. It counts each one once, also
+// if a second call comes before the connection has ended.
 func (b *Broker) endClean(why error, which func(*conn) bool) (n int) {
 	for _, sub := range b.registry.part(nil, 0, 1) {
 		if c := sub.conn.Load(); c != nil && sub.ref() == 0 && which(c) {
-			c.Close(why)
-			n++
+			if c.Close(why); c.marks.Or(markEnded)&markEnded == 0 {
+				n++
+			}
 		}
 	}
 	return n

@@ -98,7 +98,8 @@ func (h *Health) lacksQuorum() string {
 	if h.blocked {
 		also = ", and no message at QoS 1 or 2 is acknowledged"
 	}
-	advice := "Start the lost nodes, or see 'unio cluster recover' if they are gone for ever"
+	advice := "Check the network, and start the lost nodes. Only if they are gone for ever, " +
+		"see 'unio cluster recover'"
 	if h.linked {
 		advice = checkLoad + ". If you have removed nodes with their data, see 'unio cluster " +
 			"recover'"

@@ -26,9 +26,9 @@ type Observer struct {
 	messages atomic.Bool // connection_messages
 	flood    flood       // limits the lines about refused connections
 	denials  denials
+	drops    denials // bounds the lines about full queues
 	// limits bounds the lines about subscriptions that were refused because of a limit.
 	limits denials
-	drops  denials // bounds the lines about full queues
 	why    func(broker.Access) *reason.Reason // see TellDenials
 	// wills maps a *broker.Client to the lines about the will in its CONNECT, until the client is
 	// accepted or refused.

@@ -1,10 +1,41 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
+
+// healthAfter returns the Health of node 1, whose reports from node 2 are older than the losses.
+func healthAfter(nodes uint64, voters []uint64, lost ...uint64) Health {
+	r := &Replica{
+		o:       Options{ID: 1, Linked: func(id uint64) bool { return !slices.Contains(lost, id) }},
+		members: members{}, heard: map[uint64]int{2: 0},
+	}
+	for id := range nodes {
+		r.members[id+1] = Member{}
+	}
+	conf := &raftpb.ConfState{Voters: voters}
+	r.places[0] = voters
+	for n := range r.groups {
+		r.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
+		r.views[n] = view{by: 2, spare: len(voters) / 2, copies: len(voters)}
+	}
+	r.sumUp()
+	return r.Health()
+}
+
+func TestFiveNodesWithoutTheLeaderTolerateOneMore(t *testing.T) {
+	t.Parallel()
+	five := []uint64{1, 2, 3, 4, 5}
+	if h := healthAfter(5, five, 2); h.Spare != 1 {
+		t.Errorf("without the leader: %+v", h)
+	}
+	if h := healthAfter(5, five, 2, 3); h.Spare != 0 {
+		t.Errorf("without two nodes: %+v", h)
+	}
+}
 
 // The reports of the last seconds still have all copies.
 func TestCopiesOnLostMachinesDoNotCount(t *testing.T) {
@@ -15,18 +46,8 @@ func TestCopiesOnLostMachinesDoNotCount(t *testing.T) {
 		3: {Quorum: true, Replicas: 3, Short: Groups},
 		4: {Quorum: true, Replicas: 3, Spare: 1}, // it has no copies
 	} {
-		r := &Replica{
-			o:       Options{ID: 1, Linked: func(id uint64) bool { return id != lost }},
-			members: members{1: {}, 2: {}, 3: {}, 4: {}}, heard: map[uint64]int{2: 0},
-		}
-		conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
-		r.places[0] = conf.GetVoters()
-		for n := range r.groups {
-			r.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
-			r.views[n] = view{by: 2, spare: 1, copies: 3}
-		}
-		if r.sumUp(); r.Health() != want {
-			t.Errorf("without machine %d: %+v, want %+v", lost, r.Health(), want)
+		if got := healthAfter(4, []uint64{1, 2, 3}, lost); got != want {
+			t.Errorf("without machine %d: %+v, want %+v", lost, got, want)
 		}
 	}
 }

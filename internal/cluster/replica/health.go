@@ -144,10 +144,9 @@ func (r *Replica) sumUp() {
 	}
 	for n, v := range r.views {
 		led := r.ticks-v.at <= reportLife
-		if !led || !r.hears(v.by) {
+		if !led {
 			v.spare = 0
-		}
-		if led && v.by != 0 {
+		} else if v.by != 0 {
 			r.discount(r.groups[n], &v, lost)
 		}
 		h.Spare = min(h.Spare, v.spare)
@@ -169,7 +168,7 @@ func (r *Replica) discount(g *group, v *view, lost []uint64) {
 		return !slices.Contains(lost, id) && (id != v.by || r.hears(id))
 	}
 	if !runs(v.by) {
-		v.copies, v.spare = v.copies-1, 0
+		v.copies, v.spare = v.copies-1, max(0, v.spare-max(1, len(lost)))
 	}
 	v.copies = min(v.copies, len(r.members)-len(lost))
 	// only a voter knows where the other copies are
