@@ -23,6 +23,7 @@ type claimed struct {
 
 	accepted bool      // the client gets CONNACK
 	since    time.Time // when it was accepted; before that, when the claim has begun
+	earlier  []*will   // until it is accepted: the client's wills when the claim has begun
 }
 
 // holder is the node that has the connection of a client id.
@@ -80,6 +81,7 @@ func (n *Node) Claim(
 		}
 		n.numbers++
 		c.number = n.numbers
+		c.earlier = n.earlierWills(key, n.id, c.number)
 		n.claims[key] = c
 		n.ask(key, c)
 	})

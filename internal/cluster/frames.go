@@ -47,6 +47,7 @@ const (
 	framePublish  = 'T' // shard, origin, up to, wills: a request
 	frameEntry    = 't' // shard, an entry of its ledger
 	frameRecent   = 'J' // digests and ages: see recent
+	frameReplaced = 'K' // origin, claim, key: the sender has accepted a later connection
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -244,7 +245,7 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		number, missing, taken := d.Uint(), readShards(d), d.Byte() != 0
 		learn = func() { n.reply(number, &missing, taken) }
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry,
-		frameRecent:
+		frameRecent, frameReplaced:
 		learn = n.readWillFrame(from, kind, d)
 	default:
 		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version", kind)

@@ -117,6 +117,10 @@ func readRecent(d *wire.Decoder) map[uint64]time.Time {
 	return all
 }
 
+func replacedFrame(origin, claim uint64, key string) []byte {
+	return wire.AppendText(appendNumbers([]byte{frameReplaced}, origin, claim), key)
+}
+
 // readWillFrame reads a frame about wills, and returns what handles it.
 func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn func()) {
 	switch kind {
@@ -147,6 +151,9 @@ func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn fun
 	case frameEntry:
 		shard, e := d.Byte(), readEntry(d)
 		return func() { n.learnEntry(from, shard, e) }
+	case frameReplaced:
+		origin, claim, key := d.Uint(), d.Uint(), d.Text()
+		return func() { n.learnReplaced(origin, claim, key) }
 	default:
 		all := readRecent(d)
 		return func() { n.learnRecent(from, all) }

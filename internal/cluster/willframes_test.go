@@ -20,6 +20,7 @@ func willFrames(m *store.Message) [][]byte {
 		(&request{origin: 9, shard: 7, upTo: 301, wills: all}).frame(),
 		entryFrame(7, &entry{origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now}}),
 		recentFrame(map[uint64]time.Time{digest("dev"): now}, now.Add(time.Second)),
+		replacedFrame(9, 5, "dev"),
 	}
 }
 

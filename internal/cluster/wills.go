@@ -108,7 +108,8 @@ func (n *Node) Accept(
 			n.tell(claimFrame(frameEvict, key, anyClaim, false))
 			n.dropWills(key)
 		}
-		began, c.since, c.accepted = c.since, time.Now(), true
+		n.endEarlier(c.earlier)
+		began, c.since, c.accepted, c.earlier = c.since, time.Now(), true, nil
 		c.grant() // also if nobody has answered
 		n.noteRecent(key, c.since)
 		if w != nil {
@@ -119,6 +120,37 @@ func (n *Node) Accept(
 	})
 	if held != nil {
 		n.awaitCopies(ctx, held, began)
+	}
+}
+
+// endEarlier ends the earlier connections of a client whose wills are still there at its CONNACK. The
+// owner has not waited for them, because it has no link to their node.
+func (n *Node) endEarlier(earlier []*will) {
+	for _, w := range earlier {
+		if w.book != nil && w.own == nil && !w.noted {
+			origin := w.book.origin
+			n.tell(replacedFrame(origin, w.claim, w.key))
+			n.learnReplaced(origin, w.claim, w.key)
+		}
+	}
+}
+
+// learnReplaced forgets the will of a connection, and ends that if it is here.
+func (n *Node) learnReplaced(origin, claim uint64, key string) {
+	w := n.wills.byKey[key]
+	for w != nil && (w.book.origin != origin || w.claim != claim) {
+		w = w.next
+	}
+	switch {
+	case w == nil:
+	case w.own == nil:
+		n.wills.remove(w)
+	default:
+		n.discard(w)
+		if c := n.claims[key]; c != nil && c.number == claim {
+			n.unclaim(key, c)
+			n.evict(key, true)
+		}
 	}
 }
 

@@ -322,6 +322,27 @@ func TestTheLaterConnectionOutlivesAPartition(t *testing.T) {
 	})
 }
 
+// The owner grants the later connection, and has never heard of the earlier one.
+func TestNoWillFollowsAConnackIfTheOwnerHasMissedIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		w.empty(there)
+		v, d := w.watch(), sensor{id: w.nameAt(owner, "device"), qos: 1}
+		w.net.cut(there.port, owner.port)
+		first := d.connect(t, there)
+		defer first.Close()
+		if err := d.online(t, here).Disconnect(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if pause(grace); first.Err() == nil {
+			t.Error("the earlier connection goes on")
+		}
+		first.Close()
+		w.net.link(there.port, owner.port)
+		v.expect(map[string]string{d.id: "online"})
+	})
+}
+
 // The owner learns of the later connection before the node with the earlier one does.
 func TestNoWillFollowsAConnackInAPartition(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
