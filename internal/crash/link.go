@@ -21,6 +21,7 @@ const patience = 20 * time.Second
 
 // link is one connection of a client.
 type link struct {
+	w       *world
 	nc      net.Conn
 	version mqtt.Version
 	p       []byte // received and not handled yet
@@ -53,7 +54,7 @@ func connect(w *world, nc net.Conn, id string, v mqtt.Version, clean bool) (*lin
 }
 
 func connectWith(w *world, nc net.Conn, c *mqtt.Connect) (*link, error) {
-	l := &link{nc: nc, version: c.Version}
+	l := &link{w: w, nc: nc, version: c.Version}
 	if w.cluster {
 		l.silence = 2 * impatience
 	}
@@ -103,7 +104,7 @@ func (l *link) read() (mqtt.Packet, error) {
 		if frame != nil {
 			p, err := mqtt.Decode(l.version, append([]byte(nil), frame...))
 			l.p = rest
-			if d, ok := p.(*mqtt.Disconnect); ok && l.silence > 0 && elsewhere(d.Reason) {
+			if d, ok := p.(*mqtt.Disconnect); ok && l.silence > 0 && l.w.elsewhere(d.Reason) {
 				return nil, d.Reason
 			}
 			return p, err
@@ -128,12 +129,12 @@ func (l *link) read() (mqtt.Packet, error) {
 }
 
 // elsewhere reports whether a machine of a cluster says that the client should try another one.
-func elsewhere(why mqtt.ReasonCode) bool {
+func (w *world) elsewhere(why mqtt.ReasonCode) bool {
 	switch why {
 	case mqtt.UseAnotherServer, mqtt.ServerMoved, mqtt.ServerShuttingDown, mqtt.ServerUnavailable:
 		return true
 	default:
-		return false
+		return why == mqtt.UnspecifiedError && w.diskFails.Load()
 	}
 }
 

@@ -136,6 +136,8 @@ func (f *fleet) remove(m *member, id string) (err error) {
 // fill makes the writes of a machine fail. It must end then, because it cannot keep its promises.
 func (f *fleet) fill() error {
 	victim := f.any()
+	f.w.diskFails.Store(true)
+	defer f.w.diskFails.Store(false)
 	if err := fillDisk(victim.life.Cmd.Process); err != nil {
 		return err
 	}

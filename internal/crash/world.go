@@ -41,6 +41,8 @@ type world struct {
 	heir    *heir  // nil: no client has a will
 	// the connections of the clients were closed while the broker ran
 	cut atomic.Bool
+	// the disk of a node fails, so that node may disconnect clients with 0x80
+	diskFails atomic.Bool
 	// apart reports whether a client may have reached a part of the broker that could not end its
 	// stored session
 	apart   func() bool
