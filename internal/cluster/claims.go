@@ -22,7 +22,7 @@ type claimed struct {
 	moved   chan struct{} // the shard has another owner
 
 	accepted bool      // the client gets CONNACK
-	since    time.Time // when it was accepted; before that, when the claim has begun
+	since    time.Time // when the claim has begun; once accepted, halfway from then to CONNACK
 	earlier  []*will   // until it is accepted: the client's wills when the claim has begun
 }
 

@@ -278,6 +278,9 @@ func (n *Node) tick() {
 // Up says that there is a link to another node, or to this one.
 func (n *Node) Up(to uint64) {
 	n.do(func() {
+		if n.gaps.cleared && n.cutOff() {
+			n.giveUpRetained()
+		}
 		l := &link{to: to, broken: store.AllShards, records: make(map[byte][]string)}
 		n.links[to] = l
 		if n.nodes[to] == nil {

@@ -374,10 +374,27 @@ func (n *Node) giveUp(now time.Time) {
 	if now.Sub(n.drained) < 2*n.o.Grace {
 		now = now.Add(-paceTime)
 	}
+	n.abandon(func(f *flight) bool { return !now.Before(f.until) })
+}
+
+// giveUpRetained stops the messages of publishers whose retained message has waited while this node
+// was cut off. A publisher may have gone to another node, and retained a newer value there.
+func (n *Node) giveUpRetained() {
+	publishers := make(map[string]bool)
+	for f := range n.waiting {
+		if f.parcel.Retain && !f.relayed {
+			publishers[f.parcel.Message.ClientID] = true
+		}
+	}
+	n.abandon(func(f *flight) bool { return !f.relayed && publishers[f.parcel.Message.ClientID] })
+}
+
+// abandon ends the wait for some flights.
+func (n *Node) abandon(which func(*flight) bool) {
 	late := make(map[*flight]bool)
 	for f := range n.waiting {
 		switch {
-		case now.Before(f.until):
+		case !which(f):
 		case f.relayed:
 			n.release(f, nil)
 		default:

@@ -109,7 +109,10 @@ func (n *Node) Accept(
 			n.dropWills(key)
 		}
 		n.endEarlier(c.earlier)
-		began, c.since, c.accepted, c.earlier = c.since, time.Now(), true, nil
+		// Other nodes learn this time only roughly. A node that is cut off waits for seconds, and
+		// the middle of that is far from the client's connections before and after.
+		began, c.accepted, c.earlier = c.since, true, nil
+		c.since = began.Add(time.Since(began) / 2)
 		c.grant() // also if nobody has answered
 		n.noteRecent(key, c.since)
 		if w != nil {

@@ -322,6 +322,46 @@ func TestTheLaterConnectionOutlivesAPartition(t *testing.T) {
 	})
 }
 
+// The device leaves a node that is cut off, where its retained message still waits.
+func TestAMessageFromBeforeAReconnectIsNotRetainedAfterAPartition(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		w.empty(there)
+		v, d := w.watch(), sensor{id: "device", qos: 1}
+		mend := w.isolate(there)
+		first := d.connect(t, there)
+		defer first.Close()
+		if _, err := first.Publish(t.Context(), &mqtt.Publish{
+			Topic: []byte("status/" + d.id), Payload: []byte("offline"), QoS: 1, Retain: true,
+		}); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace / 10)
+		defer d.online(t, here).Close()
+		mend()
+		v.expect(map[string]string{d.id: "online"})
+	})
+}
+
+// The nodes tell each other the ages of the connections, which are only a moment apart.
+func TestAConnectionRightAfterALateConnackIsTheLaterOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		w.empty(there)
+		v, d := w.watch(), sensor{id: "device", qos: 1}
+		mend := w.isolate(there)
+		first := d.connect(t, there)
+		defer first.Close()
+		second := d.online(t, here)
+		defer second.Close()
+		mend()
+		v.expect(map[string]string{d.id: "online"})
+		if first.Err() == nil || second.Err() != nil {
+			t.Errorf("the first connection: %v; the second one: %v", first.Err(), second.Err())
+		}
+	})
+}
+
 // The owner grants the later connection, and has never heard of the earlier one.
 func TestNoWillFollowsAConnackIfTheOwnerHasMissedIt(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
