@@ -126,8 +126,8 @@ func (n *Node) Accept(
 	}
 }
 
-// endEarlier ends the earlier connections of a client whose wills are still there at its CONNACK. The
-// owner has not waited for them, because it has no link to their node.
+// endEarlier ends the earlier connections of a client whose wills are still there at its CONNACK.
+// The owner has not waited for them, because it has no link to their node.
 func (n *Node) endEarlier(earlier []*will) {
 	for _, w := range earlier {
 		if w.book != nil && w.own == nil && !w.noted {
