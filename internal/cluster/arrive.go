@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -71,10 +72,18 @@ func (n *Node) arriveCast(d *wire.Decoder) error {
 	}
 	n.b.Deliver(a, func(err error) {
 		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {
-			n.do(func() { n.tell(retainedFrame(a.Message)) })
+			n.tellRetained(a.Message.Topic)
 		}
 	})
 	return nil
+}
+
+// tellRetained tells the other nodes what is retained for a topic now. That need not be the message
+// that has just arrived: it may be a repetition, which the store has left out.
+func (n *Node) tellRetained(topic string) {
+	n.do(func() {
+		n.tell(retainedFrame(cmp.Or(n.b.Retained().Get(topic), &store.Message{Topic: topic})))
+	})
 }
 
 // accept removes the places that must not get the message: shards whose earlier messages were
@@ -130,7 +139,7 @@ func (in *arrival) event(err error) {
 	}
 	topic := store.ShardOf(in.a.Message.Topic)
 	if in.a.Retain && in.a.Shards.Has(topic) && !in.missing.Has(topic) {
-		in.n.do(func() { in.n.tell(retainedFrame(in.a.Message)) })
+		in.n.tellRetained(in.a.Message.Topic)
 		in.n.announce(frameAsk, func(int) { in.reply() })
 		return
 	}

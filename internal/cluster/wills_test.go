@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -340,6 +341,40 @@ func TestAMessageFromBeforeAReconnectIsNotRetainedAfterAPartition(t *testing.T) 
 		defer d.online(t, here).Close()
 		mend()
 		v.expect(map[string]string{d.id: "online"})
+	})
+}
+
+// A link ends before the owner's reply, so the older message comes again after the newer one.
+func TestARepeatedRetainedMessageReplacesNoNewerOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		topic := []byte(w.nameAt(owner, "state"))
+		old, newer := sensor{id: "old"}.connect(t, there), sensor{id: "new"}.connect(t, here)
+		defer old.Close()
+		defer newer.Close()
+		retain := func(c *client.Client, payload string) <-chan struct{} {
+			sent, err := c.Publish(t.Context(),
+				&mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, Retain: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return sent.Done()
+		}
+		repeated := retain(old, "old")
+		for i := 0; i < 10_000 && owner.b.Retained().Get(string(topic)) == nil; i++ {
+			pause(10 * time.Microsecond)
+		}
+		w.net.cut(there.port, owner.port)
+		testenv.Receive(t, retain(newer, "new"))
+		w.net.link(there.port, owner.port)
+		testenv.Receive(t, repeated)
+		pause(grace)
+		for i, m := range w.nodes {
+			got := m.p.b.Retained().Get(string(topic))
+			if got == nil || string(got.Payload) != "new" {
+				t.Errorf("node %d retains %+v", i, got)
+			}
+		}
 	})
 }
 
