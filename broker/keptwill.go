@@ -8,7 +8,7 @@ import (
 )
 
 // willKeeper is a Cluster that keeps the wills of sessions that are not stored, so that they
-// outlive this broker: see ADR 83. Only Accept may wait.
+// outlive this broker: see ADR 83. Only Accept and Confirm may wait.
 type willKeeper interface {
 	orderly
 	// Accept is called before CONNACK. It waits until the wills of earlier connections have
@@ -23,6 +23,17 @@ type willKeeper interface {
 	SharesWills() bool
 	// Publishing says that a will of a client is on its way until done is called.
 	Publishing(clientID string) (done func())
+	// WasPaused reports whether this broker has just stood still. Confirm then waits until it knows
+	// what has happened meanwhile, and fails if the cluster has ended the connection of a claim.
+	WasPaused() bool
+	Confirm(ctx context.Context, key string, claim uint64) error
+}
+
+// mayBeStale reports whether a packet is a retained message that may have lain in its socket while
+// this broker was paused. The store checks that for stored sessions.
+func (c *conn) mayBeStale(frame []byte) bool {
+	return c.b.keeper != nil && frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 &&
+		c.claim() != 0 && c.sub.ref() == 0 && c.b.keeper.WasPaused()
 }
 
 // keepWill is the last step before CONNACK in a cluster.

@@ -155,7 +155,7 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 	return mqtt.NoMatchingSubscribers
 }
 
-// throttle is called before each packet. Apart from awaitRetained, it acts only on a QoS 1 PUBLISH
+// throttle is called before each packet. Retained messages apart, it acts only on a QoS 1 PUBLISH
 // that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker owes the
 // client. If some of them must wait for the store, throttle waits, too. An event loop must not
 // wait: there it returns hold, and the packet is handled later.
@@ -165,6 +165,16 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 // released also count, but only the client can release them. Waiting does not help there, so the
 // connection ends.
 func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
+	if c.mayBeStale(frame) {
+		if bt.round != nil {
+			return true, nil
+		}
+		bt.settleUp(c)
+		bt.flush()
+		if err := c.b.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
+			return false, err
+		}
+	}
 	if c.retaining && frame[0] == publishRetainedQoS0 {
 		return c.awaitRetained(bt), nil
 	}
@@ -193,6 +203,7 @@ func (c *conn) throttled() bool { return c.owed.Load() > 0 && c.sess.Full(int(c.
 const (
 	publishQoS1   = byte(mqtt.PUBLISH)<<4 | 1<<1
 	publishDup    = 1 << 3
+	publishQoS    = 3 << 1
 	publishRetain = 1
 
 	publishRetainedQoS0 = byte(mqtt.PUBLISH)<<4 | publishRetain

@@ -113,6 +113,7 @@ func (n *Node) beginCopies(to uint64, r *reader) {
 		return
 	}
 	r.copying = make(map[uint64]*copying)
+	n.o.Mesh.Send(to, numberFrame(frameTime, n.clock.now()))
 	n.tellRecent(to)
 	for origin, b := range n.wills.books {
 		if origin == n.id || n.links[origin] == nil {

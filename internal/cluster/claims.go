@@ -15,23 +15,20 @@ import (
 
 // claimed is a client id that this node has a connection for, or is about to have one.
 type claimed struct {
-	number  uint64 // of this node, so that nobody ends a later connection
+	number  uint64 // see order.go; d502664f counts its claims instead
 	stored  bool
 	granted chan struct{} // closed when the owner has answered
 	done    bool          // granted is closed
 	moved   chan struct{} // the shard has another owner
-
-	accepted bool      // the client gets CONNACK
-	since    time.Time // when the claim has begun; once accepted, halfway from then to CONNACK
-	earlier  []*will   // until it is accepted: the client's wills when the claim has begun
+	since   time.Time     // when the claim has begun
+	lost    bool          // the other nodes have published the will of the connection
 }
 
 // holder is the node that has the connection of a client id.
 type holder struct {
 	node, number uint64
 	stored       bool
-	waits        bool      // the claim is not granted yet
-	since        time.Time // zero: an earlier owner has granted it
+	waits        bool // the claim is not granted yet
 }
 
 // A client waits until other connections and sessions with its id are known to end. If the owner of
@@ -79,9 +76,7 @@ func (n *Node) Claim(
 				n.evict(key, true)
 			}
 		}
-		n.numbers++
-		c.number = n.numbers
-		c.earlier = n.earlierWills(key, n.id, c.number)
+		c.number = n.clock.next()
 		n.claims[key] = c
 		n.ask(key, c)
 	})
@@ -214,6 +209,9 @@ func (n *Node) ticks(now time.Time) {
 	if now.Sub(n.ticked) > doubtTime {
 		n.trusts = now.Add(doubtTime)
 	}
+	if now.Sub(n.ticked) > pauseTime {
+		n.woke = now
+	}
 	n.ticked = now
 }
 
@@ -264,17 +262,18 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 		return // the sender asks again
 	}
 	had, ok := n.holders[key]
-	n.holders[key] = holder{from, number, stored, true, time.Now()}
-	switch {
-	case !ok || had.node == from:
-	case had.node == n.id:
-		n.learnEvict(had.number, key, stored)
-	case n.links[had.node] != nil:
-		n.o.Mesh.Send(had.node, claimFrame(frameEvict, key, had.number, stored))
+	h := holder{from, number, stored, true}
+	other := ok && had.node != from
+	if other && n.precedes(h, had) { // the claim has waited for a link
+		n.evictHolder(key, h, true)
+		return
+	}
+	if n.holders[key] = h; other {
+		n.evictHolder(key, had, stored)
 	}
 	grant := func() {
 		if h := n.holders[key]; h.node == from && h.number == number {
-			n.holders[key] = holder{from, number, stored, false, time.Now()}
+			n.holders[key] = holder{from, number, stored, false}
 			n.o.Mesh.Send(from, claimFrame(frameGrant, key, number, stored))
 		}
 	}
@@ -291,26 +290,29 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 	}()
 }
 
+// precedes reports whether a has no stored session, and is known to have connected before b.
+func (n *Node) precedes(a, b holder) bool {
+	return n.level >= willsLevel && !a.stored && a.number < b.number
+}
+
+// evictHolder ends a connection at any node. stored is as for Broker.Evict.
+func (n *Node) evictHolder(key string, h holder, stored bool) {
+	if h.node == n.id {
+		n.learnEvict(h.number, key, stored)
+	} else if n.links[h.node] != nil {
+		n.o.Mesh.Send(h.node, claimFrame(frameEvict, key, h.number, stored))
+	}
+}
+
 func (n *Node) learnRelease(from, number uint64, key string) {
 	if h := n.holders[key]; h.node == from && h.number == number {
 		delete(n.holders, key)
 	}
 }
 
-// anyClaim is the number in a frameEvict of a node that has accepted a client without an answer of
-// the owner. It does not know who has the earlier connection, so it tells all nodes.
-const anyClaim = 0
-
 // learnEvict ends the connection of a client that is somewhere else now.
 func (n *Node) learnEvict(number uint64, key string, stored bool) {
 	c := n.claims[key]
-	if number == anyClaim {
-		if n.dropWills(key); c != nil && c.accepted && !c.stored {
-			n.unclaim(key, c)
-			n.evict(key, true)
-		}
-		return
-	}
 	if c == nil || c.number != number {
 		return
 	}
@@ -354,9 +356,15 @@ func (n *Node) learnHave(from, number uint64, key string, stored bool) {
 	if n.shards[store.ShardOf(key)].owner != n.id {
 		return
 	}
-	if h, ok := n.holders[key]; !ok {
-		n.holders[key] = holder{node: from, number: number, stored: stored}
-	} else if h.node != from {
-		n.o.Mesh.Send(from, claimFrame(frameEvict, key, number, h.stored))
+	h := holder{node: from, number: number, stored: stored}
+	switch had, ok := n.holders[key]; {
+	case !ok:
+		n.holders[key] = h
+	case had.node == from:
+	case n.precedes(had, h):
+		n.holders[key] = h
+		n.evictHolder(key, had, true)
+	default:
+		n.evictHolder(key, h, had.stored)
 	}
 }

@@ -46,8 +46,9 @@ const (
 	framePosition = 'x' // origin, position: how late the sender's copy of a book is
 	framePublish  = 'T' // shard, origin, up to, wills: a request
 	frameEntry    = 't' // shard, an entry of its ledger
-	frameRecent   = 'J' // digests and ages: see recent
-	frameReplaced = 'K' // origin, claim, key: the sender has accepted a later connection
+	frameRecent   = 'J' // digests and claims: see recent
+	frameReplaced = 'K' // claim, key: the sender has accepted a later connection
+	frameTime     = 'k' // the cluster's time at the sender: see order.go
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -245,7 +246,7 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		number, missing, taken := d.Uint(), readShards(d), d.Byte() != 0
 		learn = func() { n.reply(number, &missing, taken) }
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry,
-		frameRecent, frameReplaced:
+		frameRecent, frameReplaced, frameTime:
 		learn = n.readWillFrame(from, kind, d)
 	default:
 		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version", kind)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	stdnet "net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,11 +26,12 @@ type net struct {
 
 // port is the cluster.Mesh of one node.
 type port struct {
-	net  *net
-	b    *broker.Broker
-	node *cluster.Node
-	id   uint64
-	out  map[uint64]*wire // to other nodes; net.mu guards it
+	net   *net
+	b     *broker.Broker
+	node  *cluster.Node
+	id    uint64
+	out   map[uint64]*wire // to other nodes; net.mu guards it
+	delay atomic.Int64     // how long its frames take in addition
 
 	replica *replica.Replica // nil: the shards have no logs of their own
 	machine uint64           // of replica
@@ -118,7 +120,7 @@ func (w *wire) carry() {
 			return
 		}
 		if w.from != w.to {
-			pause(n.within(2 * time.Millisecond))
+			pause(n.within(2*time.Millisecond) + time.Duration(w.from.delay.Load()))
 		}
 		for _, f := range frames {
 			if f.forReplica {

@@ -78,11 +78,14 @@ type Node struct {
 	found   topic.Matches[*place]
 
 	claims  map[string]*claimed // of the clients that are connected here, by store.Key
-	numbers uint64              // the last number of a claim
-	holders map[string]holder   // of all clients in the shards of this node
+	clock   clock
+	holders map[string]holder // of all clients in the shards of this node
 	wills   wills
 	// inquiries are questions of Waits.
 	inquiries map[uint64]chan bool
+	numbers   uint64    // of the last inquiry
+	woke      time.Time // when a pause has ended: see paused.go
+	linked    time.Time // when the last link has begun
 	ticked    time.Time // when the node has run last
 	trusts    time.Time // before that, the node may have lost its shards without knowing it
 
@@ -162,6 +165,7 @@ func New(b *broker.Broker, o Options) *Node {
 		o:         o,
 		b:         b,
 		began:     time.Now(),
+		clock:     newClock(),
 		id:        rand.Uint64() | 1<<63, // numbers of shards are lower
 		ready:     make(chan struct{}),
 		stop:      make(chan struct{}),
@@ -282,7 +286,7 @@ func (n *Node) Up(to uint64) {
 			n.giveUpRetained()
 		}
 		l := &link{to: to, broken: store.AllShards, records: make(map[byte][]string)}
-		n.links[to] = l
+		n.links[to], n.linked = l, time.Now()
 		if n.nodes[to] == nil {
 			n.nodes[to] = &nodeView{place: place{node: to}, has: make(filters)}
 			n.tellGap(to)
@@ -315,6 +319,9 @@ func (n *Node) Down(to uint64) {
 	n.do(func() {
 		now := time.Now()
 		delete(n.links, to)
+		if n.wasPaused(now) {
+			n.giveUpRetained()
+		}
 		n.willsDown(to, now)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })

@@ -3,6 +3,8 @@ package cluster
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
+	"maps"
 	"time"
 )
 
@@ -10,8 +12,8 @@ import (
 // an earlier connection behind that link, whose will must not be published any more. So a node
 // tells them to each new link.
 type recent struct {
-	// when each client was accepted, by digest; a full map replaces the older one
-	newer, older map[uint64]time.Time
+	// the claim of each client, by digest; a full map replaces the older one
+	newer, older map[uint64]uint64
 	missed       time.Time // when a link was missing for the last time
 }
 
@@ -24,15 +26,15 @@ func digest(key string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (n *Node) noteRecent(key string, at time.Time) {
+func (n *Node) noteRecent(key string, claim uint64) {
 	r := &n.wills.recent
 	if len(n.links) >= n.members {
 		return
 	}
 	if r.newer == nil || len(r.newer) == maxRecent {
-		r.newer, r.older = make(map[uint64]time.Time), r.newer
+		r.newer, r.older = make(map[uint64]uint64), r.newer
 	}
-	r.newer[digest(key)], r.missed = at, at
+	r.newer[digest(key)], r.missed = claim, time.Now()
 }
 
 // expireRecent forgets the clients when all links have been there for some time.
@@ -45,35 +47,22 @@ func (n *Node) expireRecent(now time.Time) {
 }
 
 func (n *Node) tellRecent(to uint64) {
-	for _, all := range []map[uint64]time.Time{n.wills.recent.older, n.wills.recent.newer} {
+	for _, all := range []map[uint64]uint64{n.wills.recent.older, n.wills.recent.newer} {
 		if len(all) > 0 {
-			n.o.Mesh.Send(to, recentFrame(all, time.Now()))
+			n.o.Mesh.Send(to, recentFrame(all))
 		}
 	}
 }
 
 // learnRecent ends what this node has of earlier connections without a stored session.
-func (n *Node) learnRecent(from uint64, all map[uint64]time.Time) {
-	for key, h := range n.holders { // or learnHave would end the later connection
-		if h.node != from && !h.stored && all[digest(key)].After(h.since) {
-			delete(n.holders, key)
-			n.o.Mesh.Send(h.node, claimFrame(frameEvict, key, h.number, true))
-			for w := n.wills.byKey[key]; w != nil; w = w.next {
-				if w.book.origin == h.node && w.claim == h.number {
-					n.revoke(w) // that node may not have heard of the later connection
-				}
+func (n *Node) learnRecent(all map[uint64]uint64) {
+	for _, keys := range []iter.Seq[string]{
+		maps.Keys(n.wills.byKey), maps.Keys(n.holders), maps.Keys(n.claims),
+	} {
+		for key := range keys {
+			if claim, ok := all[digest(key)]; ok {
+				n.replaceEarlier(key, claim)
 			}
-		}
-	}
-	for w := range n.wills.own.all() {
-		if all[digest(w.key)].After(w.own.accepted) {
-			n.discard(w)
-		}
-	}
-	for key, c := range n.claims {
-		if c.accepted && !c.stored && all[digest(key)].After(c.since) {
-			n.unclaim(key, c)
-			n.evict(key, true)
 		}
 	}
 }

@@ -378,7 +378,7 @@ func (n *Node) giveUp(now time.Time) {
 }
 
 // giveUpRetained stops the messages of publishers whose retained message has waited while this node
-// was cut off. A publisher may have gone to another node, and retained a newer value there.
+// was cut off or paused. A publisher may have gone to another node, and retained a newer value.
 func (n *Node) giveUpRetained() {
 	publishers := make(map[string]bool)
 	for f := range n.waiting {

@@ -98,27 +98,25 @@ func readEntry(d *wire.Decoder) *entry {
 	return e
 }
 
-// recentFrame has ages instead of times, because the clocks of nodes differ.
-func recentFrame(all map[uint64]time.Time, now time.Time) []byte {
+func recentFrame(all map[uint64]uint64) []byte {
 	b := []byte{frameRecent}
-	for digest, at := range all {
-		b = binary.BigEndian.AppendUint64(b, digest)
-		b = binary.AppendUvarint(b, uint64(now.Sub(at).Milliseconds()))
+	for digest, claim := range all {
+		b = binary.AppendUvarint(binary.BigEndian.AppendUint64(b, digest), claim)
 	}
 	return b
 }
 
-func readRecent(d *wire.Decoder) map[uint64]time.Time {
-	all, now := make(map[uint64]time.Time), time.Now()
+func readRecent(d *wire.Decoder) map[uint64]uint64 {
+	all := make(map[uint64]uint64)
 	for len(d.P) > 0 {
-		digest, age := d.Fixed(), time.Duration(d.Uint()+1)*time.Millisecond
-		all[digest] = now.Add(-age)
+		digest := d.Fixed()
+		all[digest] = d.Uint()
 	}
 	return all
 }
 
-func replacedFrame(origin, claim uint64, key string) []byte {
-	return wire.AppendText(appendNumbers([]byte{frameReplaced}, origin, claim), key)
+func replacedFrame(claim uint64, key string) []byte {
+	return wire.AppendText(numberFrame(frameReplaced, claim), key)
 }
 
 // readWillFrame reads a frame about wills, and returns what handles it.
@@ -152,11 +150,14 @@ func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn fun
 		shard, e := d.Byte(), readEntry(d)
 		return func() { n.learnEntry(from, shard, e) }
 	case frameReplaced:
-		origin, claim, key := d.Uint(), d.Uint(), d.Text()
-		return func() { n.learnReplaced(origin, claim, key) }
+		claim, key := d.Uint(), d.Text()
+		return func() { n.replaceEarlier(key, claim) }
+	case frameTime:
+		now := d.Uint()
+		return func() { n.clock.observe(now) }
 	default:
 		all := readRecent(d)
-		return func() { n.learnRecent(from, all) }
+		return func() { n.learnRecent(all) }
 	}
 }
 

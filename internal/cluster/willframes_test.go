@@ -19,8 +19,8 @@ func willFrames(m *store.Message) [][]byte {
 		copiedFrame(9, 301, true), discardFrame(7, 300, 401), positionFrame(9, 401),
 		(&request{origin: 9, shard: 7, upTo: 301, wills: all}).frame(),
 		entryFrame(7, &entry{origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now}}),
-		recentFrame(map[uint64]time.Time{digest("dev"): now}, now.Add(time.Second)),
-		replacedFrame(9, 5, "dev"),
+		recentFrame(map[uint64]uint64{digest("dev"): 1000}),
+		replacedFrame(5, "dev"), numberFrame(frameTime, 300),
 	}
 }
 

@@ -60,9 +60,8 @@ type will struct {
 
 // ownWill is what only the node of the client knows of a will.
 type ownWill struct {
-	accepted time.Time
-	end      func(error) // ends the connection; nil: it has ended
-	launch   uint64      // the last flight before the end of the connection
+	end    func(error) // ends the connection; nil: it has ended
+	launch uint64      // the last flight before the end of the connection
 }
 
 func (ws *wills) init(id uint64) {
@@ -101,70 +100,24 @@ func (n *Node) Accept(
 		if c == nil || c.number != claim {
 			return // the connection ends
 		}
-		if old := n.ownWill(key); old != nil && n.level >= willsLevel {
-			n.discard(old) // it would come after CONNACK
+		// Without an answer of the owner, or if it has no link to the node of an earlier will,
+		// nobody has ended the earlier connection.
+		unended := !c.done && !c.stored || len(n.earlierWills(key, n.id, claim)) > 0
+		if unended && n.level >= willsLevel {
+			n.tell(replacedFrame(claim, key))
+			n.replaceEarlier(key, claim)
 		}
-		if !c.done && !c.stored && n.level >= willsLevel { // no owner has ended the earlier one
-			n.tell(claimFrame(frameEvict, key, anyClaim, false))
-			n.dropWills(key)
-		}
-		n.endEarlier(c.earlier)
-		// Other nodes learn this time only roughly. A node that is cut off waits for seconds, and
-		// the middle of that is far from the client's connections before and after.
-		began, c.accepted, c.earlier = c.since, true, nil
-		c.since = began.Add(time.Since(began) / 2)
+		began = c.since
 		c.grant() // also if nobody has answered
-		n.noteRecent(key, c.since)
+		n.noteRecent(key, claim)
 		if w != nil {
 			held = &will{key: key, data: encodeWill(w), claim: claim}
-			held.own = &ownWill{accepted: c.since, end: end}
+			held.own = &ownWill{end: end}
 			n.hold(held)
 		}
 	})
 	if held != nil {
 		n.awaitCopies(ctx, held, began)
-	}
-}
-
-// endEarlier ends the earlier connections of a client whose wills are still there at its CONNACK.
-// The owner has not waited for them, because it has no link to their node.
-func (n *Node) endEarlier(earlier []*will) {
-	for _, w := range earlier {
-		if w.book != nil && w.own == nil && !w.noted {
-			origin := w.book.origin
-			n.tell(replacedFrame(origin, w.claim, w.key))
-			n.learnReplaced(origin, w.claim, w.key)
-		}
-	}
-}
-
-// learnReplaced forgets the will of a connection, and ends that if it is here.
-func (n *Node) learnReplaced(origin, claim uint64, key string) {
-	w := n.wills.byKey[key]
-	for w != nil && (w.book.origin != origin || w.claim != claim) {
-		w = w.next
-	}
-	switch {
-	case w == nil:
-	case w.own == nil:
-		n.wills.remove(w)
-	default:
-		n.discard(w)
-		if c := n.claims[key]; c != nil && c.number == claim {
-			n.unclaim(key, c)
-			n.evict(key, true)
-		}
-	}
-}
-
-// dropWills forgets the wills of a client, in all books. They would come after its next CONNACK.
-func (n *Node) dropWills(key string) {
-	for w := n.wills.byKey[key]; w != nil; w = n.wills.byKey[key] {
-		if w.own != nil {
-			n.discard(w)
-		} else {
-			n.wills.remove(w)
-		}
 	}
 }
 
@@ -365,6 +318,9 @@ func (n *Node) settled(w *will) {
 		n.wills.remove(w)
 		return
 	}
+	if c := n.claims[w.key]; c != nil && c.number == w.claim {
+		c.lost = true
+	}
 	if end := w.own.end; end != nil {
 		n.after = append(n.after, func() { end(errWillPublished) })
 	}
@@ -405,6 +361,7 @@ func (n *Node) tickWills(now time.Time) {
 		ws.ended = slices.DeleteFunc(ws.ended, func(w *will) bool { return w.book == nil })
 	}
 	n.expireRecent(now)
+	n.tellTime(now)
 	if n.level >= willsLevel {
 		for to, r := range ws.readers {
 			n.beginCopies(to, r)
