@@ -43,7 +43,7 @@ linters:
         - (*os.File).Close
         - os.RemoveAll
         # it fails the test itself, and returns a reason code
-        - (*github.com/uniomq/unio/internal/servertest.Client).Publish
+        - (*github.com/uniomq/unio/internal/testkit/servertest.Client).Publish
     exhaustive:
       default-signifies-exhaustive: true
       # large sets of which a switch picks a few

@@ -36,14 +36,14 @@ race: ## run the quick tests with the race detector
 	go test -race ./...
 
 compat: ## install the last commit as users do, and try each release against the checkout (needs the whole git history)
-	go test -count=1 -tags e2e -timeout 30m -parallel 4 ./internal/compat
+	go test -count=1 -tags e2e -timeout 30m -parallel 4 ./internal/e2e/compat
 
 lint: ## look for formatting, vet, and linter findings
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files --cached --others --exclude-standard '*.go')); test -z "$$out" || { echo "not gofumpt-clean:"; echo "$$out"; exit 1; }
 	@other=$$(git ls-files '*node_modules/*' | head -1); test -z "$$other" || { echo "other people's files are committed: $$other"; exit 1; }
 	go vet -tags e2e ./...
 	$(TOOL) golangci-lint run --build-tags e2e ./...
-	$(TOOL) golangci-lint run ./internal/testenv
+	$(TOOL) golangci-lint run ./internal/testkit/testenv
 	@lint=$$($(TOOL) -n golangci-lint) && for m in $(SIDE_MODULES); do echo "lint $$m"; \
 		(cd $$m && $$lint run --config $(CURDIR)/.golangci.yml --new-from-rev $(SIDE_SINCE) ./...) || exit 1; done
 
@@ -79,31 +79,31 @@ conformance: build ## run the .mqtt scripts over a socket against bin/unio
 	tools/conformance.sh
 
 interop: ## drive other projects' clients and servers against unio: a part of e2e
-	go test -count=1 -tags e2e ./internal/interop/...
+	go test -count=1 -tags e2e ./internal/e2e/interop/...
 
 # The servers run as nobody, who may not be able to read the checkout.
 SERVERS ?= /var/tmp/unio-servers
 sinks: ## hold all sinks to their contract, with long outages (micromamba, and the packages of .ci/run)
 	test -x $(SERVERS)/bin/opensearch || \
 		micromamba create -y -q -p $(SERVERS) -c conda-forge mysql-server minio-server opensearch
-	go test -count=1 -tags e2e -timeout 1h -v ./internal/interop/flows -conda $(SERVERS) -doubts \
+	go test -count=1 -tags e2e -timeout 1h -v ./internal/e2e/interop/flows -conda $(SERVERS) -doubts \
 		-burst 1000 -outage 35s -seeds 5 -load 2 $(SINKS)
 
 windows: ## run the Windows build and its service under Wine (Debian's wine and gcc-mingw-w64-x86-64)
 	tools/windows.sh
 
 simulate: ## run SEEDS (1000) simulations of three brokers that are killed, cut off, and change their shards
-	go test -count=1 -tags e2e -timeout 0 ./internal/cluster -run NothingIsLost -v -seeds $(or $(SEEDS),1000)
+	go test -count=1 -tags e2e -timeout 0 ./internal/cluster/routing -run NothingIsLost -v -seeds $(or $(SEEDS),1000)
 
 crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its disk and exhaust its descriptors: nothing acknowledged may be lost
-	go run ./internal/crash -rounds $(ROUNDS)
-	go run ./internal/crash -rounds $(ROUNDS) -jumps
-	go run ./internal/crash -rounds $(ROUNDS) -bridge
-	go run ./internal/crash -rounds $(ROUNDS) -power
-	go run ./internal/crash -rounds $(ROUNDS) -power -relay
-	go run ./internal/crash -rounds $(ROUNDS) -power -bridge
-	go run ./internal/crash -rounds $(ROUNDS) -scarce
-	go run ./internal/crash -rounds $$(( ($(ROUNDS) + 9) / 10 )) -scarce -cluster
+	go run ./internal/e2e/crash -rounds $(ROUNDS)
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -jumps
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -bridge
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -power
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -power -relay
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -power -bridge
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -scarce
+	go run ./internal/e2e/crash -rounds $$(( ($(ROUNDS) + 9) / 10 )) -scarce -cluster
 
 chaos: ## make trouble for a cluster, for TIME (5m) with each of SEEDS (20) seeds, the first one is FROM (1): nothing acknowledged may be lost
 	tools/clock.sh bin/unio-clock
@@ -112,7 +112,7 @@ chaos: ## make trouble for a cluster, for TIME (5m) with each of SEEDS (20) seed
 		1) with='-full -namespaces' ;; 2) with='-full -namespaces -nodes 5' ;; 3) with=-full ;; 0) with= ;; \
 		esac; \
 		echo "seed $$seed $$with"; \
-		go run ./internal/crash -cluster -unio bin/unio-clock -clocks -v -rounds 0 -time $(or $(TIME),5m) \
+		go run ./internal/e2e/crash -cluster -unio bin/unio-clock -clocks -v -rounds 0 -time $(or $(TIME),5m) \
 			-seed $$seed $$with || exit; \
 	done
 

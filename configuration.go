@@ -6,18 +6,18 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
-	"github.com/uniomq/unio/internal/acl"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/clustering"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/explain"
-	"github.com/uniomq/unio/internal/flows"
-	"github.com/uniomq/unio/internal/listening"
-	"github.com/uniomq/unio/internal/logs"
-	"github.com/uniomq/unio/internal/otlp"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/observe/logs"
+	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -40,11 +40,11 @@ func OpenLog(cfg config.Log) (*Log, error) { return logs.Open(cfg) }
 func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	var warnings []config.Warning
 	var mistakes config.Errors
-	rights, absent := access.Check(), documents.Absent(cfg, clustering.Joins(cfg))
+	rights, absent := access.Check(), documents.Absent(cfg, cluster.Joins(cfg))
 	rights.Share(absent)
 	for _, checked := range []part.Part{
-		rights, listening.New(listening.Options{Shared: absent}), bridge.New(nil, nil),
-		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), flows.New(flows.Options{}),
+		rights, transport.New(transport.Options{Shared: absent}), bridge.New(nil, nil),
+		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), flow.New(flow.Options{}),
 		engine.New(engine.Options{}),
 	} {
 		p, err := checked.Prepare(cfg)
@@ -57,7 +57,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 		}
 		warnings = append(warnings, p.Warnings...)
 	}
-	secret, err := clustering.CheckSecret(cfg)
+	secret, err := cluster.CheckSecret(cfg)
 	mistakes = mistakes.Add(err, "", 0, "")
 	warnings = slices.Concat(warnings, secret, engine.CheckSpace(cfg))
 	if len(mistakes) > 0 {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/control"
-	"github.com/uniomq/unio/internal/dynsec"
-	"github.com/uniomq/unio/internal/httpapi"
-	"github.com/uniomq/unio/internal/mosqlog"
+	"github.com/uniomq/unio/internal/access/control"
+	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/transport/httpapi"
 )
 
 // The server gives information about itself by the HTTP API, and on $CONTROL/broker.

@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/httpapi"
-	"github.com/uniomq/unio/internal/pki"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/transport/httpapi"
+	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // namesAFile has a configuration for each way to name a file. FILE is in DIR, and ends in .conf.

@@ -3,12 +3,12 @@ package unio
 import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/flow"
 )
 
 // newFlows makes the part with the flows.
-func (s *Server) newFlows() *flows.Flows {
-	return flows.New(flows.Options{
+func (s *Server) newFlows() *flow.Flows {
+	return flow.New(flow.Options{
 		Log: s.log, Broker: s.broker, Reasons: s.reasons, Shared: s.cluster.Files,
 		Cluster: s.cluster, Client: s.clientOf, Authorizer: s.access.Judge(),
 		Alone: s.alone, Changed: s.engine.Refresh,

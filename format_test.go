@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // Nodes ignore fields that they do not know, and report a node that lacks a question. So only what

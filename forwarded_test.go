@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -2,7 +2,7 @@ package unio
 
 import (
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/access/auth"
 )
 
 // Hooks are functions of a program that embeds the server. They add to what the configuration says,

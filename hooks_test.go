@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
-	"github.com/uniomq/unio/internal/timeline"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 

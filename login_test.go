@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/psk"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/transport/psk"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/explain"
-	"github.com/uniomq/unio/internal/listening"
+	"github.com/uniomq/unio/internal/transport"
 )
 
 // The methods in this file are for operators.
@@ -108,7 +108,7 @@ func (s *Server) Folders() []string {
 	}
 	for _, l := range cfg.Listeners {
 		if len(l.TLS.ACME.Domains) > 0 {
-			folders = append(folders, listening.ACMECache(cfg, l))
+			folders = append(folders, transport.ACMECache(cfg, l))
 		}
 	}
 	return folders

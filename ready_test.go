@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 	"github.com/uniomq/unio/store/memory"

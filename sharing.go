@@ -4,10 +4,10 @@ import (
 	"errors"
 
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/dynsec"
-	"github.com/uniomq/unio/internal/psk"
+	"github.com/uniomq/unio/internal/transport/psk"
 )
 
 // sharedFiles uses the files that all machines of a cluster share. See package documents.

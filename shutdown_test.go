@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
 )

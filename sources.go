@@ -9,16 +9,16 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/dynsec"
-	"github.com/uniomq/unio/internal/logs"
-	"github.com/uniomq/unio/internal/quota"
-	"github.com/uniomq/unio/internal/rest"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/observe/logs"
 )
 
 // sources returns what operators see and do over the admin listener.
-func (s *Server) sources() rest.Sources {
-	return rest.Sources{
+func (s *Server) sources() api.Sources {
+	return api.Sources{
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Machines: s.machines, Flows: s.flows,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
@@ -71,14 +71,14 @@ func (s *Server) changeUsers(file string, change func(*auth.Editor) error) error
 
 func (s *Server) readConfig() (*config.Config, error) {
 	if s.ReadConfig == nil {
-		return nil, rest.ErrFixed
+		return nil, api.ErrFixed
 	}
 	return s.ReadConfig()
 }
 
 func (s *Server) reloadConfig() error {
 	if s.ReloadConfig == nil {
-		return rest.ErrFixed
+		return api.ErrFixed
 	}
 	return s.ReloadConfig()
 }

@@ -27,28 +27,28 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/control"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/machines"
-	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/bridge"
-	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/internal/control"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/flows"
-	"github.com/uniomq/unio/internal/heap"
-	"github.com/uniomq/unio/internal/httpapi"
-	"github.com/uniomq/unio/internal/listening"
-	"github.com/uniomq/unio/internal/logs"
+	"github.com/uniomq/unio/internal/engine/memlimit"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/metrics"
-	"github.com/uniomq/unio/internal/mosqlog"
-	"github.com/uniomq/unio/internal/otlp"
+	"github.com/uniomq/unio/internal/observe/logs"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/observe/otlp"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/reason"
-	"github.com/uniomq/unio/internal/rest"
-	"github.com/uniomq/unio/internal/sparkplug"
-	"github.com/uniomq/unio/internal/timeline"
-	"github.com/uniomq/unio/internal/trace"
+	"github.com/uniomq/unio/internal/transport"
+	"github.com/uniomq/unio/internal/transport/httpapi"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -56,7 +56,7 @@ import (
 const ShutdownTimeout = 10 * time.Second
 
 // ListenError says on which address the server could not listen, and why.
-type ListenError = listening.Error
+type ListenError = transport.Error
 
 // Server is one broker with its listeners.
 type Server struct {
@@ -102,17 +102,17 @@ type Server struct {
 	access    *access.Access
 	review    *access.Review
 	engine    *engine.Engine
-	cluster   *clustering.Part
-	memory    *heap.Watch
+	cluster   *cluster.Part
+	memory    *memlimit.Watch
 	sys       *metrics.Part
 	traces    *trace.Traces
 	spans     *otlp.Spans
 	bridges   *bridge.Bridges
-	flows     *flows.Flows
-	listening *listening.Listening
+	flows     *flow.Flows
+	listening *transport.Listening
 	admin     *admin.Part
 	operators *accounts.Accounts
-	machines  *machines.Machines
+	machines  *fanout.Machines
 
 	failed  chan error  // the error of a listener that ended by itself, or of the store
 	running atomic.Bool // Start has succeeded
@@ -168,7 +168,7 @@ func (s *Server) make() {
 	s.review = access.NewReview(log, b, s.access)
 	s.observer.TellDenials(s.access.Why)
 	s.bridges = bridge.New(log, b)
-	s.cluster = clustering.New(log, b, sharedFiles{s}, s.fail)
+	s.cluster = cluster.New(log, b, sharedFiles{s}, s.fail)
 	s.bridges.Cluster = s.cluster
 	s.access.Share(s.cluster.Files)
 	s.operators = accounts.New(s.access.UseOperators)
@@ -185,7 +185,7 @@ func (s *Server) make() {
 	})
 	s.flows = s.newFlows()
 	s.cluster.TakeKeys = s.flows.TakeKeys
-	s.memory = heap.New(log, b, s.access.Gate.Held)
+	s.memory = memlimit.New(log, b, s.access.Gate.Held)
 	s.spans = otlp.New(log)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Sources: metrics.Sources{
@@ -195,7 +195,7 @@ func (s *Server) make() {
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
 		Gaps: s.cluster.Gaps,
 	}}
-	s.listening = listening.New(listening.Options{
+	s.listening = transport.New(transport.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
 		API: httpapi.Options{
 			Authenticator: s.access.Authenticator, Authorizer: s.access.Authorizer,
@@ -207,13 +207,13 @@ func (s *Server) make() {
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
 		Log: log, Audit: s.access.Audit.Write,
 	}, b, s.fail)
-	s.machines = machines.New(s.admin.API, s.cluster)
+	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
 	s.cluster.Answer = s.machines.Serve
 	s.sys.AddTo(s.admin.API, s.machines)
 	sources := s.sources()
 	s.cluster.Describe = func() any { return sources.Describe() }
-	operations := rest.Mount(s.admin.API, sources)
+	operations := api.Mount(s.admin.API, sources)
 	s.parts = part.List{
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
 		s.sys,

@@ -58,7 +58,7 @@ func TestPacketsThatSpanReadsNeedNoNewBuffer(t *testing.T) {
 }
 
 // The metrics look at all sessions each second. If that made garbage, the process would never count
-// as idle, and would keep the memory of the handshakes: see package heap.
+// as idle, and would keep the memory of the handshakes: see package memlimit.
 func TestALookAtAllSessionsMakesNoGarbageForEach(t *testing.T) {
 	b, l := serve(t, broker.Options{})
 	const clients, looks = 1000, 100

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"

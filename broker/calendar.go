@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/uniomq/unio/internal/fifo"
+	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )

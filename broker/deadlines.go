@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 

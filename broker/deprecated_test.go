@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 

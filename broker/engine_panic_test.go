@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 

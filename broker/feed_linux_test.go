@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"

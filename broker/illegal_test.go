@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/illegal"
+	"github.com/uniomq/unio/internal/testkit/illegal"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 )
 

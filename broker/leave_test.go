@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	mqttclient "github.com/uniomq/unio/internal/client"
-	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	mqttclient "github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )

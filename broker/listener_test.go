@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )

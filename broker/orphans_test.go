@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/memnet"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"

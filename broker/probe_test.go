@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 )
 
 // failing has its connections fail their handshake.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/memnet"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/memnet"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -12,7 +12,7 @@ import (
 	"unsafe"
 
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/clock"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 

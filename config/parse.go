@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // maxLine is the longest line that is accepted, in bytes.

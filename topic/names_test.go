@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestNamesFindsWhatMatchFinds(t *testing.T) {

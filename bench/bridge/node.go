@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/bench"
-	"github.com/uniomq/unio/internal/client"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/cli/bench"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

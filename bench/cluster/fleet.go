@@ -16,9 +16,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/uniomq/unio/internal/adminclient"
-	"github.com/uniomq/unio/internal/bench"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/bench"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -152,7 +152,7 @@ func (fl *fleet) complete(n int) error {
 		Address string
 		Copies  int
 	}
-	c, err := adminclient.New(adminclient.Options{Socket: filepath.Join(fl.folder(0), "admin")})
+	c, err := client.New(client.Options{Socket: filepath.Join(fl.folder(0), "admin")})
 	if err != nil {
 		return err
 	}

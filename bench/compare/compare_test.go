@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 func TestFiguresHaveThreeDigits(t *testing.T) {

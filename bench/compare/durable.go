@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 // durableReport measures what durability costs, and writes durable.md. The load is QoS 1 messages

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 // sweep is a scenario that is measured with growing numbers of something, such as filters.

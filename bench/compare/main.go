@@ -33,7 +33,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // settings are the values of the flags.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // peer is a broker that is measured.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 // metric is one figure of a scenario, and one line of the table. A lower value is always better.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 // This file measures the brokers with the load tools of other projects: mosquitto_pub and

@@ -17,9 +17,9 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/adminclient"
-	"github.com/uniomq/unio/internal/reason"
-	"github.com/uniomq/unio/internal/rest"
+	"github.com/uniomq/unio/internal/admin/api"
+	adminclient "github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/observe/reason"
 )
 
 // lists are the pages of the list of clients that are measured, as queries.
@@ -41,10 +41,10 @@ type operator struct {
 
 // newOperator opens an admin listener for a broker.
 func newOperator(b *broker.Broker) (*operator, error) {
-	api := admin.New(admin.Options{
+	a := admin.New(admin.Options{
 		Accounts: accounts.New(nil), Log: slog.New(slog.DiscardHandler),
 	})
-	rest.Mount(api, rest.Sources{Broker: b, Reasons: reason.New(config.Default())})
+	api.Mount(a, api.Sources{Broker: b, Reasons: reason.New(config.Default())})
 	dir, err := os.MkdirTemp("", "unio")
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func newOperator(b *broker.Broker) (*operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := api.Server(config.Listener{Path: path})
+	s := a.Server(config.Listener{Path: path})
 	go func() { _ = s.Serve(socket) }() // it ends with Close, without an error
 	c, err := adminclient.New(adminclient.Options{Socket: path})
 	return &operator{c, func() {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/audit"
+	"github.com/uniomq/unio/internal/access/audit"
 	"github.com/uniomq/unio/internal/part"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/uniomq/unio/internal/audit"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/access/audit"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // TestReplacingAnAuditLogDoesNotBlockEvents replaces an audit log that writes to a full pipe.

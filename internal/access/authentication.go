@@ -14,12 +14,12 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/acl"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/auth/guard"
-	"github.com/uniomq/unio/internal/auth/wiring"
-	"github.com/uniomq/unio/internal/control"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/auth/guard"
+	"github.com/uniomq/unio/internal/access/auth/wiring"
+	"github.com/uniomq/unio/internal/access/control"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
 )
 

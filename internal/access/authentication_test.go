@@ -25,10 +25,10 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	stored "github.com/uniomq/unio/internal/auth/scram"
-	"github.com/uniomq/unio/internal/mosqlog"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	stored "github.com/uniomq/unio/internal/access/auth/scram"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 

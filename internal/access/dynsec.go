@@ -13,11 +13,11 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/acl"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/control"
-	"github.com/uniomq/unio/internal/dynsec"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/control"
+	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // dynamicSecurity is the dynamic security of all listeners. It combines the rules that commands can

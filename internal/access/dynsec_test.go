@@ -11,11 +11,11 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/dynsec"
-	"github.com/uniomq/unio/internal/explain"
-	"github.com/uniomq/unio/internal/mosqlog"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/access/explain"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -3,7 +3,7 @@ package access
 import (
 	"sync"
 
-	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/access/auth"
 )
 
 // outcomes counts what backends have decided about clients.

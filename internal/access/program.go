@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/reason"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/observe/reason"
 )
 
 // program has the hooks of the program that embeds the server.

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/acl"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/auth/guard"
-	"github.com/uniomq/unio/internal/auth/wiring"
-	"github.com/uniomq/unio/internal/dynsec"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/auth/guard"
+	"github.com/uniomq/unio/internal/access/auth/wiring"
+	"github.com/uniomq/unio/internal/access/dynsec"
 )
 
 // security is the content of all files that a configuration names for authentication and

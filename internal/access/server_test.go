@@ -11,12 +11,12 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
-	"github.com/uniomq/unio/internal/control"
+	"github.com/uniomq/unio/internal/access/control"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/mosqlog"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/reason"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // server is a broker on Unix sockets with the parts that decide about its clients. It has no other

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/uniomq/unio/internal/acl"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/dynsec"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/dynsec"
 )
 
 // The functions in this file are about files that all machines of a cluster share. They change

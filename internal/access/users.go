@@ -3,7 +3,7 @@ package access
 import (
 	"errors"
 
-	"github.com/uniomq/unio/internal/auth"
+	"github.com/uniomq/unio/internal/access/auth"
 )
 
 // ErrNoPasswordFile is the error for a file that no listener uses for passwords.

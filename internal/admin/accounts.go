@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth"
 )
 
 // Account is an operator, as the API shows it.

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/auth/guard"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/auth/guard"
 )
 
 // door is an admin listener with its accounts.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth"
 )
 
 // prefix begins the paths of all operations.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/httpserver"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 // Caller is who has sent a request.

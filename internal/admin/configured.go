@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Provider is the identity provider of the configuration.

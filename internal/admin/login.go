@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/httpserver"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 // Me is who has asked.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/uniomq/unio/internal/httpfiles"
+	"github.com/uniomq/unio/internal/transport/httpfiles"
 	"github.com/uniomq/unio/web"
 )
 

@@ -11,15 +11,15 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/listening"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/transport"
 )
 
 // Part is the part of a server that listens for operators.
 type Part struct {
 	*API
 	accounts  *accounts.Accounts
-	listening *listening.Listening
+	listening *transport.Listening
 }
 
 // NewPart returns a part whose API has only the operations about accounts. failed is called with
@@ -37,9 +37,9 @@ func NewPart(o Options, b *broker.Broker, failed func(error)) *Part {
 		at, _ := p.site()
 		return at
 	}
-	p.listening = listening.New(listening.Options{
+	p.listening = transport.New(transport.Options{
 		Log: o.Log, Broker: b, Failed: failed,
-		Admin: func(l config.Listener) listening.HTTPServer { return p.Server(l) },
+		Admin: func(l config.Listener) transport.HTTPServer { return p.Server(l) },
 	})
 	return p
 }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/uniomq/unio/internal/httpserver"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 func effectiveUser() int { return os.Geteuid() }

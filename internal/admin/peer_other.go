@@ -5,7 +5,7 @@ package admin
 import (
 	"errors"
 
-	"github.com/uniomq/unio/internal/httpserver"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 func effectiveUser() int { return -1 }

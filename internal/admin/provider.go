@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/budget"
+	"github.com/uniomq/unio/internal/lib/budget"
 )
 
 // The paths of the login through an identity provider, and how long it may take at the provider.

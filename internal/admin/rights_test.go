@@ -10,7 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // The handler asks nobody, and waits for a client that does not read.

@@ -10,7 +10,7 @@ import (
 // about. In the description of the API all names are side by side.
 var subjects = map[string]string{
 	"acl": "Rule", "bridge": "Bridge", "explain": "Explain", "logs": "Log", "timeline": "Timeline",
-	"trace": "Trace", "flows": "Flow",
+	"trace": "Trace", "flow": "Flow",
 }
 
 // schemaName names a type in the description of the API: ClientDetail, TraceInfo, TraceInfoList.

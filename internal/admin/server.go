@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/httpserver"
-	"github.com/uniomq/unio/internal/quota"
+	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 // Limits of one listener.

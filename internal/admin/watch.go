@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/httpserver"
+	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 // watchStep is the time between two looks at the rights of a request that is being answered. Asking

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth"
 )
 
 func TestARequestOverTheSocketEndsWithinASecondOfItsAccount(t *testing.T) {

@@ -14,8 +14,8 @@ var asNumber = regexp.MustCompile(`(time\.Now\(\)|\bnow|\bt|\bstarted)\.UnixNano
 func TestTimeoutsUseTheMonotonicClock(t *testing.T) {
 	t.Parallel()
 	dirs := []string{
-		"broker", "broker/internal/netio", "internal/listener/websocket",
-		"internal/listener/tlsconn",
+		"broker", "broker/internal/netio", "internal/transport/websocket",
+		"internal/transport/tlsconn",
 	}
 	for dir, p := range loadTree(t).packages {
 		for _, f := range p.files {

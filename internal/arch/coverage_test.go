@@ -38,7 +38,7 @@ func coverage(v3, v5 *ledger) string {
 	var out strings.Builder
 	out.WriteString("# Does Unio follow the specification?\n\nFor each normative statement of " +
 		"MQTT 3.1.1 and 5.0: the [scripts](../mqttscript.md) and the\n[catalogue of illegal " +
-		"packets](../../internal/illegal) that would fail if it were broken, and the code that " +
+		"packets](../../internal/testkit/illegal) that would fail if it were broken, and the code that " +
 		"enforces it; or\nwhy there is none. `go test ./internal/arch -run Spec -update` writes " +
 		"this file from the ledgers\n([3.1.1](v3.1.1.txt), [5.0](v5.0.txt)), the scripts and the " +
 		"comments of the code; without `-update` it fails if they disagree.\n\n| Standard | " +

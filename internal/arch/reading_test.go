@@ -12,11 +12,11 @@ var unbounded = regexp.MustCompile(`\b(os\.ReadFile|os\.Open|tls\.LoadX509KeyPai
 
 // mayRead are the beginnings of the paths of code that reads no file that a configuration names.
 var mayRead = []string{
-	"bench/", "examples/", "packaging/", "tools/", "internal/crash/", "internal/bench/", // programs
-	"internal/cli/", "internal/adminclient/", // what the user of a command names
-	"internal/format/golden/", "internal/servertest/", "internal/testenv/", // tests
-	"internal/clock/", // UNIO_TEST_CLOCK
-	"internal/files/", "internal/processes/", "store/disk/lock_unix.go",
+	"bench/", "examples/", "packaging/", "tools/", "internal/e2e/crash/", // programs
+	"internal/cli/", "internal/admin/client/", // what the user of a command names
+	"internal/testkit/", // tests
+	"internal/lib/clock/", // UNIO_TEST_CLOCK
+	"internal/lib/files/", "internal/lib/processes/", "store/disk/lock_unix.go",
 	"config/parse.go", // the main file may be a pipe
 }
 

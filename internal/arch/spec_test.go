@@ -73,7 +73,7 @@ func readSpec(t *testing.T) (v3, v5 *ledger) {
 	for _, p := range tr.sorted() {
 		for _, f := range p.files {
 			switch {
-			case p.dir == "internal/illegal":
+			case p.dir == "internal/testkit/illegal":
 				readCatalogue(t, f, v3, v5)
 			case !f.test: // tests of the script language use ids that do not exist
 				readCitations(t, tr, f, v3, v5)

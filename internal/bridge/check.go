@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/certs"
-	"github.com/uniomq/unio/internal/psk"
+	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/internal/transport/psk"
 )
 
 // check finds cipher suites that no bridge can use. It reads no certificates: a bridge reads them

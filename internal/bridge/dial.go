@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/certs"
-	"github.com/uniomq/unio/internal/client"
-	"github.com/uniomq/unio/internal/psk"
+	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/internal/transport/client"
+	"github.com/uniomq/unio/internal/transport/psk"
 )
 
 // dial connects to an address of a bridge, with TLS if the bridge has it. It reads certificates and

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
 )

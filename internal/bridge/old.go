@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )

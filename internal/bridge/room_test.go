@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/servertest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func TestAQueueOnTheDiskIsLargeUnlessALineLimitsIt(t *testing.T) {

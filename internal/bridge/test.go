@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/pki"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/transport/pki"
 )
 
 // authenticationFiles creates the files that the options for authentication need. It returns their

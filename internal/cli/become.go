@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/cli/account"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // become changes the user of the process, if user is not nil. Before that it gives the user the

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestPUIDAloneGivesUpRootsGroups(t *testing.T) {

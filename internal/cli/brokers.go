@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/uniomq/unio/internal/processes"
+	"github.com/uniomq/unio/internal/lib/processes"
 )
 
 // brokers returns the ids of the processes that are a broker of this program, without processes

@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
-	"github.com/uniomq/unio/internal/clustering"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/engine"
 )
 
@@ -26,7 +26,7 @@ func check(cmd *cobra.Command, f *flags) error {
 	cfg.UsePorts(f.ports...)
 	warnings, err := inspect.Files(cfg, f.configFile)
 	mistakes = mistakes.Add(err, "", 0, "")
-	older, err := clustering.CheckState(cfg)
+	older, err := cluster.CheckState(cfg)
 	warnings = append(warnings, older...)
 	mistakes = mistakes.Add(err, f.configFile, 0, "cluster_name")
 	upgrade, err := engine.CheckStore(cfg)

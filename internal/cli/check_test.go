@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli"
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestTestConfigShowsEachValueWithItsOrigin(t *testing.T) {

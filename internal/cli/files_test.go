@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // These tests check what the broker does as root, and what it may no longer do after it has changed

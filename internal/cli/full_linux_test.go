@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestAPIDFileOnAFullDiskIsAWarningWithItsRemedy(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/adminclient"
+	adminclient "github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/operator"
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestWrongUsagePointsToTheHelpOfItsCommand(t *testing.T) {

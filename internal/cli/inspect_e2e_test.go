@@ -10,7 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/inspect"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestAServiceMustReadItsKeysAsItsUser(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli"
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestNameOfTheProgramChoosesTheTool(t *testing.T) {

@@ -3,7 +3,7 @@ package cli_test
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 // TestLongFlagsAreMosquittos uses the long flags that mosquitto(8) of 2.1 lists.

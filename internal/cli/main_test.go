@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 // The tests of inspect and passwd are in this package, too, because each test binary that holds the

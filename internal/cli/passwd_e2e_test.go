@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestFilesOfMosquittoPasswdAreRead(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/auth/scram"
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/auth/scram"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 // unioPasswd runs "unio passwd" in this process, without input.

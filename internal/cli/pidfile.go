@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/account"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // pidFile is the file with the process id, nil if there is none. It stays open until the process

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -30,7 +30,7 @@ type flags struct {
 
 // newRoot returns the command unio with its subcommands.
 func newRoot(version string) *cobra.Command {
-	f := flags{adminSocket: sync.OnceValues(adminclient.DefaultSocket)}
+	f := flags{adminSocket: sync.OnceValues(client.DefaultSocket)}
 	root := &cobra.Command{
 		Use:   "unio [-c FILE] [-d] [-p PORT] [-q] [-v] [--test-config]",
 		Short: "unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.",

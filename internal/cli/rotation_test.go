@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/clock"
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/quota"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/quota"
 )
 
 // process is a running broker.

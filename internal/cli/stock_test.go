@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // stockFile is the commented configuration of Debian's package mosquitto.

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/terminal"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/mqttscript"
 )

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli"
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // unioTest runs "unio test" with the arguments and returns what it printed.

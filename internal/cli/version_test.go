@@ -3,7 +3,7 @@ package cli_test
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestVersionIsPrintedByFlagAndByCommand(t *testing.T) {

@@ -1,59 +1,65 @@
 package cluster
 
 import (
-	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"net/netip"
-	"strings"
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
 	"testing"
 
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/format/golden"
-	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
-// frameKinds returns each kind of frame, also of one that is added later.
-func frameKinds(t *testing.T) (lines []string) {
-	f, err := parser.ParseFile(token.NewFileSet(), "frames.go", nil, 0)
+func TestTheIdentityKeepsItsFormat(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, identityFile)
+	golden.Document(t, "machine", identityVersion, func(text []byte) ([]byte, error) {
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		id, err := readIdentity(dir)
+		if err == nil {
+			err = id.write(dir)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return os.ReadFile(path)
+	})
+}
+
+func TestTheCheckOfANodeFindsALaterIdentity(t *testing.T) {
+	cfg := config.Default()
+	cfg.Cluster.Name, cfg.PersistenceLocation = "c", t.TempDir()
+	path := filepath.Join(cfg.ClusterFolder(), identityFile)
+	_, err := CheckState(cfg)
+	err = errors.Join(err, os.MkdirAll(cfg.ClusterFolder(), 0o700),
+		os.WriteFile(path, []byte(`{"version":2}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n := range ast.Preorder(f) {
-		if v, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(v.Names[0].Name, "frame") {
-			lines = append(lines, "kind "+v.Values[0].(*ast.BasicLit).Value)
-		}
+	if _, err := CheckState(cfg); !errors.Is(err, format.ErrNewer) {
+		t.Errorf("got %v", err)
 	}
-	return lines
 }
 
-func TestFramesKeepTheirLevel(t *testing.T) {
-	m := &store.Message{
-		Topic: "a/b", Payload: []byte("payload"), Properties: []byte{1, 1}, ClientID: "pub",
-		Username: "ann", Listener: "1883", QoS: 2, Retain: true, Expires: 1767323046000,
-		Accepted: 1767323045000, Hops: 3, Address: new(netip.MustParseAddr("192.0.2.7")),
-		Origin: store.OriginFlow,
-	}
-	var shards store.ShardSet
-	shards.Add(200)
-	sent := &sentFrame{places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
-		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
-		source: 5, number: 6,
-	}}
-	lines := frameKinds(t)
-	for _, frame := range [][]byte{
-		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
-		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
-		parcelFrame(300, sent, &shards), replyFrame(300, &shards, true),
-		ownerlessFrame(7, filters{"a/#": 1}),
-		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
-		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
-	} {
-		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
-	}
-	for _, frame := range willFrames(m) {
-		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
-	}
-	golden.Level(t, "frames", lines)
+func TestRequestsKeepTheirLevel(t *testing.T) {
+	golden.Level(t, "requests", slices.Concat(
+		golden.Shape("request", reflect.TypeFor[request]()),
+		golden.Shape("joined", reflect.TypeFor[joinAnswer]()),
+		golden.Shape("recovery", reflect.TypeFor[recoveryAnswer]()),
+		golden.Shape("about", reflect.TypeFor[About]())))
+}
+
+func TestRecordsOfOwnerlessShardsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "ownerless", ownerlessVersion, func(text []byte) ([]byte, error) {
+		var kept ownerless
+		if err := ownerlessVersion.Unmarshal(text, &kept); err != nil {
+			return nil, err
+		}
+		return ownerlessVersion.Marshal(kept)
+	})
 }

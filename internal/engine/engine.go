@@ -10,8 +10,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/quota"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/format"
-	"github.com/uniomq/unio/internal/quota"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

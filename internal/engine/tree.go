@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/mosqlog"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )

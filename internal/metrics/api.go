@@ -9,20 +9,20 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/machines"
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 
 // AddTo adds the pages for Prometheus and the operations about numbers to the admin listeners.
-func (s *Part) AddTo(a *admin.API, m *machines.Machines) {
+func (s *Part) AddTo(a *admin.API, m *fanout.Machines) {
 	const tag = "Numbers"
-	s.cluster = &cluster{Machines: m}
+	s.cluster = &nodes{Machines: m}
 	s.cluster.addQuestions(s)
 	a.Handle("GET /metrics", accounts.ReadClients, s.Handler())
 	a.Handle("GET /metrics/clients", accounts.ReadClients, s.ClientsHandler())
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/stats", "get-stats", tag,
 		"All numbers of the broker, the same as in /metrics. For a cluster it adds them up"),
-		func(ctx context.Context, in *machines.Where) (*admin.Items[Stat], error) {
+		func(ctx context.Context, in *fanout.Where) (*admin.Items[Stat], error) {
 			found, err := s.cluster.stats.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
@@ -36,7 +36,7 @@ func (s *Part) AddTo(a *admin.API, m *machines.Machines) {
 }
 
 type historyQuery struct {
-	machines.Where
+	fanout.Where
 	Series []string  `query:"series,explode" doc:"the names; without any, all of them"`
 	From   time.Time `query:"from" doc:"a quarter of an hour before the end, if it is missing"`
 	To     time.Time `query:"to" doc:"now, if it is missing"`

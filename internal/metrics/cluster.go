@@ -11,32 +11,32 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/machines"
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 
 // In a cluster each machine counts what its own clients do. Operators see the sums.
 
-// cluster has the questions about numbers.
-type cluster struct {
-	*machines.Machines
-	stats *machines.Question[struct{}, []Stat]
-	chart *machines.Question[chartQuery, *packedChart]
-	tree  *machines.Question[struct{}, map[string]int64]
+// nodes has the questions about numbers.
+type nodes struct {
+	*fanout.Machines
+	stats *fanout.Question[struct{}, []Stat]
+	chart *fanout.Question[chartQuery, *packedChart]
+	tree  *fanout.Question[struct{}, map[string]int64]
 
 	mu     sync.Mutex // held while recent is made
 	recent Chart
 	made   time.Time
 }
 
-func (c *cluster) addQuestions(s *Part) {
-	c.stats = machines.Add(c.Machines, "stats",
+func (c *nodes) addQuestions(s *Part) {
+	c.stats = fanout.Add(c.Machines, "stats",
 		func(context.Context, struct{}) ([]Stat, error) { return s.Stats(), nil })
-	c.chart = machines.Add(c.Machines, "chart",
+	c.chart = fanout.Add(c.Machines, "chart",
 		func(_ context.Context, q chartQuery) (*packedChart, error) {
 			return pack(s.history.Range(q.Names, q.From, q.To, q.Points)), nil
 		})
-	c.tree = machines.Add(c.Machines, "sys",
+	c.tree = fanout.Add(c.Machines, "sys",
 		func(context.Context, struct{}) (map[string]int64, error) { return s.tree.summands(), nil })
 }
 
@@ -67,7 +67,7 @@ func join(metric string, a, b float64) float64 {
 }
 
 // joinStats returns each metric once, with the numbers of all machines.
-func joinStats(found []machines.Answer[[]Stat]) []Stat {
+func joinStats(found []fanout.Answer[[]Stat]) []Stat {
 	var all []Stat
 	at := map[string]int{}
 	for _, a := range found {
@@ -139,9 +139,9 @@ func (p *packedChart) numbers(name string) history.Numbers {
 const late = 2 * time.Second
 
 // history returns the numbers of all machines as one chart, and those of each machine.
-func (c *cluster) history(
+func (c *nodes) history(
 	ctx context.Context, q chartQuery, node string,
-) (Chart, *machines.Answers[*packedChart], error) {
+) (Chart, *fanout.Answers[*packedChart], error) {
 	if newest := time.Now().Add(-late); node == "" && q.To.After(newest) {
 		q.To = newest
 	}
@@ -192,7 +192,7 @@ var ofEach = []string{
 
 // newest returns the last numbers of all machines together and of each one. However many operators
 // look, the machines are asked once a second.
-func (c *cluster) newest(names []string) Chart {
+func (c *nodes) newest(names []string) Chart {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/machines"
+	"github.com/uniomq/unio/internal/admin/fanout"
 )
 
 // quoted finds the names in a row of the manual's table.
@@ -70,7 +70,7 @@ func TestNumbersOfMachinesAreJoined(t *testing.T) {
 		"unio_uptime_seconds ": 9, "unio_store_free_bytes ": 50,
 	}
 	got := map[string]float64{}
-	for _, s := range joinStats([]machines.Answer[[]Stat]{{Value: one}, {Value: two}}) {
+	for _, s := range joinStats([]fanout.Answer[[]Stat]{{Value: one}, {Value: two}}) {
 		for _, v := range s.Values {
 			got[s.Name+" "+v.Labels["cause"]] += v.Value
 		}

@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/flow"
 )
 
 // flowMetrics are the numbers of flows and validations.
 func flowMetrics() []Metric {
-	type action = *flows.ActionStatus
+	type action = *flow.ActionStatus
 	each := func(s *sample, fn func(flow string, a action)) {
 		for _, f := range s.flows {
 			for i := range f.Actions {

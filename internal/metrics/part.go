@@ -23,7 +23,7 @@ type Part struct {
 	folder   string        // of the store; empty: nothing is kept; used by Start
 	history  *history.History
 	tree     *SysTree      // nil before Start
-	cluster  *cluster      // nil without AddTo
+	cluster  *nodes      // nil without AddTo
 	stop     chan struct{} // closed by Close
 	end      context.CancelFunc
 	running  sync.WaitGroup

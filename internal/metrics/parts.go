@@ -5,8 +5,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/bridge"
-	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -15,7 +15,7 @@ type Sources struct {
 	// Store returns false if nothing is kept on a disk.
 	Store   func() (disk.Stats, bool)
 	Bridges func() []bridge.Status
-	Flows   *flows.Flows
+	Flows   *flow.Flows
 	// CertificateEnds calls fn for each listener with certificates.
 	CertificateEnds func(fn func(listener string, end time.Time))
 	// Authentications calls fn for what each backend has decided.
@@ -30,7 +30,7 @@ type Sources struct {
 	// Gaps returns the numbers of cluster.Node.Gaps.
 	Gaps func() (clients, shared int64)
 	// Health returns false without a cluster.
-	Health func() (clustering.Health, bool)
+	Health func() (cluster.Health, bool)
 }
 
 // storeMetrics are the numbers of the store on a disk.
@@ -133,7 +133,7 @@ func clusterMetrics() []Metric {
 
 // healthMetrics say how the cluster is, as this node sees it.
 func healthMetrics() []Metric {
-	number := func(name, help string, read func(*clustering.Health) int) Metric {
+	number := func(name, help string, read func(*cluster.Health) int) Metric {
 		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add adder) {
 			if s.source.Health == nil {
 				return
@@ -145,25 +145,25 @@ func healthMetrics() []Metric {
 	}
 	return []Metric{
 		number("unio_cluster_quorum", "1 if this node reaches most data nodes, and else 0.",
-			func(h *clustering.Health) int {
+			func(h *cluster.Health) int {
 				if h.Quorum {
 					return 1
 				}
 				return 0
 			}),
 		number("unio_cluster_replicas", "How many copies each shard should have.",
-			func(h *clustering.Health) int { return h.Replicas }),
+			func(h *cluster.Health) int { return h.Replicas }),
 		number("unio_cluster_tolerated_failures",
 			"How many more nodes may fail now, whichever they are.",
-			func(h *clustering.Health) int { return h.Tolerates }),
+			func(h *cluster.Health) int { return h.Tolerates }),
 		number("unio_cluster_shards_without_quorum", "Shards whose sessions are not served.",
-			func(h *clustering.Health) int { return h.WithoutQuorum }),
+			func(h *cluster.Health) int { return h.WithoutQuorum }),
 		number("unio_cluster_shards_underreplicated",
 			"Shards that have a quorum, but too few copies on nodes that run.",
-			func(h *clustering.Health) int { return h.Underreplicated }),
+			func(h *cluster.Health) int { return h.Underreplicated }),
 		number("unio_cluster_broken_links",
 			"Nodes that this one reaches only by way of a third one.",
-			func(h *clustering.Health) int { return h.BrokenLinks }),
+			func(h *cluster.Health) int { return h.BrokenLinks }),
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/bridge"
-	"github.com/uniomq/unio/internal/flows"
+	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -34,7 +34,7 @@ type sample struct {
 	// only after takeAll
 	listeners []broker.ListenerStats
 	bridges   []bridge.Status
-	flows     []flows.Status
+	flows     []flow.Status
 	store     *disk.Stats // nil: nothing is kept on a disk
 	queues    *waiting    // nil: not known yet
 

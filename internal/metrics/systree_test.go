@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/memnet"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/uniomq/unio/internal/mosquittodb"
+	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"

@@ -22,7 +22,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/uniomq/unio/internal/mosquittodb"
+	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/migrate"
-	"github.com/uniomq/unio/internal/mosquittodb"
+	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/uniomq/unio/internal/mosquittodb"
+	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/store"
 )
 

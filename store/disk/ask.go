@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/quota"
+	"github.com/uniomq/unio/internal/lib/quota"
 )
 
 // Another process asks a running broker for a backup, or for something else, through a Unix socket

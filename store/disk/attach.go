@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // An Attacher is a Replicator that has more for a backup than the store.

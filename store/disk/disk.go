@@ -57,10 +57,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/integrity"
-	"github.com/uniomq/unio/internal/pipe"
-	"github.com/uniomq/unio/internal/quota"
-	"github.com/uniomq/unio/internal/spool"
+	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
 )
 

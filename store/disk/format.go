@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	versions "github.com/uniomq/unio/internal/format"
-	"github.com/uniomq/unio/internal/integrity"
+	versions "github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/integrity"
 )
 
 // ErrVersion means that the folder was written by a version with another format.

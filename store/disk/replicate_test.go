@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 	"github.com/uniomq/unio/store/storetest"

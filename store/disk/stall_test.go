@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/spool/spooltest"
+	"github.com/uniomq/unio/internal/testkit/spooltest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

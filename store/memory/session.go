@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/uniomq/unio/internal/fifo"
+	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/store"
 )
 

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/uniomq/unio/internal/clock"
-	"github.com/uniomq/unio/internal/quota"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/quota"
 )
 
 // socket is a socket that is not in Go's poller, because the poller would be woken for each packet.

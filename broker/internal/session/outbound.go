@@ -5,7 +5,7 @@ import (
 	"math"
 	"sort"
 
-	"github.com/uniomq/unio/internal/fifo"
+	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // The limits of one broker.

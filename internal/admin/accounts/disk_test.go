@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // stuck is a place for files that takes as long for a change as the test wants, and then fails.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/uniomq/unio/internal/auth"
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
 )
 
 const fileVersion format.Version = 1

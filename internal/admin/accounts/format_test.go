@@ -3,7 +3,7 @@ package accounts
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
 func TestTheFileKeepsItsFormat(t *testing.T) {

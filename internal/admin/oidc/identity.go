@@ -13,8 +13,8 @@ import (
 	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/uniomq/unio/internal/access/auth/jwt"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/auth/jwt"
 )
 
 // maxName is the longest name of somebody, in bytes.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Account is the user to change to.

@@ -7,7 +7,7 @@ import (
 	"os/user"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Share lets the broker's user read a file that root has created. If the system has no user for

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/pki"
+	"github.com/uniomq/unio/internal/transport/pki"
 )
 
 // run runs "unio cert" for a folder.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/uniomq/unio/internal/pki"
+	"github.com/uniomq/unio/internal/transport/pki"
 )
 
 // authority is the name of the authority's files.

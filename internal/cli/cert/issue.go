@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/pki"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/pki"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/bench"
+	"github.com/uniomq/unio/internal/cli/bench"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/mqtt"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/bench"
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/cli/bench"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestBenchReportsAndItsStatusTellsSuccess(t *testing.T) {

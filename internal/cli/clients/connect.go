@@ -10,7 +10,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

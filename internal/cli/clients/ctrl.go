@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/client"
-	"github.com/uniomq/unio/internal/dynsec"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // TestCtrlPrintsWhatMosquittosDoes compares the output with that of Debian's mosquitto_ctrl 2.0.

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli"
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/servertest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // dynsecFile creates a dynamic security file with unio ctrl, and returns its path. The

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // needMosquitto returns the path of Debian's broker. The test fails if the broker or its clients

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // onEachBroker runs a test with the program of Unio and with that of Debian's mosquitto.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

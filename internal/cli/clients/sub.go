@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )

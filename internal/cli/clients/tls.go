@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/uniomq/unio/internal/certs"
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/psk"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/internal/transport/psk"
 )
 
 // tlsPort is the port on which the tools use TLS even if no option asks for it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/uniomq/unio/internal/client"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 

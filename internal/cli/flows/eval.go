@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/flow/syntax"
-	"github.com/uniomq/unio/internal/flow/value"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/internal/flow/lang/value"
 )
 
 // evaluation is one call of "unio flow eval".
 type evaluation struct {
-	message  flow.Message
+	message  lang.Message
 	payload  string
 	file     string
 	profile  string
@@ -76,7 +76,7 @@ func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) erro
 	if !syntax.IsStatement(sql) {
 		return ev.expression(sql, profile, out)
 	}
-	s, err := flow.Parse(sql, profile)
+	s, err := lang.Parse(sql, profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
 	}
@@ -86,8 +86,8 @@ func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) erro
 	return ev.statement(s, out)
 }
 
-func (ev *evaluation) expression(text string, profile flow.Profile, out io.Writer) error {
-	x, err := flow.ParseExpression(text, profile)
+func (ev *evaluation) expression(text string, profile lang.Profile, out io.Writer) error {
+	x, err := lang.ParseExpression(text, profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
 	}
@@ -107,7 +107,7 @@ func (ev *evaluation) expression(text string, profile flow.Profile, out io.Write
 	return nil
 }
 
-func (ev *evaluation) statement(s *flow.Statement, out io.Writer) error {
+func (ev *evaluation) statement(s *lang.Statement, out io.Writer) error {
 	m := &ev.message
 	if m.Topic == "" {
 		m.Topic = strings.NewReplacer("/#", "", "#", "topic", "+", "level").Replace(s.Topics()[0])
@@ -131,7 +131,7 @@ func (ev *evaluation) statement(s *flow.Statement, out io.Writer) error {
 		return exit.With(exit.Invalid, err)
 	}
 	results := 0
-	err = s.Run(m, func(o flow.Output) error {
+	err = s.Run(m, func(o lang.Output) error {
 		line, err := write(nil, o)
 		if err == nil {
 			results++
@@ -150,10 +150,10 @@ func (ev *evaluation) statement(s *flow.Statement, out io.Writer) error {
 
 // writer returns what turns a result into text.
 func (ev *evaluation) writer(
-	s *flow.Statement,
-) (func(dst []byte, o flow.Output) ([]byte, error), error) {
+	s *lang.Statement,
+) (func(dst []byte, o lang.Output) ([]byte, error), error) {
 	if ev.template == "" {
-		return func(dst []byte, o flow.Output) ([]byte, error) { return o.AppendJSON(dst) }, nil
+		return func(dst []byte, o lang.Output) ([]byte, error) { return o.AppendJSON(dst) }, nil
 	}
 	t, err := s.ParseTemplate(ev.template)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/flows"
 )
 
 // Command returns the command "unio flow".
@@ -124,7 +124,7 @@ func each(names []string, warn io.Writer, do func(name string, f *flowfile.File)
 		if err != nil {
 			return exit.With(exit.Invalid, err)
 		}
-		f, err := flowfile.Parse(name, text, flows.Kinds)
+		f, err := flowfile.Parse(name, text, flow.Kinds)
 		if err != nil {
 			errs = append(errs, err)
 			continue

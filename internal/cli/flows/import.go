@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/flows"
 )
 
 func importCommand() *cobra.Command {
@@ -48,7 +48,7 @@ What is left to do, such as passwords, goes to standard error. Then the exit sta
 	}
 }
 
-type keys = flows.Keys
+type keys = flow.Keys
 
 // importer collects a file with flows.
 type importer struct {
@@ -213,7 +213,7 @@ func (im *importer) write(out io.Writer) error {
 	if err := e.Encode(im); err != nil {
 		return err
 	}
-	f, err := flowfile.Parse("output", text.Bytes(), flows.Kinds)
+	f, err := flowfile.Parse("output", text.Bytes(), flow.Kinds)
 	if err == nil {
 		for _, doubt := range f.Warnings {
 			im.left = append(im.left, doubt)

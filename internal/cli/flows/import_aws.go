@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/lang"
 )
 
 func (im *importer) addAWS(rule object, name, region string) {
@@ -17,7 +17,7 @@ func (im *importer) addAWS(rule object, name, region string) {
 	}
 	if sql := rule.text("sql"); sql != "" {
 		rule["sql"] = sql
-		if s, err := flow.Parse(sql, flow.AWS); err == nil && !s.HasFrom() && name == "" {
+		if s, err := lang.Parse(sql, lang.AWS); err == nil && !s.HasFrom() && name == "" {
 			im.leave("rule: give the flow the name that devices publish to, in $aws/rules/NAME")
 		}
 	}

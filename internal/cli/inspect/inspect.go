@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Files checks the files and folders of a configuration, which was read from path. It changes none.

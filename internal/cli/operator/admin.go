@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
@@ -66,7 +66,7 @@ func (t *target) setup() *cobra.Command {
 		Long: `Setup prints a link for a browser. Whoever opens it within an hour chooses a name and a
 password, and becomes an admin. It works once.`,
 		Args: exit.NoArguments,
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			var link admin.SetupLink
 			err := c.Do(cmd.Context(), http.MethodPost, "/setup-link", nil, nil, &link)
 			if err != nil {
@@ -114,7 +114,7 @@ line is the password.
 
 A user of the broker's machine whose name is that of an operator needs no password there.`,
 		Args: exit.Arguments("NAME"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			password, err := ask.Password(cmd.InOrStdin(), cmd.ErrOrStderr())
 			if err != nil {
 				return err
@@ -140,7 +140,7 @@ func (t *target) changeUser() *cobra.Command {
 		Long: `Change gives an operator another role or, without --role, another password, which it asks for
 as "unio admin user add" does. The operator must log in again.`,
 		Args: exit.Arguments("NAME"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			change := map[string]string{"role": role}
 			if role == "" {
 				password, err := ask.Password(cmd.InOrStdin(), cmd.ErrOrStderr())
@@ -166,7 +166,7 @@ func (t *target) deleteUsers() *cobra.Command {
 		Use:   "delete NAME...",
 		Short: "Delete operators, with their keys",
 		Args:  atLeastOne("NAME"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(name string) error {
 				return c.Do(cmd.Context(), http.MethodDelete, "/accounts",
 					url.Values{"name": {name}}, nil, nil)
@@ -180,7 +180,7 @@ func (t *target) listUsers() *cobra.Command {
 		Use:   "list",
 		Short: "List the operators",
 		Args:  exit.NoArguments,
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.listAll(cmd, c, "/accounts", []string{"NAME", "ROLE", "SINCE"},
 				func(item json.RawMessage) ([]cell, error) {
 					var a admin.Account
@@ -196,7 +196,7 @@ func day(t time.Time) cell { return text(t.Local().Format(time.DateOnly)) }
 
 // listAll prints a short list, which the broker sends as a whole.
 func (t *target) listAll(
-	cmd *cobra.Command, c *adminclient.Client, path string, names []string,
+	cmd *cobra.Command, c *client.Client, path string, names []string,
 	row func(item json.RawMessage) ([]cell, error),
 ) error {
 	var all struct{ Items []json.RawMessage }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 // typed runs a command with a line on its standard input, and returns what it prints.

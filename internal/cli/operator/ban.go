@@ -13,14 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
 )
 
 // ban returns the command "unio ban".
 func (t *target) ban() *cobra.Command {
-	var b rest.NewBan
+	var b api.NewBan
 	var length string
 	var lift bool
 	cmd := &cobra.Command{
@@ -49,7 +49,7 @@ Without arguments it lists all bans, also those because of failed logins.`,
 			}
 			return nil
 		},
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			switch {
 			case lift:
 				return t.each(cmd, args, "lifted", func(id string) error {
@@ -91,7 +91,7 @@ func period(text string) (time.Duration, error) {
 
 // impose bans each client, or whoever has the user name and the address.
 func (t *target) impose(
-	cmd *cobra.Command, c *adminclient.Client, b rest.NewBan, clients []string,
+	cmd *cobra.Command, c *client.Client, b api.NewBan, clients []string,
 ) error {
 	if len(clients) == 0 {
 		clients = []string{""}
@@ -109,7 +109,7 @@ func (t *target) impose(
 			continue
 		}
 		var made struct {
-			rest.Ban
+			api.Ban
 			Disconnected int
 		}
 		if err := json.Unmarshal(text, &made); err != nil {
@@ -125,7 +125,7 @@ func (t *target) impose(
 }
 
 // covered says whom a ban concerns.
-func covered(b *rest.Ban) string {
+func covered(b *api.Ban) string {
 	return named("client", b.Client, "user", b.User, "address", b.Address)
 }
 
@@ -140,10 +140,10 @@ func named(pairs ...string) string {
 	return strings.Join(parts, ", ")
 }
 
-func (t *target) listBans(cmd *cobra.Command, c *adminclient.Client) error {
+func (t *target) listBans(cmd *cobra.Command, c *client.Client) error {
 	return t.listAll(cmd, c, "/bans", []string{"ID", "BANNED", "ENDS IN", "BY", "WHY"},
 		func(item json.RawMessage) ([]cell, error) {
-			var b rest.Ban
+			var b api.Ban
 			err := json.Unmarshal(item, &b)
 			why := b.Why
 			if b.By == "" {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
-	"github.com/uniomq/unio/internal/rest"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 )
 
 // which returns the parameters of the API for one client.
@@ -38,7 +38,7 @@ const shown = "10"
 
 // showClient prints everything about one client.
 func (t *target) showClient(
-	cmd *cobra.Command, c *adminclient.Client, id, mountPoint string,
+	cmd *cobra.Command, c *client.Client, id, mountPoint string,
 ) error {
 	d := &detail{id: id}
 	if err := d.ask(cmd.Context(), c, mountPoint); err != nil {
@@ -56,7 +56,7 @@ func (t *target) showClient(
 }
 
 // ask asks the broker. Clients without a session may have events: they were refused, for example.
-func (d *detail) ask(ctx context.Context, c *adminclient.Client, mountPoint string) error {
+func (d *detail) ask(ctx context.Context, c *client.Client, mountPoint string) error {
 	var events, queue struct{ Items []json.RawMessage }
 	err := c.Do(ctx, http.MethodGet, "/timeline", url.Values{"client": {d.id}, "limit": {shown}},
 		nil, &events)
@@ -66,7 +66,7 @@ func (d *detail) ask(ctx context.Context, c *adminclient.Client, mountPoint stri
 	d.Events = events.Items
 	q := which(d.id, mountPoint)
 	err = c.Do(ctx, http.MethodGet, "/client", q, nil, &d.Client)
-	p, ok := errors.AsType[*adminclient.Problem](err)
+	p, ok := errors.AsType[*client.Problem](err)
 	if ok && p.Status == http.StatusNotFound && len(d.Events) > 0 {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (d *detail) printClient(out *sheet) error {
 		facts.write(out)
 		return nil
 	}
-	var c rest.ClientDetail
+	var c api.ClientDetail
 	if err := json.Unmarshal(d.Client, &c); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func unlessZero[N int | uint32](format string, n N) string {
 }
 
 // printState says whether the client is connected, and if not, why.
-func printState(fact func(name, format string, values ...any), c *rest.ClientDetail) {
+func printState(fact func(name, format string, values ...any), c *api.ClientDetail) {
 	state := c.State
 	if !c.Since.IsZero() {
 		state += fmt.Sprintf(" for %s, since %s", long(time.Since(c.Since)),
@@ -156,7 +156,7 @@ func printState(fact func(name, format string, values ...any), c *rest.ClientDet
 }
 
 // printOrigin says who the client is, and how it is connected.
-func printOrigin(fact func(name, format string, values ...any), c *rest.ClientDetail) {
+func printOrigin(fact func(name, format string, values ...any), c *api.ClientDetail) {
 	if c.Node != "" {
 		fact("machine", "%s", c.Node)
 	}
@@ -181,7 +181,7 @@ func printOrigin(fact func(name, format string, values ...any), c *rest.ClientDe
 	}
 }
 
-func printSubscriptions(out *sheet, all []rest.Subscription) {
+func printSubscriptions(out *sheet, all []api.Subscription) {
 	tab := table{names: []string{"SUBSCRIPTION", "QOS"}}
 	for i := range all {
 		tab.add(text(all[i].Filter), cell{text: fmt.Sprint(all[i].QoS)})
@@ -192,7 +192,7 @@ func printSubscriptions(out *sheet, all []rest.Subscription) {
 func (d *detail) printQueue(out *sheet) error {
 	tab := table{names: []string{"FIRST IN THE QUEUE", "QOS", "SIZE", "STATE"}}
 	for _, message := range d.Queue {
-		var m rest.QueuedMessage
+		var m api.QueuedMessage
 		if err := json.Unmarshal(message, &m); err != nil {
 			return err
 		}

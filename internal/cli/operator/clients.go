@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
 )
 
 // selection says which clients a list has.
@@ -48,7 +48,7 @@ everything about this client.`,
   unio clients sensor-7                     everything about one client`,
 		Args:    exit.AtMost(1),
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if len(args) == 1 {
 				return t.showClient(cmd, c, args[0], mountPoint)
 			}
@@ -78,7 +78,7 @@ keeps: what waits for them, when the sessions end, and why the clients have left
 --remove ID' ends a session, and 'unio db list' shows the sessions of a broker that does not run.`,
 		Args:    exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.list(cmd, c, s)
 		}),
 	}
@@ -151,7 +151,7 @@ func checkLimit(limit int) error {
 const maxPage = 500
 
 // list prints the clients of a selection. It asks for one page after the other.
-func (t *target) list(cmd *cobra.Command, c *adminclient.Client, s *selection) error {
+func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error {
 	var all []json.RawMessage
 	var missing []string
 	query, total := s.query(cmd), 0
@@ -187,7 +187,7 @@ func silent(missing []string) string {
 }
 
 func (s *selection) print(cmd *cobra.Command, all []json.RawMessage, total int) error {
-	rows, away := make([]rest.Client, len(all)), false
+	rows, away := make([]api.Client, len(all)), false
 	for i, text := range all {
 		if err := json.Unmarshal(text, &rows[i]); err != nil {
 			return err

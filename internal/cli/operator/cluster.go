@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
 )
 
 // cluster returns the command "unio cluster".
@@ -43,8 +43,8 @@ is for a stopped machine. The others ask a running broker, and work on any machi
 }
 
 // nodes returns the machines of the cluster.
-func nodes(cmd *cobra.Command, c *adminclient.Client) ([]rest.Node, error) {
-	var all struct{ Items []rest.Node }
+func nodes(cmd *cobra.Command, c *client.Client) ([]api.Node, error) {
+	var all struct{ Items []api.Node }
 	err := c.Do(cmd.Context(), http.MethodGet, "/nodes", nil, nil, &all)
 	return all.Items, err
 }
@@ -61,7 +61,7 @@ and how many more nodes may fail now.
 The exit status is 1 if a machine is lost, is not ready or has no data yet, if a link is broken, or
 if shards lack a quorum or copies.`,
 		Args: exit.NoArguments,
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			all, err := nodes(cmd, c)
 			if err != nil {
 				return err
@@ -86,7 +86,7 @@ if shards lack a quorum or copies.`,
 }
 
 // showHealth writes to standard error, because scripts take each line of the table for a node.
-func (t *target) showHealth(cmd *cobra.Command, h *rest.ClusterHealth) {
+func (t *target) showHealth(cmd *cobra.Command, h *api.ClusterHealth) {
 	if t.asJSON {
 		return
 	}
@@ -98,7 +98,7 @@ func (t *target) showHealth(cmd *cobra.Command, h *rest.ClusterHealth) {
 	}
 }
 
-func (t *target) showNodes(cmd *cobra.Command, all []rest.Node) error {
+func (t *target) showNodes(cmd *cobra.Command, all []api.Node) error {
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
@@ -130,12 +130,12 @@ func (t *target) showNodes(cmd *cobra.Command, all []rest.Node) error {
 }
 
 // find returns the machine that an argument names: by its ID, or by its name or address.
-func find(cmd *cobra.Command, c *adminclient.Client, name string) (*rest.Node, error) {
+func find(cmd *cobra.Command, c *client.Client, name string) (*api.Node, error) {
 	all, err := nodes(cmd, c)
 	if err != nil {
 		return nil, err
 	}
-	var node *rest.Node
+	var node *api.Node
 	var found []string
 	for i := range all {
 		if n := &all[i]; n.ID == name || n.Name == name || n.Address == name {
@@ -161,7 +161,7 @@ func (t *target) changeNode(
 		Short: short,
 		Long:  short + ". A machine is named by its ID, its name or its address, as in the status.",
 		Args:  exit.Arguments("MACHINE"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			n, err := find(cmd, c, args[0])
 			if err != nil {
 				return err
@@ -190,7 +190,7 @@ removed. A machine that only starts again needs no drain: stop it, and start it.
 If too few nodes would be left for the copies of the data, it warns, and on a terminal it asks
 first.`,
 		Args: exit.Arguments("MACHINE"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			n, err := find(cmd, c, args[0])
 			if err != nil {
 				return err
@@ -221,7 +221,7 @@ first.`,
 }
 
 // awaitDrained waits until a machine has nothing any more, and says how far it is.
-func awaitDrained(cmd *cobra.Command, c *adminclient.Client, id string) error {
+func awaitDrained(cmd *cobra.Command, c *client.Client, id string) error {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	said := ""

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 // A configuration that cannot be in a cluster stays as it is, so that it can be mended.

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/rest"
+	"github.com/uniomq/unio/internal/admin/api"
 )
 
 // column is a column of a list of clients.
 type column struct {
 	name  string
 	order string // what the API calls the order by this column; empty: there is none
-	value func(c *rest.Client) cell
+	value func(c *api.Client) cell
 }
 
 // connected is the state of a client that is not away.
@@ -19,28 +19,28 @@ const connected = "connected"
 
 // columns are all columns that lists of clients may have.
 var columns = []column{
-	{"CLIENT", "id", func(c *rest.Client) cell { return text(nameOf(c)) }},
-	{"STATE", "", func(c *rest.Client) cell { return text(c.State) }},
-	{"FOR", "since", func(c *rest.Client) cell { return age(c.Since) }},
-	{"AWAY", "since", func(c *rest.Client) cell { return age(c.Since) }},
-	{"ENDS IN", "", func(c *rest.Client) cell { return endOf(c.Expires) }},
-	{machineName, "", func(c *rest.Client) cell { return text(c.Node) }},
-	{"USER", "user", func(c *rest.Client) cell { return text(c.User) }},
-	{"ADDRESS", "address", func(c *rest.Client) cell { return text(c.Address) }},
-	{"IN/S", "rate_in", func(c *rest.Client) cell { return number(rate(c.Traffic.ReceivedRate)) }},
-	{"OUT/S", "rate_out", func(c *rest.Client) cell { return number(rate(c.Traffic.SentRate)) }},
-	{"RECEIVED", "received", func(c *rest.Client) cell {
+	{"CLIENT", "id", func(c *api.Client) cell { return text(nameOf(c)) }},
+	{"STATE", "", func(c *api.Client) cell { return text(c.State) }},
+	{"FOR", "since", func(c *api.Client) cell { return age(c.Since) }},
+	{"AWAY", "since", func(c *api.Client) cell { return age(c.Since) }},
+	{"ENDS IN", "", func(c *api.Client) cell { return endOf(c.Expires) }},
+	{machineName, "", func(c *api.Client) cell { return text(c.Node) }},
+	{"USER", "user", func(c *api.Client) cell { return text(c.User) }},
+	{"ADDRESS", "address", func(c *api.Client) cell { return text(c.Address) }},
+	{"IN/S", "rate_in", func(c *api.Client) cell { return number(rate(c.Traffic.ReceivedRate)) }},
+	{"OUT/S", "rate_out", func(c *api.Client) cell { return number(rate(c.Traffic.SentRate)) }},
+	{"RECEIVED", "received", func(c *api.Client) cell {
 		return number(count(c.Traffic.Received))
 	}},
-	{"SENT", "sent", func(c *rest.Client) cell { return number(count(c.Traffic.Sent)) }},
-	{"QUEUED", "queued", func(c *rest.Client) cell { return number(count(c.Queued)) }},
-	{"SIZE", "", func(c *rest.Client) cell { return number(size(c.QueuedBytes)) }},
-	{"IN FLIGHT", "in_flight", func(c *rest.Client) cell { return number(count(c.InFlight)) }},
-	{"SUBSCRIPTIONS", "subscriptions", func(c *rest.Client) cell {
+	{"SENT", "sent", func(c *api.Client) cell { return number(count(c.Traffic.Sent)) }},
+	{"QUEUED", "queued", func(c *api.Client) cell { return number(count(c.Queued)) }},
+	{"SIZE", "", func(c *api.Client) cell { return number(size(c.QueuedBytes)) }},
+	{"IN FLIGHT", "in_flight", func(c *api.Client) cell { return number(count(c.InFlight)) }},
+	{"SUBSCRIPTIONS", "subscriptions", func(c *api.Client) cell {
 		return number(count(c.Subscriptions))
 	}},
-	{"DROPPED", "dropped", func(c *rest.Client) cell { return loss(c.Traffic.Dropped) }},
-	{whyItLeft, "", func(c *rest.Client) cell {
+	{"DROPPED", "dropped", func(c *api.Client) cell { return loss(c.Traffic.Dropped) }},
+	{whyItLeft, "", func(c *api.Client) cell {
 		if c.State == connected {
 			return cell{}
 		}
@@ -53,8 +53,8 @@ const whyItLeft = "WHY IT LEFT"
 // machineName is the column with the machine of a cluster. Without a cluster no list has it.
 const machineName = "MACHINE"
 
-func hasMachine(all []rest.Client) bool {
-	return slices.ContainsFunc(all, func(c rest.Client) bool { return c.Node != "" })
+func hasMachine(all []api.Client) bool {
+	return slices.ContainsFunc(all, func(c api.Client) bool { return c.Node != "" })
 }
 
 // pick returns the columns with these names.
@@ -76,7 +76,7 @@ func withOrder(shown []column, order string) []column {
 }
 
 // tableOf returns a table of clients.
-func tableOf(shown []column, clients []rest.Client) *table {
+func tableOf(shown []column, clients []api.Client) *table {
 	t := &table{}
 	for _, c := range shown {
 		t.names = append(t.names, c.name)
@@ -92,7 +92,7 @@ func tableOf(shown []column, clients []rest.Client) *table {
 }
 
 // nameOf returns the client id, with the mount point if there is one.
-func nameOf(c *rest.Client) string {
+func nameOf(c *api.Client) string {
 	if c.MountPoint == "" {
 		return c.ID
 	}

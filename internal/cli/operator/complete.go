@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/rest"
+	"github.com/uniomq/unio/internal/admin/api"
 )
 
 // complete has the shell complete a flag with fixed values.
@@ -39,7 +39,7 @@ func (t *target) completeClients(_ *cobra.Command, _ []string, begun string) (
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	var page struct{ Items []rest.Client }
+	var page struct{ Items []api.Client }
 	err = c.Do(ctx, http.MethodGet, "/clients", url.Values{"q": {begun}}, nil, &page)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/reason"
-	"github.com/uniomq/unio/internal/timeline"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 // eventTable returns a table of what has happened, the newest first.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/metrics"
 )
 
@@ -18,7 +18,7 @@ type reading struct {
 	stats map[string]metrics.Stat
 }
 
-func read(ctx context.Context, c *adminclient.Client) (*reading, error) {
+func read(ctx context.Context, c *client.Client) (*reading, error) {
 	var all struct{ Items []metrics.Stat }
 	if err := c.Do(ctx, http.MethodGet, "/stats", nil, nil, &all); err != nil {
 		return nil, err

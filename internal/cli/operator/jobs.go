@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
-	"github.com/uniomq/unio/internal/terminal"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // many does the same to many things. The broker first says to which ones, and the user agrees.
@@ -37,8 +37,8 @@ func (m *many) addFlags(cmd *cobra.Command) {
 }
 
 // run shows what would happen, asks, and does it.
-func (m *many) run(cmd *cobra.Command, c *adminclient.Client) error {
-	var p rest.Preview
+func (m *many) run(cmd *cobra.Command, c *client.Client) error {
+	var p api.Preview
 	err := c.Do(cmd.Context(), http.MethodPost, m.path+"/preview", nil, m.selection, &p)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (m *many) run(cmd *cobra.Command, c *adminclient.Client) error {
 		}
 	}
 	m.selection["token"], m.selection["per_second"] = p.Token, m.perSecond
-	var j rest.Job
+	var j api.Job
 	err = c.Do(cmd.Context(), http.MethodPost, m.path+"/jobs", nil, m.selection, &j)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (m *many) run(cmd *cobra.Command, c *adminclient.Client) error {
 }
 
 // agree shows some examples, and asks the user.
-func (m *many) agree(cmd *cobra.Command, p *rest.Preview) (bool, error) {
+func (m *many) agree(cmd *cobra.Command, p *api.Preview) (bool, error) {
 	out := cmd.ErrOrStderr()
 	for _, name := range p.Examples {
 		fmt.Fprintln(out, "  "+printable(name))
@@ -80,7 +80,7 @@ func (m *many) agree(cmd *cobra.Command, p *rest.Preview) (bool, error) {
 // finish waits for the end of a job, and says what has come of it. If the user interrupts the
 // command, it cancels the job.
 func (t *target) finish(
-	cmd *cobra.Command, c *adminclient.Client, j rest.Job, path, done string,
+	cmd *cobra.Command, c *client.Client, j api.Job, path, done string,
 ) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -118,7 +118,7 @@ func (t *target) finish(
 }
 
 // failure returns an error if a job has not done all of its work.
-func failure(j *rest.Job) error {
+func failure(j *api.Job) error {
 	if j.Error != "" {
 		return exit.Failed(errors.New(j.Error))
 	}

@@ -21,9 +21,9 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // invitation is what a machine needs to join a cluster.
@@ -78,7 +78,7 @@ func (t *target) initCluster() *cobra.Command {
 'unio cluster join'. Who has the token can read and change everything in the cluster.`+aboutFile)
 	cmd.Args = exit.NoArguments
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return exit.Failed(m.setUp(cmd, invitation{Name: name, Secret: clustering.NewSecret()}))
+		return exit.Failed(m.setUp(cmd, invitation{Name: name, Secret: cluster.NewSecret()}))
 	}
 	cmd.Flags().StringVar(&name, "name", "home", "the `NAME` of the cluster")
 	return cmd
@@ -97,7 +97,7 @@ everything in the cluster. The new machine joins by this one, which must run.`,
 			if err != nil {
 				return exit.With(exit.OfConfig(err), err)
 			}
-			secrets, err := clustering.ReadSecrets(cfg.ClusterSecret())
+			secrets, err := cluster.ReadSecrets(cfg.ClusterSecret())
 			if err == nil && (len(secrets) == 0 || cfg.Cluster.Name == "") {
 				err = fmt.Errorf("%s is in no cluster, or has no secret: 'unio cluster init' begins one",
 					t.configFile)
@@ -106,7 +106,7 @@ everything in the cluster. The new machine joins by this one, which must run.`,
 				return exit.Failed(err)
 			}
 			return exit.Failed(printToken(cmd, invitation{
-				cfg.Cluster.Name, clustering.Advertised(cfg), secrets[len(secrets)-1],
+				cfg.Cluster.Name, cluster.Advertised(cfg), secrets[len(secrets)-1],
 			}))
 		},
 	}
@@ -181,7 +181,7 @@ func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 	}
 	cfg, forgets, err := m.writeConfig(cmd, i)
 	if err == nil && forgets { // only now, when all has worked that can be taken back
-		err = clustering.Forget(cfg)
+		err = cluster.Forget(cfg)
 	}
 	if err == nil {
 		err = writeState(cfg, i)
@@ -197,19 +197,19 @@ func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 	if i.Seed != "" {
 		return nil
 	}
-	i.Seed = clustering.Advertised(cfg)
+	i.Seed = cluster.Advertised(cfg)
 	fmt.Fprintln(cmd.ErrOrStderr(), "Other machines join with: unio cluster join -c FILE TOKEN")
 	return printToken(cmd, i)
 }
 
 // writeState writes the secret and, for the first machine, the identity.
 func writeState(cfg *config.Config, i invitation) error {
-	err := clustering.WriteSecret(cfg.ClusterSecret(), i.Secret)
+	err := cluster.WriteSecret(cfg.ClusterSecret(), i.Secret)
 	if errors.Is(err, fs.ErrExist) {
 		return hasSecret(cfg)
 	}
 	if err == nil && i.Seed == "" {
-		err = clustering.Init(cfg)
+		err = cluster.Init(cfg)
 	}
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (m *machine) check(i invitation) (member bool, err error) {
 	case !cfg.Cluster.Data && i.Seed == "":
 		return false, errors.New("cluster_data is false, so the machine cannot begin a cluster")
 	case cfg.Cluster.Name != "":
-		return true, clustering.CheckStopped(cfg)
+		return true, cluster.CheckStopped(cfg)
 	}
 	if _, err := os.Lstat(cfg.ClusterSecret()); err == nil {
 		return false, hasSecret(cfg)

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -30,7 +30,7 @@ access:read, access:write, config:read, config:write, flows:write and audit:read
 stands for all that begin so.`,
 		Example: `  export UNIO_KEY=$(unio admin key add laptop --scope clients:read)`,
 		Args:    exit.Arguments("NAME"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if days < 0 {
 				return exit.Usage(exit.Invalid, errors.New("expected --days to be 1 or more"))
 			}
@@ -67,7 +67,7 @@ func (t *target) deleteKeys() *cobra.Command {
 		Use:   "delete ID...",
 		Short: "Delete keys, by the ids that the list shows",
 		Args:  atLeastOne("ID"),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(id string) error {
 				path := "/keys/" + url.PathEscape(id)
 				return c.Do(cmd.Context(), http.MethodDelete, path, nil, nil, nil)
@@ -81,7 +81,7 @@ func (t *target) listKeys() *cobra.Command {
 		Use:   "list",
 		Short: "List the keys, without their secrets",
 		Args:  exit.NoArguments,
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.listAll(cmd, c, "/keys",
 				[]string{"ID", "NAME", "OWNER", "SINCE", "ENDS", "SCOPES"},
 				func(item json.RawMessage) ([]cell, error) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -35,7 +35,7 @@ and asks. The exit status is 1 if this was not possible for one of the clients.`
 			}
 			return nil
 		},
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if len(args) == 0 {
 				return m.kick(cmd, c, remove)
 			}
@@ -60,7 +60,7 @@ and asks. The exit status is 1 if this was not possible for one of the clients.`
 }
 
 // kick disconnects all clients that the options select.
-func (m *many) kick(cmd *cobra.Command, c *adminclient.Client, remove bool) error {
+func (m *many) kick(cmd *cobra.Command, c *client.Client, remove bool) error {
 	m.selection["action"], m.done = "disconnect", "disconnected"
 	m.question = "Disconnect these %d clients?"
 	if remove {

@@ -1,5 +1,5 @@
 // Package operator implements the commands with which operators look at a running broker and act on
-// it, such as "unio clients". They ask its admin listener, see package adminclient. Package rest
+// it, such as "unio clients". They ask its admin listener, see package admin/client. Package api
 // has what the answers consist of.
 package operator
 
@@ -17,7 +17,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -64,11 +64,11 @@ func (t *target) prepare(cmd *cobra.Command) {
 }
 
 // connect finds the broker.
-func (t *target) connect() (*adminclient.Client, error) {
+func (t *target) connect() (*client.Client, error) {
 	if t.url != "" && (t.socket != "" || t.configFile != "") {
 		return nil, exit.Usage(exit.Invalid, errors.New("expected either --url or --socket or -c"))
 	}
-	o := adminclient.Options{Socket: t.socket, URL: t.url, CAFile: t.caFile, Key: t.key}
+	o := client.Options{Socket: t.socket, URL: t.url, CAFile: t.caFile, Key: t.key}
 	if t.url != "" && o.Key == "" { // over the socket, the user may do more than a key
 		o.Key = os.Getenv("UNIO_KEY")
 	}
@@ -78,14 +78,14 @@ func (t *target) connect() (*adminclient.Client, error) {
 			return nil, err
 		}
 	}
-	c, err := adminclient.New(o)
+	c, err := client.New(o)
 	switch {
-	case errors.Is(err, adminclient.ErrNoBroker) && runtime.GOOS == "windows":
+	case errors.Is(err, client.ErrNoBroker) && runtime.GOOS == "windows":
 		err = errors.New("on Windows, name the admin listener by --url and a key") // no sockets
-	case errors.Is(err, adminclient.ErrNoBroker) && o.Socket == "":
+	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
 		err = fmt.Errorf("%w. If one runs, its configuration may name another socket: -c FILE "+
 			"finds it", err)
-	case errors.Is(err, adminclient.ErrNotAllowed):
+	case errors.Is(err, client.ErrNotAllowed):
 		err = fmt.Errorf("%w. Ask as root or as the broker's user, or use --url and a key", err)
 	}
 	return c, exit.Failed(err)
@@ -111,7 +111,7 @@ func (t *target) configured() (string, error) {
 
 // explain says what to do about an error of the broker.
 func (t *target) explain(err error) error {
-	p, ok := errors.AsType[*adminclient.Problem](err)
+	p, ok := errors.AsType[*client.Problem](err)
 	if !ok {
 		return exit.Failed(err)
 	}
@@ -136,7 +136,7 @@ func (t *target) explain(err error) error {
 
 // asks returns the function of a command that asks the broker.
 func (t *target) asks(
-	run func(cmd *cobra.Command, c *adminclient.Client, args []string) error,
+	run func(cmd *cobra.Command, c *client.Client, args []string) error,
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := t.connect()

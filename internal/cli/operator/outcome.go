@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -37,7 +37,7 @@ func (t *target) each(
 	for _, id := range ids {
 		o := outcome{ID: id, Result: done}
 		if err := do(id); err != nil {
-			p, ok := errors.AsType[*adminclient.Problem](err)
+			p, ok := errors.AsType[*client.Problem](err)
 			if !ok || p.Status != http.StatusNotFound && p.Status != http.StatusConflict {
 				return err // it would be the same for all others
 			}

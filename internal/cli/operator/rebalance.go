@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -21,7 +21,7 @@ func (t *target) rebalance() *cobra.Command {
 cluster does the same by itself, some time after a machine has come or gone. Clients whose session
 moves are disconnected, and connect again.`,
 		Args: exit.NoArguments,
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			err := c.Do(cmd.Context(), http.MethodPost, "/nodes/rebalance", nil, nil, nil)
 			if err != nil {
 				return err
@@ -32,7 +32,7 @@ moves are disconnected, and connect again.`,
 }
 
 // awaitBalance waits until nothing moves any more, and says how far it is.
-func (t *target) awaitBalance(cmd *cobra.Command, c *adminclient.Client) error {
+func (t *target) awaitBalance(cmd *cobra.Command, c *client.Client) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	said := ""

@@ -12,8 +12,8 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // recoverCluster returns the command "unio cluster recover".
@@ -46,7 +46,7 @@ cluster. Start it, and let the others join again by 'unio cluster join --force'.
 }
 
 func (t *target) beginAgain(cmd *cobra.Command, cfg *config.Config, force bool) error {
-	r, err := clustering.Survey(cmd.Context(), cfg)
+	r, err := cluster.Survey(cmd.Context(), cfg)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ not used. If the rest is lost for ever, run this:
 	case !force:
 		return nil
 	}
-	if err := clustering.Recover(cmd.Context(), cfg, r); err != nil {
+	if err := cluster.Recover(cmd.Context(), cfg, r); err != nil {
 		return err
 	}
 	if err := giveBack(cfg); err != nil {
@@ -98,7 +98,7 @@ func giveBack(cfg *config.Config) error {
 }
 
 // describeRemains says what a machine has, and what may be lost with the others.
-func describeRemains(out io.Writer, r *clustering.Remains) error {
+func describeRemains(out io.Writer, r *cluster.Remains) error {
 	list := table{names: []string{"ID", "NAME", "ADDRESS", "STATE"}}
 	for _, m := range r.Members {
 		state := cell{text: "does not answer", style: trouble}
@@ -115,7 +115,7 @@ func describeRemains(out io.Writer, r *clustering.Remains) error {
 	if _, err := s.WriteTo(out); err != nil {
 		return err
 	}
-	const each, all = clustering.ShardsPerGroup, clustering.ShardsPerGroup * clustering.Groups
+	const each, all = cluster.ShardsPerGroup, cluster.ShardsPerGroup * cluster.Groups
 	left := all - each*r.Lost
 	_, err := fmt.Fprintf(out, `
 Data:        %d of %d shards can be recovered: %d from this machine, %d from others

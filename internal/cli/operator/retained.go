@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
 )
 
 // retained returns the command "unio retained".
@@ -41,12 +41,12 @@ below $SYS. With --delete it deletes them, after it has asked. They can be resto
 			}
 			return checkLimit(limit)
 		},
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			switch {
 			case deletions:
 				return t.listDeletions(cmd, c)
 			case undo != "":
-				var j rest.Job
+				var j api.Job
 				path := "/retained/deletions/" + url.PathEscape(undo) + "/undo"
 				if err := c.Do(cmd.Context(), http.MethodPost, path, nil, nil, &j); err != nil {
 					return err
@@ -71,9 +71,9 @@ below $SYS. With --delete it deletes them, after it has asked. They can be resto
 
 // listRetained prints retained messages. It asks for one page after the other.
 func (t *target) listRetained(
-	cmd *cobra.Command, c *adminclient.Client, filter string, limit int,
+	cmd *cobra.Command, c *client.Client, filter string, limit int,
 ) error {
-	query, all, last := url.Values{"filter": {filter}}, []json.RawMessage{}, rest.RetainedMessage{}
+	query, all, last := url.Values{"filter": {filter}}, []json.RawMessage{}, api.RetainedMessage{}
 	tab := table{names: []string{"TOPIC", "SIZE", "FOR", "CLIENT", "MESSAGE"}}
 	for more := true; more; {
 		query.Set("limit", strconv.Itoa(min(maxPage, limit-len(all))))
@@ -82,7 +82,7 @@ func (t *target) listRetained(
 			return err
 		}
 		for _, text := range page.Items {
-			last = rest.RetainedMessage{}
+			last = api.RetainedMessage{}
 			if err := json.Unmarshal(text, &last); err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func (t *target) listRetained(
 	return err
 }
 
-func retainedRow(r *rest.RetainedMessage) []cell {
+func retainedRow(r *api.RetainedMessage) []cell {
 	from := text(r.Client)
 	if r.SourceGone {
 		from.text, from.style = from.text+" (gone)", faint
@@ -125,11 +125,11 @@ func excerpt(payload []byte) string {
 	return text
 }
 
-func (t *target) listDeletions(cmd *cobra.Command, c *adminclient.Client) error {
+func (t *target) listDeletions(cmd *cobra.Command, c *client.Client) error {
 	return t.listAll(cmd, c, "/retained/deletions",
 		[]string{"ID", "FILTER", "MESSAGES", "BY", "DELETED", "RESTORABLE FOR"},
 		func(item json.RawMessage) ([]cell, error) {
-			var d rest.Deletion
+			var d api.Deletion
 			err := json.Unmarshal(item, &d)
 			return []cell{
 				text(d.ID), text(d.Filter), number(count(d.Messages)), text(d.By),

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/terminal"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // A style is an escape sequence for a colour or the like.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/rest"
-	"github.com/uniomq/unio/internal/terminal"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // firstWait is the time between the first two readings. Only then there are rates.
@@ -50,7 +50,7 @@ If standard output is no terminal, top prints this once.`,
 			}
 			return checkLimit(s.limit)
 		},
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, _ []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			w := &watch{c: c, query: s.query(cmd), view: v}
 			out, ok := cmd.OutOrStdout().(*os.File)
 			if !ok || t.asJSON || !terminal.Obeys(out) || !terminal.Is(os.Stdin) {
@@ -67,7 +67,7 @@ If standard output is no terminal, top prints this once.`,
 
 // watch asks the broker again and again.
 type watch struct {
-	c     *adminclient.Client
+	c     *client.Client
 	query url.Values // which clients
 	view  *view
 	due   time.Time // when the broker wants to be asked for the clients again
@@ -82,7 +82,7 @@ type answer struct {
 
 // page is a page of clients.
 type page struct {
-	Items   []rest.Client
+	Items   []api.Client
 	Total   int
 	Refresh int `json:"refresh_after_ms"`
 	Missing []string
@@ -121,8 +121,8 @@ func (w *watch) once(cmd *cobra.Command, rows int, asJSON bool) error {
 	w.view.take(second)
 	if asJSON {
 		return writeJSON(cmd.OutOrStdout(), struct {
-			Broker  *figures      `json:"broker"`
-			Clients []rest.Client `json:"clients"`
+			Broker  *figures     `json:"broker"`
+			Clients []api.Client `json:"clients"`
 		}{w.view.figures, second.clients.Items})
 	}
 	out := on(cmd.OutOrStdout())

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestTopShowsTheBrokerUntilTheUserQuits(t *testing.T) {

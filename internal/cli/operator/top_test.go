@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/adminclient"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/terminal"
-	"github.com/uniomq/unio/internal/trace"
+	"github.com/uniomq/unio/internal/lib/terminal"
+	"github.com/uniomq/unio/internal/observe/trace"
 )
 
 // tracing is one call of "unio trace".
@@ -47,7 +47,7 @@ Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
   unio trace --address 10.1.0.0/16 --format pcapng -o trace.pcapng
   unio trace sensor-7 --format pcapng | wireshark -k -i -`,
 		Args: exit.AtMost(1),
-		RunE: t.asks(func(cmd *cobra.Command, c *adminclient.Client, args []string) error {
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if len(args) > 0 {
 				r.request.Client = args[0]
 			}
@@ -73,7 +73,7 @@ Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
 	return cmd
 }
 
-func (r *tracing) run(cmd *cobra.Command, c *adminclient.Client) error {
+func (r *tracing) run(cmd *cobra.Command, c *client.Client) error {
 	if r.list {
 		return r.printList(cmd, c)
 	}
@@ -101,7 +101,7 @@ func (r *tracing) run(cmd *cobra.Command, c *adminclient.Client) error {
 }
 
 // write writes the records of the trace until it or ctx ends.
-func (r *tracing) write(ctx context.Context, cmd *cobra.Command, c *adminclient.Client) error {
+func (r *tracing) write(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	err := r.copy(ctx, cmd, c)
 	if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) {
 		return nil // the user has seen enough
@@ -110,7 +110,7 @@ func (r *tracing) write(ctx context.Context, cmd *cobra.Command, c *adminclient.
 }
 
 func (r *tracing) copy(
-	ctx context.Context, cmd *cobra.Command, c *adminclient.Client,
+	ctx context.Context, cmd *cobra.Command, c *client.Client,
 ) (err error) {
 	q := url.Values{"format": {r.format}, "follow": {"true"}}
 	records, err := c.Open(ctx, http.MethodGet, "/traces/"+strconv.Itoa(r.id)+"/records", q, nil)
@@ -131,7 +131,7 @@ func (r *tracing) copy(
 	return err
 }
 
-func (r *tracing) printList(cmd *cobra.Command, c *adminclient.Client) error {
+func (r *tracing) printList(cmd *cobra.Command, c *client.Client) error {
 	return r.t.listAll(cmd, c, "/traces",
 		[]string{"TRACE", "BEGAN", "STATE", "PACKETS", "SIZE", "OF"},
 		func(item json.RawMessage) ([]cell, error) {

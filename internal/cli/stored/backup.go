@@ -16,10 +16,10 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/clustering"
-	"github.com/uniomq/unio/internal/flows"
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -195,7 +195,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 func (f *storeFlags) beginCluster(
 	cfg *config.Config, shared map[string][]byte,
 ) (unused []string, err error) {
-	if err = clustering.Begin(cfg); err == nil && len(shared) > 0 {
+	if err = cluster.Begin(cfg); err == nil && len(shared) > 0 {
 		unused, err = documents.Restore(cfg, shared)
 	}
 	if err != nil {
@@ -211,7 +211,7 @@ func checkConnectors(cfg *config.Config, dir string, shared []byte) error {
 		cfg = &config.Config{Persistence: true, PersistenceLocation: filepath.Dir(dir)}
 	}
 	check := func(document []byte) error {
-		names, err := flows.Locked(document, cfg.FlowKey())
+		names, err := flow.Locked(document, cfg.FlowKey())
 		if len(names) == 0 {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 
 func TestRestoreNamesTheConnectorsWithoutAKey(t *testing.T) {
 	t.Parallel()
-	const golden = "../../flows/testdata/flows-2"
+	const golden = "../../flow/testdata/flows-2"
 	location := t.TempDir()
 	dir, backup := filepath.Join(location, "old"), filepath.Join(location, "b.tar")
 	text, err := os.ReadFile(golden + ".json")

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/store/disk"

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 )
 
 func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }

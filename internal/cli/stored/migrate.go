@@ -13,10 +13,10 @@ import (
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate"
-	"github.com/uniomq/unio/internal/mosquittodb"
-	"github.com/uniomq/unio/internal/terminal"
+	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/store/disk"
 )
 

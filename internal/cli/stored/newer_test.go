@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli/clitest"
+	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store/disk"
 )
 

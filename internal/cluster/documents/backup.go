@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 var errStopping = errors.New("the broker stops")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Read implements files.Shared.

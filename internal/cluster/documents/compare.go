@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // compare makes the file of this machine and the document equal. asked says that an operator means

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // File is a file that all machines have in the same version, or something that is in no file.

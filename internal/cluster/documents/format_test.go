@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
 func TestRecordsKeepTheirFormat(t *testing.T) {

@@ -26,8 +26,8 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/pipe"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/pipe"
 )
 
 // Log changes documents on all machines. It is a *replica.Replica.

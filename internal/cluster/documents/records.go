@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
 )
 
 // record is what a machine keeps about one of its files. So it knows later whether somebody has

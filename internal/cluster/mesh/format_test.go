@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
 func TestTheMeshKeepsItsLevel(t *testing.T) {

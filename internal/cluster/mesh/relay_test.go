@@ -5,8 +5,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/uniomq/unio/internal/faultynet"
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/faultynet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func address(m *Mesh) string { return m.o.Listener.Addr().String() }

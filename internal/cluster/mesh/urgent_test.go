@@ -3,7 +3,7 @@ package mesh
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/testenv"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // slowLog takes no frame of the logs after the first long one.

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/uniomq/unio/internal/integrity"
-	"github.com/uniomq/unio/internal/spool"
+	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/spool"
 )
 
 // openDisk opens the database of the logs.

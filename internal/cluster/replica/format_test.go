@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
 func TestTheLogsKeepTheirLevel(t *testing.T) {

@@ -32,10 +32,10 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/uniomq/unio/internal/integrity"
-	"github.com/uniomq/unio/internal/pipe"
-	"github.com/uniomq/unio/internal/quota"
-	"github.com/uniomq/unio/internal/spool"
+	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

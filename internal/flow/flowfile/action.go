@@ -9,8 +9,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/sink"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/sink"
 )
 
 // Action is an action of a flow, and how messages come to it.
@@ -22,7 +22,7 @@ type Action struct {
 	// Workers is how many goroutines send at the same time. Messages with the same OrderBy have the
 	// same worker, so they stay in their order.
 	Workers int
-	OrderBy *flow.Expression // nil: the client id of the publisher
+	OrderBy *lang.Expression // nil: the client id of the publisher
 	// MaxQueued is how many messages at QoS 1 and 2 wait at most. Refuse says that the broker then
 	// accepts no more messages for the flow.
 	MaxQueued int
@@ -126,7 +126,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	if o.OrderBy != "" && f.Statement != nil {
 		var err error
-		if a.OrderBy, err = flow.ParseExpression(o.OrderBy, f.Statement.Profile()); err != nil {
+		if a.OrderBy, err = lang.ParseExpression(o.OrderBy, f.Statement.Profile()); err != nil {
 			r.wrongText(name+".order_by", err)
 		}
 	}

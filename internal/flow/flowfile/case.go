@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/flow/schema"
-	"github.com/uniomq/unio/internal/flow/value"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -41,8 +41,8 @@ type Case struct {
 	Fails string   `toml:"fails"` // a part of the message that tells why there is no result
 
 	Line      int `toml:"-"`
-	statement *flow.Statement
-	template  *flow.Template
+	statement *lang.Statement
+	template  *lang.Template
 	schemas   map[string]*schema.Schema
 }
 
@@ -139,13 +139,13 @@ func (c *Case) properties() ([]byte, error) {
 }
 
 // message returns the message of the case.
-func (c *Case) message() *flow.Message {
+func (c *Case) message() *lang.Message {
 	properties, _ := c.properties() // errors were found when the file was read
 	payload := []byte(c.Payload)
 	if c.PayloadHex != "" {
 		payload, _ = hex.DecodeString(c.PayloadHex)
 	}
-	return &flow.Message{
+	return &lang.Message{
 		ID: "0005E27C1D24E44F", Topic: c.Topic, Payload: payload, QoS: c.QoS,
 		Retain: c.Retain, ClientID: c.ClientID, Username: c.Username, Peer: c.Peer,
 		Properties: properties, Timestamp: c.Time, Schemas: c.schemas,
@@ -187,7 +187,7 @@ func (c *Case) results() (all []string, err error) {
 	if matches, err := c.statement.Check(m); !matches {
 		return nil, err
 	}
-	err = c.statement.Run(m, func(o flow.Output) error {
+	err = c.statement.Run(m, func(o lang.Output) error {
 		var s []byte
 		var err error
 		if c.template != nil {

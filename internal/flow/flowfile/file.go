@@ -29,10 +29,10 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/config/mistake"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/flow/schema"
-	"github.com/uniomq/unio/internal/flow/syntax"
-	"github.com/uniomq/unio/internal/sink"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/internal/flow/sink"
 )
 
 // File is a file with flows and test cases.
@@ -51,7 +51,7 @@ type File struct {
 
 // Flow is what happens with some messages.
 type Flow struct {
-	Statement *flow.Statement
+	Statement *lang.Statement
 	Actions   []*Action
 	// Failed gets the messages that a target does not take. nil: the dead letters of the flow
 	Failed *Action
@@ -81,7 +81,7 @@ type document struct {
 }
 
 // Letter is the statement of error actions: they get what a target does not take as JSON.
-var Letter, _ = flow.Parse("SELECT * FROM '#'", flow.AWS)
+var Letter, _ = lang.Parse("SELECT * FROM '#'", lang.AWS)
 
 // Publish is the kind of connector that actions without one use. It has no options.
 const Publish = "publish"
@@ -202,7 +202,7 @@ func (r *reader) unknown(key string) {
 }
 
 // statement reads the statement of a table. It returns nil after a mistake.
-func (r *reader) statement(table, sql, profile string) *flow.Statement {
+func (r *reader) statement(table, sql, profile string) *lang.Statement {
 	p, err := syntax.ParseProfile(profile)
 	if err != nil {
 		r.wrong(r.lines.of(table+".profile"), "profile", "%v", err)
@@ -212,7 +212,7 @@ func (r *reader) statement(table, sql, profile string) *flow.Statement {
 		r.wrong(r.lines.of(table), "", "expected sql = 'SELECT ...'")
 		return nil
 	}
-	s, err := flow.Parse(sql, p)
+	s, err := lang.Parse(sql, p)
 	if err != nil {
 		r.wrongText(table+".sql", err)
 		return nil

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/lang"
 )
 
 // Publisher is an action that publishes at this broker.
 type Publisher interface {
-	Topic() *flow.Template // nil after a mistake
+	Topic() *lang.Template // nil after a mistake
 }
 
 // Topics returns the topics to which the actions of a flow publish. Each is the texts around its

@@ -10,16 +10,16 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/sink"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // table is a table whose keys a connector or an action knows.
 type table struct {
 	r         *reader
 	name      string // as in lines
-	statement *flow.Statement
+	statement *lang.Statement
 	options   toml.Primitive
 	known     map[string]bool // keys that somebody has decoded
 	births    bool            // a template decodes Sparkplug
@@ -28,7 +28,7 @@ type table struct {
 
 var _ sink.Table = (*table)(nil)
 
-func (r *reader) table(name string, s *flow.Statement, options toml.Primitive) *table {
+func (r *reader) table(name string, s *lang.Statement, options toml.Primitive) *table {
 	if r.tables == nil {
 		r.tables = make(map[string]bool)
 	}
@@ -85,7 +85,7 @@ func (t *table) Wrong(key, format string, a ...any) {
 }
 
 // Template implements sink.Table.
-func (t *table) Template(key, text string) *flow.Template {
+func (t *table) Template(key, text string) *lang.Template {
 	if t.statement == nil {
 		return nil // the statement has a mistake
 	}

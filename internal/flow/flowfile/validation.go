@@ -7,9 +7,9 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/flow/schema"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -25,7 +25,7 @@ const (
 // Validation checks messages before the broker routes them.
 type Validation struct {
 	Name      string
-	Statement *flow.Statement // FROM says which messages, and WHERE what they must fulfil
+	Statement *lang.Statement // FROM says which messages, and WHERE what they must fulfil
 	Schema    *schema.Schema  // nil: none
 	Transform bool            // the result of SELECT replaces the payload
 	OnFailure string
@@ -38,7 +38,7 @@ var (
 )
 
 // Check returns the payload with which a message goes on, or why the message is not valid.
-func (v *Validation) Check(m *flow.Message) ([]byte, error) {
+func (v *Validation) Check(m *lang.Message) ([]byte, error) {
 	if v.Schema != nil {
 		if err := m.Fits(v.Schema); err != nil {
 			return nil, err

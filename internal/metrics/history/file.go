@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/files"
-	"github.com/uniomq/unio/internal/format"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
 )
 
 // The file of a history begins with a line that names the series. Rows follow, in the order in

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/format"
-	"github.com/uniomq/unio/internal/format/golden"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
 // saved returns a file that had a text, after a history has opened it, got a row, and saved itself.

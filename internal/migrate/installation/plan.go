@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Places are the folders that a broker uses, and its user.

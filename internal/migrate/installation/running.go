@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/uniomq/unio/internal/processes"
+	"github.com/uniomq/unio/internal/lib/processes"
 )
 
 // Running returns the process id of a Mosquitto that runs with a configuration, or 0. It finds none

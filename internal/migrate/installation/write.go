@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/uniomq/unio/internal/files"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // CheckFree returns an error if something is in the way of the plan, and will not be renamed.

@@ -1,0 +1,311 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store"
+)
+
+// Imposed is a ban by an operator. It applies to clients that have everything that is set of
+// Client, User and Address.
+type Imposed struct {
+	ID      string       `json:"id"`
+	Client  string       `json:"client,omitempty"` // client id
+	User    string       `json:"user,omitempty"`   // in all spellings, as for Ban
+	Address netip.Prefix `json:"address,omitzero"`
+	Since   time.Time    `json:"since"`
+	Until   time.Time    `json:"until,omitzero"` // zero: for ever
+	By      string       `json:"by"`             // the operator
+	Why     string       `json:"why,omitempty"`  // in the operator's words
+}
+
+// Covers reports whether the ban applies to a login, if it has not ended.
+func (b *Imposed) Covers(l auth.Login) bool { return b.covers(&l, fold(b.User), fold(l.User)) }
+
+// covers is Covers for names that are folded already.
+func (b *Imposed) covers(l *auth.Login, banned, user string) bool {
+	return (b.Client == "" || b.Client == l.Client) &&
+		(b.Address == netip.Prefix{} || b.Address.Contains(l.Address)) &&
+		(b.User == "" || banned == user)
+}
+
+// sameAs reports whether two bans apply to the same clients.
+func (b *Imposed) sameAs(o *Imposed) bool {
+	return b.Client == o.Client && b.User == o.User && b.Address == o.Address
+}
+
+// String says who has banned the client, and why.
+func (b *Imposed) String() string {
+	text := "banned by the operator " + b.By
+	if !b.Until.IsZero() {
+		text += " until " + b.Until.UTC().Format(time.RFC3339)
+	}
+	if b.Why != "" {
+		text += fmt.Sprintf(" (%s)", b.Why)
+	}
+	return text
+}
+
+// MaxImposed is how many bans a List has at most. Each login is compared with all of them.
+const MaxImposed = 1000
+
+// ErrFull is the error if a List has MaxImposed bans.
+var ErrFull = fmt.Errorf("there are %d bans already: lift some, ban a network, or use the rules",
+	MaxImposed)
+
+// imposedTable is the table of the store with the bans. The key is Imposed.ID.
+const imposedTable = format.BanTable
+
+// banVersion is that of one ban, and of the list that a cluster shares.
+const banVersion = format.Ban
+
+// entry is a ban in a List.
+type entry struct {
+	Imposed
+	user string // folded
+	// Until as an instant, so that setting the clock does not change how long the ban lasts. Zero:
+	// it never ends, or the clock was behind Since, and only the date can tell.
+	ends time.Time
+}
+
+func entryOf(b Imposed) entry {
+	e := entry{Imposed: b, user: fold(b.User)}
+	if b.Since.Sub(clock.Now()) < clock.Tolerance && b.Until.Sub(b.Since) < 100*365*24*time.Hour {
+		e.ends = clock.Instant(b.Until)
+	}
+	return e
+}
+
+func (e *entry) over(now time.Time) bool {
+	if e.ends.IsZero() {
+		return !e.Until.IsZero() && !clock.Shown(now).Before(e.Until)
+	}
+	return !now.Before(e.ends)
+}
+
+// dated returns the ban with the dates of the present clock.
+func (e *entry) dated() Imposed {
+	b := e.Imposed
+	if by := clock.Date(e.ends).Sub(b.Until).Round(time.Second); !e.ends.IsZero() {
+		b.Since, b.Until = b.Since.Add(by), b.Until.Add(by)
+	}
+	return b
+}
+
+// List has the bans that operators have imposed. They are in the store, so they outlive a restart
+// if it does. In a cluster all machines share them. The zero value is an empty List, which Load
+// makes usable.
+type List struct {
+	// Shared has the bans of a cluster. Set it before Load; nil: the broker is alone.
+	Shared files.Shared
+
+	inForce atomic.Pointer[[]entry] // never changed, but replaced
+
+	mu    sync.Mutex // held while the store is written
+	store store.Store
+}
+
+// Load reads the bans from a store.
+func (l *List) Load(s store.Store) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []entry
+	var wrong error
+	err := s.Scan(store.Range{Table: imposedTable}, func(key string, data []byte) bool {
+		var b Imposed
+		if err := banVersion.Unmarshal(data, &b); err != nil {
+			wrong = fmt.Errorf("ban %s: %w", key, err)
+			return false
+		}
+		all = append(all, entryOf(b))
+		return true
+	})
+	if err = errors.Join(err, wrong); err != nil {
+		return fmt.Errorf("load the bans: %w", err)
+	}
+	l.store = s
+	joined, err := l.join(all)
+	if err != nil {
+		return err
+	}
+	if !joined {
+		l.inForce.CompareAndSwap(nil, &all) // others in a cluster may have been faster
+	}
+	return nil
+}
+
+// All returns the bans in force, the oldest first.
+func (l *List) All() (all []Imposed) {
+	now := time.Now()
+	for _, b := range l.current() {
+		if !b.over(now) {
+			all = append(all, b.dated())
+		}
+	}
+	slices.SortFunc(all, func(a, b Imposed) int { return a.Since.Compare(b.Since) })
+	return all
+}
+
+// current returns all bans, also those that have ended. The caller must not change them.
+func (l *List) current() []entry {
+	if all := l.inForce.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// Find returns a ban that applies to a login, or nil.
+func (l *List) Find(login auth.Login) *Imposed {
+	all := l.current()
+	if len(all) == 0 {
+		return nil
+	}
+	now, user := time.Now(), fold(login.User)
+	for i := range all {
+		if b := &all[i]; b.covers(&login, b.user, user) && !b.over(now) {
+			return new(b.dated())
+		}
+	}
+	return nil
+}
+
+// Impose adds a ban, or replaces the one for the same clients. The caller sets ID. The ban returned
+// has the ID that it had before, if it replaces one. Impose waits for the store.
+func (l *List) Impose(b Imposed) (Imposed, error) {
+	if shared, err := l.share(func(all []entry) (_ []entry, err error) {
+		all, err = with(all, &b)
+		return all, err
+	}); shared {
+		return b, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var tx store.Tx
+	all, err := with(l.sweep(&tx), &b)
+	if err != nil {
+		return b, err
+	}
+	data, err := banVersion.Marshal(b)
+	if err == nil {
+		err = tx.Put(imposedTable, b.ID, data)
+	}
+	if err != nil {
+		return b, err
+	}
+	return b, l.replace(all, &tx)
+}
+
+// with returns the bans with one more. If it replaces another one, it gets the ID of that.
+func with(all []entry, b *Imposed) ([]entry, error) {
+	if i := slices.IndexFunc(all, func(e entry) bool { return e.sameAs(b) }); i >= 0 {
+		b.ID = all[i].ID
+		all[i] = entryOf(*b)
+		return all, nil
+	}
+	if all = append(all, entryOf(*b)); len(all) > MaxImposed {
+		return nil, ErrFull
+	}
+	return all, nil
+}
+
+// Lift ends a ban. It reports whether there was one. It waits for the store.
+func (l *List) Lift(id string) (lifted bool, err error) {
+	has := func(e entry) bool { return e.ID == id }
+	if shared, err := l.share(func(all []entry) ([]entry, error) {
+		lifted = slices.ContainsFunc(all, has)
+		return slices.DeleteFunc(all, has), nil
+	}); shared {
+		return lifted && err == nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var tx store.Tx
+	all := l.sweep(&tx)
+	i := slices.IndexFunc(all, has)
+	if i < 0 {
+		return false, nil
+	}
+	tx.Delete(imposedTable, id)
+	return true, l.replace(slices.Delete(all, i, i+1), &tx)
+}
+
+// ClockSet gives the store the dates of the bans again, after the clock was set. It does not wait.
+// The bans of a cluster keep their dates.
+func (l *List) ClockSet(time.Duration) {
+	if !l.mu.TryLock() {
+		return // the store gets the dates at the next jump, or not at all
+	}
+	defer l.mu.Unlock()
+	if l.store == nil {
+		return
+	}
+	if l.Shared != nil {
+		if _, shared := l.Shared.Read(sharedName); shared {
+			return
+		}
+	}
+	tx := &store.Tx{Wait: true, Done: func(error) {}} // a store that fails says so itself
+	for _, e := range l.current() {
+		if data, err := banVersion.Marshal(e.dated()); err == nil && !e.ends.IsZero() {
+			_ = tx.Put(imposedTable, e.ID, data) // Impose has put the same key
+		}
+	}
+	if len(tx.Commands) > 0 {
+		l.store.Commit(tx)
+	}
+}
+
+// sweep returns a copy of the bans without those that have ended, and removes these in tx. The
+// caller holds mu.
+func (l *List) sweep(tx *store.Tx) []entry {
+	now := time.Now()
+	return slices.DeleteFunc(slices.Clone(l.current()), func(e entry) bool {
+		if e.over(now) {
+			tx.Delete(imposedTable, e.ID)
+		}
+		return e.over(now)
+	})
+}
+
+// replace commits tx, and then puts the bans in force. The caller holds mu.
+func (l *List) replace(all []entry, tx *store.Tx) error {
+	if l.store == nil {
+		return errors.New("the broker has not started")
+	}
+	done := make(chan error, 1)
+	tx.Wait, tx.Done = true, func(err error) { done <- err }
+	l.store.Commit(tx)
+	if err := <-done; err != nil {
+		return fmt.Errorf("store the bans: %w", err)
+	}
+	l.inForce.Store(&all)
+	return nil
+}
+
+// ForClients is the guard for clients: besides a Guard, it has the bans that operators have
+// imposed.
+type ForClients struct {
+	*Guard
+	List *List
+}
+
+// Banned implements auth.Guard.
+func (g ForClients) Banned(l auth.Login) bool { return g.List.Find(l) != nil || g.Guard.Banned(l) }
+
+// WhyBanned implements auth.Explainer.
+func (g ForClients) WhyBanned(l auth.Login) string {
+	if b := g.List.Find(l); b != nil {
+		return b.String()
+	}
+	return ""
+}

@@ -1,0 +1,129 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	redigo "github.com/gomodule/redigo/redis"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/access/auth"
+)
+
+// Name is the backend's name in auth_chain.
+const Name = "redis"
+
+// Options name the server and the keys and fields of the users.
+type Options struct {
+	// URL is redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS. It has no password.
+	URL      string
+	Password string
+	// CA holds PEM certificates of the authorities that may sign the server's certificate. nil
+	// means those of the system.
+	CA         []byte
+	Key        string   // the key of a user, with %u and %c; empty means DefaultKey
+	Field      string   // the field that holds the hash of the password; empty means DefaultField
+	Attributes []string // the fields that become attributes of the client, for access control
+	// Gate limits how many hashes are computed at the same time.
+	Gate *auth.Gate
+}
+
+// The defaults of Options.
+const (
+	DefaultKey   = "mqtt_user:%u"
+	DefaultField = "password_hash"
+)
+
+// Backend reads users from Redis.
+type Backend struct {
+	server server
+	key    *auth.Template
+	fields []string // the first one holds the hash
+	gate   *auth.Gate
+	decoy  auth.Decoy
+
+	pool redigo.Pool
+	// lock holds one element for each goroutine that has a connection or is connecting, at most
+	// maxConnections. The pool has such a limit, too, but it panics if it is closed while a waiting
+	// goroutine gives up (v1.9.3).
+	lock chan struct{}
+}
+
+var (
+	_ auth.Backend   = (*Backend)(nil)
+	_ auth.Rechecker = (*Backend)(nil)
+)
+
+// New returns a Backend. It does not connect to the server yet.
+func New(o Options) (*Backend, error) {
+	b := &Backend{gate: o.Gate, lock: make(chan struct{}, maxConnections)}
+	var err error
+	if b.server, err = parseURL(&o); err != nil {
+		return nil, err
+	}
+	b.pool = redigo.Pool{DialContext: b.server.dial, MaxIdle: maxConnections, IdleTimeout: maxIdle}
+	if o.Key == "" {
+		o.Key = DefaultKey
+	}
+	if o.Field == "" {
+		o.Field = DefaultField
+	}
+	if b.key, err = auth.ParseTemplate(o.Key, "uc"); err != nil {
+		return nil, err
+	}
+	if b.key.Letters() == "" {
+		return nil, errors.New("expected a key with %u or %c: without one all users are the same")
+	}
+	b.fields = append([]string{o.Field}, o.Attributes...)
+	return b, nil
+}
+
+// Name returns Name.
+func (*Backend) Name() string { return Name }
+
+// Check looks the user up and checks the password.
+func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
+	if !r.Client.HasUsername && b.key.Has('u') {
+		return auth.Unknown("no user name"), nil
+	}
+	values, err := b.user(ctx, r.Client)
+	if err != nil {
+		return auth.Answer{}, err
+	}
+	if values[0] == "" {
+		return b.decoy.Unknown(ctx, b.gate, r)
+	}
+	a, err := b.decoy.Check(ctx, b.gate, r, values[0])
+	if err != nil || a.Verdict != auth.Allow {
+		return a, err
+	}
+	a.Attributes = map[string][]string{}
+	for i, field := range b.fields[1:] {
+		if list := auth.SplitList(values[i+1]); len(list) > 0 {
+			a.Attributes[field] = list
+		}
+	}
+	return a, nil
+}
+
+// Recheck reports whether the user still exists with the hash that the password matched.
+func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (bool, error) {
+	values, err := b.user(ctx, c)
+	return err == nil && values[0] != "" && proof == values[0], err
+}
+
+// user returns the values of the user's fields. The value of a missing field is empty.
+func (b *Backend) user(ctx context.Context, c *broker.Client) ([]string, error) {
+	args := make([]any, 0, 1+len(b.fields))
+	args = append(args,
+		b.key.Expand(func(letter byte) string { return auth.ValueOf(letter, c, nil) }))
+	for _, field := range b.fields {
+		args = append(args, field)
+	}
+	values, err := redigo.Strings(b.ask(ctx, "HMGET", args...))
+	if err == nil && len(values) != len(b.fields) {
+		err = fmt.Errorf("expected %d values, not %d", len(b.fields), len(values))
+	}
+	return values, err
+}

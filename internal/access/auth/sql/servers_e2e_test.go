@@ -1,0 +1,44 @@
+//go:build e2e
+
+package sql
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/testkit/servers"
+)
+
+func testServer(t *testing.T, url string) {
+	db, numbered, err := open(url, servers.Password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	fill(t, db, numbered)
+	testBackend(t, db, Options{URL: url, Password: servers.Password})
+	wrong, err := New(Options{
+		URL: url, Password: "guess", Query: "SELECT hash FROM users WHERE name = %u",
+		Gate: auth.NewGate(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer wrong.Close()
+	a, err := wrong.Check(t.Context(),
+		&auth.Request{Client: client("joe"), Password: []byte("JOE")})
+	if err == nil || strings.Contains(err.Error(), "guess") {
+		t.Errorf("with a wrong password for the database: %v, %v", a.Verdict, err)
+	}
+}
+
+func TestUsersAreReadFromPostgreSQL(t *testing.T) {
+	t.Parallel()
+	testServer(t, servers.PostgreSQL(t))
+}
+
+func TestUsersAreReadFromMariaDB(t *testing.T) {
+	t.Parallel()
+	testServer(t, servers.MariaDB(t))
+}

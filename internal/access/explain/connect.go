@@ -1,0 +1,122 @@
+package explain
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth"
+)
+
+// This file has what a broker checks besides the rules: the options of a listener, the users, and
+// the limits for messages.
+
+// rename gives the client the names that the listener takes from its certificate, from its
+// pre-shared key, or from its user name.
+func rename(c *broker.Client, l *config.Listener) {
+	if t := c.Transport; t != nil {
+		switch {
+		case l.IdentityAsUsername && t.PSKIdentity != "":
+			t.Username = t.PSKIdentity
+		case l.IdentityAsUsername:
+			t.Username = t.CommonName
+		case l.SubjectAsUsername:
+			t.Username = t.Subject
+		}
+		if t.Username != "" {
+			c.Username, c.HasUsername, c.LoggedIn = t.Username, true, true
+		}
+	}
+	if l.UsernameAsClientID && c.HasUsername {
+		c.ID = c.Username
+	}
+}
+
+// forbidden returns the error for something that an option does not allow.
+func forbidden(option string, limit any, format string, args ...any) error {
+	return &broker.OptionError{
+		Option: option, Limit: fmt.Sprint(limit), Err: fmt.Errorf(format, args...),
+	}
+}
+
+// mayConnect returns an error if the broker refuses the client before it asks the rules. It takes
+// for granted that the client has the right password.
+func mayConnect(
+	cfg *config.Config, l *config.Listener, by *access.Access, c *broker.Client,
+) error {
+	if l.Protocol == config.HTTPAPI || l.Protocol == config.AdminAPI {
+		return nil // its clients do not connect, but send requests
+	}
+	if err := identity(cfg, l, c); err != nil {
+		return err
+	}
+	switch why, banned := by.Banned(c); {
+	case why != "":
+		return errors.New(why)
+	case banned:
+		return forbidden("auth_ban_attempts", cfg.Ban.Attempts, "banned")
+	}
+	d, _ := by.Authenticator.Foresee(c)
+	if d == nil || d.Allowed {
+		return nil
+	}
+	return &auth.Refusal{Decision: d}
+}
+
+// identity checks what the options of the listener demand of the client's names and its transport.
+func identity(cfg *config.Config, l *config.Listener, c *broker.Client) error {
+	t := c.Transport
+	if t == nil {
+		t = &broker.Transport{}
+	}
+	shows := t.CommonName != "" || t.Subject != "" || len(t.Names) > 0 || t.Fingerprint != ""
+	switch {
+	case l.TLS.RequireCertificate && !shows:
+		return forbidden("require_certificate", true, "it shows no certificate")
+	case l.IdentityAsUsername && t.Username == "":
+		return forbidden("use_identity_as_username", true, "no certificate has its user name")
+	case l.SubjectAsUsername && t.Username == "":
+		return forbidden("use_subject_as_username", true, "no certificate has its user name")
+	case len(l.Versions) > 0 && !slices.Contains(l.Versions, byte(c.Version)):
+		return forbidden("accept_protocol_versions", levels(l.Versions),
+			"the listener refuses its version")
+	case l.UsernameAsClientID && c.Username == "":
+		return forbidden("use_username_as_clientid", true, "it has no user name")
+	case c.ID == "" && !l.AllowZeroLengthClientID:
+		return forbidden("allow_zero_length_clientid", false, "it has no client id")
+	case c.ID != "" && !strings.HasPrefix(c.ID, cfg.ClientIDPrefix):
+		return forbidden("clientid_prefixes", cfg.ClientIDPrefix, "its client id begins otherwise")
+	}
+	return nil
+}
+
+// exceeds returns an error if a message is not allowed, whatever the rules say.
+func exceeds(cfg *config.Config, l *config.Listener, a *broker.Access) error {
+	if a.Action != broker.ActionPublish && a.Action != broker.ActionWill {
+		return nil
+	}
+	switch {
+	case cfg.MessageSizeLimit > 0 && a.Size > int(cfg.MessageSizeLimit):
+		return forbidden("message_size_limit", cfg.MessageSizeLimit, "a payload of %d bytes",
+			a.Size)
+	case a.QoS > l.MaxQoS:
+		return forbidden("max_qos", l.MaxQoS, "a message at QoS %d", a.QoS)
+	case a.Retain && !cfg.RetainAvailable:
+		return forbidden("retain_available", false, "a message with the retain flag")
+	}
+	return nil
+}
+
+// levels returns protocol levels as unio.conf has them.
+func levels(all []byte) string {
+	names := make([]string, len(all))
+	for i, v := range all {
+		names[i] = strconv.Itoa(int(v))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,348 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// Client is a client, or the stored session of one that is away.
+type Client struct {
+	ID         string    `json:"id"`
+	Node       string    `json:"node,omitempty" doc:"the machine of the cluster that has the session; the client may be connected by way of another one"`
+	MountPoint string    `json:"mount_point,omitempty"`
+	State      string    `json:"state" enum:"connected,offline"`
+	Since      time.Time `json:"since,omitzero" doc:"when it has connected or left; missing: before the broker has started"`
+	Stored     bool      `json:"stored" doc:"the session outlives the connection"`
+	Expires    time.Time `json:"expires,omitzero" doc:"when the session of a client that is away ends; missing: never"`
+	User       string    `json:"user,omitempty"`
+	Address    string    `json:"address,omitempty"`
+	Listener   string    `json:"listener,omitempty"`
+	Version    string    `json:"version,omitempty" doc:"of MQTT"`
+	KeepAlive  uint16    `json:"keep_alive,omitempty" doc:"in seconds"`
+
+	Cause  string `json:"cause,omitempty" doc:"why it has left, in one of a few fixed texts"`
+	By     string `json:"by,omitempty" enum:"client,network,broker"`
+	Reason string `json:"reason,omitempty" doc:"why it has left, with details"`
+
+	Subscriptions       int     `json:"subscriptions"`
+	SharedSubscriptions int     `json:"shared_subscriptions"`
+	Traffic             Traffic `json:"traffic"`
+	Queued              int     `json:"queued" doc:"messages that wait"`
+	QueuedBytes         int64   `json:"queued_bytes"`
+	InFlight            int     `json:"in_flight" doc:"messages that the client has not acknowledged"`
+	Buffered            int     `json:"buffered_bytes" doc:"what waits for the client's socket"`
+}
+
+// Traffic counts the messages of a client.
+type Traffic struct {
+	Received      uint64  `json:"received" doc:"messages from the client"`
+	Sent          uint64  `json:"sent" doc:"messages to the client"`
+	ReceivedBytes uint64  `json:"received_bytes" doc:"of payloads"`
+	SentBytes     uint64  `json:"sent_bytes"`
+	ReceivedRate  float64 `json:"received_rate" doc:"in a second"`
+	SentRate      float64 `json:"sent_rate"`
+	Refused       uint32  `json:"refused" doc:"messages that were not accepted from the client"`
+	Dropped       uint32  `json:"dropped" doc:"messages that were not delivered to the client"`
+}
+
+// clients has the operations about clients and their sessions.
+type clients struct {
+	Sources
+	turn chan struct{} // holds a value while a pass over all sessions runs
+	all  clientsEverywhere
+}
+
+// Which names a session. Client ids may contain slashes, so they are no part of the path.
+type Which struct {
+	ID         string `query:"id" required:"true" doc:"the client id"`
+	MountPoint string `query:"mount_point" doc:"of the client's listener"`
+}
+
+func (l *clients) mount(a *admin.API) {
+	const tag = "Clients"
+	l.addQuestions()
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/clients", "list-clients",
+		tag, "Clients that are connected, and stored sessions of others"), l.list)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/top", "top-clients", tag,
+		"The ten clients with most of each: messages a second in and out, queued and dropped ones"),
+		l.top)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client", "get-client", tag,
+		"Everything about one client"), l.detail)
+	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, "/client/disconnect",
+		"disconnect-client", tag, "Close the connection of a client. Its session stays"),
+		wherever(&l.Sources, "disconnect-client", l.disconnect))
+	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client",
+		"remove-session", tag, "End a session with all that waits in it, and the connection"),
+		wherever(&l.Sources, "remove-session", l.remove))
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client/queue",
+		"get-queue", tag, "The messages that a stored session has not delivered, the oldest first"),
+		wherever(&l.Sources, "get-queue", l.queue))
+	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/queue",
+		"clear-queue", tag, "Remove the messages that wait for a client"),
+		wherever(&l.Sources, "clear-queue", l.clearQueue))
+	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPut, "/client/subscription",
+		"subscribe-client", tag, "Subscribe for a client"),
+		wherever(&l.Sources, "subscribe-client", l.subscribe))
+	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/subscription",
+		"unsubscribe-client", tag, "End a subscription of a client"),
+		wherever(&l.Sources, "unsubscribe-client", l.unsubscribe))
+}
+
+// sessions returns those with the client ids, or all if there are none.
+func (l *clients) sessions(ids []string) iter.Seq[broker.Session] {
+	if len(ids) == 0 {
+		return l.Broker.Sessions()
+	}
+	return func(yield func(broker.Session) bool) {
+		for _, id := range ids {
+			if s, ok := l.Broker.Session(id, ""); ok && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// unknownClient is the code of the error for a client that this machine does not have.
+const unknownClient = "unknown_client"
+
+func (l *clients) find(w Which) (broker.Session, error) {
+	s, ok := l.Broker.Session(w.ID, w.MountPoint)
+	if !ok {
+		return s, admin.NotFound(unknownClient, fmt.Sprintf("no client with the id %q is "+
+			"connected or has a session", w.ID)).WithField("query.id")
+	}
+	return s, nil
+}
+
+// ClientDetail is a client with what the list does not have.
+type ClientDetail struct {
+	Client
+	Filters    []Subscription      `json:"filters" doc:"its subscriptions"`
+	Transport  *Transport          `json:"transport,omitempty" doc:"what TLS or a proxy says"`
+	Attributes map[string][]string `json:"attributes,omitempty" doc:"groups, roles and claims"`
+	HasWill    bool                `json:"has_will"`
+	CleanStart bool                `json:"clean_start"`
+	Bridge     bool                `json:"bridge" doc:"the client is the bridge of another broker"`
+}
+
+// Transport is what TLS or a proxy says about a client, as in broker.Transport.
+type Transport struct {
+	TLS         string   `json:"tls,omitempty" doc:"the version, such as TLSv1.3"`
+	Cipher      string   `json:"cipher,omitempty"`
+	CommonName  string   `json:"common_name,omitempty" doc:"of the client's certificate"`
+	Subject     string   `json:"subject,omitempty" doc:"of the certificate"`
+	Names       []string `json:"names,omitempty" doc:"the alternative names of the certificate"`
+	Fingerprint string   `json:"fingerprint,omitempty" doc:"of the certificate, SHA-256"`
+	PSKIdentity string   `json:"psk_identity,omitempty" doc:"of the pre-shared key"`
+	Forwarded   bool     `json:"forwarded,omitempty" doc:"a proxy says the address, or the address is that of a proxy"`
+	Username    string   `json:"username,omitempty" doc:"the user name that the certificate or the key gives"`
+}
+
+// Subscription is a subscription of a client.
+type Subscription struct {
+	Filter            string `json:"filter" minLength:"1" maxLength:"65535"`
+	QoS               byte   `json:"qos" minimum:"0" maximum:"2"`
+	NoLocal           bool   `json:"no_local,omitempty"`
+	RetainAsPublished bool   `json:"retain_as_published,omitempty"`
+	RetainHandling    byte   `json:"retain_handling,omitempty" minimum:"0" maximum:"2"`
+	ID                uint32 `json:"id,omitempty" maximum:"268435455" doc:"the subscription identifier"`
+}
+
+func subscriptionOf(s store.Subscription) Subscription {
+	o := mqtt.SubscribeOptions(s.Options)
+	return Subscription{
+		s.Filter, o.QoS(), o.NoLocal(), o.RetainAsPublished(), o.RetainHandling(), s.ID,
+	}
+}
+
+func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
+	s, err := l.find(w)
+	if err != nil {
+		return nil, err
+	}
+	c := newCandidate(s, time.Now())
+	out := &ClientDetail{Client: l.rowOf(c), Filters: []Subscription{}}
+	for _, sub := range s.Subscriptions() {
+		out.Filters = append(out.Filters, subscriptionOf(sub))
+	}
+	if c.client != nil {
+		out.Transport = (*Transport)(c.client.Transport)
+		out.Attributes = c.client.Attributes
+		out.HasWill, out.CleanStart = c.client.HasWill, c.client.CleanStart
+		out.Bridge = c.client.Bridge
+	}
+	return out, nil
+}
+
+// byOperator is the cause for a client that an operator disconnects.
+func byOperator(ctx context.Context) error {
+	return fmt.Errorf("by the operator %s: %w", admin.CallerOf(ctx).Name, mqtt.AdministrativeAction)
+}
+
+func (l *clients) disconnect(ctx context.Context, w *Which) (*struct{}, error) {
+	admin.Note(ctx, slog.String("client", w.ID))
+	s, err := l.find(*w)
+	if err != nil {
+		return nil, err
+	}
+	if !s.Disconnect(byOperator(ctx)) {
+		return nil, admin.NewProblem(http.StatusConflict, "not_connected",
+			"the client is not connected")
+	}
+	return nil, nil
+}
+
+func (l *clients) remove(ctx context.Context, w *Which) (*struct{}, error) {
+	admin.Note(ctx, slog.String("client", w.ID))
+	s, err := l.find(*w)
+	if err != nil {
+		return nil, err
+	}
+	return nil, sessionProblem(s.Remove(ctx, byOperator(ctx)))
+}
+
+// sessionProblem says what is wrong with a change of a session.
+func sessionProblem(err error) error {
+	var code mqtt.ReasonCode
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, broker.ErrNoSession):
+		return admin.NotFound(unknownClient, "the session has ended")
+	case errors.Is(err, broker.ErrMailboxInUse):
+		return admin.NewProblem(http.StatusConflict, "internal_session",
+			"the session belongs to the broker itself, for example to a bridge")
+	case errors.As(err, &code):
+		return admin.Invalid("body.filter", err.Error())
+	}
+	return err
+}
+
+// queueQuery has the parameters for the messages that wait.
+type queueQuery struct {
+	Which
+	After uint64 `query:"after" doc:"the ordinal of the last message of the page before"`
+	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
+}
+
+// QueuedMessage is a message that a client has not got, or not acknowledged.
+type QueuedMessage struct {
+	Ordinal uint64 `json:"ordinal"`
+	Topic   string `json:"topic"`
+	QoS     byte   `json:"qos"`
+	Retain  bool   `json:"retain,omitempty"`
+	Size    int    `json:"size" doc:"of the payload, in bytes"`
+	Payload []byte `json:"payload,omitempty" doc:"the first 4096 bytes, in Base64; it needs the scope payloads:read"`
+	State   string `json:"state" enum:"queued,sent,received" doc:"received: the client has answered PUBREC"`
+}
+
+// shownPayload is how many bytes of a payload a list has.
+const shownPayload = 4096
+
+func (l *clients) queue(ctx context.Context, q *queueQuery) (*admin.Items[QueuedMessage], error) {
+	s, err := l.find(q.Which)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.Peek(q.After, make([]store.Delivery, 0, q.Limit))
+	if err != nil {
+		return nil, err
+	}
+	all := make([]QueuedMessage, 0, len(found))
+	for i := range found {
+		d := &found[i]
+		m := QueuedMessage{
+			Ordinal: d.Ordinal, Topic: d.Message.Topic, QoS: d.QoS, Retain: d.Retain,
+			Size: len(d.Message.Payload), State: "queued",
+		}
+		switch d.State {
+		case store.Sent:
+			m.State = "sent"
+		case store.Released:
+			m.State = "received"
+		case store.Queued:
+		}
+		if admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+			m.Payload = d.Message.Payload[:min(len(d.Message.Payload), shownPayload)]
+		}
+		all = append(all, m)
+	}
+	return admin.ItemsOf(all), nil
+}
+
+// removedMessages says how many there were.
+type removedMessages struct {
+	Body struct {
+		Removed int `json:"removed"`
+	}
+}
+
+func (l *clients) clearQueue(ctx context.Context, w *Which) (*removedMessages, error) {
+	admin.Note(ctx, slog.String("client", w.ID))
+	s, err := l.find(*w)
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.ClearQueue()
+	admin.Note(ctx, slog.Int("messages", n))
+	out := &removedMessages{}
+	out.Body.Removed = n
+	return out, sessionProblem(err)
+}
+
+type subscribeRequest struct {
+	Which
+	Body Subscription
+}
+
+func (l *clients) subscribe(ctx context.Context, in *subscribeRequest) (*struct{}, error) {
+	admin.Note(ctx, slog.String("client", in.ID), slog.String("filter", in.Body.Filter))
+	s, err := l.find(in.Which)
+	if err != nil {
+		return nil, err
+	}
+	b := &in.Body
+	if err := topic.ValidFilter(b.Filter); err != nil {
+		return nil, admin.Invalid("body.filter", err.Error())
+	}
+	options := b.QoS | b.RetainHandling<<4
+	if b.NoLocal {
+		options |= 4
+	}
+	if b.RetainAsPublished {
+		options |= 8
+	}
+	return nil, sessionProblem(s.Subscribe(
+		store.Subscription{Filter: b.Filter, Options: options, ID: b.ID}))
+}
+
+type unsubscribeRequest struct {
+	Which
+	Filter string `query:"filter" required:"true"`
+}
+
+func (l *clients) unsubscribe(ctx context.Context, in *unsubscribeRequest) (*struct{}, error) {
+	admin.Note(ctx, slog.String("client", in.ID), slog.String("filter", in.Filter))
+	s, err := l.find(in.Which)
+	if err != nil {
+		return nil, err
+	}
+	ended, err := s.Unsubscribe(in.Filter)
+	if err == nil && !ended {
+		return nil, admin.NotFound("unknown_subscription", "the client has no such subscription").
+			WithField("query.filter")
+	}
+	return nil, sessionProblem(err)
+}

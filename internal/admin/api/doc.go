@@ -1,0 +1,153 @@
+// Package api has what operators see and do over the admin listener: clients and their sessions,
+// messages, and everything else that the broker knows. [Mount] adds the operations to the API of
+// package admin, which knows who asks and what they may do.
+//
+// Nothing here costs the broker anything while nobody asks. Lists are made from the sessions
+// themselves, in one pass and without a copy of all. Only one such pass runs at a time, and each
+// answer says when the next one is due so that passes take at most 1 % of a processor.
+//
+// In a cluster, operators see and change all machines from any of them: see package fanout.
+package api
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/explain"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/bulk"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/topictree"
+	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/observe/logs"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/observe/trace"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/transport"
+)
+
+// Sources are the parts of a server that the operations need.
+type Sources struct {
+	Broker   *broker.Broker
+	Reasons  *reason.Finder
+	Timeline *timeline.Timeline
+	Traces   *trace.Traces
+	Access   *access.Access
+	Flows    *flow.Flows
+	Cluster  *cluster.Part
+	Machines *fanout.Machines // nil: there is only this one
+	// Recent returns the numbers of the last seconds, as GET /history does.
+	Recent func() any
+
+	Version         func() string
+	Listeners       func() []config.Listener
+	CertificateEnds func(fn func(listener string, end time.Time))
+	Certificates    func() []transport.Certificate
+	Bridges         func() []bridge.Status
+	// Log returns the last lines of the log after the one with a number, at most limit of them.
+	Log     func(after uint64, limit int) []logs.Line
+	Explain func(url.Values) (*explain.Answer, error)
+	// Backup writes everything that is stored. It is called only with persistence.
+	Backup func(io.Writer) error
+	// Control passes a request to an endpoint below $CONTROL. It returns false if there is none.
+	Control func(operator *broker.Client, topic string, payload []byte) ([]byte, bool)
+
+	// Visit lets an operator be an MQTT client of a listener. See listening.Listening.Visit.
+	Visit func(
+		w http.ResponseWriter, r *http.Request, listener string, client net.Addr,
+	) (*transport.Visitor, error)
+	// ChangeUsers changes a password file of the configuration, and uses it.
+	ChangeUsers func(file string, change func(*auth.Editor) error) error
+
+	Config     func() *config.Config // in force
+	CheckFiles func(*config.Config) ([]config.Warning, error)
+	// Read reads the configuration again, and Reload also uses it. See ErrFixed.
+	Read   func() (*config.Config, error)
+	Reload func() error
+
+	// Ready returns why the broker does not serve clients now, or nil.
+	Ready func() error
+	// Fault is the error of Ready, unless the broker only starts, stops or is drained.
+	Fault func() error
+	// Damaged returns the damage that a backup has found in the store, or nil.
+	Damaged func() error
+}
+
+// Operations are all operations. They are a part of the server, because some of them do work that
+// goes on after the answer.
+type Operations struct {
+	Sources
+	list   *clients
+	tree   *topictree.Tree
+	runner *bulk.Runner
+	undo   *bulk.Undo // nil before Start
+	topics *topics
+	traces *traces
+}
+
+// Mount adds all operations to an API. The API must not serve before Start.
+func Mount(a *admin.API, s Sources) *Operations {
+	if s.Machines == nil {
+		s.Machines = fanout.New(a, nil)
+	}
+	o := &Operations{
+		Sources: s, tree: topictree.New(s.Broker), runner: bulk.New(bulk.Options{}),
+		list: &clients{Sources: s, turn: make(chan struct{}, 1)},
+	}
+	mountHealth(a, s.Ready)
+	o.list.mount(a)
+	(&bulkOps{Operations: o}).mount(a)
+	(&messages{Operations: o}).mount(a)
+	o.topics = &topics{Operations: o}
+	o.topics.mount(a)
+	(&subscriptions{Operations: o}).mount(a)
+	(&events{Operations: o}).mount(a)
+	o.mountProblems(a)
+	o.mountAccess(a)
+	o.mountUsers(a)
+	o.mountOptions(a)
+	bans{o}.mount(a)
+	o.mountPublish(a)
+	o.mountSetup(a)
+	o.mountFlows(a)
+	nodes{&o.Sources}.mount(a)
+	settings{&o.Sources, make(chan struct{}, 1)}.mount(a)
+	o.traces = &traces{Operations: o}
+	o.traces.mount(a)
+	(&streams{Operations: o, api: a}).mount()
+	(&visits{o.Visit, a, make(chan struct{}, maxVisitors)}).mount()
+	return o
+}
+
+// Prepare implements part.Part.
+func (*Operations) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part. The broker must have started.
+func (o *Operations) Start() error {
+	o.undo = bulk.NewUndo(o.Broker)
+	o.Machines.Start()
+	return o.Access.Imposed.Load(o.Broker.Store())
+}
+
+// Close implements part.Part. It cancels all jobs.
+func (o *Operations) Close(context.Context) error {
+	o.Machines.Close()
+	o.traces.close()
+	o.runner.Close()
+	o.tree.Close()
+	if o.undo != nil {
+		o.undo.Close()
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/lang/function"
+	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
+)
+
+type lettersQuery struct {
+	Named
+	After uint64 `query:"after" doc:"last of the page before"`
+}
+
+type deadLetters struct {
+	Body struct {
+		Items []flow.Letter `json:"items" doc:"at most 20"`
+		Last  uint64        `json:"last"`
+	}
+}
+
+type takenLetters struct {
+	Body struct {
+		Count int `json:"count"`
+	}
+}
+
+// flowTime is how long a request waits for messages. Other machines answer within their patience.
+const flowTime = fanout.Patience - time.Second
+
+// atLetters returns a handler that runs on the machine with the dead letters of a flow.
+func atLetters[I, O any](
+	s *Sources, name string, here func(context.Context, *I, *O) error,
+) func(context.Context, *I) (*O, error) {
+	q := fanout.Add(s.Machines, name, func(ctx context.Context, in *I) (*O, error) {
+		ctx, cancel := context.WithTimeout(ctx, flowTime)
+		defer cancel()
+		out := new(O)
+		return out, flowProblem(here(ctx, in, out))
+	})
+	return func(ctx context.Context, in *I) (*O, error) {
+		out, _, err := q.Find(ctx, in, lettersElsewhere)
+		return out, err
+	}
+}
+
+func (s *Sources) mountLetters(a *admin.API) {
+	const path = "/flows/{id}/dead-letters"
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path, "list-dead-letters",
+		flowsTag, "The messages that a flow has given up, the oldest first"),
+		atLetters(s, "letters", func(_ context.Context, in *lettersQuery, out *deadLetters) error {
+			all, last, err := s.Flows.Letters(in.Name, in.After, 20)
+			out.Body.Items, out.Body.Last = append([]flow.Letter{}, all...), last
+			return err
+		}))
+	take := func(method, path, name, about string, do func(context.Context, string) (int, error)) {
+		admin.Add(a, accounts.ActOnClients, admin.Describe(method, path, name, flowsTag, about),
+			atLetters(s, name, func(ctx context.Context, in *Named, out *takenLetters) (err error) {
+				admin.Note(ctx, slog.String("name", in.Name))
+				out.Body.Count, err = do(ctx, in.Name)
+				return err
+			}))
+	}
+	take(http.MethodPost, path+"/retry", "retry-dead-letters",
+		"Give all dead letters of a flow to its actions again", s.Flows.Retry)
+	take(http.MethodDelete, path, "purge-dead-letters",
+		"Delete all dead letters of a flow", s.Flows.Purge)
+}
+
+type dryRun struct {
+	Body struct {
+		SQL      string `json:"sql" maxLength:"65536"`
+		Profile  string `json:"profile,omitempty" enum:"emqx,aws"`
+		Topic    string `json:"topic,omitempty"`
+		Payload  string `json:"payload,omitempty"`
+		ClientID string `json:"clientid,omitempty"`
+		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"take so many of the next messages instead, for 4 seconds at most"`
+	}
+}
+
+type flowTrace struct {
+	Named
+	Limit int `query:"limit" minimum:"1" maximum:"100" default:"20"`
+}
+
+// FlowFunction is a function of the SQL of flows.
+type FlowFunction struct {
+	Name   string `json:"name"`
+	Params string `json:"params"`
+	Doc    string `json:"doc"`
+}
+
+type profileQuery struct {
+	Profile string `query:"profile" enum:"emqx,aws" default:"emqx"`
+}
+
+func (s *Sources) mountTrials(a *admin.API) {
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
+		flowsTag, "Apply a statement to a message, or to live ones, and send nothing"), s.tryFlow)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flow-sql/functions",
+		"list-flow-functions", flowsTag, "The functions that statements may call"), flowFunctions)
+	trace := fanout.Add(s.Machines, "flow-trace",
+		func(ctx context.Context, in *flowTrace) ([]flow.Step, error) {
+			ctx, cancel := context.WithTimeout(ctx, flowTime)
+			defer cancel()
+			all, err := s.Flows.Trace(ctx, in.Name, in.Limit)
+			return all, flowProblem(err)
+		})
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/flows/{id}/trace",
+		"trace-flow", flowsTag, "What the actions of a flow do next, for 4 seconds at most"),
+		func(ctx context.Context, in *flowTrace) (*admin.Items[flow.Step], error) {
+			found, err := trace.Ask(ctx, in, "")
+			if err != nil {
+				return nil, err
+			}
+			return merged(found, func(*flow.Step, string) {}), nil
+		})
+}
+
+func (s *Sources) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Step], error) {
+	ctx, cancel := context.WithTimeout(ctx, flowTime)
+	defer cancel()
+	b := &in.Body
+	var m *store.Message
+	if b.Live == 0 {
+		m = &store.Message{
+			Topic: b.Topic, Payload: []byte(b.Payload), ClientID: b.ClientID,
+			Accepted: clock.Now().UnixMilli(),
+		}
+	}
+	all, err := s.Flows.Try(ctx, b.SQL, b.Profile, m, b.Live)
+	return admin.ItemsOf(all), flowProblem(err)
+}
+
+func flowFunctions(_ context.Context, in *profileQuery) (*admin.Items[FlowFunction], error) {
+	profile, err := syntax.ParseProfile(in.Profile)
+	var all []FlowFunction
+	for _, g := range function.Groups() {
+		for _, f := range g.Functions {
+			if f.In(profile) {
+				all = append(all, FlowFunction{f.Name, f.Params, f.Doc})
+			}
+		}
+	}
+	return admin.ItemsOf(all), err
+}

@@ -1,0 +1,178 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/mqtt"
+)
+
+const flowsTag = "Flows"
+
+// Named is the name of a flow or of a connector in a path.
+type Named struct {
+	Name string `path:"id" maxLength:"200"`
+}
+
+// NewName is Named for something that an operator makes.
+type NewName struct {
+	Name string `path:"id" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" patternDescription:"letters, digits, _ and -"`
+}
+
+type newFlow struct {
+	NewName
+	Body flow.Definition
+}
+
+type newConnector struct {
+	NewName
+	Body flow.Keys
+}
+
+type flowDefinition struct{ Body flow.Definition }
+
+// mountFlows adds what is about flows, their connectors, and validations.
+func (s *Sources) mountFlows(a *admin.API) {
+	const path, connector = "/flows/{id}", "/connectors/{id}"
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
+		flowsTag, "All flows, and how their actions are"), s.listFlows())
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, path, "get-flow", flowsTag,
+		"What a flow does"), func(ctx context.Context, in *Named) (*flowDefinition, error) {
+		d, err := s.Flows.Definition(in.Name, admin.CallerOf(ctx).May(accounts.WriteFlows))
+		return &flowDefinition{d}, flowProblem(err)
+	})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
+		"Add a flow, or replace it"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
+		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
+		return changed(ctx, in.Name, s.Flows.SetFlow(in.Name, in.Body))
+	})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, path, "delete-flow",
+		flowsTag, "Delete a flow, with the messages that wait for it and its dead letters"),
+		func(ctx context.Context, in *Named) (*struct{}, error) {
+			return changed(ctx, in.Name, s.Flows.DeleteFlow(in.Name))
+		})
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connectors",
+		"list-connectors", flowsTag, "The connectors of flows, without their secrets"),
+		func(context.Context, *struct{}) (*admin.Items[flow.Connector], error) {
+			return admin.ItemsOf(s.Flows.Connectors()), nil
+		})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, connector, "set-connector",
+		flowsTag, "Add a connector, or replace all its keys. They are those of flow_file"),
+		func(ctx context.Context, in *newConnector) (*struct{}, error) {
+			return changed(ctx, in.Name, s.Flows.SetConnector(in.Name, in.Body))
+		})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, connector,
+		"delete-connector", flowsTag, "Delete a connector that no flow uses"),
+		func(ctx context.Context, in *Named) (*struct{}, error) {
+			return changed(ctx, in.Name, s.Flows.DeleteConnector(in.Name))
+		})
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
+		"list-validations", flowsTag, "The validations of each machine, and why a message has failed"),
+		everywhere(s, "validations", s.Flows.Validations,
+			func(v *flow.Validation, node string) { v.Node = node }))
+	s.mountLetters(a)
+	s.mountTrials(a)
+}
+
+func changed(ctx context.Context, name string, err error) (*struct{}, error) {
+	admin.Note(ctx, slog.String("name", name))
+	return nil, flowProblem(err)
+}
+
+// listFlows returns the handler of the list. It has each action as the machine that runs it does.
+func (s *Sources) listFlows() func(
+	context.Context, *fanout.Where,
+) (*admin.Items[flow.Status], error) {
+	list := everywhere(s, "flows", s.Flows.List, func(f *flow.Status, node string) {
+		for i := range f.Actions {
+			if a := &f.Actions[i]; a.State != flow.Elsewhere {
+				a.Node = node
+			}
+		}
+	})
+	return func(ctx context.Context, in *fanout.Where) (*admin.Items[flow.Status], error) {
+		out, err := list(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		all, at := []flow.Status{}, make(map[string]int)
+		for _, f := range out.Body.Items {
+			if !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+				hideQuotes(&f)
+			}
+			if i, known := at[f.Name]; known {
+				joinFlow(&all[i], &f)
+			} else {
+				at[f.Name], all = len(all), append(all, f)
+			}
+		}
+		out.Body.Items = all
+		return out, nil
+	}
+}
+
+// notShown replaces an error of a statement or of a target, because it may quote a payload.
+const notShown = "(not shown without the scope payloads:read)"
+
+func hideQuotes(f *flow.Status) {
+	for i := range f.Actions {
+		for _, text := range []*string{&f.Actions[i].Cause, &f.Actions[i].LastFailure} {
+			if *text != "" {
+				*text = notShown
+			}
+		}
+	}
+}
+
+// aboutMessage matches a line of the log about a flow or a validation, up to its error.
+var aboutMessage = regexp.MustCompile(`\b(?:Flow|Validation) .*?: `)
+
+// withoutQuote returns a line of the log without such an error.
+func withoutQuote(line string) string {
+	if at := aboutMessage.FindStringIndex(line); at != nil {
+		return line[:at[1]] + notShown
+	}
+	return line
+}
+
+func joinFlow(to, other *flow.Status) {
+	to.Letters, to.Problem = to.Letters+other.Letters, max(to.Problem, other.Problem)
+	for _, a := range other.Actions {
+		same := func(o flow.ActionStatus) bool { return o.Name == a.Name }
+		if i := slices.IndexFunc(to.Actions, same); i < 0 {
+			to.Actions = append(to.Actions, a)
+		} else if a.State != flow.Elsewhere && to.Actions[i].State != flow.Running {
+			to.Actions[i] = a
+		}
+	}
+}
+
+const lettersElsewhere = "letters_elsewhere"
+
+// flowProblem returns an error of package flow for an operator.
+func flowProblem(err error) error {
+	_, wrong := errors.AsType[flow.Mistake](err)
+	switch {
+	case wrong:
+		return admin.Invalid("body", err.Error())
+	case isDisagreement(err):
+		return disagreement(err)
+	case errors.Is(err, flow.ErrUnknown):
+		return admin.NotFound("unknown_name", err.Error())
+	case errors.Is(err, flow.ErrInFile):
+		return admin.NewProblem(http.StatusConflict, "in_file", err.Error())
+	case errors.Is(err, flow.ErrElsewhere):
+		return admin.NewProblem(http.StatusConflict, lettersElsewhere, err.Error())
+	case errors.Is(err, mqtt.QuotaExceeded):
+		return admin.NewProblem(http.StatusConflict, "queue_full", err.Error())
+	}
+	return err
+}

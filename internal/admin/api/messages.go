@@ -1,0 +1,142 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// messages has the operations about topics and retained messages.
+type messages struct {
+	*Operations
+	sources *fanout.Question[[]publisher, []bool]
+}
+
+// publisher is who has published a retained message.
+type publisher struct{ Client, Listener, Topic string }
+
+// sourcesHere reports for each publisher whether this machine has the session.
+func (m *messages) sourcesHere(_ context.Context, all []publisher) ([]bool, error) {
+	here := make([]bool, len(all))
+	for i, s := range all {
+		_, here[i] = m.Broker.Retained().Source(
+			&store.Message{ClientID: s.Client, Listener: s.Listener, Topic: s.Topic})
+	}
+	return here, nil
+}
+
+// findSources finds out which publishers have no session on any machine. all has the messages, and
+// from their publishers.
+func (m *messages) findSources(ctx context.Context, all []RetainedMessage, from []publisher) error {
+	found, err := m.sources.Ask(ctx, from, "")
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		// what a lost machine has had may be somewhere soon
+		all[i].SourceGone = from[i].Client != "" && len(found.Missing) == 0
+		for _, a := range found.All {
+			all[i].SourceGone = all[i].SourceGone && !a.Value[i]
+		}
+	}
+	return nil
+}
+
+// RetainedMessage is a retained message.
+type RetainedMessage struct {
+	Topic      string    `json:"topic"`
+	Size       int       `json:"size" doc:"of the payload, in bytes"`
+	QoS        byte      `json:"qos"`
+	Published  time.Time `json:"published,omitzero" doc:"missing: not known"`
+	Expires    time.Time `json:"expires,omitzero"`
+	Client     string    `json:"client,omitempty" doc:"the publisher"`
+	User       string    `json:"user,omitempty"`
+	SourceGone bool      `json:"source_gone,omitempty" doc:"the publisher has no session any more"`
+	Payload    []byte    `json:"payload,omitempty" doc:"the first 4096 bytes, in Base64; it needs the scope payloads:read"`
+}
+
+type retainedQuery struct {
+	Filter string `query:"filter" default:"#" doc:"a topic filter; # has nothing below $SYS"`
+	After  string `query:"after" doc:"the last topic of the page before"`
+	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
+}
+
+func (m *messages) mount(a *admin.API) {
+	const tag = "Messages"
+	m.sources = fanout.Add(m.Machines, "retained-sources", m.sourcesHere)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained", "list-retained",
+		tag, "Retained messages, by topic, level by level"), m.retained)
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/retained/message",
+		"get-retained", tag, "One retained message with its whole payload"), m.message)
+}
+
+func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessage {
+	out := RetainedMessage{
+		Topic: r.Topic, Size: len(r.Payload), QoS: r.QoS, Published: r.AcceptedAt().UTC(),
+		Expires: r.ExpiresAt().UTC(), Client: r.ClientID, User: r.Username,
+	}
+	if whole {
+		out.Payload = r.Payload
+	} else if admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+		out.Payload = r.Payload[:min(len(r.Payload), shownPayload)]
+	}
+	return out
+}
+
+func (m *messages) retained(
+	ctx context.Context, q *retainedQuery,
+) (*admin.Items[RetainedMessage], error) {
+	if err := checkFilter("query.filter", q.Filter); err != nil {
+		return nil, err
+	}
+	var all []RetainedMessage
+	var from []publisher
+	for r := range m.Broker.Retained().Match(q.Filter, q.After) {
+		from = append(from, publisher{r.ClientID, r.Listener, r.Topic})
+		if all = append(all, retainedOf(ctx, r, false)); len(all) == q.Limit {
+			break
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+	err := m.findSources(ctx, all, from)
+	return admin.ItemsOf(all), err
+}
+
+func checkFilter(field, filter string) error {
+	if err := topic.ValidFilter(filter); err != nil {
+		return admin.Invalid(field, err.Error())
+	}
+	if _, _, shared := topic.SplitShare(filter); shared {
+		return admin.Invalid(field, "retained messages have no shared subscriptions")
+	}
+	return nil
+}
+
+type topicName struct {
+	Topic string `query:"topic" required:"true"`
+}
+
+func (m *messages) message(
+	ctx context.Context, q *topicName,
+) (*struct{ Body RetainedMessage }, error) {
+	admin.Note(ctx, slog.String("topic", q.Topic))
+	r := m.Broker.Retained().Get(q.Topic)
+	if r == nil {
+		return nil, admin.NotFound("not_retained", "the topic has no retained message").
+			WithField("query.topic")
+	}
+	all := []RetainedMessage{retainedOf(ctx, r, true)}
+	if err := m.findSources(ctx, all, []publisher{{r.ClientID, r.Listener, r.Topic}}); err != nil {
+		return nil, err
+	}
+	return &struct{ Body RetainedMessage }{all[0]}, nil
+}

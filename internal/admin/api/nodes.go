@@ -1,0 +1,197 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"runtime"
+	"strconv"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// Description is what a machine with the broker says of itself.
+type Description struct {
+	Name    string    `json:"name"`
+	Version string    `json:"version"`
+	Started time.Time `json:"started,omitzero"`
+	System  string    `json:"system"`
+	CPUs    int       `json:"cpus"`
+	PID     int       `json:"pid"`
+	Problem string    `json:"problem,omitempty" doc:"why it cannot do all its work, such as a full disk"`
+}
+
+// Node is one machine with the broker. A broker that is alone has one.
+type Node struct {
+	ID string `json:"id,omitempty" doc:"in the cluster"`
+	Description
+	Here     bool   `json:"here" doc:"it has answered this request"`
+	Address  string `json:"address,omitempty" doc:"for the other machines"`
+	State    string `json:"state" enum:"running,draining,drained,lost" doc:"lost: it does not answer"`
+	Clients  int    `json:"clients"`
+	Sessions int    `json:"sessions" doc:"percentage of the stored sessions that it serves"`
+	Copies   int    `json:"copies" doc:"percentage of the stored data that it has on disk"`
+	Level    int    `json:"level,omitempty" doc:"of the cluster's format that its version knows; the cluster uses the lowest one"`
+	Moving   int    `json:"moving" doc:"percentage of the stored sessions that it serves, and that move to other machines, or whose data does"`
+
+	DrainRisk string         `json:"drain_risk,omitempty" doc:"why a drain of it would leave too few copies"`
+	Cluster   *ClusterHealth `json:"cluster,omitempty" doc:"only of the node that has answered"`
+}
+
+// ClusterHealth is how the cluster is, as one node sees it.
+type ClusterHealth struct {
+	cluster.Health
+	Problems []string `json:"problems,omitempty" doc:"lost nodes, broken links, and shards in trouble"`
+}
+
+type (
+	nodeID struct {
+		ID string `path:"id" maxLength:"20"`
+	}
+	drainNode struct {
+		ID   string `path:"id" maxLength:"20"`
+		Body struct {
+			Seconds int `json:"seconds" minimum:"0" maximum:"86400" doc:"the time within which its clients are disconnected"`
+		}
+	}
+)
+
+// nodes has the operations on the machines of a cluster.
+type nodes struct{ *Sources }
+
+func (n nodes) mount(a *admin.API) {
+	const tag = "The broker"
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/nodes", "list-nodes", tag,
+		"The machines with this broker"),
+		func(ctx context.Context, _ *struct{}) (*admin.Items[Node], error) {
+			return admin.ItemsOf(n.list(ctx)), nil
+		})
+	admin.Add(a, accounts.WriteConfig, admin.Describe(
+		http.MethodPost,
+		"/nodes/{id}/drain",
+		"drain-node",
+		tag,
+		"Move the sessions, the data and the clients of a machine to others, so "+
+			"that it can be stopped or removed",
+	),
+		func(_ context.Context, in *drainNode) (*struct{}, error) {
+			return nil, n.change(in.ID, func(id uint64) error {
+				return n.Cluster.Drain(id, time.Duration(in.Body.Seconds)*time.Second)
+			})
+		})
+	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/nodes/{id}/resume",
+		"resume-node", tag, "Let a machine take part again that was drained"),
+		func(_ context.Context, in *nodeID) (*struct{}, error) {
+			return nil, n.change(in.ID, n.Cluster.Resume)
+		})
+	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/nodes/rebalance",
+		"rebalance-nodes", tag, "Spread the sessions evenly over the machines now, and not after "+
+			"some time"),
+		func(ctx context.Context, _ *struct{}) (*struct{}, error) {
+			err := n.Cluster.Balance(ctx)
+			if errors.Is(err, cluster.ErrUnknown) {
+				err = admin.NotFound("no_node", err.Error())
+			}
+			return nil, err
+		})
+	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodDelete, "/nodes/{id}",
+		"remove-node", tag, "Remove a machine that is lost or drained from the cluster"),
+		func(ctx context.Context, in *nodeID) (*struct{}, error) {
+			return nil, n.change(in.ID, func(id uint64) error { return n.Cluster.Remove(ctx, id) })
+		})
+}
+
+// change calls fn for a machine.
+func (n nodes) change(name string, fn func(id uint64) error) error {
+	id, err := strconv.ParseUint(name, 10, 64)
+	if err != nil {
+		return admin.Invalid("id", "expected the number of a machine, as in the list of nodes")
+	}
+	switch err = fn(id); {
+	case errors.Is(err, cluster.ErrUnknown):
+		return admin.NotFound("no_node", err.Error())
+	case errors.Is(err, cluster.ErrNeeded):
+		return admin.NewProblem(http.StatusConflict, "node_needed", err.Error())
+	case isDisagreement(err):
+		return disagreement(err)
+	}
+	return err
+}
+
+// isDisagreement reports whether the machines of the cluster have not agreed on a change.
+func isDisagreement(err error) bool {
+	return errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain)
+}
+
+func disagreement(err error) error {
+	return admin.NewProblem(http.StatusServiceUnavailable, "no_agreement", err.Error())
+}
+
+func (n nodes) list(ctx context.Context) []Node {
+	machines := n.Cluster.Machines(ctx)
+	if len(machines) == 0 {
+		return []Node{{
+			Description: n.Describe(), Here: true, State: "running", Sessions: 100, Copies: 100,
+			Clients: int(n.Broker.Stats().Connections),
+		}}
+	}
+	all := make([]Node, 0, len(machines))
+	for _, m := range machines {
+		node := Node{
+			ID: strconv.FormatUint(m.ID, 10), Here: m.Here, Address: m.Address, State: "lost",
+			Description: Description{Name: m.Name}, Level: m.Level,
+			DrainRisk: cluster.DrainRisk(machines, m.ID),
+		}
+		if h, ok := n.Cluster.Health(); ok && m.Here {
+			h.Discount(machines)
+			node.Cluster = &ClusterHealth{h, h.Problems(machines)}
+		}
+		if m.About != nil {
+			node.State = "running"
+			if json.Unmarshal(m.Description, &node.Description) != nil {
+				node.Description = Description{} // a later version
+			}
+			node.Name = m.Name // others may have the one that it says
+			node.Clients = m.Clients
+			node.Sessions = percentage(m.Leads)
+			node.Copies = percentage(m.Copies)
+			node.Moving = percentage(m.Moving)
+		}
+		switch {
+		case !m.Leaving || m.About == nil:
+		case m.Copies == 0 && m.Clients == 0:
+			node.State = "drained"
+		default:
+			node.State = "draining"
+		}
+		all = append(all, node)
+	}
+	return all
+}
+
+func percentage(groups int) int { return (100*groups + cluster.Groups/2) / cluster.Groups }
+
+// Describe describes this machine.
+func (s *Sources) Describe() Description {
+	name, err := os.Hostname()
+	if err != nil {
+		name = "localhost"
+	}
+	d := Description{
+		Name: name, Version: s.Version(), Started: started.UTC(),
+		System: runtime.GOOS + "/" + runtime.GOARCH, CPUs: runtime.GOMAXPROCS(0), PID: os.Getpid(),
+	}
+	if err := s.Fault(); err != nil {
+		d.Problem = err.Error()
+	}
+	return d
+}
+
+// started is when the process has started.
+var started = time.Now()

@@ -1,0 +1,95 @@
+package api
+
+import (
+	"context"
+	"iter"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+)
+
+// maxParts is how many goroutines look at the sessions for one list, at most.
+const maxParts = 4
+
+// parts returns the sessions with the client ids, or all if there are none, in a part for each
+// goroutine.
+func (l *clients) parts(ids []string) []iter.Seq[broker.Session] {
+	if len(ids) > 0 {
+		return []iter.Seq[broker.Session]{l.sessions(ids)}
+	}
+	return l.Broker.SessionParts(min(runtime.GOMAXPROCS(0), maxParts))
+}
+
+// pass looks at one part of the sessions for a list.
+type pass struct {
+	ctx    context.Context
+	filter *filter
+	order  func(c *candidate) key
+
+	best  *top[broker.Session]
+	count [len(facets)]counter
+	total int // sessions that belong to the list
+	later int // of these, those after the cursor
+}
+
+func (p *pass) run(part iter.Seq[broker.Session]) {
+	c := &candidate{now: time.Now()} // one for all rows, because there may be a million
+	for s := range ahead(part) {
+		c.look(s)
+		if s.Internal() || !p.filter.accepts(c, &p.count) {
+			continue
+		}
+		p.total++
+		if p.total%1024 == 0 && p.ctx.Err() != nil {
+			return
+		}
+		k := p.order(c)
+		if p.best.hopeless(&k) {
+			p.later++
+			continue
+		}
+		k.ID, k.Mount = s.Key()
+		if p.best.wants(&k) {
+			p.later++
+			p.best.add(k, s)
+		}
+	}
+}
+
+// add adds what another pass has found.
+func (p *pass) add(o *pass) {
+	p.total, p.later = p.total+o.total, p.later+o.later
+	for _, r := range o.best.rows {
+		p.best.add(r.key, r.value)
+	}
+	for i := range o.count {
+		for _, e := range o.count[i] {
+			p.count[i].add(e.value, e.n)
+		}
+	}
+}
+
+// runAll runs each pass over its part, at the same time. The first one then has everything. A panic
+// becomes one of the caller, who can contain it.
+func runAll(all []pass, parts []iter.Seq[broker.Session]) error {
+	panics := make([]any, len(all))
+	var running sync.WaitGroup
+	for i := range all {
+		running.Go(func() {
+			defer func() { panics[i] = recover() }()
+			all[i].run(parts[i])
+		})
+	}
+	running.Wait()
+	for i := range all {
+		if panics[i] != nil {
+			panic(panics[i])
+		}
+		if i > 0 {
+			all[0].add(&all[i])
+		}
+	}
+	return all[0].ctx.Err()
+}

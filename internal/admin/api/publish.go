@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// outgoingMessage is a message that an operator publishes.
+type outgoingMessage struct {
+	Body struct {
+		Topic   string `json:"topic" minLength:"1" maxLength:"65535"`
+		Text    string `json:"text,omitempty" doc:"the payload, as text"`
+		Payload []byte `json:"payload,omitempty" doc:"the payload in Base64, instead of text"`
+		QoS     byte   `json:"qos,omitempty" minimum:"0" maximum:"2"`
+		Retain  bool   `json:"retain,omitempty" doc:"an empty payload removes the retained message"`
+
+		Expiry          uint32      `json:"expiry,omitempty" doc:"seconds after which the message is not delivered any more"`
+		ContentType     string      `json:"content_type,omitempty" maxLength:"65535"`
+		ResponseTopic   string      `json:"response_topic,omitempty" maxLength:"65535"`
+		CorrelationData []byte      `json:"correlation_data,omitempty" maxLength:"65535"`
+		UserProperties  [][2]string `json:"user_properties,omitempty" maxItems:"100"`
+	}
+}
+
+func (s *Sources) mountPublish(a *admin.API) {
+	admin.Add(a, accounts.Publish, admin.Describe(http.MethodPost, "/publish", "publish",
+		"Messages", "Publish a message. The access rules for clients do not apply"), s.publish)
+}
+
+func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, error) {
+	b := &in.Body
+	payload := b.Payload
+	if len(payload) == 0 {
+		payload = []byte(b.Text)
+	}
+	admin.Note(ctx, slog.String("topic", b.Topic), slog.Int("bytes", len(payload)),
+		slog.Bool("retain", b.Retain))
+	if err := topic.ValidName(b.Topic); err != nil {
+		return nil, admin.Invalid("body.topic", err.Error())
+	}
+	if flow.IsEventOrLetter(b.Topic) || broker.Reserved([]byte(b.Topic)) {
+		return nil, admin.Invalid("body.topic",
+			"only the broker publishes $SYS, events and dead letters, and $share is no topic")
+	}
+	if b.ResponseTopic != "" {
+		if err := topic.ValidName(b.ResponseTopic); err != nil {
+			return nil, admin.Invalid("body.response_topic", err.Error())
+		}
+	}
+	var p mqtt.Properties
+	if b.ContentType != "" {
+		p.SetContentType(b.ContentType)
+	}
+	if b.ResponseTopic != "" {
+		p.SetResponseTopic(b.ResponseTopic)
+	}
+	if len(b.CorrelationData) > 0 {
+		p.SetCorrelationData(b.CorrelationData)
+	}
+	for _, pair := range b.UserProperties {
+		p.AddUser(pair[0], pair[1])
+	}
+	// what a client could not send must not reach other clients either
+	frame := (&mqtt.Publish{Topic: []byte(b.Topic), Properties: p}).Append(nil, mqtt.V5)
+	if err := new(mqtt.Publish).Decode(mqtt.V5, frame); err != nil {
+		return nil, admin.Invalid("body", err.Error())
+	}
+	m := &store.Message{
+		Topic: b.Topic, Payload: payload, QoS: b.QoS, Retain: b.Retain,
+		Properties: p.AppendForwarded(nil),
+	}
+	if b.Expiry > 0 {
+		m.Expires = clock.Now().Add(time.Duration(b.Expiry) * time.Second).UnixMilli()
+	}
+	err := s.Broker.Publish(m)
+	if code, refused := errors.AsType[mqtt.ReasonCode](err); refused {
+		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker refuses it: "+
+			code.Error())
+	}
+	return nil, err
+}

@@ -1,0 +1,40 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+)
+
+type recordsQuery struct {
+	fanout.Where
+	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+}
+
+// mountRecords adds the operation that says what operators have done.
+func mountRecords(a *admin.API, s *Sources) {
+	q := fanout.Add(s.Machines, "records",
+		func(_ context.Context, limit int) ([]admin.AuditRecord, error) {
+			return a.Records(limit), nil
+		})
+	admin.Add(a, accounts.ReadAudit, admin.Describe(http.MethodGet, "/audit", "get-audit",
+		"Operators", "What operators have done since the start, the newest first. The file audit_log has all"),
+		func(ctx context.Context, in *recordsQuery) (*admin.Items[admin.AuditRecord], error) {
+			found, err := q.Ask(ctx, in.Limit, in.Node)
+			if err != nil {
+				return nil, err
+			}
+			all := merged(found, func(r *admin.AuditRecord, node string) { r.Node = node })
+			items := all.Body.Items
+			if len(found.All) > 1 {
+				slices.SortStableFunc(items,
+					func(a, b admin.AuditRecord) int { return b.Time.Compare(a.Time) })
+			}
+			all.Body.Items = items[:min(len(items), in.Limit)]
+			return all, nil
+		})
+}

@@ -1,0 +1,214 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+)
+
+// settings has the operations about the configuration and the access rules.
+type settings struct {
+	*Sources
+	checking chan struct{} // holds a value while a configuration that was sent is checked
+}
+
+// configMistake is a mistake in a configuration.
+type configMistake struct {
+	File   string `json:"file,omitempty"`
+	Line   int    `json:"line,omitempty"`
+	Option string `json:"option,omitempty"`
+	Text   string `json:"text"`
+}
+
+// configCheck is what is wrong with a configuration.
+type configCheck struct {
+	Body struct {
+		OK       bool            `json:"ok"`
+		Mistakes []configMistake `json:"mistakes"`
+		Warnings []string        `json:"warnings"`
+	}
+}
+
+// text is a configuration in the syntax of mosquitto.conf.
+type configText struct {
+	Body struct {
+		Text string `json:"text" maxLength:"1000000"`
+	}
+}
+
+func (s settings) mount(a *admin.API) {
+	const tag = "Settings"
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/config", "get-config", tag,
+		"The configuration in force, each line with its origin. Secrets are not shown"),
+		func(context.Context, *struct{}) (*configText, error) {
+			out := &configText{}
+			out.Body.Text = written(s.Config())
+			return out, nil
+		})
+	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/config/validate",
+		"validate-config", tag, "Check a configuration, without using it"), s.validate)
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/config/diff", "diff-config",
+		tag, "What a reload would change"), s.diff)
+	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/config/reload",
+		"reload-config", tag, "Read the configuration and its files again, and use them"), s.reload)
+	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/dynamic-security/{kind}",
+		"list-dynamic-security", tag, "Clients, groups or roles of dynamic security"), s.list)
+	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/dynamic-security",
+		"change-dynamic-security", tag,
+		"Commands for dynamic security, as on its topic $CONTROL/dynamic-security/v1"), s.command)
+}
+
+func written(cfg *config.Config) string {
+	var b strings.Builder
+	_, _ = cfg.WriteTo(&b) // a Builder has no errors
+	return b.String()
+}
+
+func mistakesOf(err error) []configMistake {
+	all := []configMistake{}
+	var mistakes config.Errors
+	if !errors.As(err, &mistakes) {
+		if err != nil {
+			all = append(all, configMistake{Text: err.Error()})
+		}
+		return all
+	}
+	for _, m := range mistakes {
+		all = append(all, configMistake{m.File, m.Line, m.Option, m.Msg})
+	}
+	return all
+}
+
+// configDiff is what differs between two configurations, line by line.
+type configDiff struct {
+	Body struct {
+		Removed []string `json:"removed"`
+		Added   []string `json:"added"`
+	}
+}
+
+// ErrFixed is the error of Sources.Read and Sources.Reload if the program that runs the broker does
+// not read its configuration again.
+var ErrFixed = errors.New("the program that runs this broker does not read a configuration again")
+
+func fixed() error {
+	return admin.NewProblem(http.StatusConflict, "no_reload", ErrFixed.Error())
+}
+
+func (s settings) diff(context.Context, *struct{}) (*configDiff, error) {
+	next, err := s.Read()
+	if errors.Is(err, ErrFixed) {
+		return nil, fixed()
+	}
+	if err != nil {
+		return nil, admin.NewProblem(http.StatusConflict, "mistakes", err.Error())
+	}
+	lines := func(cfg *config.Config) []string { return strings.Split(written(cfg), "\n") }
+	old, fresh := lines(s.Config()), lines(next)
+	out := &configDiff{}
+	out.Body.Removed, out.Body.Added = without(old, fresh), without(fresh, old)
+	return out, nil
+}
+
+// without returns the lines that others does not have.
+func without(lines, others []string) []string {
+	known := map[string]bool{"": true}
+	for _, l := range others {
+		known[l] = true
+	}
+	left := []string{}
+	for _, l := range lines {
+		if !known[l] {
+			left = append(left, l)
+		}
+	}
+	return left
+}
+
+func (s settings) reload(context.Context, *struct{}) (*configCheck, error) {
+	err := s.Reload()
+	if errors.Is(err, ErrFixed) {
+		return nil, fixed()
+	}
+	out := &configCheck{}
+	out.Body.OK, out.Body.Mistakes, out.Body.Warnings = err == nil, mistakesOf(err), []string{}
+	return out, nil
+}
+
+// dynamicTopic is the topic of requests to dynamic security.
+const dynamicTopic = "$CONTROL/dynamic-security/v1"
+
+// securityCommands are requests to dynamic security, in Mosquitto's format.
+type securityCommands struct {
+	Body struct {
+		Commands []map[string]any `json:"commands" minItems:"1" maxItems:"100"`
+	}
+}
+
+// SecurityResponse is the answer to one command for dynamic security, in Mosquitto's format.
+type SecurityResponse struct {
+	Command         string `json:"command"`
+	Error           string `json:"error,omitempty" doc:"why the command was not executed"`
+	Data            any    `json:"data,omitempty" doc:"depends on the command"`
+	CorrelationData string `json:"correlationData,omitempty" doc:"as in the command"`
+}
+
+// securityAnswer has the answers in the order of the commands.
+type securityAnswer struct {
+	Body struct {
+		Responses []SecurityResponse `json:"responses"`
+	}
+}
+
+func (s settings) command(ctx context.Context, in *securityCommands) (*securityAnswer, error) {
+	for _, c := range in.Body.Commands {
+		name, _ := c["command"].(string)
+		admin.Note(ctx, slog.String("command", name))
+		for _, of := range []string{"username", "groupname", "rolename"} {
+			if target, ok := c[of].(string); ok {
+				admin.Note(ctx, slog.String(of, target))
+			}
+		}
+	}
+	return s.ask(ctx, in.Body)
+}
+
+// ask sends a request to dynamic security, as a client that may do everything.
+func (s settings) ask(ctx context.Context, request any) (*securityAnswer, error) {
+	payload, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	caller := admin.CallerOf(ctx)
+	operator := &broker.Client{
+		ID: "admin", Username: caller.Name, HasUsername: true, LoggedIn: true, Trusted: true,
+	}
+	response, ok := s.Control(operator, dynamicTopic, payload)
+	if !ok {
+		return nil, admin.NewProblem(http.StatusConflict, "no_dynamic_security",
+			"dynamic security is off: the configuration has no line for its plugin")
+	}
+	out := &securityAnswer{}
+	return out, json.Unmarshal(response, &out.Body)
+}
+
+type kind struct {
+	Kind string `path:"kind" enum:"clients,groups,roles"`
+}
+
+func (s settings) list(ctx context.Context, in *kind) (*securityAnswer, error) {
+	command := map[string]string{
+		"clients": "listClients", "groups": "listGroups", "roles": "listRoles",
+	}[in.Kind]
+	return s.ask(ctx, map[string]any{
+		"commands": []any{map[string]any{"command": command, "verbose": true}},
+	})
+}

@@ -1,0 +1,190 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/topic"
+)
+
+// subscriptions has the operations about who has subscribed to what.
+type subscriptions struct {
+	*Operations
+	filters *fanout.Question[filterQuery, *filterPart]
+	of      *fanout.Question[subscriberQuery, []Subscriber]
+}
+
+type filterQuery struct {
+	Paging
+	fanout.Where
+	Topic string `query:"topic" doc:"only filters that match this topic: who gets its messages"`
+}
+
+// SubscribedFilter is a filter with subscriptions.
+type SubscribedFilter struct {
+	Filter      string `json:"filter"`
+	Subscribers int    `json:"subscribers"`
+	Shared      bool   `json:"shared" doc:"only one of them gets each message"`
+}
+
+type filterPage struct {
+	Body struct {
+		Items   []SubscribedFilter `json:"items"`
+		Next    string             `json:"next,omitempty"`
+		Total   int                `json:"total" doc:"in a cluster with thousands of filters: about"`
+		Missing []string           `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+	}
+}
+
+// filterPart is what one machine knows of a page: its first filters after the cursor.
+type filterPart struct {
+	Rows  []SubscribedFilter
+	Later int // filters after the cursor
+	Total int
+	Some  sketch // of all filters, in a cluster
+}
+
+// Subscriber is a client with one of its subscriptions.
+type Subscriber struct {
+	Client     string `json:"client"`
+	Node       string `json:"node,omitempty" doc:"the machine of the cluster that has the session"`
+	MountPoint string `json:"mount_point,omitempty"`
+	Connected  bool   `json:"connected"`
+	Queued     int    `json:"queued" doc:"messages that wait for the client"`
+	Subscription
+}
+
+func (s *subscriptions) mount(a *admin.API) {
+	const tag = "Subscriptions"
+	s.filters = fanout.Add(s.Machines, "filters", s.here)
+	s.of = fanout.Add(s.Machines, "subscribers", s.clientsHere)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions",
+		"list-filters", tag, "The filters of all subscriptions, with the number of subscribers"),
+		s.list)
+	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions/clients",
+		"list-subscribers", tag, "Who has subscribed to a filter"), s.clients)
+}
+
+func (s *subscriptions) here(_ context.Context, q filterQuery) (*filterPart, error) {
+	best, err := newTop[SubscribedFilter](&q.Paging, false)
+	if err != nil {
+		return nil, err
+	}
+	out, text, inCluster := &filterPart{}, strings.ToLower(q.Q), len(s.Machines.Peers()) > 0
+	add := func(filter string, n int) {
+		if !strings.Contains(strings.ToLower(filter), text) {
+			return
+		}
+		out.Total++
+		if inCluster {
+			out.Some.add(filter)
+		}
+		k := key{Text: filter}
+		if best.wants(&k) {
+			out.Later++
+		}
+		_, _, shared := topic.SplitShare(filter)
+		best.add(k, SubscribedFilter{filter, n, shared})
+	}
+	if q.Topic != "" {
+		if err := topic.ValidName(q.Topic); err != nil {
+			return nil, admin.Invalid("query.topic", err.Error())
+		}
+		for _, filter := range s.Broker.MatchingFilters(q.Topic) {
+			add(filter, len(s.Broker.Subscribers(filter)))
+		}
+	} else {
+		for filter, n := range s.Broker.Filters() {
+			add(filter, n)
+		}
+	}
+	out.Rows, _ = best.page(0, false)
+	out.Some.finish()
+	return out, nil
+}
+
+// list adds up the subscribers on all machines. A filter that is among the first ones of the whole
+// is so on each machine that has it, so nothing is missing in a sum.
+func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, error) {
+	found, err := s.filters.Ask(ctx, *q, q.Node)
+	if err != nil {
+		return nil, err
+	}
+	best, err := newTop[*SubscribedFilter](&q.Paging, false)
+	if err != nil {
+		return nil, err
+	}
+	sums, later := map[string]*SubscribedFilter{}, 0
+	for _, a := range found.All {
+		later = max(later, a.Value.Later)
+		for i := range a.Value.Rows {
+			f := &a.Value.Rows[i]
+			if sum := sums[f.Filter]; sum != nil {
+				sum.Subscribers += f.Subscribers
+				continue
+			}
+			sums[f.Filter] = f
+		}
+	}
+	for filter, f := range sums {
+		best.add(key{Text: filter}, f)
+	}
+	out := &filterPage{}
+	b := &out.Body
+	more := max(later, len(sums)) > best.most
+	rows, next := best.page(q.Offset, more)
+	b.Items, b.Next, b.Missing = make([]SubscribedFilter, 0, len(rows)), next, found.Missing
+	for _, f := range rows {
+		b.Items = append(b.Items, *f)
+	}
+	switch {
+	case len(found.All) == 1:
+		b.Total = found.All[0].Value.Total
+	case !more && q.Cursor == "" && len(rows) > 0:
+		b.Total = q.Offset + len(rows)
+	default:
+		b.Total = distinct(found.All)
+	}
+	return out, nil
+}
+
+type subscriberQuery struct {
+	fanout.Where
+	Filter string `query:"filter" required:"true" doc:"as in the list of filters"`
+	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
+}
+
+func (s *subscriptions) clientsHere(_ context.Context, q subscriberQuery) ([]Subscriber, error) {
+	var all []Subscriber
+	for _, found := range s.Broker.Subscribers(q.Filter) {
+		if len(all) == q.Limit {
+			break
+		}
+		queue, err := found.Session.Queue()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Subscriber{
+			Client: found.Session.ID(), MountPoint: found.Session.MountPoint(),
+			Connected: found.Session.Client() != nil, Queued: queue.Messages,
+			Subscription: subscriptionOf(found.Subscription),
+		})
+	}
+	return all, nil
+}
+
+func (s *subscriptions) clients(
+	ctx context.Context, q *subscriberQuery,
+) (*admin.Items[Subscriber], error) {
+	found, err := s.of.Ask(ctx, *q, q.Node)
+	if err != nil {
+		return nil, err
+	}
+	all := merged(found, func(s *Subscriber, node string) { s.Node = node })
+	all.Body.Items = all.Body.Items[:min(len(all.Body.Items), q.Limit)]
+	return all, nil
+}

@@ -1,0 +1,289 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/observe/trace"
+)
+
+// traces has the operations about traces. A trace is on the machine where it has begun, and the
+// others of a cluster record for it. Who asks another machine gets it from there.
+type traces struct {
+	*Operations
+	list   *fanout.Question[struct{}, []trace.Info]
+	get    *fanout.Question[int, trace.Info]
+	record *fanout.Feed[trace.Request, *trace.Lot]
+	read   *fanout.Feed[recordQuery, []byte]
+
+	stop    context.Context // ends with the server
+	end     context.CancelFunc
+	running sync.WaitGroup
+}
+
+type traceRequest struct{ Body trace.Request }
+
+type traceID struct {
+	ID int `path:"id"`
+}
+
+type traceInfo struct{ Body trace.Info }
+
+func (t *traces) mount(a *admin.API) {
+	const tag = "Traces"
+	t.stop, t.end = context.WithCancel(context.Background())
+	t.list = fanout.Add(t.Machines, "traces",
+		func(context.Context, struct{}) ([]trace.Info, error) { return t.Traces.List(), nil })
+	t.get = fanout.Add(t.Machines, "trace", func(_ context.Context, id int) (trace.Info, error) {
+		info, err := t.Traces.Get(id)
+		return info, traceProblem(err)
+	})
+	t.record = fanout.AddFeed(t.Machines, "record", t.Traces.Lend)
+	t.read = fanout.AddFeed(t.Machines, "trace-records", t.tell)
+	admin.Add(a, accounts.Trace, admin.Describe(http.MethodPost, "/traces", "begin-trace", tag,
+		"Record what some clients send and receive, for a time"), t.begin)
+	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces", "list-traces", tag,
+		"All traces, the newest first"),
+		func(ctx context.Context, in *fanout.Where) (*admin.Items[trace.Info], error) {
+			found, err := t.list.Ask(ctx, struct{}{}, in.Node)
+			if err != nil {
+				return nil, err
+			}
+			return merged(found, func(i *trace.Info, node string) { i.Node = node }), nil
+		})
+	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces/{id}", "get-trace", tag,
+		"One trace, without its records"),
+		func(ctx context.Context, in *traceID) (*traceInfo, error) {
+			info, node, err := t.get.Find(ctx, in.ID, unknownTrace)
+			info.Node = node
+			return &traceInfo{info}, err
+		})
+	for _, change := range []struct {
+		method, path, name, text string
+		do                       func(id int) error
+	}{
+		{http.MethodPost, "/stop", "stop-trace", "End a trace. Its records stay", t.Traces.Stop},
+		{http.MethodDelete, "", "delete-trace", "Delete a trace with its records", t.Traces.Delete},
+	} {
+		q := fanout.Add(t.Machines, change.name,
+			func(_ context.Context, id int) (*struct{}, error) {
+				return nil, traceProblem(change.do(id))
+			})
+		admin.Add(a, accounts.Trace, admin.Describe(change.method, "/traces/{id}"+change.path,
+			change.name, tag, change.text),
+			func(ctx context.Context, in *traceID) (*struct{}, error) {
+				admin.Note(ctx, slog.Int("trace", in.ID))
+				_, _, err := q.Find(ctx, in.ID, unknownTrace)
+				return nil, err
+			})
+	}
+	a.Handle("GET /api/v1/traces/{id}/records", accounts.Trace, http.HandlerFunc(t.records))
+}
+
+// close ends what other machines record for traces of this one.
+func (t *traces) close() {
+	t.end()
+	t.running.Wait()
+}
+
+func (t *traces) begin(ctx context.Context, in *traceRequest) (*traceInfo, error) {
+	r := in.Body
+	admin.Note(ctx, slog.String("client", r.Client), slog.String("user", r.User),
+		slog.String("source", r.Address), slog.String("topic", r.Topic),
+		slog.Int("payload", r.Payload))
+	if r.Payload != 0 && !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+		return nil, admin.NewProblem(http.StatusForbidden, "not_allowed",
+			"payloads need the scope payloads:read").WithField("body.payload")
+	}
+	others := len(t.Machines.Peers()) > 1
+	if others {
+		known, err := t.list.Ask(ctx, struct{}{}, "")
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range known.All {
+			for i := range a.Value {
+				t.Traces.Skip(a.Value[i].ID)
+			}
+		}
+	}
+	info, err := t.Traces.Begin(r)
+	if err != nil {
+		return nil, traceProblem(err)
+	}
+	if others {
+		t.gather(ctx, info.ID, r)
+	}
+	return &traceInfo{info}, nil
+}
+
+// gatherTime is how long somebody who begins a trace waits until other machines record, too.
+const gatherTime = time.Second
+
+// gather makes the other machines record for a trace until it ends. It returns when they do.
+func (t *traces) gather(ctx context.Context, id int, r trace.Request) {
+	recording, end := context.WithCancel(admin.WithCaller(t.stop, admin.CallerOf(ctx)))
+	t.running.Go(func() {
+		defer end()
+		select {
+		case <-t.Traces.Ended(id):
+		case <-recording.Done():
+		}
+	})
+	waiting := map[string]bool{}
+	for _, p := range t.Machines.Peers() {
+		if !p.Here && p.Linked {
+			waiting[p.Name] = true
+		}
+	}
+	begun := make(chan struct{})
+	if len(waiting) == 0 {
+		close(begun)
+	}
+	t.running.Go(func() {
+		t.record.Others(recording, func(string) trace.Request { return r },
+			func(node string, lot *trace.Lot) error {
+				if waiting[node] {
+					if delete(waiting, node); len(waiting) == 0 {
+						close(begun)
+					}
+				}
+				return t.Traces.Take(id, node, lot)
+			})
+	})
+	select {
+	case <-begun:
+	case <-time.After(gatherTime):
+	case <-ctx.Done():
+	}
+}
+
+// recordQuery asks for the records of a trace.
+type recordQuery struct {
+	ID     int
+	Format trace.Format
+	After  uint64
+	Follow bool
+}
+
+// records answers GET /traces/{id}/records?format=text|json|pcapng&follow=true&after=N.
+func (t *traces) records(w http.ResponseWriter, r *http.Request) {
+	id, err := strconv.Atoi(r.PathValue("id"))
+	node := ""
+	if err == nil {
+		_, node, err = t.get.Find(r.Context(), id, unknownTrace)
+	}
+	if err != nil {
+		p, ok := errors.AsType[*admin.Problem](err)
+		if !ok {
+			p = admin.NotFound(unknownTrace, "there is no trace "+r.PathValue("id"))
+		}
+		p.Write(w)
+		return
+	}
+	q := r.URL.Query()
+	wanted := recordQuery{
+		ID: id, Format: trace.Format(q.Get("format")), Follow: q.Get("follow") == "true",
+	}
+	if wanted.Format == "" {
+		wanted.Format = trace.Text
+	}
+	wanted.After, err = strconv.ParseUint("0"+q.Get("after"), 10, 64)
+	if wanted.Format.ContentType() == "" || err != nil {
+		admin.Invalid("query.format", "expected text, json or pcapng, and a number as after").Write(w)
+		return
+	}
+	w.Header().Set("Content-Type", wanted.Format.ContentType())
+	if wanted.Format == trace.PcapNG {
+		w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="trace-%d.pcapng"`, id))
+	}
+	out := patient{w, http.NewResponseController(w)}
+	if wanted.Follow { // the first record may be far away
+		_ = out.Flush()
+	}
+	// the answer has begun, so nobody can be told of an error
+	_ = t.read.From(r.Context(), node, wanted, func(part []byte) error {
+		_, err := out.Write(part)
+		return errors.Join(err, out.Flush())
+	})
+}
+
+// tell gives the records of a trace of this machine to say.
+func (t *traces) tell(ctx context.Context, q recordQuery, say func([]byte) error) error {
+	return t.Traces.Write(ctx, &parts{say: say}, q.ID, q.Format, trace.Reading{
+		After: q.After, Follow: q.Follow, Behind: 100_000,
+		HidePayload: !admin.CallerOf(ctx).May(accounts.ReadPayloads),
+	})
+}
+
+// parts gives what is written to say, in large parts, and the rest with Flush.
+type parts struct {
+	bytes.Buffer
+	say func([]byte) error
+}
+
+// partSize is how many bytes are said at once.
+const partSize = 64 << 10
+
+func (p *parts) Write(b []byte) (int, error) {
+	n, _ := p.Buffer.Write(b) // a Buffer has no errors
+	if p.Len() < partSize {
+		return n, nil
+	}
+	return n, p.Flush()
+}
+
+// Flush is called when there is nothing more for now.
+func (p *parts) Flush() error {
+	defer p.Reset()
+	if p.Len() == 0 {
+		return nil
+	}
+	return p.say(p.Bytes())
+}
+
+// patient is an answer that may last for as long as the client takes something now and then.
+type patient struct {
+	http.ResponseWriter
+	c *http.ResponseController
+}
+
+func (p patient) Write(b []byte) (int, error) {
+	if err := p.c.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
+		return 0, err
+	}
+	return p.ResponseWriter.Write(b)
+}
+
+// Flush is called when the client must see what was written.
+func (p patient) Flush() error { return p.c.Flush() }
+
+// unknownTrace is the code of the error for a trace that this machine does not have.
+const unknownTrace = "unknown_trace"
+
+// traceProblem says what is wrong with a request about traces.
+func traceProblem(err error) error {
+	if e, ok := errors.AsType[*trace.RequestError](err); ok {
+		return admin.Invalid("body."+e.Field, e.Detail)
+	}
+	switch {
+	case errors.Is(err, trace.ErrUnknown):
+		return admin.NotFound(unknownTrace, err.Error())
+	case errors.Is(err, trace.ErrNoRoom), errors.Is(err, broker.ErrTracers):
+		return admin.NewProblem(http.StatusConflict, "too_many_traces", err.Error())
+	case errors.Is(err, trace.ErrClosed):
+		return admin.NewProblem(http.StatusServiceUnavailable, "closing", err.Error())
+	}
+	return err
+}

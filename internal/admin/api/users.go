@@ -1,0 +1,128 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net/http"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+)
+
+// FileUser is a user of a password file. Those of dynamic security have a list of their own.
+type FileUser struct {
+	Name string `json:"name"`
+	File string `json:"file"`
+}
+
+type fileUsers struct {
+	Body struct {
+		Items []FileUser `json:"items"`
+		Files []string   `json:"files" doc:"all password files, also those without users"`
+	}
+}
+
+type newFileUser struct {
+	Body struct {
+		File     string `json:"file" doc:"a password_file of the configuration"`
+		Name     string `json:"name" minLength:"1" maxLength:"65535"`
+		Password string `json:"password" minLength:"1" maxLength:"65535"`
+	}
+}
+
+type fileUserName struct {
+	File string `query:"file" required:"true"`
+	Name string `query:"name" required:"true"`
+}
+
+// mountUsers adds what is about the users of password files.
+func (s *Sources) mountUsers(a *admin.API) {
+	const tag, path = "Users", "/users"
+	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, path, "list-users", tag,
+		"The users of all password files"), s.users)
+	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPut, path, "set-user", tag,
+		"Add a user to a password file, or change the password. Clients with the old one are "+
+			"disconnected"),
+		func(ctx context.Context, in *newFileUser) (*struct{}, error) {
+			return nil, s.setUser(ctx, a, in)
+		})
+	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodDelete, path, "delete-user", tag,
+		"Delete a user from a password file, and disconnect the clients"), s.deleteUser)
+}
+
+func (s *Sources) users(context.Context, *struct{}) (*fileUsers, error) {
+	out := &fileUsers{}
+	out.Body.Items, out.Body.Files = []FileUser{}, append([]string{}, s.files("password_file")...)
+	for _, file := range out.Body.Files {
+		p, err := s.passwords(file)
+		if err != nil {
+			return nil, userProblem(err)
+		}
+		for _, name := range p.Names() {
+			out.Body.Items = append(out.Body.Items, FileUser{name, file})
+		}
+	}
+	return out, nil
+}
+
+// passwords returns the users of a file.
+func (s *Sources) passwords(file string) (*auth.Passwords, error) {
+	if text, shared := s.Cluster.Files.Read(file); shared {
+		return auth.ParsePasswords(file, text)
+	}
+	return auth.LoadPasswords(file)
+}
+
+func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) error {
+	b := &in.Body
+	admin.Note(ctx, slog.String("file", b.File), slog.String("user", b.Name))
+	if err := auth.CheckName(b.Name); err != nil {
+		return admin.Invalid("body.name", err.Error())
+	}
+	h, err := a.NewHash(ctx, b.Password)
+	if err != nil {
+		return err
+	}
+	return userProblem(s.ChangeUsers(b.File, func(e *auth.Editor) error {
+		added, err := e.Set(b.Name, h)
+		admin.Note(ctx, slog.Bool("added", added))
+		return err
+	}))
+}
+
+func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {
+	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
+	return nil, userProblem(s.ChangeUsers(in.File, func(e *auth.Editor) error {
+		if !e.Delete(in.Name) {
+			return admin.NotFound("unknown_user", "the file has no such user")
+		}
+		return nil
+	}))
+}
+
+// userProblem says why a password file cannot be read or changed.
+func userProblem(err error) error {
+	conflict := func(code, detail string) error {
+		return admin.NewProblem(http.StatusConflict, code, detail)
+	}
+	mistakes, wrong := errors.AsType[config.Errors](err)
+	switch {
+	case isDisagreement(err):
+		return disagreement(err)
+	case errors.Is(err, access.ErrNoPasswordFile):
+		return admin.NotFound("unknown_file", err.Error())
+	case wrong:
+		return conflict("mistakes", mistakes.Error())
+	case errors.Is(err, fs.ErrPermission):
+		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
+			". Give it to the user that the broker runs as, or use 'unio passwd' and reload")
+	case errors.Is(err, fs.ErrNotExist):
+		return conflict("no_file", err.Error())
+	}
+	return err
+}

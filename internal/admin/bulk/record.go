@@ -1,0 +1,165 @@
+package bulk
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store"
+)
+
+func partKey(id string, i int) string { return fmt.Sprintf("%s/%06d", id, i) }
+
+// keep adds messages to a record, and returns when the store has them.
+func (u *Undo) keep(r *Record, all []*store.Message) error {
+	defer u.hold()()
+	if err := u.load(); err != nil {
+		return err
+	}
+	for len(all) > 0 {
+		n, size := 0, int64(0)
+		for n < len(all) && size < partSize {
+			size += all[n].Size()
+			n++
+		}
+		if err := u.write(r, all[:n], size); err != nil {
+			return err
+		}
+		all = all[n:]
+	}
+	return nil
+}
+
+// write adds a part to a record. size is that of its messages. The caller holds u.
+func (u *Undo) write(r *Record, part []*store.Message, size int64) error {
+	now, known := *r, slices.Contains(u.records, r)
+	if !known { // it is new, or was forgotten while the job went on
+		now = Record{ID: r.ID, Order: r.Order, At: time.Now()}
+		now.Expires = now.At.Add(KeepDeleted)
+	}
+	if err := u.makeRoom(r, now.Bytes+size); err != nil {
+		return err
+	}
+	data, err := encodePart(part)
+	if err != nil {
+		return err
+	}
+	var tx store.Tx
+	if err := tx.Put(partTable, partKey(r.ID, now.Parts), data); err != nil {
+		return err
+	}
+	now.Parts++
+	now.Messages += len(part)
+	now.Bytes += size
+	head, err := recordVersion.Marshal(now)
+	if err != nil {
+		return err
+	}
+	if err := tx.Put(recordTable, r.ID, head); err != nil {
+		return err
+	}
+	if err := u.commit(&tx); err != nil {
+		return err
+	}
+	if *r = now; !known {
+		u.records = append(u.records, r)
+		u.schedule()
+	}
+	return nil
+}
+
+// makeRoom removes the oldest records, as far as that is needed for r to have a size. The caller
+// holds u.
+func (u *Undo) makeRoom(r *Record, size int64) error {
+	if size > MaxUndo || u.b.Store().Full() {
+		return ErrUndoFull
+	}
+	for {
+		total, others := size, 0
+		for _, other := range u.records {
+			if other != r {
+				total += other.Bytes
+				others++
+			}
+		}
+		if total <= MaxUndo && others < MaxRecords {
+			return nil
+		}
+		if err := u.drop(slices.IndexFunc(u.records, func(other *Record) bool {
+			return other != r
+		})); err != nil {
+			return err
+		}
+	}
+}
+
+// drop removes a record with its messages. The caller holds u.
+func (u *Undo) drop(i int) error {
+	r := u.records[i]
+	var tx store.Tx
+	tx.Delete(recordTable, r.ID)
+	for part := range r.Parts {
+		tx.Delete(partTable, partKey(r.ID, part))
+	}
+	if err := u.commit(&tx); err != nil {
+		return err
+	}
+	u.records = slices.Delete(u.records, i, i+1)
+	return nil
+}
+
+// commit commits a transaction and waits for it.
+func (u *Undo) commit(tx *store.Tx) error {
+	done := make(chan error, 1)
+	tx.Wait, tx.Done = true, func(err error) { done <- err }
+	u.b.Store().Commit(tx)
+	return <-done
+}
+
+// load reads the records of an earlier process, once. The caller holds u.
+func (u *Undo) load() error {
+	if u.read {
+		return nil
+	}
+	var all []*Record
+	var newer error
+	err := u.b.Store().Scan(store.Range{Table: recordTable}, func(key string, data []byte) bool {
+		r := new(Record)
+		if err := recordVersion.Unmarshal(data, r); errors.Is(err, format.ErrNewer) {
+			newer = fmt.Errorf("deletion %s in the store: %w", key, err)
+		} else if err != nil {
+			*r = Record{ID: key} // it has expired, so that it is removed
+		}
+		all = append(all, r)
+		return newer == nil
+	})
+	if err = errors.Join(err, newer); err != nil {
+		return err
+	}
+	slices.SortFunc(all, func(a, b *Record) int { return a.At.Compare(b.At) })
+	u.records, u.read = all, true
+	return nil
+}
+
+// sweep removes the records that have expired.
+func (u *Undo) sweep() {
+	defer u.hold()()
+	if u.closed || u.load() != nil {
+		return // the next call of another method returns the error
+	}
+	for len(u.records) > 0 && !time.Now().Before(u.records[0].Expires) {
+		if u.drop(0) != nil {
+			break // the store has failed, and says so itself
+		}
+	}
+	u.schedule()
+}
+
+// schedule starts the timer for the next record that expires. The caller holds u.
+func (u *Undo) schedule() {
+	if len(u.records) > 0 && !u.closed {
+		u.timer.Reset(max(time.Until(u.records[0].Expires), time.Minute))
+	}
+}

@@ -1,0 +1,221 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// headerTimeout is how long a broker may take to begin an answer.
+const headerTimeout = 30 * time.Second
+
+// Client asks one broker.
+type Client struct {
+	http *http.Client
+	base string // the URL of the broker
+	key  string
+}
+
+// Options say which broker to ask, and as whom.
+type Options struct {
+	Socket string // the path of a Unix socket; empty: URL, or else the usual sockets
+	URL    string // such as http://127.0.0.1:9883
+	CAFile string // the authorities that vouch for a broker with https; empty: those of the system
+	Key    string // empty: the broker knows who asks by the Unix socket
+}
+
+// ErrNoBroker is the error if no broker listens where the client looks for one.
+var ErrNoBroker = errors.New("no broker answers")
+
+// ErrNotAllowed is the error if the operating system does not let this user ask a broker.
+var ErrNotAllowed = errors.New("this user may not ask the broker")
+
+// ErrForeign is the error if a socket may be that of somebody who pretends to be a broker.
+var ErrForeign = errors.New("others can write in the folder, and could pretend to be a broker")
+
+// New returns a client. To find the broker, it connects to the sockets once.
+func New(o Options) (*Client, error) {
+	if o.URL != "" && o.Socket == "" {
+		return overTCP(o)
+	}
+	paths := []string{o.Socket}
+	if o.Socket == "" {
+		paths = Sockets()
+	}
+	failed := ErrNoBroker
+	for _, path := range paths {
+		dir := filepath.Dir(path)
+		if o.Socket == "" && dir != systemFolder() { // that one belongs to the broker's user
+			if err := check(dir); err != nil {
+				if !errors.Is(err, fs.ErrNotExist) {
+					failed = ErrForeign
+				}
+				continue
+			}
+		}
+		c, err := net.Dial("unix", path)
+		switch {
+		case err == nil:
+			_ = c.Close()
+			return overSocket(path, o.Key), nil
+		case errors.Is(err, fs.ErrPermission):
+			failed = ErrNotAllowed
+		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED):
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w at %s", failed, strings.Join(paths, " or "))
+}
+
+func overSocket(path, key string) *Client {
+	t := &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", path)
+		},
+		ResponseHeaderTimeout: headerTimeout,
+	}
+	return &Client{&http.Client{Transport: t}, "http://unio", key}
+}
+
+func overTCP(o Options) (*Client, error) {
+	u, err := url.Parse(o.URL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+		return nil, errors.New("expected a URL such as http://HOST:PORT or https://HOST:PORT")
+	}
+	t := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, ResponseHeaderTimeout: headerTimeout,
+	}
+	if o.CAFile != "" {
+		text, err := os.ReadFile(o.CAFile)
+		if err != nil {
+			return nil, err
+		}
+		pool := x509.NewCertPool()
+		if !pool.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("expected certificates in PEM in %s", o.CAFile)
+		}
+		t.TLSClientConfig = &tls.Config{RootCAs: pool}
+	}
+	stay := func(*http.Request, []*http.Request) error { // another server must not get the key
+		return http.ErrUseLastResponse
+	}
+	return &Client{
+		&http.Client{Transport: t, CheckRedirect: stay}, strings.TrimSuffix(o.URL, "/"), o.Key,
+	}, nil
+}
+
+// Problem is an error that the broker has answered.
+type Problem struct {
+	Status int
+	Code   string
+	Detail string
+	Field  string
+}
+
+// Error implements error.
+func (p *Problem) Error() string { return p.Detail }
+
+// Do sends a request for a path below /api/v1, with in as JSON unless it is nil. It decodes the
+// answer into out, unless that is nil. An error of the broker is a *Problem.
+func (c *Client) Do(
+	ctx context.Context, method, path string, query url.Values, in, out any,
+) error {
+	answer, err := c.Open(ctx, method, path, query, in)
+	if err != nil {
+		return err
+	}
+	defer answer.Close()
+	if out == nil {
+		return nil
+	}
+	if err := json.NewDecoder(answer).Decode(out); err != nil {
+		return fmt.Errorf("the broker's answer is not as expected: %w", err)
+	}
+	return nil
+}
+
+// Ready returns the reason that /readyz gives if the broker does not serve clients, or nil.
+func (c *Client) Ready(ctx context.Context) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return fmt.Errorf("the broker does not answer: %w", err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode == http.StatusOK {
+		return nil
+	}
+	why, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says enough
+	if why = bytes.TrimSpace(why); answer.Header.Get("Retry-After") != "" {
+		return StartingError(why)
+	}
+	return fmt.Errorf("the broker is not ready: %s", why)
+}
+
+// StartingError is the error of Ready for a broker that starts. It says what that waits for.
+type StartingError string
+
+// Error implements error.
+func (e StartingError) Error() string { return string(e) }
+
+// Open is like Do, but returns the answer, which the caller reads and closes. It may last, such as
+// a stream of events.
+func (c *Client) Open(
+	ctx context.Context, method, path string, query url.Values, in any,
+) (io.ReadCloser, error) {
+	var body io.Reader
+	if in != nil {
+		text, err := json.Marshal(in)
+		if err != nil {
+			return nil, err
+		}
+		body = bytes.NewReader(text)
+	}
+	at := c.base + "/api/v1" + path
+	if len(query) > 0 {
+		at += "?" + query.Encode()
+	}
+	r, err := http.NewRequestWithContext(ctx, method, at, body)
+	if err != nil {
+		return nil, err
+	}
+	if body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	if c.key != "" {
+		r.Header.Set("Authorization", "Bearer "+c.key)
+	}
+	answer, err := c.http.Do(r)
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err // without the URL, which says nothing to an operator
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the broker does not answer: %w", err)
+	}
+	if answer.StatusCode < 300 {
+		return answer.Body, nil
+	}
+	defer answer.Body.Close()
+	p := &Problem{Status: answer.StatusCode}
+	if json.NewDecoder(answer.Body).Decode(p) != nil || p.Detail == "" {
+		p.Detail = "expected the admin listener of a broker, but the answer is " + answer.Status
+	}
+	return nil, p
+}

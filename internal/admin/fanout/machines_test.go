@@ -1,0 +1,254 @@
+package fanout_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster"
+)
+
+// nodes has the machines a, b and c, which are connected in memory.
+type nodes struct {
+	names []string
+	lost  [3]atomic.Bool
+	all   []*fanout.Machines
+}
+
+// view is the network as one machine sees it.
+type view struct {
+	*nodes
+	here int
+}
+
+func (v view) Peers() []cluster.Peer {
+	all := make([]cluster.Peer, len(v.names))
+	for i, name := range v.names {
+		all[i] = cluster.Peer{
+			ID: uint64(i + 1), Name: name, Here: i == v.here, Linked: !v.lost[i].Load(),
+		}
+	}
+	return all
+}
+
+func (v view) Ask(_ context.Context, machine uint64) (net.Conn, error) {
+	here, there := net.Pipe()
+	go v.all[machine-1].Serve(there)
+	return here, nil
+}
+
+// start makes the machines. add adds the questions of each one.
+func start(t *testing.T, add func(name string, m *fanout.Machines)) *nodes {
+	t.Helper()
+	c := &nodes{names: []string{"a", "b", "c"}}
+	for i, name := range c.names {
+		api := admin.New(admin.Options{
+			Accounts: accounts.New(nil), Log: slog.New(slog.DiscardHandler),
+		})
+		m := fanout.New(api, view{c, i})
+		add(name, m)
+		c.all = append(c.all, m)
+	}
+	for _, m := range c.all {
+		m.Start()
+	}
+	t.Cleanup(func() {
+		for _, m := range c.all {
+			m.Close()
+		}
+	})
+	return c
+}
+
+type question = *fanout.Question[string, string]
+
+// asking starts machines with one question, and returns that of a.
+func asking(
+	t *testing.T, answer func(ctx context.Context, name, in string) (string, error),
+) (*nodes, question) {
+	t.Helper()
+	var first question
+	c := start(t, func(name string, m *fanout.Machines) {
+		q := fanout.Add(m, "test", func(ctx context.Context, in string) (string, error) {
+			return answer(ctx, name, in)
+		})
+		if first == nil {
+			first = q
+		}
+	})
+	return c, first
+}
+
+func TestAllMachinesAnswerTheOperator(t *testing.T) {
+	t.Parallel()
+	c, q := asking(t, func(ctx context.Context, name, in string) (string, error) {
+		who := admin.CallerOf(ctx)
+		if !who.May(accounts.ReadClients) || who.May(accounts.ReadPayloads) {
+			t.Errorf("%s knows other scopes: %v", name, who.Scopes)
+		}
+		return name + " " + in + " " + who.Name, nil
+	})
+	ctx := admin.WithCaller(t.Context(), &admin.Caller{
+		Name: "änn", Scopes: []accounts.Scope{accounts.ReadClients},
+	})
+	found, err := q.Ask(ctx, "hears", "")
+	if err != nil || len(found.All) != 3 || len(found.Missing) > 0 {
+		t.Fatalf("got %+v, %v", found, err)
+	}
+	for i, a := range found.All {
+		if a.Node != c.names[i] || a.Value != a.Node+" hears änn" {
+			t.Errorf("got %+v", a)
+		}
+	}
+	if found, err := q.Ask(ctx, "", "b"); err != nil || len(found.All) != 1 || found.All[0].Node != "b" {
+		t.Errorf("only b was asked, and the answers are %+v, %v", found, err)
+	}
+	if _, err := q.Ask(ctx, "", "d"); !hasCode(err, "unknown_node") {
+		t.Errorf("there is no machine d, but the error is %v", err)
+	}
+}
+
+func hasCode(err error, code string) bool {
+	p, ok := errors.AsType[*admin.Problem](err)
+	return ok && p.Code == code
+}
+
+// The machine b is known to be lost, and c answers nothing.
+func TestWhoDoesNotAnswerIsNamedInTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, q := asking(t, func(ctx context.Context, name, _ string) (string, error) {
+			if name == "c" {
+				<-ctx.Done()
+			}
+			return name, nil
+		})
+		c.lost[1].Store(true)
+		began := time.Now()
+		found, err := q.Ask(t.Context(), "", "")
+		if err != nil || !slices.Equal(found.Missing, []string{"b", "c"}) || len(found.All) != 1 {
+			t.Errorf("got %+v, %v", found, err)
+		}
+		if took := time.Since(began); took > fanout.Patience {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestTheMachineThatHasSomethingIsFound(t *testing.T) {
+	t.Parallel()
+	c, q := asking(t, func(_ context.Context, name, in string) (string, error) {
+		switch in {
+		case name:
+			return "found", nil
+		case "refused":
+			if name == "c" {
+				return "", admin.NewProblem(409, "other", "no")
+			}
+		}
+		return "", admin.NotFound("none", "nothing is there")
+	})
+	for _, name := range c.names {
+		out, node, err := q.Find(t.Context(), name, "none")
+		if out != "found" || node != name || err != nil {
+			t.Errorf("%s: got %q from %q, %v", name, out, node, err)
+		}
+	}
+	if _, _, err := q.Find(t.Context(), "refused", "none"); !hasCode(err, "other") {
+		t.Errorf("the machine that has it refuses, but the error is %v", err)
+	}
+	if _, _, err := q.Find(t.Context(), "d", "none"); !hasCode(err, "none") {
+		t.Errorf("nobody has it, but the error is %v", err)
+	}
+	c.lost[2].Store(true)
+	if _, _, err := q.Find(t.Context(), "d", "none"); !hasCode(err, "node_missing") {
+		t.Errorf("a lost machine may have it, but the error is %v", err)
+	}
+}
+
+// The machine b answers nothing, but c has what is asked for.
+func TestNobodyWaitsForAMachineThatIsNotConcerned(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, q := asking(t, func(ctx context.Context, name, _ string) (string, error) {
+			switch name {
+			case "b":
+				<-ctx.Done()
+			case "c":
+				return "found", nil
+			}
+			return "", admin.NotFound("none", "nothing is there")
+		})
+		began := time.Now()
+		out, node, err := q.Find(t.Context(), "", "none")
+		if out != "found" || node != "c" || err != nil {
+			t.Errorf("got %q from %q, %v", out, node, err)
+		}
+		if took := time.Since(began); took > 0 {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestAFeedTellsWhatAllMachinesTell(t *testing.T) {
+	t.Parallel()
+	var feed *fanout.Feed[int, int]
+	start(t, func(name string, m *fanout.Machines) {
+		count := func(ctx context.Context, n int, say func(int) error) error {
+			for i := range n {
+				if err := say(i); err != nil {
+					return err
+				}
+			}
+			if name == "b" {
+				<-ctx.Done() // it has more to tell some time
+			}
+			return nil
+		}
+		f := fanout.AddFeed(m, "count", count)
+		if feed == nil {
+			feed = f
+		}
+	})
+	heard, enough := map[string]int{}, errors.New("enough")
+	err := feed.All(t.Context(), func(string) int { return 3 }, func(node string, _ int) error {
+		if heard[node]++; heard["a"]+heard["b"]+heard["c"] == 9 {
+			return enough
+		}
+		return nil
+	})
+	if !errors.Is(err, enough) || heard["a"] != 3 || heard["b"] != 3 || heard["c"] != 3 {
+		t.Errorf("heard %v, %v", heard, err)
+	}
+	last := 0
+	err = feed.From(t.Context(), "c", 5, func(n int) error { last = n; return nil })
+	if err != nil || last != 4 {
+		t.Errorf("c has told up to %d, %v", last, err)
+	}
+}
+
+func TestWithoutAClusterAQuestionIsACall(t *testing.T) {
+	t.Parallel()
+	m := fanout.New(nil, nil)
+	type private struct{ text string } // JSON would lose it
+	q := fanout.Add(m, "test",
+		func(_ context.Context, in private) (private, error) { return in, nil })
+	found, err := q.Ask(t.Context(), private{"x"}, "")
+	want := fanout.Answer[private]{Value: private{"x"}}
+	if err != nil || len(found.All) != 1 || found.All[0] != want {
+		t.Errorf("got %+v, %v", found, err)
+	}
+	out, node, err := q.Find(t.Context(), private{"y"}, "none")
+	if out.text != "y" || node != "" || err != nil {
+		t.Errorf("got %+v from %q, %v", out, node, err)
+	}
+}

@@ -1,0 +1,32 @@
+package fanout
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+)
+
+// ShareSessions makes the session of a browser count on all machines.
+func (m *Machines) ShareSessions() {
+	q := Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User, error) {
+		return m.api.AnswerSession(q), nil
+	})
+	m.api.Roam(admin.Roaming{
+		Here: func() string {
+			for _, p := range m.Peers() {
+				if p.Here {
+					return strconv.FormatUint(p.ID, 10)
+				}
+			}
+			return ""
+		},
+		Ask: func(ctx context.Context, node string, in admin.SessionQuery) *accounts.User {
+			if found, err := q.Ask(ctx, in, node); err == nil && len(found.All) == 1 {
+				return found.All[0].Value
+			}
+			return nil
+		},
+	})
+}

@@ -1,0 +1,646 @@
+// Package cluster is the part of a server that makes it a machine of a cluster. It connects what
+// its sub-packages do, and lets the machine in when it is new.
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// Timeouts are the times of a cluster.
+type Timeouts struct {
+	Grace     time.Duration // see cluster.Options; the mesh needs less
+	Ack       time.Duration // how long a publisher waits for other machines
+	Ready     time.Duration // how long clients wait at the start until all is known
+	Agree     time.Duration // for files that all machines share
+	Ask       time.Duration // how long a machine may take to say something of itself
+	Hold      time.Duration // how long requests of operators wait for the start
+	Leave     time.Duration // for others to take over the sessions
+	JoinRetry time.Duration
+	Found     time.Duration // how long a new node listens for a cluster before it begins one
+	Watch     time.Duration // between two looks at the other nodes
+	Silence   time.Duration // see mesh.Options
+	Tick      time.Duration // see replica.Options
+	CareEvery int           // see replica.Options
+}
+
+// defaultTimeouts are those of a new Part. Only this package's tests change them: they start whole
+// servers, which do not show their parts.
+var defaultTimeouts = Timeouts{
+	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
+	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
+	JoinRetry: time.Second, Found: 2 * time.Second, Watch: 500 * time.Millisecond,
+	Hold: 5 * time.Second,
+}
+
+// Part is the part of a server that connects it with the others of its cluster. Without
+// cluster_name it does nothing.
+type Part struct {
+	// Describe returns what other machines tell operators about this one.
+	Describe func() any
+	// Files are those that all machines have in the same version.
+	Files *documents.Keeper
+	// Answer gets a connection that Ask of another machine has made. The connection is closed when
+	// it returns. Set it before Start.
+	Answer func(net.Conn)
+	// TakeKeys answers ShareKeys of another machine. Set it before Start.
+	TakeKeys func(keys []string) []string
+	// Timeouts may be changed before Open.
+	Timeouts Timeouts
+
+	log    *slog.Logger
+	b      *broker.Broker
+	failed func(error)
+
+	cfg         *config.Config // in force
+	id          *identity
+	node        *routing.Node
+	replica     *replica.Replica
+	mesh        *mesh.Mesh
+	meshOptions mesh.Options
+	store       *disk.Store
+	address     string        // of this machine, for others
+	front       bool          // this machine gets no data
+	replicas    atomic.Int32  // cluster_replicas
+	copying     *rate.Limiter // of the bytes of shards that this machine fetches
+	members     atomic.Pointer[[]replica.Member]
+	full        *fullness
+	estranged   sync.Map               // IDs of lost members that are in another cluster
+	outside     atomic.Pointer[string] // why the machine is in no cluster yet
+
+	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
+
+	// frames of the node for itself: it must not wait for itself. What clients may send before they
+	// are answered limits them
+	self pipe.Pipe[[]byte]
+	stop context.Context
+	end  context.CancelFunc
+	wg   sync.WaitGroup
+
+	sound context.Context // ends with stop, or by Abort
+	abort context.CancelCauseFunc
+}
+
+// New returns the part. user uses the files that all machines share. failed is told when the
+// machine cannot go on.
+func New(
+	log *slog.Logger, b *broker.Broker, user documents.User, failed func(error),
+) *Part {
+	p := &Part{log: log, b: b, failed: failed, Files: documents.New(log, user)}
+	p.Timeouts = defaultTimeouts
+	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
+	p.full = newFullness()
+	p.Files.NameOf = p.nameOf
+	p.stop, p.end = context.WithCancel(context.Background())
+	p.sound, p.abort = context.WithCancelCause(p.stop)
+	return p
+}
+
+// Abort says that the server has failed. Start then waits no longer, and returns err.
+func (p *Part) Abort(err error) { p.abort(err) }
+
+// Prepare implements part.Part.
+func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
+	c := &cfg.Cluster
+	ready := part.Prepared{Use: func() {
+		if p.cfg == nil {
+			p.cfg = cfg
+		}
+		p.Files.Follow(cfg)
+		p.replicas.Store(int32(c.Replicas))
+		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
+	}}
+	if p.cfg != nil {
+		if c.Name != p.cfg.Cluster.Name {
+			ready.Restart = append(ready.Restart, "cluster_name is another one")
+		}
+		if c.ShareAccess != p.cfg.Cluster.ShareAccess {
+			ready.Restart = append(ready.Restart, "cluster_share_access has changed")
+		}
+		return ready, p.Files.Prepare(cfg)
+	}
+	if c.Name == "" {
+		return ready, nil
+	}
+	at := cfg.Origin("cluster_name", -1)
+	if !cfg.Persistence {
+		return ready, config.Errors{}.Add(
+			errors.New(
+				"needs persistence true: the machines of a cluster keep the sessions on their disks",
+			),
+			at.File,
+			at.Line,
+			"cluster_name",
+		)
+	}
+	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error
+	return ready, nil
+}
+
+// Open opens what the store and the broker need of the cluster. Both results are nil without one.
+func (p *Part) Open() (disk.Replicator, broker.Cluster, error) {
+	if p.cfg.Cluster.Name == "" {
+		return nil, nil, nil
+	}
+	if err := p.open(); err != nil {
+		return nil, nil, fmt.Errorf("cluster %s: %w", p.cfg.Cluster.Name, err)
+	}
+	return replicator{p.replica, p.Files}, p.node, nil
+}
+
+// replicator adds the documents to a backup.
+type replicator struct {
+	*replica.Replica
+	files *documents.Keeper
+}
+
+// Attachments implements disk.Attacher.
+func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Texts() }
+
+func (p *Part) open() error {
+	c := &p.cfg.Cluster
+	p.front = !c.Data
+	if _, err := CheckSecret(p.cfg); err != nil {
+		return err
+	}
+	k, err := openKeys(p.cfg.ClusterSecret(), c.Name, p.log)
+	if err != nil {
+		return err
+	}
+	var place string
+	place, p.address = places(p.cfg, k != nil)
+	l, err := net.Listen("tcp", place)
+	if err != nil {
+		return fmt.Errorf("cluster_listener: %w", err)
+	}
+	if k == nil && !c.Insecure && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		return errors.Join(
+			fmt.Errorf(
+				"there is no secret in %s, so other machines could not be told from strangers: "+
+					"make one with unio cluster init, copy that of another machine there, or set "+
+					"cluster_insecure true",
+				p.cfg.ClusterSecret(),
+			),
+			l.Close(),
+		)
+	}
+	if p.id, err = readState(p.cfg); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	if err := p.connect(l, k); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	return nil
+}
+
+// places returns where a machine listens to the others, and the address that it tells them. Without
+// a secret it speaks only to others on the same machine.
+func places(cfg *config.Config, secret bool) (listen, advertised string) {
+	c := &cfg.Cluster
+	address, port := c.Address, strconv.Itoa(int(cmp.Or(c.Port, config.DefaultClusterPort)))
+	local := !secret && !c.Insecure
+	if local && address == "" {
+		address = "127.0.0.1"
+	}
+	listen = net.JoinHostPort(address, port)
+	if local && c.Advertised == "" {
+		return listen, listen
+	}
+	return listen, Advertised(cfg)
+}
+
+// Advertised returns the address under which other machines reach the one with a configuration.
+func Advertised(cfg *config.Config) string {
+	if cfg.Cluster.Advertised != "" {
+		return cfg.Cluster.Advertised
+	}
+	host := cfg.Cluster.Address
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		if name, err := os.Hostname(); err == nil {
+			host = name
+		}
+	}
+	port := cmp.Or(cfg.Cluster.Port, config.DefaultClusterPort)
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+}
+
+// connect opens the logs, and begins to speak with other machines.
+func (p *Part) connect(l net.Listener, k *keys) error {
+	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
+	o.Silence = p.Timeouts.Silence
+	if k != nil {
+		o.TLS = k.TLS
+	}
+	fresh := p.id == nil
+	if fresh {
+		var err error
+		if p.id, err = p.enter(&o); err != nil {
+			return err
+		}
+	}
+	ro := replica.Options{
+		ID: p.id.Machine, Dir: logsFolder(p.cfg), Log: p.log,
+		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
+		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
+		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
+		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
+		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
+	}
+	if p.id.Founder {
+		ro.Founders = []replica.Member{p.member(p.id.Machine)}
+		ro.Founders[0].Grows = p.id.Grows
+	}
+	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
+		return err
+	}
+	kept, err := p.readOwnerless()
+	if err != nil {
+		return err
+	}
+	if p.replica, err = replica.Open(ro); err != nil {
+		return err
+	}
+	if fresh { // only now, so that a machine that fails here begins again
+		if err := p.id.write(p.cfg.ClusterFolder()); err != nil {
+			err = errors.Join(err, p.replica.Close())
+			p.replica = nil
+			return err
+		}
+	}
+	p.self.Init()
+	p.node = routing.New(p.b, routing.Options{
+		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
+		Kept: kept, Keep: p.keepOwnerless,
+	})
+	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
+	p.meshOptions = o
+	return nil
+}
+
+// member describes this machine, which has a number already, but perhaps no cluster yet.
+func (p *Part) member(id uint64) replica.Member {
+	name, _ := os.Hostname()
+	return replica.Member{
+		ID: id, Name: name, Address: p.address, Level: wire.Newest(), Front: p.front,
+		Replicas: int(p.replicas.Load()),
+	}
+}
+
+func number() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // rand.Read never fails
+	return binary.BigEndian.Uint64(b[:])>>1 | 1
+}
+
+// newNumber returns the number of a new cluster.
+func newNumber() string { return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, number())) }
+
+// request is what a machine wants with a connection of its own.
+type request struct {
+	Join   *replica.Member   `json:"join,omitempty"`   // to be let in
+	Shard  *byte             `json:"shard,omitempty"`  // a copy of this shard
+	Latest bool              `json:"latest,omitempty"` // see replica.Replica.Export
+	Client *broker.Forwarded `json:"client,omitempty"` // to be served
+	About  bool              `json:"about,omitempty"`  // what the machine says of itself
+	// whether the machine runs the program with this client id
+	Program *string `json:"program,omitempty"`
+	// Balance makes it give away at once what others should have.
+	Balance bool `json:"balance,omitempty"`
+	// Operator is for the questions and orders of operators: see Part.Answer.
+	Operator bool `json:"operator,omitempty"`
+	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
+	Keys bool `json:"keys,omitempty"`
+	// Full has the ids of mailboxes that are full: see Part.ShareFull.
+	Full []string `json:"full,omitempty"`
+	// Invite is the address of a member that misses a node. If a new one is there, it joins.
+	Invite  string    `json:"invite,omitempty"`
+	Recover *recovery `json:"recover,omitempty"`
+}
+
+type joinAnswer struct {
+	Cluster string           `json:"cluster"`
+	Members []replica.Member `json:"members"`
+	Error   string           `json:"error,omitempty"`
+}
+
+// Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
+// configuration, because some of them read these files.
+func (p *Part) Recall(cfg *config.Config) {
+	if cfg.Cluster.Name == "" {
+		return
+	}
+	p.Files.Recall(cfg, Joins(cfg))
+}
+
+// Joins reports whether the next start joins a cluster, and gets the shared files from there.
+func Joins(cfg *config.Config) bool {
+	if cfg.Cluster.Name == "" {
+		return false
+	}
+	id, _ := readIdentity(cfg.ClusterFolder()) // Open reports what is wrong here
+	return id == nil && !wouldFound(cfg)
+}
+
+// Identity returns a text that only the machines of this cluster have. It is empty without one.
+func (p *Part) Identity() string {
+	if p.id == nil {
+		return ""
+	}
+	return p.id.Cluster
+}
+
+// Use tells the part which store is open.
+func (p *Part) Use(s *disk.Store) { p.store = s }
+
+// Start implements part.Part. It returns when the machine knows who has which sessions, so that
+// clients can come.
+func (p *Part) Start() error {
+	if p.replica == nil {
+		return nil
+	}
+	p.noteStart()
+	p.mesh = mesh.New(p.meshOptions)
+	p.mesh.Start() // after the assignment, because the handler uses p.mesh
+	p.wg.Go(p.loop)
+	p.node.Up(p.node.Node())
+	p.Files.Start(p.replica, p.id.Machine)
+	err := p.replica.Start(p.store)
+	if err != nil {
+		return err
+	}
+	p.wg.Go(p.announce)
+	p.wg.Go(p.tellFull)
+	p.wg.Go(p.watch)
+	patience := p.Timeouts.Ready
+	if p.Stalled() != nil {
+		patience = p.Timeouts.Grace // the groups may have no leader without this machine
+	}
+	select {
+	case <-p.node.Ready():
+		err = p.agree()
+	case <-time.After(patience):
+		p.log.Warn(
+			fmt.Sprintf(
+				"cluster %s: too few machines are there. Until more come, clients get no stored sessions here",
+				p.cfg.Cluster.Name,
+			),
+		)
+		p.wg.Go(func() {
+			select {
+			case <-p.node.Ready():
+				if err := p.agree(); err != nil {
+					p.log.Error("cluster: " + err.Error())
+				}
+			case <-p.stop.Done():
+			}
+		})
+	case <-p.sound.Done():
+	}
+	if p.stop.Err() != nil {
+		return err
+	}
+	return cmp.Or(context.Cause(p.sound), err)
+}
+
+// Patience returns how long the requests of operators should wait for the start. It is 0 without a
+// cluster, where the start waits for nobody.
+func (p *Part) Patience() time.Duration {
+	if p.cfg.Cluster.Name == "" {
+		return 0
+	}
+	return p.Timeouts.Hold
+}
+
+// Waits returns what a machine that starts is waiting for, or an empty text. It may be called at
+// any time.
+func (p *Part) Waits() string {
+	if why := p.outside.Load(); why != nil {
+		return *why
+	}
+	if p.Members() == nil {
+		return ""
+	}
+	if lost := p.unlinked(); len(lost) > 0 {
+		return "it waits for a quorum, and has no link to " + strings.Join(lost, ", ")
+	}
+	return "it waits until all shards have an owner"
+}
+
+// Stalled returns why the machine cannot write for now, or nil. It may be called after Start.
+func (p *Part) Stalled() error {
+	if p.replica == nil {
+		return nil
+	}
+	return p.replica.Stalled()
+}
+
+// agree makes this machine have the same files as all others.
+func (p *Part) agree() error {
+	patience := p.Timeouts.Agree
+	if p.Stalled() != nil {
+		patience = 0 // the machine can propose nothing
+	}
+	ctx, cancel := context.WithTimeout(p.sound, patience)
+	defer cancel()
+	return p.Files.Agree(ctx)
+}
+
+// announce tells the others what has changed about this machine, until the part stops.
+func (p *Part) announce() {
+	t := time.NewTicker(p.Timeouts.JoinRetry)
+	defer t.Stop()
+	for {
+		all := p.replica.Members()
+		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
+		if i >= 0 { // otherwise the machine has not got the members yet
+			now := p.member(p.id.Machine)
+			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
+			if p.Level() < replica.ReportLevel {
+				now.Replicas = 0 // an earlier release would place the groups without it
+			}
+			if now != all[i] {
+				_ = p.replica.Set(now) // it is tried again
+			}
+		}
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+	}
+}
+
+// loop gives the node what it has sent to itself.
+func (p *Part) loop() {
+	for frames := p.self.Take(nil); len(frames) > 0; frames = p.self.Take(frames) {
+		for _, frame := range frames {
+			if err := p.node.Receive(p.node.Node(), frame); err != nil {
+				p.failed(err)
+			}
+		}
+	}
+}
+
+// Close implements part.Part. The others take over the sessions of this machine.
+func (p *Part) Close(ctx context.Context) error {
+	if p.replica == nil {
+		p.end()
+		p.Files.Close()
+		return nil
+	}
+	if p.mesh == nil { // the store could not be opened, so Start was not called
+		p.end()
+		p.Files.Close()
+		p.node.Close()
+		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
+	}
+	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
+	p.node.EndWills(wills)
+	cancel()
+	p.replica.HandOver(func(byte) bool { return true })
+	until := time.Now().Add(p.Timeouts.Leave)
+	for len(p.replica.Members()) > 1 && p.replica.Leads() > 0 &&
+		time.Now().Before(until) && ctx.Err() == nil {
+		time.Sleep(20 * time.Millisecond)
+	}
+	err := p.replica.Close()
+	p.Files.Close()
+	for shard := range store.Shards {
+		p.store.Lose(byte(shard))
+	}
+	p.mesh.Close()
+	p.node.Close()
+	p.end()
+	p.self.Close()
+	p.wg.Wait()
+	return err
+}
+
+// Send implements cluster.Mesh.
+func (p *Part) Send(to uint64, frame []byte) {
+	if to != p.node.Node() {
+		p.mesh.Send(to, frame)
+		return
+	}
+	p.self.Put(frame)
+}
+
+// Forward implements cluster.Mesh.
+func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (net.Conn, error) {
+	if err := quota.Spare(); err != nil {
+		return nil, err
+	}
+	return p.mesh.Open(ctx, p.mesh.Machine(node), request{Client: f})
+}
+
+func (p *Part) membersChanged(all []replica.Member) {
+	if len(all) == 0 { // the logs do not say it yet
+		all = p.id.Members
+	}
+	peers := make([]mesh.Peer, len(all))
+	for i, m := range all {
+		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
+	}
+	p.members.Store(&all)
+	p.mesh.SetLevel(p.Level())
+	p.mesh.SetPeers(peers)
+	p.node.SetLevel(p.Level())
+	data := slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool { return m.Front })
+	p.node.SetVoters(len(data), func(node uint64) bool {
+		id := p.id.Machine
+		if node != p.node.Node() {
+			id = p.mesh.Machine(node)
+		}
+		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
+	})
+	p.node.SetMembers(len(all))
+	p.follow(all)
+}
+
+// Up implements mesh.Handler.
+func (p *Part) Up(node uint64) { p.node.Up(node) }
+
+// Down implements mesh.Handler.
+func (p *Part) Down(node uint64) { p.node.Down(node) }
+
+// Receive implements mesh.Handler.
+func (p *Part) Receive(node uint64, frame []byte) error { return p.node.Receive(node, frame) }
+
+// ReceiveLog implements mesh.Handler.
+func (p *Part) ReceiveLog(_ uint64, frame []byte) { p.replica.Receive(frame) }
+
+// Unreachable implements mesh.Handler.
+func (p *Part) Unreachable(machine uint64) { p.replica.Unreachable(machine) }
+
+// Serve implements mesh.Handler.
+func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
+	var r request
+	if err := json.Unmarshal(wanted, &r); err != nil {
+		return
+	}
+	switch {
+	case r.Operator:
+		p.Answer(conn)
+	case r.Keys:
+		p.serveKeys(conn)
+	case r.Full != nil:
+		p.serveFull(r.Full)
+	case r.About:
+		if a := p.about(); !p.replica.Closed() { // then it would seem to have no data
+			_ = json.NewEncoder(conn).Encode(a) // the other machine notices an error
+		}
+	case r.Program != nil:
+		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+	case r.Recover != nil:
+		p.serveRecovery(r.Recover, conn)
+	case r.Balance:
+		p.replica.Balance()
+	case r.Client != nil:
+		if err := quota.Spare(); err != nil {
+			p.b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
+			return
+		}
+		p.b.ServeForwarded(r.Client, conn)
+	case r.Shard != nil:
+		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
+			p.log.Warn(fmt.Sprintf("cluster: shard %d for another machine: %v", *r.Shard, err))
+		}
+	case r.Join != nil:
+		a := joinAnswer{Cluster: p.id.Cluster}
+		if err := p.letIn(*r.Join); err != nil {
+			a.Error = err.Error()
+		}
+		a.Members = p.replica.Members()
+		_ = json.NewEncoder(conn).Encode(a)
+	}
+}

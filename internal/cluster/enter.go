@@ -1,0 +1,240 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// enter makes this node one of a cluster. It asks the seeds to let it in, and the members that
+// invite it. If it may begin a cluster, it does so once all seeds have said that there is none, and
+// nobody has called. ADR 85 tells why.
+func (p *Part) enter(o *mesh.Options) (*identity, error) {
+	id := &identity{Machine: number()}
+	seeds, founds := seedsOf(p.cfg, p.address)
+	if !founds {
+		if err := p.mayJoin(len(seeds) > 0, o.TLS != nil); err != nil {
+			return nil, err
+		}
+	}
+	l := openLobby(*o, id.Machine)
+	defer l.close()
+	defer p.outside.Store(nil)
+	p.outside.Store(new("it looks for its cluster"))
+	for began := time.Now(); ; {
+		listened := time.Since(began) >= p.Timeouts.Found
+		members, why := p.findMembers(o, id, l.seeds(seeds))
+		if founds && (len(members) > 0 || l.called.Load()) {
+			founds = false
+			if err := checkEmpty(p.cfg); err != nil {
+				return nil, fmt.Errorf("other nodes have begun it already: %w", err)
+			}
+		}
+		for _, member := range members {
+			if why = p.join(o, id, member); why == nil {
+				return id, nil
+			}
+		}
+		switch {
+		case founds && why == nil && listened:
+			p.log.Info(fmt.Sprintf("cluster %s: this machine begins it", o.Cluster))
+			return founder(id.Machine), nil
+		case founds && why != nil:
+			p.waitOutside(fmt.Sprintf("cluster %s: this node begins it when all other seeds have "+
+				"said that there is none. Start them. Take them out of cluster_seed only if the "+
+				"cluster is new: %v",
+				o.Cluster, why))
+		case !founds:
+			p.waitOutside(fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v",
+				o.Cluster, cmp.Or(why, errNoSeed)))
+		}
+		select {
+		case <-time.After(p.Timeouts.JoinRetry):
+		case <-p.sound.Done():
+			return nil, fmt.Errorf("stopped while it waited for the cluster to let it in: %w",
+				context.Cause(p.sound))
+		}
+	}
+}
+
+// waitOutside tells the log, and those who ask, why this node is in no cluster yet.
+func (p *Part) waitOutside(why string) {
+	p.outside.Store(&why)
+	p.log.Info(why)
+}
+
+var errNoSeed = errors.New("no seed is in the cluster. Start the first one, or name a member by " +
+	"cluster_seed")
+
+// mayJoin returns why a new node that begins no cluster cannot join one either.
+func (p *Part) mayJoin(seeds, secret bool) error {
+	c := &p.cfg.Cluster
+	switch err := checkEmpty(p.cfg); {
+	case err != nil, seeds:
+		return err
+	case !c.Data:
+		return errors.New("cluster_data is false, so the machine cannot begin a cluster: name " +
+			"one that has data by cluster_seed")
+	case !secret && !c.Insecure:
+		return fmt.Errorf("%s is empty, and cluster_bootstrap is false: this node has lost its "+
+			"data. Run 'unio cluster token' on another node, and 'unio cluster join --force' "+
+			"here. If there is no other one, 'unio db restore' or cluster_bootstrap true begins a "+
+			"new cluster", p.cfg.ClusterFolder())
+	}
+	return nil // the members invite it
+}
+
+// findMembers returns the seeds that are in a cluster. The error is that of one that has not
+// answered.
+func (p *Part) findMembers(o *mesh.Options, id *identity, seeds []string) ([]string, error) {
+	answers, errs := make([]About, len(seeds)), make([]error, len(seeds))
+	var asked sync.WaitGroup
+	for i, seed := range seeds {
+		asked.Go(func() {
+			errs[i] = p.call(o, id.Machine, seed, request{About: true}, &answers[i])
+		})
+	}
+	asked.Wait()
+	var members []string
+	for i, seed := range seeds {
+		if errs[i] == nil && !answers[i].New {
+			members = append(members, seed)
+		}
+	}
+	return members, cmp.Or(errs...)
+}
+
+// join asks a member to let this node in.
+func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
+	var a joinAnswer
+	me := p.member(id.Machine)
+	if err := p.call(o, id.Machine, seed, request{Join: &me}, &a); err != nil {
+		return err
+	}
+	if a.Error != "" {
+		return fmt.Errorf("%s: %s", seed, a.Error)
+	}
+	id.Cluster, id.Members = a.Cluster, a.Members
+	p.log.Info(fmt.Sprintf("cluster %s: %s has let this machine in", o.Cluster, seed))
+	return nil
+}
+
+// callTime is how long a seed may take. To let a node in, it may change the members twice.
+const callTime = 15 * time.Second
+
+// call sends a request to an address, and decodes the answer.
+func (p *Part) call(o *mesh.Options, from uint64, address string, r request, answer any) error {
+	ctx, cancel := context.WithTimeout(p.sound, callTime)
+	defer cancel()
+	return call(ctx, o, from, address, r, answer)
+}
+
+func call(
+	ctx context.Context, o *mesh.Options, from uint64, address string, r request, answer any,
+) error {
+	conn, err := mesh.Ask(ctx, *o, from, address, r)
+	if err == nil {
+		defer func() { _ = conn.Close() }()
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		err = json.NewDecoder(conn).Decode(answer)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	return nil
+}
+
+// seedsOf returns the seeds that are other machines, and whether this one begins a cluster if there
+// is none. One without data cannot do so.
+func seedsOf(cfg *config.Config, address string) (others []string, founds bool) {
+	founds = len(cfg.Cluster.Seeds) == 0
+	for i, seed := range cfg.Cluster.Seeds {
+		if sameMachine(seed, address) {
+			founds = founds || i == 0
+			continue
+		}
+		others = append(others, seed)
+	}
+	return others, founds && cfg.Cluster.Data && !cfg.Cluster.JoinOnly
+}
+
+// wouldFound reports whether a new machine begins a cluster if there is none.
+func wouldFound(cfg *config.Config) bool {
+	_, err := os.Stat(cfg.ClusterSecret())
+	_, address := places(cfg, !errors.Is(err, fs.ErrNotExist))
+	_, founds := seedsOf(cfg, address)
+	return founds
+}
+
+// sameMachine reports whether a seed is the machine with an address. The seed may have only the
+// beginning of its name.
+func sameMachine(seed, address string) bool {
+	host, port, _ := net.SplitHostPort(seed)
+	full, its, _ := net.SplitHostPort(address)
+	return port == its && (host == full || strings.HasPrefix(full, host+"."))
+}
+
+// letIn adds a machine to the cluster, and waits for that.
+func (p *Part) letIn(m replica.Member) error {
+	host, _, err := net.SplitHostPort(m.Address)
+	if err != nil || strings.TrimSpace(host) == "" {
+		return fmt.Errorf(
+			"its address is %q, expected a host and a port: set cluster_address there",
+			m.Address,
+		)
+	}
+	if level := p.replica.Level(); m.Level < level {
+		return fmt.Errorf(
+			"the cluster uses the level %d of the format, and the new machine knows only "+
+				"%d: install a newer version of Unio there",
+			level,
+			m.Level,
+		)
+	}
+	all := p.replica.Members()
+	if m.Grows = replica.Grows(all); p.Level() < replica.ReportLevel {
+		m.Replicas = 0 // see announce
+	}
+	for _, old := range all {
+		if old.ID != m.ID && old.Address == m.Address {
+			if err := p.replace(&old, m); err != nil {
+				return err
+			}
+		}
+	}
+	return p.settle(func(all []replica.Member) bool { return has(all, m.ID) },
+		func() error { return p.replica.Set(m) })
+}
+
+// replace gives the place of a member to a new node at the same address. That one has lost its
+// disk, or has forgotten the cluster.
+func (p *Part) replace(old *replica.Member, m replica.Member) error {
+	if old.ID == p.id.Machine || p.mesh.Linked(old.ID) {
+		return fmt.Errorf("its address %s is that of a node that runs: set cluster_address there",
+			m.Address)
+	}
+	err := p.settle(func(all []replica.Member) bool { return !has(all, old.ID) },
+		func() error { return p.replica.Replace(old.ID, m) })
+	if err == nil {
+		p.log.Warn(fmt.Sprintf("cluster: %s is back without its data: node %d replaces node %d",
+			m.Address, m.ID, old.ID))
+	}
+	return err
+}
+
+func has(all []replica.Member, id uint64) bool {
+	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
+}

@@ -1,0 +1,101 @@
+package cluster
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// newcomer is a node with an empty folder.
+type newcomer struct {
+	*Part
+	o       mesh.Options
+	said    testenv.Buffer
+	entered chan *identity
+}
+
+func newNewcomer(t *testing.T) *newcomer {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	n := &newcomer{entered: make(chan *identity, 1)}
+	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, nil, nil)
+	n.cfg, n.address = config.Default(), l.Addr().String()
+	n.cfg.PersistenceLocation = t.TempDir()
+	n.Timeouts.JoinRetry, n.Timeouts.Found = 10*time.Millisecond, 0
+	n.o = mesh.Options{Cluster: "c", Listener: l, Log: n.log}
+	return n
+}
+
+// start lets the node enter, until the end of the test at most.
+func (n *newcomer) start(t *testing.T) {
+	n.wg.Go(func() {
+		id, _ := n.enter(&n.o) // without an identity the test fails
+		n.entered <- id
+	})
+	t.Cleanup(func() {
+		n.end()
+		n.wg.Wait()
+	})
+}
+
+func (n *newcomer) awaitLog(t *testing.T, text string) {
+	t.Helper()
+	testenv.Until(t, "the log says "+text, func() bool {
+		if len(n.entered) > 0 {
+			t.Fatalf("the node has not waited:\n%s", n.said.String())
+		}
+		return strings.Count(n.said.String(), text) >= 2
+	})
+}
+
+func TestTheFirstSeedWaitsUntilTheOthersHaveNoCluster(t *testing.T) {
+	t.Parallel()
+	first, second := newNewcomer(t), newNewcomer(t)
+	first.cfg.Cluster.Seeds = []string{first.address, second.address}
+	second.cfg.Cluster.Seeds = first.cfg.Cluster.Seeds
+	other := mesh.Options{Cluster: "d", Listener: second.o.Listener, Log: second.log}
+	stranger := openLobby(other, 1)
+	first.start(t)
+	first.awaitLog(t, "when all other seeds have said")
+	stranger.close()
+	second.start(t)
+	if id := testenv.Receive(t, first.entered); id == nil || !id.Founder {
+		t.Errorf("the first seed is %+v", id)
+	}
+}
+
+func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
+	t.Parallel()
+	n, member := newNewcomer(t), newNewcomer(t)
+	n.Timeouts.Found = time.Hour
+	n.start(t)
+	member.id, member.meshOptions, member.address = &identity{Machine: 1}, member.o, "127.0.0.1:0"
+	member.invite(&replica.Member{Address: n.address})
+	n.awaitLog(t, "nobody has let this machine in")
+}
+
+func TestANodeOfInitThatHasLostItsFolderDoesNotStart(t *testing.T) {
+	t.Parallel()
+	n := newNewcomer(t)
+	n.cfg.Cluster.JoinOnly = true
+	// a new volume is as good as an empty folder
+	made := os.MkdirAll(filepath.Join(n.cfg.StorePath(), "lost+found"), 0o700)
+	_, err := n.enter(&n.o)
+	if err = errors.Join(made, err); err == nil || !strings.Contains(err.Error(), "lost its data") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/store"
+)
+
+// Health is how the cluster is, as one node sees it.
+type Health struct {
+	Quorum   bool `json:"quorum" doc:"the node reaches most data nodes"`
+	Replicas int  `json:"replicas" doc:"how many copies each shard should have"`
+	// Tolerates is the number of further nodes that may fail.
+	Tolerates       int `json:"tolerates" doc:"how many more nodes may fail, whichever they are"`
+	WithoutQuorum   int `json:"shards_without_quorum" doc:"of 256: their sessions are not served"`
+	Underreplicated int `json:"shards_underreplicated" doc:"others with too few copies on nodes that run"`
+	BrokenLinks     int `json:"broken_links" doc:"of this node, which a third one relays"`
+
+	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
+	linked  bool // no data node is lost
+}
+
+// Health returns how the cluster is. It asks nobody. ok is false without a cluster.
+func (p *Part) Health() (h Health, ok bool) {
+	if p.Members() == nil {
+		return h, false
+	}
+	const shards = ShardsPerGroup
+	of := p.replica.Health()
+	return Health{
+		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
+		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
+		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
+		linked: len(p.unlinked()) == 0,
+	}, true
+}
+
+// relayed returns the nodes that this one reaches only by way of a third one.
+func (p *Part) relayed() (ids []uint64) {
+	for _, m := range p.Members() {
+		if p.mesh.Via(m.ID) != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// unlinked returns the addresses of the data nodes to which this one has no link.
+func (p *Part) unlinked() (lost []string) {
+	for _, m := range p.Members() {
+		if !m.Front && !p.linked(m.ID) {
+			lost = append(lost, m.Address)
+			if _, is := p.estranged.Load(m.ID); is {
+				lost[len(lost)-1] += " (which is in another cluster now: see the log)"
+			}
+		}
+	}
+	return lost
+}
+
+// noQuorum returns the error of a node without a quorum.
+func (p *Part) noQuorum() error {
+	lost := p.unlinked()
+	if len(lost) == 0 {
+		return errors.New("no quorum: too few nodes answer in time, so stored sessions and " +
+			"messages for them may be refused. " + checkLoad)
+	}
+	return errors.New("no quorum: this node reaches too few others, so stored sessions and " +
+		"messages for them are refused. It has no link to " + strings.Join(lost, ", "))
+}
+
+const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
+
+var errRemoved = errors.New("this node was removed from its cluster: stop it")
+
+// Apart returns why this node cannot serve stored sessions at all, or nil.
+func (p *Part) Apart() error {
+	switch h, ok := p.Health(); {
+	case !ok:
+		return nil
+	case !has(p.Members(), p.id.Machine):
+		return errRemoved
+	case h.apart():
+		return p.noQuorum()
+	}
+	return nil
+}
+
+func (h *Health) apart() bool { return !h.Quorum || h.WithoutQuorum == store.Shards }
+
+func (h *Health) lacksQuorum() string {
+	also := ""
+	if h.blocked {
+		also = ", and no message at QoS 1 or 2 is acknowledged"
+	}
+	advice := "Check the network, and start the lost nodes. Only if they are gone for ever, " +
+		"see 'unio cluster recover'"
+	if h.linked {
+		advice = checkLoad + ". If you have removed nodes with their data, see 'unio cluster " +
+			"recover'"
+	}
+	return fmt.Sprintf("%d of %d shards have no quorum, so their sessions are not served%s. %s",
+		h.WithoutQuorum, store.Shards, also, advice)
+}
+
+func (h *Health) lacksCopies() string {
+	return fmt.Sprintf("%d of %d shards have fewer than %d copies", h.Underreplicated,
+		store.Shards, h.Replicas)
+}
+
+// Tolerance says how many more nodes may fail.
+func (h *Health) Tolerance() string {
+	switch h.Tolerates {
+	case 0:
+		return "no node may fail now"
+	case 1:
+		return "1 node may fail now"
+	}
+	return fmt.Sprintf("%d nodes may fail now", h.Tolerates)
+}
+
+// Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have
+// noticed yet. all is the result of Machines.
+func (h *Health) Discount(all []Machine) {
+	silent := 0
+	for i := range all {
+		if all[i].About == nil && all[i].Hosts() {
+			silent++
+		}
+	}
+	if h.Underreplicated == 0 && silent > 0 {
+		h.Tolerates = max(0, h.Tolerates-silent)
+	}
+}
+
+// Problems returns what is wrong with a cluster, one sentence each. all is the result of Machines.
+func (h *Health) Problems(all []Machine) (found []string) {
+	othersServe := slices.ContainsFunc(all,
+		func(m Machine) bool { return !m.Here && m.About != nil && m.Leads > 0 })
+	if h.apart() && othersServe {
+		found = append(found, "this node has no quorum, but others have one and serve clients. "+
+			"Check the network between them, and ask one of those for the status")
+	} else if h.WithoutQuorum > 0 {
+		found = append(found, h.lacksQuorum())
+	}
+	if h.Underreplicated > 0 {
+		found = append(found, h.lacksCopies())
+	}
+	for i := range all {
+		m := &all[i]
+		switch {
+		case m.About == nil && m.linked:
+			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
+				"answered in time")
+		case m.About == nil:
+			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
+		case m.Copies == 0 && m.Hosts():
+			found = append(found, m.Name+" has no data yet")
+		}
+		for k := range all[:i] {
+			if m.relays(all[k].ID) || all[k].relays(m.ID) {
+				found = append(found, fmt.Sprintf("the link between %s and %s is broken, and a "+
+					"third node relays it", all[k].Name, m.Name))
+			}
+		}
+	}
+	return found
+}
+
+func (m *Machine) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }
+
+// DrainRisk returns why a node should not be drained, or an empty text. all is the result of
+// Machines.
+func DrainRisk(all []Machine, id uint64) string {
+	left, members := 0, make([]replica.Member, len(all))
+	for i := range all {
+		m := &all[i]
+		switch members[i] = m.Member; {
+		case m.ID == id && !m.Hosts():
+			return ""
+		case m.ID != id && m.Hosts() && m.About != nil:
+			left++
+		}
+	}
+	if least := replica.MinReplicas(members); left < least {
+		return fmt.Sprintf("without it, running nodes have at most %d of the %d copies that each "+
+			"shard should have", left, least)
+	}
+	return ""
+}

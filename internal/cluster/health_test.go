@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
+	t.Parallel()
+	all := []Machine{
+		{Member: replica.Member{ID: 1, Name: "a"}, About: &About{Copies: 48, Relayed: []uint64{2}}},
+		{Member: replica.Member{ID: 2, Name: "b"}, About: &About{Copies: 48, Relayed: []uint64{1}}},
+		{Member: replica.Member{ID: 3, Name: "c"}},
+		{Member: replica.Member{ID: 4, Name: "d"}, About: new(About)},
+		{Member: replica.Member{ID: 5, Name: "e", Front: true}, About: new(About)},
+	}
+	got := (&Health{Quorum: true, Replicas: 3, Underreplicated: 8}).Problems(all)
+	if !slices.Equal(got, []string{
+		"8 of 256 shards have fewer than 3 copies",
+		"the link between a and b is broken, and a third node relays it",
+		"c is lost", "d has no data yet",
+	}) {
+		t.Errorf("the problems are %q", got)
+	}
+	for id, risky := range map[uint64]bool{1: true, 3: false, 5: false} {
+		if risk := DrainRisk(all, id); (risk != "") != risky {
+			t.Errorf("node %d: %q", id, risk)
+		}
+	}
+}
+
+func TestTheLogTellsOnceWhatLasts(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	for _, c := range "..x...xxxxx.x...." {
+		f := fact{text: "back"}
+		if c == 'x' {
+			f = fact{"lost", slog.LevelWarn, "lost"}
+		}
+		now = now.Add(500 * time.Millisecond)
+		n.tell(now, map[string]fact{"a": f})
+	}
+	lines := strings.Split(log.String(), "\n")
+	if len(lines) != 3 || !strings.Contains(lines[0], "lost") ||
+		!strings.Contains(lines[1], "back") {
+		t.Errorf("the log is\n%s", log.String())
+	}
+}
+
+func TestANodeThatIsCutOffAdvisesNoRecovery(t *testing.T) {
+	t.Parallel()
+	for leads, advised := range map[int]bool{0: true, Groups: false} {
+		got := (&Health{WithoutQuorum: 256}).Problems([]Machine{
+			{Here: true, About: &About{Copies: Groups}},
+			{About: &About{Copies: Groups, Leads: leads}},
+		})
+		if len(got) != 1 || strings.Contains(got[0], "recover") != advised {
+			t.Errorf("another node leads %d groups: %q", leads, got)
+		}
+	}
+}
+
+func TestStatusSaysThatAllMessagesWait(t *testing.T) {
+	t.Parallel()
+	for _, blocked := range []bool{false, true} {
+		got := (&Health{Quorum: true, WithoutQuorum: 4, blocked: blocked}).Problems(nil)
+		if len(got) != 1 || strings.Contains(got[0], "QoS 1 or 2") != blocked {
+			t.Errorf("blocked is %t: %q", blocked, got)
+		}
+	}
+}
+
+func TestANodeThatDoesNotAnswerIsNoSpare(t *testing.T) {
+	t.Parallel()
+	h := Health{Quorum: true, Replicas: 3, Tolerates: 1}
+	all := []Machine{{About: &About{Copies: Groups}}, {linked: true}}
+	h.Discount(all)
+	if got := h.Problems(all); h.Tolerates != 0 || !strings.Contains(got[0], "has a link") {
+		t.Errorf("%s: %q", h.Tolerance(), got)
+	}
+}
+
+func TestTheLogTellsACountThatLasts(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	for _, c := range "112233445566" + strings.Repeat("7", 30) {
+		now = now.Add(time.Second)
+		n.tell(now, map[string]fact{"a": {"short", slog.LevelWarn, string(c) + " shards"}})
+	}
+	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "7 shards") {
+		t.Errorf("the log is\n%s", got)
+	}
+}

@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// identity is what a machine keeps about itself: who it is, and which cluster it belongs to.
+type identity struct {
+	Machine uint64 `json:"machine,string"`
+	Cluster string `json:"cluster"` // a random number that its first machine has chosen
+	Founder bool   `json:"founder,omitempty"`
+	// Grows is replica.Member.Grows of a founder. Releases up to d502664f do not set it.
+	Grows bool `json:"grows,omitempty"`
+	// Former is the cluster before a recovery, until that has ended.
+	Former string `json:"former,omitempty"`
+	// Members are those that the machine knew when it was let in. Later the logs have them.
+	Members []replica.Member `json:"members,omitempty"`
+	// Started says that the machine has a store and logs. Releases up to d502664f do not set it.
+	Started bool `json:"started,omitempty"`
+}
+
+// founder returns the identity of a node that begins a cluster.
+func founder(machine uint64) *identity {
+	return &identity{Machine: machine, Cluster: newNumber(), Founder: true, Grows: true}
+}
+
+const identityFile = "machine.json"
+
+const identityVersion format.Version = 1
+
+// readIdentity returns the identity of this machine, or nil if it belongs to no cluster yet.
+func readIdentity(folder string) (*identity, error) {
+	path := filepath.Join(folder, identityFile)
+	data, err := files.Read(path, files.MaxSecret)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	id := new(identity)
+	err = identityVersion.Unmarshal(data, id)
+	if errors.Is(err, format.ErrNewer) {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if err == nil && (id.Machine == 0 || id.Cluster == "") {
+		err = errors.New("it has no machine or no cluster; restore it")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w, or %s", path, err, replica.IfLost)
+	}
+	return id, nil
+}
+
+func (id *identity) write(folder string) error {
+	data, err := identityVersion.Marshal(id)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	return files.Replace(filepath.Join(folder, identityFile), data)
+}
+
+// readState is readIdentity for a machine that has all its other files.
+func readState(cfg *config.Config) (*identity, error) {
+	id, err := readIdentity(cfg.ClusterFolder())
+	if err != nil {
+		return nil, err
+	}
+	if id == nil && replica.Used(logsFolder(cfg)) {
+		return nil, fmt.Errorf("%s is missing, but the logs show that this machine is in a "+
+			"cluster: restore the file, or %s",
+			filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
+	}
+	if id != nil && id.Former != "" {
+		return nil, errors.New("a recovery on this node was interrupted: run 'unio cluster " +
+			"recover --force' again. To give it up, let this node join by 'unio cluster join " +
+			"--force', which removes its data")
+	}
+	if id != nil && id.Started {
+		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
+			if is, err := disk.Exists(dir); !is && err == nil { // opening it reports the error
+				return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
+			}
+		}
+	}
+	return id, documents.CheckRecords(cfg)
+}
+
+// noteStart records that the store and the logs exist.
+func (p *Part) noteStart() {
+	if p.id.Started {
+		return
+	}
+	id := *p.id
+	id.Started = true
+	if err := id.write(p.cfg.ClusterFolder()); err != nil { // the next start tries again
+		p.log.Warn("cluster: " + err.Error())
+	}
+}
+
+// checkEmpty returns an error if a machine without an identity cannot join, because it has data.
+func checkEmpty(cfg *config.Config) error {
+	if err := disk.CheckEmpty(cfg.StorePath()); err != nil && !unused(cfg.StorePath()) {
+		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have "+
+			"no data: %w. Move the data away, or begin the cluster with this machine. If it was "+
+			"in the cluster before, %s",
+			filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
+	}
+	return nil
+}
+
+// CheckState returns the error with which a start would refuse what this node keeps about itself.
+// It says nothing about files that the caller may not read.
+func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
+	if cfg.Cluster.Name == "" {
+		return nil, nil
+	}
+	id, err := readState(cfg)
+	if err == nil {
+		err = replica.Check(logsFolder(cfg))
+	}
+	var warning string
+	switch {
+	case err != nil:
+	case id != nil:
+		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.Machine)
+	case !wouldFound(cfg):
+		if found := checkEmpty(cfg); errors.Is(found, disk.ErrNotEmpty) {
+			err = found
+		}
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	if at := cfg.Origin("cluster_name", -1); warning != "" {
+		warnings = []config.Warning{{
+			File: at.File, Line: at.Line, Option: "cluster_name", Msg: warning,
+		}}
+	}
+	return warnings, err
+}

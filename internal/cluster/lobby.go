@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"encoding/json"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+)
+
+// A lobby answers at cluster_listener while the node is in no cluster. It tells other new nodes so,
+// and notices members that look for an earlier node at this address.
+type lobby struct {
+	id       uint64
+	mesh     *mesh.Mesh
+	listener borrowed
+	called   atomic.Bool            // by a member
+	inviter  atomic.Pointer[string] // the address of the last one that has told it
+}
+
+// borrowed is a listener that stays open for its owner.
+type borrowed struct{ *net.TCPListener }
+
+// Close makes Accept fail.
+func (b borrowed) Close() error { return b.SetDeadline(time.Unix(1, 0)) }
+
+func openLobby(o mesh.Options, id uint64) *lobby {
+	l := &lobby{id: id, listener: borrowed{o.Listener.(*net.TCPListener)}}
+	o.ID, o.Listener, o.Handler = id, l.listener, l
+	l.mesh = mesh.New(o)
+	l.mesh.Start()
+	return l
+}
+
+func (l *lobby) close() {
+	l.mesh.Close()
+	_ = l.listener.SetDeadline(time.Time{}) // it fails only if the listener is closed
+}
+
+// seeds returns the configured seeds, and the member that has invited this node.
+func (l *lobby) seeds(configured []string) []string {
+	if from := l.inviter.Load(); from != nil && !slices.Contains(configured, *from) {
+		return append([]string{*from}, configured...)
+	}
+	return configured
+}
+
+// Serve implements mesh.Handler.
+func (l *lobby) Serve(wanted json.RawMessage, conn net.Conn) {
+	var r request
+	switch err := json.Unmarshal(wanted, &r); {
+	case err != nil:
+	case r.About:
+		_ = json.NewEncoder(conn).Encode(About{Self: l.id, New: true}) // the other side notices
+	case r.Join != nil:
+		_ = json.NewEncoder(conn).Encode(joinAnswer{Error: "it is in no cluster yet"})
+	case r.Invite != "":
+		l.inviter.Store(&r.Invite)
+		l.called.Store(true)
+	}
+}
+
+// Up implements mesh.Handler. Only members make links, also those of level 1, which invite nobody.
+func (l *lobby) Up(uint64) { l.called.Store(true) }
+
+// Down implements mesh.Handler.
+func (*lobby) Down(uint64) {}
+
+// Receive implements mesh.Handler.
+func (*lobby) Receive(uint64, []byte) error { return nil }
+
+// ReceiveLog implements mesh.Handler.
+func (*lobby) ReceiveLog(uint64, []byte) {}
+
+// Unreachable implements mesh.Handler.
+func (*lobby) Unreachable(uint64) {}

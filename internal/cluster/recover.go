@@ -1,0 +1,264 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// Remains is what a stopped machine has of its cluster. It is for the case that most machines are
+// lost for ever: Recover then makes a new cluster of this one.
+type Remains struct {
+	Cluster string    `json:"cluster"` // its name
+	Machine uint64    `json:"machine,string"`
+	Written time.Time `json:"written"` // when the machine has got something for the last time
+	replica.Standing
+	// Answering are the IDs of other members that run.
+	Answering []uint64 `json:"answering"`
+	Taken     int      `json:"taken"`   // groups of which one of those has a better copy
+	Lost      int      `json:"lost"`    // groups of which neither they nor this machine have one
+	Partial   int      `json:"partial"` // groups of which there is only an incomplete copy
+	Stuck     bool     `json:"stuck"`   // a group has no majority among them and this machine
+
+	others survivors
+	from   [Groups + 1]uint64 // the machine with the best copy
+}
+
+// Survey returns what this machine has of its cluster. The broker must be stopped. Survey changes
+// nothing, but asks the other machines whether they run.
+func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
+	id, err := readIdentity(cfg.ClusterFolder())
+	if err == nil && (id == nil || cfg.Cluster.Name == "") {
+		err = errors.New("the machine has not been in a cluster: " +
+			"there is nothing to recover, and 'unio cluster init' begins one")
+	}
+	if err == nil && !cfg.Cluster.Data {
+		err = errors.New("cluster_data is false, so the machine cannot help: use one with data")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(cfg.StorePath()); err != nil {
+		return nil, fmt.Errorf("the data of the machine is missing, so it cannot help: %w", err)
+	}
+	r := &Remains{Cluster: cfg.Cluster.Name, Machine: id.Machine}
+	if r.Written, err = lastWrite(logsFolder(cfg)); err != nil {
+		return nil, err
+	}
+	if r.Standing, err = replica.Survey(logsFolder(cfg), id.Machine); err != nil {
+		return nil, err
+	}
+	if len(r.Members) == 0 {
+		r.Members = id.Members
+	}
+	o := mesh.Options{Cluster: cfg.Cluster.Name, Number: cmp.Or(id.Former, id.Cluster)}
+	k, err := openKeys(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	if k != nil {
+		o.TLS = k.TLS
+	}
+	r.Answering = answering(ctx, o, id, r.Members)
+	r.others = survivors{o, id.Machine, make(map[uint64]string)}
+	old := slices.ContainsFunc(r.Members,
+		func(m replica.Member) bool { return m.Level < replica.ReportLevel })
+	for _, m := range r.Members {
+		if !old && slices.Contains(r.Answering, m.ID) {
+			r.others.address[m.ID] = m.Address
+		}
+	}
+	return r, r.others.choose(ctx, r, false)
+}
+
+func logsFolder(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "logs") }
+
+// lastWrite returns the latest time at which a file in a folder was written.
+func lastWrite(folder string) (last time.Time, err error) {
+	all, err := os.ReadDir(folder)
+	if err != nil {
+		return last, err
+	}
+	for _, e := range all {
+		info, err := e.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return last, err
+		}
+		if at := info.ModTime(); at.After(last) {
+			last = at
+		}
+	}
+	return last, nil
+}
+
+// answering returns the IDs of the other members that run.
+func answering(
+	ctx context.Context, o mesh.Options, id *identity, all []replica.Member,
+) (ids []uint64) {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeouts.Ask)
+	defer cancel()
+	there := make([]bool, len(all))
+	var asked sync.WaitGroup
+	for i, m := range all {
+		if m.ID != id.Machine {
+			asked.Go(func() { there[i] = answers(ctx, o, m) })
+		}
+	}
+	asked.Wait()
+	for i, m := range all {
+		if there[i] {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// answers reports whether a member runs.
+func answers(ctx context.Context, o mesh.Options, m replica.Member) bool {
+	var a About
+	return call(ctx, &o, outsider, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
+}
+
+// Name returns the name of a member, as in Part.Machines.
+func (r *Remains) Name(m *replica.Member) string { return nameOf(m, r.Members) }
+
+// Majority reports whether the members that run need no recovery.
+func (r *Remains) Majority() bool {
+	run, all := 0, 0
+	for _, m := range r.Members {
+		if m.Front {
+			continue
+		}
+		if all++; slices.Contains(r.Answering, m.ID) {
+			run++
+		}
+	}
+	return run > all/2 && !r.Stuck
+}
+
+// Recover makes this machine the only one of a new cluster, with the best copy of each group that
+// it or another one that runs has. The broker must be stopped. Other machines of the old cluster
+// are refused from then on.
+func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
+	folder := cfg.ClusterFolder()
+	id, err := readIdentity(folder)
+	if err != nil {
+		return err
+	}
+	self := (&Part{address: Advertised(cfg)}).member(r.Machine)
+	self.Grows = replica.Grows(r.Members)
+	for _, m := range r.Members {
+		if m.ID == self.ID {
+			self.Address = m.Address // perhaps the machine itself has chosen it: see Part.open
+		}
+	}
+	if err := r.others.choose(ctx, r, true); err != nil {
+		return fmt.Errorf("%w. Nodes that have answered are halted: run the command again", err)
+	}
+	// The new number comes first. If something fails later, the machine does not start, and another
+	// call continues.
+	id.Former = cmp.Or(id.Former, id.Cluster)
+	id.Cluster, id.Founder, id.Members = newNumber(), false, nil
+	if err := id.write(folder); err != nil {
+		return err
+	}
+	if len(r.Missing) > 0 { // of these shards there may be an old copy
+		if err := disk.Discard(cfg.StorePath(), r.Missing); err != nil {
+			return err
+		}
+	}
+	taken, err := r.others.take(ctx, cfg.StorePath(), r)
+	if err != nil {
+		return fmt.Errorf("copy from other nodes: %w. Run the command again", err)
+	}
+	applied, err := disk.AppliedIn(cfg.StorePath())
+	if err == nil {
+		err = replica.Recover(logsFolder(cfg), self, taken, &applied)
+	}
+	if err != nil {
+		return fmt.Errorf("recover the logs: %w", err)
+	}
+	err = errors.Join(integrity.Renew(cfg.StorePath()), integrity.Renew(logsFolder(cfg)),
+		removeMarks(cfg))
+	if err != nil {
+		return err
+	}
+	id.Former = ""
+	return id.write(folder)
+}
+
+// removeMarks removes what a node has noted about faults of its former cluster.
+func removeMarks(cfg *config.Config) error {
+	return errors.Join(os.RemoveAll(ownerlessPath(cfg)), os.RemoveAll(haltedPath(cfg)))
+}
+
+// Begin makes a stopped machine the first one of a new cluster, which has the content of the store.
+func Begin(cfg *config.Config) error {
+	if err := cmp.Or(os.RemoveAll(logsFolder(cfg)), removeMarks(cfg)); err != nil {
+		return err
+	}
+	return founder(number()).write(cfg.ClusterFolder())
+}
+
+// Init is Begin, unless the machine has been in a cluster.
+func Init(cfg *config.Config) error {
+	if id, err := readState(cfg); id != nil || err != nil {
+		return err
+	}
+	return Begin(cfg)
+}
+
+// CheckStopped returns an error if a broker uses the store.
+func CheckStopped(cfg *config.Config) error {
+	r, err := disk.OpenReader(cfg.StorePath())
+	switch {
+	case errors.Is(err, disk.ErrInUse):
+		return fmt.Errorf("%w: stop the broker first", err)
+	case err == nil:
+		return r.Close()
+	}
+	return nil // there is no store, or a damaged one
+}
+
+// Forget removes everything that a stopped machine has stored, and its secret, so that it can join
+// a cluster as a new machine.
+func Forget(cfg *config.Config) error {
+	if err := CheckStopped(cfg); err != nil {
+		return err
+	}
+	for _, path := range []string{
+		cfg.ClusterSecret(), // first, because it may be in a folder that cannot be written
+		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg),
+		filepath.Join(cfg.ClusterFolder(), identityFile),
+	} {
+		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays
+			return err
+		}
+	}
+	return removeMarks(cfg)
+}
+
+// unused reports whether a folder has only what a new file system has.
+func unused(folder string) bool {
+	all, err := os.ReadDir(folder)
+	return err == nil &&
+		!slices.ContainsFunc(all, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+}

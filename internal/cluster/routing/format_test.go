@@ -1,0 +1,59 @@
+package routing
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/store"
+)
+
+// frameKinds returns each kind of frame, also of one that is added later.
+func frameKinds(t *testing.T) (lines []string) {
+	f, err := parser.ParseFile(token.NewFileSet(), "frames.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range ast.Preorder(f) {
+		if v, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(v.Names[0].Name, "frame") {
+			lines = append(lines, "kind "+v.Values[0].(*ast.BasicLit).Value)
+		}
+	}
+	return lines
+}
+
+func TestFramesKeepTheirLevel(t *testing.T) {
+	m := &store.Message{
+		Topic: "a/b", Payload: []byte("payload"), Properties: []byte{1, 1}, ClientID: "pub",
+		Username: "ann", Listener: "1883", QoS: 2, Retain: true, Expires: 1767323046000,
+		Accepted: 1767323045000, Hops: 3, Address: new(netip.MustParseAddr("192.0.2.7")),
+		Origin: store.OriginFlow,
+	}
+	var shards store.ShardSet
+	shards.Add(200)
+	sent := &sentFrame{places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
+		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
+		source: 5, number: 6,
+	}}
+	lines := frameKinds(t)
+	for _, frame := range [][]byte{
+		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
+		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
+		parcelFrame(300, sent, &shards), replyFrame(300, &shards, true),
+		ownerlessFrame(7, filters{"a/#": 1}),
+		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
+		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
+	} {
+		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
+	}
+	for _, frame := range willFrames(m) {
+		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
+	}
+	golden.Level(t, "frames", lines)
+}

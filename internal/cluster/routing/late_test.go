@@ -1,0 +1,49 @@
+package routing_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/transport/client"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A client connects by way of one node, leaves, and connects by way of another one. Its first
+// CONNECT may come later than the second one to the node with its session.
+func TestALateConnectTakesNoSession(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, false)
+		defer w.end()
+		time.Sleep(2 * grace)
+		owner := w.ownerOf(store.ShardOf("device"))
+		other := w.nodes[0].process()
+		if other == owner {
+			other = w.nodes[1].process()
+		}
+		o := client.Options{Connect: mqtt.Connect{Version: mqtt.V5, ClientID: "device"}}
+		o.Connect.Properties.SetSessionExpiry(store.ExpiryNever)
+		c := w.connect(o, true, nil)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		here, there := memnet.Pipe()
+		gone := &broker.Forwarded{Node: other.node.Node(), Number: 1 << 40}
+		go owner.b.ServeForwarded(gone, there)
+		if late, err := client.Connect(ctx, here, o); err == nil {
+			t.Error("a client is accepted that has left")
+			_ = late.Close()
+		}
+		select {
+		case <-c.Done():
+			t.Errorf("the later connection has ended: %v", c.Err())
+		case <-time.After(time.Second):
+		}
+		_ = c.Close()
+	})
+}

@@ -1,0 +1,484 @@
+package routing_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 0, "number of simulations, each with another seed; 0: a few")
+	first = flag.Uint64("first", 0, "the first seed")
+
+	defaultSeeds = testenv.Sample[uint64](1, 6)
+	stride       = testenv.Sample(19, 1) // of the steps at which a test kills a broker
+)
+
+// TestNothingIsLostOrDoubled simulates three brokers in virtual time. Their processes are killed,
+// with the power of their machines, their links are cut, and shards move between them, while
+// clients publish and subscribe. What the clients know says what must have arrived.
+func TestNothingIsLostOrDoubled(t *testing.T) {
+	t.Parallel()
+	t.Run("loopback", func(t *testing.T) { simulateAll(t, false) })
+	if testenv.Full {
+		t.Run("raft", func(t *testing.T) { simulateAll(t, true) })
+	}
+}
+
+func simulateAll(t *testing.T, byRaft bool) {
+	total, n := new(account), *seeds
+	switch {
+	case n > 0:
+	case byRaft: // three times the work
+		n = max(1, defaultSeeds/3)
+	default:
+		n = defaultSeeds
+	}
+	for seed := *first; seed < *first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { simulate(t, seed, byRaft, total) })
+		})
+	}
+	t.Log(total)
+}
+
+// pause lets virtual time pass.
+func pause(d time.Duration) { time.Sleep(d) }
+
+// world is a simulated cluster with its clients.
+type world struct {
+	t *testing.T
+	*chance
+	orders *orders // nil: Raft has the logs, and chooses the owners
+	net    *net
+	nodes  [3]*machine
+	far    *outside      // nil: the processes run no programs
+	ended  chan struct{} // closed when publishers must come to an end
+	dark   time.Time     // when all machines were down for the last time
+
+	*account
+}
+
+// account counts what has happened.
+type account struct {
+	mu                                         sync.Mutex
+	seeds, kills, moves, cuts                  int
+	acknowledged, received, lost, doubled      int
+	connections, refused, wills, hashes, loads int
+}
+
+func (a *account) String() string {
+	return fmt.Sprintf("%d seeds: %d kills, %d moves of shards, %d cut links, %d connections; "+
+		"%d messages acknowledged, %d wills, %d received: %d lost, %d doubled; "+
+		"%d shards compared, %d loaded",
+		a.seeds, a.kills, a.moves, a.cuts, a.connections, a.acknowledged, a.wills, a.received,
+		a.lost, a.doubled, a.hashes, a.loads)
+}
+
+// count adds one to a number of the account.
+func (a *account) count(n *int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	*n++
+}
+
+// machine is one node with its disk.
+type machine struct {
+	kept   atomic.Pointer[routing.Records]
+	w      *world
+	number uint64
+	fs     *vfs.MemFS
+
+	mu        sync.Mutex
+	p         *process // nil: it is down
+	documents map[string]replica.Document
+}
+
+type process struct {
+	b       *broker.Broker
+	s       *disk.Store
+	node    *routing.Node
+	port    *port
+	member  *member // or else replica
+	replica *replica.Replica
+	l       *memnet.Listener
+	served  chan error
+
+	programs programs
+}
+
+// boot starts a process.
+func (m *machine) boot() {
+	w := m.w
+	p := &process{l: memnet.Listen(), served: make(chan error, 1)}
+	p.port = &port{net: w.net, out: make(map[uint64]*wire), machine: m.number}
+	o := disk.Options{FS: m.fs, Failed: func(err error) { w.t.Error(err) }}
+	var err error
+	if w.orders != nil {
+		p.member = &member{all: w.orders}
+		o.Replicator = p.member
+	} else {
+		p.replica = m.openReplica(p.port)
+		p.port.replica, o.Replicator = p.replica, p.replica
+	}
+	if p.s, err = disk.Open("store", o); err != nil {
+		w.t.Fatal(err)
+	}
+	p.b = broker.Make()
+	m.kept.CompareAndSwap(nil, new(routing.Records))
+	p.node = routing.New(p.b, routing.Options{
+		Mesh: p.port, Grace: grace, Timeout: 5 * time.Second, Kept: *m.kept.Load(),
+		Keep: func(all routing.Records) error {
+			m.kept.Store(&all)
+			return nil
+		},
+	})
+	p.node.SetLevel(2)
+	p.node.SetMembers(len(w.nodes))
+	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
+	err = p.b.Start(broker.Options{
+		Store: p.s, Cluster: p.node, Limits: broker.Limits{MaxQueuedMessages: broker.None},
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	go func() { p.served <- p.b.Serve(p.l) }()
+	if w.orders != nil {
+		p.member.s = p.s
+		w.net.join(p.port)
+		w.orders.join(p.member)
+	} else {
+		if err := p.replica.Start(p.s); err != nil {
+			w.t.Fatal(err)
+		}
+		w.net.join(p.port)
+	}
+	if w.far != nil {
+		p.start(w)
+	}
+	m.mu.Lock()
+	m.p = p
+	m.mu.Unlock()
+}
+
+// openReplica opens the logs of a machine.
+func (m *machine) openReplica(at *port) *replica.Replica {
+	var founders []replica.Member
+	if m.number == 1 { // the others join
+		founders = []replica.Member{{ID: 1}}
+	}
+	m.mu.Lock()
+	m.documents = make(map[string]replica.Document)
+	m.mu.Unlock()
+	r, err := replica.Open(replica.Options{
+		ID: m.number, Founders: founders, Dir: "logs", FS: m.fs, Document: m.keep,
+		Send: at.sendReplica, Fetch: m.w.fetch, Changed: func([]replica.Member) {},
+		Failed: func(err error) { m.w.t.Error(err) }, MaxLog: 1 << 10, CheckEvery: 10,
+	})
+	if err != nil {
+		m.w.t.Fatal(err)
+	}
+	return r
+}
+
+// fetch asks a machine for a shard.
+func (w *world) fetch(
+	_ context.Context, from uint64, shard byte, latest bool,
+) (io.ReadCloser, error) {
+	p := w.nodes[from-1].process()
+	if p == nil {
+		return nil, errors.New("it is down")
+	}
+	w.count(&w.loads)
+	r, to := io.Pipe()
+	go func() { to.CloseWithError(p.replica.Export(to, shard, latest)) }()
+	return r, nil
+}
+
+// kill ends a process. If power is set, its machine loses a part of what was not synced.
+func (m *machine) kill(power bool) {
+	m.mu.Lock()
+	p := m.p
+	m.p = nil
+	m.mu.Unlock()
+	fs := m.fs
+	p.programs.kill()
+	if m.w.orders != nil {
+		m.w.orders.leave(p.member)
+	}
+	left := make(chan struct{})
+	go func() {
+		m.w.net.leave(p.port)
+		close(left)
+	}()
+	if power {
+		m.fs = fs.CrashClone(vfs.CrashCloneCfg{
+			UnsyncedDataPercent: m.w.intN(101),
+			RNG:                 rand.New(rand.NewPCG(uint64(m.w.intN(1<<30)), 2)),
+		})
+	}
+	// what the process still does reaches nobody
+	m.w.shut(p)
+	<-left
+	p.port.end()
+}
+
+// shut ends a process that others hear no more from. So it has lost its shards.
+func (w *world) shut(p *process) {
+	if p.replica != nil {
+		if err := p.replica.Close(); err != nil {
+			w.t.Errorf("close: %v", err)
+		}
+		if n := p.replica.Differences(); n > 0 {
+			w.t.Errorf("the copies of a shard have differed %d times", n)
+		}
+	}
+	for shard := range store.Shards {
+		p.s.Lose(byte(shard))
+	}
+	p.stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := p.b.Shutdown(ctx); err != nil {
+		w.t.Errorf("shutdown: %v", err)
+	}
+	p.node.Close()
+	if err := <-p.served; !errors.Is(err, broker.ErrClosed) {
+		w.t.Errorf("serve: %v", err)
+	}
+}
+
+// listener returns the listener of the process that owns a client's session, or of another one.
+func (w *world) listener(id string, stored bool) *memnet.Listener {
+	p := w.nodes[w.intN(len(w.nodes))].process()
+	if stored && w.intN(2) == 0 {
+		p = w.ownerOf(store.ShardOf(id))
+	}
+	if p == nil {
+		return nil
+	}
+	select {
+	case <-p.node.Ready():
+		return p.l
+	default:
+		return nil
+	}
+}
+
+// ownerOf returns the process that owns a shard, or nil.
+func (w *world) ownerOf(shard byte) *process {
+	for _, m := range w.nodes {
+		if p := m.process(); p != nil && p.node.Owner(shard) == p.node.Node() {
+			return p
+		}
+	}
+	return nil
+}
+
+func (m *machine) process() *process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.p
+}
+
+// newWorld starts a cluster.
+func newWorld(t *testing.T, seed uint64, byRaft bool) *world {
+	c := newChance(seed)
+	w := &world{
+		t:       t,
+		chance:  c,
+		net:     &net{chance: c, t: t, ports: make(map[uint64]*port)},
+		ended:   make(chan struct{}),
+		account: new(account),
+	}
+	if !byRaft {
+		w.orders = &orders{chance: c, members: make(map[*member]bool)}
+	}
+	for i := range w.nodes {
+		w.nodes[i] = &machine{w: w, number: uint64(i + 1), fs: vfs.NewCrashableMem()}
+		w.nodes[i].boot()
+	}
+	w.elect()
+	if byRaft {
+		w.letIn()
+	}
+	for _, m := range w.nodes {
+		<-m.p.node.Ready()
+	}
+	return w
+}
+
+// letIn makes all machines members of the cluster, and waits until they are.
+func (w *world) letIn() {
+	first := w.nodes[0].p.replica
+	for len(first.Members()) < len(w.nodes) {
+		for _, m := range w.nodes {
+			if err := first.Set(replica.Member{ID: m.number}); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	time.Sleep(w.within(10 * time.Second)) // until they have the shards, or not yet
+}
+
+// end ends the cluster.
+func (w *world) end() {
+	for _, m := range w.nodes {
+		p := m.process()
+		if w.orders != nil {
+			w.orders.leave(p.member)
+		}
+		w.net.leave(p.port)
+		w.shut(p)
+		p.port.end()
+	}
+	if w.far != nil {
+		w.far.close(w)
+	}
+}
+
+// elect gives shards without an owner to one of the processes. Raft does that itself.
+func (w *world) elect() {
+	if w.orders != nil {
+		w.orders.elect()
+	}
+}
+
+func simulate(t *testing.T, seed uint64, byRaft bool, total *account) {
+	w := newWorld(t, seed, byRaft)
+	w.runPrograms()
+	clients := w.clients()
+	for range testenv.Sample(5, 12) {
+		time.Sleep(w.within(2 * time.Second))
+		w.disturb()
+	}
+	close(w.ended)
+	for _, m := range w.nodes {
+		if m.process() == nil {
+			m.boot()
+		}
+	}
+	w.elect()
+	clients.finish()
+	w.compare()
+	w.end()
+	w.add(total)
+}
+
+// disturb lets something happen to the cluster.
+func (w *world) disturb() {
+	if w.intN(24) == 0 {
+		w.blackout()
+		return
+	}
+	switch m := w.nodes[w.intN(len(w.nodes))]; w.intN(4) {
+	case 0:
+		if m.process() == nil {
+			break
+		}
+		m.kill(w.intN(2) == 0)
+		w.count(&w.kills)
+		time.Sleep(grace + w.within(time.Second))
+		w.elect()
+		time.Sleep(w.within(2 * time.Second))
+		m.boot()
+	case 1:
+		other := w.nodes[w.intN(len(w.nodes))]
+		a, b := m.process(), other.process()
+		if a == nil || b == nil || a == b {
+			break
+		}
+		w.net.cut(a.port, b.port)
+		w.count(&w.cuts)
+		time.Sleep(w.within(2 * time.Second))
+		w.net.link(a.port, b.port)
+	default:
+		n := 1 + w.intN(100)
+		if p := m.process(); w.orders == nil && p != nil {
+			p.replica.HandOver(func(byte) bool { return w.intN(100) < n })
+			w.count(&w.moves)
+			return
+		}
+		for range n {
+			if w.orders != nil {
+				w.orders.move(byte(w.intN(store.Shards)))
+			}
+		}
+	}
+}
+
+// blackout cuts the power of all machines at once.
+func (w *world) blackout() {
+	var all sync.WaitGroup
+	for _, m := range w.nodes {
+		all.Go(func() { m.kill(true) })
+		w.count(&w.kills)
+	}
+	all.Wait()
+	time.Sleep(grace)
+	w.dark = time.Now()
+	for _, m := range w.nodes {
+		m.boot()
+	}
+	w.elect()
+}
+
+// compare checks that all nodes have the same.
+func (w *world) compare() {
+	time.Sleep(10 * time.Second) // until nothing is on its way any more
+	for shard := range store.Shards {
+		var hashes []string
+		for _, m := range w.nodes {
+			sum, _, err := m.p.s.Hash(byte(shard))
+			if err != nil {
+				w.t.Fatal(err)
+			}
+			hashes = append(hashes, fmt.Sprintf("%x", sum[:4]))
+		}
+		if hashes[0] != hashes[1] || hashes[0] != hashes[2] {
+			w.t.Errorf("shard %d is not equal: %s", shard, strings.Join(hashes, ", "))
+		}
+		w.hashes++
+	}
+}
+
+// add adds the numbers of this simulation to those of all.
+func (w *world) add(total *account) {
+	total.mu.Lock()
+	defer total.mu.Unlock()
+	total.seeds++
+	total.kills += w.kills
+	total.moves += w.moves
+	if w.orders != nil {
+		total.moves += w.orders.moves
+	}
+	total.loads += w.loads
+	total.cuts += w.cuts
+	total.connections += w.connections
+	total.acknowledged += w.acknowledged
+	total.received += w.received
+	total.wills += w.wills
+	total.lost += w.lost
+	total.doubled += w.doubled
+	total.hashes += w.hashes
+}

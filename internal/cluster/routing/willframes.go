@@ -1,0 +1,187 @@
+package routing
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+func appendBool(b []byte, so bool) []byte {
+	if so {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+func appendNumbers(b []byte, all ...uint64) []byte {
+	for _, number := range all {
+		b = binary.AppendUvarint(b, number)
+	}
+	return b
+}
+
+func encodeWill(w *store.Will) []byte {
+	m := w.Message
+	size := int(m.Size()) + len(m.ClientID) + len(m.Username) + len(m.Listener) + 24
+	return wire.AppendWill(appendBool(make([]byte, 0, size), w.HasExpiry), w)
+}
+
+func decodeWill(data []byte) (*store.Will, error) {
+	d := wire.Decoder{P: data}
+	w := d.Will(d.Byte() != 0)
+	return w, d.Err()
+}
+
+func appendWills(b []byte, all []*will) []byte {
+	for _, w := range all {
+		b = wire.AppendText(wire.AppendText(appendNumbers(b, w.number, w.claim), w.key), w.data)
+	}
+	return b
+}
+
+// readWills reads to the end of a frame.
+func readWills(d *wire.Decoder) (all []*will) {
+	for len(d.P) > 0 {
+		all = append(all, &will{
+			number: d.Uint(), claim: d.Uint(), key: d.Text(), data: slices.Clone(d.Bytes(d.Uint())),
+		})
+	}
+	return all
+}
+
+// part has the next wills of a book. The first part of a copy replaces the book, and the last one
+// completes it. Each later will is a last part, too.
+type part struct {
+	origin, position, highest uint64 // as in book
+	first, last               bool
+	wills                     []*will
+}
+
+func (p *part) frame() []byte {
+	b := appendNumbers([]byte{frameWills}, p.origin, p.position, p.highest)
+	return appendWills(appendBool(appendBool(b, p.first), p.last), p.wills)
+}
+
+func copiedFrame(origin, highest uint64, last bool) []byte {
+	return appendBool(appendNumbers([]byte{frameCopied}, origin, highest), last)
+}
+
+func discardFrame(shard byte, number, position uint64) []byte {
+	return appendNumbers([]byte{frameDiscard, shard}, number, position)
+}
+
+func positionFrame(origin, position uint64) []byte {
+	return appendNumbers([]byte{framePosition}, origin, position)
+}
+
+func (r *request) frame() []byte {
+	return appendWills(appendNumbers([]byte{framePublish, r.shard}, r.origin, r.upTo), r.wills)
+}
+
+func entryFrame(shard byte, e *entry) []byte { return e.append([]byte{frameEntry, shard}) }
+
+func (e *entry) append(b []byte) []byte {
+	b = appendNumbers(b, e.origin, e.upTo, uint64(len(e.numbers)))
+	return appendNumbers(b, slices.Sorted(maps.Keys(e.numbers))...)
+}
+
+func readEntry(d *wire.Decoder) *entry {
+	e, now := &entry{origin: d.Uint(), upTo: d.Uint(), numbers: map[uint64]time.Time{}}, time.Now()
+	for n := d.Uint(); n > 0 && !d.Bad; n-- {
+		e.numbers[d.Uint()] = now
+	}
+	return e
+}
+
+func recentFrame(all map[uint64]uint64) []byte {
+	b := []byte{frameRecent}
+	for digest, claim := range all {
+		b = binary.AppendUvarint(binary.BigEndian.AppendUint64(b, digest), claim)
+	}
+	return b
+}
+
+func readRecent(d *wire.Decoder) map[uint64]uint64 {
+	all := make(map[uint64]uint64)
+	for len(d.P) > 0 {
+		digest := d.Fixed()
+		all[digest] = d.Uint()
+	}
+	return all
+}
+
+func replacedFrame(claim uint64, key string) []byte {
+	return wire.AppendText(numberFrame(frameReplaced, claim), key)
+}
+
+// readWillFrame reads a frame about wills, and returns what handles it.
+func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn func()) {
+	switch kind {
+	case frameWills:
+		p := &part{
+			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
+			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
+		}
+		return func() { n.learnPart(from, p) }
+	case frameCopied:
+		origin, highest, last := d.Uint(), d.Uint(), d.Byte() != 0
+		return func() { n.learnCopied(from, origin, highest, last) }
+	case frameDiscard:
+		shard, number, position := d.Byte(), d.Uint(), d.Uint()
+		return func() { n.learnDiscard(from, shard, number, position) }
+	case framePosition:
+		origin, position := d.Uint(), d.Uint()
+		return func() { n.learnPosition(from, origin, position) }
+	case framePublish:
+		r := &request{
+			from: from, shard: d.Byte(), origin: d.Uint(), upTo: d.Uint(), wills: readWills(d),
+		}
+		for _, w := range r.wills {
+			m, err := decodeWill(w.data)
+			r.messages, d.Bad = append(r.messages, m), d.Bad || err != nil
+		}
+		return func() { n.learnRequest(r) }
+	case frameEntry:
+		shard, e := d.Byte(), readEntry(d)
+		return func() { n.learnEntry(from, shard, e) }
+	case frameReplaced:
+		claim, key := d.Uint(), d.Text()
+		return func() { n.replaceEarlier(key, claim) }
+	case frameTime:
+		now := d.Uint()
+		return func() { n.clock.observe(now) }
+	default:
+		all := readRecent(d)
+		return func() { n.learnRecent(all) }
+	}
+}
+
+const ledgerVersion = 1
+
+func encodeLedger(all []*entry) []byte {
+	b := []byte{ledgerVersion}
+	for _, e := range all {
+		b = e.append(b)
+	}
+	return b
+}
+
+// decodeLedger reads a ledger. It is empty if there is no data.
+func decodeLedger(data []byte) (all []*entry, err error) {
+	if len(data) == 0 {
+		return nil, nil
+	}
+	d := &wire.Decoder{P: data}
+	if v := d.Byte(); v != ledgerVersion {
+		return nil, fmt.Errorf("the ledger of wills has version %d, expected %d", v, ledgerVersion)
+	}
+	for len(d.P) > 0 {
+		all = append(all, readEntry(d))
+	}
+	return all, d.Err()
+}

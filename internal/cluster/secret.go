@@ -1,0 +1,257 @@
+package cluster
+
+import (
+	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/pki"
+)
+
+// NewSecret returns a secret for a new cluster.
+func NewSecret() string {
+	p := make([]byte, 32)
+	_, _ = rand.Read(p) // rand.Read never fails
+	return base64.RawURLEncoding.EncodeToString(p)
+}
+
+// WriteSecret writes the secret of a cluster into its file. It fails if the file exists.
+func WriteSecret(path, secret string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(secret + "\n")
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// ReadSecrets reads the secrets of a cluster, one a line. There is more than one only while the
+// secret is being replaced: the last one is new. If there is no file, there are none.
+func ReadSecrets(path string) (all []string, err error) {
+	data, err := files.Read(path, files.MaxSecret)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(string(data)) {
+		secret := strings.TrimSpace(line)
+		if secret == "" {
+			continue
+		}
+		if len(secret) < 32 {
+			return nil, fmt.Errorf(
+				"%s has a secret of %d characters, expected at least 32: make one with unio cluster init",
+				path, len(secret),
+			)
+		}
+		all = append(all, secret)
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%s is empty, expected the secret of the cluster", path)
+	}
+	return all, nil
+}
+
+// CheckSecret refuses a cluster_secret_file that is not there or has no secret, and warns about a
+// secret that every user may read.
+func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
+	const option = "cluster_secret_file"
+	if cfg.Cluster.Name == "" {
+		return nil, nil
+	}
+	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
+	if cfg.Cluster.SecretFile == "" {
+		at = cfg.Origin("cluster_name", -1)
+	}
+	if _, err := ReadSecrets(path); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return nil, config.Errors{}.Add(err, at.File, at.Line, option)
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && cfg.Cluster.SecretFile != "":
+		return nil, config.Errors{}.Add(fmt.Errorf("%w: expected the file with the cluster's secret; "+
+			"correct the path, or copy the file from another node", err), at.File, at.Line, option)
+	case err == nil && auth.ReadableByAll(info):
+		return []config.Warning{{
+			File: at.File, Line: at.Line, Option: option,
+			Msg: "every user of this machine may read " + path + ", and so change everything in " +
+				"the cluster: chmod o-r " + path,
+		}}, nil
+	}
+	return nil, nil
+}
+
+// certificateLife is how long the certificate of a machine is valid. The machine makes a new one in
+// time.
+const certificateLife = 30 * 24 * time.Hour
+
+// memberName is the name in the certificates of all machines: who has the secret is one of them.
+const memberName = "member.cluster.unio"
+
+// keys makes the TLS configurations of a machine. All machines derive the same authority from a
+// secret, and each one issues its own certificate. So nothing has to be handed out or renewed.
+//
+// The file with the secrets is read again when it has changed. Then a machine accepts those who
+// know any of the secrets. Its own certificate is that of the last secret, and the earlier ones
+// vouch for it. So each machine may get the new secret, and lose the old one, at another time.
+type keys struct {
+	path, cluster string
+	log           *slog.Logger
+
+	mu      sync.Mutex // guards the rest
+	changed time.Time  // of the file, as it was read
+	size    int64
+	config  *tls.Config
+}
+
+// openKeys reads the secrets. It returns nil if there are none.
+func openKeys(path, cluster string, log *slog.Logger) (*keys, error) {
+	k := &keys{path: path, cluster: cluster, log: log}
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = k.read(info)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// TLS returns the configuration for a new connection, in both directions.
+func (k *keys) TLS() *tls.Config {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	info, err := os.Stat(k.path)
+	if err == nil && (!info.ModTime().Equal(k.changed) || info.Size() != k.size) {
+		if err = k.read(info); err == nil {
+			k.log.Info(fmt.Sprintf("cluster: %s has changed, and is used from now on", k.path))
+		} else {
+			k.log.Error(fmt.Sprintf("cluster: the earlier secret stays in use: %v", err))
+		}
+	}
+	return k.config
+}
+
+func (k *keys) read(info fs.FileInfo) error {
+	// also after an error, which is then reported once
+	k.changed, k.size = info.ModTime(), info.Size()
+	secrets, err := ReadSecrets(k.path)
+	if err != nil {
+		return err
+	}
+	config, err := security(k.cluster, secrets)
+	if err == nil {
+		k.config = config
+	}
+	return err
+}
+
+// security returns the TLS configuration for the secrets of a cluster.
+func security(cluster string, secrets []string) (*tls.Config, error) {
+	pool, own := x509.NewCertPool(), new(ownCertificate)
+	var all []*pki.Pair
+	for _, secret := range secrets {
+		a, err := authority(cluster, secret, nil)
+		if err != nil {
+			return nil, err
+		}
+		pool.AddCert(a.Cert)
+		all = append(all, a)
+	}
+	last := len(all) - 1
+	own.authority = all[last]
+	for _, earlier := range all[:last] { // for machines that do not know the last secret yet
+		a, err := authority(cluster, secrets[last], earlier)
+		if err != nil {
+			return nil, err
+		}
+		own.vouchers = append(own.vouchers, a.Cert.Raw)
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		RootCAs:    pool,
+		ClientCAs:  pool,
+		ServerName: memberName,
+		ClientAuth: tls.RequireAndVerifyClientCert,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return own.get()
+		},
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return own.get()
+		},
+	}, nil
+}
+
+// authority returns the authority that belongs to a secret. Its certificate is signed by another
+// one, or by itself if by is nil.
+func authority(cluster, secret string, by *pki.Pair) (*pki.Pair, error) {
+	seed, err := hkdf.Key(
+		sha256.New, []byte(secret), nil, "unio cluster authority "+cluster, ed25519.SeedSize,
+	)
+	if err != nil {
+		return nil, err
+	}
+	return pki.Issue(&x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "unio cluster " + cluster},
+		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}, ed25519.NewKeyFromSeed(seed), by)
+}
+
+// ownCertificate is the certificate of this machine.
+type ownCertificate struct {
+	authority *pki.Pair
+	vouchers  [][]byte // the certificates of the authority by earlier ones
+	mu        sync.Mutex
+	cert      *tls.Certificate
+	until     time.Time
+}
+
+func (c *ownCertificate) get() (*tls.Certificate, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if c.cert != nil && now.Before(c.until.Add(-certificateLife/2)) {
+		return c.cert, nil
+	}
+	p, err := pki.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: memberName}, DNSNames: []string{memberName},
+		NotBefore: now.Add(-certificateLife), // clocks may differ
+		NotAfter:  now.Add(certificateLife), KeyUsage: x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}, nil, c.authority)
+	if err != nil {
+		return nil, err
+	}
+	c.cert = &tls.Certificate{
+		Certificate: append([][]byte{p.Cert.Raw}, c.vouchers...), PrivateKey: p.Key, Leaf: p.Cert,
+	}
+	c.until = p.Cert.NotAfter
+	return c.cert, nil
+}

@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/time/rate"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// recovery is what a node that recovers the cluster wants of another one. Without Tail it gets the
+// positions. It needs level 2.
+type recovery struct {
+	Freeze bool  `json:"freeze,omitempty"`
+	Tail   *byte `json:"tail,omitempty"` // of this group
+}
+
+type recoveryAnswer struct {
+	Positions *replica.Positions `json:"positions,omitempty"`
+	Tail      *replica.Tail      `json:"tail,omitempty"`
+	Error     string             `json:"error,omitempty"`
+}
+
+func (p *Part) serveRecovery(r *recovery, conn net.Conn) {
+	var a recoveryAnswer
+	var err error
+	if r.Tail != nil {
+		a.Tail = new(replica.Tail)
+		*a.Tail, err = p.replica.Tail(*r.Tail)
+	} else {
+		a.Positions = new(replica.Positions)
+		if *a.Positions, err = p.replica.Positions(r.Freeze); err == nil && r.Freeze {
+			p.stayHalted()
+		}
+	}
+	if err != nil {
+		a = recoveryAnswer{Error: err.Error()}
+	}
+	_ = json.NewEncoder(conn).Encode(a) // the other node notices an error
+}
+
+// haltedPath is an empty file that keeps a node frozen across restarts. Otherwise it could form a
+// quorum with a lost node that comes back, beside the new cluster.
+func haltedPath(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "halted") }
+
+func (p *Part) stayHalted() {
+	if err := files.Replace(haltedPath(p.cfg), nil); err != nil { // the recovery needs this node
+		p.log.Error(fmt.Sprintf("cluster: do not restart this node before it joins: %v", err))
+	}
+}
+
+// halted reports whether a recovery has frozen this node before its start.
+func (p *Part) halted() bool {
+	_, err := os.Stat(haltedPath(p.cfg))
+	if err == nil {
+		p.log.Error("cluster: " + replica.ErrFrozen.Error())
+	}
+	return err == nil
+}
+
+// outsider is the ID that a stopped node uses. Connections under its own one would end with its
+// links.
+const outsider = 2 // those of nodes are odd
+
+// survivors are the other members that run and can give their copies, for a stopped node.
+type survivors struct {
+	o       mesh.Options
+	self    uint64
+	address map[uint64]string
+}
+
+func (s *survivors) ask(ctx context.Context, id uint64, r recovery) (a recoveryAnswer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, latestSilence)
+	defer cancel()
+	err = call(ctx, &s.o, outsider, s.address[id], request{Recover: &r}, &a)
+	if err == nil && (r.Tail == nil && a.Positions == nil || r.Tail != nil && a.Tail == nil) {
+		err = fmt.Errorf("%s: %s", s.address[id], cmp.Or(a.Error, "the answer is empty"))
+	}
+	return a, err
+}
+
+// choose finds the best copy of each group, and notes the result in r.
+func (s *survivors) choose(ctx context.Context, r *Remains, freeze bool) error {
+	of := map[uint64]*replica.Positions{s.self: &r.Positions}
+	for id := range s.address {
+		a, err := s.ask(ctx, id, recovery{Freeze: freeze})
+		if err != nil {
+			return fmt.Errorf("ask another node what it has: %w", err)
+		}
+		of[id] = a.Positions
+	}
+	r.from, r.Stuck = replica.Best(of, s.self)
+	r.Stuck = r.Stuck && len(s.address) > 0 // nodes of level 1 run, but do not say what they have
+	r.Taken, r.Lost, r.Partial = 0, 0, 0
+	for n, id := range r.from[:Groups] {
+		switch {
+		case id != 0 && id != s.self:
+			r.Taken++
+		case slices.Contains(r.Missing, byte(n)): // the first shard of a group has its number
+			r.Lost++
+		case id == 0:
+			r.Partial++
+		}
+	}
+	return nil
+}
+
+// unreplicated keeps a store from beginning new epochs, as it would outside a cluster.
+type unreplicated struct{}
+
+// Propose implements disk.Replicator.
+func (unreplicated) Propose(byte, []byte) {}
+
+// take copies the groups for which others have the best copy into a stopped store.
+func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
+	taken map[byte]*replica.Tail, err error,
+) {
+	if len(s.address) == 0 {
+		return nil, nil
+	}
+	to, err := disk.Open(dir, disk.Options{Replicator: unreplicated{}})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	if err := to.Start(func([]any) {}, store.Recovery{}); err != nil {
+		return nil, err
+	}
+	taken = make(map[byte]*replica.Tail)
+	for n, id := range r.from {
+		if id == 0 || id == s.self {
+			continue
+		}
+		if taken[byte(n)], err = s.takeGroup(ctx, to, id, byte(n)); err != nil {
+			return nil, fmt.Errorf("group %d of %s: %w", n, s.address[id], err)
+		}
+	}
+	return taken, errors.Join(to.Settle(), to.Sync())
+}
+
+func (s *survivors) takeGroup(
+	ctx context.Context, to *disk.Store, from uint64, group byte,
+) (*replica.Tail, error) {
+	for _, shard := range replica.Shards(group) {
+		conn, err := mesh.Ask(ctx, s.o, outsider, s.address[from], request{Shard: &shard})
+		if err != nil {
+			return nil, err
+		}
+		in := newTransfer(ctx, conn, rate.NewLimiter(rate.Inf, copyBurst), copySilence)
+		if err := errors.Join(to.Import(in, shard), in.Close()); err != nil {
+			return nil, err
+		}
+	}
+	// last, because it fails unless the node is still frozen
+	a, err := s.ask(ctx, from, recovery{Tail: &group})
+	if err != nil {
+		return nil, err
+	}
+	a.Tail.Apply(to, group)
+	return a.Tail, nil
+}

@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// watch looks after the other nodes until the part stops.
+func (p *Part) watch() {
+	t := time.NewTicker(p.Timeouts.Watch)
+	defer t.Stop()
+	var inviting sync.Map // by the ID of a member
+	news := newsOf(p.log)
+	for warned := false; ; {
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+		all := p.Members()
+		if !warned && len(all) > 1 {
+			warned = true
+			p.warnOfFounding()
+		}
+		news.tell(time.Now(), p.facts(all))
+		for _, m := range all {
+			if p.linked(m.ID) || p.Level() < replica.ReportLevel {
+				continue
+			}
+			if _, busy := inviting.LoadOrStore(m.ID, nil); !busy {
+				p.wg.Go(func() {
+					defer inviting.Delete(m.ID)
+					p.invite(&m)
+				})
+			}
+		}
+	}
+}
+
+func (p *Part) linked(id uint64) bool { return id == p.id.Machine || p.mesh.Linked(id) }
+
+// invite tells whoever is at the address of a lost node that the cluster exists.
+func (p *Part) invite(m *replica.Member) {
+	o, r := p.meshOptions, request{Invite: p.address}
+	conn, err := mesh.Ask(p.stop, o, p.id.Machine, m.Address, r)
+	if err == nil {
+		_ = conn.Close()
+	}
+	if errors.Is(err, mesh.ErrOther) {
+		p.estranged.Store(m.ID, nil)
+	} else {
+		p.estranged.Delete(m.ID)
+	}
+}
+
+// loss says of a member without a link what is known about it.
+func (p *Part) loss(id uint64) string {
+	if _, is := p.estranged.Load(id); is {
+		return "is lost, and " + mesh.ErrOther.Error()
+	}
+	return isLost
+}
+
+const isLost = "is lost"
+
+// warnOfFounding warns if nothing would tell this node of its cluster after the loss of its folder:
+// it has no seeds, and without the secret it cannot be invited.
+func (p *Part) warnOfFounding() {
+	seeds, founds := seedsOf(p.cfg, p.address)
+	if founds && len(seeds) == 0 && p.meshOptions.TLS != nil && p.cfg.Cluster.SecretFile == "" {
+		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node begins a second cluster. "+
+			"Prevent that by the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
+	}
+}

@@ -1,0 +1,141 @@
+//go:build e2e && linux
+
+package listeners
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// example is a file for three machines, which a test adapts to others.
+type example struct {
+	t    *testing.T
+	text string
+}
+
+func (e *example) replace(old, by string) {
+	e.t.Helper()
+	if strings.Count(e.text, old) != 1 {
+		e.t.Fatalf("the example has not one %q", old)
+	}
+	e.text = strings.Replace(e.text, old, by, 1)
+}
+
+// startCluster starts the machines of the example, and returns them with the address of the first
+// one for the others.
+func (e *example) startCluster() (all []*broker, first string) {
+	e.t.Helper()
+	p := newPKI(e.t)
+	for i := range 3 {
+		clients, admin := testenv.FreePort(e.t), testenv.FreePort(e.t)
+		others := testenv.FreePort(e.t)
+		dir := e.t.TempDir()
+		lines := []string{
+			"persistence true", "persistence_location " + dir + "/", "allow_anonymous true",
+			"cluster_name test", fmt.Sprintf("cluster_listener %d 127.0.0.1", others),
+		}
+		if first == "" {
+			first = fmt.Sprintf("127.0.0.1:%d", others)
+		} else {
+			lines = append(lines, "cluster_seed "+first)
+		}
+		all = append(all, startBroker(e.t, append(lines,
+			listen(clients), "enable_proxy_protocol 2",
+			"admin_listener 0 "+filepath.Join(dir, "admin"),
+			fmt.Sprintf("admin_listener %d 127.0.0.1", admin),
+			"certfile "+p.server.file, "keyfile "+p.server.pem)...))
+		e.replace(fmt.Sprintf("node%d:1884 check port 9883", i+1),
+			fmt.Sprintf("127.0.0.1:%d check port %d", clients, admin))
+	}
+	return all, first
+}
+
+// startHAProxy runs the example, and returns the port for clients. HAProxy gets a socket that
+// listens already, so the test need not wait for it.
+func (e *example) startHAProxy() (port int) {
+	e.t.Helper()
+	path := testenv.Program(e.t, "haproxy", "haproxy")
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	defer l.Close()
+	f, err := l.(*net.TCPListener).File()
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	defer f.Close()
+	e.replace("bind :1883", "bind fd@3")
+	cmd := exec.Command(path, "-db", "-f",
+		writeFile(e.t, filepath.Join(e.t.TempDir(), "haproxy.cfg"), []byte(e.text)))
+	cmd.ExtraFiles = []*os.File{f}
+	p := testenv.Start(e.t, cmd)
+	e.t.Cleanup(func() { e.t.Logf("HAProxy says:\n%s", p.Text()) })
+	return l.Addr().(*net.TCPAddr).Port
+}
+
+// HAProxy spreads clients over the machines of a cluster, by the example in the folder deploy. A
+// client finds its session at whichever machine it comes to, and the machines know its address. A
+// machine that is drained gets no clients.
+func TestAClusterBehindHAProxy(t *testing.T) {
+	t.Parallel()
+	needMosquitto(t)
+	text, err := os.ReadFile("../../../../deploy/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &example{t, string(text)}
+	all, first := e.startCluster()
+	writer := mosquitto(t, e.startHAProxy())
+	reader := writer.with("-i", "reader", "-c").from("127.0.0.77")
+	reader.subscribe("t").Kill()
+	exchange := func(what string) { // each time the clients come to other machines
+		t.Helper()
+		for i := range 6 {
+			payload := fmt.Sprint(what, i)
+			if o := writer.publish("t", payload); o.status != 0 {
+				t.Fatalf("mosquitto_pub: %+v", o)
+			}
+			o := run(t, "", "mosquitto_sub",
+				append([]string{"-q", "1", "-t", "t", "-C", "1"}, reader.args...)...)
+			if o.status != 0 || o.output != payload+"\n" {
+				t.Fatalf("mosquitto_sub: %+v, want %q", o, payload)
+			}
+		}
+	}
+	exchange("a")
+	if !slices.ContainsFunc(all, func(b *broker) bool {
+		return strings.Contains(b.Text(), "New client connected from 127.0.0.77:")
+	}) {
+		t.Error("no machine knows the address of the client")
+	}
+
+	drain := []string{"cluster", "drain", first, "--over", "0s", "-c", all[1].conf}
+	asked := clitest.OnTerminal(t, drain...)
+	asked.Await("Drain it anyway?")
+	if asked.Enter("n\n"); asked.Wait() == nil {
+		t.Fatal("a drain that was declined ends with 0")
+	}
+	status, out, errs := clitest.Unio(drain...)
+	if status != 0 || !strings.Contains(errs, "Warning: ") {
+		t.Fatalf("unio cluster drain: status %d\n%s%s", status, out, errs)
+	}
+	testenv.Eventually(t, func() error {
+		for range 6 { // then HAProxy has noticed it
+			if o := writer.publish("other", ""); o.status != 0 {
+				return fmt.Errorf("clients still come to the drained machine: %+v", o)
+			}
+		}
+		return nil
+	})
+	exchange("b")
+}

@@ -1,0 +1,231 @@
+// Package memlimit implements memory_limit. It measures the heap of the process, and makes the
+// engine refuse work that would make the heap too large.
+package memlimit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// The values that are read from Go's runtime, in the order of memorySamples.
+const (
+	// bytes of all objects, including garbage that is not collected yet; memory_limit applies to it
+	heapBytes      = iota
+	liveBytes      // bytes of the objects that were in use at the last garbage collection
+	allocatedBytes // bytes that were ever allocated
+	freeBytes      // free bytes that were not returned to the operating system
+)
+
+func memorySamples() []metrics.Sample {
+	return []metrics.Sample{
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+	}
+}
+
+// idleCollector decides when to collect garbage in an idle process. Go itself waits until there is
+// as much garbage as memory in use, or for two minutes, and returns memory to the operating system
+// slowly. So without the idleCollector, an idle broker would keep the garbage from the handshakes
+// of its clients for a long time.
+type idleCollector struct {
+	next      time.Time
+	allocated uint64
+}
+
+const (
+	tidyInterval = 5 * time.Second
+	// a process is idle if it allocates fewer bytes than this in an interval
+	tidyQuiet = 256 << 10
+	// with fewer bytes of garbage and free memory than this, a collection is not worth it
+	tidyWorth = 1 << 20
+)
+
+// due reports whether garbage should be collected now.
+func (y *idleCollector) due(now time.Time, heap, live, free, allocated uint64) bool {
+	if now.Before(y.next) {
+		return false
+	}
+	quiet := allocated-y.allocated < tidyQuiet && !y.next.IsZero()
+	y.next, y.allocated = now.Add(tidyInterval), allocated
+	return quiet && heap+free > live+live/16+tidyWorth
+}
+
+// The time between two measurements of the heap, without memory_limit and with it.
+const (
+	memoryInterval = time.Second
+	limitInterval  = 100 * time.Millisecond
+)
+
+// Watch is the part of a server that implements memory_limit.
+type Watch struct {
+	// OwnsProcess says that the process contains only the broker. Watch then sets the limit of Go's
+	// runtime, too, and collects garbage when the process is idle. It must be set before Start.
+	OwnsProcess bool
+
+	log    *slog.Logger
+	broker *broker.Broker
+	exempt func() int64
+
+	limit   atomic.Int64
+	short   atomic.Bool   // the limit is reached
+	near    atomic.Bool   // see setNear
+	done    chan struct{} // closed by Close
+	running sync.WaitGroup
+}
+
+// New returns a Watch that makes b refuse work when the heap of the process is too large. exempt
+// returns the bytes that do not count, because they have a bound of their own and are free soon.
+func New(log *slog.Logger, b *broker.Broker, exempt func() int64) *Watch {
+	return &Watch{log: log, broker: b, exempt: exempt, done: make(chan struct{})}
+}
+
+// Prepare implements part.Part.
+func (m *Watch) Prepare(cfg *config.Config) (part.Prepared, error) {
+	return part.Prepared{Use: func() { m.limit.Store(cfg.MemoryLimit) }}, nil
+}
+
+// Start implements part.Part.
+func (m *Watch) Start() error {
+	m.running.Go(m.watch)
+	return nil
+}
+
+// Close implements part.Part.
+func (m *Watch) Close(context.Context) error {
+	close(m.done)
+	m.running.Wait()
+	return nil
+}
+
+// watch measures the heap, compares it with memory_limit, and collects garbage, until Close.
+func (m *Watch) watch() {
+	t := time.NewTicker(limitInterval)
+	defer t.Stop()
+	sample := memorySamples()
+	var tidy idleCollector
+	limit := int64(-1)      // not read yet
+	var collected time.Time // when the pause after a collection ends
+	for {
+		select {
+		case <-t.C:
+		case <-m.done:
+			return
+		}
+		heap := m.measure(sample)
+		if m.OwnsProcess && tidy.due(time.Now(), heap, sample[liveBytes].Value.Uint64(),
+			sample[freeBytes].Value.Uint64(), sample[allocatedBytes].Value.Uint64()) {
+			debug.FreeOSMemory() // the next measurement shows the smaller heap
+		}
+		if now := m.limit.Load(); now != limit {
+			limit = now
+			if m.OwnsProcess {
+				setMemoryLimit(limit)
+			}
+			if limit > 0 {
+				t.Reset(limitInterval)
+			} else {
+				t.Reset(memoryInterval)
+			}
+		}
+		m.broker.SetRoom(room(limit, int64(heap)))
+		if limit > 0 && int64(heap) > growthLimit(limit) && time.Now().After(collected) {
+			collected = collect()
+			heap = m.measure(sample)
+			m.broker.SetRoom(room(limit, int64(heap)))
+		}
+		m.setNear(room(limit, int64(heap)) == 0)
+		short := limit > 0 && heap > uint64(limit)
+		if m.short.Swap(short) == short {
+			continue
+		}
+		m.broker.SetShort(short)
+		if short {
+			m.log.Error(fmt.Sprintf("memory_limit of %d bytes is reached: new clients, and messages that would have to be stored, are refused", limit))
+		} else {
+			m.log.Warn(fmt.Sprintf("memory_limit of %d bytes is no longer reached", limit))
+		}
+	}
+}
+
+const nearText = "seven eighths of memory_limit are in use, so messages that must be stored and " +
+	"large packets are refused"
+
+// setNear notes whether the heap is beyond growthLimit.
+func (m *Watch) setNear(near bool) {
+	switch {
+	case m.near.Swap(near) == near:
+	case near:
+		m.log.Error(nearText + "; raise the limit, or delete retained messages")
+	default:
+		m.log.Warn("memory_limit leaves room for messages again")
+	}
+}
+
+// measure reads the samples, and returns the size of the heap without what is exempt.
+func (m *Watch) measure(sample []metrics.Sample) uint64 {
+	exempt := m.exempt()
+	metrics.Read(sample)
+	heap := sample[heapBytes].Value.Uint64()
+	return heap - min(heap, uint64(max(exempt, m.exempt())))
+}
+
+// collect collects garbage, and returns when that may be done again. A broker that refuses work
+// allocates little, so Go itself might keep the garbage for minutes.
+func collect() (next time.Time) {
+	began := time.Now()
+	runtime.GC()
+	return time.Now().Add(max(time.Second, 10*time.Since(began)))
+}
+
+// Short returns an error while work is refused because of memory_limit.
+func (m *Watch) Short() error {
+	switch {
+	case m.short.Load():
+		return fmt.Errorf("memory_limit of %d bytes is reached, so new clients are refused",
+			m.limit.Load())
+	case m.near.Load():
+		return errors.New(nearText)
+	}
+	return nil
+}
+
+// growthLimit returns the size of the heap up to which queues and similar data may grow. The rest
+// is for new clients.
+func growthLimit(limit int64) int64 { return limit - limit/8 }
+
+// room returns how many bytes queues and similar data may grow until the next measurement; negative
+// if there is no limit. Below growthLimit much of the heap may be garbage, so there is always some
+// room left.
+func room(limit, heap int64) int64 {
+	left := growthLimit(limit) - heap
+	switch {
+	case limit <= 0:
+		return -1
+	case left < 0:
+		return 0
+	default:
+		return max(left, limit/16)
+	}
+}
+
+// setMemoryLimit makes Go collect garbage more often when the heap gets near growthLimit. Otherwise
+// work might be refused only because of garbage. Without a limit, GOMEMLIMIT stays in force.
+func setMemoryLimit(limit int64) {
+	if limit > 0 {
+		debug.SetMemoryLimit(growthLimit(limit))
+	}
+}

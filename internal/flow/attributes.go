@@ -1,0 +1,46 @@
+package flow
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+)
+
+// attributesLevel is the level of a cluster in which no node retains the attributes of a publisher
+// with its message.
+const attributesLevel = 2
+
+// attributesOf returns the attributes of a client's login. One with several values is a list.
+func attributesOf(c *broker.Client) Keys {
+	all := make(Keys, len(c.Attributes))
+	for name, values := range c.Attributes {
+		if all[name] = values; len(values) == 1 {
+			all[name] = values[0]
+		}
+	}
+	return all
+}
+
+func attributesJSON(c *broker.Client) string {
+	text, _ := json.Marshal(attributesOf(c)) // texts cannot fail
+	return string(text)
+}
+
+// keepAttributes is for broker.Options.
+func (s *Flows) keepAttributes(c *broker.Client) string {
+	if s.clustered && s.o.Cluster.Level() < attributesLevel {
+		return ""
+	}
+	return attributesJSON(c)
+}
+
+// needsAttributes reports whether the flow reads client_attrs of messages.
+func (f *running) needsAttributes() bool {
+	orders := func(a *flowfile.Action) bool {
+		return a.OrderBy != nil && a.OrderBy.NeedsClientAttrs()
+	}
+	return f.problem == nil &&
+		(f.Statement.NeedsClientAttrs() || slices.ContainsFunc(f.Actions, orders))
+}

@@ -1,0 +1,192 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store"
+)
+
+// letters are the dead letters of a flow: the messages on its topic below deadTopics. They wait
+// until an operator sends them again, or removes them.
+type letters struct {
+	s    *Flows
+	flow string
+	id   string
+	stop func()
+	c    atomic.Pointer[broker.Consumer] // nil: another machine of the cluster has them
+
+	mu   sync.Mutex       // held while letters are taken
+	read []store.Delivery // from c, and not settled yet
+}
+
+// How many dead letters a flow keeps. Then messages that fail stay in the queue of their action.
+const (
+	maxLetters     = 10_000
+	maxLetterBytes = 256 << 20
+)
+
+func (l *letters) start() {
+	filled, unshare := l.s.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
+	stop := l.s.host(broker.MailboxOptions{
+		ID: l.id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
+		Filters: subscriptions(deadTopics + l.flow),
+		Match: func(m *store.Message, _ *broker.Memo) bool {
+			if m.ClientID == "" {
+				filled()
+			}
+			return m.ClientID == ""
+		},
+	}, func(err error) {
+		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
+	}, func(ctx context.Context, r *remains, _ string) error {
+		l.c.Store(r.c)
+		filled()
+		<-ctx.Done()
+		l.c.Store(nil)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.read = nil
+		return nil
+	})
+	l.stop = func() {
+		stop()
+		unshare()
+	}
+}
+
+var errLettersFull = errors.New("its dead letters are full, so messages that fail stay in the " +
+	"queue and hold up others: retry or delete the letters")
+
+func (l *letters) full() bool {
+	return l.fullHere() || l.s.clustered && l.s.o.Cluster.FullElsewhere(l.id)
+}
+
+func (l *letters) fullHere() bool {
+	n := waiting(&l.c)
+	session, ok := l.s.o.Broker.Session(l.id, "")
+	if n == 0 || !ok {
+		return false
+	}
+	q, _ := session.Queue() // after an error of the store the broker ends
+	return n >= maxLetters || q.Bytes >= maxLetterBytes
+}
+
+// ErrElsewhere is the error about dead letters that this machine does not have.
+var ErrElsewhere = errors.New("no machine has the dead letters of this flow at the moment")
+
+// take removes the letters that are there now. next returns what is published for a letter.
+func (l *letters) take(
+	ctx context.Context, next func(*store.Message) []*store.Message,
+) (n int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.c.Load()
+	if c == nil {
+		return 0, ErrElsewhere
+	}
+	for all := c.Waiting(); n < all; {
+		if len(l.read) == 0 {
+			l.read = c.Next(make([]store.Delivery, 0, min(readSize, all-n)))
+		}
+		if len(l.read) == 0 {
+			select {
+			case <-c.Ready(): // the store has read more
+				continue
+			case <-ctx.Done():
+				return n, ctx.Err()
+			}
+		}
+		u, done := broker.Unit{Settle: l.read}, make(chan error, 1)
+		for i := range l.read {
+			u.Publish = append(u.Publish, next(l.read[i].Message)...)
+		}
+		if err = c.Commit(u, func(err error) { done <- err }); err == nil {
+			err = <-done
+		}
+		if err != nil {
+			return n, err
+		}
+		n, l.read = n+len(l.read), nil
+	}
+	return n, nil
+}
+
+// readLetter returns the letter in a message, unless a client has made it up.
+func readLetter(m *store.Message) (l keptLetter, err error) {
+	if m.ClientID != "" {
+		return l, errors.New("a client has published it")
+	}
+	err = letterVersion.Unmarshal(m.Payload, &l)
+	return l, err
+}
+
+// Letters returns the dead letters of a flow, up to limit, after the one with a number. last is the
+// number of the last one.
+func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, last uint64, _ error) {
+	f, err := s.find(flow)
+	if err != nil {
+		return nil, 0, err
+	}
+	session, ok := s.o.Broker.Session(f.dead.id, "")
+	if !ok {
+		return nil, 0, ErrElsewhere
+	}
+	found, err := session.Peek(after, make([]store.Delivery, 0, limit))
+	for i := range found {
+		if letter, err := readLetter(found[i].Message); err == nil {
+			all = append(all, letter.Letter)
+		} else if errors.Is(err, format.ErrNewer) {
+			err = fmt.Errorf("dead letter %d of %s: %w", found[i].Ordinal, flow, err)
+			return nil, 0, Mistake{err}
+		}
+		last = found[i].Ordinal
+	}
+	return all, last, err
+}
+
+// Retry gives the messages of all dead letters of a flow to their actions again, and returns their
+// number. A letter stays if its action is gone, or if a newer version has written it.
+func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
+	f, err := s.find(flow)
+	if err != nil {
+		return 0, err
+	}
+	return f.dead.take(ctx, func(m *store.Message) []*store.Message {
+		letter, err := readLetter(m)
+		if err != nil && !errors.Is(err, format.ErrNewer) {
+			return nil
+		}
+		to := m.Topic
+		if err == nil && f.keeps(f.dead.id+"/"+letter.Action) {
+			to = retryTopics + flow + "/" + letter.Action
+		}
+		return []*store.Message{{Topic: to, Payload: m.Payload, QoS: 1, Origin: store.OriginFlow}}
+	})
+}
+
+// Purge removes all dead letters of a flow, and returns their number.
+func (s *Flows) Purge(ctx context.Context, flow string) (int, error) {
+	f, err := s.find(flow)
+	if err != nil {
+		return 0, err
+	}
+	return f.dead.take(ctx, func(*store.Message) []*store.Message { return nil })
+}
+
+// find returns a flow that runs.
+func (s *Flows) find(name string) (*running, error) {
+	switch f := s.current.Load().flows[name]; {
+	case f == nil:
+		return nil, ErrUnknown
+	case f.problem != nil:
+		return nil, Mistake{f.problem}
+	default:
+		return f, nil
+	}
+}

@@ -1,0 +1,67 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/store"
+)
+
+func TestFlowsOfTheAPIKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "flows", madeVersion, func(text []byte) ([]byte, error) {
+		m, err := parseMade(text)
+		if err != nil {
+			return nil, err
+		}
+		return m.opened(goldenKeys(t)).encode()
+	})
+}
+
+func goldenKeys(t *testing.T) []string {
+	_, keys, err := readKeys("testdata/flows-2.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+func TestSealedConnectorsStayReadable(t *testing.T) {
+	m, err := parseMade(golden.Read(t, "flows-2.json", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := m.opened(goldenKeys(t)).Connectors["web"]; got["token"] != "secret" {
+		t.Errorf("got %v", got)
+	}
+	m.Sealed["renamed"] = m.Sealed["web"]
+	if got := m.opened(goldenKeys(t)).locked(); !slices.Equal(got, []string{"renamed"}) {
+		t.Errorf("locked are %v", got)
+	}
+}
+
+func TestDeadLettersKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "letter", letterVersion, func(text []byte) ([]byte, error) {
+		l, err := readLetter(&store.Message{Payload: text})
+		if err != nil {
+			return nil, err
+		}
+		return letterVersion.Marshal(l)
+	})
+}
+
+func TestMailboxesKeepTheirFormat(t *testing.T) {
+	now := fmt.Sprintf("table %s\nname %d characters, in a cluster beginning with %c\n"+
+		"sessions %s\ndead letters %s\nretries %s\nflows %s %s\n",
+		table, nameLength, clusterMark, mailboxIDs, deadTopics, retryTopics, madeTable, Document)
+	name := fmt.Sprintf("mailboxes-%d.txt", nameVersion)
+	if was := string(golden.Read(t, name, []byte(now))); was != now {
+		t.Errorf("got\n%swant\n%s", now, was)
+	}
+	if err := checkName("id", []byte(`{"version":2}`)); !errors.Is(err, format.ErrNewer) {
+		t.Errorf("a later version: %v", err)
+	}
+}

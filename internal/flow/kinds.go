@@ -1,0 +1,30 @@
+package flow
+
+import (
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/flow/sink/amqp"
+	"github.com/uniomq/unio/internal/flow/sink/aws"
+	"github.com/uniomq/unio/internal/flow/sink/file"
+	"github.com/uniomq/unio/internal/flow/sink/http"
+	"github.com/uniomq/unio/internal/flow/sink/kafka"
+	"github.com/uniomq/unio/internal/flow/sink/nats"
+	"github.com/uniomq/unio/internal/flow/sink/redis"
+	"github.com/uniomq/unio/internal/flow/sink/sql"
+)
+
+// Kinds are the connectors that files with flows may have, by their types.
+var Kinds = map[string]sink.Kind{
+	flowfile.Publish: newPublisher,
+	"amqp":           amqp.New,
+	"dynamodb":       aws.Kind("dynamodb"),
+	"kinesis":        aws.Kind("kinesis"),
+	"s3":             aws.Kind("s3"),
+	"sqs":            aws.Kind("sqs"),
+	"file":           file.New,
+	"http":           http.New,
+	"kafka":          kafka.New,
+	"nats":           nats.New,
+	"redis":          redis.New,
+	"sql":            sql.New,
+}

@@ -1,0 +1,292 @@
+package flow
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store"
+)
+
+// Document is the name of the text that has all flows and connectors which operators have made. A
+// cluster shares it. A broker that is alone has it in the store, in madeTable.
+const (
+	Document  = "flows"
+	madeTable = format.FlowTable
+
+	madeVersion = format.Flows
+)
+
+// Keys are the keys of a connector or of an action, as in flow_file.
+type Keys = map[string]any
+
+// Definition is a flow that an operator has made.
+type Definition struct {
+	SQL         string `json:"sql" maxLength:"65536"`
+	Profile     string `json:"profile,omitempty" enum:"emqx,aws"`
+	User        string `json:"user,omitempty" doc:"the MQTT user whose rights the flow has; none: those of an anonymous client"`
+	Actions     []Keys `json:"actions" minItems:"1" maxItems:"16" nullable:"false" doc:"each with the keys of an action in flow_file"`
+	ErrorAction Keys   `json:"error_action,omitempty"`
+}
+
+// made is the content of the Document. In memory Connectors also has the sealed ones that a key has
+// opened.
+type made struct {
+	Flows      map[string]Definition `json:"flows"`
+	Connectors map[string]Keys       `json:"connectors"`
+	Sealed     map[string]sealed     `json:"sealed,omitempty"`
+}
+
+// The errors of changes.
+var (
+	ErrUnknown = errors.New("there is nothing with this name")
+	ErrInFile  = errors.New("flow_file has this name: change it there")
+)
+
+// Mistake says why a flow or a connector cannot be as an operator wants it.
+type Mistake struct{ error }
+
+func (m Mistake) Unwrap() error { return m.error }
+
+func parseMade(text []byte) (*made, error) {
+	m := &made{make(map[string]Definition), make(map[string]Keys), make(map[string]sealed)}
+	if len(text) == 0 {
+		return m, nil
+	}
+	return m, madeVersion.Unmarshal(text, m)
+}
+
+// stored returns the Document. Until a cluster has one, that of the store counts: the broker may
+// have been alone before.
+func (s *Flows) stored(shared []byte) (*made, error) {
+	if len(shared) > 0 {
+		return s.secrets.open(parseMade(shared))
+	}
+	text, _, err := s.o.Broker.Store().Get(madeTable, Document)
+	if err != nil {
+		return nil, err
+	}
+	return s.secrets.open(parseMade(text))
+}
+
+func (s *Flows) recall() (*made, error) {
+	text, _ := s.o.Shared.Read(Document)
+	return s.stored(text)
+}
+
+// Use puts another Document in force. No reload may run meanwhile.
+func (s *Flows) Use(text []byte) error {
+	m, err := s.secrets.open(parseMade(text))
+	if err == nil {
+		s.change(func(next *inForce) { next.made = m })
+		s.secrets.look()
+	}
+	return err
+}
+
+// edit changes the Document, and puts it in force.
+func (s *Flows) edit(change func(m *made, file *source) error) error {
+	apply := func(text []byte) ([]byte, error) {
+		m, err := s.stored(text)
+		if err == nil {
+			err = change(m, s.current.Load().file)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return m.encode()
+	}
+	if shared, err := s.o.Shared.Change(Document, apply); shared {
+		return err
+	}
+	return s.o.Alone(func() error {
+		text, err := apply(nil)
+		if err == nil {
+			err = commit(s.o.Broker.Store(), func(tx *store.Tx) error {
+				return tx.Put(madeTable, Document, text)
+			})
+		}
+		if err != nil {
+			return err
+		}
+		return s.Use(text)
+	})
+}
+
+// SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
+func (s *Flows) SetFlow(name string, d Definition) error {
+	return s.edit(func(m *made, file *source) error {
+		m.Flows[name] = d
+		if err := m.checkKeys(name); err != nil { // nobody could check its actions
+			return Mistake{err}
+		}
+		from, err := m.compile(name, file, nil)
+		if err != nil {
+			return err
+		}
+		defer from.Close()
+		if err := s.newRunning(name, from, &d).checkRights(); err != nil {
+			return Mistake{err}
+		}
+		return nil
+	})
+}
+
+// DeleteFlow removes a flow, with the messages that wait for it and its dead letters.
+func (s *Flows) DeleteFlow(name string) error {
+	return s.edit(func(m *made, file *source) error {
+		return remove(m.Flows, name, file.Flows[name] != nil)
+	})
+}
+
+// SetConnector adds a connector, or replaces all its keys.
+func (s *Flows) SetConnector(name string, keys Keys) error {
+	key, err := s.secrets.key(context.Background())
+	if errors.Is(err, files.ErrTooFew) {
+		return err
+	} else if err != nil {
+		return Mistake{err} // so that the operator reads what to do
+	}
+	return s.edit(func(m *made, file *source) error {
+		if file.Types[name] != "" {
+			return ErrInFile
+		}
+		alone, err := file.extend(Keys{"connector": Keys{name: keys}}, nil)
+		if err != nil {
+			return err
+		}
+		alone.Close()
+		m.Connectors[name] = keys
+		delete(m.Sealed, name)
+		for _, user := range m.users(name) {
+			if err := m.check(user, file); err != nil {
+				return Mistake{fmt.Errorf("the flow %s: %w", user, err)}
+			}
+		}
+		return m.seal(key)
+	})
+}
+
+// DeleteConnector removes a connector that no flow uses.
+func (s *Flows) DeleteConnector(name string) error {
+	return s.edit(func(m *made, file *source) error {
+		if users := m.users(name); len(users) > 0 {
+			return Mistake{errors.New("these flows use it: " + strings.Join(users, ", "))}
+		}
+		if _, there := m.Sealed[name]; there {
+			delete(m.Sealed, name)
+			delete(m.Connectors, name)
+			return nil
+		}
+		return remove(m.Connectors, name, file.Types[name] != "")
+	})
+}
+
+func remove[T any](from map[string]T, name string, inFile bool) error {
+	if _, there := from[name]; there {
+		delete(from, name)
+		return nil
+	}
+	if inFile {
+		return ErrInFile
+	}
+	return ErrUnknown
+}
+
+// uses reports whether an action of the flow names a connector.
+func (d Definition) uses(connector string) bool {
+	names := func(a Keys) bool { return a["connector"] == connector }
+	return names(d.ErrorAction) || slices.ContainsFunc(d.Actions, names)
+}
+
+// users returns the flows that use a connector.
+func (m *made) users(connector string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Flows)),
+		func(name string) bool { return !m.Flows[name].uses(connector) })
+}
+
+// compile reads a flow with its connectors, in the same way as those of a file.
+func (m *made) compile(name string, file *source, hosts []string) (*source, error) {
+	if file.Flows[name] != nil {
+		return nil, ErrInFile
+	}
+	d, connectors := m.Flows[name], make(Keys)
+	for _, id := range m.locked() {
+		if d.uses(id) {
+			d, file = d.forStandIn(id), file.withStandIn(id)
+		}
+	}
+	for id, keys := range m.Connectors {
+		if d.uses(id) {
+			connectors[id] = keys
+		}
+	}
+	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": d.Actions}
+	if len(d.ErrorAction) > 0 {
+		f["error_action"] = d.ErrorAction
+	}
+	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{name: f}}, hosts)
+	if err == nil {
+		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, hosts, d.User))
+	}
+	return from, err
+}
+
+func (m *made) check(name string, file *source) error {
+	from, err := m.compile(name, file, nil)
+	if err == nil {
+		from.Close()
+	}
+	return err
+}
+
+// extend reads tables that an operator has made. They may use what the file has.
+func (s *source) extend(tables Keys, hosts []string) (*source, error) {
+	text, err := toml.Marshal(withIntegers(tables))
+	if err != nil {
+		return nil, Mistake{err}
+	}
+	f, err := s.Extend("", text, Kinds, sink.Reach{Confined: true, Hosts: hosts})
+	if all, ok := errors.AsType[config.Errors](err); ok {
+		var texts []string
+		for _, m := range all { // without the lines, which nobody has written
+			texts = append(texts, strings.TrimPrefix(m.Option+": "+m.Msg, ": "))
+		}
+		err = Mistake{errors.New(strings.Join(texts, "; "))}
+	}
+	return &source{f, sha256.Sum256(text)}, err
+}
+
+// withIntegers returns tables from JSON with whole numbers as integers, which TOML tells apart.
+func withIntegers(v any) any {
+	switch v := v.(type) {
+	case float64:
+		if v == math.Trunc(v) {
+			return int64(v)
+		}
+	case []Keys:
+		all := make([]any, len(v))
+		for i := range v {
+			all[i] = withIntegers(v[i])
+		}
+		return all
+	case Keys:
+		all := make(Keys, len(v))
+		for key := range v {
+			all[key] = withIntegers(v[key])
+		}
+		return all
+	}
+	return v
+}

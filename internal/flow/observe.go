@@ -1,0 +1,170 @@
+package flow
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// addHooks adds the hooks that make the wanted events. Those about packets cost each message
+// something, so they are there only if they are needed.
+func (e *events) addHooks(o *broker.Options, w *wanted) {
+	if w.aws || slices.Contains(w.kinds[:], true) {
+		o.Events = broker.Tee(o.Events, broker.Events{
+			Connected: e.connected, Disconnected: e.disconnected, Refused: e.refused,
+			Subscribed: e.subscribed, Unsubscribed: e.unsubscribed, Denied: e.denied,
+		})
+		o.Dropping = e.dropped
+	}
+	if !w.kinds[delivered] && !w.kinds[acked] {
+		return
+	}
+	f := &inFlight{e: e, all: make(map[*broker.Client]map[uint16]Keys)}
+	// Events.Sent may have only an alias
+	o.Delivering = func(c *broker.Client, p *mqtt.Publish, id, username string) {
+		if fields := e.fieldsFrom(delivered, p, id, username); fields != nil {
+			e.tell(delivered, c, fields)
+		}
+		if w.kinds[acked] && p.QoS > 0 {
+			f.sent(c, p.PacketID, e.fieldsFrom(acked, p, id, username))
+		}
+	}
+	if w.kinds[acked] {
+		o.Events = broker.Tee(o.Events, broker.Events{Received: f.received, Disconnected: f.gone})
+	}
+}
+
+func (e *events) connected(c *broker.Client) {
+	e.tell(connack, c, Keys{"reason_code": "success"})
+	e.tell(connected, c, Keys{
+		"proto_name": "MQTT", "proto_ver": int(c.Version), "keepalive": c.KeepAlive,
+		"clean_start": c.CleanStart, "is_bridge": c.Bridge,
+	})
+	e.tellAWS("presence", "connected", c, Keys{"ipAddress": c.IP()})
+}
+
+func (e *events) refused(c *broker.Client, cause error) {
+	why := e.s.o.Reasons.OfRefusal(cause).Cause
+	e.tell(connack, c, Keys{"reason_code": why})
+	e.tellAWS("presence", "connect_failed", c,
+		Keys{"ipAddress": c.IP(), "connectFailureReason": why})
+}
+
+func (e *events) disconnected(c *broker.Client, cause error) {
+	why := e.s.o.Reasons.OfEnd(cause).Cause
+	e.tell(disconnected, c, Keys{"reason": why, "disconnected_at": clock.Now().UnixMilli()})
+	e.tellAWS("presence", "disconnected", c,
+		Keys{"clientInitiatedDisconnect": cause == nil, "disconnectReason": why})
+}
+
+func (e *events) subscribed(c *broker.Client, filter string, qos byte) {
+	e.tell(subscribed, c, Keys{"topic": filter, "qos": qos})
+	e.tellAWS("subscriptions", "subscribed", c, Keys{"topics": []string{filter}})
+}
+
+func (e *events) unsubscribed(c *broker.Client, filter string) {
+	e.tell(unsubscribed, c, Keys{"topic": filter})
+	e.tellAWS("subscriptions", "unsubscribed", c, Keys{"topics": []string{filter}})
+}
+
+func (e *events) denied(a broker.Access) {
+	if name := string(a.Topic); e.wanted().about(denied, name) {
+		e.tell(denied, a.Client, Keys{"topic": name, "action": a.Action.String(), "result": "deny"})
+	}
+}
+
+func (e *events) dropped(clientID string, cause broker.DropCause, topic, from string) {
+	k := undelivered
+	if cause >= broker.DropUnauthorized { // the broker has not accepted it from its publisher
+		k = dropped
+	}
+	if e.wanted().about(k, topic) {
+		fields := Keys{"clientid": clientID, "topic": topic, "reason": reason.Word(cause)}
+		if from != "" {
+			fields["from_clientid"] = from
+		}
+		e.tell(k, nil, fields)
+	}
+}
+
+// fieldsOf returns the fields of an event about a message, or nil if no flow asks for it.
+func (e *events) fieldsOf(k kind, p *mqtt.Publish) Keys {
+	if !e.wanted().about(k, string(p.Topic)) {
+		return nil
+	}
+	return Keys{"topic": string(p.Topic), "payload": string(p.Payload), "qos": p.QoS}
+}
+
+// fieldsFrom is fieldsOf with the publisher. Messages of the broker itself have none.
+func (e *events) fieldsFrom(k kind, p *mqtt.Publish, id, username string) Keys {
+	fields := e.fieldsOf(k, p)
+	if fields != nil && id != "" {
+		fields["from_clientid"], fields["from_username"] = id, username
+	}
+	return fields
+}
+
+func (e *events) invalid(c *broker.Client, p *mqtt.Publish, validation string, cause error) {
+	if fields := e.fieldsOf(invalid, p); fields != nil {
+		fields["validation"], fields["reason"] = validation, cause.Error()
+		e.tell(invalid, c, fields)
+	}
+}
+
+// inFlight has the messages that clients have not acknowledged yet, up to maxEvents bytes. An
+// acknowledgement has only the packet id.
+type inFlight struct {
+	e     *events
+	mu    sync.Mutex
+	all   map[*broker.Client]map[uint16]Keys
+	bytes int64
+}
+
+func (f *inFlight) sent(c *broker.Client, id uint16, fields Keys) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch f.take(c, id); {
+	case fields == nil:
+	case f.bytes > maxEvents:
+		f.e.lost.Add(1)
+	default:
+		if f.all[c] == nil {
+			f.all[c] = make(map[uint16]Keys)
+		}
+		f.all[c][id], f.bytes = fields, f.bytes+sizeOf(fields)
+	}
+}
+
+// take removes a message, and returns it. mu is held.
+func (f *inFlight) take(c *broker.Client, id uint16) Keys {
+	fields := f.all[c][id]
+	if fields != nil {
+		f.bytes -= sizeOf(fields)
+		if delete(f.all[c], id); len(f.all[c]) == 0 {
+			delete(f.all, c)
+		}
+	}
+	return fields
+}
+
+func (f *inFlight) received(c *broker.Client, p mqtt.Packet) {
+	if a, ok := p.(*mqtt.Ack); ok && (a.Kind == mqtt.PUBACK || a.Kind == mqtt.PUBREC) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if fields := f.take(c, a.PacketID); fields != nil {
+			f.e.tell(acked, c, fields)
+		}
+	}
+}
+
+func (f *inFlight) gone(c *broker.Client, _ error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id := range f.all[c] {
+		f.take(c, id)
+	}
+}

@@ -1,0 +1,339 @@
+// Package flow runs flows: it takes messages of the broker, makes of them what a statement says,
+// and puts the results into other systems, or publishes them.
+//
+// Each action of a flow has a mailbox of its own in the store, see [broker.Consumer]. WHERE decides
+// before a message is stored. So a message that the broker has acknowledged reaches the target at
+// least once, also if the process is killed, or the target is away for days.
+//
+// An action has a goroutine that reads its mailbox (runner.go), and workers (worker.go) that send
+// (send.go) and find out who is at fault for a refusal (blame.go). In a cluster, each machine has
+// all flows, and each action runs on one machine: see broker.RunOnOne.
+//
+// Flows come from flow_file, or operators make them (made.go), with connectors that are stored
+// encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
+// validates messages before the broker routes them (validate.go). Only a few messages at a time may
+// cause long work (seats.go).
+package flow
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// Options are what flows need of a server. A caller that only calls Prepare may leave them empty.
+type Options struct {
+	Log     *slog.Logger
+	Broker  *broker.Broker
+	Reasons *reason.Finder
+	// Shared has the Document in a cluster; nil: the store has it.
+	Shared files.Shared
+	// Cluster is needed if the configuration has one.
+	Cluster Cluster
+	// Client returns a client of a user, as if it had logged in, and its mount point. Authorizer
+	// is asked about the client.
+	Client     func(id, user string) (c *broker.Client, mountPoint string)
+	Authorizer broker.Authorizer
+	// Alone calls a function while no reload runs.
+	Alone func(func() error) error
+	// Changed is called when AddHooks would add other hooks than before.
+	Changed func()
+}
+
+// Flows is the part of a server that consists of all its flows.
+type Flows struct {
+	o       Options
+	current atomic.Pointer[inForce]
+	events  *events
+	seats   *seats
+	secrets *secrets
+
+	births sync.Map // *births, by the ids of the mailboxes
+	unsent unsent
+
+	mu      sync.Mutex // held while something changes
+	started bool
+	// the broker is in a cluster; it cannot change later
+	clustered bool
+}
+
+// inForce is everything that runs. It is never changed, but replaced.
+type inForce struct {
+	file       *source
+	hosts      []string // of flow_allow_hosts
+	made       *made
+	flows      map[string]*running
+	runners    map[string]*runner // by the ids of their mailboxes
+	validators []*validator
+	wanted     *wanted
+}
+
+// source is a text with flows that was read.
+type source struct {
+	*flowfile.File
+	sum [sha256.Size]byte // another one if the text has changed, or a file that it names
+}
+
+// New returns the flows of a server.
+func New(o Options) *Flows {
+	if o.Shared == nil {
+		o.Shared = files.Alone{}
+	}
+	s := &Flows{o: o, seats: newSeats()}
+	s.events = newEvents(s)
+	s.secrets = &secrets{s: s, wake: make(chan struct{}, 1)}
+	s.current.Store(&inForce{
+		file: &source{File: new(flowfile.File)}, made: new(made), wanted: new(wanted),
+	})
+	return s
+}
+
+// Prepare implements part.Part.
+func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
+	at, now := cfg.Origin("flow_file", -1), s.current.Load()
+	if p.Warnings, err = checkKeyFile(cfg); err != nil {
+		return p, err
+	}
+	file, err := load(cfg.FlowFile)
+	if err != nil {
+		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
+	}
+	for name, f := range now.flows {
+		if f.definition == nil || f.problem != nil || file.sum == now.file.sum {
+			continue
+		}
+		if err := now.made.check(name, file); err != nil {
+			file.Close()
+			return p, config.Errors{{
+				File: at.File, Line: at.Line, Option: "flow_file",
+				Msg: fmt.Sprintf("first change the flow %s in the console: %v", name, err),
+			}}
+		}
+	}
+	for _, m := range file.Warnings {
+		p.Warnings = append(p.Warnings,
+			config.Warning{File: m.File, Line: m.Line, Option: m.Option, Msg: m.Msg})
+	}
+	if len(file.Flows) > 0 && !cfg.Persistence {
+		p.Warnings = append(p.Warnings, config.Warning{
+			File: at.File, Line: at.Line, Option: "flow_file",
+			Msg: "without persistence true, messages wait in memory, and are lost when the broker ends",
+		})
+	}
+	p.Discard, p.Use = file.Close, func() {
+		s.seats.fit(cfg.MemoryLimit)
+		s.secrets.keys.use(cfg.FlowKey())
+		defer s.secrets.look()
+		s.change(func(next *inForce) {
+			if !s.started {
+				s.clustered = cfg.Cluster.Name != ""
+			}
+			if next.hosts = cfg.FlowAllowHosts; file.sum == next.file.sum {
+				file.Close()
+			} else {
+				next.file, next.validators = file, s.validators(file)
+			}
+		})
+	}
+	return p, nil
+}
+
+// load reads flow_file.
+func load(name string) (*source, error) {
+	if name == "" {
+		return &source{File: new(flowfile.File)}, nil
+	}
+	text, err := files.Read(name, files.MaxText)
+	if err != nil {
+		return nil, err
+	}
+	f, err := flowfile.Parse(name, text, Kinds)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(f.Uses)
+	for _, name := range f.Uses {
+		more, _ := files.Read(name, files.MaxText) // a connector has read it
+		text = append(text, more...)
+	}
+	return &source{f, sha256.Sum256(text)}, nil
+}
+
+// Start implements part.Part.
+func (s *Flows) Start() (err error) {
+	s.events.start()
+	if m, err := s.recall(); err == nil && len(m.locked()) > 0 { // the node is new, or was away
+		_, _, _ = s.secrets.exchange(context.Background()) // its goroutine tries again
+	}
+	s.change(func(next *inForce) {
+		var m *made
+		if m, err = s.recall(); err == nil {
+			next.made, s.started = m, true
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("the flows that operators have made: %w", err)
+	}
+	if _, shared := s.o.Shared.Read(Document); s.clustered && !shared {
+		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors)+len(m.Sealed) > 0 {
+			// the broker was alone before, and the others need them, too
+			key, _ := s.secrets.key(context.Background()) // without one they are sealed later
+			if err := s.edit(func(m *made, _ *source) error { return m.seal(key) }); err != nil {
+				s.o.Log.Warn("Other machines do not have the flows of the console: " + err.Error())
+			}
+		}
+	}
+	s.secrets.start()
+	return s.forgetOld()
+}
+
+// Close implements part.Part.
+func (s *Flows) Close(context.Context) error {
+	s.secrets.end()
+	s.events.end()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.started = false
+	now := s.current.Load()
+	var ending sync.WaitGroup
+	for _, f := range now.flows {
+		ending.Go(func() { f.end(f) })
+	}
+	ending.Wait()
+	for id := range now.runners {
+		s.closeMailbox(id)
+	}
+	now.file.Close()
+	return nil
+}
+
+// change changes what is in force. Flows that stay as they are go on meanwhile.
+func (s *Flows) change(edit func(next *inForce)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.current.Load()
+	next := *old
+	edit(&next)
+	if next.file != old.file {
+		defer old.file.Close()
+	}
+	if !s.started {
+		s.current.Store(&next)
+		return
+	}
+	s.plan(&next)
+	var all sync.WaitGroup
+	for name, f := range old.flows {
+		if after := next.flows[name]; after != f {
+			all.Go(func() { f.end(after) })
+		}
+	}
+	all.Wait()
+	s.current.Store(&next)
+	s.o.Changed() // first, so that each message of a new flow has its address
+	for name, f := range next.flows {
+		if old.flows[name] != f {
+			all.Go(f.start)
+		}
+	}
+	all.Wait()
+}
+
+// plan replaces the flows of next by those that its file and its made flows ask for.
+func (s *Flows) plan(next *inForce) {
+	before := next.flows
+	next.flows, next.runners = make(map[string]*running), make(map[string]*runner)
+	for name := range next.file.Flows {
+		f := before[name]
+		if f == nil || f.source != next.file {
+			f = s.newRunning(name, next.file, nil)
+		}
+		next.flows[name] = f
+	}
+	for name, d := range next.made.Flows {
+		if next.flows[name] != nil {
+			s.o.Log.Error("Flow " + name + " of the console does not run: flow_file has this name.")
+			continue
+		}
+		f := before[name]
+		switch from, err := next.made.compile(name, next.file, next.hosts); {
+		case err != nil:
+			s.o.Log.Error("Flow " + name + " does not run: " + err.Error() + ".")
+			f = &running{s: s, name: name, definition: &d, problem: err}
+		case f != nil && f.source != nil && f.source.sum == from.sum:
+			from.Close()
+		default:
+			for _, m := range from.Warnings {
+				s.o.Log.Warn("Flow " + name + ": " + m.Msg + ".")
+			}
+			f = s.newRunning(name, from, &d)
+		}
+		next.flows[name] = f
+	}
+	for _, f := range next.flows {
+		for _, r := range f.runners {
+			next.runners[r.id] = r
+		}
+	}
+	next.wanted = wantedBy(next.flows)
+}
+
+// AddHooks adds what the flows and the validations in force need of the broker.
+func (s *Flows) AddHooks(o *broker.Options) {
+	now := s.current.Load()
+	for _, v := range now.validators {
+		o.Interceptors = append(o.Interceptors, v)
+	}
+	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
+	for _, f := range now.flows {
+		if f.needsAttributes() {
+			o.KeepAttributes = s.keepAttributes
+		}
+	}
+	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
+	s.events.addHooks(o, now.wanted)
+}
+
+// dropped counts the messages that flows do not get.
+func (s *Flows) dropped(clientID string, cause broker.DropCause, _ string) {
+	if r := s.current.Load().runners[clientID]; r != nil {
+		r.status.dropped[cause].Add(1)
+	}
+}
+
+// forgetOld removes the mailboxes of flows that do not exist any more.
+func (s *Flows) forgetOld() error {
+	old, err := remembered(s.o.Broker.Store())
+	now := s.current.Load()
+	for id, ofCluster := range old {
+		name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
+		switch {
+		case now.flows[name].keeps(id):
+		case s.clustered || ofCluster: // this machine may be the one that lacks something
+			s.o.Log.Warn("Messages may wait in the session " + id + ", but this machine has no " +
+				"such flow. Add the flow, or remove the session.")
+		default:
+			s.forget(id)
+		}
+	}
+	return err
+}
+
+// forget removes a mailbox that is closed, if this machine has it.
+func (s *Flows) forget(id string) {
+	part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):])
+	_ = s.forgetBirths(id)             // the store fails, or another node has them
+	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
+}

@@ -1,0 +1,146 @@
+package flow
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/store"
+)
+
+const openRetry = time.Second
+
+// host has a mailbox open on one machine of the cluster, and calls use there with its name. After
+// an error it calls failed, and begins again. If the broker is alone, messages wait in the mailbox
+// from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
+// open for the next host, until closeMailbox is called: see unsent.
+func (s *Flows) host(
+	o broker.MailboxOptions, failed func(error),
+	use func(ctx context.Context, r *remains, name string) error,
+) (stop func()) {
+	b, tried := s.o.Broker, make(chan struct{})
+	hasTried := sync.OnceFunc(func() { close(tried) })
+	once := func(ctx context.Context) error {
+		defer hasTried()
+		name, err := s.nameOf(o.ID)
+		if err != nil {
+			return err
+		}
+		r := s.unsent.take(o.ID)
+		defer func() { s.unsent.put(o.ID, r) }()
+		c, err := b.ConsumeAfter(ctx, r.c, o)
+		if err != nil {
+			return err
+		}
+		r.c = c
+		hasTried()
+		return use(ctx, &r, name)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var done sync.WaitGroup
+	done.Go(func() {
+		b.RunOnOne(ctx, o.ID, func(here context.Context) {
+			for here.Err() == nil {
+				if err := once(here); here.Err() == nil {
+					failed(err)
+					sleep(here, openRetry)
+				}
+			}
+			if ctx.Err() == nil { // another node goes on
+				s.closeMailbox(o.ID)
+			}
+		})
+	})
+	if !s.clustered {
+		<-tried
+	}
+	return func() {
+		cancel()
+		done.Wait()
+	}
+}
+
+// shareFull makes all nodes of a cluster know when a mailbox is full, until stop is called. filled
+// says that it may be full now.
+func (s *Flows) shareFull(o broker.MailboxOptions, full func() bool) (filled, stop func()) {
+	if !s.clustered {
+		return func() {}, func() {}
+	}
+	return s.o.Cluster.Filled, s.o.Cluster.ShareFull(o, full)
+}
+
+// table has a name for each mailbox of a flow that the store has. The name is a part of the ids of
+// its messages. It is another one after the mailbox was removed, because the ordinals then begin
+// again. The table also tells which mailboxes there are.
+const table = format.FlowMailboxTable
+
+// nameVersion is that of the values in table. Version 1 is the bare name.
+const nameVersion = format.FlowMailbox
+
+// nameOf returns the name of a mailbox, and makes one if the mailbox is new.
+func (s *Flows) nameOf(id string) (string, error) {
+	b := s.o.Broker
+	name, found, err := b.Store().Get(table, id)
+	if err == nil {
+		err = checkName(id, name)
+	}
+	if _, old := b.Session(id, ""); err != nil || found && old {
+		return string(name), err
+	}
+	if name = []byte(rand.Text()[:nameLength]); s.clustered {
+		name[0] = clusterMark
+	}
+	return string(name), commit(b.Store(), func(tx *store.Tx) error {
+		return tx.Put(table, id, name)
+	})
+}
+
+// clusterMark begins the names that a cluster has made. Its store does not have the Document.
+const clusterMark = 'c'
+
+const nameLength = 13 // 65 random bits
+
+// forget removes the name of a mailbox.
+func forget(s store.Store, id string) error {
+	return commit(s, func(tx *store.Tx) error {
+		tx.Delete(table, id)
+		return nil
+	})
+}
+
+// remembered returns the ids of all mailboxes with a name, and whether a cluster has made it.
+func remembered(s store.Store) (map[string]bool, error) {
+	all := make(map[string]bool)
+	var newer error
+	err := s.Scan(store.Range{Table: table}, func(id string, name []byte) bool {
+		all[id], newer = len(name) > 0 && name[0] == clusterMark, checkName(id, name)
+		return newer == nil
+	})
+	if err = errors.Join(err, newer); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+func checkName(id string, name []byte) error {
+	if err := nameVersion.Check(name); err != nil {
+		return fmt.Errorf("the mailbox %s in the store: %w", id, err)
+	}
+	return nil
+}
+
+// commit commits a transaction, and waits for it.
+func commit(s store.Store, fill func(tx *store.Tx) error) error {
+	done := make(chan error, 1)
+	tx := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
+	if err := fill(tx); err != nil {
+		return err
+	}
+	s.Commit(tx)
+	return <-done
+}

@@ -1,0 +1,118 @@
+package flow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// user is the MQTT user whose rights a flow has.
+type user struct {
+	client *broker.Client
+	mount  string // all topics of the flow must begin with it
+}
+
+// reaches reports whether a topic name is below the mount point, or a filter may match one that is.
+func (u *user) reaches(name string) bool {
+	i := strings.IndexAny(name, "+#")
+	return strings.HasPrefix(name, u.mount) || i >= 0 && strings.HasPrefix(u.mount, name[:i])
+}
+
+// forges reports whether a message to a topic would pass for one of the broker, or of AWS IoT.
+func (u *user) forges(name string) bool {
+	return IsEventOrLetter(name) || broker.Reserved([]byte(strings.TrimPrefix(name, u.mount)))
+}
+
+func (f *running) login() {
+	c, mount := f.s.o.Client(mailboxIDs+f.name, f.definition.User)
+	f.user.Store(&user{c, mount})
+}
+
+// stayLoggedIn follows the groups and roles of the user, which dynamic security may change.
+func (f *running) stayLoggedIn() {
+	for {
+		select {
+		case <-time.After(2 * time.Second):
+			f.login()
+		case <-f.ended:
+			return
+		}
+	}
+}
+
+// may reports whether the user of the flow may do something with a message, or with a filter.
+func (f *running) may(action broker.Action, m *store.Message) bool {
+	u := f.user.Load()
+	if u == nil {
+		return true
+	}
+	if !u.reaches(m.Topic) || action == broker.ActionPublish && u.forges(m.Topic) {
+		return false
+	}
+	return f.s.o.Authorizer.Authorize(broker.Access{
+		Client: u.client, Action: action, Topic: []byte(m.Topic), QoS: m.QoS, Retain: m.Retain,
+		Size: len(m.Payload),
+	})
+}
+
+// mayRead reports whether the flow may get a message. It asks the rules of now.
+func (f *running) mayRead(m *store.Message) bool {
+	if isMadeUp(m) {
+		return false
+	}
+	return f.definition == nil || f.may(broker.ActionReceive, m) &&
+		slices.ContainsFunc(f.Statement.Topics(), func(filter string) bool {
+			return topic.Match(filter, m.Topic) &&
+				f.may(broker.ActionSubscribe, &store.Message{Topic: filter})
+		})
+}
+
+// isMadeUp reports whether a client has published what looks like an event or a letter. A bridge
+// may bring the events of AWS IoT.
+func isMadeUp(m *store.Message) bool {
+	return m.ClientID != "" && IsEventOrLetter(m.Topic) &&
+		(isOwn(m.Topic) || m.ListenerName() != broker.LinkListener)
+}
+
+// IsEventOrLetter reports whether flows believe what a message to a topic says about a client.
+// Nobody may publish there in the name of the broker.
+func IsEventOrLetter(name string) bool { return isOwn(name) || strings.HasPrefix(name, awsTopics) }
+
+// isOwn reports whether a topic is one of those that this package publishes to.
+func isOwn(name string) bool {
+	return strings.HasPrefix(name, mailboxIDs) || strings.HasPrefix(name, lang.EventTopics)
+}
+
+// checkRights returns the first right that the flow lacks, as far as no message is needed to tell.
+func (f *running) checkRights() error {
+	if f.definition == nil {
+		return nil
+	}
+	for _, filter := range f.Statement.Topics() {
+		if !f.may(broker.ActionSubscribe, &store.Message{Topic: filter}) {
+			return f.denied("subscribe", filter)
+		}
+	}
+	for _, texts := range f.Topics() {
+		if len(texts) == 1 && !f.may(broker.ActionPublish, &store.Message{Topic: texts[0]}) {
+			return f.denied("publish", texts[0])
+		}
+	}
+	return nil
+}
+
+func (f *running) denied(action, name string) error {
+	err := fmt.Errorf("the user %s may not %s to %s",
+		cmp.Or(f.definition.User, "without a name"), action, name)
+	if u := f.user.Load(); !u.reaches(name) {
+		return fmt.Errorf("%w: expected a topic that begins with its mount_point, %s", err, u.mount)
+	}
+	return err
+}

@@ -1,0 +1,305 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/store"
+)
+
+// runner runs one action of a flow.
+type runner struct {
+	f       *running
+	a       *flowfile.Action
+	id      string // of the mailbox
+	status  status
+	streak  streak
+	stop    func()
+	births  *births  // nil: the action does not decode Sparkplug
+	standby *standby // nil without births, or without a cluster
+}
+
+const (
+	// grace is how long an attempt may go on after the end of its action. After that the message is
+	// sent again when the action runs the next time.
+	grace = 2 * time.Second
+	// readSize is how many messages are read at once, and maxBytes how many bytes of them may be in
+	// the hands of the workers. As many bytes of messages at QoS 0 may wait before that.
+	readSize = 256
+	maxBytes = 16 << 20
+	overhead = 512 // what a message takes besides its texts
+)
+
+func (r *runner) start() {
+	o := r.mailbox()
+	elsewhere := o
+	elsewhere.Match = r.match // births are kept where the action runs
+	filled, unshare := r.f.s.shareFull(elsewhere, func() bool {
+		c := r.status.consumer.Load()
+		return c != nil && o.Refuse && c.Full()
+	})
+	o.Filled = filled
+	standDown := r.standBy()
+	stop := r.f.s.host(o, func(err error) { r.fail("does not run", err) }, r.run)
+	r.stop = func() {
+		stop()
+		standDown()
+		unshare()
+	}
+}
+
+// run works until ctx ends or something fails. It begins with the jobs that are left, and leaves
+// those of its own that are only in memory.
+func (r *runner) run(ctx context.Context, left *remains, name string) error {
+	c := left.c
+	defer r.status.unstored.Store(0)
+	r.status.enter(Running)
+	r.status.consumer.Store(c)
+	defer r.status.enter(Elsewhere)
+	defer r.status.consumer.Store(nil)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	last, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	stop, err := r.keepBirths(ctx, fail)
+	if err != nil {
+		return err
+	}
+	defer stop()
+
+	in := reader{
+		r: r, c: c, name: name, room: semaphore.NewWeighted(maxBytes), seed: maphash.MakeSeed(),
+		unkept: uint64(rand.Uint32()), fail: fail,
+	}
+	var workers sync.WaitGroup
+	for i := range r.a.Workers {
+		w := &worker{
+			r: r, number: i, c: c, room: in.room, ctx: ctx, last: last, fail: fail,
+		}
+		w.jobs.Init()
+		in.workers = append(in.workers, w)
+		workers.Go(w.run)
+	}
+	unread := in.read(ctx, left.jobs)
+	defer time.AfterFunc(grace, end).Stop()
+	for _, w := range in.workers {
+		w.jobs.Close()
+	}
+	workers.Wait()
+	var unfinished []*job
+	for _, w := range in.workers {
+		unfinished = append(unfinished, w.left()...)
+	}
+	left.jobs = unstored(append(unfinished, unread...), in.newest)
+	return context.Cause(ctx)
+}
+
+// mailbox describes the mailbox of the action.
+func (r *runner) mailbox() broker.MailboxOptions {
+	filters, match := r.filters(), r.match
+	if r.births != nil {
+		match = r.matchWithBirths
+	}
+	return broker.MailboxOptions{
+		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
+		Once: len(filters) > 1, Exempt: r.isRetry,
+		MaxMessages: r.a.MaxQueued, MaxBytes: r.a.MaxBytes, MaxMemory: maxBytes, Refuse: r.a.Refuse,
+		Filters: append(subscriptions(filters...), subscriptions(r.retryTopic())...),
+	}
+}
+
+func subscriptions(filters ...string) (all []store.Subscription) {
+	const options = 2 | 1<<3 | 2<<4 // QoS 2, Retain As Published, and no retained messages
+	for _, filter := range filters {
+		all = append(all, store.Subscription{Filter: filter, Options: options})
+	}
+	return all
+}
+
+// match reports whether the flow is about a message. The broker calls it while it routes. If the
+// condition has an error, the flow takes the message, so that its error action gets it. It
+// also does if the conditions of all flows together are not brief: then a worker decides.
+func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
+	if r.isRetry(m) {
+		return true
+	}
+	r.status.matched.Add(1)
+	if !r.f.mayRead(m) {
+		r.status.dropped[broker.DropUnauthorized].Add(1)
+		return false
+	}
+	decoded := r.decode(m, memo)
+	r.births.use(decoded)
+	passes, err := r.f.Statement.Check(decoded)
+	if passes || err != nil && errors.Is(err, value.ErrBrief) {
+		r.status.passed.Add(1)
+	}
+	return passes || err != nil
+}
+
+// decode returns a message for statements. It is made once for all flows.
+func (r *runner) decode(m *store.Message, memo *broker.Memo) *lang.Message {
+	decoded, ok := memo.Value.(*lang.Message)
+	if !ok {
+		decoded = &lang.Message{Budget: value.Budget{Brief: true}}
+	}
+	if !ok || !memo.Valid {
+		r.f.source.fill(decoded, m, "")
+		*memo = broker.Memo{Value: decoded, Valid: true}
+	}
+	return decoded
+}
+
+// reader takes messages out of the mailbox and gives them to the workers.
+type reader struct {
+	r       *runner
+	c       *broker.Consumer
+	name    string
+	room    *semaphore.Weighted
+	seed    maphash.Seed
+	workers []*worker
+	message lang.Message
+	fail    context.CancelCauseFunc
+	unkept  uint64 // numbers the messages that are only in memory
+	newest  uint64 // the ordinal of the last stored message that was read
+	earlier []*job // of an earlier run, and not given out yet
+}
+
+// read gives out the jobs of the mailbox, and those of an earlier run at their places among them.
+// When ctx ends, it returns the rest.
+func (in *reader) read(ctx context.Context, earlier []*job) []*job {
+	buffer := make([]store.Delivery, 0, readSize)
+	in.earlier = earlier
+	in.r.status.unstored.Add(int64(len(earlier)))
+	for jobs := []*job(nil); ; jobs = jobs[:0] {
+		all := in.c.Next(buffer)
+		for _, d := range all {
+			if err := in.r.recoverBirth(d); err != nil {
+				in.fail(err)
+			}
+			jobs = in.add(jobs, in.job(d))
+		}
+		jobs = in.due(jobs, in.newest)
+		if clear(all); len(all)+len(jobs) == 0 {
+			var late <-chan time.Time
+			if len(in.earlier) > 0 {
+				late = time.After(grace)
+			}
+			select {
+			case <-in.c.Ready():
+			case <-late: // the store has lost what they wait for
+				jobs = in.due(jobs, math.MaxUint64)
+			case <-ctx.Done():
+				return in.earlier
+			}
+		}
+		for i, j := range jobs {
+			if in.room.Acquire(ctx, j.size) != nil {
+				return append(jobs[i:], in.earlier...)
+			}
+			in.worker(ctx, j).jobs.Put(j)
+		}
+		clear(jobs)
+	}
+}
+
+// add appends a new job, after those of an earlier run that have come before it.
+func (in *reader) add(jobs []*job, j *job) []*job {
+	in.r.status.count(j, 1)
+	switch n := len(in.earlier); {
+	case j.delivery.Ordinal != 0:
+		in.newest = j.delivery.Ordinal
+		return append(in.due(jobs, in.newest-1), j)
+	case n > 0:
+		j.after, in.earlier = in.earlier[n-1].after, append(in.earlier, j)
+		return jobs
+	}
+	j.after = in.newest
+	return append(jobs, j)
+}
+
+// due appends the jobs of an earlier run that wait for no ordinal above one.
+func (in *reader) due(jobs []*job, ordinal uint64) []*job {
+	for len(in.earlier) > 0 && in.earlier[0].after <= ordinal {
+		jobs = append(jobs, in.earlier[0])
+		in.earlier[0], in.earlier = nil, in.earlier[1:]
+	}
+	return jobs
+}
+
+// job returns what is to be done for a delivery. Its id has the time, because ordinals come a
+// second time after a backup was restored. internal/flow/sink/http reads the number at its end.
+func (in *reader) job(d store.Delivery) *job {
+	j := &job{delivery: d, m: d.Message, size: min(d.Message.Size()+overhead, maxBytes)}
+	mark, number := "-", d.Ordinal
+	if number == 0 {
+		in.unkept++
+		mark, number = "_", in.unkept
+	}
+	j.id = in.name + strconv.FormatInt(j.m.Accepted, 36) + mark + strconv.FormatUint(number, 36)
+	if in.r.isRetry(j.m) {
+		j.again()
+	}
+	return j
+}
+
+// worker returns the worker for a job: always the same one for what must stay in order.
+func (in *reader) worker(ctx context.Context, j *job) *worker {
+	if s, ok := in.r.a.Action.(sink.Serial); len(in.workers) == 1 || ok && s.Serial() {
+		return in.workers[0]
+	}
+	key := j.m.ClientID
+	if in.r.a.OrderBy != nil {
+		// after an error the key is the client id
+		_ = in.r.f.s.seats.evaluate(ctx, &in.message, func() error {
+			in.r.f.source.fill(&in.message, j.m, j.id)
+			in.r.births.use(&in.message)
+			v, err := in.r.a.OrderBy.Eval(&in.message)
+			text, also := v.AppendJSON(nil)
+			if err == nil && also == nil {
+				key = string(text)
+			}
+			return err
+		})
+	}
+	return in.workers[maphash.String(in.seed, key)%uint64(len(in.workers))]
+}
+
+// sleep waits for d. It returns false if ctx ends before.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// backoff returns how long to wait after a number of attempts that have failed: a random time whose
+// limit doubles with each attempt.
+func backoff(failures int) time.Duration {
+	const first, most = 100 * time.Millisecond, time.Minute
+	limit := most
+	if failures < 10 {
+		limit = min(first<<failures, most)
+	}
+	return rand.N(limit) + 1
+}

@@ -1,0 +1,183 @@
+package sink
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/transport/certs"
+)
+
+// TLS are the options of connectors about TLS. A connector embeds it in its own options.
+type TLS struct {
+	CAFile   string `toml:"ca_file"`
+	CertFile string `toml:"cert_file"`
+	KeyFile  string `toml:"key_file"`
+	Insecure bool   `toml:"insecure"` // any name in the certificate
+}
+
+// Config returns the configuration of TLS. It returns nil after a mistake.
+func (o *TLS) Config(t Table) *tls.Config {
+	if !t.Uses("ca_file", o.CAFile) || !t.Uses("cert_file", o.CertFile) ||
+		!t.Uses("key_file", o.KeyFile) {
+		return nil
+	}
+	config, _, err := certs.ClientConfig(context.Background(), certs.ClientOptions{
+		Options: certs.Options{CAFile: o.CAFile, CertFile: o.CertFile, KeyFile: o.KeyFile},
+		AnyName: o.Insecure,
+	})
+	if err != nil {
+		t.Wrong("ca_file", "%v", err)
+		return nil
+	}
+	return config
+}
+
+// HasFiles reports whether the options name a file. Then the connector must not work without TLS.
+func (o *TLS) HasFiles() bool { return o.CAFile+o.CertFile+o.KeyFile != "" }
+
+// CheckScheme reports a URL whose scheme says that the files would not be used. secure is the
+// scheme with TLS.
+func (o *TLS) CheckScheme(t Table, u *url.URL, secure string) {
+	if o.HasFiles() && u.Scheme != secure {
+		t.Wrong("url", "expected %s://, or no ca_file, cert_file and key_file: "+
+			"%s:// is not encrypted", secure, u.Scheme)
+	}
+}
+
+// For returns the configuration of TLS for a server, or nil for none. TLS is used if on says so, if
+// the options name a file, or if a parameter of the URL asks for it.
+func (o *TLS) For(t Table, u *url.URL, on bool) *tls.Config {
+	verify, encrypt := on || o.HasFiles(), false
+	for name, values := range u.Query() {
+		if !aboutTLS.MatchString(name) {
+			continue
+		}
+		mode := strings.ToLower(name + "=" + values[0])
+		switch {
+		case len(values) == 1 && withoutTLS.MatchString(mode):
+		case len(values) == 1 && unverifiedTLS.MatchString(mode):
+			encrypt = true
+		case len(values) == 1 && verifiedTLS.MatchString(mode):
+			verify = true
+		default:
+			t.Wrong("url", "expected tls=true, tls=skip-verify or tls=false, not %s=%s",
+				name, values[0])
+		}
+	}
+	if !verify && !encrypt {
+		return nil
+	}
+	config := o.Config(t)
+	if config != nil {
+		config.ServerName = u.Hostname()
+		config.InsecureSkipVerify = config.InsecureSkipVerify || !verify
+	}
+	return config
+}
+
+// The parameters by which the URLs of common drivers ask for TLS.
+const tlsParameter = `^(tls|ssl|usessl|ssl[-_]?mode)=`
+
+var (
+	aboutTLS      = regexp.MustCompile(`(?i)tls|ssl`)
+	withoutTLS    = regexp.MustCompile(tlsParameter + `(false|0|disabled?)$`)
+	unverifiedTLS = regexp.MustCompile(tlsParameter + `(skip-verify|required?)$`)
+	verifiedTLS   = regexp.MustCompile(tlsParameter + `(true|1|verify[-_](ca|full|identity))$`)
+)
+
+// Client is the HTTP client of a connector. It follows no redirect, because that could lead
+// anywhere, with the password.
+type Client struct{ transport *http.Transport }
+
+// NewClient returns the Client of a connector.
+func NewClient(t Table, o *TLS) Client {
+	return Client{&http.Transport{
+		DialContext: NewDialer(t), TLSClientConfig: o.Config(t), ForceAttemptHTTP2: true,
+		IdleConnTimeout: 90 * time.Second, TLSHandshakeTimeout: DialTimeout,
+		MaxIdleConnsPerHost: 64, // an action has at most as many workers
+	}}
+}
+
+// Close ends the connections that no request uses.
+func (c Client) Close() { c.transport.CloseIdleConnections() }
+
+// maxAnswer is how much of an answer is read, in bytes.
+const maxAnswer = 4 << 20
+
+// Answer is what a web server has answered.
+type Answer struct {
+	Status int
+	Body   []byte
+	Pause  time.Duration // that Retry-After asks for
+}
+
+// Do sends a request, and reads the answer.
+func (c Client) Do(req *http.Request) (Answer, error) {
+	res, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Status: res.StatusCode, Pause: retryAfter(res.Header)}
+	a.Body, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	_ = res.Body.Close() // it was read
+	if a.Status >= 500 || a.Status == http.StatusForbidden ||
+		a.Status == http.StatusMisdirectedRequest {
+		c.Close() // after a failover the name leads to another server
+	}
+	return a, err
+}
+
+// retryAfter reads Retry-After, which has seconds or a date (RFC 9110, 10.2.3).
+func retryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	if at, err := http.ParseTime(text); err == nil {
+		now, err := http.ParseTime(h.Get("Date")) // the clocks may differ
+		if err != nil {
+			now = time.Now()
+		}
+		return max(at.Sub(now), 0)
+	}
+	seconds, _ := strconv.ParseUint(text, 10, 32) // 0 for no number, the most for too large a one
+	return time.Duration(seconds) * time.Second
+}
+
+// Err returns nil for a success. Else it returns a plain error, with the pause.
+func (a Answer) Err() error {
+	if a.Status >= 200 && a.Status < 300 {
+		return nil
+	}
+	text := strings.Join(strings.Fields(string(a.Body[:min(len(a.Body), 4096)])), " ")
+	err := fmt.Errorf("the server answers %d %s: %s", a.Status, http.StatusText(a.Status), text)
+	if a.Pause > 0 {
+		return Throttled(err, a.Pause)
+	}
+	return err
+}
+
+// Unavailable reports whether the answer says that the server takes nothing for now.
+func (a Answer) Unavailable() bool {
+	switch a.Status {
+	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooEarly,
+		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout, http.StatusInsufficientStorage:
+		return true
+	}
+	return false
+}
+
+// WithoutURL removes the URL from an error, because it may have a secret.
+func WithoutURL(err error) error {
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		return u.Err
+	}
+	return err
+}

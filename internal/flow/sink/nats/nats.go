@@ -1,0 +1,275 @@
+// Package nats puts results into subjects of NATS, and into the streams of its JetStream.
+package nats
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/escape"
+	"github.com/uniomq/unio/internal/flow/sink"
+)
+
+// options are the keys of a connector.
+type options struct {
+	URL             string `toml:"url"`
+	Username        string `toml:"username"`
+	CredentialsFile string `toml:"credentials_file"`
+	sink.TLS
+}
+
+type connector struct {
+	url     string
+	dialer  sink.Dialer
+	options []nats.Option
+
+	mu     sync.Mutex
+	free   []*link // that no goroutine uses
+	closed bool
+}
+
+// link is a connection. Each Send has one of its own, because an error of the server does not name
+// its message.
+type link struct {
+	*nats.Conn
+	stream jetstream.JetStream
+	denied []string // the errors about permissions; complete when ended is closed
+	ended  chan struct{}
+}
+
+// New makes a connector to NATS.
+func New(t sink.Table) sink.Connector {
+	var o options
+	if !t.Decode(&o) {
+		return nil
+	}
+	if !strings.HasPrefix(o.URL, "nats://") && !strings.HasPrefix(o.URL, "tls://") {
+		t.Wrong("url", "expected nats://HOST[:PORT], or tls://")
+		return nil
+	}
+	if strings.Contains(o.URL, "@") {
+		t.Wrong("url", "expected no password in the URL: use username and password_file")
+	}
+	c := &connector{url: o.URL, dialer: sink.NewDialer(t), options: []nats.Option{
+		nats.Name("unio"), nats.NoReconnect(), nats.NoEcho(),
+		nats.SkipHostLookup(),
+	}}
+	c.options = append(c.options,
+		nats.UserInfo(o.Username, t.Secret("password")), nats.Token(t.Secret("token")))
+	if o.CredentialsFile != "" && t.Uses("credentials_file", o.CredentialsFile) {
+		c.options = append(c.options, nats.UserCredentials(o.CredentialsFile))
+	}
+	_, query, _ := strings.Cut(o.URL, "?") // the URL may be a list, so the library names the host
+	secure := strings.HasPrefix(o.URL, "tls://")
+	if config := o.For(t, &url.URL{RawQuery: query}, secure); config != nil {
+		c.options = append(c.options, nats.Secure(config))
+	}
+	return c
+}
+
+// take returns a connection that nobody else uses.
+func (c *connector) take(ctx context.Context) (l *link, err error) {
+	c.mu.Lock()
+	c.free = slices.DeleteFunc(c.free, func(l *link) bool { return l.IsClosed() })
+	if n := len(c.free); n > 0 {
+		l, c.free = c.free[n-1], c.free[:n-1]
+	}
+	if c.mu.Unlock(); l != nil {
+		return l, nil
+	}
+	l = &link{ended: make(chan struct{})}
+	l.Conn, err = nats.Connect(c.url, append(slices.Clip(c.options),
+		nats.SetCustomDialer(c.dialer.Within(ctx)),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+			l.denied = append(l.denied, err.Error())
+		}),
+		nats.ClosedHandler(func(*nats.Conn) { close(l.ended) }))...)
+	if err != nil {
+		return nil, err
+	}
+	l.stream, err = jetstream.New(l.Conn, jetstream.WithPublishAsyncTimeout(sink.DialTimeout))
+	if err != nil {
+		l.Close()
+	}
+	return l, err
+}
+
+func (c *connector) release(l *link) {
+	c.mu.Lock()
+	keep := !c.closed && l.LastError() == nil
+	if keep {
+		c.free = append(c.free, l)
+	}
+	if c.mu.Unlock(); !keep {
+		l.Close()
+	}
+}
+
+// Close implements sink.Connector.
+func (c *connector) Close() {
+	c.mu.Lock()
+	free := c.free
+	c.free, c.closed = nil, true
+	c.mu.Unlock()
+	for _, l := range free {
+		l.Close()
+	}
+}
+
+type action struct {
+	*connector
+	subject *lang.Template
+	data    *lang.Template // nil: the result as JSON
+	stored  bool           // a stream must have the message
+	system  bool           // the template means a subject of the server
+}
+
+// Action implements sink.Connector.
+func (c *connector) Action(t sink.Table) sink.Action {
+	var o struct {
+		Subject   string `toml:"subject"`
+		Data      string `toml:"data"`
+		JetStream bool   `toml:"jetstream"`
+	}
+	if !t.Decode(&o) {
+		return nil
+	}
+	if o.Subject == "" {
+		t.Wrong("subject", "expected a subject of NATS, such as 'plant.${clientid}'")
+		return nil
+	}
+	a := &action{
+		connector: c, subject: t.Template("subject", o.Subject).As(escape.Subject),
+		stored: o.JetStream,
+	}
+	a.system = a.subject != nil &&
+		(a.subject.HasRaw() || strings.HasPrefix(a.subject.Texts()[0], "$"))
+	if o.Data != "" {
+		a.data = t.Template("data", o.Data)
+	}
+	return a
+}
+
+// systemSubject finds requests to the server, such as $JS.API.STREAM.DELETE.
+var systemSubject = regexp.MustCompile(`^\$[A-Z]+\.`)
+
+// Most implements sink.Action.
+func (*action) Most() int { return 500 }
+
+// Make implements sink.Action.
+func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
+	subject, err := a.subject.Append(nil, o)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.Contains(slices.Concat([]byte("."), subject, []byte(".")), []byte("..")) ||
+		systemSubject.Match(subject) && !a.system {
+		return nil, fmt.Errorf("the subject %.200q has an empty token, or is the server's", subject)
+	}
+	msg := nats.NewMsg(string(subject))
+	msg.Header.Set(jetstream.MsgIDHeader, m.ID) // a stream leaves out repetitions
+	msg.Data, err = sink.Body(a.data, o)
+	return msg, err
+}
+
+// Send implements sink.Action.
+func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	l, err := a.take(ctx)
+	if err != nil {
+		return err
+	}
+	defer a.release(l)
+	results, answers := make(sink.Results, len(all)), make([]jetstream.PubAckFuture, len(all))
+	for i, r := range all {
+		msg := new(*r.(*nats.Msg)) // the library writes into it
+		if a.stored {
+			answers[i], err = l.stream.PublishMsgAsync(msg)
+		} else {
+			err = l.PublishMsg(msg)
+		}
+		if results[i] = classify(err); err != nil && !sink.IsPermanent(results[i]) {
+			results.Fill(i, err)
+			break
+		}
+	}
+	// the server has got everything before its answer, or has said that it refuses something
+	if err := l.FlushWithContext(ctx); err != nil {
+		l.Close()
+		return err
+	}
+	if err := l.LastError(); err != nil {
+		return a.denials(l, all, results, err)
+	}
+	for i, f := range answers {
+		if f == nil {
+			continue
+		}
+		select {
+		case <-f.Ok():
+		case err := <-f.Err():
+			results[i] = a.explain(err)
+		case <-ctx.Done():
+			results.Fill(i, context.Cause(ctx))
+			return results
+		}
+	}
+	return results.Err()
+}
+
+// denials returns the results after the server has sent errors. last is one of them.
+func (a *action) denials(l *link, all []sink.Record, results sink.Results, last error) error {
+	l.Close()
+	<-l.ended
+	found := 0
+	for i, r := range all {
+		end := "Publish to " + strconv.Quote(r.(*nats.Msg).Subject)
+		at := slices.IndexFunc(l.denied, func(e string) bool { return strings.HasSuffix(e, end) })
+		switch {
+		case results[i] != nil:
+		case at >= 0:
+			results[i], found = sink.Denied(a.subject, errors.New(l.denied[at])), found+1
+		case a.stored: // its answer is lost, and the stream leaves out the repetition
+			results[i] = errors.New("the server has denied another message")
+		}
+	}
+	if found == 0 || found != len(l.denied) {
+		return last
+	}
+	return results
+}
+
+// explain classifies the answer of a stream.
+func (a *action) explain(err error) error {
+	if errors.Is(err, jetstream.ErrNoStreamResponse) && sink.Varies(a.subject) {
+		return sink.Doubtful(err) // no stream has the subject, or it has no leader now
+	}
+	return classify(err)
+}
+
+func classify(err error) error {
+	if errors.Is(err, nats.ErrMaxPayload) || errors.Is(err, nats.ErrBadSubject) {
+		return sink.Permanent(err)
+	}
+	if e, ok := errors.AsType[*jetstream.APIError](err); ok &&
+		(e.ErrorCode == messageTooLarge || e.ErrorCode == headerTooLarge) {
+		return sink.Permanent(err)
+	}
+	return err
+}
+
+// Errors of a stream that are about a message.
+const (
+	messageTooLarge jetstream.ErrorCode = 10054
+	headerTooLarge  jetstream.ErrorCode = 10097
+)

@@ -1,0 +1,296 @@
+package flow
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/observe/reason"
+)
+
+// State is what an action does.
+type State string
+
+// The states of an action.
+const (
+	Running State = "running" // also if there is nothing to do
+	Failing State = "failing" // the last attempt has failed, and the action tries again
+	// another machine of the cluster runs it, or none for now
+	Elsewhere State = "elsewhere"
+)
+
+// Status describes a flow for operators.
+type Status struct {
+	Name    string         `json:"name"`
+	InFile  bool           `json:"in_file" doc:"flow_file has it, so the API cannot change it"`
+	Topics  []string       `json:"topics"`
+	Problem string         `json:"problem,omitempty" doc:"why it does not run, the right that its user lacks, or that its dead letters are full"`
+	Letters int            `json:"dead_letters"`
+	Actions []ActionStatus `json:"actions"`
+}
+
+// ActionStatus describes an action of a flow. Its counters begin anew when the flow is changed.
+type ActionStatus struct {
+	Name        string           `json:"name"`
+	Connector   string           `json:"connector"`
+	Node        string           `json:"node,omitempty" doc:"the machine of a cluster that runs it"`
+	State       State            `json:"state" enum:"running,failing,elsewhere"`
+	Since       time.Time        `json:"since"`
+	Cause       string           `json:"cause,omitempty" doc:"why it is failing"`
+	LastFailure string           `json:"last_failure,omitempty" doc:"why the last message was given up"`
+	Queue       int              `json:"queue" doc:"messages that wait"`
+	Lag         float64          `json:"lag" doc:"seconds for which the oldest of them has waited"`
+	Latency     float64          `json:"latency" doc:"seconds that the target took for its last answers, on average"`
+	Matched     int64            `json:"matched" doc:"messages with a topic of FROM"`
+	Passed      int64            `json:"passed" doc:"those of them that fulfil WHERE"`
+	Sent        int64            `json:"sent" doc:"messages whose results the target has"`
+	Without     int64            `json:"without_result"`
+	Retries     int64            `json:"retries" doc:"attempts that have failed"`
+	Failed      map[string]int64 `json:"failed" doc:"messages that were given up, by cause: statement, refused, too_old"`
+	Dropped     map[string]int64 `json:"dropped" doc:"messages that the action has not got, by cause"`
+}
+
+// The causes for which an action gives up a message.
+const (
+	byStatement = iota // or by a template
+	byTarget
+	byAge
+)
+
+var failureNames = [...]string{byStatement: "statement", byTarget: "refused", byAge: "too_old"}
+
+// status collects the ActionStatus.
+type status struct {
+	matched, passed, sent, without, retries atomic.Int64
+
+	failed   [len(failureNames)]atomic.Int64
+	dropped  [broker.DropCauses]atomic.Int64
+	consumer atomic.Pointer[broker.Consumer]
+	// for each worker: when the broker has accepted its oldest message; 0: it has none
+	oldest   []atomic.Int64
+	failing  atomic.Uint64 // a bit for each worker whose last attempt has failed
+	unstored atomic.Int64  // messages that have left the mailbox, and are only in memory
+	resume   atomic.Pointer[time.Time]
+
+	mu      sync.Mutex
+	state   State
+	since   time.Time
+	cause   string // of Failing
+	noted   string // the last failure
+	latency time.Duration
+	logged  map[string]time.Time // when the log has said each thing
+}
+
+func (s *status) enter(state State) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state, s.since, s.cause = state, time.Now(), ""
+	s.failing.Store(0)
+}
+
+// say writes a line to the log, but about the same thing only once in a minute. status.mu is held.
+func (r *runner) say(what, details string) {
+	s := &r.status
+	if time.Since(s.logged[what]) < time.Minute {
+		return
+	}
+	if s.logged == nil {
+		s.logged = make(map[string]time.Time)
+	}
+	s.logged[what] = time.Now()
+	r.f.s.o.Log.Warn("Flow " + r.f.name + ", action " + r.a.Name + ", " + what + details + ".")
+}
+
+// fail notes that the action cannot go on for now.
+func (r *runner) fail(what string, cause error) {
+	s := &r.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state != Failing {
+		s.state, s.since = Failing, time.Now()
+	}
+	s.cause = r.f.tell(cause).Error()
+	r.say(what, ": "+s.cause)
+}
+
+// failing notes that an attempt of a worker has failed.
+func (w *worker) failing(what string, cause error) {
+	w.r.status.failing.Or(1 << w.number)
+	w.r.fail(what, cause)
+}
+
+// works notes that a worker fails no more. The action runs again when none does.
+func (w *worker) works() {
+	s, bit := &w.r.status, uint64(1)<<w.number
+	if s.failing.And(^bit)&bit == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == Failing && s.failing.Load() == 0 {
+		s.state, s.since, s.cause = Running, time.Now(), ""
+		w.r.say("works again", "")
+	}
+}
+
+// answered notes how long the target has taken.
+func (s *status) answered(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.latency = cmp.Or(s.latency, took)
+	s.latency += (took - s.latency) / 8
+}
+
+// maxPause is the longest pause that a target can ask for.
+const maxPause = time.Hour
+
+// throttle makes all workers wait, because the target has asked for that.
+func (s *status) throttle(wait time.Duration) {
+	if wait > 0 {
+		s.resume.Store(new(time.Now().Add(min(wait, maxPause))))
+	}
+}
+
+// pause returns what is left of that time.
+func (s *status) pause() time.Duration {
+	if at := s.resume.Load(); at != nil {
+		return time.Until(*at)
+	}
+	return 0
+}
+
+// count counts a job that comes or goes, unless the mailbox does that.
+func (s *status) count(j *job, n int64) {
+	if j.delivery.Ordinal == 0 {
+		s.unstored.Add(n)
+	}
+}
+
+// note notes why a message was given up.
+func (r *runner) note(kind int, cause error) {
+	s := &r.status
+	s.failed[kind].Add(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.noted = cause.Error()
+	r.say("gives up a message", ": "+s.noted)
+}
+
+func (r *runner) report() ActionStatus {
+	s := &r.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := ActionStatus{
+		Name: r.a.Name, Connector: r.a.Connector, State: s.state, Since: s.since, Cause: s.cause,
+		LastFailure: s.noted, Latency: s.latency.Seconds(),
+		Queue:   waiting(&s.consumer) + int(s.unstored.Load()),
+		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
+		Without: s.without.Load(), Retries: s.retries.Load(),
+		Failed: make(map[string]int64), Dropped: make(map[string]int64),
+	}
+	for i := range s.oldest {
+		if at := s.oldest[i].Load(); at != 0 {
+			a.Lag = max(a.Lag, time.Since(clock.FromSteady(at)).Seconds())
+		}
+	}
+	for i, name := range failureNames {
+		a.Failed[name] = s.failed[i].Load()
+	}
+	for i := range s.dropped {
+		if n := s.dropped[i].Load(); n > 0 {
+			a.Dropped[reason.Word(broker.DropCause(i))] = n
+		}
+	}
+	return a
+}
+
+func waiting(in *atomic.Pointer[broker.Consumer]) int {
+	if c := in.Load(); c != nil {
+		return max(c.Waiting(), 0)
+	}
+	return 0
+}
+
+// List returns all flows as this machine knows them, sorted by their names.
+func (s *Flows) List() (all []Status) {
+	now := s.current.Load()
+	for _, name := range slices.Sorted(maps.Keys(now.flows)) {
+		f, problem := now.flows[name], now.flows[name].problem
+		one := Status{
+			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
+		}
+		if problem == nil {
+			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
+			if problem = f.checkRights(); problem == nil && !one.InFile {
+				problem = now.made.checkKeys(name)
+			}
+			if problem == nil && f.dead.full() {
+				problem = errLettersFull
+			}
+		}
+		if problem != nil {
+			one.Problem = problem.Error()
+		}
+		for _, r := range f.runners {
+			one.Actions = append(one.Actions, r.report())
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// Definition returns what a flow does. Of the actions it tells only the names, unless whole is true
+// and an operator has made the flow: a header may be a secret.
+func (s *Flows) Definition(name string, whole bool) (Definition, error) {
+	if f := s.current.Load().flows[name]; whole && f != nil && f.definition != nil {
+		return *f.definition, nil
+	}
+	f, err := s.find(name)
+	if err != nil {
+		return Definition{}, err
+	}
+	d := Definition{SQL: f.Statement.Text(), Actions: []Keys{}}
+	d.Profile = f.Statement.Profile().String()
+	for _, a := range f.Actions {
+		d.Actions = append(d.Actions, Keys{"name": a.Name, "connector": a.Connector})
+	}
+	return d, nil
+}
+
+// Connector describes a connector. Its other keys cannot be read, because a URL or a header may be
+// a secret, too.
+type Connector struct {
+	Name    string `json:"name"`
+	Type    string `json:"type"`
+	Host    string `json:"host,omitempty"`
+	InFile  bool   `json:"in_file"`
+	Problem string `json:"problem,omitempty" doc:"it needs its secret again, or its secrets cannot be encrypted"`
+}
+
+// Connectors returns all connectors, sorted by their names.
+func (s *Flows) Connectors() (all []Connector) {
+	now := s.current.Load()
+	for name, kind := range now.file.Types {
+		all = append(all, Connector{Name: name, Type: kind, InFile: true})
+	}
+	for name, keys := range now.made.Connectors {
+		c := describe(keys)
+		one := Connector{Name: name, Type: c.Type, Host: c.Host}
+		if _, sealed := now.made.Sealed[name]; !sealed {
+			one.Problem, _ = s.secrets.unsealed.Load().(string)
+		}
+		all = append(all, one)
+	}
+	for _, name := range now.made.locked() {
+		c := now.made.Sealed[name]
+		all = append(all,
+			Connector{Name: name, Type: c.Type, Host: c.Host, Problem: lockedError(name).Error()})
+	}
+	slices.SortFunc(all, func(a, b Connector) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}

@@ -1,0 +1,138 @@
+package flow
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/store"
+)
+
+// Step says what has become of a message, or what would.
+type Step struct {
+	Topic    string   `json:"topic"`
+	ClientID string   `json:"clientid,omitempty"`
+	Payload  string   `json:"payload" doc:"its first 4096 characters"`
+	Action   string   `json:"action,omitempty"`
+	Outcome  string   `json:"outcome" enum:"other_topic,filtered,passed,sent,retried,failed"`
+	Results  []string `json:"results" doc:"the first 20, as JSON; each is cut like the payload"`
+	Error    string   `json:"error,omitempty"`
+}
+
+// explain applies a statement to a message.
+func (s *Flows) explain(
+	ctx context.Context, from *source, statement *lang.Statement, m *store.Message, id string,
+	known *births,
+) Step {
+	step := Step{
+		Topic: m.Topic, ClientID: m.ClientID, Payload: fmt.Sprintf("%.4096s", m.Payload),
+		Outcome: "other_topic", Results: []string{},
+	}
+	if !statement.Takes(m.Topic) {
+		return step
+	}
+	var decoded lang.Message
+	err := s.seats.evaluate(ctx, &decoded, func() error {
+		from.fill(&decoded, m, id)
+		known.use(&decoded)
+		passes, err := statement.Check(&decoded)
+		if step.Outcome = "filtered"; !passes {
+			return err
+		}
+		all, err := statement.Results(&decoded)
+		step.Outcome, step.Results = "passed", step.Results[:0]
+		for _, text := range all[:min(len(all), 20)] {
+			step.Results = append(step.Results, fmt.Sprintf("%.4096s", text))
+		}
+		return err
+	})
+	if err != nil {
+		step.Outcome, step.Error = "failed", err.Error()
+	}
+	return step
+}
+
+// Try applies a statement to a message, and sends nothing. Without a message it takes the next n
+// that the broker gets, until ctx ends.
+func (s *Flows) Try(
+	ctx context.Context, sql, profile string, m *store.Message, n int,
+) (all []Step, _ error) {
+	p, wrong := syntax.ParseProfile(profile)
+	statement, err := lang.Parse(sql, p)
+	if err := errors.Join(wrong, err); err != nil {
+		return nil, Mistake{err}
+	}
+	file := s.current.Load().file
+	if m != nil {
+		return []Step{s.explain(ctx, file, statement, m, "0", nil)}, nil
+	}
+	left := new(atomic.Int64)
+	left.Store(int64(n))
+	c, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{
+		ID: "$service/try/" + rand.Text(), Filters: subscriptions(statement.Topics()...),
+		Once: true, Match: func(*store.Message, *broker.Memo) bool { return left.Add(-1) >= 0 },
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close(true)
+	for len(all) < n && ctx.Err() == nil {
+		select {
+		case <-c.Ready():
+		case <-ctx.Done():
+		}
+		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
+			all = append(all, s.explain(ctx, file, statement, d.Message, "0", nil))
+			if ctx.Err() != nil {
+				break
+			}
+		}
+	}
+	return all, nil
+}
+
+// Trace returns the next n things that the actions of a flow do on this machine, until ctx ends. A
+// later trace of the flow takes the place of an earlier one.
+func (s *Flows) Trace(ctx context.Context, name string, n int) (all []Step, _ error) {
+	f, err := s.find(name)
+	if err != nil {
+		return nil, err
+	}
+	steps := make(chan Step, n)
+	f.trace.Store(&steps)
+	defer f.trace.CompareAndSwap(&steps, nil)
+	for len(all) < n {
+		select {
+		case step := <-steps:
+			all = append(all, step)
+		case <-ctx.Done():
+			return all, nil
+		}
+	}
+	return all, nil
+}
+
+// traced tells the trace of the flow what has become of some messages, if there is one.
+func (w *worker) traced(outcome string, cause error, all ...*job) {
+	r := w.r
+	to := r.f.trace.Load()
+	if to == nil {
+		return
+	}
+	for _, j := range all {
+		step := r.f.s.explain(w.ctx, r.f.source, r.f.Statement, j.m, j.id, r.births)
+		if step.Action, step.Outcome = r.a.Name, outcome; cause != nil {
+			step.Error = r.f.tell(cause).Error()
+		}
+		select {
+		case *to <- step:
+		default:
+			return
+		}
+	}
+}

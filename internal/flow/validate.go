@@ -1,0 +1,142 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// validator is a validation that is in force.
+type validator struct {
+	*flowfile.Validation
+	file           *source
+	events         *events
+	seats          *seats
+	long           atomic.Bool // a small message has caused long work
+	valid, invalid atomic.Int64
+	last           atomic.Value // a string: why the last message was not valid
+}
+
+var _ broker.Blocking = (*validator)(nil)
+
+func (s *Flows) validators(file *source) (all []*validator) {
+	for _, v := range file.Validations {
+		all = append(all, &validator{Validation: v, file: file, events: s.events, seats: s.seats})
+	}
+	return all
+}
+
+// Concerns implements broker.Selective.
+func (v *validator) Concerns(name []byte) bool {
+	return slices.ContainsFunc(v.Statement.Topics(),
+		func(filter string) bool { return topic.Match(filter, name) }) && !isOwn(string(name))
+}
+
+// MayBlock implements broker.Blocking. Only a condition is brief enough for an event loop, and
+// only for small messages.
+func (v *validator) MayBlock() bool {
+	return v.Schema != nil || v.Transform || len(v.Statement.Schemas()) > 0 || v.long.Load()
+}
+
+var messages = sync.Pool{New: func() any { return new(lang.Message) }}
+
+// check returns the payload with which a message goes on, or why the message is not valid.
+func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, err error) {
+	m := messages.Get().(*lang.Message)
+	defer messages.Put(m)
+	work := func() (err error) {
+		v.file.fill(m, &store.Message{
+			Topic: string(p.Topic), Payload: p.Payload, QoS: p.QoS, Retain: p.Retain,
+			Properties: p.Properties.AppendForwarded(nil), Accepted: clock.Now().UnixMilli(),
+		}, "")
+		if c := from.Client; c != nil {
+			m.ClientID, m.Username, m.Peer = c.ID, c.Username, c.IP()
+			if v.Statement.NeedsClientAttrs() {
+				m.ClientAttrs = attributesJSON(c)
+			}
+		}
+		payload, err = v.Check(m)
+		return err
+	}
+	if done, err := briefly(m, work); done {
+		return payload, err
+	}
+	ctx, mayWait := from.MayWait()
+	if mayWait {
+		leave, err := v.seats.take(ctx, from.Client != nil && from.Origin != store.OriginBridge)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	} else {
+		v.long.Store(true) // the broker knows better for the next message
+	}
+	err = fully(m, nil, work)
+	return payload, err
+}
+
+// Intercept implements broker.Interceptor.
+func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
+	if p.Retain && len(p.Payload) == 0 {
+		return nil // it removes a retained message
+	}
+	payload, err := v.check(from, p)
+	if err == nil {
+		v.valid.Add(1)
+		p.Payload = payload
+		return nil
+	}
+	if errors.Is(err, value.ErrStopped) { // the broker has closed the connection
+		return mqtt.ServerShuttingDown
+	}
+	v.invalid.Add(1)
+	v.last.Store(fmt.Sprintf("%.200s: %v", p.Topic, err))
+	v.events.invalid(from.Client, p, v.Name, err)
+	switch {
+	case v.OnFailure == flowfile.Tag:
+		p.Properties.AddUser("invalid", v.Name)
+		return nil
+	case v.OnFailure == flowfile.Redirect && len(v.Prefix)+len(p.Topic) <= topic.MaxBytes:
+		p.Topic, p.Retain = append([]byte(v.Prefix), p.Topic...), false
+		return nil
+	case v.OnFailure == flowfile.Drop:
+		return broker.ErrTaken
+	case v.OnFailure == flowfile.Disconnect && from.Origin == store.OriginClient:
+		return fmt.Errorf("%w: %w", broker.ErrTaken, mqtt.PayloadFormatInvalid)
+	}
+	return mqtt.PayloadFormatInvalid
+}
+
+// Validation describes a validation for operators.
+type Validation struct {
+	Name        string   `json:"name"`
+	Node        string   `json:"node,omitempty"`
+	Topics      []string `json:"topics"`
+	OnFailure   string   `json:"on_failure"`
+	Valid       int64    `json:"valid"`
+	Invalid     int64    `json:"invalid"`
+	LastFailure string   `json:"last_failure,omitempty"`
+}
+
+// Validations returns all validations, in their order.
+func (s *Flows) Validations() (all []Validation) {
+	for _, v := range s.current.Load().validators {
+		last, _ := v.last.Load().(string)
+		all = append(all, Validation{
+			Name: v.Name, Topics: v.Statement.Topics(), OnFailure: v.OnFailure,
+			Valid: v.valid.Load(), Invalid: v.invalid.Load(), LastFailure: last,
+		})
+	}
+	return all
+}

@@ -1,0 +1,232 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/store"
+)
+
+// job is a message, and what the target gets for it.
+type job struct {
+	delivery store.Delivery
+	m        *store.Message // the message that the flow is about
+	id       string         // the same each time that the message is sent
+	size     int64
+	after    uint64        // of a message in memory: the ordinal of the stored one before it
+	records  []sink.Record // nil: they are not made yet
+	written  int           // about how many bytes the records have
+	taken    []bool        // which records the target has
+	err      error         // of the last attempt
+	done     bool          // the message is settled
+
+	doubts int    // attempts with a doubtful error
+	seen   uint64 // the successes of the action when the target refused the message
+	waited bool   // it has waited, because the target seemed to be at fault
+}
+
+// worker sends messages, in their order.
+type worker struct {
+	r      *runner
+	number int
+	c      *broker.Consumer
+	room   *semaphore.Weighted
+	// room limits them, so a worker that retries holds no other. nil only wakes the worker.
+	jobs     pipe.Pipe[*job]
+	todo     []*job
+	refused  refused
+	failures int // attempts in a row
+
+	ctx  context.Context // after its end, no attempt begins
+	last context.Context // ends the last attempt
+	fail context.CancelCauseFunc
+
+	message lang.Message
+}
+
+func (w *worker) run() {
+	for w.take(); w.ctx.Err() == nil; w.take() {
+		if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
+			w.failing("waits", err)
+			sleep(w.ctx, openRetry)
+			continue
+		}
+		if w.refused.waiting {
+			w.probe()
+		} else if _, err := w.step(len(w.todo)); err != nil {
+			w.retryLater(err)
+		}
+		w.review()
+	}
+}
+
+// take waits until there is something to do.
+func (w *worker) take() {
+	if len(w.todo) == 0 {
+		if len(w.refused.jobs) == 0 {
+			w.r.status.oldest[w.number].Store(0)
+			w.works() // also if the message at which it failed was given up
+		} else {
+			defer time.AfterFunc(w.refused.due(), func() { w.jobs.Put(nil) }).Stop()
+		}
+		w.todo = w.arrived()
+	}
+	for _, all := range [][]*job{w.refused.jobs, w.todo} {
+		if len(all) > 0 {
+			if at := w.accepted(all[0]); !at.IsZero() {
+				w.r.status.oldest[w.number].Store(clock.Steady(at).UnixNano())
+			}
+			return
+		}
+	}
+}
+
+func (w *worker) arrived() []*job {
+	return slices.DeleteFunc(w.jobs.Take(nil), func(j *job) bool { return j == nil })
+}
+
+// left returns the jobs that a worker has not finished before its end.
+func (w *worker) left() []*job {
+	return slices.Concat(w.refused.jobs, w.todo, w.arrived())
+}
+
+// maxBatch is the number of bytes after which a batch takes no further message.
+const maxBatch = 1 << 20
+
+// step makes one attempt with the next messages: as many as the target takes at once, and not more
+// than most. It returns their number, and an error if some of them must be sent again.
+func (w *worker) step(most int) (n int, _ error) {
+	var batch []*job
+	most = min(most, len(w.todo))
+	for records, size := 0, 0; n < most && records < w.r.a.Most() && size < maxBatch; n++ {
+		if j := w.todo[n]; w.prepare(j) {
+			batch, records, size = append(batch, j), records+len(j.records), size+j.written
+		}
+	}
+	w.attempt(batch)
+	var again []*job
+	for _, j := range w.todo[:n] {
+		if !j.done && (w.ctx.Err() != nil || !w.judge(j)) {
+			again = append(again, j)
+		}
+	}
+	clear(w.todo[:n])
+	w.todo = w.todo[n-len(again):]
+	if copy(w.todo, again) == 0 {
+		return n, nil
+	}
+	return n, again[0].err
+}
+
+// prepare makes the records of a job. It returns false if there is nothing to send.
+func (w *worker) prepare(j *job) bool {
+	if j.records != nil {
+		return true
+	}
+	switch err := w.evaluate(j, func() error { return w.apply(j) }); {
+	case w.ctx.Err() != nil: // the message stays in the mailbox
+	case err != nil:
+		w.giveUp(j, byStatement, err)
+	case len(j.records) == 0:
+		w.r.status.without.Add(1)
+		w.settle(j)
+	default:
+		return true
+	}
+	return false
+}
+
+// retryLater notes that an attempt has failed, and waits for the next one.
+func (w *worker) retryLater(err error) {
+	if w.ctx.Err() != nil {
+		return
+	}
+	w.r.status.retries.Add(1)
+	w.failing("tries again", err)
+	sleep(w.ctx, backoff(w.failures))
+	w.failures++
+}
+
+// evaluate calls a function that makes the records of a job from w.message.
+func (w *worker) evaluate(j *job, work func() error) error {
+	err := w.r.f.s.seats.evaluate(w.ctx, &w.message, work)
+	if err != nil {
+		j.records = nil
+	}
+	return err
+}
+
+var errUnread = errors.New("the user of the flow may not get this message")
+
+// apply applies the statement to the message of a job. The condition and the rights are those of
+// now: the message may have come before the flow was changed, or while its mailbox was closed.
+func (w *worker) apply(j *job) error {
+	f := w.r.f
+	if !f.Statement.Takes(j.m.Topic) || isMadeUp(j.m) {
+		return nil
+	}
+	if !f.mayRead(j.m) {
+		return errUnread
+	}
+	f.source.fill(&w.message, j.m, j.id)
+	w.r.births.use(&w.message)
+	if passes, err := f.Statement.Check(&w.message); !passes {
+		return err
+	}
+	return w.make(j, f.Statement, w.r.a)
+}
+
+// maxResults is how many results a message may have.
+const maxResults = 10_000
+
+var errResults = errors.New("the message has more than 10,000 results, or more than 16 MiB of them")
+
+// make makes the records of a job from w.message. Each result has an id of its own, because targets
+// leave out what has the id of an earlier one.
+func (w *worker) make(j *job, s *lang.Statement, a *flowfile.Action) error {
+	j.records = nil
+	return s.Run(&w.message, func(o lang.Output) error {
+		r, err := a.Make(&w.message, o)
+		if m, ok := r.(*store.Message); ok && !w.r.f.may(broker.ActionPublish, m) {
+			return w.r.f.denied("publish", m.Topic)
+		}
+		if len(j.records) == maxResults || w.message.Written() > maxBytes {
+			return errResults
+		}
+		j.records, j.written = append(j.records, r), w.message.Written()
+		w.message.ID = j.id + "." + strconv.Itoa(len(j.records))
+		return err
+	})
+}
+
+var errTooOld = errors.New("max_age has passed")
+
+// expire gives up a message that has failed, if it has waited for longer than max_age.
+func (w *worker) expire(j *job) bool {
+	if w.tooOld(j) {
+		w.giveUp(j, byAge, fmt.Errorf("%w: %w", errTooOld, j.err))
+	}
+	return j.done
+}
+
+// tooOld reports whether a job has waited for longer than max_age.
+func (w *worker) tooOld(j *job) bool {
+	return w.r.a.MaxAge > 0 && time.Since(w.accepted(j)) > w.r.a.MaxAge
+}
+
+// accepted returns the instant at which the broker has accepted the message of a job, or zero.
+func (w *worker) accepted(j *job) time.Time {
+	return w.r.f.s.o.Broker.AcceptedAt(j.delivery.Message)
+}

@@ -1,0 +1,83 @@
+package logs
+
+import (
+	"bytes"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+)
+
+// The last lines of a log stay in memory, for operators. A longer line is cut.
+const (
+	maxRecent     = 1000
+	maxRecentLine = 1000 // bytes
+)
+
+// Line is a line of the log.
+type Line struct {
+	Seq   uint64    `json:"seq"` // counts the lines since the start
+	Time  time.Time `json:"time"`
+	Level string    `json:"level" enum:"error,warning,notice,information,debug"`
+	Text  string    `json:"text"` // as it was written
+}
+
+// recent is a sink that keeps the last lines.
+type recent struct {
+	mu    sync.Mutex
+	lines []Line // a ring: the line with the number n is at n % maxRecent
+	seq   uint64
+}
+
+// WriteLine implements mosqlog.Sink.
+func (r *recent) WriteLine(level slog.Level, text []byte) error {
+	text = bytes.TrimSuffix(text, []byte("\n"))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.seq++
+	text = text[:min(len(text), maxRecentLine)]
+	l := Line{r.seq, time.Now().UTC(), levelName(level), string(text)}
+	if len(r.lines) < maxRecent {
+		r.lines = append(r.lines, l)
+	} else {
+		r.lines[(r.seq-1)%maxRecent] = l
+	}
+	return nil
+}
+
+func levelName(level slog.Level) string {
+	switch {
+	case level >= mosqlog.LevelError:
+		return "error"
+	case level >= mosqlog.LevelWarning:
+		return "warning"
+	case level >= mosqlog.LevelNotice:
+		return "notice"
+	case level >= mosqlog.LevelInformation:
+		return "information"
+	}
+	return "debug"
+}
+
+// Recent returns the last lines of the log that a logger belongs to, but only those after the line
+// with the number after, and at most limit of them. The newest is the last one. For the logger of
+// another log there are none.
+func Recent(log *slog.Logger, after uint64, limit int) []Line {
+	h, ok := log.Handler().(handler)
+	if !ok {
+		return nil
+	}
+	r := &h.log.recent
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	from := max(after, r.seq-uint64(len(r.lines)))
+	if r.seq > uint64(limit) {
+		from = max(from, r.seq-uint64(limit))
+	}
+	var found []Line
+	for n := from; n < r.seq; n++ {
+		found = append(found, r.lines[n%maxRecent])
+	}
+	return found
+}

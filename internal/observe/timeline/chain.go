@@ -1,0 +1,75 @@
+package timeline
+
+import "github.com/uniomq/unio/internal/observe/reason"
+
+// Each entry is in the chain of all events and in that of its client. Refused connections are in a
+// third one. Each chain begins with its newest event. A link or a chain has the numbers of entries,
+// and 0 for none.
+const (
+	chainAll = iota
+	chainClient
+	chainRefused
+	chains
+)
+
+type link struct{ newer, older int32 }
+
+type chain struct{ newest, oldest, n int32 }
+
+// link puts an entry at the beginning of its chains.
+func (t *Timeline) link(i int32) {
+	e := t.at(i)
+	t.push(&t.all, chainAll, i)
+	client := t.clients[e.key]
+	t.push(&client, chainClient, i)
+	t.clients[e.key] = client
+	if e.why.Event == reason.Refused {
+		t.push(&t.refused, chainRefused, i)
+	}
+}
+
+// unlink removes an entry from its chains.
+func (t *Timeline) unlink(i int32) {
+	e := t.at(i)
+	for _, r := range t.readers {
+		if r.at == i {
+			r.at = e.links[chainAll].older
+		}
+	}
+	t.cut(&t.all, chainAll, i)
+	client := t.clients[e.key]
+	if t.cut(&client, chainClient, i); client.n == 0 {
+		delete(t.clients, e.key)
+	} else {
+		t.clients[e.key] = client
+	}
+	if e.why.Event == reason.Refused {
+		t.cut(&t.refused, chainRefused, i)
+	}
+}
+
+func (t *Timeline) push(c *chain, which int, i int32) {
+	t.at(i).links[which] = link{older: c.newest}
+	if c.newest != 0 {
+		t.at(c.newest).links[which].newer = i
+	} else {
+		c.oldest = i
+	}
+	c.newest = i
+	c.n++
+}
+
+func (t *Timeline) cut(c *chain, which int, i int32) {
+	l := t.at(i).links[which]
+	if l.newer != 0 {
+		t.at(l.newer).links[which].older = l.older
+	} else {
+		c.newest = l.older
+	}
+	if l.older != 0 {
+		t.at(l.older).links[which].newer = l.newer
+	} else {
+		c.oldest = l.newer
+	}
+	c.n--
+}

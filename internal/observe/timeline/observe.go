@@ -1,0 +1,216 @@
+package timeline
+
+import (
+	"hash/maphash"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/observe/reason"
+)
+
+// Observe returns the functions that add events. find finds the reasons, and why the reason for a
+// denial. It is not called for what only repeats.
+func (t *Timeline) Observe(
+	find *reason.Finder, why func(broker.Access) *reason.Reason,
+) broker.Events {
+	return broker.Events{
+		Connected: func(c *broker.Client) { t.note(c, &connected, "") },
+		Refused:   func(c *broker.Client, cause error) { t.note(c, find.OfRefusal(cause), "") },
+		Disconnected: func(c *broker.Client, cause error) {
+			t.note(c, find.OfEnd(cause), "")
+		},
+		Subscribed:   func(c *broker.Client, f string, _ byte) { t.note(c, &subscribed, f) },
+		Unsubscribed: func(c *broker.Client, f string) { t.note(c, &unsubscribed, f) },
+		Limited: func(c *broker.Client, f string, cause error) {
+			t.note(c, find.OfLimit(cause), f)
+		},
+		Dropped: func(clientID string, cause broker.DropCause, topic string) {
+			t.note(&broker.Client{ID: clientID}, find.OfDrop(cause), topic)
+		},
+		Denied: func(a broker.Access) { t.denied(a, why) },
+		Panicked: func(c *broker.Client, _ any, _, _ []byte) {
+			t.note(c, &fault, "")
+		},
+	}
+}
+
+var (
+	connected    = reason.Reason{Event: reason.Connected}
+	subscribed   = reason.Reason{Event: reason.Subscribed}
+	unsubscribed = reason.Reason{Event: reason.Unsubscribed}
+	fault        = reason.Reason{Event: reason.Fault, Text: "an internal fault, see the log"}
+)
+
+// denials has a reason for each action that says no more. It is for the denials that are counted
+// together.
+var denials = func() (all [broker.Actions]reason.Reason) {
+	for i := range all {
+		all[i] = *reason.OfDenial(broker.Action(i), "", "", "")
+	}
+	return all
+}()
+
+// who identifies the client of an event. Events of one connection share it.
+type who struct {
+	id, user, listener string
+	addr               netip.AddrPort
+	other              string // an address that is not an IP address
+}
+
+func (w *who) size() int { return len(w.id) + len(w.user) + len(w.other) }
+
+func describe(c *broker.Client) who {
+	w := who{id: clip(c.ID), user: clip(c.Username), listener: c.Listener}
+	switch a := c.RemoteAddr.(type) {
+	case nil:
+	case *net.TCPAddr:
+		w.addr = a.AddrPort()
+	default:
+		w.other = clip(a.String())
+	}
+	return w
+}
+
+func (w *who) address() string {
+	if w.addr.IsValid() {
+		return netip.AddrPortFrom(w.addr.Addr().Unmap(), w.addr.Port()).String()
+	}
+	return w.other
+}
+
+// clip shortens a text to maxText bytes. The result does not keep a longer text in memory.
+func clip(s string) string {
+	if len(s) <= maxText {
+		return s
+	}
+	return strings.ToValidUTF8(s[:maxText], "") + "..."
+}
+
+// shorten returns the reason with texts of at most maxText bytes.
+func shorten(r *reason.Reason) *reason.Reason {
+	if len(r.Text) <= maxText && len(r.Limit) <= maxText {
+		return r
+	}
+	short := *r
+	short.Text, short.Limit = clip(r.Text), clip(r.Limit)
+	return &short
+}
+
+// keyOf returns the key of a client in Timeline.clients. A client that has no id yet counts by its
+// address.
+func (t *Timeline) keyOf(c *broker.Client) uint64 {
+	if a, ok := c.RemoteAddr.(*net.TCPAddr); ok && c.ID == "" {
+		return maphash.Bytes(t.seed, a.IP)
+	}
+	return maphash.String(t.seed, c.ID)
+}
+
+// A happening is an event that may be added.
+type happening struct {
+	why    *reason.Reason
+	topic  string
+	key    uint64 // of Timeline.clients
+	detail uint64 // a hash of the topic or, for refused connections, of the reason
+	now    int64
+	// several says that there are already maxAlike events like this one
+	several bool
+}
+
+// note adds an event, or counts it as a repetition.
+func (t *Timeline) note(c *broker.Client, why *reason.Reason, topic string) {
+	h := happening{
+		why: why, topic: topic, key: t.keyOf(c), now: time.Now().UnixNano(),
+		detail: maphash.String(t.seed, topic),
+	}
+	if why.Event == reason.Refused {
+		h.detail = maphash.String(t.seed, why.Text)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.repeats(&h) {
+		t.add(&h, c)
+	}
+}
+
+// denied is like note, for a denial. To find the reason takes some microseconds, so it does that
+// only for a new event, and without the lock.
+func (t *Timeline) denied(a broker.Access, why func(broker.Access) *reason.Reason) {
+	h := happening{
+		why: &denials[a.Action], key: t.keyOf(a.Client), now: time.Now().UnixNano(),
+	}
+	if a.Action != broker.ActionReceive { // there may be as many topics as messages
+		h.detail = maphash.Bytes(t.seed, a.Topic)
+	}
+	t.mu.Lock()
+	repeats := t.repeats(&h)
+	t.mu.Unlock()
+	if repeats {
+		return
+	}
+	h.topic = string(a.Topic)
+	if !h.several {
+		h.why = why(a)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.add(&h, a.Client)
+}
+
+// repeats reports whether something has only happened again, and then counts it.
+func (t *Timeline) repeats(h *happening) bool {
+	if comesOrGoes(h.why) {
+		return false
+	}
+	alike, several := 0, int32(0)
+	i := t.clients[h.key].newest
+	for n := 0; n < foldDepth && i != 0; n++ {
+		e := t.at(i)
+		if comesOrGoes(e.why) {
+			break
+		}
+		switch {
+		case e.why.Event != h.why.Event || e.why.Cause != h.why.Cause ||
+			time.Duration(h.now-e.first).Abs() >= foldTime: // the clock may go back
+		case e.several:
+			several = i
+		case e.detail == h.detail:
+			t.repeat(i, h.now)
+			return true
+		default:
+			alike++
+		}
+		i = e.links[chainClient].older
+	}
+	if several != 0 {
+		t.repeat(several, h.now)
+		return true
+	}
+	h.several = alike >= maxAlike
+	return false
+}
+
+// comesOrGoes reports whether a client was accepted or has left. What happens after that is never a
+// repetition of what was before.
+func comesOrGoes(r *reason.Reason) bool {
+	return r.Event == reason.Connected || r.Event == reason.Disconnected
+}
+
+// whoIs describes the client of an event. If an earlier event has the same description, it returns
+// that. A client of which only the id is known is the one that was accepted last.
+func (t *Timeline) whoIs(c *broker.Client, key uint64) *who {
+	w := describe(c)
+	i := t.clients[key].newest
+	for n := 0; n < foldDepth && i != 0; n++ {
+		e := t.at(i)
+		if *e.who == w || c.RemoteAddr == nil && e.who.id == w.id &&
+			e.why.Event != reason.Refused {
+			return e.who
+		}
+		i = e.links[chainClient].older
+	}
+	made := w // only a new one is allocated
+	return &made
+}
