@@ -36,14 +36,14 @@ test('the console of one machine shows and changes all, and names a lost one', a
   const far = await there.connect('lamp-far', visiting)
   const page = await openPage(browser)
   await login(page, here)
-  const each = page.getByRole('region', { name: 'Each machine' })
+  const each = page.getByRole('region', { name: 'Nodes' })
   await each.getByRole('row').nth(3).waitFor()
 
   await page.getByRole('link', { name: 'Clients' }).first().click()
   for (const id of ['lamp-near', 'lamp-lost', 'lamp-far']) {
     await page.getByRole('row', { name: new RegExp(id) }).waitFor()
   }
-  assert.equal(await page.getByLabel('Machine').locator('option').count(), 4)
+  assert.equal(await page.getByLabel('Node').locator('option').count(), 4)
   await page.getByRole('row', { name: /lamp-far/ }).click()
   const told = new Promise((done) => far.once('disconnect', done))
   await page.getByRole('button', { name: 'Disconnect' }).click()
@@ -51,12 +51,12 @@ test('the console of one machine shows and changes all, and names a lost one', a
   assert.equal((await told).reasonCode, 0x98)
 
   await lost.halt('SIGKILL')
-  await page.getByRole('status').filter({ hasText: 'no answer' }).waitFor()
+  await page.getByRole('status').filter({ hasText: 'Not responding' }).waitFor()
   await page.goto(here.url + '#/clients')
   await page.getByRole('row', { name: /lamp-near/ }).waitFor()
   await page.goto(here.url + '#/')
-  await each.getByText('does not answer').waitFor()
-  await page.goto(here.url + '#/machines')
+  await each.getByText('not responding').waitFor()
+  await page.goto(here.url + '#/nodes')
   await page.getByText('is lost').waitFor()
   assert.deepEqual(page.troubles, [])
   await page.context().close()

@@ -17,7 +17,7 @@ const pages = {
   traces: 'traces', logs: 'logs', audit: 'audit', users: 'access', clientsOfSecurity: 'access?part=clients',
   groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
   simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',
-  operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', machines: 'machines',
+  operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', nodes: 'nodes',
   settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
 }
 

@@ -30,7 +30,7 @@ test('a role gets a rule and a client, and the client may do what it says', asyn
 
   await page.getByRole('link', { name: 'Dynamic clients' }).click()
   await page.getByRole('button', { name: 'New client' }).click()
-  await page.getByLabel('User name').fill('ann')
+  await page.getByLabel('Username').fill('ann')
   await page.getByLabel('Password').fill('secret')
   await page.keyboard.press('Enter')
   const ann = page.getByRole('row', { name: /^ann/ })

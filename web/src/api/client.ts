@@ -34,7 +34,7 @@ async function problemOf(answer: Response): Promise<Problem> {
   return new Problem(
     answer.status,
     'no_json',
-    `The answer has status ${answer.status} and is not from the broker. Is a proxy in between?`,
+    `The response has status ${answer.status} and is not from the broker. Is there a proxy in between?`,
   )
 }
 
@@ -56,7 +56,7 @@ export const api = createClient<paths>({
       if (e instanceof DOMException && e.name === 'AbortError') {
         throw e
       }
-      throw new Problem(0, 'unreachable', 'The broker does not answer.')
+      throw new Problem(0, 'unreachable', 'The broker is not responding.')
     }
     if (answer.ok) {
       return answer
@@ -73,7 +73,7 @@ export const api = createClient<paths>({
 export async function body<T>(answer: Promise<{ data?: T }>): Promise<T> {
   const { data } = await answer
   if (data === undefined) {
-    throw new Problem(200, 'empty', 'The answer of the broker is empty.')
+    throw new Problem(200, 'empty', 'The broker sent an empty response.')
   }
   return data
 }

@@ -9,7 +9,7 @@ export function LiveButton() {
   return (
     <button
       type="button" className={`pill ${state}`} aria-pressed={state === 'paused'}
-      title="Pause or go on with live data" onClick={() => live.pause(state !== 'paused')}
+      title="Pause or resume live updates" onClick={() => live.pause(state !== 'paused')}
     >
       {states[state]}
     </button>

@@ -46,8 +46,7 @@ export function Login() {
         <a className="button" key={way.path} href={'.' + way.path}>{way.label}</a>
       ))}
       <p className="muted">
-        For the first time here? The broker shows a link when it starts. <code>unio admin setup</code>{' '}
-        makes another one.
+        First time here? The broker prints a setup link when it starts. <code>unio admin setup</code> creates a new one.
       </p>
     </Door>
   )

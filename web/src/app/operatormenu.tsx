@@ -22,12 +22,12 @@ export function OperatorMenu() {
             <Menu.RadioGroup value={theme} onValueChange={(value) => setTheme(value as Theme)}>
               {(['auto', 'light', 'dark'] as const).map((t) => (
                 <Menu.RadioItem key={t} value={t}>
-                  {{ auto: 'Colours of the system', light: 'Light', dark: 'Dark' }[t]}
+                  {{ auto: 'System theme', light: 'Light', dark: 'Dark' }[t]}
                   <Menu.RadioItemIndicator>✓</Menu.RadioItemIndicator>
                 </Menu.RadioItem>
               ))}
             </Menu.RadioGroup>
-            <Menu.Item render={<a href="./api" target="_blank" rel="noreferrer" />}>The API</Menu.Item>
+            <Menu.Item render={<a href="./api" target="_blank" rel="noreferrer" />}>API reference</Menu.Item>
             {me.via === 'session' && <Menu.Item onClick={() => logout.mutate()}>Log out</Menu.Item>}
           </Menu.Popup>
         </Menu.Positioner>

@@ -13,35 +13,35 @@ export type PageGroup = { name: string; pages: readonly PageInfo[] }
 
 // groups are the pages in the order of the navigation.
 export const groups: readonly PageGroup[] = [
-  { name: '', pages: [{ name: 'Overview', to: '/', about: 'how the broker is', quick: true }] },
+  { name: '', pages: [{ name: 'Overview', to: '/', about: 'broker status', quick: true }] },
   {
-    name: 'Watch',
+    name: 'Monitor',
     pages: [
-      { name: 'Clients', to: '/clients', about: 'who is here, what they do, and why the others left', quick: true },
-      { name: 'Topics', to: '/topics', about: 'what flows, as it comes', quick: true },
-      { name: 'Retained', to: '/retained', about: 'what new subscribers get at once', count: 'retained_messages' },
-      { name: 'Subscriptions', to: '/subscriptions', about: 'who gets what', count: 'subscriptions' },
-      { name: 'Problems', to: '/problems', about: 'what somebody should look at', quick: true },
+      { name: 'Clients', to: '/clients', about: 'connections, sessions and disconnect reasons', quick: true },
+      { name: 'Topics', to: '/topics', about: 'live messages by topic', quick: true },
+      { name: 'Retained', to: '/retained', about: 'the last retained message of each topic', count: 'retained_messages' },
+      { name: 'Subscriptions', to: '/subscriptions', about: 'topic filters and their subscribers', count: 'subscriptions' },
+      { name: 'Problems', to: '/problems', about: 'what needs attention', quick: true },
     ],
   },
   {
-    name: 'Trace',
+    name: 'Diagnose',
     pages: [
-      { name: 'Live trace', to: '/traces', about: 'each packet of a client', needs: 'trace' },
-      { name: 'Logs', to: '/logs', about: 'what the broker says', needs: 'audit:read' },
-      { name: 'Audit', to: '/audit', about: 'who has changed what', needs: 'audit:read' },
+      { name: 'Live trace', to: '/traces', about: 'a client\'s packets', needs: 'trace' },
+      { name: 'Logs', to: '/logs', about: 'the broker\'s log', needs: 'audit:read' },
+      { name: 'Audit', to: '/audit', about: 'who changed what', needs: 'audit:read' },
     ],
   },
   {
-    name: 'Set up',
+    name: 'Configure',
     pages: [
-      { name: 'Access', to: '/access', about: 'who may connect, and what they may do', needs: 'access:read' },
-      { name: 'Listeners', to: '/listeners', about: 'where clients connect, and certificates' },
+      { name: 'Access', to: '/access', about: 'authentication and authorization', needs: 'access:read' },
+      { name: 'Listeners', to: '/listeners', about: 'ports and certificates' },
       { name: 'Bridges', to: '/bridges', about: 'links to other brokers' },
-      { name: 'Flows', to: '/flows', about: 'SQL over messages, into other systems' },
-      { name: 'Machines', to: '/machines', about: 'the broker on one machine or more' },
-      { name: 'Settings', to: '/settings', about: 'what is in force, and from where', needs: 'config:read' },
-      { name: 'MQTT client', to: '/mqtt', about: 'connect like a device', needs: 'publish' },
+      { name: 'Flows', to: '/flows', about: 'process messages with SQL and send them to other systems' },
+      { name: 'Nodes', to: '/nodes', about: 'cluster members and their status' },
+      { name: 'Settings', to: '/settings', about: 'the active configuration and its sources', needs: 'config:read' },
+      { name: 'MQTT client', to: '/mqtt', about: 'publish and subscribe from the browser', needs: 'publish' },
     ],
   },
 ]

@@ -46,7 +46,7 @@ export function Palette({ close }: { close: () => void }) {
       .filter((p) => !p.needs || me.scopes.includes(p.needs))
       .map((p) => ({ id: 'page ' + p.name, label: p.name, note: 'page', go: { to: p.to } })),
     ...(['light', 'dark'] as const).map((t) => ({
-      id: t, label: `Use ${t} colours`, note: 'action', act: () => setTheme(t),
+      id: t, label: `Use ${t} theme`, note: 'action', act: () => setTheme(t),
     })),
   ]
   const low = text.toLowerCase()
@@ -68,9 +68,9 @@ export function Palette({ close }: { close: () => void }) {
             itemToStringValue={(item: Item) => item.label} value={text}
             onValueChange={(value, details) => details.reason !== 'item-press' && setText(value)}
           >
-            <Autocomplete.Input className="input" placeholder="A client, a topic, a page" aria-label="Search" />
+            <Autocomplete.Input className="input" placeholder="Search clients, topics and pages" aria-label="Search" />
             <Autocomplete.Empty>
-              {text !== '' && !found.isFetching && items.length === 0 && <p className="muted">Nothing has this name.</p>}
+              {text !== '' && !found.isFetching && items.length === 0 && <p className="muted">No results.</p>}
             </Autocomplete.Empty>
             <Autocomplete.List className="palette-list">
               {(item: Item) => (

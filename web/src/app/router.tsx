@@ -31,7 +31,7 @@ import { parseSearch, stringifySearch, type Search } from './where'
 const root = createRootRoute({
   component: Outlet,
   validateSearch: (search: Record<string, unknown>): Search => search as Search,
-  notFoundComponent: () => <Empty title="There is no such page"><a href="#/">To the overview</a></Empty>,
+  notFoundComponent: () => <Empty title="Page not found"><a href="#/">Go to the overview</a></Empty>,
   errorComponent: ({ error, reset }) => <Failed error={error} again={reset} />,
 })
 
@@ -62,7 +62,8 @@ const tree = root.addChildren([
     page('/bridges', Bridges),
     page('/flows', Flows),
     page('/flows/flow', FlowPage),
-    page('/machines', Machines),
+    page('/nodes', Machines),
+    page('/machines', Machines), // for old bookmarks
     page('/settings', Settings),
     createRoute({
       getParentRoute: () => shell,

@@ -26,7 +26,7 @@ export function Setup() {
   })
   return (
     <Door title="Welcome to Unio">
-      <p className="muted">Choose the name and the password of the first operator, who may do everything.</p>
+      <p className="muted">Choose a name and password for the first operator, who gets the admin role.</p>
       <form
         onSubmit={(e) => {
           e.preventDefault()

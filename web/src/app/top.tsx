@@ -33,9 +33,9 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
           : <><Go to={page.to}>{page.name}</Go> / <b className="mono">{within || '(empty)'}</b></>}
       </span>
       {missing.length > 0 && (
-        <Link to="/machines" className="warn" role="status">Without {missing.join(', ')}: no answer</Link>
+        <Link to="/nodes" className="warn" role="status">Not responding: {missing.join(', ')}</Link>
       )}
-      <span className="pulse mono" title="Messages in a second">
+      <span className="pulse mono" title="Messages per second">
         <span><b className="in">{rate(now.messages_received ?? 0)}</b> in</span>
         <span><b className="out">{rate(now.messages_sent ?? 0)}</b> out</span>
       </span>

@@ -16,9 +16,9 @@ function said(e: Event): string {
     case 'refused':
       return `refused: ${e.reason ?? e.cause ?? ''}`
     case 'denied':
-      return `may not ${ask[e.cause ?? ''] ?? e.cause ?? ''}`
+      return `not authorized to ${ask[e.cause ?? ''] ?? e.cause ?? ''}`
     case 'dropped':
-      return `lost ${e.count === 1 ? 'a message' : `${exact(e.count)} messages`}: ${e.reason ?? e.cause ?? ''}`
+      return `dropped ${e.count === 1 ? 'a message' : `${exact(e.count)} messages`}: ${e.reason ?? e.cause ?? ''}`
     default:
       return [e.event, e.reason].filter(Boolean).join(': ')
   }
@@ -37,7 +37,7 @@ export function EventLine({ e, client }: { e: Event; client: boolean }) {
         {said(e)}
         {e.event !== 'dropped' && e.count > 1 && <span className="faint"> {exact(e.count)} times</span>}
         {e.several ? <span className="faint"> several topics</span> : e.topic && <span className="mono muted"> {e.topic}</span>}
-        {e.node && <span className="faint"> at {e.node}</span>}
+        {e.node && <span className="faint"> on {e.node}</span>}
         {e.option && <span className="faint"> {e.option}{e.limit && ` ${e.limit}`}</span>}
         {e.event === 'denied' && ask[e.cause ?? ''] && (
           <>

@@ -34,7 +34,7 @@ export function newer(old: Event[], add: Event[]): Event[] {
 type Props = { filter: EventFilter; empty?: string; short?: boolean }
 
 // Events shows what has happened, the newest first, and goes on by itself.
-export function Events({ filter, empty = 'Nothing has happened yet', short }: Props) {
+export function Events({ filter, empty = 'No events yet', short }: Props) {
   const client = useQueryClient()
   const key = ['timeline', filter]
   const found = useInfiniteQuery({
@@ -68,7 +68,7 @@ export function Events({ filter, empty = 'Nothing has happened yet', short }: Pr
               </ol>
               {found.hasNextPage && !short && (
                 <div className="panel-body">
-                  <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>Show older ones</Button>
+                  <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>Show older events</Button>
                 </div>
               )}
             </>

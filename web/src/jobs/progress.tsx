@@ -36,7 +36,7 @@ export function Progress({ of: begun, cancel, onEnd }: ProgressProps) {
     <div className="job" role="status">
       <div className="tools">
         <span>
-          {job.ended ? 'Done' : 'Under way'}: {exact(job.done)} of {exact(job.total)}
+          {job.ended ? 'Done' : 'In progress'}: {exact(job.done)} of {exact(job.total)}
           {left > 0 && <span className="muted">, {exact(job.skipped)} skipped, {exact(job.failed)} failed</span>}
         </span>
         {!job.ended && <Button className="right" busy={stop.isPending} onClick={() => stop.mutate()}>Cancel</Button>}

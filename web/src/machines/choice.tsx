@@ -10,7 +10,7 @@ export function MachineChoice({ chosen = '', choose, all }: Props) {
     return null
   }
   return (
-    <select className="input choice" aria-label="Machine" value={chosen} onChange={(e) => choose(e.target.value)}>
+    <select className="input choice" aria-label="Node" value={chosen} onChange={(e) => choose(e.target.value)}>
       <option value="">{all}</option>
       {names.map((name) => <option key={name}>{name}</option>)}
     </select>

@@ -4,9 +4,9 @@ import { Button } from './button'
 export function Failed({ error, again }: { error: unknown; again?: () => void }) {
   return (
     <div className="empty" role="alert">
-      <b>This did not work</b>
+      <b>Something went wrong</b>
       <p>{told(error)}</p>
-      {again && <Button onClick={again}>Try again</Button>}
+      {again && <Button onClick={again}>Retry</Button>}
     </div>
   )
 }

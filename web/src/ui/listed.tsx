@@ -43,8 +43,8 @@ export function Listed<Row>({ of, unit, empty, keys, ...grid }: Props<Row>) {
         foot={
           <>
             <span>{exact(of.total ?? 0)} {unit}</span>
-            {of.cut && <span>The list ends after {exact(of.count)}. Search or sort to see others.</span>}
-            {of.changed && <Button kind="quiet" onClick={of.reorder}>The order has changed. Show it</Button>}
+            {of.cut && <span>Showing the first {exact(of.count)}. Search or sort to see others.</span>}
+            {of.changed && <Button kind="quiet" onClick={of.reorder}>The order has changed. Refresh</Button>}
             {keys && <span className="keys">{keys}</span>}
           </>
         }

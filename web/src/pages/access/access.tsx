@@ -35,7 +35,7 @@ export function Access() {
   const Shown = parts[part][1]
   const names = (Object.keys(parts) as Part[]).filter((p) => admin || (p !== 'operators' && p !== 'keys'))
   return (
-    <Page title="Access" note="who may connect, and what they may do">
+    <Page title="Access" note="authentication and authorization">
       <Tabs
         label="Parts of this page"
         of={names.map((p) => ({ name: parts[p][0], to: '/access', search: { part: p }, current: p === part }))}

@@ -24,7 +24,7 @@ export function Groups() {
     <Panel title="Groups" aside={may && <Button onClick={() => setMaking(true)}>New group</Button>}>
       <Loaded of={found}>
         {(all) => all.length === 0
-          ? <Empty title="There are no groups">A group gives its roles to all its clients.</Empty>
+          ? <Empty title="No groups">A group grants its roles to all its clients.</Empty>
           : (
               <Table label="Groups" head={['Group', 'Roles', 'Clients', '']}>
                 {all.map(({ groupname, ...g }) => (

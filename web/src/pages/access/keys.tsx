@@ -33,8 +33,8 @@ export function Keys() {
     <Panel title="API keys" aside={<Button onClick={() => setMaking(true)}>New key</Button>}>
       <Loaded of={found}>
         {({ items }) => items.length === 0
-          ? <Empty title="There are no keys">Programs such as Prometheus log in with a key.</Empty>
-          : <Table label="API keys" head={['Name', 'By', 'May', 'Ends', '']}>{items.map(row)}</Table>}
+          ? <Empty title="No API keys">Programs such as Prometheus authenticate with an API key.</Empty>
+          : <Table label="API keys" head={['Name', 'Created by', 'Scopes', 'Expires', '']}>{items.map(row)}</Table>}
       </Loaded>
       {making && <NewKey close={() => setMaking(false)} />}
     </Panel>

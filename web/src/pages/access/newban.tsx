@@ -27,22 +27,22 @@ export function NewBan({ close }: { close: () => void }) {
   return (
     <Modal title="New ban" action="Ban" busy={ban.isPending} error={ban.error} onClose={close} onSubmit={() => ban.mutate()}>
       <div className="form">
-        <Field label="Whom">
+        <Field label="Ban by">
           <select value={kind} onChange={(e) => setKind(e.target.value as Kind)}>
-            <option value="client">A client id</option>
-            <option value="user">A user</option>
-            <option value="address">An address or a network</option>
+            <option value="client">Client id</option>
+            <option value="user">User</option>
+            <option value="address">Address or network</option>
           </select>
         </Field>
-        <Field label="Name"><input required value={name} placeholder={kind === 'address' ? '10.1.0.0/16' : ''} onChange={(e) => setName(e.target.value)} /></Field>
-        <Field label="For">
+        <Field label="Value"><input required value={name} placeholder={kind === 'address' ? '10.1.0.0/16' : ''} onChange={(e) => setName(e.target.value)} /></Field>
+        <Field label="Duration">
           <select value={hours} onChange={(e) => setHours(e.target.value)}>
-            <option value="1">An hour</option>
-            <option value="24">A day</option>
-            <option value="">Until somebody lifts it</option>
+            <option value="1">1 hour</option>
+            <option value="24">1 day</option>
+            <option value="">Until lifted</option>
           </select>
         </Field>
-        <Field label="Why"><input value={why} onChange={(e) => setWhy(e.target.value)} /></Field>
+        <Field label="Reason"><input value={why} onChange={(e) => setWhy(e.target.value)} /></Field>
       </div>
     </Modal>
   )

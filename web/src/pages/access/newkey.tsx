@@ -26,8 +26,8 @@ export function NewKey({ close }: { close: () => void }) {
   if (create.data) {
     const secret = create.data.secret ?? ''
     return (
-      <Modal title={`The key ${name}`} action="I have it" closes onSubmit={close} onClose={close}>
-        <p>Copy it now: the broker does not know it any more after this.</p>
+      <Modal title={`API key ${name}`} action="Done" closes onSubmit={close} onClose={close}>
+        <p>Copy the key now. It cannot be shown again.</p>
         <div className="payload"><pre tabIndex={0}>{secret}</pre></div>
         <div><Copy text={secret} what="the key" /></div>
       </Modal>
@@ -35,18 +35,18 @@ export function NewKey({ close }: { close: () => void }) {
   }
   return (
     <Modal title="New key" action="Create" busy={create.isPending} error={create.error} onClose={close} onSubmit={() => create.mutate()}>
-      <Field label="Name" help="What it is for"><input required value={name} placeholder="prometheus" onChange={(e) => setName(e.target.value)} /></Field>
+      <Field label="Name" help="What the key is for"><input required value={name} placeholder="prometheus" onChange={(e) => setName(e.target.value)} /></Field>
       <fieldset className="form">
-        <legend className="muted">It may</legend>
+        <legend className="muted">Scopes</legend>
         {possible.map((s) => (
           <Check key={s} label={s} checked={scopes.includes(s)} onChange={(on) => setScopes(on ? [...scopes, s] : scopes.filter((o) => o !== s))} />
         ))}
       </fieldset>
-      <Field label="Ends after">
+      <Field label="Expires after">
         <select value={days} onChange={(e) => setDays(e.target.value)}>
           <option value="30">30 days</option>
           <option value="90">90 days</option>
-          <option value="365">A year</option>
+          <option value="365">1 year</option>
           <option value="">Never</option>
         </select>
       </Field>

@@ -12,7 +12,7 @@ export function NewRule({ role, close }: { role: string; close: () => void }) {
   const command = useCommand(close)
   return (
     <Modal
-      title={`A rule for ${role}`} action="Add" busy={command.isPending} error={command.error} onClose={close}
+      title={`New rule for ${role}`} action="Add" busy={command.isPending} error={command.error} onClose={close}
       onSubmit={() => command.mutate([{ command: 'addRoleACL', rolename: role, ...rule }])}
     >
       <div className="form">
@@ -22,17 +22,17 @@ export function NewRule({ role, close }: { role: string; close: () => void }) {
             <option>deny</option>
           </select>
         </Field>
-        <Field label="To">
+        <Field label="Action">
           <select value={rule.acltype} onChange={(e) => setRule({ ...rule, acltype: e.target.value })}>
             {Object.entries(types).map(([type, name]) => <option key={type} value={type}>{name}</option>)}
           </select>
         </Field>
         <div className="wide">
-          <Field label="Topic filter" help="%u stands for the user name, %c for the client id.">
+          <Field label="Topic filter" help="%u stands for the username, %c for the client id.">
             <input className="mono" required value={rule.topic} placeholder="home/%u/#" onChange={(e) => setRule({ ...rule, topic: e.target.value })} />
           </Field>
         </div>
-        <Field label="Priority" help="The largest one decides first.">
+        <Field label="Priority" help="Higher priorities are checked first.">
           <input type="number" value={rule.priority} onChange={(e) => setRule({ ...rule, priority: Number(e.target.value) })} />
         </Field>
       </div>

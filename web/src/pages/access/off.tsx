@@ -8,10 +8,10 @@ plugin_opt_config_file /var/lib/unio/dynamic-security.json`
 export function Off() {
   return (
     <Panel>
-      <Empty title="Dynamic security is off">
+      <Empty title="Dynamic security is disabled">
         <p>
-          With it, clients, groups and roles change here at once. These lines in unio.conf switch it on. It then
-          decides alone who may connect.
+          Dynamic security lets you manage clients, groups and roles here, with immediate effect. Once enabled, it alone
+          decides who may connect. To enable it, add these lines to unio.conf:
         </p>
         <pre className="mono" tabIndex={0}>{lines}</pre>
       </Empty>

@@ -6,9 +6,9 @@ import { Modal } from '../../ui/modal'
 
 type Role = Schemas['Account']['role']
 const roles: Record<Role, string> = {
-  viewer: 'viewer: sees all but payloads, changes nothing',
-  operator: 'operator: also acts on clients and messages',
-  admin: 'admin: also changes settings, access and operators',
+  viewer: 'viewer: read-only, without payloads',
+  operator: 'operator: also manages clients and messages',
+  admin: 'admin: also manages settings, access and operators',
 }
 
 // OperatorDialog makes an operator, or changes the role or the password of one.
@@ -28,7 +28,7 @@ export function OperatorDialog({ of: old, close }: { of?: Schemas['Account']; cl
   })
   return (
     <Modal
-      title={old ? `Change ${old.name}` : 'New operator'} action={old ? 'Change' : 'Create'} busy={save.isPending}
+      title={old ? `Edit ${old.name}` : 'New operator'} action={old ? 'Save' : 'Create'} busy={save.isPending}
       error={save.error} onClose={close} onSubmit={() => save.mutate()}
     >
       {!old && <Field label="Name"><input required value={name} onChange={(e) => setName(e.target.value)} /></Field>}
@@ -37,7 +37,7 @@ export function OperatorDialog({ of: old, close }: { of?: Schemas['Account']; cl
           {Object.entries(roles).map(([r, text]) => <option key={r} value={r}>{text}</option>)}
         </select>
       </Field>
-      <Field label="Password" help={old ? 'Empty: it stays as it is.' : 'At least 8 characters'}>
+      <Field label="Password" help={old ? 'Leave empty to keep the current password.' : 'At least 8 characters'}>
         <input
           type="password" autoComplete="new-password" required={!old} minLength={8} value={password}
           onChange={(e) => setPassword(e.target.value)} />

@@ -28,14 +28,14 @@ export function Operators() {
     <Panel title="Operators" aside={<Button onClick={() => setEditing('new')}>New operator</Button>}>
       <Loaded of={found}>
         {({ items }) => (
-          <Table label="Operators" head={['Name', 'Role', 'Since', '']}>
+          <Table label="Operators" head={['Name', 'Role', 'Created', '']}>
             {items.map((a) => (
               <tr key={a.name}>
                 <td className="break">{a.name}{a.name === me.name && <span className="faint"> you</span>}</td>
                 <td>{a.role}</td>
                 <td className="muted">{dayOf(a.created)}</td>
                 <td className="acts">
-                  <Button kind="quiet" onClick={() => setEditing(a)}>Change</Button>
+                  <Button kind="quiet" onClick={() => setEditing(a)}>Edit</Button>
                   <Button kind="quiet" disabled={a.name === me.name} onClick={() => setDeleting(a.name)}>Delete</Button>
                 </td>
               </tr>
@@ -49,7 +49,7 @@ export function Operators() {
           title={`Delete ${deleting}?`} action="Delete" busy={remove.isPending} error={remove.error}
           onClose={() => setDeleting(undefined)} onConfirm={() => remove.mutate(deleting)}
         >
-          <p>The sessions and the API keys of this operator end, too.</p>
+          <p>This also ends the operator's sessions and revokes their API keys.</p>
         </Confirm>
       )}
     </Panel>

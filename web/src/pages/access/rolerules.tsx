@@ -25,7 +25,7 @@ export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean;
       )}
     >
       {(r.acls ?? []).length > 0 && (
-        <Table label={`Rules of ${r.rolename}`} head={['', 'To', 'Topic filter', 'Priority', '']}>
+        <Table label={`Rules of ${r.rolename}`} head={['', 'Action', 'Topic filter', 'Priority', '']}>
           {r.acls?.map((a) => (
             <tr key={a.acltype + a.topic}>
               <td className={a.allow ? 'muted' : 'bad'}>{a.allow ? 'allow' : 'deny'}</td>
@@ -52,7 +52,7 @@ export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean;
             setDeleting(false)
           }}
         >
-          <p>Its clients and groups lose what it allows.</p>
+          <p>Its clients and groups lose the permissions it grants.</p>
         </Confirm>
       )}
     </Panel>

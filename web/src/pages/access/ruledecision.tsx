@@ -13,12 +13,12 @@ export function RuleDecision({ by: d }: { by: Decision }) {
       </p>
       {d.rule && <pre>{d.rule.text}</pre>}
       {d.placeholders?.map((p) => <p key={p.placeholder} className="muted"><code>{p.placeholder}</code> is {p.values.join(', ') || 'nothing'}</p>)}
-      {(d.near_misses ?? []).length > 0 && <h3>These rules would decide otherwise, if one thing were different</h3>}
+      {(d.near_misses ?? []).length > 0 && <h3>Rules that miss by one condition</h3>}
       {d.near_misses?.map((m, i) => (
         <div key={i}>
           <RulePlace rule={m.rule} />
           <pre>{m.rule.text}</pre>
-          <p className="muted">It wants <code>{m.condition}</code>, and here it is <code>{m.is || 'empty'}</code>.</p>
+          <p className="muted">Requires <code>{m.condition}</code>, but the value is <code>{m.is || 'empty'}</code>.</p>
         </div>
       ))}
     </>

@@ -14,8 +14,8 @@ export function Rules() {
       {({ items }) => items.length === 0
         ? (
             <Panel>
-              <Empty title="No file has rules">
-                <p>Without rules a client that may connect may do everything. This line in unio.conf names a file:</p>
+              <Empty title="No ACL or rule files">
+                <p>Without rules, any connected client may publish and subscribe to any topic. To use an ACL file, add this line to unio.conf:</p>
                 <code>acl_file /etc/unio/acl</code>
               </Empty>
             </Panel>

@@ -28,12 +28,12 @@ export function SecurityClients() {
     <Panel title="Dynamic clients" aside={may && <Button onClick={() => setEditing('')}>New client</Button>}>
       <Loaded of={found}>
         {(all) => all.length === 0
-          ? <Empty title="There are no clients" />
+          ? <Empty title="No clients" />
           : (
-              <Table label="Dynamic clients" head={['User name', 'Roles', 'Groups', '']}>
+              <Table label="Dynamic clients" head={['Username', 'Roles', 'Groups', '']}>
                 {all.map(({ username, disabled, ...c }) => (
                   <tr key={username}>
-                    <td className="break"><State kind={disabled ? 'off' : 'on'}>{username}{disabled && ' (off)'}</State></td>
+                    <td className="break"><State kind={disabled ? 'off' : 'on'}>{username}{disabled && ' (disabled)'}</State></td>
                     <td>
                       <Members
                         what="role" may={may} have={(c.roles ?? []).map((r) => r.rolename)}
@@ -55,7 +55,7 @@ export function SecurityClients() {
                         <>
                           <Button kind="quiet" onClick={() => setEditing(username)}>Password</Button>
                           <Button kind="quiet" onClick={() => run({ command: disabled ? 'enableClient' : 'disableClient', username })}>
-                            {disabled ? 'Switch on' : 'Switch off'}
+                            {disabled ? 'Enable' : 'Disable'}
                           </Button>
                           <Button kind="quiet" onClick={() => setDeleting(username)}>Delete</Button>
                         </>
@@ -75,7 +75,7 @@ export function SecurityClients() {
             setDeleting(undefined)
           }}
         >
-          <p>It is disconnected, and cannot connect any more.</p>
+          <p>The client is disconnected and can no longer connect.</p>
         </Confirm>
       )}
     </Panel>

@@ -33,7 +33,7 @@ export function Simulate() {
   )
   return (
     <div className="columns">
-      <Panel title="What may a client do?">
+      <Panel title="Simulate a request">
         <form
           className="panel-body form"
           onSubmit={(e) => {
@@ -42,7 +42,7 @@ export function Simulate() {
             void answer.refetch()
           }}
         >
-          <Field label="It wants to">
+          <Field label="Action">
             <select value={form.action} onChange={(e) => setForm({ ...form, action: e.target.value })}>
               {actions.map((a) => <option key={a}>{a}</option>)}
             </select>
@@ -53,17 +53,17 @@ export function Simulate() {
           {text('address', 'Address', 'any')}
           <Field label="Listener">
             <select value={form.listener ?? ''} onChange={(e) => setForm({ ...form, listener: e.target.value })}>
-              <option value="">The first one</option>
+              <option value="">First listener</option>
               {listeners.data?.items.map((l) => <option key={l.name}>{l.name}</option>)}
             </select>
           </Field>
-          <div className="wide"><Button kind="main" type="submit" busy={answer.isFetching}>Ask</Button></div>
+          <div className="wide"><Button kind="main" type="submit" busy={answer.isFetching}>Check</Button></div>
         </form>
       </Panel>
-      <Panel title="Answer">
+      <Panel title="Result">
         {answer.data || answer.error
           ? <Loaded of={answer}>{(a) => <Explained a={a} />}</Loaded>
-          : <p className="panel-body muted">The broker answers as if the client had asked, and says which rule decides. No client notices it.</p>}
+          : <p className="panel-body muted">Shows how the broker would decide a request, and by which rule. Clients are not affected.</p>}
       </Panel>
     </div>
   )

@@ -19,10 +19,10 @@ export function UserDialog({ of: old, files, close }: { of?: User; files: readon
   })
   return (
     <Modal
-      title={old ? `A new password for ${old.name}` : 'New user'} action={old ? 'Change' : 'Create'} busy={save.isPending}
+      title={old ? `New password for ${old.name}` : 'New user'} action={old ? 'Save' : 'Create'} busy={save.isPending}
       error={save.error} onClose={close} onSubmit={() => save.mutate()}
     >
-      {!old && <Field label="User name"><input required value={name} onChange={(e) => setName(e.target.value)} /></Field>}
+      {!old && <Field label="Username"><input required value={name} onChange={(e) => setName(e.target.value)} /></Field>}
       {!old && files.length > 1 && (
         <Field label="File">
           <select value={file} onChange={(e) => setFile(e.target.value)}>{files.map((f) => <option key={f}>{f}</option>)}</select>

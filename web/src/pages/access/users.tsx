@@ -32,10 +32,10 @@ export function Users() {
       <Loaded of={found}>
         {({ items }) => items.length === 0
           ? (
-              <Empty title={files.length > 0 ? 'The password file has no users' : 'There is no password file'}>
+              <Empty title={files.length > 0 ? 'The password file has no users' : 'No password file'}>
                 {files.length === 0 && (
                   <>
-                    <p>These commands make one with a user. Then name it in unio.conf:</p>
+                    <p>Create one with a first user, then add it to unio.conf:</p>
                     <code>unio passwd -c /etc/unio/passwd sensor</code>
                     <code>password_file /etc/unio/passwd</code>
                   </>
@@ -67,7 +67,7 @@ export function Users() {
           title={`Delete ${deleting.name}?`} action="Delete" busy={remove.isPending} error={remove.error}
           onClose={() => setDeleting(undefined)} onConfirm={() => remove.mutate(deleting)}
         >
-          <p>Its clients are disconnected, and cannot connect any more.</p>
+          <p>The user's clients are disconnected and can no longer connect.</p>
         </Confirm>
       )}
     </Panel>

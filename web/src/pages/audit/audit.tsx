@@ -21,25 +21,25 @@ export function Audit() {
   const text = (search.q ?? '').toLowerCase()
   const shown = found.data?.items.filter((r) => JSON.stringify(r).toLowerCase().includes(text))
   return (
-    <Page title="Audit" note="who has changed what">
+    <Page title="Audit" note="who changed what">
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search the record" placeholder="A name, an operation"
+          className="input search" type="search" value={search.q ?? ''} aria-label="Search the audit log" placeholder="Operator or operation"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
       </div>
       <Panel>
         <Loaded of={{ ...found, data: shown }}>
           {(all) => all.length === 0
-            ? <Empty title="Nobody has changed anything"><p>Each act of an operator is written down here. The option <code>audit_log</code> keeps it in a file.</p></Empty>
+            ? <Empty title="No audit records"><p>Every operator action is recorded here. Set <code>audit_log</code> to keep the records in a file.</p></Empty>
             : (
-                <Table label="Audit" head={['Time', 'Operator', 'What', 'Details', 'Result']}>
+                <Table label="Audit" head={['Time', 'Operator', 'Operation', 'Details', 'Result']}>
                   {all.map((r, i) => (
                     <tr key={i}>
                       <td className="muted">{dateAndTime(r.time)}</td>
                       <td>
                         {r.operator.startsWith('(') ? <span className="muted">{r.details?.user}</span> : r.operator}
-                        <div className="faint">{r.via === 'socket' ? 'terminal' : r.address}{r.node && ` at ${r.node}`}</div>
+                        <div className="faint">{r.via === 'socket' ? 'terminal' : r.address}{r.node && ` on ${r.node}`}</div>
                       </td>
                       <td>{r.operation.replaceAll('-', ' ')}</td>
                       <td className="mono break">

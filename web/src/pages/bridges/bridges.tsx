@@ -30,8 +30,8 @@ export function Bridges() {
         {({ items }) => items.length === 0
           ? (
               <Panel>
-                <Empty title="There are no bridges">
-                  <p>A bridge carries messages between two brokers. These lines in unio.conf make one:</p>
+                <Empty title="No bridges">
+                  <p>A bridge forwards messages between two brokers. To create one, add lines like these to unio.conf:</p>
                   <pre className="mono" tabIndex={0}>{example}</pre>
                 </Empty>
               </Panel>
@@ -52,18 +52,18 @@ export function Bridges() {
                   <Facts
                     of={[
                       ['Address', b.address && <span key="a" className="mono">{b.address}</span>],
-                      ['Machine', !elsewhere && b.node],
-                      ['Why', b.cause],
-                      ['From there', `${exact(b.messages_in)}, ${bytes(b.bytes_in)}`],
-                      ['To there', `${exact(b.messages_out)}, ${bytes(b.bytes_out)}`],
-                      ['Waiting', <span key="q" className={b.queue > 0 ? 'warn' : ''}>{exact(b.queue)}</span>],
-                      ['Oldest waits for', b.age > 1 && span(b.age)],
+                      ['Node', !elsewhere && b.node],
+                      ['Reason', b.cause],
+                      ['Received', `${exact(b.messages_in)}, ${bytes(b.bytes_in)}`],
+                      ['Sent', `${exact(b.messages_out)}, ${bytes(b.bytes_out)}`],
+                      ['Queued', <span key="q" className={b.queue > 0 ? 'warn' : ''}>{exact(b.queue)}</span>],
+                      ['Oldest queued', b.age > 1 && span(b.age)],
                       ['Connections', exact(b.connections)],
                       ['Failed attempts', b.failures > 0 && exact(b.failures)],
-                      ['Refused there', b.rejected > 0 && exact(b.rejected)],
+                      ['Rejected by remote', b.rejected > 0 && exact(b.rejected)],
                       ['Dropped', dropped.length > 0 && dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', ')],
-                      ['Sent again, refused or unanswered', !!b.retried && exact(b.retried)],
-                      ['Sent again after a lost session', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
+                      ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
+                      ['Resent after session loss', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
                       ['Session', <Link key="s" to="/clients/client" search={{ id: b.name }}>Queue and timeline</Link>],
                     ]}
                   />

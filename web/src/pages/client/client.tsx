@@ -41,7 +41,7 @@ export function ClientPage() {
   if (Problem.is(found.error, 'unknown_client')) {
     return (
       <Page title={id}>
-        <Panel><Empty title="It has no session now">What has happened to it lately is below.</Empty></Panel>
+        <Panel><Empty title="No session">Its recent events are below.</Empty></Panel>
         <Panel title="Timeline"><Events filter={{ client: id }} /></Panel>
       </Page>
     )
@@ -56,7 +56,7 @@ export function ClientPage() {
             className="button" to="/access"
             search={{ part: 'simulate', client: id, user: found.data.user, listener: found.data.listener }}
           >
-            What may it do?
+            Check access
           </Link>
           {actions(found.data).slice(0, shownActs).map((a) => (
             <Button key={a.label} disabled={a.disabled} onClick={a.act}>{a.label}</Button>

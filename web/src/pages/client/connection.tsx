@@ -9,14 +9,14 @@ export function Connection({ of: c }: { of: Detail }) {
     <Panel title={c.state === 'connected' ? 'Connection' : 'Session'}>
       <Facts
         of={[
-          ['Machine', c.node],
+          ['Node', c.node],
           ['User', c.user],
           ['Address', c.address && <span className="mono">{c.address}</span>],
           ['Listener', c.listener && <span className="mono">{c.listener}</span>],
           ['MQTT', c.version],
           ['Keep alive', c.keep_alive !== undefined && `${c.keep_alive} s`],
-          [c.state === 'connected' ? 'Connected since' : 'Away since', c.since && dateAndTime(c.since)],
-          ['Session ends', c.stored ? (c.expires ? dateAndTime(c.expires) : 'some time after it leaves') : 'with the connection'],
+          [c.state === 'connected' ? 'Connected since' : 'Offline since', c.since && dateAndTime(c.since)],
+          ['Session expires', c.stored ? (c.expires ? dateAndTime(c.expires) : 'some time after disconnect') : 'on disconnect'],
           ['Will', c.has_will && 'yes'],
           ['Mount point', c.mount_point],
           ['TLS', t?.tls && `${t.tls}, ${t.cipher}`],

@@ -10,7 +10,7 @@ export function Left({ of: c }: { of: Schemas['ClientDetail'] }) {
   }
   const advice = causeAdvice(c.cause)
   return (
-    <Panel title={<span className="break">It left {span(secondsSince(c.since))} ago: {c.reason ?? causeWords(c.cause)}</span>}>
+    <Panel title={<span className="break">Disconnected {span(secondsSince(c.since))} ago: {c.reason ?? causeWords(c.cause)}</span>}>
       {advice && <p className="panel-body muted">{advice}</p>}
     </Panel>
   )

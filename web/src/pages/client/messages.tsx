@@ -9,13 +9,13 @@ export function Messages({ of: c }: { of: Detail }) {
     <Panel title="Messages">
       <Facts
         of={[
-          ['From it', `${exact(t.received)}, ${bytes(t.received_bytes)}`],
-          ['To it', `${exact(t.sent)}, ${bytes(t.sent_bytes)}`],
-          ['Waiting', `${exact(c.queued)}, ${bytes(c.queued_bytes)}`],
+          ['From client', `${exact(t.received)}, ${bytes(t.received_bytes)}`],
+          ['To client', `${exact(t.sent)}, ${bytes(t.sent_bytes)}`],
+          ['Queued', `${exact(c.queued)}, ${bytes(c.queued_bytes)}`],
           ['In flight', exact(c.in_flight)],
           ['Dropped', <span key="d" className={t.dropped ? 'bad' : ''}>{exact(t.dropped)}</span>],
-          ['Refused from it', <span key="r" className={t.refused ? 'bad' : ''}>{exact(t.refused)}</span>],
-          ['In its socket', c.buffered_bytes > 0 && bytes(c.buffered_bytes)],
+          ['Rejected', <span key="r" className={t.refused ? 'bad' : ''}>{exact(t.refused)}</span>],
+          ['Write buffer', c.buffered_bytes > 0 && bytes(c.buffered_bytes)],
         ]} />
     </Panel>
   )

@@ -23,7 +23,7 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
   if (!waits || !c.stored) {
     return (
       <Panel title="Queue">
-        <Empty title={waits ? `${plural(c.queued, 'message')} in memory` : 'Nothing waits for it'} />
+        <Empty title={waits ? `${plural(c.queued, 'message')} in memory` : 'No queued messages'} />
       </Panel>
     )
   }

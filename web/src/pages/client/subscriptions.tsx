@@ -39,9 +39,9 @@ export function Subscriptions({ of: c }: { of: Schemas['ClientDetail'] }) {
     onError: sayError,
   })
   return (
-    <Panel title="Subscriptions" aside={may && <Button kind="quiet" onClick={() => setAdding(true)}>Subscribe it</Button>}>
+    <Panel title="Subscriptions" aside={may && <Button kind="quiet" onClick={() => setAdding(true)}>Add subscription</Button>}>
       {c.filters.length === 0
-        ? <Empty title="It has subscribed to nothing" />
+        ? <Empty title="No subscriptions" />
         : (
             <Table label="Subscriptions" head={['Filter', 'QoS', 'Options', '']}>
               {c.filters.map((s) => (
@@ -58,7 +58,7 @@ export function Subscriptions({ of: c }: { of: Schemas['ClientDetail'] }) {
           )}
       {adding && (
         <Modal
-          title={`Subscribe ${c.id}`} action="Subscribe" busy={add.isPending} error={add.error}
+          title={`Add subscription for ${c.id}`} action="Add" busy={add.isPending} error={add.error}
           onSubmit={() => add.mutate()} onClose={() => setAdding(false)}
         >
           <Field label="Topic filter"><input required value={filter} placeholder="home/+/light" onChange={(e) => setFilter(e.target.value)} /></Field>

@@ -27,10 +27,10 @@ export function Traffic({ id, on }: { id: string; on: boolean }) {
   return (
     <Panel>
       <Chart
-        label="Messages of this client in a second" times={points.map((p) => p.time)} format={rate} height={110}
+        label="Messages per second for this client" times={points.map((p) => p.time)} format={rate} height={110}
         lines={[
-          { name: 'from it, messages/s', colour: 'accent', values: points.map((p) => p.in) },
-          { name: 'to it', colour: 'out', values: points.map((p) => p.out) },
+          { name: 'from client, messages/s', colour: 'accent', values: points.map((p) => p.in) },
+          { name: 'to client', colour: 'out', values: points.map((p) => p.out) },
         ]}
       />
     </Panel>

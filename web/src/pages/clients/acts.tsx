@@ -2,7 +2,7 @@ import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState, type ReactNode } from 'react'
 import { api } from '../../api/client'
 import { useMay } from '../../app/session'
-import { exact, plural } from '../../format/number'
+import { plural } from '../../format/number'
 import { Field } from '../../ui/field'
 import { Check } from '../../ui/check'
 import { type Action } from '../../ui/actions'
@@ -32,11 +32,11 @@ async function act(kind: Kind, c: Client, banFor: string, address: boolean) {
 }
 
 const titles: Record<Kind, string> = {
-  disconnect: 'Disconnect', ban: 'Ban', clear: 'Clear the queue of', remove: 'End the session of',
+  disconnect: 'Disconnect', ban: 'Ban', clear: 'Clear the queue of', remove: 'Delete the session of',
 }
 
 const done: Record<Kind, string> = {
-  disconnect: 'is disconnected', ban: 'is banned', clear: 'has an empty queue', remove: 'has no session any more',
+  disconnect: 'was disconnected', ban: 'was banned', clear: 'now has an empty queue', remove: 'no longer has a session',
 }
 
 // useClientActs returns what an operator can do with one client, and the dialog that asks first.
@@ -62,8 +62,8 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
   const actions = (c: Client): readonly Action[] => [
     { label: 'Disconnect', key: 'x', disabled: !may || c.state !== 'connected', act: ask('disconnect', c) },
     { label: 'Ban', key: 'b', disabled: !may, act: ask('ban', c) },
-    { label: 'Clear the queue', key: 'c', disabled: !may || c.queued === 0, act: ask('clear', c) },
-    { label: 'End the session', key: 'Delete', bad: true, disabled: !may, act: ask('remove', c) },
+    { label: 'Clear queue', key: 'c', disabled: !may || c.queued === 0, act: ask('clear', c) },
+    { label: 'Delete session', key: 'Delete', bad: true, disabled: !may, act: ask('remove', c) },
   ]
   if (!asked) {
     return { actions, dialog: null }
@@ -73,27 +73,26 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
   const text: Record<Kind, ReactNode> = {
     disconnect: (
       <p>
-        It is told 0x98, administrative action. {of.stored ? <>Its session{waits} stay{waits ? '' : 's'}; it</> : 'It'} may
-        come back at once. To keep it out, ban it.
+        The client is disconnected with reason code 0x98 (administrative action). {of.stored ? <>Its session{waits} stay{waits ? '' : 's'}; it</> : 'It'} can reconnect immediately. To keep it out, ban it.
       </p>
     ),
     ban: (
       <div className="form">
-        <p className="wide">It is disconnected, and refused until the ban ends.</p>
-        <Field label="For">
+        <p className="wide">The client is disconnected and refused until the ban expires.</p>
+        <Field label="Duration">
           <select value={banFor} onChange={(e) => setBanFor(e.target.value)}>
             {minutes.map((m) => (
-              <option key={m} value={m}>{{ 10: '10 minutes', 60: 'An hour', 1440: 'A day', '': 'Until somebody lifts it' }[m]}</option>
+              <option key={m} value={m}>{{ 10: '10 minutes', 60: '1 hour', 1440: '1 day', '': 'Until lifted' }[m]}</option>
             ))}
           </select>
         </Field>
-        {of.address && <Check label="Everybody at its address instead" checked={address} onChange={setAddress} />}
+        {of.address && <Check label="Ban its IP address instead" checked={address} onChange={setAddress} />}
       </div>
     ),
-    clear: <p>{exact(of.queued)} messages that wait for it are lost. Those in flight stay.</p>,
+    clear: <p>{plural(of.queued, 'queued message')} will be discarded. In-flight messages are kept.</p>,
     remove: (
       <p>
-        Its subscriptions{waits} are lost. {of.state === 'connected' && 'It is disconnected, and may come back with a new session.'}
+        Its subscriptions{waits} are deleted. {of.state === 'connected' && 'The client is disconnected and can reconnect with a new session.'}
       </p>
     ),
   }

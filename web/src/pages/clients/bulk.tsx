@@ -14,9 +14,9 @@ type Selection = Omit<Schemas['ClientSelection'], 'action'>
 type ActionName = Schemas['ClientSelection']['action']
 
 const actions: Record<ActionName, { label: string; button: string }> = {
-  disconnect: { label: 'Disconnect them', button: 'Disconnect' },
-  clear: { label: 'Clear their queues', button: 'Clear' },
-  remove: { label: 'End their sessions', button: 'End' },
+  disconnect: { label: 'Disconnect', button: 'Disconnect' },
+  clear: { label: 'Clear queues', button: 'Clear' },
+  remove: { label: 'Delete sessions', button: 'Delete' },
 }
 
 const paces = [10, 100, 1000, 0]
@@ -41,7 +41,7 @@ export function BulkDialog({ selection, close }: { selection: Selection; close: 
   if (start.data) {
     const id = start.data.id
     return (
-      <Modal title="Many clients" action="Close" closes onSubmit={() => close(true)} onClose={() => close(true)} busy={!job.data?.ended}>
+      <Modal title="Bulk action" action="Close" closes onSubmit={() => close(true)} onClose={() => close(true)} busy={!job.data?.ended}>
         <Progress of={start.data} cancel={() => api.DELETE('/api/v1/clients/jobs/{id}', { params: { path: { id } } })} />
       </Modal>
     )
@@ -49,24 +49,24 @@ export function BulkDialog({ selection, close }: { selection: Selection; close: 
   const count = preview.data?.count ?? 0
   return (
     <Confirm
-      title="Act on many clients" action={`${actions[action].button} ${plural(count, 'client')}`} busy={start.isPending}
+      title="Bulk action" action={`${actions[action].button} ${plural(count, 'client')}`} busy={start.isPending}
       disabled={count === 0} error={start.error} onConfirm={() => start.mutate()} onClose={() => close(false)}
     >
       <div className="form">
-        <Field label="What">
+        <Field label="Action">
           <select value={action} onChange={(e) => setAction(e.target.value as ActionName)}>
             {Object.entries(actions).map(([name, a]) => <option key={name} value={name}>{a.label}</option>)}
           </select>
         </Field>
-        <Field label="How fast" help="So that they do not all come back at once">
+        <Field label="Rate" help="Keeps the clients from all reconnecting at once">
           <select value={pace} onChange={(e) => setPace(Number(e.target.value))}>
-            {paces.map((p) => <option key={p} value={p}>{p ? `${p} in a second` : 'At once'}</option>)}
+            {paces.map((p) => <option key={p} value={p}>{p ? `${p} per second` : 'No limit'}</option>)}
           </select>
         </Field>
         <div className="wide">
           <Loaded of={preview}>{(p) => <Examples of={p.examples} count={p.count} />}</Loaded>
         </div>
-        {start.error && <Button onClick={() => void preview.refetch()}>Look again</Button>}
+        {start.error && <Button onClick={() => void preview.refetch()}>Refresh preview</Button>}
       </div>
     </Confirm>
   )

@@ -73,12 +73,12 @@ export function Clients() {
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
   return (
-    <Page title="Clients" note="who is here, what they do, and why the others left" fill>
+    <Page title="Clients" note="connections, sessions and disconnect reasons" fill>
       {!phone && <Traffic />}
       <div className="tools">
         <input
           className="input search" type="search" value={text} aria-label="Search clients"
-          placeholder="Search id, user; or state:offline queued:>100"
+          placeholder="Client id, user, or state:offline queued:>100"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
         <Chip on={!state && !cause} count={count(facets?.all)} onClick={show('')}>All</Chip>
@@ -86,7 +86,7 @@ export function Clients() {
         <Chip on={state === 'offline'} count={count(facets?.offline)} onClick={show('offline')}>Offline</Chip>
         <Chip on={sort === '-rate_in'} onClick={by('-rate_in')}>Top talkers</Chip>
         <Chip on={sort === '-queued'} onClick={by('-queued')}>Slow consumers</Chip>
-        <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="All machines" />
+        <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="All nodes" />
         {mayAct && (selected.size > 0 || filtered) && (
           <Button className="right" onClick={() => setBulk(true)}>
             {selected.size > 0 ? `Act on ${selected.size} selected` : `Act on all ${short(list.total ?? 0)}`}
@@ -102,10 +102,10 @@ export function Clients() {
         selected={selected} onSelect={mayAct ? setSelected : undefined}
         keys={<><kbd>/</kbd> search <kbd>↑</kbd> <kbd>↓</kbd> move <kbd>↵</kbd> open <kbd>x</kbd> disconnect</>}
         empty={filtered
-          ? <Empty title="No client is like this"><Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button></Empty>
+          ? <Empty title="No matching clients"><Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button></Empty>
           : (
               <Empty title="No client has connected yet">
-                <p>Point a device to this broker, or try it from a terminal on this machine:</p>
+                <p>Point a device at this broker, or try it from a terminal on the broker's host:</p>
                 <code>unio sub -t '#' -v</code>
               </Empty>
             )}

@@ -18,7 +18,7 @@ export const idOf = (key: string) => key.split(separator)[0] ?? key
 // ClientState says for how long a client is connected, or since when it is away, and why.
 export function ClientState({ of: c }: { of: Client }) {
   const time = c.since ? span(secondsSince(c.since)) : ''
-  const title = c.since && `${c.state === 'connected' ? 'Connected since' : 'Away since'} ${dateAndTime(c.since)}`
+  const title = c.since && `${c.state === 'connected' ? 'Connected since' : 'Offline since'} ${dateAndTime(c.since)}`
   if (c.state === 'connected') {
     return <State kind="on" title={title}>{time}</State>
   }
@@ -32,7 +32,7 @@ export function ClientState({ of: c }: { of: Client }) {
 const queueShown = 1000 // messages that fill the bar, if there is no limit
 
 const machine: Column<Client> = {
-  id: 'node', title: 'Machine', width: 'minmax(90px, 0.6fr)', cell: (c) => <span className="muted">{c.node}</span>,
+  id: 'node', title: 'Node', width: 'minmax(90px, 0.6fr)', cell: (c) => <span className="muted">{c.node}</span>,
 }
 
 // clientColumns returns the columns of a list. Only in a cluster there is one for the machine.

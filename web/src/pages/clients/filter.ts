@@ -29,6 +29,7 @@ function one(name: string, value: string): ClientFilter | undefined {
     case 'address':
     case 'cause':
       return value ? { [name]: value } : undefined
+    case 'node':
     case 'machine':
       return value ? { node: value } : undefined
     case 'queued':

@@ -10,7 +10,7 @@ export function Traffic() {
   return (
     <Panel>
       <Chart
-        label="Messages in a second" times={times} format={rate} height={120}
+        label="Messages per second" times={times} format={rate} height={120}
         lines={[
           { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
           { name: 'out', colour: 'out', values: series.messages_sent ?? [] },

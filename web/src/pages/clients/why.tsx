@@ -11,8 +11,8 @@ export function Why({ counts, chosen, choose }: Props) {
     return null
   }
   return (
-    <div className="tools" role="group" aria-label="Why clients have left">
-      <span className="muted">Why they left</span>
+    <div className="tools" role="group" aria-label="Disconnect reasons">
+      <span className="muted">Disconnect reasons</span>
       {all.map(([cause, n]) => (
         <Chip key={cause} on={cause === chosen} count={short(n)} onClick={() => choose(cause === chosen ? '' : cause)}>
           {causeWords(cause)}

@@ -16,13 +16,13 @@ export function ActionFields({ label, keys, onChange }: Props) {
       <legend><b>{label}</b> <Button kind="quiet" onClick={() => onChange()}>Remove</Button></legend>
       <Field label="Target">
         <select value={connector} onChange={(e) => onChange({ name: keys.name, connector: e.target.value || undefined })}>
-          <option value="">Publish at this broker</option>
+          <option value="">Republish on this broker</option>
           {all.map((c) => <option key={c.name}>{c.name}</option>)}
         </select>
       </Field>
       <KeyFields key={connector} examples={examples ?? {}} keys={keys} onChange={onChange} />
       <details className="wide">
-        <summary className="muted">Queue and order</summary>
+        <summary className="muted">Queue and ordering</summary>
         <div className="form"><KeyFields key={connector} examples={queueing} keys={keys} onChange={onChange} /></div>
       </details>
     </fieldset>

@@ -29,8 +29,7 @@ export function ConnectorDialog({ old, close }: { old: { name: string; type: str
         <KeyFields key={type} examples={{ ...kinds[type]?.connector, proxy: '' }} keys={keys} onChange={setKeys} />
       </div>
       <p className="faint">
-        Nobody can read these fields later, so fill in all of them to replace a connector. A host in a private
-        network must be in <code>flow_allow_hosts</code>.
+        These fields cannot be read back, so fill in all of them when you replace a connector. A host on a private network must be listed in <code>flow_allow_hosts</code>.
       </p>
     </Modal>
   )

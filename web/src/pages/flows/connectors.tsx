@@ -17,14 +17,14 @@ export function Connectors() {
     <Panel title="Connectors" aside={may && <Button onClick={() => setOpen({ name: '', type: 'http' })}>New connector</Button>}>
       <Loaded of={found}>
         {({ items }) => items.length === 0
-          ? <p className="panel-body muted">A connector says how to reach another system. Without one, a flow publishes its results here.</p>
+          ? <p className="panel-body muted">A connector holds the address and credentials of an external system. Without one, a flow republishes its results on this broker.</p>
           : (
               <Table label="Connectors" head={['Name', 'Type', 'Host', '']}>
                 {items.map((c) => (
                   <tr key={c.name}>
                     <td>{c.name}{c.problem && <p className="bad">{c.problem}</p>}</td>
                     <td>{c.type}</td>
-                    <td className="mono">{c.in_file ? <span className="muted">see flow_file</span> : c.host}</td>
+                    <td className="mono">{c.in_file ? <span className="muted">defined in flow_file</span> : c.host}</td>
                     <td className="acts">
                       {may && !c.in_file && (
                         <>
@@ -33,7 +33,7 @@ export function Connectors() {
                             label="Delete" title={`Delete ${c.name}?`}
                             remove={() => api.DELETE('/api/v1/connectors/{id}', named(c.name)).then(() => found.refetch())}
                           >
-                            The broker forgets its address and its secrets.
+                            Its address and credentials are deleted.
                           </Remove>
                         </>
                       )}

@@ -16,14 +16,14 @@ export function DryRun({ sql, profile }: { sql: string; profile: 'emqx' | 'aws' 
   return (
     <Panel title="Dry run" aside={<span className="muted">nothing is sent</span>}>
       <div className="panel-body stack">
-        <Field label="Topic of the example"><input className="mono" value={topic} onChange={(e) => setTopic(e.target.value)} /></Field>
-        <Field label="Its payload"><textarea value={payload} onChange={(e) => setPayload(e.target.value)} /></Field>
+        <Field label="Sample topic"><input className="mono" value={topic} onChange={(e) => setTopic(e.target.value)} /></Field>
+        <Field label="Sample payload"><textarea value={payload} onChange={(e) => setPayload(e.target.value)} /></Field>
         <div className="tools">
-          <Button busy={run.isPending} onClick={() => run.mutate(0)}>Try the example</Button>
-          <Button busy={run.isPending} onClick={() => run.mutate(10)}>Try live messages</Button>
+          <Button busy={run.isPending} onClick={() => run.mutate(0)}>Test with sample</Button>
+          <Button busy={run.isPending} onClick={() => run.mutate(10)}>Test with live messages</Button>
         </div>
       </div>
-      <Steps label="Results of the dry run" all={run.data?.items} error={run.error} />
+      <Steps label="Dry run results" all={run.data?.items} error={run.error} />
     </Panel>
   )
 }

@@ -24,13 +24,13 @@ export function Editor({ old, saved, fixed }: Props) {
   const save = useMutation({
     mutationFn: () => api.PUT('/api/v1/flows/{id}', { ...named(name), body: flow }),
     onSuccess: () => {
-      say(`${name} is in force`)
+      say(`${name} is active`)
       go({ name })
     },
   })
   return (
     <div className="columns">
-      <Panel title="What it does">
+      <Panel title="Definition">
         <form
           className="panel-body stack"
           onSubmit={(e) => {
@@ -40,7 +40,7 @@ export function Editor({ old, saved, fixed }: Props) {
         >
           <div className="form">
             {!old && (
-              <Field label="Name" error={taken ? 'Another flow has this name.' : undefined}>
+              <Field label="Name" error={taken ? 'A flow with this name already exists.' : undefined}>
                 <input required value={name} onChange={(e) => setName(e.target.value)} />
               </Field>
             )}
@@ -51,7 +51,7 @@ export function Editor({ old, saved, fixed }: Props) {
               </select>
             </Field>
             {!fixed && (
-              <Field label="With the rights of the user">
+              <Field label="Run as user">
                 <input value={flow.user ?? ''} placeholder="anonymous" onChange={(e) => change({ user: e.target.value })} />
               </Field>
             )}
@@ -66,7 +66,7 @@ export function Editor({ old, saved, fixed }: Props) {
                 />
               ))}
               {flow.error_action && <ActionFields label="Error action" keys={flow.error_action} onChange={(to) => change({ error_action: to })} />}
-              {old && <p className="faint">Messages wait for an action by its name, or else by its connector. If that changes, they are deleted.</p>}
+              {old && <p className="faint">An action's queue is tied to its name, or to its connector if it has no name. Changing that deletes the queued messages.</p>}
               {save.error && <p className="bad" role="alert">{told(save.error)}</p>}
               <div className="tools">
                 <Button onClick={() => change({ actions: [...actions, {}] })}>Add an action</Button>

@@ -26,17 +26,17 @@ export function FlowPage() {
   })
   return (
     <Page
-      title={name || 'New flow'} note={flow?.in_file && 'change it in flow_file'}
+      title={name || 'New flow'} note={flow?.in_file && 'defined in flow_file'}
       actions={flow && !fixed && (
         <Remove
           label="Delete flow" title={`Delete ${name}?`}
           remove={() => api.DELETE('/api/v1/flows/{id}', named(name)).then(() => navigate({ to: '/flows' }))}
         >
-          The messages that wait for it and its dead letters are deleted, too.
+          Its queued messages and dead letters are also deleted.
         </Remove>
       )}
     >
-      {flow && <Health flow={flow} title="How it is" />}
+      {flow && <Health flow={flow} title="Status" />}
       {flow && flow.dead_letters > 0 && <Letters name={name} />}
       <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} />}</Loaded>
       {flow && <Trace name={name} />}

@@ -15,15 +15,15 @@ export function Flows() {
   const reads = useMay('config:read')
   return (
     <Page
-      title="Flows" note="SQL over messages, into other systems"
+      title="Flows" note="process messages with SQL and send them to other systems"
       actions={writes && <Link className="button main" to="/flows/flow">New flow</Link>}
     >
       <Loaded of={found}>
         {({ items }) => items.length === 0
           ? (
               <Panel>
-                <Empty title="There are no flows">
-                  <p>A flow takes messages, and puts what it makes of them into a database, a queue or a web server.</p>
+                <Empty title="No flows">
+                  <p>A flow selects and transforms messages, and sends the results to a database, a message queue or a webhook.</p>
                 </Empty>
               </Panel>
             )

@@ -6,7 +6,7 @@ import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
 
 const kinds = { running: 'on', failing: 'bad', elsewhere: 'off' } as const
-const states = { running: 'running', failing: 'tries again', elsewhere: 'no machine runs it' }
+const states = { running: 'running', failing: 'retrying', elsewhere: 'not running on any node' }
 
 function byCause(all: Record<string, number>) {
   const some = Object.entries(all).filter(([, n]) => n > 0)
@@ -26,7 +26,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
       )}
     >
       {flow.problem && <p className="panel-body bad">{flow.problem}</p>}
-      <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Matched', 'Passed', 'Sent', 'Waiting', 'Failed', 'Dropped', 'Latency']}>
+      <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Matched', 'Passed', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}>
         {flow.actions.map((a) => (
           <tr key={a.name}>
             <td>{a.name}<div className="faint">{a.node}</div></td>
@@ -34,7 +34,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
             <td>{exact(a.matched)}</td>
             <td>{exact(a.passed)}</td>
             <td>{exact(a.sent)}</td>
-            <td>{exact(a.queue)}{a.lag > 2 && <div className="warn">for {span(a.lag)}</div>}</td>
+            <td>{exact(a.queue)}{a.lag > 2 && <div className="warn">lag {span(a.lag)}</div>}</td>
             <td title={a.last_failure}>{byCause(a.failed)}</td>
             <td>{byCause(a.dropped)}</td>
             <td className="muted">{a.latency > 0 && `${(a.latency * 1000).toFixed(1)} ms`}</td>

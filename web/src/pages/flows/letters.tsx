@@ -26,7 +26,7 @@ export function Letters({ name }: { name: string }) {
   })
   const retry = useMutation({
     mutationFn: () => body(api.POST('/api/v1/flows/{id}/dead-letters/retry', named(name))),
-    onSuccess: ({ count }) => say(`Sent again: ${exact(count)}`),
+    onSuccess: ({ count }) => say(`Retried: ${exact(count)}`),
     onError: sayError,
   })
   return (
@@ -45,7 +45,7 @@ export function Letters({ name }: { name: string }) {
     >
       <Loaded of={found}>
         {({ items }) => (
-          <Table label="Dead letters" head={['When', 'Message', 'Action', 'Why']}>
+          <Table label="Dead letters" head={['Time', 'Message', 'Action', 'Reason']}>
             {items.map((l, i) => (
               <tr key={i}>
                 <td className="muted">{l.failures[0] && dateAndTime(l.failures[0].time)}</td>

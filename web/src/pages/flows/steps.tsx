@@ -2,8 +2,8 @@ import { told, type Schemas } from '../../api/client'
 import { Table } from '../../ui/table'
 
 const outcomes = {
-  other_topic: 'FROM does not have this topic', filtered: 'WHERE leaves it out', passed: 'passes', sent: 'sent',
-  retried: 'tries again', failed: 'failed',
+  other_topic: 'Topic does not match FROM', filtered: 'Filtered out by WHERE', passed: 'passed', sent: 'sent',
+  retried: 'retrying', failed: 'failed',
 }
 
 // Steps shows what has become of some messages.
@@ -12,7 +12,7 @@ export function Steps({ label, all, error }: { label: string; all?: Schemas['Flo
     return <p className="panel-body bad" role="alert">{told(error)}</p>
   }
   if (all?.length === 0) {
-    return <p className="panel-body muted">No message has come within 4 seconds.</p>
+    return <p className="panel-body muted">No message arrived within 4 seconds.</p>
   }
   return all && (
     <Table label={label} head={['Message', 'Result']}>

@@ -8,8 +8,8 @@ import { Steps } from './steps'
 export function Trace({ name }: { name: string }) {
   const run = useMutation({ mutationFn: () => body(api.GET('/api/v1/flows/{id}/trace', named(name))) })
   return (
-    <Panel title="Live trace" aside={<Button busy={run.isPending} onClick={() => run.mutate()}>Watch the actions</Button>}>
-      <Steps label="What the actions have done" all={run.data?.items} error={run.error} />
+    <Panel title="Live trace" aside={<Button busy={run.isPending} onClick={() => run.mutate()}>Trace actions</Button>}>
+      <Steps label="Action results" all={run.data?.items} error={run.error} />
     </Panel>
   )
 }

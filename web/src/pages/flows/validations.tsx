@@ -11,7 +11,7 @@ export function Validations() {
   }).data?.items ?? []
   return all.length > 0 && (
     <Panel title="Validations">
-      <Table label="Validations" head={['Name', 'Topics', 'Valid', 'Invalid', 'Then', 'Last failure']}>
+      <Table label="Validations" head={['Name', 'Topics', 'Valid', 'Invalid', 'On failure', 'Last failure']}>
         {all.map((v, i) => (
           <tr key={i}>
             <td>{v.name}<div className="faint">{v.node}</div></td>

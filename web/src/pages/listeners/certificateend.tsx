@@ -8,7 +8,7 @@ export function CertificateEnd({ of: date }: { of: string }) {
   const days = daysTo(date)
   return (
     <span className={days < 0 ? 'bad' : days < soon ? 'warn' : 'muted'}>
-      {dayOf(date)}, {days < 0 ? 'it has ended' : `in ${plural(days, 'day')}`}
+      {dayOf(date)}, {days < 0 ? 'expired' : `in ${plural(days, 'day')}`}
     </span>
   )
 }

@@ -25,13 +25,13 @@ export function Listeners() {
   })
   return (
     <Page
-      title="Listeners" note="where clients connect, and certificates"
-      actions={<MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="This machine" />}
+      title="Listeners" note="ports and certificates"
+      actions={<MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="This node" />}
     >
       <Panel>
         <Loaded of={listeners}>
           {({ items }) => (
-            <Table label="Listeners" head={['Address', 'Protocol', 'Encryption', 'Without a name', 'Clients']}>
+            <Table label="Listeners" head={['Address', 'Protocol', 'Encryption', 'Anonymous', 'Clients']}>
               {items.map((l) => {
                 const clients = Object.entries(l.clients).filter(([, n]) => n > 0)
                 return (
@@ -54,9 +54,9 @@ export function Listeners() {
       <Panel title="Certificates">
         <Loaded of={certificates}>
           {({ items }) => items.length === 0
-            ? <Empty title="No listener uses TLS"><p><code>unio cert --help</code> shows how to make certificates for a start.</p></Empty>
+            ? <Empty title="No listener uses TLS"><p><code>unio cert --help</code> shows how to create certificates to get started.</p></Empty>
             : (
-                <Table label="Certificates" head={['Subject', 'Use', 'Listener', 'Ends', 'File']}>
+                <Table label="Certificates" head={['Subject', 'Use', 'Listener', 'Expires', 'File']}>
                   {items.map((c, i) => (
                     <tr key={i}>
                       <td className="break">{c.subject}</td>

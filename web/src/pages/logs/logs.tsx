@@ -56,10 +56,10 @@ export function Logs() {
     }
   }, [follow, last])
   return (
-    <Page title="Logs" note="what the broker says" fill>
+    <Page title="Logs" note="the broker's log" fill>
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search the log" placeholder="A part of a line"
+          className="input search" type="search" value={search.q ?? ''} aria-label="Search the log" placeholder="Filter lines"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
         {levels.map((l) => (
@@ -67,13 +67,13 @@ export function Logs() {
             {names[l]}
           </Chip>
         ))}
-        <MachineChoice chosen={search.node} choose={(node) => setSearch({ node })} all="This machine" />
+        <MachineChoice chosen={search.node} choose={(node) => setSearch({ node })} all="This node" />
         <Check label="Follow" checked={follow} onChange={setFollow} />
       </div>
       <Panel className="grid">
         <Loaded of={{ ...found, data: shown }}>
           {(lines) => lines.length === 0
-            ? <Empty title="No line is like this" />
+            ? <Empty title="No matching lines" />
             : (
                 <div className="log mono" tabIndex={0} role="log" aria-label="Log" aria-live="off">
                   {lines.map((l) => (

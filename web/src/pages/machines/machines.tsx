@@ -32,20 +32,20 @@ function stepsOf(m: Machine): Step[] {
 
 const names = { drain: 'Drain', resume: 'Resume', remove: 'Remove' }
 const effects = {
-  drain: 'Its sessions and its data move to other machines. Its clients are disconnected within a minute, and connect elsewhere.',
-  resume: 'It accepts clients again, and gets its part of the data.',
-  remove: 'The cluster forgets it. Its folder of data must be removed before it can join again.',
+  drain: 'Its sessions and replicas move to other nodes. Its clients are disconnected within a minute and reconnect to other nodes.',
+  resume: 'The node accepts clients again and takes back its share of the data.',
+  remove: 'The node is removed from the cluster. Delete its data directory before it joins again.',
 }
 
 // Health says what is wrong with the cluster, and how many more machines may fail.
 function Health({ of }: { of: Schemas['ClusterHealth'] }) {
-  const spare = of.tolerates === 0 ? 'No machine' : `${of.tolerates} ${of.tolerates === 1 ? 'machine' : 'machines'}`
+  const spare = of.tolerates === 0 ? 'No node' : `${of.tolerates} ${of.tolerates === 1 ? 'node' : 'nodes'}`
   return (
     <Panel title="Cluster">
       <div className="panel-body">
         {of.problems?.map((problem) => <div key={problem} className="break"><State kind="bad">{problem}</State></div>)}
         {of.shards_without_quorum === 0 && (
-          <State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} may fail now. Copies of each shard: {of.replicas}</State>
+          <State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} can fail without loss of quorum. Replicas per shard: {of.replicas}</State>
         )}
       </div>
     </Panel>
@@ -75,16 +75,16 @@ export function Machines() {
   })
   const health = found.data?.items.find((m) => m.here)?.cluster
   return (
-    <Page title="Machines" note="one broker, on one machine or more">
+    <Page title="Nodes" note="cluster members and their status">
       {health && <Health of={health} />}
       <Panel>
         <Loaded of={found}>
           {({ items }) => (
-            <Table label="Machines" head={['Machine', 'State', 'Clients', 'Sessions', 'Data', 'Version', 'Runs for', '']}>
+            <Table label="Nodes" head={['Node', 'State', 'Clients', 'Sessions', 'Data', 'Version', 'Uptime', '']}>
               {items.map((m) => (
                 <tr key={m.id ?? m.name}>
                   <td>
-                    {m.name}{m.here && items.length > 1 && <span className="muted"> (this one)</span>}
+                    {m.name}{m.here && items.length > 1 && <span className="muted"> (this node)</span>}
                     {m.address && <div className="mono muted">{m.address}</div>}
                   </td>
                   <td>

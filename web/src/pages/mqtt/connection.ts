@@ -76,7 +76,7 @@ export function useConnection() {
       setName(ack.properties?.assignedClientIdentifier ?? l.clientId)
     })
     c.on('message', (topic, payload, p) => add({ topic, payload, qos: p.qos, retain: p.retain }))
-    c.on('disconnect', (p) => setError(`The broker has ended the connection, code ${p.reasonCode}.`))
+    c.on('disconnect', (p) => setError(`The broker closed the connection with reason code ${p.reasonCode}.`))
     c.on('error', (e) => {
       setError(e.message)
       disconnect()
@@ -88,7 +88,7 @@ export function useConnection() {
       if (accepted) {
         setState('disconnected')
       } else {
-        setError('The connection has ended before the broker accepted it. The events on the page Problems may say why.')
+        setError('The connection closed before the broker accepted it. The events on the Problems page may show why.')
         disconnect()
       }
     })
@@ -96,7 +96,7 @@ export function useConnection() {
   const subscribe = (filter: string) => {
     client.current?.subscribe(filter, { qos: 2 }, (e, granted) => {
       if (e) {
-        note(filter, `The subscription is refused: ${e.message}`, true)
+        note(filter, `The subscription was rejected: ${e.message}`, true)
       } else {
         setFilters((old) => [...new Set([...old, ...(granted ?? []).map((g) => g.topic)])])
       }
@@ -110,7 +110,7 @@ export function useConnection() {
     client.current?.publish(topic, text, { qos, retain }, (e, p) => {
       const code = (p as { reasonCode?: number } | undefined)?.reasonCode ?? 0
       if (e || code >= 0x80) {
-        note(topic, `The message is refused: ${e?.message ?? `code ${code}`}`, true)
+        note(topic, `The message was rejected: ${e?.message ?? `code ${code}`}`, true)
       }
     })
   }

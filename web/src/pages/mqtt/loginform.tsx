@@ -29,13 +29,13 @@ export function LoginForm({ connect }: { connect: (l: Login) => void }) {
           connect(login)
         }}
       >
-        <Field label="Through the listener" help="Its rules apply, as to any device.">
+        <Field label="Listener" help="The listener's access rules apply, as for any device.">
           <select value={login.listener} onChange={(e) => setLogin({ ...login, listener: e.target.value })}>
-            <option value="">The first one</option>
+            <option value="">First listener</option>
             {listeners.data?.items.filter((l) => l.protocol !== 'http_api').map((l) => <option key={l.name}>{l.name}</option>)}
           </select>
         </Field>
-        {text('clientId', 'Client id', 'Empty: the broker chooses one.')}
+        {text('clientId', 'Client id', 'Leave empty to let the broker assign one.')}
         {text('username', 'User')}
         {text('password', 'Password')}
         <Field label="Version">
@@ -44,7 +44,7 @@ export function LoginForm({ connect }: { connect: (l: Login) => void }) {
             <option value={4}>MQTT 3.1.1</option>
           </select>
         </Field>
-        <Check label="Begin with a new session" checked={login.clean} onChange={(clean) => setLogin({ ...login, clean })} />
+        <Check label="Clean session" checked={login.clean} onChange={(clean) => setLogin({ ...login, clean })} />
         <div className="wide"><Button kind="main" type="submit">Connect</Button></div>
       </form>
     </Panel>

@@ -20,7 +20,7 @@ export function MQTTClient() {
   const live = c.state === 'connected'
   return (
     <Page
-      title="MQTT client" note="connect like a device"
+      title="MQTT client" note="publish and subscribe from the browser"
       actions={c.state !== 'off' && (
         <>
           <State kind={live ? 'on' : 'bad'}>{live ? `connected as ${c.name}` : c.state}</State>
@@ -68,9 +68,9 @@ export function MQTTClient() {
             </div>
           )}
       {c.state !== 'off' && (
-        <Panel title="What comes" aside={<Button kind="quiet" onClick={c.clear}>Clear</Button>}>
+        <Panel title="Received messages" aside={<Button kind="quiet" onClick={c.clear}>Clear</Button>}>
           {c.lines.length === 0
-            ? <Empty title="No message has come"><p>Subscribe to a filter. <code>#</code> is for everything that this client may see.</p></Empty>
+            ? <Empty title="No messages yet"><p>Subscribe to a topic filter. <code>#</code> matches everything this client may receive.</p></Empty>
             : (
                 <Table label="Messages" head={['Time', 'Topic', 'QoS', 'Payload']}>
                   {c.lines.map((m) => (

@@ -13,12 +13,12 @@ export function EachMachine() {
     return null
   }
   return (
-    <Panel title="Each machine" aside={<Link to="/machines">Data, drain</Link>}>
-      <Table label="Each machine" head={['Machine', 'Connected', 'Offline', 'In /s', 'Out /s', 'Waiting', 'Processor', 'Memory']}>
+    <Panel title="Nodes" aside={<Link to="/nodes">Manage nodes</Link>}>
+      <Table label="Nodes" head={['Node', 'Connected', 'Offline', 'In /s', 'Out /s', 'Queued', 'CPU', 'Memory']}>
         {names.map((name) => {
           const n = numbers[name] ?? {}
           if (missing.includes(name)) {
-            return <tr key={name}><td><State kind="bad">{name}</State></td><td colSpan={7} className="muted">does not answer</td></tr>
+            return <tr key={name}><td><State kind="bad">{name}</State></td><td colSpan={7} className="muted">not responding</td></tr>
           }
           return (
             <tr key={name}>

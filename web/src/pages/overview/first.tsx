@@ -23,19 +23,19 @@ export function FirstSteps({ now }: { now: Now }) {
   const option = port && port !== '1883' ? ` -p ${port}` : ''
   return (
     <Panel className="steps">
-      <h2>No device is connected</h2>
+      <h2>No devices connected</h2>
       <ol>
         <li>
-          Point a device to this machine{port && <>, port <b>{port}</b></>}. It appears here at once.
+          Point a device at this host{port && <>, port <b>{port}</b></>}. It appears here as soon as it connects.
         </li>
         <li>
-          Or publish a message from a terminal on this machine, and see it in <Link to="/topics">Topics</Link>:
+          Or publish a message from a terminal on this host, and see it in <Link to="/topics">Topics</Link>:
           <Command text={`unio pub${option} -t home/kitchen/temperature -m 21.5 -r`} />
         </li>
       </ol>
       {mqtt && !mqtt.allow_anonymous && (
         <p className="muted">
-          Devices need a name and a password here. <Link to="/access">Access</Link> has them.
+          Devices need a username and password. Manage them under <Link to="/access">Access</Link>.
         </p>
       )}
     </Panel>

@@ -41,7 +41,7 @@ export function Losses() {
     <Panel>
       <div className="losses">
         {found.length === 0
-          ? <span className="muted">Nothing was dropped, denied or refused since the start.</span>
+          ? <span className="muted">Nothing dropped, denied or refused since startup.</span>
           : found.map((l) => (
               <Link
                 key={l.event + l.cause} to="/problems"

@@ -28,7 +28,7 @@ export function Overview() {
   const { times: at, series } = useHistory(drawn, seconds)
   return (
     <Page
-      title="Overview" note="how the broker is"
+      title="Overview" note="broker status"
       actions={times.map(([name, length]) => (
         <Chip key={name} on={length === seconds} onClick={() => setSeconds(length)}>{name}</Chip>
       ))}
@@ -36,7 +36,7 @@ export function Overview() {
       <FirstSteps now={now} />
       <Panel>
         <Chart
-          label="Messages in a second" times={at} format={rate}
+          label="Messages per second" times={at} format={rate}
           lines={[
             { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
             { name: 'out', colour: 'out', values: series.messages_sent ?? [] },
@@ -55,13 +55,13 @@ export function Overview() {
         </Panel>
         <Panel>
           <Chart
-            label="Delivery time" times={at} format={brief} height={110}
-            lines={[{ name: 'delivery, p99', colour: 'out', values: series.delivery_p99 ?? [] }]}
+            label="Delivery latency" times={at} format={brief} height={110}
+            lines={[{ name: 'latency, p99', colour: 'out', values: series.delivery_p99 ?? [] }]}
           />
         </Panel>
       </div>
-      <Panel title="What happens" aside={<Link to="/problems" search={{ part: 'events' }}>All</Link>}>
-        <Events filter={{}} short empty="No client has come or gone yet" />
+      <Panel title="Recent events" aside={<Link to="/problems" search={{ part: 'events' }}>All</Link>}>
+        <Events filter={{}} short empty="No client events yet" />
       </Panel>
     </Page>
   )

@@ -12,14 +12,14 @@ export function Tiles({ now }: { now: Now }) {
         name="Connected" value={known(now.connections, exact)} to="/clients" search={{ state: 'connected' }}
         note={now.offline_sessions ? `and ${exact(now.offline_sessions)} offline` : ''} />
       <Tile
-        name="Waiting" value={known(now.queue_messages, short)} to="/clients" search={{ sort: '-queued' }}
+        name="Queued" value={known(now.queue_messages, short)} to="/clients" search={{ sort: '-queued' }}
         note={now.queue_bytes ? bytes(now.queue_bytes) : 'messages in queues'} />
       <Tile
-        name="Delivery, p99" value={known(now.delivery_p99, brief)} note="to subscribers" />
+        name="Latency, p99" value={known(now.delivery_p99, brief)} note="to subscribers" />
       <Tile name="Retained" value={known(now.retained_messages, short)} to="/retained" note={bytes(now.retained_bytes ?? 0)} />
       <Tile name="Subscriptions" value={known(now.subscriptions, short)} to="/subscriptions" />
-      <Tile name="Processor" value={known(now.cpu, (n) => `${(100 * n).toFixed(1)} %`)} note="of one core" />
-      <Tile name="Memory" value={known(now.heap_bytes, bytes)} note="of the broker" />
+      <Tile name="CPU" value={known(now.cpu, (n) => `${(100 * n).toFixed(1)} %`)} note="of one core" />
+      <Tile name="Memory" value={known(now.heap_bytes, bytes)} note="used by the broker" />
     </Panel>
   )
 }

@@ -10,9 +10,9 @@ import { Table } from '../../ui/table'
 
 type Finding = Schemas['Finding']
 const kinds: Record<Finding['kind'], string> = {
-  slow: 'Slow consumer', flapping: 'Comes and goes', denied: 'Denied', dropped: 'Lost messages',
-  refused: 'Refused', limited: 'Limited', certificate: 'Certificate ends', store: 'Disk',
-  machine: 'Machine lost',
+  slow: 'Slow consumer', flapping: 'Flapping client', denied: 'Denied', dropped: 'Dropped messages',
+  refused: 'Refused', limited: 'Limit reached', certificate: 'Certificate expiry', store: 'Disk',
+  machine: 'Node lost',
 }
 
 export function Findings() {
@@ -24,17 +24,17 @@ export function Findings() {
       <Loaded of={found}>
         {({ items }) => items.length === 0
           ? (
-            <Empty title="Everything is well">
-              Slow clients, clients that come and go, denials, lost messages and certificates that end would be here.
+            <Empty title="No problems">
+              Slow consumers, flapping clients, denials, dropped messages and expiring certificates appear here.
             </Empty>
           )
           : (
-            <Table label="Problems" head={['Problem', 'Client', 'What', 'How often', 'Last', '']}>
+            <Table label="Problems" head={['Problem', 'Client', 'Details', 'Count', 'Last seen', '']}>
               {items.map((p) => (
                 <tr key={p.kind + (p.client ?? '') + (p.cause ?? '') + p.text + (p.node ?? '')}>
                   <td><State kind="bad">{kinds[p.kind]}</State></td>
                   <td className="break">{p.client && <Link className="mono" to="/clients/client" search={{ id: p.client }}>{p.client}</Link>}</td>
-                  <td className="break">{p.text}{p.node && <span className="faint"> at {p.node}</span>}</td>
+                  <td className="break">{p.text}{p.node && <span className="faint"> on {p.node}</span>}</td>
                   <td>{exact(p.count)}</td>
                   <td className="muted">{p.last && p.kind !== 'certificate' && `${span(secondsSince(p.last))} ago`}</td>
                   <td className="acts">

@@ -7,11 +7,11 @@ import { Timeline } from './timeline'
 export function Problems() {
   const [{ part }] = useAddress()
   return (
-    <Page title="Problems" note="what somebody should look at">
+    <Page title="Problems" note="what needs attention">
       <Tabs
         label="Parts of this page"
         of={[
-          { name: 'Now', to: '/problems', current: part !== 'events' },
+          { name: 'Current', to: '/problems', current: part !== 'events' },
           { name: 'All events', to: '/problems', search: { part: 'events' }, current: part === 'events' },
         ]}
       />

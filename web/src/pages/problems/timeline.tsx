@@ -21,7 +21,7 @@ export function Timeline() {
       <Panel>
         <Events
           filter={{ client: search.client, cause: search.cause, event: search.event ? [search.event] : undefined }}
-          empty="Nothing like this has happened lately" />
+          empty="No matching events" />
       </Panel>
     </>
   )

@@ -30,7 +30,7 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
     return (
       <Modal title="Delete retained messages" action="Close" closes onSubmit={end} onClose={end} busy={!job.data?.ended}>
         <Progress of={start.data} cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })} />
-        <p className="muted">This can be undone for a day, on this page.</p>
+        <p className="muted">You can undo this on this page for 24 hours.</p>
       </Modal>
     )
   }
@@ -40,7 +40,7 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
       title={`Delete ${preview.data ? plural(count, 'retained message') : 'retained messages'}?`} action="Delete"
       disabled={count === 0} busy={start.isPending} error={start.error} onClose={close} onConfirm={() => start.mutate()}
     >
-      <p>Subscribers are not told. You can undo it for a day.</p>
+      <p>Subscribers are not notified. You can undo this for 24 hours.</p>
       <Loaded of={preview}>{(p) => <Examples of={p.examples} count={p.count} />}</Loaded>
     </Confirm>
   )

@@ -40,8 +40,7 @@ export function Deletions() {
   return (
     <Panel className="panel-head">
       <span>
-        {plural(newest.messages, 'message')} below <span className="mono break">{newest.filter}</span> deleted by {newest.by}{' '}
-        {span(secondsSince(newest.at))} ago
+        {plural(newest.messages, 'message')} matching <span className="mono break">{newest.filter}</span> deleted by {newest.by}{' '} {span(secondsSince(newest.at))} ago
       </span>
       <Button busy={undo.isPending} onClick={() => undo.mutate(newest.id)}>Undo</Button>
     </Panel>

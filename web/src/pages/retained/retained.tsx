@@ -36,9 +36,9 @@ const columns: readonly Column<Retained>[] = [
     cell: (m) => m.published && <span title={dateAndTime(m.published)}>{span(secondsSince(m.published))}</span>,
   },
   {
-    id: 'client', title: 'From', width: 'minmax(110px, 0.8fr)',
+    id: 'client', title: 'Publisher', width: 'minmax(110px, 0.8fr)',
     cell: (m) => m.client && (
-      <span className={m.source_gone ? 'warn' : 'muted'} title={m.source_gone ? 'It has no session any more' : undefined}>
+      <span className={m.source_gone ? 'warn' : 'muted'} title={m.source_gone ? 'This client no longer has a session' : undefined}>
         {m.client}{m.source_gone && ', gone'}
       </span>
     ),
@@ -74,7 +74,7 @@ export function RetainedPage() {
     }
   }
   return (
-    <Page title="Retained" note="what new subscribers get at once" fill>
+    <Page title="Retained" note="the last retained message of each topic" fill>
       <div className="tools">
         <input
           key={filter} className="input search mono" type="search" defaultValue={filter === '#' ? '' : filter}
@@ -83,7 +83,7 @@ export function RetainedPage() {
         />
         {mayWrite && rows.length > 0 && (
           <Button className="right" onClick={() => setDeleting(filter)}>
-            {filter === '#' ? 'Delete all' : 'Delete what matches'}
+            {filter === '#' ? 'Delete all' : 'Delete matching'}
           </Button>
         )}
       </div>
@@ -95,8 +95,8 @@ export function RetainedPage() {
           : rows.length === 0
             ? (
                 <Panel>
-                  <Empty title={filter === '#' ? 'There are no retained messages' : 'No retained message matches'}>
-                    <p>The broker keeps the newest message of a topic if its publisher asks for it:</p>
+                  <Empty title={filter === '#' ? 'No retained messages' : 'No matching retained messages'}>
+                    <p>The broker keeps the last message published to a topic with the retain flag:</p>
                     <code>unio pub -r -t home/door -m closed</code>
                   </Empty>
                 </Panel>
@@ -109,7 +109,7 @@ export function RetainedPage() {
                   foot={(
                     <>
                       <span>{exact(rows.length)}{hasNextPage && ' and more'} shown</span>
-                      {now.retained_messages !== undefined && <span>{exact(now.retained_messages)} in all, {bytes(now.retained_bytes ?? 0)}</span>}
+                      {now.retained_messages !== undefined && <span>{exact(now.retained_messages)} in total, {bytes(now.retained_bytes ?? 0)}</span>}
                     </>
                   )}
                 />

@@ -5,7 +5,7 @@ import { State } from '../../ui/state'
 export function Mistakes({ of: c }: { of: Schemas['ConfigCheck'] }) {
   return (
     <div role="status">
-      <State kind={c.ok ? 'on' : 'bad'}>{c.ok ? 'The broker can use it.' : 'The broker cannot use it.'}</State>
+      <State kind={c.ok ? 'on' : 'bad'}>{c.ok ? 'The configuration is valid.' : 'The configuration is invalid.'}</State>
       <ul>
         {c.mistakes.map((m, i) => (
           <li key={i} className="break">

@@ -28,23 +28,23 @@ export function Options() {
       <div className="tools">
         <input
           className="input search" type="search" value={search.q ?? ''} aria-label="Search options"
-          placeholder="An option, a value, or what it does" onChange={(e) => setSearch({ q: e.target.value })}
+          placeholder="Option, value or description" onChange={(e) => setSearch({ q: e.target.value })}
         />
         <Chip on={!all} onClick={() => setSearch({ show: '' })}>Set explicitly</Chip>
         <Chip on={all} onClick={() => setSearch({ show: 'all' })}>All</Chip>
       </div>
       <Loaded of={{ ...found, data: shown }}>
         {(some) => some.length === 0
-          ? <Panel><Empty title={text ? 'No option has this text' : 'Everything is as it is by default'} /></Panel>
+          ? <Panel><Empty title={text ? 'No matching options' : 'All options have their default values'} /></Panel>
           : [...groups].map(([name, options]) => (
               <Panel key={name} title={<span className="break">{name}</span>}>
-                <Table label={name} head={['Option', 'Value', 'From', 'What it does']}>
+                <Table label={name} head={['Option', 'Value', 'Source', 'Description']}>
                   {options.map((o, i) => (
                     <tr key={o.name + String(i)}>
                       <td className="mono">{o.name}</td>
                       <td className="mono break">{o.value}</td>
                       <td className="muted break"><Origin of={o} /></td>
-                      <td className="muted">{o.summary}{o.restart && ' A change needs a restart.'}</td>
+                      <td className="muted">{o.summary}{o.restart && ' Changing it requires a restart.'}</td>
                     </tr>
                   ))}
                 </Table>

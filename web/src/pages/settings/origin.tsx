@@ -1,7 +1,7 @@
 import type { Option } from './options'
 
 const from: Record<Exclude<Option['origin'], 'file'>, string> = {
-  default: 'by default', command_line: 'command line', environment: 'environment',
+  default: 'default', command_line: 'command line', environment: 'environment',
 }
 
 export function Origin({ of: o }: { of: Option }) {

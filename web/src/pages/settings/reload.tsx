@@ -17,20 +17,20 @@ export function Reload({ close }: { close: () => void }) {
     onSuccess: (answer) => {
       if (answer.ok) {
         void client.invalidateQueries()
-        say('The broker uses the configuration now.')
+        say('The configuration was reloaded.')
         close()
       }
     },
   })
   return (
     <Confirm
-      title="Read the configuration again?" action="Reload" busy={reload.isPending} error={reload.error} disabled={!diff.data}
+      title="Reload the configuration?" action="Reload" busy={reload.isPending} error={reload.error} disabled={!diff.data}
       onConfirm={() => reload.mutate()} onClose={close}
     >
-      <p>Password files, rules and certificates are read, too. Clients that may not be there any more are disconnected.</p>
+      <p>Password files, rules and certificates are also reloaded. Clients that are no longer authorized are disconnected.</p>
       <Loaded of={diff}>
         {(d) => d.added.length + d.removed.length === 0
-          ? <p className="muted">In unio.conf nothing has changed.</p>
+          ? <p className="muted">No changes in unio.conf.</p>
           : (
               <pre className="changes mono" tabIndex={0}>
                 {d.removed.map((line) => <del key={line}>{line}{'\n'}</del>)}

@@ -16,13 +16,13 @@ export function Settings() {
   const [reloading, setReloading] = useState(false)
   return (
     <Page
-      title="Settings" note="what is in force, and from where"
+      title="Settings" note="the active configuration and its sources"
       actions={may && <Button onClick={() => setReloading(true)}>Reload</Button>}
     >
       <Tabs
         label="Parts of this page"
         of={[
-          { name: 'In force', to: '/settings', current: part !== 'check' },
+          { name: 'Active', to: '/settings', current: part !== 'check' },
           { name: 'Check a configuration', to: '/settings', search: { part: 'check' }, current: part === 'check' },
         ]}
       />

@@ -19,7 +19,7 @@ const columns: readonly Column<Filter>[] = [
     id: 'filter', title: 'Topic filter', width: 'minmax(220px, 3fr)', phone: 'title',
     cell: (f) => <span className="mono" title={f.filter}>{f.filter}</span>,
   },
-  { id: 'kind', title: 'Kind', width: '110px', phone: 'note', cell: (f) => <span className="muted">{f.shared ? 'shared group' : ''}</span> },
+  { id: 'kind', title: 'Type', width: '110px', phone: 'note', cell: (f) => <span className="muted">{f.shared ? 'shared subscription' : ''}</span> },
   { id: 'subscribers', title: 'Clients', width: '90px', number: true, phone: 'value', cell: (f) => <Count of={f.subscribers} text={exact(f.subscribers)} /> },
 ]
 
@@ -34,15 +34,15 @@ export function Subscriptions() {
   })
   const chosen = search.filter
   return (
-    <Page title="Subscriptions" note="who gets what" fill>
+    <Page title="Subscriptions" note="topic filters and their subscribers" fill>
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search filters" placeholder="A part of a filter"
+          className="input search" type="search" value={search.q ?? ''} aria-label="Search filters" placeholder="Search filters"
           onChange={(e) => setSearch({ q: e.target.value, topic: '' })}
         />
         <input
           key={search.topic} className="input search" type="search" defaultValue={search.topic ?? ''}
-          aria-label="Who gets this topic" placeholder="Who gets topic…"
+          aria-label="Find subscribers of a topic" placeholder="Subscribers of topic…"
           onKeyDown={(e) => e.key === 'Enter' && setSearch({ topic: e.currentTarget.value, q: '' })}
         />
       </div>
@@ -51,9 +51,9 @@ export function Subscriptions() {
         label="Subscriptions" unit="filters" of={list} columns={columns} rowKey={keyOf}
         open={(f) => setSearch({ filter: f.filter })}
         empty={search.topic
-          ? <Empty title="Nobody gets this topic" />
+          ? <Empty title="No subscribers for this topic" />
           : (
-              <Empty title={search.q ? 'No filter has this text' : 'Nobody has subscribed yet'}>
+              <Empty title={search.q ? 'No matching filters' : 'No subscriptions yet'}>
                 <code>unio sub -t 'home/#' -v</code>
               </Empty>
             )}

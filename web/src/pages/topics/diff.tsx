@@ -16,7 +16,7 @@ export function Diff({ old, now }: { old: string; now: string }) {
   }
   return (
     <details>
-      <summary className="muted">What has changed since the message before</summary>
+      <summary className="muted">Changes since the previous message</summary>
       <pre className="diff" tabIndex={0}>
         {parts.map((p, i) => (
           p.added ? <ins key={i}>{p.value}</ins> : p.removed ? <del key={i}>{p.value}</del> : <span key={i}>{p.value}</span>

@@ -16,7 +16,7 @@ export function TopicName({ of: n, toggle }: { of: Node; toggle: (prefix: string
         : <span className="twist" />}
       <span className="mono" title={n.topic}>{n.name || '(empty)'}</span>
       {n.below > 0 && !n.open && <span className="faint"> {exact(n.below)}</span>}
-      {n.retained && <span className="retained" title="It has a retained message">R</span>}
+      {n.retained && <span className="retained" title="Has a retained message">R</span>}
     </span>
   )
 }

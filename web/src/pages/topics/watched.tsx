@@ -67,15 +67,15 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
                     {shown
                       ? <>{dateAndTime(shown.time)}, QoS {shown.qos}{shown.client && <>, from <Link to="/clients/client" search={{ id: shown.client }}>{shown.client}</Link></>}</>
                       : <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>}
-                    {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show the newest</Button>}
+                    {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show latest</Button>}
                   </p>
                   {mayRead
                     ? <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
-                    : <p className="muted">{bytes(shown?.size ?? 0)}. To see payloads you need the role operator.</p>}
+                    : <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>}
                   {before && mayRead && <Diff old={shownText(before)} now={shownText(shown)} />}
                 </>
               )
-            : <p className="muted">{all.length > 0 ? 'Choose a message to see all of it.' : 'Waiting for a message.'}</p>}
+            : <p className="muted">{all.length > 0 ? 'Select a message to see it in full.' : 'Waiting for a message.'}</p>}
         </div>
       </Panel>
       {!wild && <Numbers all={all} />}
@@ -83,7 +83,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
         title="Messages"
         aside={(
           <span className="muted">
-            {exact(count)} since the page is open{lost > 0 && <span className="warn">, {exact(lost)} left out</span>}
+            {exact(count)} since this page was opened{lost > 0 && <span className="warn">, {exact(lost)} skipped</span>}
             {all.length > 0 && <Button kind="quiet" onClick={() => save('messages.csv', csvOf(all, (m) => textIn(m) ?? m.payload ?? ''))}>CSV</Button>}
           </span>
         )}

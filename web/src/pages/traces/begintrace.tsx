@@ -47,20 +47,20 @@ export function BeginTrace({ begun }: { begun: (id: number) => void }) {
         {text('user', 'User', 'any')}
         {text('address', 'Address', '10.1.0.0/16')}
         {text('topic', 'Topic filter', 'any')}
-        <Field label="Ends after">
+        <Field label="Duration">
           <select value={form.minutes} onChange={(e) => setForm({ ...form, minutes: e.target.value })}>
             {[1, 10, 60].map((m) => <option key={m} value={m}>{m} min</option>)}
           </select>
         </Field>
-        <Field label="Payloads" help={mayRead ? 'Passwords are never recorded.' : 'To record payloads you need the role operator.'}>
+        <Field label="Payloads" help={mayRead ? 'Passwords are never recorded.' : 'Recording payloads requires the operator role.'}>
           <select disabled={!mayRead} value={form.payload} onChange={(e) => setForm({ ...form, payload: e.target.value })}>
             <option value="0">Not recorded</option>
-            <option value="64">The first 64 bytes</option>
-            <option value={whole}>Whole</option>
+            <option value="64">First 64 bytes</option>
+            <option value={whole}>Full</option>
           </select>
         </Field>
         <div className="wide tools">
-          <Button kind="main" type="submit" busy={begin.isPending}>Begin</Button>
+          <Button kind="main" type="submit" busy={begin.isPending}>Start</Button>
           {begin.error && <span className="bad" role="alert">{told(begin.error)}</span>}
         </div>
       </form>

@@ -24,7 +24,7 @@ const columns: readonly Column<PacketRecord>[] = [
       </span>
     ),
   },
-  { id: 'what', title: 'What', width: 'minmax(220px, 3fr)', cell: (r) => <span className="mono">{about(r)}</span> },
+  { id: 'what', title: 'Details', width: 'minmax(220px, 3fr)', cell: (r) => <span className="mono">{about(r)}</span> },
   { id: 'size', title: 'Bytes', width: '70px', number: true, phone: 'value', cell: (r) => (r.size ? exact(r.size) : '') },
 ]
 
@@ -56,11 +56,11 @@ export function Packets({ of: t, title, close, stop }: Props) {
       )}
     >
       {records.length === 0
-        ? <Empty title={t.ended ? 'It has recorded nothing' : 'Waiting for a packet'} />
+        ? <Empty title={t.ended ? 'No packets recorded' : 'Waiting for a packet'} />
         : (
             <Grid
               label="Packets" columns={columns} count={records.length} row={(i) => records[i]} rowKey={(r) => String(r.n)}
-              open={setChosen} foot={lost > 0 && <span className="warn">{exact(lost)} records were left out here. The files have them.</span>}
+              open={setChosen} foot={lost > 0 && <span className="warn">{exact(lost)} records are not shown here. The downloads include them.</span>}
             />
           )}
       {chosen && (

@@ -38,22 +38,22 @@ export function Traces() {
   const open = found.data?.items.find((t) => String(t.id) === search.trace)
   const show = (id: number) => setSearch({ trace: String(id) })
   return (
-    <Page title="Live trace" note="each packet of a client">
+    <Page title="Live trace" note="a client's packets">
       {open
         ? <Packets key={open.id} of={open} title={selection(open)} close={() => setSearch({ trace: '' })} stop={() => stop.mutate(open.id)} />
         : <BeginTrace begun={show} />}
       <Panel title="Traces">
         <Loaded of={found}>
           {({ items }) => items.length === 0
-            ? <Empty title="There are no traces">A trace ends by itself, and is deleted an hour later.</Empty>
+            ? <Empty title="No traces">A trace stops automatically and is deleted an hour later.</Empty>
             : (
-                <Table label="Traces" head={['What', 'State', 'Packets', 'Size', 'Files', '']}>
+                <Table label="Traces" head={['Target', 'State', 'Packets', 'Size', 'Files', '']}>
                   {items.map((t) => (
                     <tr key={t.id}>
                       <td className="break"><Button kind="quiet" onClick={() => show(t.id)}>{selection(t)}</Button></td>
                       <td>
                         <State kind={t.ended ? 'off' : 'on'}>
-                          {t.ended ? `ended ${span(secondsSince(t.ended))} ago` : `since ${span(secondsSince(t.began))}`}
+                          {t.ended ? `ended ${span(secondsSince(t.ended))} ago` : `running for ${span(secondsSince(t.began))}`}
                         </State>
                       </td>
                       <td>{exact(t.packets)}</td>
