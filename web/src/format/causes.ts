@@ -12,7 +12,7 @@ const causes: Record<string, readonly [words: string, advice?: string]> = {
     'keep alive timeout',
     'The client lost its network or power, or it hangs. If it is healthy, give it a longer keep alive.',
   ],
-  write_timeout: ['write timeout', 'The client is not reading, or its network is down.'],
+  write_timeout: ['write timed out', 'The client is not reading, or its network is down.'],
   taken_over: [
     'session taken over',
     'A newer connection used the same client id. Once is normal. If it keeps happening, two clients share an id.',
