@@ -95,6 +95,8 @@ type Arrival struct {
 	Here    bool           // the other sessions may get it; at QoS 0 all sessions
 	Group   string         // as in Parcel
 	Retain  bool
+	// Superseded says that the topic has a newer retained message, which stays.
+	Superseded bool
 	// Source and Number prevent that a stored session gets the message twice: see [store.Tx.Once].
 	// With the Source 0 nothing prevents it.
 	Source, Number uint64
@@ -121,8 +123,9 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	bt.arrival, bt.numbered = a, store.ShardSet{}
 	defer func() { bt.arrival = nil }()
 	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
-		bt.number(shard)
-		bt.stage().Retain(a.Message)
+		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
+			bt.stage().Retain(a.Message)
+		}
 	}
 	taken = true
 	if a.Group == "" {

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 
@@ -18,6 +17,8 @@ type arrival struct {
 	a      broker.Arrival
 	asked  store.ShardSet // all shards that the frame is for
 	paced  bool           // the message is of a backlog
+	stamp  uint64         // of a retained message; 0: it has none
+	topic  uint64         // digest, if stamps has the stamp
 
 	mu      sync.Mutex
 	left    int // Deliver must return, and the store must have everything
@@ -27,8 +28,8 @@ type arrival struct {
 }
 
 // arrive gives a message to the broker, and replies when that is durable.
-func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool) error {
-	in := &arrival{n: n, from: from, paced: paced, left: 2, taken: true}
+func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) error {
+	in := &arrival{n: n, from: from, paced: paced, stamp: stamp, left: 2, taken: true}
 	in.number, in.a.Source, in.a.Number = d.Uint(), d.Fixed(), d.Uint()
 	fresh := readShards(d)
 	if d.Bad {
@@ -41,7 +42,18 @@ func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool) error {
 	in.asked = p.Shards
 	in.a.Message, in.a.Shards, in.a.Group, in.a.Retain = p.Message, p.Shards, p.Group, p.Retain
 	in.a.Here = slices.Contains(p.Nodes, n.id)
-	n.do(func() { in.accept(&fresh) })
+	shard := store.ShardOf(p.Message.Topic)
+	if stamp != 0 && p.Shards.Has(shard) {
+		n.stamps.arriving[shard].Lock()
+		defer n.stamps.arriving[shard].Unlock()
+	}
+	n.do(func() {
+		if in.accept(&fresh); stamp != 0 && in.a.Shards.Has(shard) {
+			n.clock.observe(stamp)
+			in.topic = digest(p.Message.Topic)
+			in.a.Superseded = !n.stamps.note(in.topic, stamp)
+		}
+	})
 	if !in.a.Here && in.a.Shards.Empty() {
 		in.left, in.paced = 1, false
 		in.event(nil)
@@ -72,18 +84,10 @@ func (n *Node) arriveCast(d *wire.Decoder) error {
 	}
 	n.b.Deliver(a, func(err error) {
 		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {
-			n.tellRetained(a.Message.Topic)
+			n.tellRetained(a.Message.Topic, 0)
 		}
 	})
 	return nil
-}
-
-// tellRetained tells the other nodes what is retained for a topic now. That need not be the message
-// that has just arrived: it may be a repetition, which the store has left out.
-func (n *Node) tellRetained(topic string) {
-	n.do(func() {
-		n.tell(retainedFrame(cmp.Or(n.b.Retained().Get(topic), &store.Message{Topic: topic})))
-	})
 }
 
 // accept removes the places that must not get the message: shards whose earlier messages were
@@ -138,8 +142,11 @@ func (in *arrival) event(err error) {
 		in.missing = in.asked
 	}
 	topic := store.ShardOf(in.a.Message.Topic)
+	if in.topic != 0 && in.missing.Has(topic) {
+		in.n.do(func() { in.n.stamps.withdraw(in.topic, in.stamp) })
+	}
 	if in.a.Retain && in.a.Shards.Has(topic) && !in.missing.Has(topic) {
-		in.n.tellRetained(in.a.Message.Topic)
+		in.n.tellRetained(in.a.Message.Topic, in.stamp)
 		in.n.announce(frameAsk, func(int) { in.reply() })
 		return
 	}

@@ -264,7 +264,7 @@ func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
 	had, ok := n.holders[key]
 	h := holder{from, number, stored, true}
 	other := ok && had.node != from
-	if other && n.precedes(h, had) { // the claim has waited for a link
+	if other && n.precedes(h, had) && had.number-number > clockError { // it has waited for a link
 		n.evictHolder(key, h, true)
 		return
 	}

@@ -241,12 +241,6 @@ func (n *Node) learnFilter(from uint64, stored bool, shard byte, filter string, 
 	n.route(filter, where, there)
 }
 
-func (n *Node) learnRetained(from uint64, m *store.Message) {
-	if n.shards[store.ShardOf(m.Topic)].owner == from {
-		n.after = append(n.after, func() { n.b.SetRetained(m) })
-	}
-}
-
 // checkReady closes n.ready if the node knows all shards, and the other nodes have had the time to
 // link with it.
 func (n *Node) checkReady() {

@@ -38,6 +38,7 @@ const (
 	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
 	frameOwned     = 'n' // shard: the sender knows an owner again
+	frameStamped   = 'Z' // a stamp, and then a frame with a retained message: see retained.go
 
 	// of wills, from level 2 on: see willframes.go
 	frameWills    = 'B' // a part of a book
@@ -171,9 +172,13 @@ func replyFrame(number uint64, missing *store.ShardSet, taken bool) []byte {
 func (n *Node) Receive(from uint64, frame []byte) error {
 	d := &wire.Decoder{P: frame}
 	var learn func()
-	switch kind := d.Byte(); kind {
+	kind, stamp := d.Byte(), uint64(0)
+	if kind == frameStamped {
+		stamp, kind = d.Uint(), d.Byte()
+	}
+	switch kind {
 	case frameParcel, framePaced:
-		return n.arrive(from, d, kind == framePaced)
+		return n.arrive(from, d, kind == framePaced, stamp)
 	case frameGap:
 		learn = n.endGaps
 	case frameOwnerless:
@@ -232,7 +237,7 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		learn = func() { n.nodes[from].doors = all }
 	case frameRetained:
 		m := d.Message()
-		learn = func() { n.learnRetained(from, m) }
+		learn = func() { n.learnRetained(from, m, stamp) }
 	case frameAsk:
 		number := d.Uint()
 		learn = func() { n.o.Mesh.Send(from, numberFrame(frameAnswer, number)) }

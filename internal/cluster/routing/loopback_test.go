@@ -150,17 +150,28 @@ func (o *orders) move(shard byte) {
 	if len(o.members) == 0 {
 		return
 	}
-	old, n := o.owner[shard], o.intN(len(o.members))
+	n := o.intN(len(o.members))
 	for m := range o.members {
 		if n--; n < 0 {
-			o.owner[shard] = m
+			o.hand(shard, m)
 			break
 		}
 	}
-	m := o.owner[shard]
+}
+
+// give is move for a certain process.
+func (o *orders) give(shard byte, m *member) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hand(shard, m)
+}
+
+func (o *orders) hand(shard byte, m *member) {
+	old := o.owner[shard]
 	if m == old {
 		return
 	}
+	o.owner[shard] = m
 	o.epoch[shard]++
 	o.moves++
 	epoch := o.epoch[shard]

@@ -92,6 +92,8 @@ type Node struct {
 	launches  uint64               // number of the last flight of any source
 	retaining map[*flight]struct{} // whose messages are not retained everywhere yet
 	asked     []question           // that wait for some of retaining
+	stamps    stamps
+	unacked   unacked
 
 	flights uint64 // number of the last flight
 	frames  uint64 // number of the last frame with a message
@@ -186,6 +188,7 @@ func New(b *broker.Broker, o Options) *Node {
 		n.shards[i].place.shard = byte(i)
 	}
 	n.wills.init(n.id)
+	n.unacked.next = make(map[string]*flight)
 	n.stopped.Go(n.tick)
 	return n
 }
@@ -265,6 +268,7 @@ func (n *Node) tick() {
 				n.record(now)
 				n.keep()
 				n.giveUp(now)
+				n.expireStamps(now)
 				n.tickWills(now)
 				n.answer()
 				n.repeatPolls(now)

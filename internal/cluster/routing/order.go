@@ -18,6 +18,9 @@ type clock struct {
 	told   time.Time // when the other nodes have got the time
 }
 
+// clockError is far more than the clocks of two linked nodes differ by, in microseconds.
+const clockError = 100_000
+
 func newClock() clock {
 	now := time.Now()
 	return clock{began: now, offset: uint64(max(0, now.UnixMicro()))}

@@ -2,6 +2,7 @@ package routing_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -97,13 +98,7 @@ func TestARepeatedRetainedMessageReplacesNoNewerOne(t *testing.T) {
 		testenv.Receive(t, retain(t, newer, topic, "new"))
 		w.net.link(there.port, owner.port)
 		testenv.Receive(t, repeated)
-		pause(grace)
-		for i, m := range w.nodes {
-			got := m.p.b.Retained().Get(topic)
-			if got == nil || string(got.Payload) != "new" {
-				t.Errorf("node %d retains %+v", i, got)
-			}
-		}
+		w.expectRetained(topic, "new")
 	})
 }
 
@@ -271,4 +266,63 @@ func TestAPausedNodeRetainsWhatIsCurrent(t *testing.T) {
 		}
 		v.expect(map[string]string{"device": "online"})
 	})
+}
+
+// The older message waits for a link while the newer one is acknowledged.
+func TestAMessageThatHasWaitedReplacesNoNewerRetainedOne(t *testing.T) {
+	for qos := range byte(3) {
+		t.Run(fmt.Sprint(qos), func(t *testing.T) { waitAndArrive(t, qos) })
+	}
+}
+
+func waitAndArrive(t *testing.T, qos byte) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		topic := w.nameAt(owner, "state")
+		old, newer := sensor{id: "old"}.connect(t, there), sensor{id: "new"}.connect(t, here)
+		defer old.Close()
+		defer newer.Close()
+		w.net.cut(there.port, owner.port)
+		p := &mqtt.Publish{Topic: []byte(topic), Payload: []byte("old"), QoS: qos, Retain: true}
+		if _, err := old.Publish(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace / 10)
+		testenv.Receive(t, retain(t, newer, topic, "new"))
+		if qos == 2 { // the next owner knows the stamp, too
+			w.orders.give(store.ShardOf(topic), here.member)
+			pause(grace)
+		}
+		w.net.link(there.port, owner.port)
+		w.expectRetained(topic, "new")
+	})
+}
+
+func TestARetainedMessageAtQoS0OutlastsABrokenLink(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, owner := w.nodes[0].p, w.nodes[2].p
+		topic, c := w.nameAt(owner, "state"), sensor{id: "device"}.connect(t, here)
+		defer c.Close()
+		w.net.cut(here.port, owner.port)
+		for i := range 100 {
+			p := &mqtt.Publish{Topic: []byte(topic), Payload: fmt.Append(nil, i), Retain: true}
+			if _, err := c.Publish(t.Context(), p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pause(grace)
+		w.net.link(here.port, owner.port)
+		w.expectRetained(topic, "99")
+	})
+}
+
+// expectRetained checks what all nodes retain after some time.
+func (w *world) expectRetained(topic, want string) {
+	w.t.Helper()
+	pause(2 * grace)
+	for i, m := range w.nodes {
+		if got := m.p.b.Retained().Get(topic); got == nil || string(got.Payload) != want {
+			w.t.Errorf("node %d retains %+v, want %q", i, got, want)
+		}
+	}
 }

@@ -23,6 +23,7 @@ type flight struct {
 	until   time.Time   // when done is called in any case
 	holds   time.Time   // until when questions wait for it
 	launch  uint64      // number of the flight among all of this node
+	stamp   uint64      // of a retained message: see retained.go
 }
 
 // stream has the flights to one place, in order. The first ones were sent, and are not answered
@@ -115,19 +116,26 @@ func (n *Node) member(g *topic.Group[*place], qos byte) *broker.Parcel {
 // Send implements broker.Cluster.
 func (n *Node) Send(p *broker.Parcel, done func(error)) {
 	n.do(func() {
-		if p.Message.QoS == 0 {
-			n.cast(p)
+		if p.Message.QoS > 0 {
+			n.dispatch(&flight{parcel: p, source: n.id}, done)
 			return
 		}
-		n.flights++
-		// A number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
-		f := &flight{parcel: p, source: n.id, number: n.flights, done: done}
-		f.until = time.Now().Add(n.o.Timeout)
-		if done != nil {
-			n.waiting[f] = struct{}{}
+		if p.Retain && n.retainUnacked(p.Message) {
+			p.Shards = store.ShardSet{}
 		}
-		n.launch(f)
+		n.cast(p)
 	})
+}
+
+// dispatch launches a flight that is in no outbox. done is as for Send.
+func (n *Node) dispatch(f *flight, done func(error)) {
+	// A number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
+	n.flights++
+	f.number, f.done, f.until = n.flights, done, time.Now().Add(n.o.Timeout)
+	if done != nil {
+		n.waiting[f] = struct{}{}
+	}
+	n.launch(f)
 }
 
 // cast sends a message at QoS 0, whose frames nobody answers.
@@ -150,9 +158,15 @@ func (n *Node) cast(p *broker.Parcel) {
 // launch puts a flight into the streams of its places, and sends one frame to each node that has
 // some of them.
 func (n *Node) launch(f *flight) {
-	n.launches++
-	if f.launch = n.launches; f.parcel.Retain {
-		n.retain(f)
+	if f.launch == 0 { // otherwise it has waited in unacked
+		n.launches++
+		if f.launch = n.launches; f.parcel.Retain {
+			// What an earlier owner has left in an outbox may be old, or retained already.
+			if !f.relayed || n.shards[f.shard].owner == n.id {
+				f.stamp = n.stamp()
+			}
+			n.retain(f)
+		}
 	}
 	var places []*place
 	f.parcel.Shards.All(func(shard byte) bool {
@@ -220,7 +234,7 @@ func (n *Node) send(frame *sentFrame) {
 		to.stream.sent++
 	}
 	n.sent[n.frames] = frame
-	n.o.Mesh.Send(frame.to, parcelFrame(n.frames, frame, &fresh))
+	n.o.Mesh.Send(frame.to, stamped(frame.flight.stamp, parcelFrame(n.frames, frame, &fresh)))
 }
 
 // restart sends everything of a stream again, if its place has a node.
@@ -375,18 +389,6 @@ func (n *Node) giveUp(now time.Time) {
 		now = now.Add(-paceTime)
 	}
 	n.abandon(func(f *flight) bool { return !now.Before(f.until) })
-}
-
-// giveUpRetained stops the messages of publishers whose retained message has waited while this node
-// was cut off or paused. A publisher may have gone to another node, and retained a newer value.
-func (n *Node) giveUpRetained() {
-	publishers := make(map[string]bool)
-	for f := range n.waiting {
-		if f.parcel.Retain && !f.relayed {
-			publishers[f.parcel.Message.ClientID] = true
-		}
-	}
-	n.abandon(func(f *flight) bool { return !f.relayed && publishers[f.parcel.Message.ClientID] })
 }
 
 // abandon ends the wait for some flights.

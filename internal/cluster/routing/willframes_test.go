@@ -21,6 +21,7 @@ func willFrames(m *store.Message) [][]byte {
 		entryFrame(7, &entry{origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now}}),
 		recentFrame(map[uint64]uint64{digest("dev"): 1000}),
 		replacedFrame(5, "dev"), numberFrame(frameTime, 300),
+		stamped(300, numberFrame(frameAsk, 300)),
 	}
 }
 
