@@ -12,7 +12,7 @@ before:
   hooks:
     - rm -rf bin/generated bin/packages
     # With the settings of the builds, so that it shares their compiled packages in any folder.
-    - env CGO_ENABLED=0 go run -trimpath ./packaging/generate -version {{ .Version }} -date {{ .Env.COMMIT_DATE }} bin/generated
+    - env CGO_ENABLED=0 go run -trimpath ./packaging/generate -version {{ .Version }} -date {{ .Env.COMMIT_DATE }} -commit {{ .FullCommit }} bin/generated
 
 # All builds have the same settings. With FEW=1 in the environment only the first one is made: the
 # tests need no more.
@@ -49,13 +49,8 @@ archives:
     format_overrides: [{goos: windows, formats: [zip]}]
     builds_info: &info {owner: root, group: root, mtime: "{{ .Env.COMMIT_DATE }}"}
     files:
-      - {src: LICENSE, info: *info}
       - {src: NOTICE, info: *info}
-      - {src: CHANGELOG.md, info: *info}
-      - {src: docs/*.md, info: *info}
-      - {src: docs/guides/*.md, info: *info}
-      - {src: examples/*.conf, info: *info}
-      - {src: packaging/unio.*, info: *info}
+      - {src: bin/generated/doc, dst: ., info: *info} # the manual, examples and LICENSE
       - {src: bin/generated/THIRD-PARTY-LICENSES, dst: ., strip_parent: true, info: *info}
       - {src: bin/generated/completions/*, dst: completions, strip_parent: true, info: *info}
       - {src: bin/generated/man/*, dst: man, strip_parent: true, info: *info}

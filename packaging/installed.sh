@@ -35,6 +35,11 @@ owned /var/log/unio unio:unio 750
 [ -z "$(find /var/lib/unio ! -user unio)" ]
 [ "$(ps -o user= -C unio)" = unio ]
 
+say "the manual keeps its folders"
+for file in README.md docs/guides/start.md docs/images/console-clients.png deploy/kubernetes.yaml; do
+	dpkg-query --listfiles unio | grep -x "/usr/share/doc/unio/$file"
+done
+
 say "systemd finds no fault in the units"
 [ -z "$(systemd-analyze verify unio.service unio.socket 2>&1)" ]
 systemd-analyze security unio.service --threshold=25 --no-pager >security.log || { cat security.log; false; }

@@ -49,7 +49,8 @@ contents:
     src: "${GENERATED}/THIRD-PARTY-LICENSES"
     dst: /usr/share/doc/unio/THIRD-PARTY-LICENSES
   - {expand: true, src: "${SBOM}", dst: /usr/share/doc/unio/sbom.cdx.json}
-  - {src: "docs/*.md", dst: /usr/share/doc/unio/}
+  # Without a final slash in dst, the files keep their folders.
+  - {expand: true, src: "${GENERATED}/doc", dst: /usr/share/doc/unio}
 
 scripts:
   preinstall: packaging/scripts/preinstall.sh

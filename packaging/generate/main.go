@@ -1,5 +1,6 @@
 // Command generate writes the files that releases have besides the binary, and that are made from
-// the source code: man pages, completions for shells, and the licences of all linked modules.
+// the source code: the manual, man pages, shell completions, and the licences of all linked
+// modules.
 //
 //	go run ./packaging/generate -version 0.1.0 -date 2026-03-01T12:00:00Z FOLDER
 //
@@ -22,15 +23,16 @@ import (
 func main() {
 	version := flag.String("version", "", "the `VERSION` of the release")
 	date := flag.String("date", "", "the `TIME` of its commit, as in RFC 3339")
+	commit := flag.String("commit", "main", "the `COMMIT` for the manual's links to source code")
 	flag.Parse()
-	if err := generate(*version, *date, flag.Args()); err != nil {
+	if err := generate(*version, *date, *commit, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "generate:", err)
 		os.Exit(1)
 	}
 }
 
 // generate writes all files into the folder that args names.
-func generate(version, date string, args []string) error {
+func generate(version, date, commit string, args []string) error {
 	if version == "" || len(args) != 1 {
 		return errors.New("expected -version VERSION -date TIME FOLDER")
 	}
@@ -42,6 +44,7 @@ func generate(version, date string, args []string) error {
 	pages := manual{"unio " + version, day.UTC(), filepath.Join(folder, "man")}
 	command := cli.Command(version)
 	for _, write := range []func() error{
+		func() error { return writeDocs(os.DirFS("."), commit, filepath.Join(folder, "doc")) },
 		func() error { return pages.writeCommands(command) },
 		func() error { return pages.writeConfiguration("docs/unio.conf.md") },
 		func() error { return writeCompletions(command, filepath.Join(folder, "completions")) },
