@@ -1,4 +1,4 @@
-// Command cluster measures three machines of a cluster beside one broker, all on this machine. It
+// Command cluster measures a three-node cluster and a single broker, all on this machine. It
 // prints a page in Markdown. It needs Linux, and 8 GB each of memory and of disk space.
 //
 //	make build && go run ./bench/cluster > docs/benchmarks/cluster.md
@@ -28,9 +28,9 @@ type figures struct {
 
 func main() {
 	flag.Parse()
-	fmt.Printf("# What a cluster costs\n\nWritten by `go run ./bench/cluster` on %s. All brokers and "+
-		"the load share %d cores\nand one disk, so CPU times say more than rates. The machines speak "+
-		"TLS with each other.\n", time.Now().Format("2 January 2006"), runtime.NumCPU())
+	fmt.Printf("# What a cluster costs\n\nWritten by `go run ./bench/cluster` on %s. All nodes and "+
+		"the load share %d cores\nand one disk, so CPU times say more than rates. The links "+
+		"between nodes use TLS.\n", time.Now().Format("2 January 2006"), runtime.NumCPU())
 	var f figures
 	if err := errors.Join(withFleet(f.messages), withFleet(f.growth)); err != nil {
 		fmt.Fprintln(os.Stderr, "cluster:", err)
@@ -41,9 +41,10 @@ func main() {
 
 // messages measures one broker, and then a cluster.
 func (f *figures) messages(fl *fleet) error {
-	fmt.Print("\n## Messages\n\n100 publishers with one subscriber each, stored sessions, windows of " +
-		"20. All connect to the first\nmachine, which has a third of the sessions. CPU time is the " +
-		"sum of all brokers.\n\n| machines | QoS | messages/s | CPU us per message | p99, ms | " +
+	fmt.Print("\n## Messages\n\n100 publishers with one subscriber each, persistent sessions, " +
+		"batches of 20. All connect to the\nfirst node, which owns a third of the sessions. CPU " +
+		"time is the sum over all nodes.\n\n" +
+		"| nodes | QoS | messages/s | CPU us per message | p99, ms | " +
 		"p99 at 1000 messages/s, ms |\n|--:|--:|--:|--:|--:|--:|\n")
 	if err := withFleet(func(one *fleet) error {
 		return errors.Join(one.start(""), f.loads(one))
@@ -59,7 +60,7 @@ func (f *figures) messages(fl *fleet) error {
 	share := 100 * float64(fl.cpu()-before) / float64(idle)
 	f.empty = fl.all[1].resident()
 	err := f.loads(fl)
-	fmt.Printf("\nThree idle machines need %.1f %% of a core together, and %.0f MB each.\n",
+	fmt.Printf("\nThree idle nodes need %.1f %% of a core together, and %.0f MB each.\n",
 		share, f.empty/1e6)
 	return err
 }
@@ -115,12 +116,12 @@ func (f *figures) growth(fl *fleet) error {
 	if err := errors.Join(err, <-joined); err != nil {
 		return err
 	}
-	fmt.Printf("\n## %d sessions\n\nEach has a filter of its own and a message, %.2f GB in all.\n\n"+
-		"| | |\n|---|--:|\n| from the start of a new machine until it has all data | %.1f s |\n"+
-		"| p99 at QoS 1, 1000 messages/s | %.1f ms |\n| the same while a new machine copies | %.1f ms |\n"+
-		"| live heap for a route, on each machine | %.0f bytes |\n"+
-		"| for the copy of a session, on three machines | %.0f bytes |\n"+
-		"| for a session, on the machine that serves it | %.0f bytes |\n",
+	fmt.Printf("\n## %d sessions\n\nEach has its own filter and one message, %.2f GB in total.\n\n"+
+		"| | |\n|---|--:|\n| time for a new node to copy all data | %.1f s |\n"+
+		"| p99 at QoS 1, 1000 messages/s | %.1f ms |\n| the same during the copy | %.1f ms |\n"+
+		"| live heap per route, on every node | %.0f bytes |\n"+
+		"| per replica of a session | %.0f bytes |\n"+
+		"| per session, on the node that owns it | %.0f bytes |\n",
 		*sessions, float64(size)/1e9, took.Seconds(), before.Latency.P99/1000,
 		during.Latency.P99/1000, f.route, f.copy, f.owned)
 	return nil
@@ -129,16 +130,16 @@ func (f *figures) growth(fl *fleet) error {
 // twenty computes what a large cluster would need.
 func (f *figures) twenty() {
 	const machines, cores, copies = 20, 4, 3
-	fmt.Printf("\n## %d machines, computed\n\nNobody has measured this. Each session has a filter of "+
-		"its own. Each machine knows all routes, so\nthey are the first limit. Go may need twice the "+
-		"live heap.\n\n| sessions | routes, GB | copies, GB | own sessions, GB | a machine, GB |\n"+
-		"|--:|--:|--:|--:|--:|\n", machines)
+	fmt.Printf("\n## %d nodes, extrapolated\n\nThese are not measurements. Each session has its "+
+		"own filter. Every node holds all routes, so\nthey are the first limit. Go may need twice "+
+		"the live heap.\n\n| sessions | routes, GB | replicas, GB | own sessions, GB | "+
+		"per node, GB |\n|--:|--:|--:|--:|--:|\n", machines)
 	for _, n := range []float64{1e6, 10e6} {
 		r, c, o := n*f.route/1e9, n*f.copy*copies/machines/1e9, n*f.owned/machines/1e9
 		fmt.Printf("| %.0f M | %.2f | %.2f | %.2f | %.2f |\n", n/1e6, r, c, o, r+c+o+f.empty/1e9)
 	}
-	fmt.Printf("\nA message is on three machines, however many there are. With %d cores each, half of "+
-		"them busy, and\nbatches as large as above, the upper limit is:\n\n| QoS | messages/s |\n"+
+	fmt.Printf("\nBoth tables assume three replicas. With %d cores per node, half of them "+
+		"busy, and batches as large\nas above, throughput is at most:\n\n| QoS | messages/s |\n"+
 		"|--:|--:|\n", cores)
 	for qos, micros := range f.micros {
 		fmt.Printf("| %d | %.1f M |\n", qos, machines*cores/2/micros)

@@ -10,7 +10,7 @@ import (
 )
 
 // beforeReport measures each row of the comparison and of durable.md with an earlier build of Unio
-// and with this one, in turns. It writes before.md.
+// and with this one, in turns. It prints the result.
 func (l *lab) beforeReport(ctx context.Context) (err error) {
 	now, before := l.peers[0], *l.peers[0]
 	if before.binary, err = filepath.Abs(l.before); err != nil {
@@ -36,8 +36,9 @@ func (l *lab) beforeReport(ctx context.Context) (err error) {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return l.write("before.md", fmt.Sprintf(beforePage, firstLine(string(version)), now.version,
-		l.machine(), &t.text, meanChange(t.ofMedians), meanChange(t.inPairs), t.worse))
+	_, err = fmt.Printf(beforePage, firstLine(string(version)), now.version,
+		l.machine(), &t.text, meanChange(t.ofMedians), meanChange(t.inPairs), t.worse)
+	return err
 }
 
 const beforePage = `# Beside an earlier build
@@ -56,7 +57,7 @@ Geometric mean of the changes: %+.1f %%, in pairs %+.1f %%. Rows that are worse 
 spread: %d.
 `
 
-// changes is the table of before.md.
+// changes is the table of beforePage.
 type changes struct {
 	*lab
 	text               strings.Builder

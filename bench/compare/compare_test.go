@@ -4,6 +4,8 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -125,6 +127,37 @@ func TestScenariosAreThoseOfBench(t *testing.T) {
 		}
 		if !found || len(s.metrics) == 0 {
 			t.Errorf("%s: %v", s.name, s.args)
+		}
+	}
+}
+
+func TestPagesHaveTheTextsThatANewRunWrites(t *testing.T) {
+	t.Parallel()
+	l := &lab{settings: settings{out: "../../docs/benchmarks"}}
+	comparison := []string{marker + methodText, fleetText, batchedText}
+	for _, s := range scenarios(false) {
+		for _, m := range s.metrics {
+			comparison = append(comparison, "| "+s.name+" | "+m.name+", "+m.unit+" |")
+		}
+	}
+	for name, texts := range map[string][]string{
+		"README.md": comparison, "second.md": {secondText}, "durable.md": {durableText},
+		"growth.md": {growthText, fairnessText},
+	} {
+		page, err := os.ReadFile(filepath.Join(l.out, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range texts {
+			if !strings.Contains(string(page), text) {
+				t.Errorf("%s lacks %q", name, text)
+			}
+		}
+	}
+	lines := append(someLines(), line{firstBatched, cpu("", ""), nil})
+	for _, want := range []string{"## Where Unio loses", fleetText, batchedText} {
+		if !strings.Contains(l.markdown(lines, nil), want) {
+			t.Errorf("a new README.md lacks %q", want)
 		}
 	}
 }

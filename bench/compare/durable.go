@@ -9,6 +9,11 @@ import (
 	"github.com/uniomq/unio/internal/cli/bench"
 )
 
+const durableText = "# What durability costs\n\n`make durable` sends QoS 1 messages to " +
+	"persistent sessions, with `persistence true` and each value\nof `persistence_sync`. " +
+	"Mosquitto saves at intervals and does not sync. The last two columns are the\ntime from " +
+	"PUBLISH to PUBACK, in milliseconds.\n\n"
+
 // durableReport measures what durability costs, and writes durable.md. The load is QoS 1 messages
 // to subscribers with stored sessions. It measures Unio with each persistence_sync, and Mosquitto
 // with persistence, which saves at intervals and does not sync. The data is in the temporary
@@ -26,11 +31,9 @@ func (l *lab) durableReport(ctx context.Context) error {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("# What durability costs\n\nWritten by `make durable`: QoS 1 to subscribers " +
-		"with stored sessions, `persistence true`; mosquitto saves at intervals and syncs " +
-		"nothing.\nAcknowledged: from the publish to the PUBACK, in milliseconds.\n\n" +
-		l.machine() +
-		"\n| broker | pairs | in flight | messages/s | CPU us per message | acknowledged p50 | p99 |\n|---|--:|--:|--:|--:|--:|--:|\n")
+	b.WriteString(durableText + l.machine() +
+		"\n| broker | pairs | in flight | messages/s | CPU us per message | PUBACK p50 | p99 |\n" +
+		"|---|--:|--:|--:|--:|--:|--:|\n")
 	for _, window := range durableWindows {
 		for _, pairs := range durablePairs {
 			sc := durableScenario(pairs, window)

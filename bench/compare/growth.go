@@ -41,7 +41,7 @@ func sweeps(quick bool) []sweep {
 	}
 	return append(all,
 		sweep{
-			name: "connections", title: "Connections that do nothing, beside 100 pairs at QoS 0",
+			name: "connections", title: "Idle connections, with 100 active pairs at QoS 0",
 			x: "idle connections", steps: clients, timed: true,
 			args: func(int) []string { return args("one-to-one") }, idle: true,
 			metrics: []metric{cpu("message", "publish")},
@@ -52,7 +52,7 @@ func sweeps(quick bool) []sweep {
 			metrics: []metric{cpu("store", "store"), cpu("send", "send")},
 		},
 		sweep{
-			name: "offline", title: "Offline queues of 10 sessions, QoS 1", x: "messages in all",
+			name: "offline", title: "Offline queues of 10 sessions, QoS 1", x: "messages in total",
 			steps:   steps,
 			args:    func(n int) []string { return args("offline -q 1 -n " + strconv.Itoa(n)) },
 			metrics: []metric{cpu("queue", "queue"), cpu("drain", "drain")},
@@ -60,12 +60,13 @@ func sweeps(quick bool) []sweep {
 	)
 }
 
+const growthText = "# Scaling and fairness\n\n`make growth` measures the broker's CPU time per " +
+	"message or subscription, in microseconds.\n\n"
+
 // growthReport measures how costs grow, and fairness, and writes growth.md.
 func (l *lab) growthReport(ctx context.Context) error {
 	var b strings.Builder
-	b.WriteString("# How costs grow, and who disturbs whom\n\nWritten by `make growth`. CPU " +
-		"microseconds of the broker for each message or subscription; see [README.md](README.md) " +
-		"for the comparison.\n\n" + l.machine() + "\n" + l.brokers())
+	b.WriteString(growthText + l.machine() + "\n" + l.brokers())
 	for _, s := range sweeps(l.quick) {
 		text, err := l.sweep(ctx, &s)
 		if err != nil {
@@ -197,6 +198,11 @@ func (l *lab) background(
 	return end, nil
 }
 
+const fairnessText = "\n## Fairness\n\nThe p99 latency, in microseconds, of 10 pairs that send " +
+	"500 messages/s in total at QoS 1, next to a\nnoisy neighbour. More than twice the first " +
+	"column is unfair. The neighbour's load generator shares a\ncore with theirs, at the lowest " +
+	"priority (`nice -n 19`), and causes a part of the delay.\n\n"
+
 // fairness measures the latency of a few clients, and returns the section about it. It measures
 // them alone, while another publisher sends as fast as it can, and while other subscribers do not
 // read.
@@ -204,23 +210,20 @@ func (l *lab) fairness(ctx context.Context) (string, error) {
 	disturbances := []struct{ name, args, phase string }{
 		{"alone", "", ""},
 		{
-			"beside one publisher that sends as fast as it can",
+			"with one flooding publisher",
 			"fan-out --subscribers 1 --for 1h --warmup 0", "publish",
 		},
 		{
-			"beside one subscriber that reads nothing of 1 MB a second",
+			"with 1 MB/s to one stalled subscriber",
 			"slow --size 1000 --rate 1000 --for 1h --warmup 0", "publish",
 		},
 		{
-			"beside 30 subscribers that read nothing of 4 KiB messages, as fast as they can be sent",
+			"with a flood of 4 KiB messages to 30 stalled subscribers",
 			"slow --subscribers 30 -q 1 --size 4096 --for 1h --warmup 0", "publish",
 		},
 	}
 	var b strings.Builder
-	b.WriteString("\n## Fairness\n\nA bystander: 10 pairs, 500 messages a second at QoS 1. Its " +
-		"99th percentile of latency in microseconds; more than twice that of the first column\n" +
-		"would be unfair. The disturbance's load runs on the same core as the bystander's, at " +
-		"the lowest priority (`nice -n 19`), and is a part of what disturbs.\n\n| broker |")
+	b.WriteString(fairnessText + "| broker |")
 	for _, d := range disturbances {
 		fmt.Fprintf(&b, " %s |", d.name)
 	}

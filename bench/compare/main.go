@@ -5,7 +5,7 @@
 //	go run ./bench/compare -growth [-quick]         # how costs grow, and fairness: growth.md
 //	go run ./bench/compare -durable [-quick]        # what durability costs: durable.md
 //	go run ./bench/compare -second [-quick]         # with load tools of other projects: second.md
-//	go run ./bench/compare -before FILE -rounds 10  # beside an earlier build of unio: before.md
+//	go run ./bench/compare -before FILE -rounds 10  # against an earlier build: standard output
 //
 // With -only TEXT, the comparison measures only a part.
 //

@@ -313,61 +313,6 @@ func tsungToSubscriber(users int, requests string) workload {
 	}
 }
 
-// idleClients returns a load in which clients subscribe, and never receive a message. It ends when
-// all clients have been idle for 12 seconds.
-func idleClients(users int) workload {
-	const quiet = 12 * time.Second
-	return func(c *programs, begin func() error) (int, error) {
-		if err := begin(); err != nil {
-			return 0, err
-		}
-		tsung, _, err := c.tsung(users, 500,
-			`<request subst="true"><mqtt type="subscribe" topic="second/%%_tsung_userid%%" qos="0"/></request>`+
-				`<request><mqtt type="waitForMessages" timeout="60"/></request>`)
-		if err != nil {
-			return 0, err
-		}
-		for n := 0; n < users; {
-			select {
-			case <-c.Done():
-				return 0, c.Err()
-			case <-tsung.ended:
-				return 0, errors.Join(errors.New("tsung has ended before all were connected"),
-					c.wait(tsung))
-			case <-time.After(100 * time.Millisecond):
-			}
-			if n, err = established(c.port); err != nil {
-				return 0, err
-			}
-		}
-		select {
-		case <-c.Done():
-			return 0, c.Err()
-		case <-time.After(quiet):
-			return users, nil
-		}
-	}
-}
-
-// established returns the number of open connections to a port. It reads them from /proc/net/tcp.
-func established(port string) (n int, err error) {
-	p, err := strconv.Atoi(port)
-	if err != nil {
-		return 0, err
-	}
-	table, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
-		return 0, err
-	}
-	local := fmt.Sprintf(":%04X", p)
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 3 && strings.HasSuffix(f[1], local) && f[3] == "01" {
-			n++
-		}
-	}
-	return n, nil
-}
-
 // tsungCount returns the last total of a counter in tsung's log.
 func tsungCount(folder, counter string) (int, error) {
 	logs, err := filepath.Glob(filepath.Join(folder, "*", "tsung.log"))

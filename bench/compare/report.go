@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -159,15 +161,53 @@ func figure(v float64) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
+// marker ends the summary in README.md. A new report replaces only what follows it.
+const marker = "<!-- make compare writes the rest of this page -->\n"
+
+const methodText = "\n## Method\n\n`make compare` starts each broker anew for each run of [unio " +
+	"bench](../bench.md). Figures are\nmedians, and lower is better. The last column is the best " +
+	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), or one " +
+	"too short to measure.\n\n"
+
+const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
+	"pair is a publisher and its subscriber.\n\n"
+
+const batchedText = "\n## Batched load\n\nPublishers send up to 20 messages in one write, which " +
+	"lets Unio save system calls. Few devices send\nlike this.\n\n"
+
+// summary returns the part of README.md that a new report keeps.
+func (l *lab) summary() string {
+	page, _ := os.ReadFile(filepath.Join(l.out, "README.md")) // a new folder has none
+	if summary, _, ok := strings.Cut(string(page), marker); ok {
+		return summary
+	}
+	return "# Benchmarks\n\n"
+}
+
 // markdown returns the report.
 func (l *lab) markdown(lines []line, trouble []string) string {
 	var b strings.Builder
-	b.WriteString("# Unio beside other brokers\n\nWritten by `make compare`, which anyone can repeat; [bench.md](../bench.md) says what the figures mean.\n\n")
-	b.WriteString(l.machine())
-	b.WriteString("\n" + l.brokers() + "\n")
-	b.WriteString("## Figures\n\nMedians; less is better everywhere. The last column is the best " +
-		"other broker's figure as a multiple of Unio's: above 1 Unio is ahead.\nA dash: it did " +
-		"not work, see below, or the run was too short for the clock.\n\n")
+	b.WriteString(l.summary() + marker + methodText + l.machine() + "\n" + l.brokers())
+	if i := slices.IndexFunc(lines, func(ln line) bool {
+		return ln.scenario == firstBatched
+	}); i > 0 {
+		b.WriteString(fleetText + l.table(lines[:i]) + batchedText + l.table(lines[i:]))
+	} else { // -only has selected a part
+		b.WriteString("\n" + l.table(lines))
+	}
+	b.WriteString("\n![CPU time](cpu.svg)\n\n![Latency](latency.svg)\n\n![Memory](memory.svg)\n")
+	b.WriteString("\n## Rows that Unio loses\n\n" + losses(lines) + "\n## Failed runs\n\n")
+	if len(trouble) == 0 {
+		b.WriteString("None: no message was lost, duplicated at QoS 0 or 2, or reordered.\n")
+	}
+	for _, t := range trouble {
+		fmt.Fprintf(&b, "- %s\n", t)
+	}
+	return b.String()
+}
+
+func (l *lab) table(lines []line) string {
+	var b strings.Builder
 	b.WriteString("| scenario | figure | " + strings.Join(l.names(), " | ") +
 		" | best other / Unio |\n|---|---|" + strings.Repeat("--:|", len(l.peers)+1) + "\n")
 	for _, ln := range lines {
@@ -184,17 +224,6 @@ func (l *lab) markdown(lines []line, trouble []string) string {
 		} else {
 			b.WriteString(" |\n")
 		}
-	}
-	b.WriteString("\n## The goals\n\n" + goals(lines))
-	b.WriteString("\n![CPU time](cpu.svg)\n\n![Latency](latency.svg)\n\n![Memory](memory.svg)\n\n## Where Unio loses\n\n")
-	b.WriteString(losses(lines))
-	b.WriteString("\n## What did not work\n\n")
-	if len(trouble) == 0 {
-		b.WriteString(
-			"Everything did: no message was lost, repeated at QoS 0 or 2, or reordered.\n")
-	}
-	for _, t := range trouble {
-		fmt.Fprintf(&b, "- %s\n", t)
 	}
 	return b.String()
 }
@@ -213,42 +242,6 @@ func (ln *line) best() (name string, ratio float64, ok bool) {
 	return name, ratio, ok
 }
 
-// goals returns the table of the project's goals: ratios to mosquitto, and figures. Both come from
-// measurements of mosquitto 2.1 on another machine.
-func goals(lines []line) string {
-	var b strings.Builder
-	b.WriteString("How many times as much mosquitto needs, and what Unio needs. Both goals were " +
-		"set beside mosquitto 2.1, which needs more than 2.0 in some rows and less in others,\n" +
-		"on another machine: the figures are reached sooner on a fast one.\n\n| scenario | " +
-		"figure | times: goal | measured | | figure: goal | measured | |\n" +
-		"|---|---|--:|--:|---|--:|--:|---|\n")
-	for _, ln := range lines {
-		m := ln.metric
-		if m.goal == 0 {
-			continue
-		}
-		ours, have := ln.medians["unio"]
-		theirs, there := ln.medians["mosquitto"]
-		if !have || !there {
-			fmt.Fprintf(&b, "| %s | %s | %.3g | - | not measured | %s | - | not measured |\n",
-				ln.scenario, m.name, m.goal, figure(m.at))
-			continue
-		}
-		fmt.Fprintf(&b, "| %s | %s | %.3g | %.3g | %s | %s | %s | %s |\n", ln.scenario, m.name,
-			m.goal, theirs/ours, verdict(theirs/ours/m.goal), figure(m.at), figure(ours),
-			verdict(m.at/ours))
-	}
-	return b.String()
-}
-
-// verdict says whether a goal is reached, or how much of it.
-func verdict(of float64) string {
-	if of >= 1 {
-		return "reached"
-	}
-	return fmt.Sprintf("%.0f %% of it", 100*of)
-}
-
 // losses lists the figures in which another broker is better than Unio by more than 5 %. Smaller
 // differences are noise.
 func losses(lines []line) string {
@@ -262,7 +255,7 @@ func losses(lines []line) string {
 		}
 	}
 	if b.Len() == 0 {
-		return "Nowhere, by more than 5 %.\n"
+		return "None, by more than 5 %.\n"
 	}
 	return b.String()
 }

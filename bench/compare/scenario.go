@@ -18,9 +18,7 @@ import (
 type metric struct {
 	name  string
 	unit  string
-	chart string  // the chart that shows it
-	goal  float64 // the goal for the ratio of mosquitto's figure to Unio's; 0: no goal
-	at    float64 // the goal for Unio's figure, on the machine on which the goals were set
+	chart string // the chart that shows it
 	of    func(r *bench.Report) float64
 }
 
@@ -70,15 +68,12 @@ func latency(name, phase string) metric {
 	}}
 }
 
-// to returns the metric with its goals.
-func (m metric) to(times, at float64) metric {
-	m.goal, m.at = times, at
-	return m
-}
-
 func args(text string) []string { return strings.Fields(text) }
 
-// scenarios returns the scenarios of the comparison.
+// firstBatched is the name of the first scenario whose clients send in batches.
+const firstBatched = "one-to-one QoS 0, 16 bytes, windows of 20"
+
+// scenarios returns the scenarios of the comparison: those of a fleet, then the batched ones.
 func scenarios(quick bool) []scenario {
 	// many is the number of filters, retained messages and queued messages
 	many, idle := 100_000, 5000
@@ -87,81 +82,81 @@ func scenarios(quick bool) []scenario {
 	}
 	return []scenario{
 		{
-			"one-to-one QoS 0, 16 bytes, windows of 20", args("one-to-one --size 16"), true, false,
-			[]metric{cpu("per message", "publish").to(11, 1.05)},
-		},
-		{
-			"one-to-one QoS 1, 64 bytes, windows of 20", args("one-to-one -q 1"), true, false,
-			[]metric{cpu("per message", "publish").to(11, 1.97)},
-		},
-		{
-			"one-to-one QoS 2, 64 bytes, windows of 20", args("one-to-one -q 2"), true, false,
-			[]metric{cpu("per message", "publish").to(13, 3.34)},
-		},
-		{
-			"sparse: 200 pairs, one message in flight each",
-			args("one-to-one --pairs 200 --window 1"), true, false,
-			[]metric{cpu("per message", "publish").to(1.4, 12)},
-		},
-		{
-			"5000 messages a second over 1000 pairs, mostly asleep",
+			"1000 pairs, 5 messages/s each, QoS 0",
 			args("one-to-one --pairs 1000 --rate 5000"), true, false,
 			[]metric{
-				cpu("per message", "publish").to(1, 24.6),
-				latency("99th percentile of latency", "publish"),
+				cpu("per message", "publish"),
+				latency("p99 latency", "publish"),
 			},
 		},
 		{
-			"1000 messages a second QoS 1 over 100 pairs", args("one-to-one -q 1 --rate 1000"),
+			"100 pairs, 10 messages/s each, QoS 1", args("one-to-one -q 1 --rate 1000"),
 			true, false,
-			[]metric{latency("99th percentile of latency", "publish")},
+			[]metric{latency("p99 latency", "publish")},
 		},
-		{"fan-out 1 to 1000, QoS 0", args("fan-out"), true, false, []metric{
-			cpu("per message", "publish").to(8, 1.43),
-		}},
-		{"fan-out 1 to 1000, QoS 1", args("fan-out -q 1"), true, false, []metric{
-			cpu("per message", "publish").to(5.5, 1.93),
-		}},
+		{
+			"200 pairs, one message in flight each, QoS 0",
+			args("one-to-one --pairs 200 --window 1"), true, false,
+			[]metric{cpu("per message", "publish")},
+		},
 		{
 			"1000 publishers to a shared group of one, QoS 0", args("shared --subscribers 1"), true,
 			false,
-			[]metric{cpu("per message", "publish").to(4, 2.95)},
+			[]metric{cpu("per message", "publish")},
 		},
 		{
 			"1000 publishers to a shared group of one, QoS 1", args("shared --subscribers 1 -q 1"),
 			true, false,
-			[]metric{cpu("per message", "publish").to(3.8, 6.58)},
-		},
-		{
-			grouped(many) + " filters, exact and wildcard",
-			args("wildcards --settle 12s --filters " + strconv.Itoa(many)), true, false,
-			[]metric{
-				cpu("per message", "publish").to(3, 4.8),
-				cpu("per subscription", "subscribe").to(1.4, 4),
-				memory("per filter, after 12 seconds", "subscribe").to(3, 250),
-			},
+			[]metric{cpu("per message", "publish")},
 		},
 		{
 			grouped(idle) + " idle connections with a subscription each",
 			args("idle --for 12s --connections " + strconv.Itoa(idle)), false, false,
 			[]metric{
-				memory("per connection, after 12 seconds", "hold").to(1.77, 1000),
+				memory("per connection, after 12 seconds", "hold"),
 				cpu("to connect and subscribe", "connect"),
 			},
 		},
 		{
 			"connect and disconnect", args("connect"), true, false,
 			[]metric{
-				cpu("per connection", "connect").to(1.18, 38),
-				latency("99th percentile of the time to CONNACK", "connect"),
+				cpu("per connection", "connect"),
+				latency("p99 time to CONNACK", "connect"),
+			},
+		},
+		{
+			firstBatched, args("one-to-one --size 16"), true, false,
+			[]metric{cpu("per message", "publish")},
+		},
+		{
+			"one-to-one QoS 1, 64 bytes, windows of 20", args("one-to-one -q 1"), true, false,
+			[]metric{cpu("per message", "publish")},
+		},
+		{
+			"one-to-one QoS 2, 64 bytes, windows of 20", args("one-to-one -q 2"), true, false,
+			[]metric{cpu("per message", "publish")},
+		},
+		{"fan-out 1 to 1000, QoS 0", args("fan-out"), true, false, []metric{
+			cpu("per message", "publish"),
+		}},
+		{"fan-out 1 to 1000, QoS 1", args("fan-out -q 1"), true, false, []metric{
+			cpu("per message", "publish"),
+		}},
+		{
+			grouped(many) + " filters, exact and wildcard",
+			args("wildcards --settle 12s --filters " + strconv.Itoa(many)), true, false,
+			[]metric{
+				cpu("per message", "publish"),
+				cpu("per subscription", "subscribe"),
+				memory("per filter, after 12 seconds", "subscribe"),
 			},
 		},
 		{
 			grouped(many) + " retained messages",
 			args("retained --settle 12s -n " + strconv.Itoa(many)), false, false,
 			[]metric{
-				cpu("to store", "store").to(3.9, 5), cpu("to send", "send").to(15.9, 0.7),
-				memory("per message, after 12 seconds", "store").to(3.1, 400),
+				cpu("to store", "store"), cpu("to send", "send"),
+				memory("per message, after 12 seconds", "store"),
 			},
 		},
 		{
@@ -170,9 +165,9 @@ func scenarios(quick bool) []scenario {
 			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
 		},
 		{
-			"the same, synced on the disk by Unio, in memory by others",
+			"offline queues, synced to disk by Unio only",
 			args("offline -q 1 -n " + strconv.Itoa(many)), false, true,
-			[]metric{cpu("to queue", "queue").to(2.8, 5), cpu("to drain", "drain").to(2.67, 3)},
+			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
 		},
 	}
 }

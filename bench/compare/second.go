@@ -15,9 +15,8 @@ import (
 // trial is a load by one of these tools.
 type trial struct {
 	name, unit string
-	goal       float64 // the goal for the ratio of mosquitto's figure to Unio's; 0: no goal
-	memory     bool    // measures the broker's memory, not its CPU time
-	stored     bool    // Unio stores the data on the disk, and syncs it
+	memory     bool // measures the broker's memory, not its CPU time
+	stored     bool // Unio stores the data on the disk, and syncs it
 	// run calls begin when the measurement is to begin. It returns how many units, such as messages
 	// or connections, the broker has served since then. Programs that run has started may still run
 	// until c ends.
@@ -25,9 +24,9 @@ type trial struct {
 }
 
 func trials(quick bool) []trial {
-	lines, users, many, idle := 20_000, 2000, 100_000, 5000
+	lines, users, many := 20_000, 2000, 100_000
 	if quick {
-		lines, users, many, idle = 2000, 200, 2000, 500
+		lines, users, many = 2000, 200, 2000
 	}
 	const publishes = `<for from="1" to="%d" var="i"><request subst="true"><mqtt type="publish" topic="second/%%%%_tsung_userid%%%%%s" qos="%d" retained="%v">` +
 		`sixteen bytes of.</mqtt></request>%s</for>`
@@ -37,95 +36,89 @@ func trials(quick bool) []trial {
 	retain := tsungLoad(20, 200, publish(many/20, "/%%_i%%", 0, true, ""), "mqtt_published")
 	return []trial{
 		{
-			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 0", unit: "message", goal: 11,
+			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 0", unit: "message",
 			run: separate(10, 1, lines, 0),
 		},
 		{
-			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 1", unit: "message", goal: 11,
+			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 1", unit: "message",
 			run: separate(10, 1, lines, 1),
 		},
 		{
-			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 2", unit: "message", goal: 13,
+			name: "mosquitto_pub -l to mosquitto_sub, 10 pairs, QoS 2", unit: "message",
 			run: separate(10, 1, lines/2, 2),
 		},
 		{
 			name: "tsung: each client publishes 20 times at QoS 1, then leaves", unit: "message",
-			goal: 1.4,
-			run:  tsungLoad(users, 200, publish(20, "", 1, false, ""), "mqtt_published"),
+			run: tsungLoad(users, 200, publish(20, "", 1, false, ""), "mqtt_published"),
 		},
 		{
 			name: "tsung: 500 clients publish 10 times a second each, to one mosquitto_sub",
-			unit: "message", goal: 1,
-			run: tsungToSubscriber(500, publish(30, "", 0, false, `<thinktime value="0.1"/>`)),
+			unit: "message",
+			run:  tsungToSubscriber(500, publish(30, "", 0, false, `<thinktime value="0.1"/>`)),
 		},
 		{
-			name: "one mosquitto_pub -l to 100 mosquitto_sub, QoS 0", unit: "message", goal: 8,
+			name: "one mosquitto_pub -l to 100 mosquitto_sub, QoS 0", unit: "message",
 			run: separate(1, 100, lines/5, 0),
 		},
 		{
-			name: "one mosquitto_pub -l to 100 mosquitto_sub, QoS 1", unit: "message", goal: 5.5,
+			name: "one mosquitto_pub -l to 100 mosquitto_sub, QoS 1", unit: "message",
 			run: separate(1, 100, lines/10, 1),
 		},
 		{
 			name: "30 mosquitto_pub -l to a shared group of one mosquitto_sub, QoS 0",
-			unit: "message", goal: 4, run: shared(30, lines/3, 0),
+			unit: "message", run: shared(30, lines/3, 0),
 		},
 		{
 			name: "30 mosquitto_pub -l to a shared group of one mosquitto_sub, QoS 1",
-			unit: "message", goal: 3.8, run: shared(30, lines/6, 1),
+			unit: "message", run: shared(30, lines/6, 1),
 		},
 		{
 			name: grouped(many) + " filters by mosquitto_sub -E -c: to subscribe", unit: "filter",
-			goal: 1.4, run: filters(many),
+			run: filters(many),
 		},
 		{
 			name: grouped(many) + " filters by mosquitto_sub -E -c: memory", unit: "filter, bytes",
-			goal: 3, memory: true, run: filters(many),
+			memory: true, run: filters(many),
 		},
 		{
 			name: "mosquitto_pub -l beside " + grouped(many) + " filters, 10 pairs, QoS 0",
-			unit: "message", goal: 3, run: prepared(filters(many), separate(10, 1, lines, 0)),
+			unit: "message", run: prepared(filters(many), separate(10, 1, lines, 0)),
 		},
 		{
-			name: grouped(idle) + " clients of tsung, idle with a subscription each",
-			unit: "connection, bytes", goal: 1.77, memory: true, run: idleClients(idle),
-		},
-		{
-			name: "tsung: connect and disconnect", unit: "connection", goal: 1.18,
+			name: "tsung: connect and disconnect", unit: "connection",
 			run: tsungLoad(users, 200, "", usersDone),
 		},
 		{
 			name: "tsung: 20 clients store " + grouped(many) + " retained messages",
-			unit: "message", goal: 3.9, run: retain,
+			unit: "message", run: retain,
 		},
-		{name: "the same: memory", unit: "message, bytes", goal: 3.1, memory: true, run: retain},
+		{name: "the same: memory", unit: "message, bytes", memory: true, run: retain},
 		{
-			name: "the same, sent to one mosquitto_sub", unit: "message", goal: 15.9,
+			name: "the same, sent to one mosquitto_sub", unit: "message",
 			run: prepared(retain, readers(1, many/20*20, "-t", "second/#")),
 		},
 		{
-			name: "mosquitto_pub -l to 10 sessions without connection, QoS 1, synced by Unio",
-			unit: "message", goal: 2.8, stored: true, run: offline(10, lines/2, false),
+			name: "mosquitto_pub -l to 10 offline sessions, QoS 1, synced by Unio",
+			unit: "message", stored: true, run: offline(10, lines/2, false),
 		},
 		{
-			name: "the same: drained by mosquitto_sub", unit: "message", goal: 2.67, stored: true,
+			name: "the same: drained by mosquitto_sub", unit: "message", stored: true,
 			run: offline(10, lines/2, true),
 		},
 	}
 }
 
+const secondText = "# Third-party clients\n\n`make second` measures the broker's CPU time in " +
+	"microseconds, or its memory, under load from\nmosquitto_pub, mosquitto_sub and tsung. These " +
+	"are slower than `unio bench`, so the broker sleeps and\nwakes more often, and the " +
+	"differences shrink. Figures are medians. Below 1 in the last column, Unio loses.\n\n"
+
 // secondReport measures all trials, and writes second.md.
 func (l *lab) secondReport(ctx context.Context) error {
 	var b strings.Builder
-	b.WriteString("# A second opinion\n\nWritten by `make second`: the broker's CPU " +
-		"microseconds, or its memory, under loads by tools that are not this project's, " +
-		"mosquitto_pub and mosquitto_sub, and tsung.\nThey are slower than `unio bench`: the " +
-		"broker sleeps and wakes more often, which levels differences. Medians. The last columns " +
-		"say\nhow many times as much mosquitto needs, and how many it is to need.\n\n" +
-		l.machine() + "\n" + l.brokers() +
-		"\n| load | for each | " + strings.Join(l.names(), " | ") +
-		" | mosquitto / Unio | goal |\n|---|---|" + strings.Repeat("--:|", len(l.peers)+2) +
-		"\n")
+	b.WriteString(secondText + l.machine() + "\n" + l.brokers() +
+		"\n| load | per | " + strings.Join(l.names(), " | ") +
+		" | mosquitto / Unio |\n|---|---|" + strings.Repeat("--:|", len(l.peers)+1) + "\n")
 	for _, t := range trials(l.quick) {
 		if !strings.Contains(t.name, l.only) {
 			continue
@@ -162,7 +155,7 @@ func (l *lab) secondReport(ctx context.Context) error {
 		} else {
 			b.WriteString(" - |")
 		}
-		fmt.Fprintf(&b, " %.3g |\n", t.goal)
+		b.WriteString("\n")
 		fmt.Fprint(l.log, trouble.String())
 	}
 	return l.write("second.md", b.String())
