@@ -89,7 +89,7 @@ func (p *process) answerReload(ctx context.Context, c net.Conn) {
 			answer = reloadFailed + r.err.Error()
 		}
 	case <-ctx.Done():
-		answer = reloadFailed + "the broker stops"
+		answer = reloadFailed + "the broker is shutting down"
 	}
 	_ = c.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = io.WriteString(c, answer) // the command may be gone; the log has the answer, too
@@ -109,10 +109,10 @@ func askReload(pid int) (asked bool, err error) {
 	_ = c.SetDeadline(time.Now().Add(reloadPatience))
 	answer, err := io.ReadAll(c)
 	if why, failed := strings.CutPrefix(string(answer), reloadFailed); failed {
-		return true, fmt.Errorf("process %d has not reloaded its configuration:\n%s", pid, why)
+		return true, fmt.Errorf("process %d did not reload its configuration:\n%s", pid, why)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return true, fmt.Errorf("process %d has not ended the reload within %v; see its log", pid,
+		return true, fmt.Errorf("process %d did not finish the reload within %v; see its log", pid,
 			reloadPatience)
 	}
 	return string(answer) == reloadDone, nil

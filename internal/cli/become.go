@@ -40,7 +40,8 @@ func (p *process) become(user *account.Account) error {
 func (p *process) giveTo(user *account.Account) error {
 	for _, path := range p.server.MadeFiles() {
 		if err := files.Give(path, user.Owner()); err != nil {
-			return fmt.Errorf("give a file of dynamic security to %s: %w", user.Name, err)
+			return fmt.Errorf("change the owner of a dynamic security file to %s: "+
+				"%w", user.Name, err)
 		}
 	}
 	for _, l := range slices.Concat(p.cfg.Listeners, p.cfg.Admin.Listeners) {
@@ -49,13 +50,14 @@ func (p *process) giveTo(user *account.Account) error {
 		}
 		err := files.Give(l.Path, user.Owner())
 		if err != nil && !l.Optional {
-			return fmt.Errorf("give the socket to %s: %w", user.Name, err)
+			return fmt.Errorf("change the owner of the socket to %s: %w", user.Name, err)
 		}
 	}
 	for _, dir := range p.server.Folders() {
 		if err := files.GiveFolder(dir, user.Owner()); err != nil {
 			// the user may still be able to write there
-			p.log.Warn("Give the folder " + dir + " to " + user.Name + ": " + err.Error())
+			p.log.Warn("Cannot change the owner of the " +
+				"directory " + dir + " to " + user.Name + ": " + err.Error())
 		}
 	}
 	return nil
@@ -69,13 +71,13 @@ func (p *process) giveLogs(user *account.Account) error {
 		return nil
 	}
 	if err := p.log.GiveTo(user.UID, user.GID); err != nil {
-		return fmt.Errorf("give the log to %s: %w", user.Name, err)
+		return fmt.Errorf("change the owner of the log to %s: %w", user.Name, err)
 	}
 	if p.server == nil {
 		return nil
 	}
 	if err := p.server.GiveAuditTo(user.UID, user.GID); err != nil {
-		return fmt.Errorf("give the audit log to %s: %w", user.Name, err)
+		return fmt.Errorf("change the owner of the audit log to %s: %w", user.Name, err)
 	}
 	return nil
 }
@@ -102,7 +104,7 @@ func (p *process) warnUnreadable() {
 		}
 	}
 	p.warnOf(paths, "; a reload will fail")
-	p.warnOf(keys, "; a reload will go on with the files of TLS that were read at the start")
+	p.warnOf(keys, "; a reload will keep the TLS files that were read at startup")
 }
 
 // warnOf logs which of the files cannot be read, each with the consequence.
@@ -122,9 +124,10 @@ func (p *process) warnOf(paths map[string]bool, consequence string) {
 func (p *process) warnFixed() {
 	for _, path := range []string{p.cfg.Log.File, p.cfg.AuditLog} {
 		if err := files.Renewable(path); err != nil {
-			p.log.Warn(err.Error() + "; when " + path + " is rotated it goes on in the old file, " +
-				"unless the new one is made for the broker's user (in logrotate create 0640 USER " +
-				"GROUP, or copytruncate) or " + filepath.Dir(path) + " is given to that user")
+			p.log.Warn(err.Error() + "; when " + path + " is rotated the broker keeps writing to " +
+				"the old file, unless the new one is created for the broker's user (in logrotate " +
+				"create 0640 USER GROUP, or copytruncate) " +
+				"or " + filepath.Dir(path) + " is owned by that user")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func brokers() ([]int, error) {
 	}
 	all, err := processes.All()
 	if errors.Is(err, errors.ErrUnsupported) {
-		return nil, errors.New("brokers can be found by themselves only on Linux")
+		return nil, errors.New("running brokers can be discovered only on Linux")
 	}
 	var ids []int
 	for _, p := range all {

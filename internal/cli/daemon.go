@@ -29,7 +29,7 @@ func startDaemon() error {
 	program, err := os.Executable()
 	if err != nil {
 		return complain(exit.Failure,
-			fmt.Errorf("find this program to start it as a daemon: %w", err))
+			fmt.Errorf("find the executable to start it as a daemon: %w", err))
 	}
 	ready, child, err := os.Pipe()
 	if err != nil {

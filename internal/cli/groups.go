@@ -11,11 +11,11 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
-	{"See what a running broker does, and act on it:", []string{
+	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
 		"cluster", "signal", "health",
 	}},
-	{"Clients of any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
+	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Passwords, certificates, rules and stored data:", []string{
 		"passwd", "cert", "explain", "flow", "migrate", "db",
 	}},

@@ -28,16 +28,17 @@ func healthCommand() *cobra.Command {
 	var ready bool
 	cmd := &cobra.Command{
 		Use:   "health [-c FILE] [--ready]",
-		Short: "Checks that the broker of this machine answers.",
-		Long: `Health connects to the broker that runs with a configuration. The exit status is 0
-if the broker answers, also if it refuses the connection because the command has no password.
-The status is 1 if there is no answer within 5 seconds. For a node that starts and waits for its
-cluster, the status is 0, and the command prints what it waits for.
+		Short: "Check that the local broker responds",
+		Long: `Health connects to the broker that runs with a configuration. The exit status is 0 if
+the broker responds, even if it refuses the connection because the command has no password. It
+is 1 if there is no response within 5 seconds. For a starting node that is waiting for its
+cluster, the status is 0 and the command prints what the node is waiting for.
 
 If no listener speaks MQTT without TLS and without the PROXY protocol, health only checks that
 the first listener accepts connections.
 
-With --ready it also asks /readyz over the admin socket, and prints why the broker is not ready.`,
+With --ready it also queries /readyz over the admin socket, and prints why the broker is not
+ready.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := load(file)
@@ -53,7 +54,7 @@ With --ready it also asks /readyz over the admin socket, and prints why the brok
 				return nil
 			}
 			if err := probe(ctx, cfg); err != nil {
-				return exit.With(exit.Failure, fmt.Errorf("the broker does not answer: %w", err))
+				return exit.With(exit.Failure, fmt.Errorf("the broker is not responding: %w", err))
 			}
 			if ready {
 				return operator.Ready(ctx, load, file)

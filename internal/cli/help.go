@@ -14,7 +14,7 @@ import (
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                   "help [COMMAND | TOPIC]",
-		Short:                 "Explain a command or a topic",
+		Short:                 "Show help for a command or topic",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, begun string) (
 			[]cobra.Completion, cobra.ShellCompDirective,

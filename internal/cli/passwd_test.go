@@ -26,7 +26,7 @@ func unioPasswd(args ...string) (status int, stdout, stderr string) {
 
 // withoutOwner removes a warning that root gets on a machine without a user for brokers.
 func withoutOwner(stderr string) string {
-	return regexp.MustCompile("(?m)^Warning: Only root may read .*\n").ReplaceAllString(stderr, "")
+	return regexp.MustCompile("(?m)^Warning: Only root can read .*\n").ReplaceAllString(stderr, "")
 }
 
 // typed runs "unio passwd" as a process with this input.

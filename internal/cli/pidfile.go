@@ -72,7 +72,7 @@ func (p *pidFile) write(log *slog.Logger) error {
 	if !noSpace(err) {
 		return err
 	}
-	log.Warn(files.Explain(err).Error() + ". The file is written when there is room.")
+	log.Warn(files.Explain(err).Error() + ". The file will be written when there is disk space.")
 	p.retrying.Go(func() {
 		for noSpace(err) {
 			select {

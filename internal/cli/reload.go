@@ -12,7 +12,7 @@ func (p *process) reload() error {
 	err := p.tryReload()
 	if err != nil {
 		logError(p.log.Logger, err)
-		p.log.Error("The configuration was not reloaded: what was in force stays in force.")
+		p.log.Error("The configuration was not reloaded: the previous one stays active.")
 	}
 	return err
 }
@@ -50,7 +50,7 @@ func (p *process) save() {
 	case path == "":
 		p.log.Info("There is nothing to save: persistence is off.")
 	default:
-		p.log.Info("Everything that is stored was forced to the disk: " + path)
+		p.log.Info("All stored data was synced to disk: " + path)
 	}
 }
 

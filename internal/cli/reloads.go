@@ -95,8 +95,8 @@ func (p *process) runReload() {
 	r.mu.Unlock()
 
 	inTime := context.AfterFunc(now.hold, func() {
-		p.log.Warn(fmt.Sprintf("The reload takes more than %v: until it ends, new clients are "+
-			"judged by the old configuration.", maxHold))
+		p.log.Warn(fmt.Sprintf("The reload is taking more than %v: until it finishes, the old "+
+			"configuration applies to new clients.", maxHold))
 	})
 	now.err = p.reload()
 	inTime()

@@ -35,12 +35,13 @@ const (
 // addFlags adds the flags that name a broker.
 func (a *remoteAPI) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&a.url, "url", "",
-		"ask the broker whose HTTP API has this `URL`, such as http://127.0.0.1:8080")
-	fs.StringVar(&a.login, "login", "", "the user `NAME` to ask with")
+		"query the broker whose HTTP API has this `URL`, such as http://127.0.0.1:8080")
+	fs.StringVar(&a.login, "login", "", "the user `NAME` to authenticate as")
 	fs.StringVar(&a.passwordFile, "password-file", "",
-		"a `FILE` with the password to ask with, - for standard input; without it the environment has UNIO_PASSWORD")
+		"a `FILE` with the password, - for standard input; by default the environment variable "+
+			"UNIO_PASSWORD")
 	fs.StringVar(&a.caFile, "cafile", "",
-		"a `FILE` with the authorities that vouch for the broker; without it those of the system")
+		"a `FILE` with the CA certificates for the broker; the system's by default")
 }
 
 // get sends a GET request for a path and decodes the JSON of the answer into v.
@@ -48,7 +49,7 @@ func (a *remoteAPI) get(ctx context.Context, path string, query url.Values, v an
 	u, err := url.Parse(a.url)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
 		return errors.New(
-			"expected --url to be http://HOST:PORT or https://HOST:PORT, without a login")
+			"expected --url to be http://HOST:PORT or https://HOST:PORT, without credentials")
 	}
 	client, err := a.client()
 	if err != nil {
@@ -78,12 +79,12 @@ func (a *remoteAPI) get(ctx context.Context, path string, query url.Values, v an
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxRemoteBody))
 	switch {
 	case err != nil:
-		return fmt.Errorf("answer of %s: %w", a.url, err)
+		return fmt.Errorf("response from %s: %w", a.url, err)
 	case answer.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s answers %s: %s", a.url, answer.Status, refusalOf(body))
+		return fmt.Errorf("%s responded %s: %s", a.url, answer.Status, refusalOf(body))
 	}
 	if err := json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("answer of %s: %w", a.url, err)
+		return fmt.Errorf("response from %s: %w", a.url, err)
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func (a *remoteAPI) client() (*http.Client, error) {
 		}
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--cafile: expected certificates in PEM in %s", a.caFile)
+			return nil, fmt.Errorf("--cafile: expected PEM certificates in %s", a.caFile)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}

@@ -36,8 +36,8 @@ func newRoot(version string) *cobra.Command {
 		Short: "unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.",
 		Long: `unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.
 
-Without a configuration file it listens on port 1883 of this machine alone and
-lets everybody in. The file has the syntax of mosquitto.conf(5).`,
+Without a configuration file it listens on port 1883 on localhost only and
+accepts all clients. The file has the syntax of mosquitto.conf(5).`,
 		Version: version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serve(context.Background(), cmd, version, &f, func() {})
@@ -57,15 +57,15 @@ lets everybody in. The file has the syntax of mosquitto.conf(5).`,
 		return pflag.NormalizedName(name)
 	})
 	fs.StringVarP(&f.configFile, "config-file", "c", "", "read the configuration from `FILE`")
-	fs.BoolVarP(&f.daemon, "daemon", "d", false, "go on in the background once clients are served")
+	fs.BoolVarP(&f.daemon, "daemon", "d", false, "run in the background once the broker is ready")
 	fs.VarP(&f.ports, "port", "p",
-		"listen on `PORT`; several add up; ignored if the file names a listener")
+		"listen on `PORT`; may be repeated; ignored if the file names a listener")
 	fs.BoolVarP(&f.verbose, "verbose", "v", false, "log everything, whatever the file says")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "log nothing, whatever the file says")
 	fs.BoolVar(&f.testConfig, "test-config", false,
 		"check the configuration and exit: status 0 or 3; with -v show it, each value with its origin")
 	fs.StringVar(&f.keyLog, "tls-keylog", "",
-		"write the keys of TLS connections to `FILE`, to look into the traffic")
+		"write the keys of TLS connections to `FILE`, to decrypt the traffic")
 	return root
 }
 

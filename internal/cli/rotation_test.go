@@ -35,7 +35,7 @@ func TestAReloadIsTakenThoughTheKeyCannotBeRead(t *testing.T) {
 	p.Await("running$")
 	if isRoot() {
 		p.Await("Warning: open " + cert +
-			".key: permission denied; a reload will go on with the files of TLS that were read at the start")
+			".key: permission denied; a reload will keep the TLS files that were read at startup")
 	}
 	chmod(t, cert+".key", 0)
 	write(t, conf, append(lines, "allow_anonymous false", "log_timestamp_format taken")...)
@@ -86,7 +86,7 @@ func TestAReloadIsTakenThoughNoLogCanBeOpened(t *testing.T) {
 			for _, path := range []string{log, audit} {
 				if isRoot() {
 					p.Await("Warning: .*permission denied; when " + path +
-						" is rotated it goes on in the old file")
+						" is rotated the broker keeps writing to the old file")
 				}
 				if err := os.Rename(path, path+".1"); err != nil {
 					t.Fatal(err)

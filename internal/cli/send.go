@@ -29,16 +29,16 @@ func signalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "signal [-c FILE | -p PID | -a] SIGNAL",
 		Short: "Tell a running broker to reload, to rotate its log, or to stop",
-		Long: `Signal tells a broker that runs on this machine what to do. SIGNAL is one of:
+		Long: `Signal sends a signal to a broker on this host. SIGNAL is one of:
 
-  config-reload  read the configuration and its files again
-  log-rotate     open the log files again, after another program has renamed them
+  config-reload  reload the configuration and its files
+  log-rotate     reopen the log files after another program has renamed them
   shutdown       stop
   tree-print     print all subscriptions to the standard output of the broker
 
-If only one broker runs, no flag is needed. The command prints nothing if the broker got the signal.
-On Linux, config-reload returns when the new configuration is in force, and fails if the broker has
-refused it. For the others, the log of the broker says what came of it.`,
+If only one broker is running, no flag is needed. The command prints nothing if the signal was
+delivered. On Linux, config-reload returns once the new configuration is active, and fails if the
+broker rejected it. For the other signals, see the broker's log.`,
 		Args:                  exit.Arguments("SIGNAL"),
 		SilenceUsage:          true,
 		SilenceErrors:         true,
@@ -52,7 +52,7 @@ refused it. For the others, the log of the broker says what came of it.`,
 	fs.StringVarP(&s.configFile, "config", "c", "",
 		"the broker whose id is in the pid_file of the configuration `FILE`")
 	fs.IntVarP(&s.pid, "pid", "p", 0, "the broker with this process `ID`")
-	fs.BoolVarP(&s.all, "all", "a", false, "all brokers that run on this machine")
+	fs.BoolVarP(&s.all, "all", "a", false, "all brokers running on this host")
 	cmd.MarkFlagsMutuallyExclusive("config", "pid", "all")
 	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	return cmd
@@ -91,13 +91,14 @@ func (s *sending) find() ([]int, error) {
 	pids, err := brokers()
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%w; name the broker by -c FILE or -p PID", err)
+		return nil, fmt.Errorf("%w; select the broker with -c FILE or -p PID", err)
 	case len(pids) == 0:
 		return nil, errors.New(
-			"no broker runs on this machine, or it belongs to another user: then use sudo")
+			"no broker is running on this host, or it belongs to another user: then use sudo")
 	case len(pids) > 1 && !s.all:
 		return nil, exit.With(exit.Invalid, fmt.Errorf(
-			"several brokers run, with the process ids %s; choose one by -p PID, or all by -a",
+			"several brokers are running, with process ids %s; choose one with -p PID, or all "+
+				"with -a",
 			strings.Trim(fmt.Sprint(pids), "[]")))
 	}
 	return pids, nil
@@ -110,11 +111,11 @@ func configuredPID(configFile string) (int, error) {
 		return 0, exit.With(exit.OfConfig(err), err)
 	}
 	if cfg.PIDFile == "" {
-		return 0, fmt.Errorf("%s has no pid_file; name the broker by -p PID", configFile)
+		return 0, fmt.Errorf("%s has no pid_file; select the broker with -p PID", configFile)
 	}
 	text, err := files.Read(cfg.PIDFile, files.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("the broker of %s does not run: there is no pid_file %s",
+		return 0, fmt.Errorf("the broker of %s is not running: there is no pid_file %s",
 			configFile, cfg.PIDFile)
 	}
 	if err != nil {
@@ -122,7 +123,7 @@ func configuredPID(configFile string) (int, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || pid <= 0 {
-		return 0, fmt.Errorf("the broker of %s does not run: its pid_file %s has no process id",
+		return 0, fmt.Errorf("the broker of %s is not running: its pid_file %s has no process id",
 			configFile, cfg.PIDFile)
 	}
 	if others, err := brokers(); err == nil && !slices.Contains(others, pid) {

@@ -55,7 +55,7 @@ func TestSignalTellsTheBrokerWhatToDo(t *testing.T) {
 			t.Errorf("%q: status %d, want %d, and %q, want %q", args, got, status, out, text)
 		}
 	}
-	expect(exit.Failure, "no broker runs", "config-reload")
+	expect(exit.Failure, "no broker is running", "config-reload")
 	expect(exit.Invalid, "expected an argument SIGNAL")
 	expect(exit.Invalid, `unknown argument "twice"`, "config-reload", "twice")
 	expect(exit.Invalid, `--pid: expected a number, not "x"`, "-p", "x", "config-reload")
@@ -65,7 +65,7 @@ func TestSignalTellsTheBrokerWhatToDo(t *testing.T) {
 	expect(exit.OK, "", "log-rotate")
 	two, _ := start("two")
 	pid := strconv.Itoa(two.Cmd.Process.Pid)
-	expect(exit.Invalid, "choose one by -p PID, or all by -a", "shutdown")
+	expect(exit.Invalid, "choose one with -p PID, or all with -a", "shutdown")
 	expect(exit.Invalid, `expected config-reload, log-rotate, shutdown or tree-print, not "stop"`,
 		"-a", "stop")
 	expect(exit.OK, "", "-p", pid, "config-reload")
@@ -74,7 +74,7 @@ func TestSignalTellsTheBrokerWhatToDo(t *testing.T) {
 	if status := one.Status(); status != exit.OK {
 		t.Errorf("status %d", status)
 	}
-	expect(exit.Failure, "does not run: there is no pid_file", "-c", conf, "shutdown")
+	expect(exit.Failure, "is not running: there is no pid_file", "-c", conf, "shutdown")
 	write(t, filepath.Join(dir, "one.pid"), strconv.Itoa(os.Getpid()))
 	expect(exit.Failure, fmt.Sprintf("process %d, which", os.Getpid()), "-c", conf, "shutdown")
 	expect(exit.OK, "", "-a", "shutdown")

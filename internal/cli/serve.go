@@ -70,7 +70,7 @@ func serve(ctx context.Context, cmd *cobra.Command, version string, f *flags, re
 	p.welcome()
 	ready()
 	if err := notify("READY=1"); err != nil {
-		log.Warn("tell the service manager: " + err.Error())
+		log.Warn("notify the service manager: " + err.Error())
 	}
 	p.detach()
 	stopSignals, stopWatchdog := signals.handle(p), p.feedWatchdog()
@@ -110,7 +110,7 @@ func (p *process) start(ctx context.Context) error {
 			return report(p.log.Logger, exit.Failure, fmt.Errorf("--tls-keylog: %w", err))
 		}
 		p.server.KeyLog = keys // stays open until the process ends
-		p.log.Warn("--tls-keylog: everybody who can read " + p.flags.keyLog +
+		p.log.Warn("--tls-keylog: anyone who can read " + p.flags.keyLog +
 			" can decrypt the TLS connections")
 	}
 	if err := p.takeSockets(); err != nil {

@@ -15,7 +15,7 @@ import (
 func serviceCommand(string) *cobra.Command {
 	return &cobra.Command{
 		Use:    "service",
-		Short:  "Makes the broker a service of Windows.",
+		Short:  "Run the broker as a Windows service",
 		Hidden: true,
 		RunE: func(*cobra.Command, []string) error {
 			return exit.With(exit.Invalid,

@@ -64,9 +64,10 @@ func (w windowsService) Execute(
 func serviceCommand(version string) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
-		Use:       "service {install [-c FILE] | uninstall | start | stop | run [-c FILE]}",
-		Short:     "Makes the broker a service of Windows.",
-		Long:      "Makes the broker a service of Windows. The service manager itself starts it by run.",
+		Use:   "service {install [-c FILE] | uninstall | start | stop | run [-c FILE]}",
+		Short: "Run the broker as a Windows service",
+		Long: "Runs the broker as a Windows service. The service manager itself starts it " +
+			"with run.",
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		ValidArgs: []string{"install", "uninstall", "start", "stop", "run"},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -154,10 +155,10 @@ func awaitService(s *mgr.Service, way, to svc.State) error {
 			return nil
 		case status.State == svc.Stopped:
 			return fmt.Errorf(
-				"it has stopped with status %d; its log says why, or unio --test-config",
+				"it stopped with status %d; see its log, or run unio --test-config",
 				status.ServiceSpecificExitCode)
 		case status.State != way && to == svc.Running, time.Now().After(end):
-			return errors.New("it does not get there")
+			return errors.New("it did not reach that state")
 		}
 	}
 }

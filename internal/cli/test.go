@@ -51,16 +51,16 @@ func testCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "test --broker HOST:PORT [PATH...]",
 		Short: "Run .mqtt scripts against any broker",
-		Long: `Test runs the .mqtt scripts given, or those of the folders given, against a broker
-and reports each that fails, with the packets that really came. Without PATH it
-runs those of the folder testdata.
+		Long: `Test runs the .mqtt scripts given, or those in the directories given, against a
+broker and reports each that fails, with the packets actually received. Without PATH it
+runs those in testdata.
 
 The broker should be empty, and allow anonymous clients. A script that needs what
 the broker does not offer, or control over it, is skipped. Scripts that wait run at
 the same time, with a prefix before their client ids and topics.
 
 The exit status is 0 if no script failed, 1 if one did or the broker cannot be reached,
-2 for wrong usage or a mistake in a script, and 77 if all scripts were skipped.`,
+2 for wrong usage or an error in a script, and 77 if all scripts were skipped.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,13 +79,13 @@ The exit status is 0 if no script failed, 1 if one did or the broker cannot be r
 	flags.DurationVar(&run.runner.Timeout, "timeout", mqttscript.DefaultTimeout,
 		"how long an expected packet may take")
 	flags.DurationVar(&run.runner.MaxWait, "max-wait", time.Minute,
-		"skip scripts that wait longer in all")
+		"skip scripts that wait longer than this in total")
 	flags.StringSliceVar(&run.target.Offered, "offers", nil,
-		"what the broker has that scripts may need, as `NAME,...`")
+		"the broker's features that scripts may need, as `NAME,...`")
 	flags.BoolVar(&run.runner.SilentClose, "silent-close", false,
 		"accept a close without the DISCONNECT or refusing CONNACK expected before it")
 	flags.StringVar(&junit, "junit", "", "also write a JUnit XML report to `FILE`")
-	flags.BoolVar(&run.json, "json", false, "print only results, one JSON object a line")
+	flags.BoolVar(&run.json, "json", false, "print only results, one JSON object per line")
 	flags.BoolVarP(&run.verbose, "verbose", "v", false,
 		"report every script, not only those that fail or are skipped")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {

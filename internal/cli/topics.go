@@ -8,35 +8,35 @@ func topics() []*cobra.Command {
 	return []*cobra.Command{
 		{
 			Use:   "configuration",
-			Short: "The file that the broker reads",
+			Short: "The configuration file",
 			Long: `The broker reads one file, in the syntax of mosquitto.conf(5):
 
   unio -c FILE                       start the broker with it
   unio -c FILE --test-config         check it, and the files that it names
-  unio -c FILE --test-config -v      show each value, and where it comes from
+  unio -c FILE --test-config -v      show each value, and its source
 
-A file for a first broker, which other machines can reach:
+A minimal file for a broker that other hosts can reach:
 
   listener 1883
   password_file /etc/unio/passwords
 
-The command 'unio passwd -c /etc/unio/passwords NAME' makes the password file.
+The command 'unio passwd -c /etc/unio/passwords NAME' creates the password file.
 
-Without a file the broker listens on port 1883 of this machine alone, and accepts
-all clients.`,
+Without a file the broker listens on port 1883 on localhost only, and accepts all
+clients.`,
 		},
 		{
 			Use:   "signals",
-			Short: "What the broker does when it gets a signal",
+			Short: "How the broker handles signals",
 			Long: `  SIGTERM, SIGINT  stop; a second signal ends the process at once
-  SIGHUP           read the configuration, the password files and the ACL files
-                   again, and open the log file again
-  SIGUSR1          force all stored data to the disk
-  SIGUSR2          print the tree of subscriptions to standard output
-  SIGRTMIN+1       open the log file again
+  SIGHUP           reload the configuration, the password files and the ACL files,
+                   and reopen the log file
+  SIGUSR1          sync all stored data to disk
+  SIGUSR2          print the subscription tree to standard output
+  SIGRTMIN+1       reopen the log file
 
-After SIGHUP, new clients wait until the reload is in force, at most 5 seconds.
-If the configuration has a mistake, the broker logs it and uses the old one.`,
+After SIGHUP, new clients wait up to 5 seconds for the reload to finish. If the
+configuration has an error, the broker logs it and keeps the old one.`,
 		},
 		{
 			Use:   "exit-status",
@@ -44,32 +44,32 @@ If the configuration has a mistake, the broker logs it and uses the old one.`,
 			Long: `The broker:
 
    0  it was stopped by SIGTERM or SIGINT
-   1  it cannot listen, or the only mistakes are about TLS
-   3  a wrong argument, or a mistake in the configuration or in a file that it names
-  13  the only mistakes are plugins
+   1  it cannot listen, or the only errors are about TLS
+   3  an invalid argument, or an error in the configuration or in a file that it names
+  13  the only errors are plugins
 
 The other commands exit with 0 after success. 'unio help test' and 'unio help explain'
 list the other statuses of these commands. docs/tools.md has those of all commands.`,
 		},
 		{
 			Use:   "environment",
-			Short: "The environment variables that count",
+			Short: "Environment variables",
 			Long: `The broker:
 
-  MOSQUITTO_PERSISTENCE_LOCATION  the folder for stored data; stronger than
+  MOSQUITTO_PERSISTENCE_LOCATION  the data directory; overrides
                                   persistence_location in the configuration
   MOSQUITTO_DYNSEC_PASSWORD       the password of the first administrator, if the broker
-                                  creates the file of dynamic security
+                                  creates the dynamic security file
   PUID, PGID                      the ids of the user and the group that the broker runs
-                                  as if root starts it; stronger than user in the
+                                  as if root starts it; overrides user in the
                                   configuration
 
 The other commands:
 
-  XDG_CONFIG_HOME, HOME  the folder with the default options of pub, sub, rr and ctrl
+  XDG_CONFIG_HOME, HOME  the directory with the default options of pub, sub, rr and ctrl
   UNIO_PASSWORD          the password of 'unio explain --login'
-  UNIO_KEY               the key for the URL of an admin listener, for 'unio clients' and
-                         the other commands for operators
+  UNIO_KEY               the API key for an admin listener's URL, for 'unio clients' and
+                         the other operator commands
 
 All commands:
 

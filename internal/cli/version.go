@@ -12,7 +12,7 @@ import (
 func versionCommand(version string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Prints the version.",
+		Short: "Print the version",
 		Args:  exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "unio version %s\n", version)

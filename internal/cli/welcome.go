@@ -20,8 +20,8 @@ func (p *process) welcome() {
 	}
 	// The link is a secret, and others may read the journal. There 'unio admin setup' makes one.
 	if link := p.server.SetupLink(); link != "" {
-		p.log.OnTerminals.Info("Nobody has an account for the admin listener yet. To make the " +
-			"first one, open " + link + " within an hour.")
+		p.log.OnTerminals.Info("The admin listener has no accounts yet. To create the first one, " +
+			"open " + link + " within an hour.")
 	}
 }
 
@@ -43,7 +43,7 @@ func welcomeLines(cfg *config.Config, program string) []string {
 	}
 	lines := []string{"Clients can connect to " + strings.Join(places, ", ") + "."}
 	if cfg.LocalOnly {
-		lines = append(lines, "Only clients on this machine can connect, because no configuration "+
+		lines = append(lines, "Only clients on this host can connect, because no configuration "+
 			"file names a listener. See '"+program+" help configuration'.")
 	}
 	if try != "" {
@@ -56,7 +56,7 @@ func welcomeLines(cfg *config.Config, program string) []string {
 func placeOf(l *config.Listener) string {
 	place := l.Place()
 	if l.Port != 0 && l.Address == "" {
-		place = fmt.Sprintf("port %d of this machine", l.Port)
+		place = fmt.Sprintf("port %d of this host", l.Port)
 	}
 	var kinds []string
 	switch l.Protocol {

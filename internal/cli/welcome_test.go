@@ -10,10 +10,10 @@ import (
 func TestWelcomeNamesACommandThatConnects(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ file, places, try string }{
-		{"", "127.0.0.1:1883.\nOnly clients on this machine", `u sub -t "#" -v`},
+		{"", "127.0.0.1:1883.\nOnly clients on this host", `u sub -t "#" -v`},
 		{
 			"listener 1884\nallow_anonymous true",
-			"port 1884 of this machine.", `u sub -p 1884 -t "#" -v`,
+			"port 1884 of this host.", `u sub -p 1884 -t "#" -v`,
 		},
 		{
 			"listener 1883 10.0.0.1",
@@ -23,7 +23,7 @@ func TestWelcomeNamesACommandThatConnects(t *testing.T) {
 		{
 			"allow_anonymous true\nlistener 8080\nprotocol websockets\n" +
 				"listener 8883\ncertfile c\nkeyfile k",
-			"port 8080 of this machine (WebSocket), port 8883 of this machine (TLS).",
+			"port 8080 of this host (WebSocket), port 8883 of this host (TLS).",
 			`u sub -p 8883 --cafile FILE -t "#" -v`,
 		},
 	} {

@@ -88,7 +88,8 @@ func envNumber(variable, text string) (int, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
-		return 0, fmt.Errorf("expected a number in %s of the environment, not %q", variable, text)
+		return 0, fmt.Errorf("expected a number in the environment variable %s, not "+
+			"%q", variable, text)
 	}
 	return int(n), nil
 }
@@ -115,7 +116,7 @@ func ofNumber(uid int) (*Account, error) {
 		return &Account{UID: uid, GID: uid, Groups: []int{uid}}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the groups of PUID %d: %w; or give PGID as well", uid, err)
+		return nil, fmt.Errorf("find the groups of PUID %d: %w; or set PGID as well", uid, err)
 	}
 	return ofUser(u)
 }

@@ -31,8 +31,8 @@ func Share(path string, warnings io.Writer) error {
 	}
 	done, err := files.Share(path, owner)
 	if err == nil && !done {
-		fmt.Fprintf(warnings, "Warning: Only root may read %s. Give it to the user that the "+
-			"broker runs as: chown USER %[1]s\n", path)
+		fmt.Fprintf(warnings, "Warning: Only root can read %s. Change its owner to the user that "+
+			"the broker runs as: chown USER %[1]s\n", path)
 	}
 	return err
 }

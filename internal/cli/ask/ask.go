@@ -117,7 +117,7 @@ func readHidden(fd int) ([]byte, error) {
 }
 
 // ErrNoTerminal is the error of Confirm if nobody can answer.
-var ErrNoTerminal = errors.New("nobody can be asked: standard input is no terminal")
+var ErrNoTerminal = errors.New("cannot prompt: standard input is not a terminal")
 
 // Confirm asks a question that "y" or "yes" accepts. in must be a terminal.
 func Confirm(in io.Reader, prompts io.Writer, question string) (bool, error) {

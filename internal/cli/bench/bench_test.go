@@ -310,9 +310,9 @@ func TestLostRepeatedAndReorderedMessagesAreReported(t *testing.T) {
 		failure                     string
 	}{
 		{"lose", 0, 1, 0, 0, "messages lost: 1"},
-		{"repeat", 0, 0, 1, 0, "messages came twice at QoS 0: 1"},
+		{"repeat", 0, 0, 1, 0, "messages duplicates at QoS 0: 1"},
 		{"repeat", 1, 0, 1, 0, ""},
-		{"repeat", 2, 0, 1, 0, "messages came twice at QoS 2: 1"},
+		{"repeat", 2, 0, 1, 0, "messages duplicates at QoS 2: 1"},
 		{"reorder", 0, 0, 0, 1, "messages out of order: 1"},
 	} {
 		u := &unfaithful{what: c.what}

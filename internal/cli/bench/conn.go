@@ -83,7 +83,7 @@ func (c *conn) handshake(o *Options, who client) error {
 		if connack.Decode(mqtt.V311, frame) == nil &&
 			connack.Reason == mqtt.UnsupportedProtocolVersion {
 			// the broker sent its CONNACK in the older version
-			return fmt.Errorf("the broker does not speak MQTT %v", c.version)
+			return fmt.Errorf("the broker does not support MQTT %v", c.version)
 		}
 		return err
 	}
@@ -139,7 +139,7 @@ func (c *conn) ping() error {
 		return fmt.Errorf("wait for PINGRESP: %w", err)
 	}
 	if t := mqtt.Type(frame[0] >> 4); t != mqtt.PINGRESP {
-		return fmt.Errorf("%v came, expected PINGRESP", t)
+		return fmt.Errorf("received %v, expected PINGRESP", t)
 	}
 	return nil
 }

@@ -199,15 +199,16 @@ func (o *Options) check() error {
 	case o.Rate < 0:
 		return fmt.Errorf("rate %v: expected messages per second", o.Rate)
 	case o.Messages < 0 || o.For < 0 || o.Patience < 0 || o.Settle < 0:
-		return errors.New("a number or a time is negative")
+		return errors.New("a count or a duration is negative")
 	case o.counts() && o.For > 0:
-		return fmt.Errorf("scenario %s takes a number of messages, no time", o.Scenario)
+		return fmt.Errorf("scenario %s takes a number of messages, not a duration", o.Scenario)
 	case o.Messages > 0 && o.For > 0:
-		return errors.New("both a number of messages and a time: expected one of them")
+		return errors.New("expected a number of messages or a duration, not both")
 	case o.counts() && o.Rate > 0:
 		return fmt.Errorf("scenario %s runs flat out: it takes no rate", o.Scenario)
 	case o.Scenario == Idle && o.Messages > 0:
-		return errors.New("scenario idle publishes nothing: it takes a time, no number of messages")
+		return errors.New("scenario idle publishes nothing: it takes a duration, not a number of " +
+			"messages")
 	case o.Scenario == Offline && o.QoS == 0:
 		return errors.New("scenario offline needs QoS 1 or 2: brokers need not queue QoS 0")
 	case o.Filters > maxFilters || o.counts() && o.Messages > maxFilters:

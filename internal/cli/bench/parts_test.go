@@ -179,7 +179,7 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 		{Options{Scenario: OneToOne, Version: mqtt.V31}, "expected 3.1.1 or 5.0"},
 		{Options{Scenario: OneToOne, Window: 65536}, "expected 1 to 65535"},
 		{Options{Scenario: OneToOne, Size: -1}, "payload of -1 bytes"},
-		{Options{Scenario: OneToOne, Messages: 3, For: time.Second}, "expected one of them"},
+		{Options{Scenario: OneToOne, Messages: 3, For: time.Second}, "a duration, not both"},
 		{Options{Scenario: Offline}, "needs QoS 1 or 2"},
 		{Options{Scenario: Offline, QoS: 1, For: time.Second}, "takes a number of messages"},
 		{Options{Scenario: Retained, Rate: 1}, "takes no rate"},

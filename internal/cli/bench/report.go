@@ -104,7 +104,7 @@ func (r *Report) Failure() string {
 		wrong = append(wrong, fmt.Sprintf("lost: %d", r.Lost))
 	}
 	if r.Duplicates > 0 && r.QoS != 1 {
-		wrong = append(wrong, fmt.Sprintf("came twice at QoS %d: %d", r.QoS, r.Duplicates))
+		wrong = append(wrong, fmt.Sprintf("duplicates at QoS %d: %d", r.QoS, r.Duplicates))
 	}
 	if r.Reordered > 0 {
 		wrong = append(wrong, fmt.Sprintf("out of order: %d", r.Reordered))
@@ -113,7 +113,7 @@ func (r *Report) Failure() string {
 		return "messages " + strings.Join(wrong, ", ")
 	}
 	if r.Dead > 0 {
-		return fmt.Sprintf("connections that did not answer in the end: %d", r.Dead)
+		return fmt.Sprintf("connections that did not respond at the end: %d", r.Dead)
 	}
 	return ""
 }
@@ -143,7 +143,7 @@ func (r *Report) Text() string {
 		fmt.Fprintf(&b, " (%s)", r.Mix)
 	}
 	if r.Rate > 0 {
-		fmt.Fprintf(&b, ", %g a second", r.Rate)
+		fmt.Fprintf(&b, ", %g per second", r.Rate)
 	} else if r.Window > 0 {
 		fmt.Fprintf(&b, ", windows of %d", r.Window)
 	}
@@ -155,7 +155,7 @@ func (r *Report) Text() string {
 	case failure != "":
 		fmt.Fprintf(&b, "WRONG: %s\n", failure)
 	case r.Verified && r.Duplicates > 0:
-		fmt.Fprintf(&b, "every message arrived, in order; %d came twice, which QoS 1 allows\n",
+		fmt.Fprintf(&b, "every message arrived, in order; %d arrived twice, which QoS 1 allows\n",
 			r.Duplicates)
 	case r.Verified && r.Scenario == Retained:
 		b.WriteString("every message arrived, once\n")

@@ -208,7 +208,7 @@ func (r *runner) counters() (sent, received uint64) {
 }
 
 // errStandstill says that nothing happened for the time of Options.Patience.
-var errStandstill = errors.New("nothing went on")
+var errStandstill = errors.New("no progress")
 
 // verify adds the lost, repeated and reordered messages of all subscribers to the report. It runs
 // after all readers have ended.

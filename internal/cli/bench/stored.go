@@ -151,7 +151,7 @@ func (r *runner) offline() (err error) {
 		}
 		r.keep(back)
 		if s.conn = back; !back.sessionPresent {
-			return fmt.Errorf("subscriber %d came back and the broker has no session of it",
+			return fmt.Errorf("subscriber %d reconnected and the broker has no session for it",
 				s.number)
 		}
 		r.readSubscriber(s)

@@ -28,12 +28,12 @@ func Command() *cobra.Command {
 	var c call
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Make certificates for TLS",
-		Long: `Cert makes certificates for TLS, with P-256 keys. An authority of your own signs
-them. The first call makes the authority. All files are in one folder:
+		Short: "Create TLS certificates",
+		Long: `Cert creates TLS certificates with P-256 keys, signed by your own certificate
+authority (CA). The first call creates the CA. All files are in one directory:
 
-  ca.crt      the certificate of the authority; clients need it
-  ca.key      its key; keep it secret, and keep a copy
+  ca.crt      the CA certificate; clients need it
+  ca.key      its key; keep it secret, and back it up
   NAME.crt    the certificate of a server or a client
   NAME.key    its key`,
 		Example: `  unio cert server broker.lan 192.168.1.10
@@ -45,7 +45,7 @@ them. The first call makes the authority. All files are in one folder:
 		SilenceErrors: true,
 	}
 	dir := (*string)(&c.dir)
-	cmd.PersistentFlags().StringVarP(dir, "dir", "d", "certs", "the `FOLDER` of the files")
+	cmd.PersistentFlags().StringVarP(dir, "dir", "d", "certs", "the `FOLDER` for the files")
 	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	cmd.AddCommand(c.serverCommand(), c.clientCommand(), c.renewCommand())
 	return cmd
@@ -53,30 +53,29 @@ them. The first call makes the authority. All files are in one folder:
 
 func (c *call) serverCommand() *cobra.Command {
 	cmd := c.subcommand("server NAME... [-d FOLDER]", c.server)
-	cmd.Short = "Make the certificate of a broker"
-	cmd.Long = `Server makes the certificate of a broker. Give all host names and IP addresses by
-which clients connect to it. The first one is also the name of the files. If the files
-exist, the certificate is replaced by one with these names, and the key stays.
+	cmd.Short = "Create a server certificate for a broker"
+	cmd.Long = `Server creates a broker's certificate. List all host names and IP addresses that
+clients use to connect. The first one also names the files. If the files exist, the
+certificate is replaced by one with these names, and the key is kept.
 
-If root runs the command, the broker's user may read both files.`
+If root runs the command, both files are readable by the broker's user.`
 	return cmd
 }
 
 func (c *call) clientCommand() *cobra.Command {
 	cmd := c.subcommand("client NAME... [-d FOLDER]", c.clients)
-	cmd.Short = "Make certificates of clients"
-	cmd.Long = `Client makes a certificate for each name. With use_identity_as_username true, the
-broker takes this name as the user name. The certificates are valid as long as their
-authority.`
+	cmd.Short = "Create client certificates"
+	cmd.Long = `Client creates a certificate for each name. With use_identity_as_username true, the
+broker uses this name as the username. The certificates expire with their CA.`
 	return cmd
 }
 
 func (c *call) renewCommand() *cobra.Command {
 	cmd := c.subcommand("renew NAME... [-d FOLDER]", c.renew)
-	cmd.Short = "Make certificates valid for longer"
-	cmd.Long = `Renew replaces certificates by new ones with the same key and the same names, which
-are valid as long as those of a new name. A broker that runs uses the new file at once.
-The name ca stands for the authority.`
+	cmd.Short = "Renew certificates"
+	cmd.Long = `Renew replaces certificates with new ones that have the same key and names and a
+full validity period. A running broker uses the new file immediately. The name ca
+renews the CA.`
 	return cmd
 }
 

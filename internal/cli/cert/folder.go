@@ -25,7 +25,7 @@ func (f folder) load(name string) (*pki.Pair, error) {
 	key, keyErr := os.ReadFile(f.key(name))
 	err := errors.Join(certErr, keyErr)
 	if errors.Is(err, fs.ErrNotExist) && (certErr == nil || keyErr == nil) {
-		return nil, fmt.Errorf("%s and %s belong together, but one is missing: bring it back, or "+
+		return nil, fmt.Errorf("%s and %s belong together, but one is missing: restore it, or "+
 			"remove the other one", f.crt(name), f.key(name))
 	}
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 func (c *call) authority() (*pki.Pair, error) {
 	ca, err := c.dir.load(authority)
 	if err == nil && c.now.After(ca.Cert.NotAfter) {
-		return nil, fmt.Errorf("the authority %s has expired on %s: run 'unio cert renew ca' first",
+		return nil, fmt.Errorf("the CA %s expired on %s: run 'unio cert renew ca' first",
 			c.dir.crt(authority), end(ca))
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -71,8 +71,7 @@ func (c *call) issue(
 	name string, t *x509.Certificate, life time.Duration,
 ) (added bool, err error) {
 	if name == authority {
-		return false, errors.New("ca.crt and ca.key belong to the authority: choose another name " +
-			"than ca")
+		return false, errors.New("ca.crt and ca.key belong to the CA: choose a name other than ca")
 	}
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	ca, err := c.authority()
@@ -91,8 +90,8 @@ func (c *call) issue(
 		return false, err
 	}
 	if !slices.Equal(old.Cert.ExtKeyUsage, t.ExtKeyUsage) {
-		return false, fmt.Errorf("%s exists, and is not for the same use: choose another name, "+
-			"or another folder with --dir", c.dir.crt(name))
+		return false, fmt.Errorf("%s exists and has a different purpose: choose another name, or "+
+			"another directory with --dir", c.dir.crt(name))
 	}
 	return false, c.replace(name, t, life, old, ca)
 }
@@ -102,8 +101,8 @@ func (c *call) renew(names []string) error {
 	for _, name := range names {
 		old, err := c.dir.load(fileName(name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("there is no %s to renew: name a file of the folder %s, "+
-				"without its .crt", c.dir.crt(fileName(name)), c.dir)
+			return fmt.Errorf("there is no %s to renew: name a file in the directory %s, without "+
+				"its .crt", c.dir.crt(fileName(name)), c.dir)
 		}
 		if err != nil {
 			return err

@@ -62,7 +62,7 @@ func (c *call) server(names []string) error {
 		return err
 	}
 	fmt.Fprintf(c.out, `
-Put these lines into unio.conf:
+Add these lines to unio.conf:
 
   listener 8883
   certfile %s
@@ -110,7 +110,7 @@ Give each client its .crt and its .key, and ca.crt. A client connects like this:
 
   unio pub -h HOST -p 8883 --cafile ca.crt --cert %s.crt --key %s.key -t greetings -m hello
 
-The broker asks for certificates if the listener has these lines, too:
+To require client certificates, also add these lines to the listener:
 
   cafile %s
   require_certificate true

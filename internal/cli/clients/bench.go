@@ -33,7 +33,7 @@ func benchCommand() *cobra.Command {
 	var b benchRun
 	cmd := &cobra.Command{
 		Use:   "bench SCENARIO [--broker HOST:PORT | --broker URL] [OPTION...]",
-		Short: "Put load on any broker and measure",
+		Short: "Benchmark any MQTT broker",
 		Long: `Bench puts load on a broker and reports rates, latencies, what each message cost
 the broker, and whether all of them arrived, once and in order. It exits with
 status 1 if they did not.
@@ -45,10 +45,10 @@ Scenarios:
   shared      the subscribers form one shared group
   wildcards   a table of filters (--filters, --mix), of which each message matches one
   retained    a set of retained messages (-n) is stored, then sent to subscribers
-  offline     messages (-n) queue for absent clients (--pairs), who then come back
+  offline     messages (-n) queue for offline clients (--pairs), who then reconnect
   connect     connect and disconnect, some clients at a time (--connections)
   idle        connections that do nothing (--connections)
-  slow        subscribers that never read, and publishers that go on
+  slow        subscribers that never read, and publishers that keep sending
 
 docs/bench.md says what each figure means.`,
 		Example: `  unio bench one-to-one --qos 1 --pairs 100 --for 30s
@@ -82,21 +82,21 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 		"the broker's `ADDRESS`: HOST:PORT, or a URL with mqtt:, mqtts:, ws: or wss:")
 	fs.IntVar(&o.PID, "pid", 0,
 		"measure the CPU time and memory of the broker, whose process is `PID` (Linux)")
-	fs.IntVarP(&o.QoS, "qos", "q", 0, "quality of service of publishers and subscribers")
-	fs.IntVar(&o.Size, "size", bench.DefaultSize, "`BYTES` of a payload")
+	fs.IntVarP(&o.QoS, "qos", "q", 0, "QoS of publishers and subscribers")
+	fs.IntVar(&o.Size, "size", bench.DefaultSize, "payload size in `BYTES`")
 	fs.StringVarP(&b.version, "protocol-version", "V", "311", "MQTT `VERSION`: 311 or 5")
-	fs.Float64Var(&o.Rate, "rate", 0, "messages, or connections, a second in all; 0: flat out")
+	fs.Float64Var(&o.Rate, "rate", 0, "total messages, or connections, per second; 0: unlimited")
 	fs.IntVar(&o.Window, "window", 0,
-		"messages that a publisher has in flight (20; of many publishers 1)")
+		"in-flight messages per publisher (20; 1 with many publishers)")
 	fs.DurationVar(&o.For, "for", 0, "measure for `TIME` (10s)")
 	fs.IntVarP(&o.Messages, "messages", "n", 0,
 		"measure `N` messages, or connections, instead (retained and offline: 100000)")
 	fs.DurationVar(&b.warmUp, "warmup", bench.DefaultWarmUp,
-		"`TIME` that does not count, before; 0: none")
+		"warm-up `TIME` before measuring; 0: none")
 	fs.DurationVar(&o.Patience, "patience", bench.DefaultPatience,
-		"give up when nothing goes on for `TIME`")
+		"give up after `TIME` without progress")
 	fs.DurationVar(&o.Settle, "settle", 0,
-		"look at the broker's memory `TIME` after subscribing, storing or queueing (0)")
+		"measure the broker's memory `TIME` after subscribing, storing or queueing (0)")
 	fs.IntVar(&o.Pairs, "pairs", 0,
 		"pairs of a publisher and a subscriber (one-to-one 100, offline 10)")
 	fs.IntVar(&o.Publishers, "publishers", 0, "publishers")
@@ -105,9 +105,9 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 	fs.IntVar(&o.Filters, "filters", 0, "filters of wildcards (100000)")
 	fs.StringVar(&o.Mix, "mix", "", "which filters: exact, plus, hash or mixed (mixed)")
 	fs.BoolVar(&o.Stored, "stored", false,
-		"subscribers have sessions that outlive their connections")
+		"subscribers use persistent sessions")
 	fs.StringVar(&b.bind, "bind", "",
-		"connect from local `ADDRESSES` in turn: a list with commas, or a range FIRST-LAST")
+		"connect from local `ADDRESSES` in turn: a comma-separated list, or a range FIRST-LAST")
 	fs.StringVarP(&o.Username, "username", "u", "", "user `NAME`")
 	fs.StringVarP(&o.Password, "pw", "P", "", "`PASSWORD`")
 	fs.BoolVar(&b.json, "json", false, "report as JSON")

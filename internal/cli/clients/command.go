@@ -23,9 +23,9 @@ func Commands(version string) []*cobra.Command {
 		clientCommand(toolSub, version, "Subscribe and print messages, as mosquitto_sub does",
 			runSub),
 		clientCommand(toolRR, version,
-			"Publish a request and print the answer, as mosquitto_rr does", runRR),
+			"Publish a request and print the response, as mosquitto_rr does", runRR),
 		clientCommand(toolCtrl, version,
-			"Administer a broker by $CONTROL topics, as mosquitto_ctrl does", runCtrl),
+			"Administer a broker through $CONTROL topics, as mosquitto_ctrl does", runCtrl),
 		benchCommand(),
 	}
 }
@@ -102,16 +102,16 @@ func (c *clientConfig) usage(w io.Writer) {
 	var what, synopsis string
 	switch c.tool {
 	case toolPub:
-		what = "publishes a message, or several, and ends."
+		what = "publishes one or more messages and exits."
 		synopsis = "{-t TOPIC | -L URL} {-m MESSAGE | -f FILE | -s | -l | -n} [OPTION...]"
 	case toolSub:
 		what = "subscribes to topics and prints the messages that it receives."
 		synopsis = "{-t TOPIC... | -U TOPIC... | -L URL} [OPTION...]"
 	case toolCtrl:
-		what = "administers a broker by its $CONTROL topics."
+		what = "administers a broker through its $CONTROL topics."
 		synopsis = "[OPTION...] MODULE COMMAND [ARGUMENT...]\n\n" + ctrlHelp()
 	default:
-		what = "publishes a request, and prints the first message that comes as an answer."
+		what = "publishes a request and prints the first response."
 		synopsis = "{-t TOPIC | -L URL} -e TOPIC {-m MESSAGE | -f FILE | -s | -n} [OPTION...]"
 	}
 	fmt.Fprintf(w, "%s %s\n\nUsage: %s %s\n\nOptions (defaults in parentheses):\n%s",

@@ -121,7 +121,7 @@ func (c *clientConfig) ask(
 // offline executes a command on a dynamic security file. No broker may use the file.
 func offline(path string, m *ctrlModule, payload []byte) ([]byte, error) {
 	if m.topic != dynsec.Topic {
-		return nil, badUsage("-f is for the module dynsec alone.")
+		return nil, badUsage("-f applies only to the dynsec module.")
 	}
 	answer, err := dynsec.Offline(path, payload)
 	if err != nil {
@@ -143,7 +143,8 @@ func (c *clientConfig) exchange(
 	}
 	if c.unix == "" && !c.tls.wanted(c.port) && !c.quiet {
 		s.out.errorf(
-			"Warning: without TLS, others in the network can read all data, also passwords.\n\n")
+			"Warning: without TLS, others on the network can read all data, including " +
+				"passwords.\n\n")
 	}
 	answers := make(chan []byte, 1)
 	link, err := c.newLink(s.out, func(p *mqtt.Publish) {
@@ -201,7 +202,7 @@ func awaitAnswer(
 			}
 		case <-ctx.Done():
 			return nil, &plainError{
-				status: statusTimeout, text: "Error: The broker does not answer.\n",
+				status: statusTimeout, text: "Error: The broker is not responding.\n",
 			}
 		}
 	}
@@ -263,7 +264,8 @@ func initDynsec(args []string, asks *asker, s streams) error {
 		return failed("dynsec init: %v", err)
 	}
 	s.out.write(fmt.Appendf(nil,
-		"%s is made, with the client %s, who may administer the broker but publish to no other topics.\n",
+		"Created %s with the client %s, which may administer the broker but not publish to other "+
+			"topics.\n",
 		args[0], args[1]))
 	return nil
 }

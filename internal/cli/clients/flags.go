@@ -23,10 +23,10 @@ func (c *clientConfig) flagSet() *pflag.FlagSet {
 	if c.tool == toolCtrl {
 		fs.SetInterspersed(false) // options after the module's name belong to the module's command
 		fs.StringVarP(&c.file, "file", "f", "",
-			"change the `FILE` of dynamic security, which no broker has, instead of asking one")
-		fs.BoolVarP(&c.verbose, "verbose", "v", false, "accepted, and without effect")
+			"edit the dynamic security `FILE` directly; no broker may be using it")
+		fs.BoolVarP(&c.verbose, "verbose", "v", false, "accepted and ignored")
 		c.tls.flags(fs)
-		fs.BoolVar(&c.help, "help", false, "show this text")
+		fs.BoolVar(&c.help, "help", false, "show this help")
 		fs.BoolVar(&c.showVersion, "version", false, "show the version")
 		return fs
 	}
@@ -35,7 +35,7 @@ func (c *clientConfig) flagSet() *pflag.FlagSet {
 	c.payloadFlags(fs)
 	c.outputFlags(fs)
 	c.tls.flags(fs)
-	fs.BoolVar(&c.help, "help", false, "show this text")
+	fs.BoolVar(&c.help, "help", false, "show this help")
 	fs.BoolVar(&c.showVersion, "version", false, "show the version")
 	return fs
 }
@@ -47,13 +47,13 @@ func (c *clientConfig) connectionFlags(fs *pflag.FlagSet) {
 	fs.FuncP("url", "L", "host, port, user, password, and topic as `URL` "+
 		"mqtt(s)://[USER[:PASSWORD]@]HOST[:PORT]/TOPIC, or ws(s):// for WebSocket", c.setURL)
 	fs.StringVarP(&c.bind, "bind", "A", "", "connect from the local `ADDRESS`")
-	fs.BoolFunc("nodelay", "send small packets at once, which is done anyway", ignoreFlag)
-	fs.BoolFuncP("srv", "S", "not available: look the server up in the DNS's SRV records",
+	fs.BoolFunc("nodelay", "disable Nagle's algorithm, which is the default anyway", ignoreFlag)
+	fs.BoolFuncP("srv", "S", "not supported: look up the server in DNS SRV records",
 		func(string) error {
 			return badUsage(
 				"-S, the lookup of SRV records, is not supported. Give the host with -h.")
 		})
-	fs.Func("proxy", "not available: connect through a SOCKS `URL`", func(s string) error {
+	fs.Func("proxy", "not supported: connect through a SOCKS `URL`", func(s string) error {
 		if !strings.HasPrefix(s, "socks5h://") {
 			return badUsage("Unsupported proxy protocol: %s", s)
 		}
@@ -61,10 +61,10 @@ func (c *clientConfig) connectionFlags(fs *pflag.FlagSet) {
 	})
 	fs.BoolVar(&c.webSocket, "ws", false, "connect with WebSocket")
 	fs.StringVar(&c.webSocketPath, "ws-path", "",
-		"with WebSocket, ask for `PATH` of the server's URL (/mqtt)")
+		"the URL `PATH` for WebSocket (/mqtt)")
 	fs.BoolVar(&c.multipath, "mptcp", false, "use Multipath TCP, if both systems support it")
 	// see argv.go
-	fs.FuncP("options-file", "o", "read options from `FILE`, one a line", func(string) error {
+	fs.FuncP("options-file", "o", "read options from `FILE`, one per line", func(string) error {
 		return nil
 	})
 	fs.BoolVarP(&c.debug, "debug", "d", false, "print what is sent and received")
@@ -78,16 +78,17 @@ func (c *clientConfig) sessionFlags(fs *pflag.FlagSet) {
 		c.id, c.idGiven = s, true
 		return c.checkIDs()
 	})
-	fs.FuncP("id-prefix", "I", "make the client id of `PREFIX` and the process id",
+	fs.FuncP("id-prefix", "I", "build the client id from `PREFIX` and the process id",
 		func(s string) error {
 			c.idPrefix = s
 			return c.checkIDs()
 		})
 	fs.FuncP("username", "u", "user `NAME`", func(s string) error { c.username = &s; return nil })
 	fs.FuncP("pw", "P", "`PASSWORD`", func(s string) error { c.password = &s; return nil })
-	fs.BoolVarP(&c.unclean, "disable-clean-session", "c", false, "keep the session, which needs -i")
+	fs.BoolVarP(&c.unclean, "disable-clean-session", "c", false, "use a persistent session; "+
+		"requires -i")
 	fs.FuncP("session-expiry-interval", "x",
-		"end the session after `SECONDS`, -1 for never (MQTT 5)", c.setExpiry)
+		"expire the session after `SECONDS`, -1 for never (MQTT 5)", c.setExpiry)
 	fs.FuncP("keepalive", "k", "keep alive interval in `SECONDS`, 5 to 65535 (60)",
 		func(s string) error {
 			n := leadingInt(s)
@@ -101,9 +102,9 @@ func (c *clientConfig) sessionFlags(fs *pflag.FlagSet) {
 	fs.FuncP("protocol-version", "V", "MQTT `VERSION` 31, 311 or 5 (311; for rr and ctrl 5)",
 		c.setVersion)
 	fs.FuncP("property", "D",
-		"`COMMAND IDENTIFIER VALUE`: a property of MQTT 5; for user-property NAME VALUE",
+		"`COMMAND IDENTIFIER VALUE`: an MQTT 5 property; for user-property NAME VALUE",
 		c.setProperty)
-	fs.FuncP("max-inflight", "M", "at most `N` messages without acknowledgement at a time (20)",
+	fs.FuncP("max-inflight", "M", "at most `N` messages in flight (20)",
 		func(s string) error {
 			if c.inflight = leadingInt(s); c.inflight < 1 {
 				return badArgument("Maximum inflight messages must be greater than 0.")
@@ -176,7 +177,7 @@ func (c *clientConfig) topicFlags(fs *pflag.FlagSet) {
 			c.setRetainHandling)
 	}
 	if c.tool == toolRR {
-		fs.FuncP("response-topic", "e", "wait for the answer on `TOPIC`", func(s string) error {
+		fs.FuncP("response-topic", "e", "wait for the response on `TOPIC`", func(s string) error {
 			if err := c.checkName(s, "-e", "response"); err != nil {
 				return err
 			}
@@ -291,11 +292,11 @@ func (c *clientConfig) outputFlags(fs *pflag.FlagSet) {
 		return err
 	})
 	fs.BoolVarP(&c.verbose, "verbose", "v", false, "print the topic before the payload")
-	fs.BoolVarP(&c.noNewline, "no-newline", "N", false, "print no end of line after messages")
-	fs.BoolVar(&c.pretty, "pretty", false, "print JSON over several lines")
+	fs.BoolVarP(&c.noNewline, "no-newline", "N", false, "do not print a newline after messages")
+	fs.BoolVar(&c.pretty, "pretty", false, "pretty-print JSON")
 	fs.BoolVarP(&c.noRetained, "no-retained", "R", false,
-		"do not print messages that were retained")
-	fs.FuncP("timeout", "W", "end after `SECONDS`, with status 27", func(s string) error {
+		"do not print retained messages")
+	fs.FuncP("timeout", "W", "exit after `SECONDS`, with status 27", func(s string) error {
 		n := leadingInt(s)
 		if n < 1 {
 			return badArgument("Invalid timeout %q.", strconv.Itoa(n))
@@ -304,19 +305,19 @@ func (c *clientConfig) outputFlags(fs *pflag.FlagSet) {
 		return nil
 	})
 	if c.tool == toolRR {
-		fs.BoolVar(&c.latency, "latency", false, "print the time from the request to the answer")
+		fs.BoolVar(&c.latency, "latency", false, "print the latency from request to response")
 		return
 	}
-	fs.FuncP("count", "C", "end after `N` messages", func(s string) error {
+	fs.FuncP("count", "C", "exit after `N` messages", func(s string) error {
 		if c.count = leadingInt(s); c.count < 1 {
 			return badArgument("Invalid message count %q.", strconv.Itoa(c.count))
 		}
 		return nil
 	})
 	fs.BoolVarP(&c.exitOnSuback, "exit-on-suback", "E", false,
-		"end when the subscriptions are acknowledged")
+		"exit when the subscriptions are acknowledged")
 	fs.BoolVar(&c.retainedOnly, "retained-only", false,
-		"print retained messages only, and end at the first other one")
+		"print retained messages only, and exit at the first other one")
 	fs.BoolVar(&c.removeRetained, "remove-retained", false,
 		"remove each retained message received from the server")
 	fs.Func("random-filter", "print `PERCENT` of the messages, chosen at random (100)",
@@ -327,7 +328,7 @@ func (c *clientConfig) outputFlags(fs *pflag.FlagSet) {
 			return nil
 		})
 	fs.BoolVarP(&c.watch, "watch", "w", false,
-		"print each topic on a line of its own, again and again")
+		"print each topic on its own line and update it in place")
 	fs.BoolVar(&c.messageRate, "message-rate", false,
 		"print the number of messages each second instead of the messages")
 }

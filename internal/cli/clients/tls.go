@@ -31,18 +31,19 @@ type tlsConfig struct {
 func (t *tlsConfig) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&t.caFile, "cafile", "", "use TLS and trust the certificate authorities in `FILE`")
 	fs.StringVar(&t.caPath, "capath", "",
-		"use TLS and trust the certificate authorities in the folder `PATH`")
+		"use TLS and trust the certificate authorities in the directory `PATH`")
 	fs.StringVar(&t.cert, "cert", "", "the client's certificate `FILE`")
 	fs.StringVar(&t.key, "key", "", "the client's private key `FILE`")
 	fs.StringVar(&t.keyForm, "keyform", "", "`FORM` of the key: pem")
 	fs.StringVar(&t.ciphers, "ciphers", "",
-		"cipher suites for TLS 1.2 as `LIST`, with colons between")
+		"TLS 1.2 cipher suites, as a colon-separated `LIST`")
 	fs.StringVar(&t.version, "tls-version", "",
 		"accept TLS `VERSION` or later: tlsv1.2 or tlsv1.3 (tlsv1.2)")
-	fs.StringVar(&t.alpn, "tls-alpn", "", "ask for the application `PROTOCOL`")
+	fs.StringVar(&t.alpn, "tls-alpn", "", "request the ALPN `PROTOCOL`")
 	fs.StringVar(&t.keyLog, "tls-keylog", "",
-		"write the session keys to `FILE`, to look into the traffic")
-	fs.BoolVar(&t.insecure, "insecure", false, "do not check the name in the server's certificate")
+		"write the session keys to `FILE`, to decrypt the traffic")
+	fs.BoolVar(&t.insecure, "insecure", false, "do not verify the host name in the server's "+
+		"certificate")
 	fs.BoolVar(&t.osCerts, "tls-use-os-certs", false,
 		"use TLS and trust the system's certificate authorities")
 	fs.BoolVar(&t.off, "no-tls", false, "do not use TLS, whatever other options say")
@@ -50,9 +51,9 @@ func (t *tlsConfig) flags(fs *pflag.FlagSet) {
 		t.psk = &s // "" is a mistake, and must not turn TLS off
 		return nil
 	})
-	fs.StringVar(&t.pskIdentity, "psk-identity", "", "`IDENTITY` that the broker knows the key by")
+	fs.StringVar(&t.pskIdentity, "psk-identity", "", "the `IDENTITY` of the pre-shared key")
 	for _, engine := range []string{"tls-engine", "tls-engine-kpass-sha1"} {
-		fs.Func(engine, "not available: OpenSSL's engines", func(string) error {
+		fs.Func(engine, "not supported: OpenSSL engines", func(string) error {
 			return badUsage("--%s is not supported: TLS does not use OpenSSL here.", engine)
 		})
 	}

@@ -31,12 +31,12 @@ func evalCommand() *cobra.Command {
 		Use:   "eval SQL [-t TOPIC] [-m PAYLOAD | -f FILE] [--profile aws] [--template TEXT]",
 		Short: "Apply a statement or an expression to a message",
 		Long: `Eval applies a statement to one message and prints each result as a line of JSON. If
-there is none, it says why. Without -t, the message has a topic of FROM.
+there is none, it explains why. Without -t, the message gets a topic that matches FROM.
 
 SQL can also be a single expression, such as "upper('a')".
 
-The exit status is 0 if there is a result, 1 if there is none, and 3 if the statement has
-a mistake.`,
+The exit status is 0 if there is a result, 1 if there is none, and 3 if the statement is
+invalid.`,
 		Example: `  unio flow eval 'SELECT payload.t AS t FROM "a/#" WHERE t > 30' -t a/b -m '{"t": 31}'
   unio flow eval "SELECT t AS temp FROM 'a/#'" --profile aws -m '{"t": 31}'
   unio flow eval "format_date('second', 'Z', '%Y-%m-%d', 1700000000)"`,
@@ -50,13 +50,14 @@ a mistake.`,
 	fs.StringVarP(&ev.message.Topic, "topic", "t", "", "the `TOPIC` of the message")
 	fs.StringVarP(&ev.payload, "message", "m", "", "the `PAYLOAD` of the message")
 	fs.StringVarP(&ev.file, "file", "f", "", "read the payload from `FILE`; - is standard input")
-	fs.StringVar(&ev.profile, "profile", "emqx", "follow the rules of `PROFILE`: emqx or aws")
+	fs.StringVar(&ev.profile, "profile", "emqx", "use the SQL dialect `PROFILE`: emqx or aws")
 	fs.StringVar(&ev.template, "template", "",
 		"print `TEXT` with its placeholders, such as ${payload.temp}, instead of JSON")
 	fs.StringVarP(&ev.message.ClientID, "id", "i", "", "the client `ID` of the publisher")
-	fs.StringVarP(&ev.message.Username, "username", "u", "", "the user `NAME` of the publisher")
+	fs.StringVarP(&ev.message.Username, "username", "u", "", "the username of the publisher: "+
+		"`NAME`")
 	fs.Uint8VarP(&ev.message.QoS, "qos", "q", 0, "the `QOS` of the message")
-	fs.BoolVarP(&ev.message.Retain, "retain", "r", false, "the message is to be retained")
+	fs.BoolVarP(&ev.message.Retain, "retain", "r", false, "set the message's retain flag")
 	return cmd
 }
 
@@ -113,16 +114,16 @@ func (ev *evaluation) statement(s *lang.Statement, out io.Writer) error {
 		m.Topic = strings.NewReplacer("/#", "", "#", "topic", "+", "level").Replace(s.Topics()[0])
 	}
 	if !s.Takes(m.Topic) {
-		return exit.With(exit.Failure, fmt.Errorf("no result: FROM takes %s, not the topic %s",
+		return exit.With(exit.Failure, fmt.Errorf("no result: FROM matches %s, not the topic %s",
 			strings.Join(s.Topics(), " and "), m.Topic))
 	}
 	m.ReadEvent()
 	if matches, err := s.Check(m); err != nil {
-		return exit.With(exit.Failure, fmt.Errorf("no result: the condition of WHERE: %w", err))
+		return exit.With(exit.Failure, fmt.Errorf("no result: the WHERE condition: %w", err))
 	} else if !matches {
 		return exit.With(
 			exit.Failure,
-			fmt.Errorf("no result: the condition of WHERE is not fulfilled%s",
+			fmt.Errorf("no result: the WHERE condition is not met%s",
 				ev.hint()),
 		)
 	}
@@ -140,7 +141,7 @@ func (ev *evaluation) statement(s *lang.Statement, out io.Writer) error {
 		return err
 	})
 	if err == nil && results == 0 {
-		err = errors.New("FOREACH has found no array, or no item that fulfils INCASE" + ev.hint())
+		err = errors.New("FOREACH found no array, or no item that matches INCASE" + ev.hint())
 	}
 	if err != nil {
 		return exit.With(exit.Failure, fmt.Errorf("no result: %w", err))

@@ -19,11 +19,11 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "flow {eval SQL | test FILE... | check FILE... | import FILE...}",
-		Short: "Try the SQL of flows on messages",
-		Long: `Flow tries statements in the SQL of flows, which says what to make of messages. The
-statements have the syntax of AWS IoT or of EMQX, so rules from there can be tried, too.
+		Short: "Evaluate, test, check and import flows",
+		Long: `Flow runs flow SQL, which selects and transforms messages, without a broker.
+Statements use the syntax of AWS IoT or EMQX, so you can also try rules from those.
 
-The broker runs the flows of the file that flow_file in its configuration names.`,
+The broker runs the flows in the file that the option flow_file names.`,
 		Args:                  exit.NoArguments,
 		SilenceUsage:          true,
 		SilenceErrors:         true,
@@ -46,9 +46,9 @@ The broker runs the flows of the file that flow_file in its configuration names.
 func testCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "test FILE...",
-		Short: "Run the test cases of files with flows",
-		Long: `Test runs the [[case]] tables of files in TOML. Each has a message, and what a flow
-should make of it:
+		Short: "Run the test cases in flow files",
+		Long: `Test runs the [[case]] tables of TOML files. Each has a message and the expected
+result:
 
   [flow.hot]
   sql = 'SELECT payload.temp AS temp FROM "plant/#" WHERE temp > 30'
@@ -58,7 +58,7 @@ should make of it:
   payload = '{"temp": 31.5}'
   want = '{"temp": 31.5}'
 
-The exit status is 0 if all cases passed, 1 if one failed, and 3 if a file has a mistake.`,
+The exit status is 0 if all cases passed, 1 if one failed, and 3 if a file is invalid.`,
 		Args: atLeastOne,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			out, failed, all := cmd.OutOrStdout(), 0, 0
@@ -96,13 +96,13 @@ func title(c *flowfile.Case) string {
 func checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE...",
-		Short: "Look for mistakes in files with flows",
-		Long: `Check reads files with flows, and reports each mistake with its line. It runs no test
-case. The exit status is 0 if there is no mistake, and 3 otherwise.`,
+		Short: "Check flow files for errors",
+		Long: `Check reads flow files and reports each error with its line. It runs no test cases.
+The exit status is 0 if there are no errors, and 3 otherwise.`,
 		Args: atLeastOne,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return each(names, cmd.ErrOrStderr(), func(name string, f *flowfile.File) {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: no mistake in %d flows and %d cases\n", name,
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: no errors in %d flows and %d cases\n", name,
 					len(f.Flows), len(f.Cases))
 			})
 		},

@@ -35,15 +35,15 @@ func TestEvalPrintsTheResultOrWhyThereIsNone(t *testing.T) {
 		{[]string{hot, "-t", "plant/1", "-i", "c1", "-m", `{"temp":31.5}`}, 0, `{"clientid":"c1","t":31.5}` + "\n"},
 		{[]string{hot, "-m", `{"temp":31.5}`, "--template", "${t}!"}, 0, "31.5!\n"},
 		{[]string{hot, "-f", "-"}, 0, `{"t":99}` + "\n"},
-		{[]string{hot, "-t", "cellar/1"}, 1, "no result: FROM takes plant/#, not the topic cellar/1"},
-		{[]string{hot, "-m", `{"temp":20}`}, 1, "no result: the condition of WHERE is not fulfilled"},
-		{[]string{hot, "-m", "x"}, 1, "no result: the condition of WHERE: line 1, column 18: the payload is not JSON, so it has no fields: byte 1: expected a value"},
+		{[]string{hot, "-t", "cellar/1"}, 1, "no result: FROM matches plant/#, not the topic cellar/1"},
+		{[]string{hot, "-m", `{"temp":20}`}, 1, "no result: the WHERE condition is not met"},
+		{[]string{hot, "-m", "x"}, 1, "no result: the WHERE condition: line 1, column 18: the payload is not JSON, so it has no fields: byte 1: expected a value"},
 		{
 			[]string{"/* a comment */ SELECT a", "--profile", "aws", "-m", `{"a":1}`},
 			0, `{"a":1}` + "\n",
 		},
-		{[]string{hot, "-m", `{"temp":"x"}`}, 1, "no result: the condition of WHERE: line 1, column 59: a number cannot be compared with a text that is none"},
-		{[]string{`FOREACH payload.a FROM "t"`, "-m", "{}"}, 1, "no result: FOREACH has found no array, or no item that fulfils INCASE"},
+		{[]string{hot, "-m", `{"temp":"x"}`}, 1, "no result: the WHERE condition: line 1, column 59: a number cannot be compared with a text that is none"},
+		{[]string{`FOREACH payload.a FROM "t"`, "-m", "{}"}, 1, "no result: FOREACH found no array, or no item that matches INCASE"},
 		{[]string{`SELECT temp FROM "t"`}, 3, "line 1, column 8: there is no attribute temp: a field of the payload is payload.temp"},
 		{[]string{"SELECT a FROM 't'", "--profile", "aws", "-m", `{"a":1}`}, 0, `{"a":1}` + "\n"},
 		{[]string{"SELECT temp FROM 't'", "--profile", "azure"}, 3, `expected the profile emqx or aws, not "azure"`},
@@ -90,7 +90,7 @@ func TestTestTellsWhichCasesFail(t *testing.T) {
 		t.Errorf("status %d:\n%s\nwant:\n%s", status, out, want)
 	}
 	out, _, status = run("", "check", name)
-	if want := name + ": no mistake in 1 flows and 2 cases\n"; out != want || status != exit.OK {
+	if want := name + ": no errors in 1 flows and 2 cases\n"; out != want || status != exit.OK {
 		t.Errorf("check: status %d: %s", status, out)
 	}
 }

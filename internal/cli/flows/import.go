@@ -24,12 +24,13 @@ import (
 func importCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE...",
-		Short: "Make flows of the rules of AWS IoT or EMQX",
-		Long: `Import reads rules in JSON, and prints a file with flows. It knows what "aws iot
-get-topic-rule" prints, the files for "aws iot create-topic-rule", and one rule or the list from
-/api/v5/rules of EMQX. The FILE - is standard input.
+		Short: "Convert AWS IoT or EMQX rules to flows",
+		Long: `Import reads rules in JSON, and prints a flow file. It accepts the output of "aws iot
+get-topic-rule", the files for "aws iot create-topic-rule", and one rule or the list from EMQX's
+/api/v5/rules. The FILE - is standard input.
 
-What is left to do, such as passwords, goes to standard error. Then the exit status is 1.`,
+Remaining manual steps, such as adding passwords, are listed on standard error. The exit status
+is then 1.`,
 		Example: "  aws iot get-topic-rule --rule-name hot | unio flow import - > flows.toml",
 		Args:    atLeastOne,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -174,7 +175,7 @@ func (im *importer) add(rule object, name, profile string, disabled bool, conver
 		name += "_"
 	}
 	if disabled {
-		im.leave("%s is left out, because it is disabled", name)
+		im.leave("%s was skipped because it is disabled", name)
 		return
 	}
 	action := func(id string, v any) keys {

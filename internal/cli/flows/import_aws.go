@@ -55,7 +55,7 @@ func (im *importer) fromAWS(name, region, kind string, a object) (to keys) {
 		a.inner("clientProperties").ignore("key.serializer", "value.serializer")
 		connector = keys{"type": kind, "servers": servers, "tls": true}
 		to = keys{"topic": a.text("topic"), "key": a.text("key"), "headers": pairs(a, "headers")}
-		im.leave("connector %s: add how it logs in", name)
+		im.leave("connector %s: add its credentials", name)
 	case "kinesis":
 		to = keys{"stream": fixed("stream", a.text("streamName")), "key": a.text("partitionKey")}
 	case "s3":

@@ -15,7 +15,7 @@ func (im *importer) addEMQX(rule object) {
 		rule["sql"] = sql
 	}
 	if strings.Contains(sql, "$bridges/") || strings.Contains(sql, "$sources/") {
-		im.leave("%s: FROM has a source of EMQX: write the topics of a bridge", cmp.Or(id, name))
+		im.leave("%s: FROM names an EMQX source: use the topics of a bridge", cmp.Or(id, name))
 	}
 	im.add(rule, cmp.Or(id, name), "emqx", rule.take("enable") == false,
 		func(_ string, action object) keys { return fromEMQX(sql, action) })

@@ -21,21 +21,21 @@ import (
 // admin returns the command "unio admin".
 func (t *target) admin() *cobra.Command {
 	users := group("user", "Add, change, delete and list operators",
-		`User is about the people who may use the admin listener. They are not the users of MQTT
-clients. Their roles:
+		`User manages operators: the people who may use the admin listener. They are separate
+from MQTT users. The roles are:
 
-  viewer    sees everything but the payloads of messages, and changes nothing
-  operator  also acts on clients and messages
-  admin     also changes settings, access rules, operators and keys`,
+  viewer    read-only, without message payloads
+  operator  also manages clients and messages
+  admin     also manages settings, access rules, operators and keys`,
 		t.addUser(), t.changeUser(), t.deleteUsers(), t.listUsers())
-	keys := group("key", "Add, delete and list the keys of programs",
-		`Key is about the keys with which programs use the admin listener: as UNIO_KEY for the commands
-with --url, and otherwise in the header "Authorization: Bearer KEY".`,
+	keys := group("key", "Add, delete and list API keys",
+		`Key manages the API keys that programs use for the admin listener. Set UNIO_KEY for
+commands with --url, or send the header "Authorization: Bearer KEY".`,
 		t.addKey(), t.deleteKeys(), t.listKeys())
-	return group("admin", "Say who may use the admin listener",
-		`Admin manages those who may use the admin listener: its web pages, its API, and the commands
-for operators. On the broker's machine, root and the user that the broker runs as need no account.
-Keys cannot manage accounts.`,
+	return group("admin", "Manage operators and API keys",
+		`Admin manages access to the admin listener: the web console, the API and the operator
+commands. On the broker's host, root and the broker's own user need no account. API keys cannot
+manage accounts.`,
 		t.setup(), users, keys)
 }
 
@@ -62,7 +62,7 @@ func group(name, short, long string, subs ...*cobra.Command) *cobra.Command {
 func (t *target) setup() *cobra.Command {
 	return &cobra.Command{
 		Use:   "setup",
-		Short: "Print a link that makes the first admin",
+		Short: "Print a link that creates the first admin",
 		Long: `Setup prints a link for a browser. Whoever opens it within an hour chooses a name and a
 password, and becomes an admin. It works once.`,
 		Args: exit.NoArguments,
@@ -73,9 +73,9 @@ password, and becomes an admin. It works once.`,
 				return err
 			}
 			if link.URL == "" {
-				return errors.New("the broker has no port for browsers. 'unio admin user add NAME " +
-					"--role admin' makes an admin without one, and a line 'admin_listener 9883' in " +
-					"the configuration opens one")
+				return errors.New("the broker has no port for browsers. Create an admin with " +
+					"'unio admin user add NAME --role admin', or open a port with " +
+					"'admin_listener 9883' in the configuration")
 			}
 			if t.asJSON {
 				return writeJSON(cmd.OutOrStdout(), link)
@@ -109,10 +109,10 @@ func (t *target) addUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME [--role ROLE]",
 		Short: "Add an operator",
-		Long: `Add asks for a password of at least 8 characters. If standard input is no terminal, its first
-line is the password.
+		Long: `Add asks for a password of at least 8 characters. If standard input is not a
+terminal, its first line is the password.
 
-A user of the broker's machine whose name is that of an operator needs no password there.`,
+A system user on the broker's host with the same name as an operator needs no password there.`,
 		Args: exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			password, err := ask.Password(cmd.InOrStdin(), cmd.ErrOrStderr())
@@ -137,8 +137,8 @@ func (t *target) changeUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "change NAME [--role ROLE]",
 		Short: "Change the role or the password of an operator",
-		Long: `Change gives an operator another role or, without --role, another password, which it asks for
-as "unio admin user add" does. The operator must log in again.`,
+		Long: `Change sets an operator's role or, without --role, a new password, which it prompts
+for as "unio admin user add" does. The operator must log in again.`,
 		Args: exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			change := map[string]string{"role": role}
@@ -164,7 +164,7 @@ as "unio admin user add" does. The operator must log in again.`,
 func (t *target) deleteUsers() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME...",
-		Short: "Delete operators, with their keys",
+		Short: "Delete operators and their API keys",
 		Args:  atLeastOne("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(name string) error {

@@ -75,7 +75,7 @@ func TestAKeyIsPrintedOnceAndOpensTheBrokerFromElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ask("admin", "key", "delete", k.ID)
-	shows(t, s.fail(exit.Failure, "clients", "--url", url), `does not accept the key`)
+	shows(t, s.fail(exit.Failure, "clients", "--url", url), `rejected the API key`)
 }
 
 func TestCommandsReachTheSocketThatIsNamedBesideOff(t *testing.T) {

@@ -26,19 +26,20 @@ func (t *target) ban() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ban [CLIENT... | --user NAME | --address IP] [--for TIME] [--why TEXT]\n" +
 			"  unio ban --lift ID...",
-		Short: "Keep clients away for a time",
-		Long: `Ban disconnects clients, and refuses them until the ban ends. It applies to client ids, to a
-user name, or to an address or network; to clients that have all of it if there is more than one.
-Clients can choose their id, so a ban of a user or an address is stronger.
+		Short: "Ban clients, or list and lift bans",
+		Long: `Ban disconnects clients and refuses them until the ban expires. It matches a client
+id, a username, or an address or network. If you give several, a client must match all of them.
+Clients choose their own id, so banning a user or an address is more effective.
 
-Without arguments it lists all bans, also those because of failed logins.`,
+Without arguments it lists all bans, including those for failed logins.`,
 		Example: `  unio ban --address 203.0.113.7 --for 7d --why "floods us"
   unio ban sensor-7 --for 1h`,
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			somebody := len(args) > 0 || b.User != "" || b.Address != ""
 			if !somebody && (lift || length != "" || b.Why != "") {
 				return exit.Usage(exit.Invalid,
-					errors.New("expected whom to ban, or the ID of a ban to lift"))
+					errors.New("expected a client, user or address to ban, or the ID of a ban to "+
+						"lift"))
 			}
 			d, err := period(length)
 			if err != nil {
@@ -66,9 +67,10 @@ Without arguments it lists all bans, also those because of failed logins.`,
 	fs.SortFlags = false
 	fs.StringVar(&b.User, "user", "", "the user `NAME`")
 	fs.StringVar(&b.Address, "address", "", "the `IP` address, or a network such as 10.1.0.0/16")
-	fs.StringVar(&length, "for", "", "end after this `TIME`, such as 30m, 12h or 7d; else never")
-	fs.StringVar(&b.Why, "why", "", "a `TEXT` for the log and for other operators")
-	fs.BoolVar(&lift, "lift", false, "end bans, by the ids that the list shows")
+	fs.StringVar(&length, "for", "", "expire after this `TIME`, such as 30m, 12h or 7d; never by "+
+		"default")
+	fs.StringVar(&b.Why, "why", "", "the reason, a `TEXT` for the log and other operators")
+	fs.BoolVar(&lift, "lift", false, "lift the bans with these ids from the list")
 	return cmd
 }
 
@@ -84,7 +86,7 @@ func period(text string) (time.Duration, error) {
 		d = time.Duration(n) * 24 * time.Hour
 	}
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("expected a time such as 30m, 12h or 7d, not %q", text)
+		return 0, fmt.Errorf("expected a duration such as 30m, 12h or 7d, not %q", text)
 	}
 	return d, nil
 }
@@ -115,7 +117,8 @@ func (t *target) impose(
 		if err := json.Unmarshal(text, &made); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "Banned %s%s. 'unio ban --lift %s' ends it.\n",
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "Banned %s%s. 'unio ban --lift %s' lifts the "+
+			"ban.\n",
 			covered(&made.Ban), unlessZero(", and disconnected %d", made.Disconnected), made.ID)
 		if err != nil {
 			return err

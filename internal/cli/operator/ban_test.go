@@ -16,7 +16,7 @@ func TestABannedClientSeesWhyInItsEvents(t *testing.T) {
 	s := start(t)
 	s.connect("bad")
 	shows(t, s.ask("ban", "bad", "--for", "2d", "--why", "too loud"),
-		`^Banned client bad, and disconnected 1\. 'unio ban --lift \w+' ends it\.$`)
+		`^Banned client bad, and disconnected 1\. 'unio ban --lift \w+' lifts the ban\.$`)
 	s.ask("ban", "--user", "eve", "--address", "10.1.0.0/16")
 	shows(t, s.ask("ban"), `^ID +BANNED +ENDS IN +BY +WHY$`, `^\w+ +client bad +1d23h +\w+ +too loud$`,
 		`^\w+ +user eve, address 10.1.0.0/16 +never `)

@@ -99,7 +99,7 @@ func (d *detail) printClient(out *sheet) error {
 	}
 	if d.Client == nil {
 		out.paint(printable(d.id), heading)
-		fact("state", "not connected, and without a session")
+		fact("state", "not connected, no session")
 		out.WriteByte('\n')
 		facts.write(out)
 		return nil
@@ -145,13 +145,13 @@ func printState(fact func(name, format string, values ...any), c *api.ClientDeta
 	}
 	switch {
 	case !c.Stored:
-		fact("session", "ends with the connection")
+		fact("session", "ends on disconnect")
 	case c.State == connected:
 		fact("session", "stored")
 	case c.Expires.IsZero():
-		fact("session", "stored, never ends")
+		fact("session", "stored, never expires")
 	default:
-		fact("session", "stored, ends in %s", long(time.Until(c.Expires)))
+		fact("session", "stored, expires in %s", long(time.Until(c.Expires)))
 	}
 }
 

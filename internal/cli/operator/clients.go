@@ -39,13 +39,13 @@ func (t *target) clients() *cobra.Command {
 	var mountPoint string
 	cmd := &cobra.Command{
 		Use:   "clients [ID] [--state STATE] [--sort ORDER] [-q TEXT] [OPTION...]",
-		Short: "Show who is connected, or everything about one client",
-		Long: `Clients lists the clients of a running broker: those that are connected, and those that
-are away but have a stored session, with the reason why they have left. With an ID it shows
-everything about this client.`,
-		Example: `  unio clients --sort -rate_in --limit 10   who sends most
-  unio clients --state offline -q kitchen   who of these is away, and why
-  unio clients sensor-7                     everything about one client`,
+		Short: "List clients, or show the details of one",
+		Long: `Clients lists the clients of a running broker: the connected ones, and the offline
+ones that have a persistent session, with their disconnect reason. With an ID it shows the
+details of that client.`,
+		Example: `  unio clients --sort -rate_in --limit 10   the top publishers
+  unio clients --state offline -q kitchen   which of these are offline, and why
+  unio clients sensor-7                     the details of one client`,
 		Args:    exit.AtMost(1),
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -58,7 +58,7 @@ everything about this client.`,
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.String("state", "", "only those that are connected, or offline")
+	fs.String("state", "", "only clients in this state: connected or offline")
 	s.addFlags(cmd)
 	fs.StringVar(&mountPoint, "mount-point", "",
 		"the `PREFIX` of the client ID, if its listener has a mount_point")
@@ -72,10 +72,10 @@ func (t *target) sessions() *cobra.Command {
 		machineName, "ENDS IN", "SUBSCRIPTIONS", "QUEUED", "SIZE", "DROPPED", whyItLeft)}
 	cmd := &cobra.Command{
 		Use:   "sessions [--sort ORDER] [-q TEXT] [OPTION...]",
-		Short: "Show the stored sessions of clients that are away",
-		Long: `Sessions lists the clients that are not connected, but whose sessions a running broker
-keeps: what waits for them, when the sessions end, and why the clients have left. 'unio kick
---remove ID' ends a session, and 'unio db list' shows the sessions of a broker that does not run.`,
+		Short: "List the persistent sessions of offline clients",
+		Long: `Sessions lists the offline clients whose sessions a running broker keeps, with their
+queued messages, session expiry and disconnect reason. 'unio kick --remove ID' deletes a session.
+'unio db list' shows the sessions of a stopped broker.`,
 		Args:    exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -91,7 +91,7 @@ keeps: what waits for them, when the sessions end, and why the clients have left
 func (s *selection) addFlags(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&s.sort, "sort", s.sort,
-		"the `ORDER`, with - the largest first: "+strings.Join(orders, ", "))
+		"the sort `ORDER`, descending with a leading -: "+strings.Join(orders, ", "))
 	fs.IntVar(&s.limit, "limit", s.limit, "show at most `N`")
 	addFilters(cmd)
 	var all []string
@@ -104,13 +104,15 @@ func (s *selection) addFlags(cmd *cobra.Command) {
 // addFilters adds the flags that choose clients.
 func addFilters(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringP("search", "q", "", "only those with this `TEXT` in their id or user name")
-	fs.String("user", "", "only those with this user `NAME`")
-	fs.String("address", "", "only those from this `IP` address, or network such as 10.1.0.0/16")
-	fs.String("listener", "", "only those of this `LISTENER`, such as 0.0.0.0:1883")
-	fs.String("mqtt-version", "", "only those with this `VERSION`: 3.1, 3.1.1 or 5.0")
-	fs.String("cause", "", "only those that have left for this `CAUSE`, such as keep_alive")
-	fs.String("machine", "", "only those of this `MACHINE` of a cluster")
+	fs.StringP("search", "q", "", "only clients with this `TEXT` in their id or username")
+	fs.String("user", "", "only clients with this user `NAME`")
+	fs.String("address", "", "only clients from this `IP` address, or a network such as "+
+		"10.1.0.0/16")
+	fs.String("listener", "", "only clients on this `LISTENER`, such as 0.0.0.0:1883")
+	fs.String("mqtt-version", "", "only clients with this MQTT `VERSION`: 3.1, 3.1.1 or 5.0")
+	fs.String("cause", "", "only clients that disconnected for this `CAUSE`, such as keep_alive")
+	fs.String("node", "", "only clients on this cluster `NODE`")
+	fs.String("machine", "", "the same as --node `NODE`")
 	complete(cmd, "mqtt-version", "3.1", "3.1.1", "5.0")
 }
 
@@ -118,7 +120,7 @@ func addFilters(cmd *cobra.Command) {
 var filters = map[string]string{
 	"state": "state", "search": "q", "user": "user", "address": "address",
 	"listener": "listener", "cause": "cause", "mqtt-version": "version",
-	"machine": "node",
+	"node": "node", "machine": "node",
 }
 
 // chosen calls fn for each filter that the user has set.
@@ -182,7 +184,7 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 
 // silent says which machines of a cluster have not answered.
 func silent(missing []string) string {
-	return fmt.Sprintf("%s does not answer. What only this machine knows is missing here.",
+	return fmt.Sprintf("%s is not responding. Data that only this node has is missing.",
 		strings.Join(missing, " and "))
 }
 

@@ -60,7 +60,7 @@ func TestAClientIsShownWithAllThatIsKnownAboutIt(t *testing.T) {
 	s.leave("away", "one", "two!")
 	shows(t, s.ask("clients", "away"), `^away$`, `^  state +offline for \d+s, since 2`,
 		`^  why it left +the client has sent DISCONNECT \(disconnect, by the client\)$`,
-		`^  session +stored, ends in (59m|1h)`, `^  queue +2 messages, \d+ B$`,
+		`^  session +stored, expires in (59m|1h)`, `^  queue +2 messages, \d+ B$`,
 		`^SUBSCRIPTION +QOS$`, `^to/away +1$`,
 		`^LATELY +EVENT +DETAILS$`, `disconnected +the client has sent DISCONNECT$`,
 		`connected +from 127.0.0.1:\d+$`,
@@ -75,7 +75,7 @@ func TestAClientIsShownWithAllThatIsKnownAboutIt(t *testing.T) {
 	}
 	s.run("pub", "-i", "once", "-t", "x", "-m", "x")
 	s.awaitEnd("once")
-	shows(t, s.ask("clients", "once"), `without a session$`, `disconnected`)
+	shows(t, s.ask("clients", "once"), `no session$`, `disconnected`)
 	shows(t, s.ask("sessions"), `^CLIENT +AWAY +ENDS IN +SUBSCRIPTIONS +QUEUED +SIZE`,
 		`^away +\d+s +(59m\d\ds|1h00m) +1 +2 +`)
 	shows(t, s.fail(exit.Failure, "clients", "nobody", "-c", s.conf),
@@ -107,11 +107,11 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		text   string
 	}{
 		{exit.Failure, []string{"--socket", s.socket + "x"}, `no broker answers at .*admin.sockx$`},
-		{exit.Failure, []string{"--url", url}, `wants a key: set UNIO_KEY`},
-		{exit.Failure, []string{"--url", url, "--key", "x"}, `does not accept the key`},
+		{exit.Failure, []string{"--url", url}, `requires an API key: set UNIO_KEY`},
+		{exit.Failure, []string{"--url", url, "--key", "x"}, `rejected the API key`},
 		{exit.Failure, []string{"--url", "http://127.0.0.1:" + s.port}, `does not answer: EOF`},
 		{exit.Failure, []string{"--url", "127.0.0.1:1"}, `expected a URL such as`},
-		{exit.Invalid, []string{"--url", url, "--socket", "x"}, `either --url`},
+		{exit.Invalid, []string{"--url", url, "--socket", "x"}, `only one of --url`},
 		{exit.Invalid, []string{"-c", s.conf, "--limit", "0"}, `--limit`},
 		{exit.Failure, []string{"-c", s.conf, "--sort", "colour"}, `sorted by "colour"`},
 		{exit.Invalid, []string{"-c", s.conf + "x"}, `unio.confx`},

@@ -19,9 +19,9 @@ import (
 func (t *target) cluster() *cobra.Command {
 	return group(
 		"cluster",
-		"Make one broker of several machines",
-		`Cluster is about several machines that are one broker. Init and join set a machine up. Recover
-is for a stopped machine. The others ask a running broker, and work on any machine of the cluster.`,
+		"Set up and manage a cluster",
+		`Cluster manages the nodes of a cluster. Init and join set up a node. Recover runs on a
+stopped node. The other commands talk to a running broker and work on any node.`,
 		t.initCluster(),
 		t.joinCluster(),
 		t.clusterToken(),
@@ -29,13 +29,13 @@ is for a stopped machine. The others ask a running broker, and work on any machi
 		t.drainNode(),
 		t.changeNode(
 			"resume",
-			"Let a machine take part again after drain",
-			"takes part again",
+			"Return a drained node to service",
+			"is back in service",
 			func(id string) (method, path string) {
 				return http.MethodPost, "/nodes/" + id + "/resume"
 			},
 		),
-		t.changeNode("remove", "Remove a machine that is lost, or that was drained", "removed",
+		t.changeNode("remove", "Remove a lost or drained node", "removed",
 			func(id string) (method, path string) { return http.MethodDelete, "/nodes/" + id }),
 		t.rebalance(),
 		t.recoverCluster(),
@@ -53,13 +53,13 @@ func nodes(cmd *cobra.Command, c *client.Client) ([]api.Node, error) {
 func (t *target) clusterStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show the machines of the cluster",
-		Long: `Status shows each machine: how many clients are connected to it, which part of the stored
-sessions it serves, and which part of the data is on its disk. Standard error says what is wrong,
-and how many more nodes may fail now.
+		Short: "Show the nodes of the cluster",
+		Long: `Status shows each node: its connected clients, its share of the persistent sessions,
+and the share of the data on its disk. Problems, and how many more nodes can fail, go to standard
+error.
 
-The exit status is 1 if a machine is lost, is not ready or has no data yet, if a link is broken, or
-if shards lack a quorum or copies.`,
+The exit status is 1 if a node is lost, is not ready or has no data yet, if a link is broken, or if
+shards lack a quorum or replicas.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			all, err := nodes(cmd, c)
@@ -146,10 +146,11 @@ func find(cmd *cobra.Command, c *client.Client, name string) (*api.Node, error) 
 	case len(found) == 1 && found[0] != "":
 		return node, nil
 	case len(found) > 1:
-		return nil, fmt.Errorf("the machines %s are all called %s: use one of these numbers",
+		return nil, fmt.Errorf("the nodes %s are all named %s: use one of these IDs",
 			strings.Join(found, " and "), name)
 	}
-	return nil, fmt.Errorf("the cluster has no machine %s: 'unio cluster status' shows all", name)
+	return nil, fmt.Errorf("the cluster has no node %s: 'unio cluster status' lists the "+
+		"nodes", name)
 }
 
 // changeNode returns a command that does one thing to a machine.
@@ -157,10 +158,11 @@ func (t *target) changeNode(
 	name, short, done string, request func(id string) (method, path string),
 ) *cobra.Command {
 	return &cobra.Command{
-		Use:   name + " MACHINE",
+		Use:   name + " NODE",
 		Short: short,
-		Long:  short + ". A machine is named by its ID, its name or its address, as in the status.",
-		Args:  exit.Arguments("MACHINE"),
+		Long: short + ". Name the node by its ID, name or address, as 'unio cluster status' " +
+			"shows them.",
+		Args: exit.Arguments("NODE"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			n, err := find(cmd, c, args[0])
 			if err != nil {
@@ -181,15 +183,15 @@ func (t *target) drainNode() *cobra.Command {
 	var over time.Duration
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "drain MACHINE [--over TIME] [--yes]",
-		Short: "Move everything from a machine to others, so that it can be removed",
-		Long: `Drain moves the sessions and the data of a machine to others, and disconnects its clients, so
-that they connect elsewhere. It waits until this is done. Then the machine can be stopped and
-removed. A machine that only starts again needs no drain: stop it, and start it.
+		Use:   "drain NODE [--over TIME] [--yes]",
+		Short: "Move sessions and data off a node so that it can be removed",
+		Long: `Drain moves a node's sessions and replicas to other nodes, and disconnects its
+clients so that they reconnect elsewhere. It waits until this is done. You can then stop and
+remove the node. A restart needs no drain: just stop the node and start it.
 
-If too few nodes would be left for the copies of the data, it warns, and on a terminal it asks
-first.`,
-		Args: exit.Arguments("MACHINE"),
+If too few nodes would be left for the replicas, it warns, and on a terminal it asks for
+confirmation.`,
+		Args: exit.Arguments("NODE"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			n, err := find(cmd, c, args[0])
 			if err != nil {
@@ -216,7 +218,7 @@ first.`,
 	}
 	cmd.Flags().DurationVar(&over, "over", 10*time.Second,
 		"the `TIME` over which its clients are disconnected")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask, even if too few copies are left")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask, even if too few replicas are left")
 	return cmd
 }
 
@@ -242,7 +244,7 @@ func awaitDrained(cmd *cobra.Command, c *client.Client, id string) error {
 					)
 					return err
 				case "lost":
-					return errors.New("the machine does not answer any more")
+					return errors.New("the node is no longer responding")
 				}
 			}
 		}

@@ -32,8 +32,8 @@ type many struct {
 
 // addFlags adds the flags that all these commands have.
 func (m *many) addFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&m.yes, "yes", "y", false, "do not ask whether this is right")
-	cmd.Flags().IntVar(&m.perSecond, "per-second", 0, "at most `N` in a second")
+	cmd.Flags().BoolVarP(&m.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().IntVar(&m.perSecond, "per-second", 0, "at most `N` per second")
 }
 
 // run shows what would happen, asks, and does it.
@@ -72,7 +72,7 @@ func (m *many) agree(cmd *cobra.Command, p *api.Preview) (bool, error) {
 	}
 	ok, err := ask.Confirm(cmd.InOrStdin(), out, fmt.Sprintf(m.question, p.Count))
 	if err != nil {
-		return false, fmt.Errorf("%w; --yes agrees in advance", err)
+		return false, fmt.Errorf("%w; --yes skips the confirmation", err)
 	}
 	return ok, nil
 }
@@ -108,7 +108,7 @@ func (t *target) finish(
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", printable(e.Name), e.Error)
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%d %s%s%s.\n", j.Done-j.Skipped-j.Failed, done,
-		unlessZero(", %d have changed or gone meanwhile", j.Skipped),
+		unlessZero(", %d changed or disappeared in the meantime", j.Skipped),
 		unlessZero(", %d failed", j.Failed))
 	if j.Undo != "" {
 		fmt.Fprintf(cmd.OutOrStdout(), "To restore them within a day: unio retained --undo %s\n",

@@ -46,7 +46,8 @@ func invitationOf(token string) (i invitation, err error) {
 	}
 	if err != nil || i.Name == "" || i.Seed == "" || i.Secret == "" {
 		return i, exit.Usage(exit.Invalid,
-			errors.New("the token is not complete: copy all that 'unio cluster init' has printed"))
+			errors.New("the token is incomplete: copy all of it from the output of 'unio cluster "+
+				"init'"))
 	}
 	return i, nil
 }
@@ -66,16 +67,16 @@ func (m *machine) command(use, short, long string) *cobra.Command {
 }
 
 const aboutFile = `
-The configuration FILE gets the lines that a cluster needs. If there is no file, it is made for a
-trial on this machine alone, with a folder for data next to it.`
+The cluster options are added to the configuration FILE. If the file does not exist, it is
+created for a local trial, with a data directory next to it.`
 
 // initCluster returns the command "unio cluster init".
 func (t *target) initCluster() *cobra.Command {
 	m := &machine{t: t}
 	var name string
-	cmd := m.command("init -c FILE [--name NAME] [--start]", "Begin a cluster with this machine",
-		`Init makes this machine the first one of a cluster. It prints a token, with which others join it by
-'unio cluster join'. Who has the token can read and change everything in the cluster.`+aboutFile)
+	cmd := m.command("init -c FILE [--name NAME] [--start]", "Create a cluster with this node",
+		`Init makes this node the first of a new cluster. It prints a token that other nodes pass to
+'unio cluster join'. Anyone who has the token can read and change everything in the cluster.`+aboutFile)
 	cmd.Args = exit.NoArguments
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return exit.Failed(m.setUp(cmd, invitation{Name: name, Secret: cluster.NewSecret()}))
@@ -88,9 +89,10 @@ func (t *target) initCluster() *cobra.Command {
 func (t *target) clusterToken() *cobra.Command {
 	return &cobra.Command{
 		Use:   "token -c FILE",
-		Short: "Print the token with which machines join by this one",
-		Long: `Token prints what 'unio cluster join' needs on a new machine. Who has it can read and change
-everything in the cluster. The new machine joins by this one, which must run.`,
+		Short: "Print the token for joining through this node",
+		Long: `Token prints the token that 'unio cluster join' needs on a new node. Anyone who has
+it can read and change everything in the cluster. The new node joins through this one, which
+must be running.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := t.load(t.configFile)
@@ -99,7 +101,8 @@ everything in the cluster. The new machine joins by this one, which must run.`,
 			}
 			secrets, err := cluster.ReadSecrets(cfg.ClusterSecret())
 			if err == nil && (len(secrets) == 0 || cfg.Cluster.Name == "") {
-				err = fmt.Errorf("%s is in no cluster, or has no secret: 'unio cluster init' begins one",
+				err = fmt.Errorf("%s is not in a cluster, or has no secret: 'unio cluster init' "+
+					"creates a cluster",
 					t.configFile)
 			}
 			if err != nil {
@@ -124,14 +127,14 @@ func printToken(cmd *cobra.Command, i invitation) error {
 func (t *target) joinCluster() *cobra.Command {
 	m := &machine{t: t}
 	cmd := m.command("join [TOKEN | - | --token-file FILE] -c FILE [--start] [--force]",
-		"Make this machine one of a cluster",
-		`Join makes this machine one of a cluster. 'unio cluster init' on the first machine has printed
-the TOKEN. With --force it may have been in a cluster before: it joins as a new machine, and what it
-has stored is removed. Its broker must be stopped.
+		"Add this node to a cluster",
+		`Join adds this node to a cluster. TOKEN comes from 'unio cluster init' on the first node.
+With --force, a node that was in a cluster before joins as a new node, and its stored data is
+deleted. Its broker must be stopped.
 
 Other users can see a TOKEN on the command line. With - it is read from standard input.`+aboutFile)
 	cmd.Flags().BoolVar(&m.force, "force", false,
-		"remove the data of a machine that was in a cluster before")
+		"delete the data of a node that was in a cluster before")
 	file := cmd.Flags().String("token-file", "", "read the token from this `FILE`")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if *file != "" {
@@ -198,7 +201,7 @@ func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 		return nil
 	}
 	i.Seed = cluster.Advertised(cfg)
-	fmt.Fprintln(cmd.ErrOrStderr(), "Other machines join with: unio cluster join -c FILE TOKEN")
+	fmt.Fprintln(cmd.ErrOrStderr(), "Other nodes join with: unio cluster join -c FILE TOKEN")
 	return printToken(cmd, i)
 }
 
@@ -224,7 +227,7 @@ func writeState(cfg *config.Config, i invitation) error {
 }
 
 func hasSecret(cfg *config.Config) error {
-	return fmt.Errorf("%s exists: the machine is in a cluster already", cfg.ClusterSecret())
+	return fmt.Errorf("%s exists: this node is already in a cluster", cfg.ClusterSecret())
 }
 
 // giveFiles gives the files that all machines share to the user of the broker, which writes them.
@@ -244,8 +247,8 @@ func giveFiles(cmd *cobra.Command, cfg *config.Config) error {
 		if err := files.Give(f.Path, files.Owner{UID: user.UID, GID: -1}); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s belongs to %s now: the broker keeps it the same on all "+
-			"machines\n", f.Path, user.Name)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s now belongs to %s: the broker keeps it in sync on all "+
+			"nodes\n", f.Path, user.Name)
 	}
 	return nil
 }
@@ -295,15 +298,15 @@ func (m *machine) check(i invitation) (member bool, err error) {
 	case err != nil:
 		return false, err
 	case cfg.Cluster.Name != "" && i.Seed != "" && !m.force:
-		return true, fmt.Errorf("%s is in the cluster %s already. With --force it joins as a new "+
-			"machine, and its data is removed", m.file, cfg.Cluster.Name)
+		return true, fmt.Errorf("%s is already in the cluster %s. With --force it joins as a new "+
+			"node, and its data is deleted", m.file, cfg.Cluster.Name)
 	case cfg.Cluster.Name != "" && !m.force:
-		return true, fmt.Errorf("%s is in the cluster %s already", m.file, cfg.Cluster.Name)
+		return true, fmt.Errorf("%s is already in the cluster %s", m.file, cfg.Cluster.Name)
 	case !cfg.Persistence:
-		return false, fmt.Errorf("%s needs the line 'persistence true': the machines of a cluster "+
-			"keep the sessions on their disks", m.file)
+		return false, fmt.Errorf("%s needs the line 'persistence true': cluster nodes store "+
+			"sessions on disk", m.file)
 	case !cfg.Cluster.Data && i.Seed == "":
-		return false, errors.New("cluster_data is false, so the machine cannot begin a cluster")
+		return false, errors.New("cluster_data is false, so this node cannot create a cluster")
 	case cfg.Cluster.Name != "":
 		return true, cluster.CheckStopped(cfg)
 	}
@@ -343,7 +346,7 @@ func (m *machine) trial() (string, error) {
 			return "", err
 		}
 	}
-	return fmt.Sprintf(`# A machine of a cluster, for a trial: everything is on this machine alone.
+	return fmt.Sprintf(`# A cluster node for a trial: it listens on localhost only.
 listener %d 127.0.0.1
 allow_anonymous true
 admin_listener %d 127.0.0.1
@@ -378,7 +381,7 @@ func (m *machine) run(cmd *cobra.Command) error {
 	broker := exec.CommandContext(cmd.Context(), program, "-c", m.file, "-d")
 	broker.Stdout, broker.Stderr = cmd.ErrOrStderr(), cmd.ErrOrStderr()
 	if err := broker.Run(); err != nil {
-		return fmt.Errorf("the broker has not started (%w): its log says why, see log_dest in %s",
+		return fmt.Errorf("the broker did not start (%w): see its log, at log_dest in %s",
 			err, m.file)
 	}
 	return nil

@@ -21,13 +21,13 @@ func (t *target) addKey() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "add NAME [--scope SCOPE]... [--days N]",
-		Short: "Make a key, and print it once",
-		Long: `Add prints the new key to standard output, and nothing else there. The broker does not keep
-the key itself, so nobody can print it again. NAME says what it is for.
+		Short: "Create an API key and print it once",
+		Long: `Add prints only the new key to standard output. The broker does not store the key
+itself, so it cannot be shown again. NAME describes what the key is for.
 
 The scopes are clients:read, clients:act, payloads:read, retained:write, publish, trace,
 access:read, access:write, config:read, config:write, flows:write and audit:read. "access:*"
-stands for all that begin so.`,
+stands for all scopes with that prefix.`,
 		Example: `  export UNIO_KEY=$(unio admin key add laptop --scope clients:read)`,
 		Args:    exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -57,15 +57,15 @@ stands for all that begin so.`,
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringSliceVar(&scopes, "scope", []string{"clients:read"},
-		"what the key may do, a `SCOPE`; may be repeated")
-	fs.IntVar(&days, "days", 0, "the key ends after `N` days; without it, it never ends")
+		"grant this `SCOPE`; may be repeated")
+	fs.IntVar(&days, "days", 0, "the key expires after `N` days; never by default")
 	return cmd
 }
 
 func (t *target) deleteKeys() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete ID...",
-		Short: "Delete keys, by the ids that the list shows",
+		Short: "Delete API keys by their ids from the list",
 		Args:  atLeastOne("ID"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(id string) error {
@@ -79,7 +79,7 @@ func (t *target) deleteKeys() *cobra.Command {
 func (t *target) listKeys() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the keys, without their secrets",
+		Short: "List the API keys, without their secrets",
 		Args:  exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.listAll(cmd, c, "/keys",

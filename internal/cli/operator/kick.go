@@ -18,12 +18,12 @@ func (t *target) kick() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kick {ID... | -q TEXT | OPTION...} [--remove]",
 		Short: "Disconnect clients",
-		Long: `Kick closes the connections of clients. Most clients connect again at once; 'unio ban'
-keeps them away. With --remove it also ends their sessions, with the subscriptions and all
-messages that wait.
+		Long: `Kick closes client connections. Most clients reconnect immediately; 'unio ban' keeps
+them out. With --remove it also deletes their sessions, including subscriptions and queued
+messages.
 
-The clients are those with an ID, or all that the options select. Then it shows some of them
-and asks. The exit status is 1 if this was not possible for one of the clients.`,
+Name clients by ID, or select them with the options. With options, it shows a sample and
+asks for confirmation. The exit status is 1 if it failed for any client.`,
 		Example: `  unio kick sensor-7
   unio kick --user guest --per-second 50   all clients of this user, slowly`,
 		PreRunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +51,7 @@ and asks. The exit status is 1 if this was not possible for one of the clients.`
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.BoolVar(&remove, "remove", false, "also end the sessions, with all that waits in them")
+	fs.BoolVar(&remove, "remove", false, "also delete the sessions and their queued messages")
 	fs.StringVar(&mountPoint, "mount-point", "",
 		"the `PREFIX` of each ID, if the listener has a mount_point")
 	addFilters(cmd)
@@ -65,7 +65,7 @@ func (m *many) kick(cmd *cobra.Command, c *client.Client, remove bool) error {
 	m.question = "Disconnect these %d clients?"
 	if remove {
 		m.selection["action"], m.done = "remove", "removed"
-		m.question = "End the sessions of these %d clients, with all that waits for them?"
+		m.question = "Delete the sessions of these %d clients, including their queued messages?"
 	} else {
 		m.selection["state"] = connected
 	}

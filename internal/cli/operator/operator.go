@@ -50,23 +50,24 @@ type target struct {
 func (t *target) prepare(cmd *cobra.Command) {
 	fs := cmd.PersistentFlags()
 	fs.SortFlags = false
-	fs.BoolVar(&t.asJSON, "json", false, "print JSON, an object a line")
+	fs.BoolVar(&t.asJSON, "json", false, "print JSON, one object per line")
 	fs.StringVarP(&t.configFile, "config-file", "c", "",
-		"ask the broker that runs with this configuration `FILE`")
-	fs.StringVar(&t.socket, "socket", "", "the `PATH` of the broker's Unix socket for operators")
+		"connect to the broker that runs with this configuration `FILE`")
+	fs.StringVar(&t.socket, "socket", "", "the `PATH` of the broker's admin socket")
 	fs.StringVar(&t.url, "url", "",
-		"the `URL` of its admin listener, such as http://127.0.0.1:9883; it needs a key")
+		"the `URL` of its admin listener, such as http://127.0.0.1:9883; requires an API key")
 	fs.StringVar(&t.key, "key", "",
-		"the `KEY` to ask with; others may see it here, so better set UNIO_KEY in the environment")
+		"the API `KEY`; other users can see it here, so prefer the environment variable UNIO_KEY")
 	fs.StringVar(&t.caFile, "cafile", "",
-		"a `FILE` with the authorities that vouch for an https URL; without it those of the system")
+		"a `FILE` with the CA certificates for an https URL; the system's by default")
 	cmd.DisableFlagsInUseLine = true
 }
 
 // connect finds the broker.
 func (t *target) connect() (*client.Client, error) {
 	if t.url != "" && (t.socket != "" || t.configFile != "") {
-		return nil, exit.Usage(exit.Invalid, errors.New("expected either --url or --socket or -c"))
+		return nil, exit.Usage(exit.Invalid, errors.New("expected only one of --url, --socket "+
+			"and -c"))
 	}
 	o := client.Options{Socket: t.socket, URL: t.url, CAFile: t.caFile, Key: t.key}
 	if t.url != "" && o.Key == "" { // over the socket, the user may do more than a key
@@ -81,12 +82,14 @@ func (t *target) connect() (*client.Client, error) {
 	c, err := client.New(o)
 	switch {
 	case errors.Is(err, client.ErrNoBroker) && runtime.GOOS == "windows":
-		err = errors.New("on Windows, name the admin listener by --url and a key") // no sockets
+		err = errors.New("on Windows, use --url and an API key to reach the admin " +
+			"listener") // no sockets
 	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
-		err = fmt.Errorf("%w. If one runs, its configuration may name another socket: -c FILE "+
-			"finds it", err)
+		err = fmt.Errorf("%w. If one is running, its configuration may name another socket: -c "+
+			"FILE finds it", err)
 	case errors.Is(err, client.ErrNotAllowed):
-		err = fmt.Errorf("%w. Ask as root or as the broker's user, or use --url and a key", err)
+		err = fmt.Errorf("%w. Run this as root or as the broker's user, or use --url and an API "+
+			"key", err)
 	}
 	return c, exit.Failed(err)
 }
@@ -103,7 +106,7 @@ func (t *target) configured() (string, error) {
 		}
 	}
 	if cfg.Admin.Off {
-		return "", exit.Failed(fmt.Errorf("the broker of %s cannot be asked: it has "+
+		return "", exit.Failed(fmt.Errorf("the broker of %s cannot be reached: it has "+
 			"'admin_listener off', and no 'admin_listener 0 PATH'", t.configFile))
 	}
 	return "", nil
@@ -117,14 +120,14 @@ func (t *target) explain(err error) error {
 	}
 	switch {
 	case p.Code == "not_logged_in":
-		err = errors.New("the broker wants a key: set UNIO_KEY in the environment. On the " +
-			"broker's machine, 'unio admin key add' makes one")
+		err = errors.New("the broker requires an API key: set UNIO_KEY in the environment. 'unio " +
+			"admin key add' on the broker's host creates one")
 	case p.Code == "unknown_key":
-		err = errors.New("the broker does not accept the key: it is wrong, or has expired")
+		err = errors.New("the broker rejected the API key: it is wrong or has expired")
 	case p.Code == "not_allowed" && t.url != "" &&
 		strings.HasSuffix(p.Detail, string(accounts.ManageAccounts)):
-		err = errors.New("keys cannot manage operators and keys: run this on the broker's " +
-			"machine, without --url")
+		err = errors.New("API keys cannot manage operators and keys: run this on the broker's " +
+			"host, without --url")
 	case p.Code == "invalid": // such as "validation failed: expected length >= 8"
 		_, field, _ := strings.Cut(p.Field, ".")
 		if text, ok := strings.CutPrefix(p.Detail, "validation failed: "); ok && field != "" {

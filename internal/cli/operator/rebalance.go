@@ -16,10 +16,10 @@ import (
 func (t *target) rebalance() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread the sessions evenly over the machines now",
-		Long: `Rebalance spreads the sessions evenly over the machines, and waits until this is done. The
-cluster does the same by itself, some time after a machine has come or gone. Clients whose session
-moves are disconnected, and connect again.`,
+		Short: "Spread the sessions evenly across the nodes now",
+		Long: `Rebalance spreads the sessions evenly across the nodes and waits until this is done.
+The cluster does the same automatically some time after a node joins or leaves. Clients whose
+session moves are disconnected and reconnect.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			err := c.Do(cmd.Context(), http.MethodPost, "/nodes/rebalance", nil, nil, nil)
@@ -50,13 +50,13 @@ func (t *target) awaitBalance(cmd *cobra.Command, c *client.Client) error {
 		if moving == 0 && served >= 100-len(all) && !lost {
 			return t.showNodes(cmd, all)
 		}
-		state := []string{fmt.Sprintf("%d%% of the sessions move, or their data does", moving)}
+		state := []string{fmt.Sprintf("%d%% of the sessions or their data are moving", moving)}
 		if served < 100-len(all) {
-			state = append(state, fmt.Sprintf("%d%% have no machine now", 100-served))
+			state = append(state, fmt.Sprintf("%d%% currently have no node", 100-served))
 		}
 		for i := range all {
 			if all[i].State == "lost" {
-				state = append(state, all[i].Address+" does not answer")
+				state = append(state, all[i].Address+" is not responding")
 			}
 		}
 		if now := strings.Join(state, "; "); now != said {

@@ -21,13 +21,14 @@ func (t *target) recoverCluster() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "recover -c FILE [--force]",
-		Short: "Begin again with one machine when most of them are lost for ever",
-		Long: `Recover is for a cluster that has lost most of its machines for ever, or most
-copies of some shards. Stop the broker on this machine, and let it run on all others that are left.
-Without --force, the command changes nothing: it shows what these have, and what may be lost.
+		Short: "Rebuild a cluster from one node after the majority is lost for good",
+		Long: `Recover is for a cluster that has permanently lost the majority of its nodes, or the
+quorum of some shards. Stop the broker on this node and keep it running on all other surviving
+nodes. Without --force, the command changes nothing: it shows what data they have and what may be
+lost.
 
-With --force this machine takes each shard from the best copy, and becomes the only one of a new
-cluster. Start it, and let the others join again by 'unio cluster join --force'.`,
+With --force, this node takes each shard from the best replica and becomes the only node of a new
+cluster. Start it, then rejoin the others with 'unio cluster join --force'.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if t.configFile == "" {
@@ -41,7 +42,7 @@ cluster. Start it, and let the others join again by 'unio cluster join --force'.
 			return exit.Failed(t.beginAgain(cmd, cfg, force))
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "do it, and accept what is lost")
+	cmd.Flags().BoolVar(&force, "force", false, "recover, and accept the data loss")
 	return cmd
 }
 
@@ -60,12 +61,12 @@ func (t *target) beginAgain(cmd *cobra.Command, cfg *config.Config, force bool) 
 	case err != nil:
 		return err
 	case r.Majority():
-		return errors.New("most machines of the cluster run, so it needs no recovery. Start this " +
-			"one again, or stop the others before you make a new cluster of this one")
+		return errors.New("a majority of the nodes is running, so the cluster needs no recovery. " +
+			"Restart this node, or stop the others before you create a new cluster from this one")
 	case !force && !t.asJSON:
 		_, err = fmt.Fprintf(out, `
-Nothing has changed. Start each machine that does not answer but still has its disk, or its data is
-not used. If the rest is lost for ever, run this:
+Nothing was changed. Start every node that is not responding but still has its disk, or its data
+will not be used. If the rest are lost for good, run:
   unio cluster recover -c %s --force
 `, t.configFile)
 		return err
@@ -80,8 +81,8 @@ not used. If the rest is lost for ever, run this:
 	}
 	if !t.asJSON {
 		_, err = fmt.Fprint(out, `
-This machine is the only one of a new cluster now. Start the broker. Others join again by
-'unio cluster join --force'.
+This node is now the only node of a new cluster. Start the broker, then rejoin the others
+with 'unio cluster join --force'.
 `)
 	}
 	return err
@@ -101,10 +102,10 @@ func giveBack(cfg *config.Config) error {
 func describeRemains(out io.Writer, r *cluster.Remains) error {
 	list := table{names: []string{"ID", "NAME", "ADDRESS", "STATE"}}
 	for _, m := range r.Members {
-		state := cell{text: "does not answer", style: trouble}
+		state := cell{text: "not responding", style: trouble}
 		switch {
 		case m.ID == r.Machine:
-			state = text("this one")
+			state = text("this node")
 		case slices.Contains(r.Answering, m.ID):
 			state = text("runs")
 		}
@@ -118,20 +119,20 @@ func describeRemains(out io.Writer, r *cluster.Remains) error {
 	const each, all = cluster.ShardsPerGroup, cluster.ShardsPerGroup * cluster.Groups
 	left := all - each*r.Lost
 	_, err := fmt.Fprintf(out, `
-Data:        %d of %d shards can be recovered: %d from this machine, %d from others
+Data:        %d of %d shards can be recovered: %d from this node, %d from others
 Position:    %d
 Last write:  %s
 
 These may be lost:
-- what only the machines that do not answer have stored
+- data stored only on the nodes that are not responding
 `, left, all, left-each*r.Taken, each*r.Taken, r.Position, r.Written.Format("2006-01-02 15:04:05"))
 	if r.Lost > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "- all sessions and retained messages in %d of %d shards, which "+
-			"have no copy here or on a machine that runs\n", each*r.Lost, all)
+		_, err = fmt.Fprintf(out, "- all sessions and retained messages in %d of %d shards, "+
+			"which have no replica here or on a running node\n", each*r.Lost, all)
 	}
 	if r.Partial > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "- a part of %d shards, which this machine was just getting "+
-			"from another one\n", each*r.Partial)
+		_, err = fmt.Fprintf(out, "- part of %d shards, which this node was still receiving from "+
+			"another node\n", each*r.Partial)
 	}
 	return err
 }

@@ -30,8 +30,8 @@ func (t *target) retained() *cobra.Command {
 			"  unio retained FILTER --delete [--yes] [--per-second N]\n" +
 			"  unio retained {--deletions | --undo ID}",
 		Short: "Show, delete and restore retained messages",
-		Long: `Retained lists the retained messages whose topics match a filter, or all of them but those
-below $SYS. With --delete it deletes them, after it has asked. They can be restored for a day.`,
+		Long: `Retained lists the retained messages that match a topic filter, or all except those
+under $SYS. With --delete it deletes them after confirmation. They can be restored for a day.`,
 		Example: `  unio retained 'home/+/state'
   unio retained 'old/#' --delete`,
 		Args: exit.AtMost(1),
@@ -64,8 +64,8 @@ below $SYS. With --delete it deletes them, after it has asked. They can be resto
 	fs.IntVar(&limit, "limit", limit, "show at most `N`")
 	fs.BoolVar(&remove, "delete", false, "delete the messages")
 	m.addFlags(cmd)
-	fs.BoolVar(&deletions, "deletions", false, "list what was deleted and can be restored")
-	fs.StringVar(&undo, "undo", "", "restore what the deletion `ID` has deleted")
+	fs.BoolVar(&deletions, "deletions", false, "list the deletions that can be undone")
+	fs.StringVar(&undo, "undo", "", "undo the deletion with this `ID`")
 	return cmd
 }
 

@@ -29,17 +29,17 @@ func (t *target) top() *cobra.Command {
 	v, delay := &view{}, 0.0
 	cmd := &cobra.Command{
 		Use:   "top [--sort ORDER] [-q TEXT] [-d SECONDS] [OPTION...]",
-		Short: "Watch what a running broker does, and its busiest clients",
-		Long: `Top shows the messages, connections, queues and losses of a running broker, and below them its
-clients. Keys:
+		Short: "Show live metrics and the busiest clients of a running broker",
+		Long: `Top shows the messages, connections, queues and drops of a running broker, and below
+them its clients. Keys:
 
   q          quit
   < and >    sort by the column to the left or to the right; the arrow keys do the same
   r          reverse the order
   up, down   scroll; so do page up and page down
-  space      ask the broker now
+  space      refresh now
 
-If standard output is no terminal, top prints this once.`,
+If standard output is not a terminal, top prints this once.`,
 		Args: exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error {
 			if delay < 0.1 || delay > 3600 {
@@ -60,7 +60,7 @@ If standard output is no terminal, top prints this once.`,
 		}),
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().Float64VarP(&delay, "delay", "d", 2, "ask the broker every so many `SECONDS`")
+	cmd.Flags().Float64VarP(&delay, "delay", "d", 2, "the refresh interval in `SECONDS`")
 	s.addFlags(cmd)
 	return cmd
 }

@@ -21,8 +21,8 @@ func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {
 		view = s.ask("top")
 		return !strings.Contains(view, " 0 messages")
 	})
-	shows(t, view, `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 away, 0/s refused$`,
-		`^in +0/s, `, `^waiting +1 message, `, `^dropped +0/s, 0 since the start$`,
+	shows(t, view, `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 offline, 0/s refused$`,
+		`^in +0/s, `, `^waiting +1 message, `, `^dropped +0/s, 0 since startup$`,
 		`^ +IN/S +OUT/S +QUEUED .* CLIENT`, `^ .* \d+s  here +- +127`)
 	var v struct {
 		Broker  struct{ Connected, Queued float64 }

@@ -40,9 +40,9 @@ func (t *target) trace() *cobra.Command {
 		Use: "trace [CLIENT] [--topic FILTER] [--payload BYTES] [--format FORMAT] [-o FILE]\n" +
 			"  unio trace {--list | --read TRACE} [--format FORMAT] [-o FILE]",
 		Short: "Follow what clients send and receive, packet by packet",
-		Long: `Trace shows each packet of a client, what the rules deny, what is dropped, and why connections
-end. Without CLIENT and options it does so for all clients. It ends after 10 minutes, or with
-Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
+		Long: `Trace shows each packet of a client, what the rules deny, what is dropped, and why
+connections end. Without CLIENT or options it traces all clients. It stops after 10 minutes,
+or with Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
 		Example: `  unio trace sensor-7 --payload 100
   unio trace --address 10.1.0.0/16 --format pcapng -o trace.pcapng
   unio trace sensor-7 --format pcapng | wireshark -k -i -`,
@@ -62,12 +62,13 @@ Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
 	fs.StringVar(&q.Topic, "topic", "",
 		"only messages whose topics match this `FILTER`, and no other packets")
 	fs.IntVar(&q.Payload, "payload", 0, "show the first `BYTES` of payloads; -1: all")
-	fs.DurationVar(&r.length, "for", trace.DefaultSeconds*time.Second, "end after this `TIME`")
-	fs.IntVarP(&q.MaxPackets, "packets", "n", 0, "end after `N` packets")
+	fs.DurationVar(&r.length, "for", trace.DefaultSeconds*time.Second, "stop after this `TIME`")
+	fs.IntVarP(&q.MaxPackets, "packets", "n", 0, "stop after `N` packets")
 	fs.StringVar(&r.format, "format", string(trace.Text),
 		"the `FORMAT`: text, json, or pcapng for Wireshark")
 	fs.StringVarP(&r.file, "output", "o", "", "write to this `FILE` instead of standard output")
-	fs.BoolVar(&r.list, "list", false, "list the traces that the broker has, also those of others")
+	fs.BoolVar(&r.list, "list", false, "list the broker's traces, including those of other "+
+		"operators")
 	fs.IntVar(&r.id, "read", 0, "show the `TRACE` with this number in the list")
 	complete(cmd, "format", string(trace.Text), string(trace.JSON), string(trace.PcapNG))
 	return cmd

@@ -99,7 +99,7 @@ func (v *view) write(s *sheet) {
 	case v.err != nil:
 		s.paint(v.err.Error(), trouble)
 	case v.figures == nil:
-		s.paint("asking the broker ...", faint)
+		s.paint("querying the broker ...", faint)
 	default:
 		s.paint("unio "+f.Version, heading)
 		fmt.Fprintf(s, ", up %s, %s", long(time.Duration(f.Uptime)*time.Second),
@@ -109,7 +109,7 @@ func (v *view) write(s *sheet) {
 		}
 	}
 	s.WriteByte('\n')
-	fact("clients", "%s connected, %s away, %s/s refused", count(f.Connected), count(f.Offline),
+	fact("clients", "%s connected, %s offline, %s/s refused", count(f.Connected), count(f.Offline),
 		rate(f.Refused))
 	fact("in", "%s/s, %s/s", rate(f.Received), size(f.ReceivedBytes))
 	fact("out", "%s/s, %s/s", rate(f.Sent), size(f.SentBytes))
@@ -135,7 +135,7 @@ func (v *view) writeDrops(s *sheet, f *figures) {
 		style = trouble
 	}
 	s.paint(rate(f.DroppedRate)+"/s", style)
-	fmt.Fprintf(s, ", %s since the start", count(f.Dropped))
+	fmt.Fprintf(s, ", %s since startup", count(f.Dropped))
 	if len(f.Causes) > 0 {
 		s.paint(": "+strings.ReplaceAll(strings.Join(f.Causes, ", "), "_", " "), style)
 	}

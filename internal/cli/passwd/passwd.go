@@ -45,9 +45,9 @@ func Command() *cobra.Command {
   unio passwd [-H HASH] [-I ITERATIONS] [-c] -b FILE USERNAME PASSWORD
   unio passwd [-H HASH] [-I ITERATIONS] -U FILE`,
 		Short: "Edit a password file",
-		Long: `Passwd gives a user of a password file a password, which it asks for twice, or adds
-the user. A file named - is standard output, with -c only. A broker that runs reads the
-file again on SIGHUP.
+		Long: `Passwd sets a user's password in a password file, and adds the user if needed. It
+prompts for the password twice. The file - is standard output, with -c only. A running
+broker reloads the file on SIGHUP.
 
 Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 -H sha512-pbkdf2.`,
@@ -72,14 +72,14 @@ Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 	fs.SetInterspersed(false) // a password may begin with a dash
 	fs.BoolVarP(&p.batch, "batch", "b", false,
 		"take the password from the command line, where others may see it")
-	fs.BoolVarP(&p.create, "create", "c", false, "create the file; one that exists is replaced")
+	fs.BoolVarP(&p.create, "create", "c", false, "create the file, replacing an existing one")
 	fs.BoolVarP(&p.remove, "delete", "D", false, "delete the user")
 	fs.BoolVarP(&p.upgrade, "upgrade", "U", false,
-		"hash the passwords that are in the file as plain text")
+		"hash the plain-text passwords in the file")
 	fs.StringVarP(&p.hash, "hash", "H", auth.Argon2id.String(),
 		"hash with `HASH`: argon2id, sha512-pbkdf2, sha512; scram for an auth_scram_file")
 	fs.IntVarP(&p.iterations, "iterations", "I", auth.DefaultIterations,
-		"`NUMBER` of iterations of sha512-pbkdf2; of scram 10000 without it")
+		"`NUMBER` of iterations for sha512-pbkdf2 or scram; 10000 by default for scram")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		return exit.Usage(exit.Failure, err)
 	})

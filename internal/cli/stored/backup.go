@@ -27,11 +27,11 @@ import (
 func backupCommand(f *storeFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup {-c FILE | --store FOLDER} BACKUP",
-		Short: "Copy the store as it is at one moment into one file",
-		Long: `Backup writes the whole store into the file BACKUP, - for standard output.
-A broker that runs goes on, and what it acknowledged before is in the copy. BACKUP has its name only
-when it is complete, and is a tar file with checksums. In a cluster, each machine gives a backup of
-the whole cluster, with its users, rules, operators, bans and flows.`,
+		Short: "Write a consistent backup of the store to one file",
+		Long: `Backup writes the whole store to the file BACKUP, or - for standard output. A running
+broker keeps running, and everything it acknowledged beforehand is in the backup. BACKUP is a tar
+file with checksums, and appears under its name only when complete. In a cluster, any node backs up
+the whole cluster, including its users, rules, operators, bans and flows.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, dir, err := f.resolve()
@@ -41,8 +41,8 @@ the whole cluster, with its users, rules, operators, bans and flows.`,
 			write := func(w io.Writer) error {
 				runs, err := backUp(w, cfg, dir)
 				if err == nil && !runs && cfg != nil && cfg.Cluster.Name != "" {
-					fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker does not run, so the backup has "+
-						"only what this machine had of its cluster.")
+					fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker is not running, so the "+
+						"backup contains only this node's part of the cluster.")
 				}
 				return err
 			}
@@ -111,20 +111,19 @@ func restoreCommand(f *storeFlags) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "restore {-c FILE | --store FOLDER} [--force] [--unmounted CLIENT]... BACKUP",
-		Short: "Make a store of a backup",
-		Long: `Restore makes the store that the file BACKUP, - for standard input, is a copy of, checks
-that it is complete, and then gives it its name. The broker must be stopped. A store that has
-content is left as it is, unless --force says that it is to be replaced. A backup of an earlier
-format is converted.
+		Short: "Restore a store from a backup",
+		Long: `Restore creates a store from the file BACKUP, or - for standard input, checks that it
+is complete, and then moves it into place. The broker must be stopped. A store that is not empty
+is replaced only with --force. A backup in an earlier format is converted.
 
-If the configuration has cluster_name, the machine begins a new cluster with the backup, and other
-machines join it by 'unio cluster join --force'.`,
+If the configuration has cluster_name, this node starts a new cluster from the backup, and other
+nodes join it with 'unio cluster join --force'.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return exit.Failed(f.restore(cmd, args[0], force))
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "replace a store that has content")
+	cmd.Flags().BoolVar(&force, "force", false, "replace a store that is not empty")
 	f.addUnmounted(cmd)
 	return cmd
 }
@@ -179,13 +178,13 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 			"as store/attached-*.\n", strings.Join(unused, ", "))
 	}
 	if begins && len(shared) == 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the backup has no users, rules or operators. If "+
-			"it is from a cluster of d502664f, it has no bans and flows either. This machine "+
-			"keeps those that it has: add the rest again.")
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the backup has no users, rules or operators. "+
+			"If it is from a cluster of d502664f, it has no bans and flows either. This node "+
+			"keeps its own: add the rest again.")
 	}
 	if begins {
-		fmt.Fprintln(cmd.OutOrStdout(), "This machine begins a new cluster with it. Others join by "+
-			"'unio cluster join --force'.")
+		fmt.Fprintln(cmd.OutOrStdout(), "This node starts a new cluster from it. Others join "+
+			"with 'unio cluster join --force'.")
 	}
 	return nil
 }
@@ -215,8 +214,9 @@ func checkConnectors(cfg *config.Config, dir string, shared []byte) error {
 		if len(names) == 0 {
 			return err
 		}
-		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put the "+
-			"key file of the old broker at %s, or save them anew. Their messages wait meanwhile",
+		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put "+
+			"the key file of the old broker at %s, or save them again. Their messages stay "+
+			"queued until then",
 			strings.Join(names, ", "), cfg.FlowKey()))
 	}
 	if len(shared) > 0 {

@@ -98,10 +98,10 @@ func dbCommand(load Load) *cobra.Command {
 	f := storeFlags{load: load, mounted: make(mounted)}
 	cmd := &cobra.Command{
 		Use:   "db COMMAND {-c FILE | --store FOLDER}",
-		Short: "Look at, back up, restore and salvage what a broker has stored",
-		Long: `Db works on the folder in which a broker with persistence keeps what it stores: sessions,
-subscriptions, queued and retained messages, and values. List and dump need a broker
-that is stopped, and change nothing; backup works while it runs, too.`,
+		Short: "Inspect, back up, restore and salvage a broker's store",
+		Long: `Db works on the store, the directory in which a broker with persistence keeps
+sessions, subscriptions, queued and retained messages, and values. List and dump need a
+stopped broker and change nothing. Backup also works while the broker is running.`,
 		Args:                  exit.NoArguments,
 		SilenceUsage:          true,
 		SilenceErrors:         true,
@@ -135,7 +135,7 @@ func (f *storeFlags) read(fn func(r *disk.Reader) error) error {
 	}
 	r, err := disk.OpenReader(dir)
 	if errors.Is(err, disk.ErrInUse) {
-		err = fmt.Errorf("%w; stop the broker first, or look into a backup of it", err)
+		err = fmt.Errorf("%w; stop the broker first, or inspect a backup of it", err)
 	}
 	if err != nil {
 		return exit.Failed(err)

@@ -36,11 +36,11 @@ func dumpCommand(f *storeFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dump {-c FILE | --store FOLDER} [--json] [sessions] [subscriptions] [queued] " +
 			"[retained] [values]",
-		Short: "Write all that is stored, or some kinds of it",
-		Long: `Dump writes everything that is stored, a line for each thing; with arguments only what they
-name. Queued are the messages for a client, those in flight included, and the
-packet ids of QoS 2 messages that came from it. Values are what parts of the broker
-keep for themselves, in tables.`,
+		Short: "Print the contents of the store",
+		Long: `Dump prints everything in the store, one item per line, or only the kinds named as
+arguments. Queued covers a client's messages, including those in flight, and the packet ids
+of QoS 2 messages received from it. Values are the internal tables of the broker's
+components.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			for _, a := range args {
 				if !slices.Contains(dumpKinds, a) {
@@ -61,7 +61,8 @@ keep for themselves, in tables.`,
 			return f.read(func(r *disk.Reader) error { return d.run(cmd.OutOrStdout(), r) })
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "write JSON, an object a line, with whole payloads")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object per line, with full "+
+		"payloads")
 	return cmd
 }
 

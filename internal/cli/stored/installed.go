@@ -135,8 +135,8 @@ func (t *takeover) readStored() error {
 	}
 	db, err := readMosquittoDB(t.source)
 	if errors.Is(err, errNothingStored) {
-		t.note("there is no " + t.source + ": no stored data is taken over. Mosquitto writes " +
-			"this file when it stops. If it is elsewhere, name it with --db")
+		t.note("there is no " + t.source + ": no stored data is migrated. Mosquitto writes this " +
+			"file when it stops. If it is elsewhere, name it with --db")
 		return nil
 	}
 	if err != nil {
@@ -172,16 +172,16 @@ func (t *takeover) addNotes() {
 		certificates = certificates || l.TLS.CertFile != ""
 	}
 	if passwords {
-		t.note("Mosquitto 2.0 cannot read new passwords of 'unio passwd', unless you add -H " +
+		t.note("Mosquitto 2.0 cannot read passwords set by 'unio passwd', unless you add -H " +
 			"sha512-pbkdf2. Do so while you may want to go back")
 	}
 	if certificates {
 		t.note(
-			"certificates and keys stay where they are, so programs that renew them go on working")
+			"certificates and keys stay where they are, so programs that renew them keep working")
 	}
 	if t.cfg.SQLiteFile != "" {
 		t.note(t.cfg.SQLiteFile +
-			" cannot be read: its sessions and retained messages are not taken over")
+			" cannot be read: its sessions and retained messages are not migrated")
 	}
 }
 
@@ -279,10 +279,10 @@ func (t *takeover) sayWhatNext() {
 		start = "systemctl enable unio && systemctl restart unio, or " + start
 	}
 	fmt.Fprintf(t.out, `
-Everything is written. No file of Mosquitto was changed.
+Everything is written. None of Mosquitto's files were changed.
 
 Start Unio:  %s
-Go back:     stop Unio and start Mosquitto, which goes on with its own files as they are now
+Go back:     stop Unio and start Mosquitto, which continues with its own files as they are now
 `, start)
 }
 
@@ -292,6 +292,6 @@ func (t *takeover) remaining(mistakes config.Errors) error {
 		return nil
 	}
 	mistakes.Sort()
-	fmt.Fprintf(t.errOut, "\nUnio does not start before this is changed:\n%v\n", mistakes)
+	fmt.Fprintf(t.errOut, "\nUnio will not start until this is fixed:\n%v\n", mistakes)
 	return exit.Reported(exit.OfConfig(mistakes))
 }

@@ -62,13 +62,13 @@ func listCommand(f *storeFlags) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list {-c FILE | --store FOLDER} [--json]",
-		Short: "List the sessions, with what each has",
+		Short: "List the sessions with their subscription and message counts",
 		Args:  exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.read(func(r *disk.Reader) error { return list(cmd.OutOrStdout(), r, asJSON) })
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "write JSON, an object a line")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object per line")
 	return cmd
 }
 

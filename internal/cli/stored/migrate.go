@@ -36,16 +36,16 @@ func migrateCommand(load Load) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: `migrate [--check] [--to FOLDER] [--db FILE] [--replace] [FILE]
   unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]`,
-		Short: "Take over an installed Mosquitto",
-		Long: `Migrate makes a configuration for Unio from Mosquitto's configuration FILE, by default
+		Short: "Migrate from an installed Mosquitto",
+		Long: `Migrate creates a Unio configuration from Mosquitto's configuration FILE, by default
 ` + mosquittoConf + `, with copies of its password, ACL and other files, and
-takes over the data that Mosquitto has stored. It never changes a file of Mosquitto. A file
-of Unio that is in the way gets another name with --replace. Without it, nothing is written.
+imports Mosquitto's stored data. It never changes Mosquitto's files. If a Unio file is in
+the way, nothing is written, unless --replace is given to rename it.
 
-Begin with --check: it says what will differ, and writes nothing.
+Start with --check: it reports what will differ and writes nothing.
 
-With --from, the command takes over only the stored data, for a broker that goes on with
-the configuration of Mosquitto.`,
+With --from, the command imports only the stored data, for a broker that keeps using
+Mosquitto's configuration.`,
 		Args:                  exit.AtMost(1),
 		SilenceUsage:          true,
 		SilenceErrors:         true,
@@ -59,16 +59,16 @@ the configuration of Mosquitto.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.BoolVar(&m.dryRun, "check", false, "say what will differ, and write nothing")
+	flags.BoolVar(&m.dryRun, "check", false, "report what will differ, and write nothing")
 	flags.StringVar(&m.to, "to", "",
-		"put everything into this `FOLDER`, not into those of the system, to try it")
+		"write everything to this `FOLDER` instead of the system directories, for a trial")
 	flags.StringVar(&m.source, "db", "", "the mosquitto.db, if it is another `FILE`")
 	flags.BoolVar(&m.replace, "replace", false,
-		"rename files and stored data of Unio that are in the way")
+		"rename Unio files and stored data that are in the way")
 	flags.StringVar(&m.configFile, "from", "",
-		"take over only the stored data, for a broker with this configuration `FILE`")
+		"import only the stored data, for a broker with this configuration `FILE`")
 	flags.StringVar(&m.folder, "store", "",
-		"with --from: the store to make, if it is another `FOLDER`")
+		"with --from: the store to create, if it is another `FOLDER`")
 	flags.BoolVar(&m.dryRun, "dry-run", false, "the same as --check")
 	cmd.MarkFlagsMutuallyExclusive("from", "to")
 	cmd.MarkFlagsMutuallyExclusive("from", "replace")
@@ -144,7 +144,7 @@ func importAll(dir string, c *disk.Content, o disk.NewFolder, errOut io.Writer) 
 }
 
 var errNothingStored = errors.New(
-	"there is no such file; Mosquitto writes it at its end, with persistence true")
+	"there is no such file; Mosquitto writes it at shutdown, with persistence true")
 
 func readMosquittoDB(path string) (_ *mosquittodb.DB, err error) {
 	f, err := files.Open(path) // Mosquitto's user may have replaced it

@@ -146,7 +146,7 @@ func TestDamagedMosquittoDBLeavesNothingBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, got := told(t, 1, "migrate", "--db", source, "--store", to); !strings.Contains(got,
-		"there is no such file; Mosquitto writes it at its end") {
+		"there is no such file; Mosquitto writes it at shutdown") {
 		t.Errorf("got %s", got)
 	}
 	entries, err := os.ReadDir(dir)

@@ -13,10 +13,10 @@ import (
 func salvageCommand(f *storeFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "salvage {-c FILE | --store FOLDER} [--unmounted CLIENT]... NEW",
-		Short: "Copy what is readable in a damaged store into a new folder",
-		Long: `Salvage copies what is readable in a damaged store into the folder NEW, and reports what is
-missing. The broker must be stopped. The damaged store is not changed. NEW needs room for about
-three times its size.`,
+		Short: "Copy the readable data of a damaged store to a new directory",
+		Long: `Salvage copies the readable data of a damaged store to the directory NEW, and reports
+what is missing. The broker must be stopped. The damaged store is not changed. NEW needs room
+for about three times its size.`,
 		Args: exit.Arguments("NEW"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, dir, err := f.resolve()
@@ -29,10 +29,10 @@ three times its size.`,
 			}
 			printSalvaged(cmd.OutOrStdout(), &s, args[0])
 			if cfg != nil && cfg.Cluster.Name != "" {
-				fmt.Fprintln(cmd.OutOrStdout(), "A node of a cluster cannot use it as it is. If the "+
-					"other nodes are lost, make a backup of it, and restore that.")
+				fmt.Fprintln(cmd.OutOrStdout(), "A cluster node cannot use it directly. If the "+
+					"other nodes are lost, back it up and restore that backup.")
 			} else {
-				fmt.Fprintf(cmd.OutOrStdout(), "To use it, move %s away, and give %s its name.\n",
+				fmt.Fprintf(cmd.OutOrStdout(), "To use it, move %s away and put %s in its place.\n",
 					dir, args[0])
 			}
 			return nil
@@ -56,8 +56,8 @@ func printSalvaged(w io.Writer, s *disk.Salvaged, folder string) {
 	case s.Whole && len(s.Lost) == 0:
 		fmt.Fprintln(w, "All logs and tables were readable.")
 	default:
-		fmt.Fprintln(w, "What the damaged parts of logs and tables had may be missing. Messages that "+
-			"were delivered or replaced there may be back.")
+		fmt.Fprintln(w, "Data in the damaged parts of logs and tables may be missing. Messages "+
+			"that were delivered or replaced there may reappear.")
 	}
 }
 

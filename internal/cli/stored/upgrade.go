@@ -21,8 +21,8 @@ func upgradeCommand(f *storeFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade {-c FILE | --store FOLDER} [--unmounted CLIENT]...",
 		Short: "Convert a store of an earlier format",
-		Long: `Upgrade converts a store of an earlier format, as the broker does at its start. The broker
-must be stopped. The new store takes the place of the old one when it is complete and checked.`,
+		Long: `Upgrade converts a store in an earlier format, as the broker does at startup. The
+broker must be stopped. The new store replaces the old one once it is complete and checked.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, dir, err := f.resolve()

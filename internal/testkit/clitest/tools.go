@@ -127,4 +127,4 @@ func Links(t *testing.T) string {
 
 // PlainWarning is the warning that unio ctrl prints to standard error before it connects without
 // TLS.
-const PlainWarning = "Warning: without TLS, others in the network can read all data, also passwords.\n\n"
+const PlainWarning = "Warning: without TLS, others on the network can read all data, including passwords.\n\n"

@@ -219,7 +219,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	mark := b.Mark()
 	replace(t, p.server.pem, p.client.keyText())
 	b.reload()
-	b.awaitFrom(mark, "The configuration was not reloaded: what was in force stays in force")
+	b.awaitFrom(mark, "The configuration was not reloaded: the previous one stays active")
 	if got := c.serial(); got.Cmp(current.x509.SerialNumber) != 0 {
 		t.Error("a reload with a broken pair has taken it")
 	}

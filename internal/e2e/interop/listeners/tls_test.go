@@ -220,7 +220,7 @@ func TestKeyLogHasTheSameKeysAsThatOfTheClient(t *testing.T) {
 		testenv.FreePort(t), filepath.Join(p.dir, "ours"), filepath.Join(p.dir, "theirs")
 	b := startCommand(t, func(cmd *exec.Cmd) { cmd.Args = append(cmd.Args, "--tls-keylog", ours) },
 		p.listen(port)...)
-	b.await("Warning: --tls-keylog: everybody who can read " + ours)
+	b.await("Warning: --tls-keylog: anyone who can read " + ours)
 	for _, version := range []string{"-tls1_2", "-tls1_3"} {
 		sClient(t, port, "", version, "-keylogfile", theirs)
 	}
