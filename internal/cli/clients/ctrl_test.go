@@ -22,7 +22,8 @@ import (
 func dynsecFile(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "dynsec.json")
-	clitest.ExpectRun(t, 0, path+"Created  with the client admin, which may administer the broker but not publish to other topics.\n", "",
+	clitest.ExpectRun(t, 0, "Created "+path+" with the client admin, which may administer "+
+		"the broker but not publish to other topics.\n", "",
 		"ctrl", "dynsec", "init", path, "admin", "secret")
 	text, err := os.ReadFile(path)
 	if err != nil {

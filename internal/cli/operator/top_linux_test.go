@@ -15,7 +15,7 @@ func TestTopShowsTheBrokerUntilTheUserQuits(t *testing.T) {
 	s := start(t)
 	s.connect("here")
 	c := clitest.OnTerminal(t, "top", "-c", s.conf, "-d", "0.1")
-	c.Await("1 connected, 0 away")
+	c.Await("1 connected, 0 offline")
 	c.Await("here")
 	c.Enter("\x1b[C") // the arrow sorts by the next column
 	c.Await("\x1b[1;7mOUT/S")

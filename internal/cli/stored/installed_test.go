@@ -45,7 +45,7 @@ func TestWhatHindersAMigrationHasItsRemedy(t *testing.T) {
 			[]string{
 				"UNIO/unio.conf:3: password_file: the password file cannot be read",
 				"'unio passwd -c UNIO/passwd USER' creates it",
-				":4: include_dir: expected a folder to read",
+				":4: include_dir: expected a directory to read",
 			},
 		},
 		"a plugin": {
