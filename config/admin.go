@@ -82,7 +82,7 @@ func setAdminListener(t *target, v value) error {
 func setSocketMode(t *target, v value) error {
 	mode, err := strconv.ParseUint(v.text, 8, 32)
 	if err != nil || mode > 0o777 || mode == 0 {
-		return expected("rights as for chmod, such as 0660, not %q", v.text)
+		return expected("permissions as for chmod, such as 0660, not %q", v.text)
 	}
 	t.section.SocketMode = uint32(mode)
 	return nil

@@ -113,14 +113,14 @@ func (p *parser) nameClient() {
 	if b.RemoteClientID == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			p.failBridge("connection", expected("remote_clientid below it, because this machine "+
-				"does not tell its host name: %v", err))
+			p.failBridge("connection", expected("remote_clientid below it, because the host name "+
+				"is not available: %v", err))
 		}
 		b.RemoteClientID = host + "." + b.Name
 		if p.cfg.Cluster.Name != "" {
-			p.failBridge("connection", expected("remote_clientid below it, the same on all "+
-				"machines of the cluster, because each of them may run the bridge. Without a "+
-				"cluster it is %s here", b.RemoteClientID))
+			p.failBridge("connection", expected("remote_clientid below it, the same on all nodes "+
+				"of the cluster, because each of them may run the bridge. Without a cluster it "+
+				"is %s here", b.RemoteClientID))
 		}
 	}
 	b.LocalClientID = cmp.Or(b.LocalClientID, "local."+b.RemoteClientID)
@@ -149,7 +149,7 @@ func (p *parser) checkBridge() {
 	}
 	if b.RemotePassword != "" && b.RemoteUsername == "" && b.Version < 5 {
 		p.failBridge("remote_password", expected(
-			"remote_username as well: before 5.0 there is no password without a user name"))
+			"remote_username as well: before 5.0 there is no password without a username"))
 	}
 	if b.LocalPassword != "" && b.LocalUsername == "" {
 		p.failBridge("local_password", expected("local_username as well"))
@@ -160,8 +160,8 @@ func (p *parser) checkBridge() {
 		}
 	}
 	if b.Version == 5 && !b.CleanSession && b.SessionExpiry == 0 {
-		p.warnBridge("bridge_session_expiry_interval", "with 0 the other broker ends the session "+
-			"with the connection: messages of that time are lost, or arrive twice")
+		p.warnBridge("bridge_session_expiry_interval", "with 0 the remote broker ends the "+
+			"session with the connection: messages sent around that time are lost or duplicated")
 	}
 	if b.Protocol == MQTT && b.lines["bridge_websockets_path"] {
 		p.warnBridge("bridge_websockets_path", "has no effect without bridge_protocol websockets")
@@ -190,7 +190,7 @@ func (p *parser) checkBridgeTLS() {
 		{psk && (certificates || authorities), pskOption, expectedTLS(
 			"no certificates for the same bridge: it uses either them or a pre-shared key")},
 		{psk && t.Version == "tlsv1.3", "bridge_tls_version", expectedTLS(
-			"tlsv1.2 with bridge_identity: pre-shared keys are for TLS 1.2 alone")},
+			"tlsv1.2 with bridge_identity: pre-shared keys work only with TLS 1.2")},
 		{t.CertFile != "" && t.KeyFile == "", "bridge_certfile", expectedTLS(
 			"bridge_keyfile as well: TLS needs both")},
 		{t.KeyFile != "" && t.CertFile == "", "bridge_keyfile", expectedTLS(
@@ -214,8 +214,8 @@ func (p *parser) checkBridgeTLS() {
 		}
 	}
 	if t.Insecure && authorities {
-		p.warnBridge("bridge_insecure", "is not secure: every server with a certificate from the "+
-			"same authorities can pretend to be the other broker")
+		p.warnBridge("bridge_insecure", "is not secure: any server with a certificate from the "+
+			"same CAs can impersonate the remote broker")
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // setAddress handles address.
 func setAddress(t *target, v value) error {
 	if len(t.bridge.Addresses) > 0 {
-		return problem("is given twice; write all brokers in one line, with blanks between them")
+		return problem("is given twice; write all brokers on one line, separated by spaces")
 	}
 	var all []BridgeAddress
 	for _, word := range withoutComment(strings.Fields(v.text)) {
@@ -60,7 +60,7 @@ func isHost(word string) bool {
 // setBindAddress handles bridge_bind_address.
 func setBindAddress(t *target, v value) error {
 	if _, err := netip.ParseAddr(v.text); err != nil {
-		return expected("an IP address of this machine, not %q", v.text)
+		return expected("an IP address of this host, not %q", v.text)
 	}
 	return setOnce(&t.bridge.BindAddress, v.text)
 }
@@ -77,7 +77,7 @@ func setBridgePSK(t *target, v value) error {
 func setTCPKeepAlive(t *target, v value) error {
 	n := readNumbers(v.text)
 	if len(n) != 3 || slices.Min(n) < 1 {
-		return expected("three numbers from 1 on: IDLE INTERVAL COUNT, such as 60 10 3")
+		return expected("three positive numbers: IDLE INTERVAL COUNT, such as 60 10 3")
 	}
 	t.bridge.TCPKeepAlive = TCPKeepAlive{
 		Idle: inSeconds(n[0]), Interval: inSeconds(n[1]), Count: n[2],

@@ -53,9 +53,8 @@ var clusterOptions = []Option{
 		Name:  "cluster_address",
 		Kind:  Text,
 		Fixed: true,
-		Doc: "The host and port under which the other machines of the cluster reach this one, such " +
-			"as node1.example:7883. Without it the name of the machine, and the port of " +
-			"cluster_listener.",
+		Doc: "The host and port at which the other nodes reach this one, such as " +
+			"node1.example:7883. Default: the host name and the port of cluster_listener.",
 		set: func(t *target, v value) error {
 			if _, _, err := net.SplitHostPort(v.text); err != nil {
 				return expected("a host and a port, such as node1.example:7883, not %q", v.text)
@@ -65,41 +64,41 @@ var clusterOptions = []Option{
 	},
 	{
 		Name: "cluster_bootstrap", Kind: Bool, Default: "true", Fixed: true,
-		Doc: "Lets a node that has no data begin the cluster, if cluster_seed names it first or " +
-			"is missing. With false it only joins. unio cluster init writes false, because it " +
-			"has begun the cluster itself.",
+		Doc: "Lets a node without data create the cluster, if cluster_seed names it first or is " +
+			"not set. With false it only joins. unio cluster init writes false, because it has " +
+			"already created the cluster.",
 		set: func(t *target, v value) error {
 			t.cfg.Cluster.JoinOnly = !v.on
 			return nil
 		},
 	},
 	brokerNumber("cluster_copy_rate", 0, 1<<40, "bytes", "100000000",
-		"How much data this machine copies from the others in a second, when it is new or was away "+
-			"for long; 0 for no limit. A lower rate leaves more of the network and the disks to clients.",
+		"The bytes per second that this node copies from the others when it is new or was "+
+			"offline for long; 0 for no limit. A lower rate leaves more network and disk "+
+			"bandwidth for clients.",
 		func(c *Config) *int64 { return &c.Cluster.CopyRate }),
 	brokerBool(
 		"cluster_data",
 		"true",
-		"Keeps a part of the cluster's data on this machine. With false it only takes clients: those "+
-			"with stored sessions get them from the other machines. It needs cluster_seed.",
+		"Stores replicas of the cluster's data on this node. With false it only accepts clients, "+
+			"and their persistent sessions live on other nodes. Requires cluster_seed.",
 		func(c *Config) *bool { return &c.Cluster.Data },
 	).fixed(),
 	brokerBool(
 		"cluster_insecure",
 		"false",
-		"Allows connections between the machines of the cluster "+
-			"without TLS, for networks that nobody else can enter. Without a secret the broker otherwise "+
-			"speaks only to others on the same machine.",
+		"Allows connections between nodes without TLS, for isolated networks. Otherwise a node "+
+			"without a secret talks only to nodes on the same host.",
 		func(c *Config) *bool { return &c.Cluster.Insecure },
 	),
 	{
 		Name: "cluster_listener", Kind: Fields, Syntax: "port [address]", Fixed: true,
-		Doc: "Where the other machines of the cluster reach this one. Without an address it is " +
-			"reached on all of them. Without the line the port is 7883.",
+		Doc: "The port and address on which this node accepts other nodes. Default: port 7883, " +
+			"all addresses.",
 		set: func(t *target, v value) error {
 			port, address, err := t.readPlace(v)
 			if err != nil || port == 0 {
-				err = expected("a port, 1 to 65535, and perhaps an address, not %q", v.text)
+				err = expected("a port, 1 to 65535, and an optional address, not %q", v.text)
 			}
 			t.cfg.Cluster.Port, t.cfg.Cluster.Address = port, address
 			return err
@@ -109,21 +108,21 @@ var clusterOptions = []Option{
 		Name:  "cluster_name",
 		Kind:  Text,
 		Fixed: true,
-		Doc: "The name of the cluster that the broker belongs to. It makes several brokers one: see " +
-			"docs/cluster.md. Without it the broker is alone. It needs persistence true.",
+		Doc: "The name of the cluster that this node belongs to: see docs/cluster.md. Without it " +
+			"the broker is standalone. Requires persistence true.",
 		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.Name, v.text) },
 	},
 	brokerNumber("cluster_replicas", 3, 9, "", "",
-		"How many nodes have a copy of each shard. With 3, one node may fail; with 5, two. If "+
-			"the nodes differ, the highest number counts. If no node has the line, there are 3 "+
-			"copies, and 5 from five data nodes on. A cluster that d502664f has begun stays at 3.",
+		"The number of replicas of each shard. With 3, one node can fail; with 5, two. If nodes "+
+			"disagree, the highest value wins. If no node sets it, there are 3 replicas, or 5 "+
+			"with five or more data nodes. A cluster created by d502664f stays at 3.",
 		func(c *Config) *int { return &c.Cluster.Replicas }),
 	{
 		Name: "cluster_secret_file", Kind: Text, Fixed: true,
-		Doc: "The file with the secret that all machines of the cluster share, as unio cluster " +
-			"init writes it. Who knows it can read and change everything in the cluster. While it is " +
-			"replaced, the file has a second line with the new one. Without the line: cluster/secret " +
-			"in persistence_location.",
+		Doc: "The file with the secret that all nodes share, as unio cluster init writes it. " +
+			"Anyone who knows it can read and change everything in the cluster. During a " +
+			"rotation, a second line holds the new secret. Default: cluster/secret in " +
+			"persistence_location.",
 		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.SecretFile, v.text) },
 	},
 	{
@@ -131,10 +130,10 @@ var clusterOptions = []Option{
 		Kind:     Fields,
 		Repeated: true,
 		Syntax:   "host:port, several with blanks",
-		Doc: "Machines of the cluster. A new machine asks them to let it in; later it knows all " +
-			"others. A name may stand for several addresses. The machine that is named first begins " +
-			"a new cluster when all others have said that there is none. Without the line the " +
-			"machine begins one alone.",
+		Doc: "The nodes that a new node contacts to join; it then learns all others. A name may " +
+			"resolve to several addresses. The first node listed creates a new cluster once all " +
+			"others have reported that none exists. Without this option the node creates one on " +
+			"its own.",
 		set: func(t *target, v value) error {
 			for seed := range strings.FieldsSeq(v.text) {
 				if _, _, err := net.SplitHostPort(seed); err != nil {
@@ -148,9 +147,9 @@ var clusterOptions = []Option{
 	brokerBool(
 		"cluster_share_access",
 		"true",
-		"Keeps the files that say who may do what the same on all machines of the cluster: "+
-			"password_file, acl_file, rules_file, psk_file, admin_file and that of dynamic security. "+
-			"With false each machine has its own, for those who distribute files themselves.",
+		"Keeps the access files in sync on all nodes: password_file, acl_file, rules_file, "+
+			"psk_file, admin_file and the dynamic security file. Set it to false if you "+
+			"distribute these files yourself.",
 		func(c *Config) *bool { return &c.Cluster.ShareAccess },
 	).fixed(),
 }

@@ -33,11 +33,11 @@ func pluginName(file string) string {
 // counterparts says what Unio has for the options of the plugin mosquitto-go-auth. An option that
 // ends in * stands for all options with this beginning. The first row that fits counts.
 var counterparts = []struct{ options, instead string }{
-	{"backends", "auth_chain with the backends to ask, in this order; without it all are asked"},
+	{"backends", "auth_chain with the backends to query, in order; by default all are queried"},
 	{"password_path files_password_path", "password_file"},
 	{"acl_path files_acl_path", "acl_file"},
 	{"pg_password mysql_password", "auth_sql_password_file, a file that contains the password"},
-	{"pg_userquery mysql_userquery sqlite_userquery", "auth_sql_query, with %u for the user name"},
+	{"pg_userquery mysql_userquery sqlite_userquery", "auth_sql_query, with %u for the username"},
 	{
 		"pg_superquery mysql_superquery sqlite_superquery " +
 			"pg_aclquery mysql_aclquery sqlite_aclquery",
@@ -51,7 +51,7 @@ var counterparts = []struct{ options, instead string }{
 	{
 		"jwt_superuser_uri jwt_aclcheck_uri jwt_superquery jwt_aclquery " +
 			"http_superuser_uri http_aclcheck_uri",
-		"auth_jwt_attribute or the answer of auth_http_url for the groups of a user, and " +
+		"auth_jwt_attribute or the response from auth_http_url for the groups of a user, and " +
 			"rules_file for what each group may do",
 	},
 	{"http_response_mode jwt_response_mode", "auth_http_reply"},

@@ -21,7 +21,7 @@ func (p *parser) include(dir string) error {
 		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 			err = pathErr.Err
 		}
-		return expected("a folder to read, %s: %v", dir, err)
+		return expected("a directory to read, %s: %v", dir, err)
 	}
 	file, line, option, cur, bridge := p.file, p.line, p.option, p.cur, p.bridge
 	p.nested = true

@@ -78,9 +78,9 @@ func setForwardedFor(t *target, v value) (err error) {
 	case "false", "0":
 	case "true", "1":
 		if t.section.admin {
-			return expected("the addresses and networks of the proxies whose X-Forwarded-For is to "+
-				"be believed, such as 10.0.0.0/8, or false. %s would believe everybody, and anybody "+
-				"can write the header", word)
+			return expected("the addresses and networks of the proxies whose X-Forwarded-For is "+
+				"trusted, such as 10.0.0.0/8, or false. %s would trust everyone, and anyone can "+
+				"set the header", word)
 		}
 		t.section.ForwardedForAll = true
 		t.warn("true is deprecated: it trusts X-Forwarded-For from everybody, so a client that " +
@@ -96,7 +96,7 @@ func setForwardedFor(t *target, v value) (err error) {
 func setMountPoint(t *target, v value) error {
 	if strings.ContainsAny(v.text, "+#\x00") || !utf8.ValidString(v.text) ||
 		len(v.text) > maxMountPoint {
-		return expected("the beginning of topic names: without + and #, at most %d bytes",
+		return expected("a topic prefix: without + and #, at most %d bytes",
 			maxMountPoint)
 	}
 	return setOnce(&t.section.MountPoint, v.text)

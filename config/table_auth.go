@@ -9,25 +9,24 @@ import (
 // authOptions are the options of authentication; docs/authentication.md shows how to combine them.
 var authOptions = []Option{
 	brokerText("audit_log", "A file for security events: failed logins, denials, bans, clients "+
-		"that lost their permission to be connected, and reloads. Each event is one line with a "+
-		"JSON object. The file is opened again at the same times as the log.",
+		"whose access was revoked, and reloads. Each event is one line of JSON. The file is "+
+		"reopened together with the log.",
 		func(c *Config) *string { return &c.AuditLog }),
-	brokerNumber("auth_hash_memory", 0, 1<<40, "bytes", "0", "The memory of all password hashes "+
-		"that are computed at the same time; 0 for 32 MiB, or an eighth of memory_limit if that "+
-		"is less. Further logins wait for their turn. A hash that needs more is computed alone.",
+	brokerNumber("auth_hash_memory", 0, 1<<40, "bytes", "0", "The memory for all concurrent "+
+		"password hashing; 0 for 32 MiB, or an eighth of memory_limit if that is less. Further "+
+		"logins are queued. A hash that needs more runs alone.",
 		func(c *Config) *int64 { return &c.HashMemory }),
-	brokerNumber("auth_ban_attempts", 0, 1000, "attempts", "20", "The number of different wrong "+
-		"credentials within auth_ban_window after which an address or a user name is banned; 0 "+
-		"for never. The same wrong password counts once, unless the client disconnects before "+
-		"the answer. If a user name is banned, a client that has logged in with it before can "+
-		"still do so from the same address.",
+	brokerNumber("auth_ban_attempts", 0, 1000, "attempts", "20", "The number of distinct wrong "+
+		"credentials within auth_ban_window that gets an address or a username banned; 0 for "+
+		"never. The same wrong password counts once, unless the client disconnects before the "+
+		"response. A client that has logged in with a banned username before can still do so "+
+		"from the same address.",
 		func(c *Config) *int { return &c.Ban.Attempts }),
 	{
 		Name: "auth_ban_delay", Kind: Number, Min: 0, Max: 10000, Unit: "milliseconds",
 		Default: "2000",
-		Doc: "The longest delay of the answer to a failed login; 0 for none. The delay is 50 " +
-			"milliseconds after the third failure of an address, and doubles with each further " +
-			"one.",
+		Doc: "The maximum delay of the response to a failed login; 0 for none. The delay is 50 " +
+			"milliseconds after an address's third failure, and doubles with each further one.",
 		set: func(t *target, v value) error {
 			t.cfg.Ban.Delay = time.Duration(v.number) * time.Millisecond
 			return nil
@@ -44,57 +43,55 @@ var authOptions = []Option{
 			return err
 		},
 	},
-	banSeconds("auth_ban_time", 1, "600", "The duration of a ban. It doubles each time that the "+
-		"same address or user name is banned again, up to a day.",
+	banSeconds("auth_ban_time", 1, "600", "The duration of a ban. It doubles each time the same "+
+		"address or username is banned again, up to a day.",
 		func(b *Ban) *time.Duration { return &b.Time }),
-	banSeconds("auth_ban_window", 1, "300", "The time for which a failed login counts.",
+	banSeconds("auth_ban_window", 1, "300", "How long a failed login counts.",
 		func(b *Ban) *time.Duration { return &b.Window }),
 	authOption(Option{
 		Name: "auth_cache_size", Kind: Number, Min: 0, Max: 1_000_000, Unit: "answers",
 		Default: "10000",
-		Doc: "The number of answers to remember for each backend: so many positive ones, and so " +
-			"many negative ones. 0 for none.",
+		Doc: "The number of positive results, and of negative results, cached for each backend; " +
+			"0 for none.",
 	}, func(a *Auth, v value) error {
 		a.CacheSize = int(v.number)
 		return nil
 	}),
-	authSeconds("auth_cache_time", 0, 86400, "60", "The time for which a positive answer of sql, "+
-		"redis, ldap or http is used again. It is valid for the same user name, password, client "+
-		"id and address.",
+	authSeconds("auth_cache_time", 0, 86400, "60", "How long a positive result from sql, redis, "+
+		"ldap or http is cached. It applies to the same username, password, client id and address.",
 		func(a *Auth) *time.Duration { return &a.CacheTime }),
-	authSeconds("auth_cache_time_failed", 0, 86400, "10", "The same for negative answers.",
+	authSeconds("auth_cache_time_failed", 0, 86400, "10", "The same for negative results.",
 		func(a *Auth) *time.Duration { return &a.CacheTimeFailed }),
 	authOption(Option{
 		Name: "auth_chain", Kind: Fields, Syntax: "a list of " + orList(AuthLinks),
-		Doc: "The backends to ask about a client, in this order, until one of them knows the " +
-			"client. Without it all configured backends are asked, in the order of the list on " +
-			"the left.",
+		Doc: "The backends to query, in order, until one knows the client. Default: all " +
+			"configured backends, in the order listed on the left.",
 	}, setAuthChain),
-	authText("auth_http_cafile", "A PEM file with the authorities for the certificate of the "+
-		"server in auth_http_url. Without it those of the operating system are used.",
+	authText("auth_http_cafile", "A PEM file with the CA certificates for auth_http_url. "+
+		"Default: the system's.",
 		func(a *Auth) *string { return &a.HTTP.CAFile }),
 	authPairs("auth_http_field", "NAME TEMPLATE", "A field to send. In the template, %u is the "+
-		"user name, %p the password, %c the client id and %a the address. Without this option "+
-		"the fields are: username %u, password %p, clientid %c, address %a.",
+		"username, %p the password, %c the client id and %a the address. Default: username %u, "+
+		"password %p, clientid %c, address %a.",
 		false, func(a *Auth) *[][2]string { return &a.HTTP.Fields }),
-	authWord("auth_http_format", "json", "The format in which a POST request has the fields.",
+	authWord("auth_http_format", "json", "The encoding of the fields in a POST request.",
 		[]string{"json", "form"}, func(a *Auth) *string { return &a.HTTP.Format }),
 	authText("auth_http_header_file", "A file with additional headers for the requests, for "+
 		"example with a token. Each line has the form NAME: VALUE.",
 		func(a *Auth) *string { return &a.HTTP.HeaderFile }),
-	authWord("auth_http_method", "post", "The method of the requests. With get, the URL contains "+
-		"the fields, including the password, and servers write URLs to their logs.",
+	authWord("auth_http_method", "post", "The HTTP method of the requests. With get, the URL "+
+		"contains the fields, including the password, and servers write URLs to their logs.",
 		[]string{"post", "get"}, func(a *Auth) *string { return &a.HTTP.Method }),
-	authWord("auth_http_reply", "json", "Where the answer is. json: in the member result (allow, "+
-		"deny or ignore) of a JSON object with status 200. status: only in the status; 200 and "+
-		"204 mean allow.",
+	authWord("auth_http_reply", "json", "Where the result is. json: in the field result (allow, "+
+		"deny or ignore) of a JSON object with status 200. status: in the status code alone; 200 "+
+		"and 204 mean allow.",
 		[]string{"json", "status"}, func(a *Auth) *string { return &a.HTTP.Reply }),
-	authText("auth_http_url", "The URL of a web server that decides whether a client may connect.",
+	authText("auth_http_url", "The URL of an HTTP service that authenticates clients.",
 		func(a *Auth) *string { return &a.HTTP.URL }),
-	authText("auth_jwt_acl_claim", "The claim with the rights of the client. Without it: acl.",
+	authText("auth_jwt_acl_claim", "The claim with the client's permissions. Default: acl.",
 		func(a *Auth) *string { return &a.JWT.ACLClaim }),
 	authWords("auth_jwt_algorithms", "a list of algorithms, such as ES256 RS256",
-		"The allowed signature algorithms. Without it, those that fit the keys. The algorithm "+
+		"The allowed signature algorithms. Default: those that match the keys. The algorithm "+
 			"none is never allowed.",
 		func(a *Auth) *[]string { return &a.JWT.Algorithms }),
 	authPairs("auth_jwt_attribute", "NAME [CLAIM]", "Makes a claim an attribute of the client, "+
@@ -102,20 +99,19 @@ var authOptions = []Option{
 		func(a *Auth) *[][2]string { return &a.JWT.Attributes }),
 	authText("auth_jwt_audience", "The value that the claim aud must contain.",
 		func(a *Auth) *string { return &a.JWT.Audience }),
-	authText("auth_jwt_cafile", "A PEM file with the authorities for the certificate of the "+
-		"server in auth_jwt_jwks_url. Without it those of the operating system are used.",
+	authText("auth_jwt_cafile", "A PEM file with the CA certificates for auth_jwt_jwks_url. "+
+		"Default: the system's.",
 		func(a *Auth) *string { return &a.JWT.CAFile }),
-	authPairs("auth_jwt_check", "CLAIM VALUE", "A claim that must be equal to the value or "+
-		"contain it. In the value, %u is the user name and %c the client id.", false,
+	authPairs("auth_jwt_check", "CLAIM VALUE", "A claim that must equal the value or contain it. "+
+		"In the value, %u is the username and %c the client id.", false,
 		func(a *Auth) *[][2]string { return &a.JWT.Checks }),
 	authText("auth_jwt_issuer", "The value that the claim iss must have.", func(a *Auth) *string {
 		return &a.JWT.Issuer
 	}),
 	authText("auth_jwt_jwks_file", "A file with a JWKS (RFC 7517): the keys that sign tokens.",
 		func(a *Auth) *string { return &a.JWT.JWKSFile }),
-	authSeconds("auth_jwt_jwks_refresh", 10, 86400, "3600", "The time between two downloads from "+
-		"auth_jwt_jwks_url. If a token has an unknown key, the keys are downloaded immediately, "+
-		"but at most every 10 s.",
+	authSeconds("auth_jwt_jwks_refresh", 10, 86400, "3600", "The refresh interval for "+
+		"auth_jwt_jwks_url. A token with an unknown key triggers a refresh, at most every 10 s.",
 		func(a *Auth) *time.Duration { return &a.JWT.Refresh }),
 	authText("auth_jwt_jwks_url", "The URL of a JWKS with the keys that sign tokens.",
 		func(a *Auth) *string { return &a.JWT.JWKSURL }),
@@ -127,7 +123,7 @@ var authOptions = []Option{
 		return nil
 	}),
 	authSeconds("auth_jwt_leeway", 0, 600, "0",
-		"The largest difference between the clocks of the issuer and the broker.",
+		"The allowed clock skew between the issuer and the broker.",
 		func(a *Auth) *time.Duration { return &a.JWT.Leeway }),
 	authOption(Option{
 		Name: "auth_jwt_require_expiry", Kind: Bool, Default: "true",
@@ -137,55 +133,56 @@ var authOptions = []Option{
 		return nil
 	}),
 	authText("auth_jwt_secret_file", "A file with the secret for tokens with HS256, HS384 or "+
-		"HS512. A line break at the end of the file does not belong to the secret.",
+		"HS512. A trailing newline is ignored.",
 		func(a *Auth) *string { return &a.JWT.SecretFile }),
-	authText("auth_jwt_username_claim", "The claim that contains the user name. A client without "+
-		"a user name gets this one. A client with a different user name is refused.",
+	authText("auth_jwt_username_claim", "The claim that contains the username. A client without "+
+		"a username gets this one. A client with a different username is refused.",
 		func(a *Auth) *string { return &a.JWT.UsernameClaim }),
-	authText("auth_ldap_base", "The entry below which auth_ldap_filter searches for users.",
+	authText("auth_ldap_base", "The base DN for the user search with auth_ldap_filter.",
 		func(a *Auth) *string { return &a.LDAP.Base }),
-	authText("auth_ldap_bind_dn", "The entry with which the broker logs in to search. Without it "+
-		"the broker searches without logging in.", func(a *Auth) *string { return &a.LDAP.BindDN }),
+	authText("auth_ldap_bind_dn", "The DN that the broker binds as to search. Default: an "+
+		"anonymous search.", func(a *Auth) *string { return &a.LDAP.BindDN }),
 	authText("auth_ldap_bind_password_file", "A file with the password for auth_ldap_bind_dn.",
 		func(a *Auth) *string { return &a.LDAP.BindPasswordFile }),
-	authText("auth_ldap_cafile", "A PEM file with the authorities for the certificate of the "+
-		"LDAP server. Without it those of the operating system are used.",
+	authText("auth_ldap_cafile", "A PEM file with the CA certificates for the LDAP server. "+
+		"Default: the system's.",
 		func(a *Auth) *string { return &a.LDAP.CAFile }),
 	authText("auth_ldap_dn",
-		"The entry of a user, for example uid=%u,ou=people,dc=example,dc=com. With it there is no search.",
+		"The DN of a user, for example uid=%u,ou=people,dc=example,dc=com. With it there is no "+
+			"search.",
 		func(a *Auth) *string { return &a.LDAP.DN }),
 	authText("auth_ldap_filter", "The filter that finds the entry of a user, for example (uid=%u).",
 		func(a *Auth) *string { return &a.LDAP.Filter }),
-	authText("auth_ldap_group_attribute", "The attribute with the name of a group. Without it cn.",
+	authText("auth_ldap_group_attribute", "The attribute with the name of a group. Default: cn.",
 		func(a *Auth) *string { return &a.LDAP.GroupAttribute }),
 	authText("auth_ldap_group_base",
-		"The entry below which auth_ldap_group_filter searches for groups.",
+		"The base DN for the group search with auth_ldap_group_filter.",
 		func(a *Auth) *string { return &a.LDAP.GroupBase }),
 	authText("auth_ldap_group_filter", "The filter that finds the groups of a user, for example "+
-		"(member=%d). %d is the user's entry and %u the user name. The client's attribute groups "+
+		"(member=%d). %d is the user's DN and %u the username. The client's attribute groups "+
 		"contains the names of these groups.",
 		func(a *Auth) *string { return &a.LDAP.GroupFilter }),
 	authOption(Option{
 		Name: "auth_ldap_starttls", Kind: Bool, Default: "false",
-		Doc: "Switches to TLS before any data is sent to an ldap:// server.",
+		Doc: "Uses StartTLS before sending any data to an ldap:// server.",
 	}, func(a *Auth, v value) error {
 		a.LDAP.StartTLS = v.on
 		return nil
 	}),
 	authWords("auth_ldap_url", "a list of ldap://HOST[:PORT] or ldaps://HOST[:PORT]",
-		"The URL of an LDAP server. If there are several, the next one is used if one cannot be reached.",
+		"The URL of an LDAP server. With several, the broker fails over to the next.",
 		func(a *Auth) *[]string { return &a.LDAP.URLs }),
 	authWords("auth_redis_attributes", "a list of fields",
 		"Fields of the hash that become attributes of the client. Commas separate several values.",
 		func(a *Auth) *[]string { return &a.Redis.Attributes }),
-	authText("auth_redis_cafile", "A PEM file with the authorities for the certificate of a "+
-		"rediss:// server. Without it those of the operating system are used.",
+	authText("auth_redis_cafile", "A PEM file with the CA certificates for a rediss:// server. "+
+		"Default: the system's.",
 		func(a *Auth) *string { return &a.Redis.CAFile }),
 	authText("auth_redis_field",
-		"The field with the hash of the password. Without it password_hash.",
+		"The field with the password hash. Default: password_hash.",
 		func(a *Auth) *string { return &a.Redis.Field }),
-	authText("auth_redis_key", "The key under which Redis has the hash of a user. Without it "+
-		"mqtt_user:%u. %u is the user name and %c the client id.",
+	authText("auth_redis_key", "The Redis key of a user's hash. Default: mqtt_user:%u. %u is the "+
+		"username and %c the client id.",
 		func(a *Auth) *string { return &a.Redis.Key }),
 	authText("auth_redis_password_file", "A file with the password for Redis.",
 		func(a *Auth) *string { return &a.Redis.PasswordFile }),
@@ -193,11 +190,11 @@ var authOptions = []Option{
 		"redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS.",
 		func(a *Auth) *string { return &a.Redis.URL }),
 	authText("auth_scram_file", "A file with credentials for SCRAM-SHA-256 and SCRAM-SHA-512, "+
-		"which clients of MQTT 5 use through AUTH. unio passwd -H scram creates it.",
+		"for MQTT 5 enhanced authentication. unio passwd -H scram creates it.",
 		func(a *Auth) *string { return &a.SCRAMFile }),
 	authOption(Option{
 		Name: "auth_sql_connections", Kind: Number, Min: 1, Max: 100, Unit: "connections",
-		Default: "4", Doc: "The largest number of connections to the database.",
+		Default: "4", Doc: "The maximum number of database connections.",
 	}, func(a *Auth, v value) error {
 		a.SQL.Connections = int(v.number)
 		return nil
@@ -207,15 +204,15 @@ var authOptions = []Option{
 		func(a *Auth) *string { return &a.SQL.GroupQuery }),
 	authText("auth_sql_password_file", "A file with the password for the database.",
 		func(a *Auth) *string { return &a.SQL.PasswordFile }),
-	authText("auth_sql_query", "The query for a user. The first column is the hash of the "+
-		"password; the other columns become attributes. %u is the user name, %c the client id "+
-		"and %a the address. They are sent separately from the query, so write no quotes around "+
+	authText("auth_sql_query", "The query for a user. The first column is the password hash; the "+
+		"other columns become attributes. %u is the username, %c the client id and %a the "+
+		"address. They are bound as parameters, so do not quote "+
 		"them.", func(a *Auth) *string { return &a.SQL.Query }),
 	authText("auth_sql_url", "The URL of a database with the users: "+
 		"postgres://USER@HOST[:PORT]/DATABASE, mysql://USER@HOST[:PORT]/DATABASE (also for "+
 		"MariaDB) or sqlite:PATH.", func(a *Auth) *string { return &a.SQL.URL }),
 	authSeconds("auth_timeout", 1, 60, "5",
-		"The longest time for an answer of sql, redis, ldap or http. After it the client is refused.",
+		"The timeout for sql, redis, ldap and http. When it expires, the client is refused.",
 		func(a *Auth) *time.Duration { return &a.Timeout }),
 }
 

@@ -10,88 +10,85 @@ var bridgeOptions = []Option{
 	{
 		Name: "address", Aliases: []string{"addresses"}, Kind: Fields, Scope: PerBridge,
 		Syntax: "a list of HOST[:PORT]",
-		Doc: "The broker to connect to. Without a port it is 1883, also with TLS. An IPv6 " +
-			"address is written in brackets: [2001:db8::1]:1883. Blanks separate several " +
-			"brokers. The bridge is connected to one of them at a time: see round_robin.",
+		Doc: "The remote broker. The default port is 1883, even with TLS. Write an IPv6 address " +
+			"in brackets: [2001:db8::1]:1883. Separate several brokers with spaces. The bridge " +
+			"connects to one at a time: see round_robin.",
 		set: setAddress,
 	},
-	bridgeText("bridge_alpn", "The protocol that the bridge asks for during the TLS handshake "+
-		"(ALPN), for example x-amzn-mqtt-ca for port 443 of AWS IoT.",
+	bridgeText("bridge_alpn", "The ALPN protocol that the bridge requests, for example "+
+		"x-amzn-mqtt-ca for AWS IoT on port 443.",
 		func(b *Bridge) *string { return &b.TLS.ALPN }),
-	bridgeBool("bridge_attempt_unsubscribe", "true", "Unsubscribes at the other broker from all "+
-		"topics with the direction out. This ends a subscription from a time when the direction "+
+	bridgeBool("bridge_attempt_unsubscribe", "true", "Unsubscribes on the remote broker from all "+
+		"topics with the direction out. This removes subscriptions left from when the direction "+
 		"was in or both.",
 		func(b *Bridge) *bool { return &b.AttemptUnsubscribe }),
 	{
 		Name: "bridge_bind_address", Kind: Text, Scope: PerBridge,
-		Doc: "The IP address of this machine from which the bridge connects.",
+		Doc: "The local IP address that the bridge connects from.",
 		set: setBindAddress,
 	},
-	bridgeText("bridge_cafile", "A PEM file with the authorities that the certificate of the "+
-		"other broker may come from. This option, bridge_capath, bridge_tls_use_os_certs and "+
-		"bridge_identity switch TLS on.",
+	bridgeText("bridge_cafile", "A PEM file with the CA certificates for the remote broker. This "+
+		"option, bridge_capath, bridge_tls_use_os_certs and bridge_identity each enable TLS.",
 		func(b *Bridge) *string { return &b.TLS.CAFile }),
-	bridgeText("bridge_capath", "A folder with such files. The names of the files are as for "+
-		"capath.",
+	bridgeText("bridge_capath", "A directory of such files, named as for capath.",
 		func(b *Bridge) *string { return &b.TLS.CAPath }),
-	bridgeText("bridge_certfile", "A PEM file with the certificate of the bridge, if the other "+
-		"broker wants one.",
+	bridgeText("bridge_certfile", "A PEM file with the bridge's client certificate, if the "+
+		"remote broker requires one.",
 		func(b *Bridge) *string { return &b.TLS.CertFile }),
 	bridgeText("bridge_ciphers", "Like ciphers, for the bridge.",
 		func(b *Bridge) *string { return &b.TLS.Ciphers }),
 	bridgeText("bridge_ciphers_tls1.3", "Like ciphers_tls1.3, for the bridge.",
 		func(b *Bridge) *string { return &b.TLS.Ciphers13 }),
-	bridgeText("bridge_identity", "The identity of the bridge for TLS with a pre-shared key. "+
-		"bridge_psk is the key.",
+	bridgeText("bridge_identity", "The bridge's TLS-PSK identity. bridge_psk is the key.",
 		func(b *Bridge) *string { return &b.TLS.PSKIdentity }),
-	bridgeBool("bridge_insecure", "false", "Accepts a certificate that is for another host name. "+
-		"Then somebody else can pretend to be the other broker.",
+	bridgeBool("bridge_insecure", "false", "Skips host name verification. Someone else can then "+
+		"impersonate the remote broker.",
 		func(b *Bridge) *bool { return &b.TLS.Insecure }),
-	bridgeText("bridge_keyfile", "A PEM file with the private key for bridge_certfile, not "+
-		"encrypted.",
+	bridgeText("bridge_keyfile", "A PEM file with the unencrypted private key for bridge_certfile.",
 		func(b *Bridge) *string { return &b.TLS.KeyFile }),
 	bridgeNumber("bridge_max_inflight_qos2", 0, math.MaxUint16, "messages", "0",
-		"The number of QoS 2 messages to the other broker that are in flight at most. 0 "+
-			"for one before 5.0, and with 5.0 for as many as the other broker allows. More are "+
-			"faster, but Mosquitto 2.0 discards those beyond its max_inflight_messages.",
+		"The maximum number of QoS 2 messages in flight to the remote broker. 0 means one before "+
+			"5.0, and with 5.0 as many as the remote broker allows. More is faster, but "+
+			"Mosquitto 2.0 discards those beyond its max_inflight_messages.",
 		func(b *Bridge) *int { return &b.MaxInflightQoS2 }),
 	bridgeNumber("bridge_max_message_rate", 0, 1_000_000, "messages", "0",
-		"The number of messages that the bridge sends in a second at most; 0 for no limit. The "+
-			"others wait.",
+		"The maximum number of messages that the bridge sends per second; 0 for no limit. The "+
+			"rest are queued.",
 		func(b *Bridge) *int { return &b.MaxMessageRate }),
 	bridgeNumber("bridge_max_packet_size", 0, math.MaxInt32, "bytes", "0",
 		"The largest packet that the bridge sends; 0 for no limit. Larger messages are dropped. "+
-			"With 5.0 the limit of the other broker applies, too.",
+			"With 5.0 the remote broker's limit applies, too.",
 		func(b *Bridge) *uint32 { return &b.MaxPacketSize }).lowest(),
 	bridgeNumber("bridge_max_payload_size", 0, math.MaxInt32, "bytes", "0",
 		"The largest payload that the bridge sends; 0 for no limit. Larger messages are dropped.",
 		func(b *Bridge) *int { return &b.MaxPayloadSize }),
 	bridgeNumber("bridge_max_queued_messages", -1, math.MaxInt32, "messages", "-1",
-		"The number of QoS 1 and 2 messages that wait for the other broker at most; 0 for no "+
-			"limit. -1 for max_queued_messages, or, with persistence and without a line for that "+
-			"option, for 1000000 messages and 1 GiB. See bridge_queue_full.",
+		"The maximum number of QoS 1 and 2 messages queued for the remote broker; 0 for no "+
+			"limit. -1 means max_queued_messages or, with persistence and that option not set, "+
+			"1000000 messages and 1 GiB. See bridge_queue_full.",
 		func(b *Bridge) *int { return &b.MaxQueuedMessages }),
 	bridgeNumber("bridge_max_topic_alias", 0, math.MaxUint16, "aliases", "10",
-		"The number of topic aliases that the other broker may use, with 5.0; 0 for none.",
+		"The number of topic aliases that the remote broker may use, with 5.0; 0 for none.",
 		func(b *Bridge) *uint16 { return &b.MaxTopicAlias }),
 	bridgeNumber("bridge_max_topic_length", 0, math.MaxUint16, "bytes", "0",
-		"The longest topic that the bridge sends, as the other broker sees it; 0 for no limit. "+
+		"The longest topic that the bridge sends, as the remote broker sees it; 0 for no limit. "+
 			"Other messages are dropped. The prefix $aws/rules/NAME/ does not count.",
 		func(b *Bridge) *int { return &b.MaxTopicLength }),
 	bridgeNumber("bridge_max_topic_levels", 0, math.MaxUint16, "levels", "0",
 		"Like bridge_max_topic_length, for the number of levels.",
 		func(b *Bridge) *int { return &b.MaxTopicLevels }),
-	bridgeBool("bridge_mptcp", "false", "Connects with Multipath TCP, if both machines support "+
-		"it, and otherwise with plain TCP.",
+	bridgeBool("bridge_mptcp", "false", "Connects with Multipath TCP, if both hosts support it, "+
+		"and otherwise with plain TCP.",
 		func(b *Bridge) *bool { return &b.MPTCP }),
-	bridgeBool("bridge_outgoing_retain", "true", "Keeps the retain flag of messages to the other "+
-		"broker. With false they are sent without it, for brokers that refuse retained messages.",
+	bridgeBool("bridge_outgoing_retain", "true", "Keeps the retain flag on messages to the "+
+		"remote broker. With false they are sent without it, for brokers that refuse retained "+
+		"messages.",
 		func(b *Bridge) *bool { return &b.OutgoingRetain }),
 	{
 		Name: "bridge_preset", Kind: Word, Words: []string{"aws", "azure", "emqx", "hivemq"},
 		Scope: PerBridge,
-		Doc: "Sets options of the bridge so that it does nothing that this service refuses; " +
-			"docs/bridges.md lists them. Lines for these options are stronger.",
+		Doc: "Sets the bridge's options to what this service accepts; docs/bridges.md lists " +
+			"them. Explicit options override the preset.",
 		set: func(t *target, v value) error {
 			t.bridge.preset = v.text
 			return nil
@@ -112,7 +109,7 @@ var bridgeOptions = []Option{
 	{
 		Name: "bridge_protocol_version", Kind: Word, Scope: PerBridge,
 		Words: []string{"mqttv31", "mqttv311", "mqttv50"}, Default: "mqttv311",
-		Doc: "The version of MQTT for the other broker: 3.1, 3.1.1 or 5.0.",
+		Doc: "The version of MQTT for the remote broker: 3.1, 3.1.1 or 5.0.",
 		set: func(t *target, v value) error {
 			t.bridge.Version = map[string]byte{"mqttv31": 3, "mqttv311": 4, "mqttv50": 5}[v.text]
 			return nil
@@ -126,48 +123,47 @@ var bridgeOptions = []Option{
 	{
 		Name: "bridge_queue_full", Kind: Word, Words: []string{"drop", "refuse"}, Default: "drop",
 		Scope: PerBridge,
-		Doc: "What happens to a message at QoS 1 or 2 if the queue of the bridge is full. drop: " +
-			"the bridge does not get it, and everybody else does. refuse: the broker does not " +
-			"accept it from its publisher, who may send it again later.",
+		Doc: "What happens to a QoS 1 or 2 message when the bridge's queue is full. drop: the " +
+			"bridge misses it, and other subscribers get it. refuse: the broker rejects it, and " +
+			"the publisher may retry later.",
 		set: func(t *target, v value) error {
 			t.bridge.RefuseWhenFull = v.text == "refuse"
 			return nil
 		},
 	},
 	bridgeNumber("bridge_receive_maximum", 1, math.MaxUint16, "messages", "",
-		"The number of QoS 1 and 2 messages that the other broker may send without an "+
+		"The number of QoS 1 and 2 messages that the remote broker may send without an "+
 			"acknowledgement, with 5.0. Without it the value of max_inflight_messages.",
 		func(b *Bridge) *uint16 { return &b.ReceiveMaximum }),
 	{
 		Name: "bridge_reload_type", Kind: Word, Words: []string{"lazy", "immediate"},
 		Default: "lazy", Scope: PerBridge,
-		Doc: "When changes from a reload apply to a bridge that is connected. immediate: the " +
-			"bridge connects again at once. lazy: when it connects the next time.",
+		Doc: "When a reload applies to a connected bridge. immediate: the bridge reconnects at " +
+			"once. lazy: at its next connection.",
 		set: func(t *target, v value) error {
 			t.bridge.ReloadNow = v.text == "immediate"
 			return nil
 		},
 	},
-	bridgeBool("bridge_require_ocsp", "false", "Connects only if the other broker proves with an "+
-		"OCSP response that its certificate is not revoked.",
+	bridgeBool("bridge_require_ocsp", "false", "Connects only if the remote broker proves with "+
+		"an OCSP response that its certificate is not revoked.",
 		func(b *Bridge) *bool { return &b.TLS.RequireOCSP }),
 	bridgeNumber("bridge_session_expiry_interval", 0, math.MaxUint32, "seconds", "4294967295",
-		"How long the other broker keeps the session after the connection has ended, with 5.0; "+
-			"4294967295 for ever. With 0 the messages of that time are lost, or arrive twice.",
+		"The session expiry interval on the remote broker, with 5.0; 4294967295 for never. With "+
+			"0, messages around a disconnect are lost or duplicated.",
 		func(b *Bridge) *uint32 { return &b.SessionExpiry }),
 	{
 		Name: "bridge_tcp_keepalive", Kind: Fields, Scope: PerBridge,
 		Syntax: "IDLE INTERVAL COUNT",
-		Doc: "Finds a dead connection by TCP's own probes. The first probe is sent after IDLE " +
-			"seconds of silence, and further ones every INTERVAL seconds. After COUNT probes " +
-			"without an answer the connection ends.",
+		Doc: "Enables TCP keepalive. The first probe is sent after IDLE seconds of silence, then " +
+			"one every INTERVAL seconds. After COUNT unanswered probes the connection is closed.",
 		set: setTCPKeepAlive,
 	},
-	bridgeTime("bridge_tcp_user_timeout", 0, "milliseconds", "", "Ends the connection if the "+
-		"other machine does not confirm sent data within this time; 0 for the system's time. "+
-		"Only on Linux.",
+	bridgeTime("bridge_tcp_user_timeout", 0, "milliseconds", "", "Closes the connection if the "+
+		"remote host does not acknowledge sent data within this time; 0 for the system default. "+
+		"Linux only.",
 		func(b *Bridge) *time.Duration { return &b.TCPUserTimeout }),
-	bridgeBool("bridge_tls_use_os_certs", "false", "Accepts certificates from the authorities "+
+	bridgeBool("bridge_tls_use_os_certs", "false", "Accepts certificates from the CAs "+
 		"that the operating system trusts.",
 		func(b *Bridge) *bool { return &b.TLS.UseOSCerts }),
 	{
@@ -188,14 +184,13 @@ var bridgeOptions = []Option{
 			return nil
 		},
 	},
-	bridgeBool("cleansession", "false", "Ends the session at the other broker when the connection "+
-		"ends. With false the other broker keeps subscriptions and messages until the bridge is "+
-		"back.",
+	bridgeBool("cleansession", "false", "Uses a clean session on the remote broker. With false "+
+		"the remote broker keeps subscriptions and messages until the bridge reconnects.",
 		func(b *Bridge) *bool { return &b.CleanSession }),
 	{
 		Name: "connection", Kind: Fields, Scope: PerBridge, Repeated: true, Syntax: "NAME",
-		Doc: "Begins a bridge, which is a connection to another broker. The options of the " +
-			"bridge follow this line. It needs at least address and topic.",
+		Doc: "Starts a bridge, a connection to a remote broker. The bridge's options follow this " +
+			"line. It needs at least address and topic.",
 		set: setConnection,
 	},
 	bridgeTime("idle_timeout", 1, "seconds", "60", "The time without messages after which a "+
@@ -206,55 +201,54 @@ var bridgeOptions = []Option{
 		func(b *Bridge) *uint16 { return &b.KeepAlive }).lowest(),
 	{
 		Name: "local_cleansession", Kind: Bool, Scope: PerBridge,
-		Doc: "Like cleansession, for the session of the bridge at this broker, which holds the " +
-			"messages that wait for the other broker. Without it the value of cleansession.",
+		Doc: "Like cleansession, for the bridge's local session, which queues the messages for " +
+			"the remote broker. Default: the value of cleansession.",
 		set: func(t *target, v value) error {
 			t.bridge.localClean = &v.on
 			return nil
 		},
 	},
-	bridgeString("local_clientid", "The client id of the bridge at this broker. Without it local. "+
-		"and the remote_clientid.",
+	bridgeString("local_clientid", "The bridge's client id on this broker. Default: local. "+
+		"followed by the remote_clientid.",
 		func(b *Bridge) *string { return &b.LocalClientID }),
 	bridgeString("local_password", "The password for local_username.",
 		func(b *Bridge) *string { return &b.LocalPassword }).hidden(),
-	bridgeString("local_username", "The user name of the bridge at this broker. The access rules "+
-		"for this user apply to its messages.",
+	bridgeString("local_username", "The bridge's username on this broker. This user's access "+
+		"rules apply to its messages.",
 		func(b *Bridge) *string { return &b.LocalUsername }),
-	bridgeString("notification_topic", "The topic for notifications. Without it "+
+	bridgeString("notification_topic", "The topic for notifications. Default: "+
 		"$SYS/broker/connection/ID/state, where ID is the remote_clientid.",
 		func(b *Bridge) *string { return &b.NotificationTopic }),
-	bridgeBool("notifications", "true", "Publishes a retained message about the bridge at both "+
+	bridgeBool("notifications", "true", "Publishes a retained message about the bridge on both "+
 		"brokers: 1 when it is connected, 0 when it is not.",
 		func(b *Bridge) *bool { return &b.Notifications }),
-	bridgeBool("notifications_local_only", "false", "Publishes notifications only at this broker.",
+	bridgeBool("notifications_local_only", "false", "Publishes notifications only on this broker.",
 		func(b *Bridge) *bool { return &b.NotificationsLocalOnly }),
-	bridgeString("remote_clientid", "The client id of the bridge at the other broker. Without it "+
-		"HOST.NAME: the host name of this machine and the name of the connection. A cluster needs the "+
-		"line, the same on all machines.",
+	bridgeString("remote_clientid", "The bridge's client id on the remote broker. Default: "+
+		"HOST.NAME, from the host name and the connection name. A cluster requires this option, "+
+		"with the same value on all nodes.",
 		func(b *Bridge) *string { return &b.RemoteClientID }).alias("clientid"),
 	bridgeString("remote_password", "The password for remote_username.",
 		func(b *Bridge) *string { return &b.RemotePassword }).alias("password").hidden(),
-	bridgeString("remote_username", "The user name of the bridge at the other broker.",
+	bridgeString("remote_username", "The bridge's username on the remote broker.",
 		func(b *Bridge) *string { return &b.RemoteUsername }).alias("username"),
 	{
 		Name: "restart_timeout", Kind: Fields, Default: "5 30", Scope: PerBridge,
 		Syntax: "SECONDS, or BASE CAP [STABLE]",
-		Doc: "The delay before the bridge connects again. With one number it is always the same. " +
-			"With two it is random: at first about BASE seconds, then more each time, up to CAP. " +
-			"It begins at BASE again after a connection that has lasted STABLE seconds.",
+		Doc: "The reconnect delay. With one number it is constant. With two it is a random " +
+			"backoff from about BASE seconds up to CAP. It resets to BASE after a connection " +
+			"that lasted STABLE seconds.",
 		set: setRestart,
 	},
-	bridgeBool("round_robin", "false", "Treats all brokers of address alike: the bridge stays "+
-		"connected to one until that fails, and then takes the next one. With false the first "+
-		"one is preferred, and the bridge goes back to it as soon as it can.",
+	bridgeBool("round_robin", "false", "Treats all brokers in address alike: the bridge stays "+
+		"with one until it fails, then moves to the next. With false the first is preferred, and "+
+		"the bridge returns to it as soon as it can.",
 		func(b *Bridge) *bool { return &b.RoundRobin }),
 	{
 		Name: "start_type", Kind: Word, Words: []string{"automatic", "lazy", "once"},
 		Default: "automatic", Scope: PerBridge,
-		Doc: "When the bridge connects. automatic: at the start, and again whenever the " +
-			"connection has ended. lazy: when threshold messages wait for the other broker. " +
-			"once: only at the start.",
+		Doc: "When the bridge connects. automatic: at startup and after every disconnect. lazy: " +
+			"when threshold messages are queued. once: only at startup.",
 		set: func(t *target, v value) error {
 			t.bridge.Start = map[string]BridgeStart{
 				"automatic": StartAutomatic, "lazy": StartLazy, "once": StartOnce,
@@ -263,17 +257,17 @@ var bridgeOptions = []Option{
 		},
 	},
 	bridgeNumber("threshold", 1, math.MaxInt32, "messages", "10",
-		"The number of waiting messages at which a bridge with start_type lazy connects.",
+		"The number of queued messages at which a bridge with start_type lazy connects.",
 		func(b *Bridge) *int { return &b.Threshold }).lowest(),
 	{
 		Name: "topic", Kind: Fields, Scope: PerBridge, Repeated: true,
 		Syntax: "PATTERN [out, in or both [QOS [LOCAL REMOTE]]]",
-		Doc: "The topics of messages that cross the bridge, and their direction; docs/bridges.md " +
-			"describes it. Several lines add up.",
+		Doc: "The topics that the bridge forwards, and their direction; see docs/bridges.md. May " +
+			"be repeated.",
 		set: setTopic,
 	},
-	bridgeBool("try_private", "true", "Tells the other broker that the client is a bridge (only "+
-		"3.1 and 3.1.1). Brokers that know this send no message back to its sender, and keep the "+
+	bridgeBool("try_private", "true", "Tells the remote broker that the client is a bridge (only "+
+		"3.1 and 3.1.1). Brokers that support this do not echo messages back, and keep the "+
 		"retain flag. Other brokers may refuse the connection.",
 		func(b *Bridge) *bool { return &b.TryPrivate }),
 }

@@ -5,39 +5,39 @@ import "time"
 // globalOptions are the options of the broker, including those that per_listener_settings moves to
 // the listeners.
 var globalOptions = []Option{
-	securityText("acl_file", "A file with access rules; docs/access.md describes it. Without it, "+
-		"clients may do everything. With an empty file they may do nothing.",
+	securityText("acl_file", "The ACL file; see docs/access.md. Without it, clients may do "+
+		"everything. With an empty file they may do nothing.",
 		func(s *security) *string { return &s.aclFile }),
 	{
 		Name: "allow_anonymous", Kind: Bool, Scope: Security, Default: "false",
-		Doc: "Accepts clients without a user name. If the configuration has no listener, the " +
+		Doc: "Accepts clients without a username. If the configuration has no listener, the " +
 			"default is true, and the broker listens only on the loopback addresses.",
 		set: func(t *target, v value) error {
 			t.security.anonymous = &v.on
 			return nil
 		},
 	},
-	brokerBool("allow_duplicate_messages", "false", "Sends a client of 3.1 or 3.1.1 one copy of "+
-		"a message for each of its subscriptions that match; clients of 5.0 always get that. "+
-		"With false it gets one copy, at the highest QoS.",
+	brokerBool("allow_duplicate_messages", "false", "Sends a 3.1 or 3.1.1 client one copy of a "+
+		"message for each matching subscription; 5.0 clients always get that. With false it gets "+
+		"one copy, at the highest QoS.",
 		func(c *Config) *bool { return &c.AllowDuplicateMessages }),
 	{
 		Name: "allow_zero_length_clientid", Kind: Bool, Scope: Security, Default: "true",
-		Doc: "Accepts clients with an empty client id. The broker gives them one.",
+		Doc: "Accepts clients with an empty client id. The broker assigns one.",
 		set: func(t *target, v value) error {
 			t.security.emptyID = &v.on
 			return nil
 		},
 	},
-	noEffect("auth_plugin_deny_special_chars", Global, Bool, "The characters + # / in a user "+
-		"name or client id never have a special meaning in a pattern, whatever the value is."),
+	noEffect("auth_plugin_deny_special_chars", Global, Bool, "The characters + # / in a username "+
+		"or client id never have a special meaning in a pattern, whatever the value is."),
 	{
 		Name: "auto_id_prefix", Kind: Text, Scope: Security, Default: defaultIDPrefix,
-		Doc: "The beginning of the client ids that the broker generates; at most 50 bytes.",
+		Doc: "The prefix of generated client ids; at most 50 bytes.",
 		set: func(t *target, v value) error { return setIDPrefix(t.security, v) },
 	},
 	noEffect("autosave_interval", Global, Number, "There is no need to save: with persistence "+
-		"true everything is written immediately, and forced to the disk as persistence_sync says."),
+		"true everything is written immediately, and synced according to persistence_sync."),
 	noEffect("autosave_on_changes", Global, Bool, "See autosave_interval."),
 	brokerBool(
 		"check_retain_source",
@@ -46,13 +46,12 @@ var globalOptions = []Option{
 		func(c *Config) *bool { return &c.CheckRetainSource },
 	),
 	brokerText("clientid_prefixes",
-		"Accepts only clients whose client id begins with this text; deprecated in Mosquitto.",
+		"Accepts only clients whose client id has this prefix; deprecated in Mosquitto.",
 		func(c *Config) *string { return &c.ClientIDPrefix }),
 	{
 		Name: "connect_timeout", Kind: Number, Min: 1, Max: 3600, Unit: "seconds", Default: "10",
-		Doc: "The time within which the CONNECT of a new connection must be accepted. It " +
-			"includes the PROXY header, the TLS handshake, the upgrade to WebSocket and " +
-			"exchanges of AUTH. After it the broker closes the connection.",
+		Doc: "The timeout for a new connection's CONNECT to be accepted. It includes the PROXY " +
+			"header, the TLS handshake, the WebSocket upgrade and AUTH exchanges.",
 		set: func(t *target, v value) error {
 			t.cfg.ConnectTimeout = time.Duration(v.number) * time.Second
 			return nil
@@ -64,38 +63,37 @@ var globalOptions = []Option{
 		"clients publish to $CONTROL/broker/v1. acl_file or rules_file decide who may publish "+
 		"there; without them all clients may.",
 		func(c *Config) *bool { return &c.EnableControlAPI }),
-	brokerBool("explain_to_client", "false", "Tells clients of 5.0, in the reason string, which "+
-		"rule in which file has denied their request. Clients learn the names of files and rules "+
-		"from it, so use it only while you look for a mistake.",
+	brokerBool("explain_to_client", "false", "Tells 5.0 clients, in the reason string, which "+
+		"rule in which file denied their request. This reveals file names and rules, so use it "+
+		"only for debugging.",
 		func(c *Config) *bool { return &c.ExplainToClient }),
 	{
 		Name: "flow_allow_hosts", Kind: Fields, Repeated: true,
 		Syntax: "names, addresses, networks",
-		Doc: "Connectors that were made in the console or over the API reach this machine and " +
-			"private networks only as far as they are named here, such as db.plant or 10.1.0.0/16.",
+		Doc: "The local and private hosts that connectors created in the console or through the " +
+			"API may reach, such as db.plant or 10.1.0.0/16.",
 		set: setWords(func(c *Config) *[]string { return &c.FlowAllowHosts }),
 	},
 	brokerText(
 		"flow_file",
-		"A file with flows, which take messages and put what they make of them "+
-			"into databases and other systems; docs/flows.md describes it.",
+		"A file with flows, which process messages and send the results to databases and other "+
+			"systems; see docs/flows.md.",
 		func(c *Config) *string { return &c.FlowFile },
 	),
 	brokerText(
 		"flow_key_file",
-		"The file with the keys that encrypt the connectors of the console and the API. Without "+
-			"it flow.key in persistence_location. The broker makes it when it is needed. No "+
-			"backup has it.",
+		"The file with the keys that encrypt connectors created in the console or through the "+
+			"API. Default: flow.key in persistence_location. The broker creates it when needed. "+
+			"Backups do not include it.",
 		func(c *Config) *string { return &c.FlowKeyFile },
 	),
 	brokerNumber("global_max_clients", NoLimit, 1<<31-1, "clients", "-1",
-		"The largest number of clients that have a session, connected or not; 0 or -1 for no "+
-			"limit. Further clients are refused with 0x89 (server busy), before 5.0 with 3 "+
-			"(server unavailable).",
+		"The maximum number of clients with a session, connected or not; 0 or -1 for no limit. "+
+			"Further clients are refused with 0x89 (server busy), before 5.0 with 3 (server "+
+			"unavailable).",
 		func(c *Config) *int { return &c.MaxClients }).lowest(),
 	brokerNumber("global_max_connections", NoLimit, 1<<31-1, "connections", "-1",
-		"The largest number of clients that are connected at the same time, over all listeners; "+
-			"0 or -1 for no limit.",
+		"The maximum number of connected clients across all listeners; 0 or -1 for no limit.",
 		func(c *Config) *int { return &c.MaxConnections }).lowest(),
 	{
 		Name: "global_plugin", Kind: Text, Repeated: true,
@@ -106,21 +104,21 @@ var globalOptions = []Option{
 	},
 	{
 		Name: "include_dir", Kind: Text, Repeated: true,
-		Doc: "Reads all files in a folder whose names end in .conf, in alphabetical order. In " +
+		Doc: "Reads all files in a directory whose names end in .conf, in alphabetical order. In " +
 			"an included file the line is ignored, with a warning.",
 		set: func(t *target, v value) error { return t.include(v.text) },
 	},
 	{
 		Name: "log_dest", Kind: Fields, Syntax: "stdout, stderr, syslog, topic, none or file PATH",
 		Default: "stderr", Repeated: true,
-		Doc: "The destination of the log. Several lines add up. The value none removes the " +
-			"destinations before it. topic publishes each line to $SYS/broker/log/E, W, N, I or " +
-			"M, depending on its type; debug lines are not published.",
+		Doc: "The log destination. May be repeated. The value none clears earlier destinations. " +
+			"topic publishes each line to $SYS/broker/log/E, W, N, I or M, depending on its " +
+			"type; debug lines are not published.",
 		set: setLogDest,
 	},
 	{
 		Name: "log_facility", Kind: Number, Min: 0, Max: 7,
-		Doc: "The syslog facility, from local0 to local7. Without it the facility is daemon.",
+		Doc: "The syslog facility, from local0 to local7. Default: daemon.",
 		set: func(t *target, v value) error {
 			t.cfg.Log.Facility = int(v.number)
 			return nil
@@ -129,20 +127,18 @@ var globalOptions = []Option{
 	{
 		Name: "log_format", Kind: Word, Words: []string{"text", "json"}, Default: "text",
 		Doc: "text writes lines as Mosquitto does. json writes one JSON object per line with " +
-			"time, level and msg. If something happens to a client, it also has event, client " +
-			"and, if known, user, address and listener. If something goes wrong, it also has " +
-			"cause, reason, option and limit: the option that is the reason, and its value. The " +
-			"page reasons.md of the manual explains them.",
+			"time, level and msg. Client events add event, client and, if known, user, address " +
+			"and listener. Failures add cause, reason, option and limit: the option responsible, " +
+			"and its value. docs/reasons.md explains them.",
 		set: func(t *target, v value) error {
 			t.cfg.Log.JSON = v.text == "json"
 			return nil
 		},
 	},
-	brokerBool("log_timestamp", "true", "Begins each line of the log with the time.",
+	brokerBool("log_timestamp", "true", "Starts each log line with a timestamp.",
 		func(c *Config) *bool { return &c.Log.Timestamp }),
-	brokerText("log_timestamp_format", "The format of the time, as in strftime(3). Without it "+
-		"the time is the number of seconds since 1970, and on a terminal the date and the time "+
-		"of day.",
+	brokerText("log_timestamp_format", "The timestamp format, as in strftime(3). Default: Unix "+
+		"time, or the date and time on a terminal.",
 		func(c *Config) *string { return &c.Log.TimestampFormat }),
 	{
 		Name:     "log_type",
@@ -153,44 +149,41 @@ var globalOptions = []Option{
 			"all", "debug", "error", "information", "internal", "none", "notice",
 			"subscribe", "unsubscribe", "warning", "websockets",
 		},
-		Doc: "The types of messages to log. Several lines add up. The value none removes the types before it.",
+		Doc: "The message types to log. May be repeated. The value none clears earlier types.",
 		set: setLogType,
 	},
 	brokerNumber("max_connection_rate", 0, 1<<31-1, "connections", "0",
-		"The number of connections that one address may open within a second; further ones are "+
-			"closed immediately. IPv6 addresses with the same first 64 bits count as one "+
-			"address. 0 for no limit.",
+		"The number of connections that one address may open per second; further ones are closed "+
+			"immediately. IPv6 addresses in the same /64 count as one address. 0 for no limit.",
 		func(c *Config) *int { return &c.MaxConnectionRate }),
 	brokerNumber("max_inflight_bytes", 0, 1<<31-1, "bytes", "0",
-		"The payload bytes of QoS 1 and 2 messages in flight at which a client gets no further "+
-			"ones; 0 for no limit.",
+		"The maximum payload bytes of QoS 1 and 2 messages in flight to a client; 0 for no limit.",
 		func(c *Config) *int64 { return &c.MaxInflightBytes }).lowest(),
 	brokerNumber("max_inflight_messages", 0, 65535, "messages", "20",
-		"The number of QoS 1 and 2 messages that are sent to a client before it has acknowledged "+
-			"them; 0 for no limit except that of the protocol.",
+		"The maximum number of unacknowledged QoS 1 and 2 messages to a client; 0 for the "+
+			"protocol's limit.",
 		func(c *Config) *uint16 { return &c.MaxInflightMessages }).lowest(),
 	brokerNumber("max_keepalive", 0, 65535, "seconds", "0",
-		"The largest keep alive that a client may have; 0 for no limit. If a client asks for "+
-			"more, or for none, the broker tells a 5.0 client to use this value, and refuses an "+
-			"older client.",
+		"The maximum keep alive; 0 for no limit. If a client asks for more, or for none, the "+
+			"broker tells a 5.0 client to use this value, and refuses an older client.",
 		func(c *Config) *uint16 { return &c.MaxKeepAlive }),
 	brokerNumber("max_packet_size", 20, 1<<31-1, "bytes", "2000000",
-		"The largest packet that the broker accepts. Clients of 5.0 are told this limit. A "+
-			"larger packet closes the connection. MQTT allows at most 268435460 bytes.",
+		"The largest packet that the broker accepts. It is announced to 5.0 clients. A larger "+
+			"packet closes the connection. MQTT allows at most 268435460 bytes.",
 		func(c *Config) *uint32 { return &c.MaxPacketSize }),
 	brokerNumber("max_queued_bytes", 0, 1<<31-1, "bytes", "0",
-		"The payload bytes that may wait for one client; 0 for no limit. Messages above the "+
+		"The maximum payload bytes queued for one client; 0 for no limit. Messages above the "+
 			"limit are dropped.",
 		func(c *Config) *int64 { return &c.MaxQueuedBytes }).lowest(),
 	brokerNumber("max_queued_messages", 0, 1<<31-1, "messages", "1000",
-		"The number of messages that may wait for one client, in addition to those in flight; 0 "+
+		"The maximum number of messages queued for one client, in addition to those in flight; 0 "+
 			"for no limit. Messages above the limit are dropped.",
 		func(c *Config) *int { return &c.MaxQueuedMessages }).lowest(),
 	brokerNumber("max_shared_subscriptions", 0, 1<<31-1, "subscriptions", "1000",
 		"The number of shared subscriptions ($share) that one session may have; 0 for no limit. "+
-			"They also count for max_subscriptions. Each group gets every matching message, so a "+
-			"client in many groups makes each message expensive. Further ones are refused with "+
-			"0x97, before 5.0 with 0x80.",
+			"They also count towards max_subscriptions. Each group gets every matching message, "+
+			"so a client in many groups makes each message expensive. Further ones are refused "+
+			"with 0x97, before 5.0 with 0x80.",
 		func(c *Config) *int { return &c.MaxSharedSubscriptions }),
 	brokerNumber("max_subscriptions", 0, 1<<31-1, "subscriptions", "10000",
 		"The number of subscriptions that one session may have, connected or not; 0 for no "+
@@ -198,19 +191,18 @@ var globalOptions = []Option{
 			"subscriptions can still be replaced. Mosquitto has no limit.",
 		func(c *Config) *int { return &c.MaxSubscriptions }),
 	brokerNumber("max_unauthenticated_connections", 0, 1<<31-1, "connections", "10000",
-		"The number of connections whose CONNECT is not accepted yet, including those with an "+
-			"exchange of AUTH; further ones are closed immediately. 0 for no limit.",
+		"The maximum number of connections whose CONNECT is not yet accepted, including those in "+
+			"an AUTH exchange; further ones are closed immediately. 0 for no limit.",
 		func(c *Config) *int { return &c.MaxUnauthenticated }),
-	brokerNumber("memory_limit", 0, 1<<53, "bytes", "0", "The largest size of the heap; 0 for no "+
-		"limit. Above seven eighths of the limit, data that waits for clients may no longer "+
-		"grow. A message at QoS 0 is dropped if more than 32 KiB already wait for the client, "+
-		"and one at QoS 1 or 2 if the client's window is full. A message that would have to be "+
-		"stored is refused with 0x97, before 5.0 without an acknowledgement; at QoS 0 connected "+
-		"subscribers still get it. A client that sends "+
-		"a packet of more than 64 KiB is disconnected with 0x97. Above the whole limit, new "+
-		"clients are refused with 0x97, before 5.0 with 3. Near the limit, garbage is collected "+
-		"more often. The limit must be at least 8 MB, with persistence 16 MB, and in a cluster "+
-		"32 MB.",
+	brokerNumber("memory_limit", 0, 1<<53, "bytes", "0", "The maximum heap size; 0 for no limit. "+
+		"Above seven eighths of the limit, client queues stop growing. A message at QoS 0 is "+
+		"dropped if more than 32 KiB are already queued for the client, and one at QoS 1 or 2 if "+
+		"the client's in-flight window is full. A message that would have to be stored is "+
+		"refused with 0x97, before 5.0 without an acknowledgement; at QoS 0 connected "+
+		"subscribers still get it. A client that sends a packet of more than 64 KiB is "+
+		"disconnected with 0x97. Above the whole limit, new clients are refused with 0x97, "+
+		"before 5.0 with 3. Near the limit, garbage is collected more often. The limit must be "+
+		"at least 8 MB, with persistence 16 MB, and in a cluster 32 MB.",
 		func(c *Config) *int64 { return &c.MemoryLimit }),
 	brokerNumber("message_size_limit", 0, 268435455, "bytes", "0",
 		"The largest payload that is accepted; 0 for no limit except max_packet_size. A message "+
@@ -219,9 +211,9 @@ var globalOptions = []Option{
 		func(c *Config) *uint32 { return &c.MessageSizeLimit }),
 	noEffect("packet_buffer_size", Global, Number,
 		"Unio chooses the size of its buffers itself.").alias("websockets_headers_size"),
-	securityText("password_file", "A file with user names and hashes of passwords; unio passwd "+
-		"creates it. A client with a user name is accepted only if the file has that name and "+
-		"the password is correct.",
+	securityText("password_file", "A file with usernames and password hashes; unio passwd "+
+		"creates it. A client with a username is accepted only if the file has that name and the "+
+		"password is correct.",
 		func(s *security) *string { return &s.passwordFile }),
 	{
 		Name: "per_listener_settings", Kind: Bool, Default: "false",
@@ -236,45 +228,45 @@ var globalOptions = []Option{
 	{
 		Name: "persistence_file", Kind: Text, Default: "mosquitto.db", Fixed: true,
 		Doc: "The name of Mosquitto's file in persistence_location. Unio stores its data in a " +
-			"folder next to it, whose name also has .unio at the end. Only unio migrate reads " +
+			"directory next to it, with .unio appended to the name. Only unio migrate reads " +
 			"Mosquitto's file, and nothing changes it.",
 		set: func(t *target, v value) error {
 			t.cfg.PersistenceFile = v.text
 			return nil
 		},
 	},
-	brokerText("persistence_location", "The folder for stored data; without it the working "+
-		"directory. The environment variable MOSQUITTO_PERSISTENCE_LOCATION has priority. Only "+
-		"one broker at a time can use the folder.",
+	brokerText("persistence_location", "The data directory. Default: the working directory. The "+
+		"environment variable MOSQUITTO_PERSISTENCE_LOCATION overrides it. Only one broker at a "+
+		"time can use the directory.",
 		func(c *Config) *string { return &c.PersistenceLocation }).fixed(),
 	brokerNumber("persistence_reserve", 1_000_000, 1<<53, "bytes", "",
-		"The free space that must stay on the volume of persistence_location. With less, the "+
-			"broker refuses new sessions, and messages that must be stored. It accepts them again "+
-			"when a quarter more is free. Without this line: 64 MiB, or half of a volume that is "+
-			"smaller than 128 MiB. With too small a value the volume can become completely full. "+
-			"Then clients cannot resume their sessions either.",
+		"The minimum free space on the volume of persistence_location. With less, the broker "+
+			"refuses new sessions, and messages that must be stored. It accepts them again when "+
+			"a quarter more is free. Default: 64 MiB, or half of a volume that is smaller than "+
+			"128 MiB. With too small a value the volume can become completely full. Then clients "+
+			"cannot resume their sessions either.",
 		func(c *Config) *int64 { return &c.PersistenceReserve }).fixed(),
 	{
 		Name: "persistence_sync", Kind: Fields, Syntax: "always, interval MS or never",
 		Default: "always", Fixed: true,
-		Doc: "When data is forced to the disk. always: before the broker acknowledges anything, " +
-			"so that neither kill -9 nor a power cut loses acknowledged data. interval MS: every " +
-			"MS milliseconds, from 1 to 60000; a power cut can lose data acknowledged since " +
-			"then, but kill -9 loses nothing. never: when the operating system decides, often " +
-			"after 30 s; the risk is the same as with an interval.",
+		Doc: "When data is synced to disk. always: before the broker acknowledges anything, so " +
+			"that neither kill -9 nor a power cut loses acknowledged data. interval MS: every MS " +
+			"milliseconds, from 1 to 60000; a power cut can lose data acknowledged since then, " +
+			"but kill -9 loses nothing. never: when the operating system decides, often after 30 " +
+			"s; the risk is the same as with an interval.",
 		set: func(t *target, v value) error { return setPersistenceSync(t.cfg, v.text) },
 	},
 	{
 		Name: "persistent_client_expiration", Kind: Duration,
-		Doc: "The longest time that the session of a disconnected client is kept. Without it a " +
-			"session is kept as long as the client asked.",
+		Doc: "The maximum time that an offline client's session is kept. Default: as long as the " +
+			"client requested.",
 		set: func(t *target, v value) error {
 			t.cfg.PersistentClientExpiration = time.Duration(v.number) * time.Second
 			return nil
 		},
 	},
-	brokerText("pid_file", "A file for the process id. The broker removes it at the end, or "+
-		"empties it if the user may not remove it. Root does not follow a link.",
+	brokerText("pid_file", "A file for the process id. The broker removes it at shutdown, or "+
+		"empties it if the user may not remove it. Root does not follow a symlink.",
 		func(c *Config) *string { return &c.PIDFile }).fixed(),
 	{
 		Name: "plugin", Kind: Text, Scope: Security, Repeated: true,
@@ -304,9 +296,9 @@ var globalOptions = []Option{
 			"password_init_file, see docs/dynamic-security.md. For mosquitto_acl_file: acl_file. " +
 			"For mosquitto_password_file: password_file. For mosquitto_persist_sqlite: sync, " +
 			"where off means persistence_sync never and the other values change nothing; " +
-			"db_file, whose folder becomes persistence_location; both only if those options are " +
-			"not set; flush_period and page_size have no effect, because everything is written " +
-			"immediately.",
+			"db_file, whose directory becomes persistence_location; both only if those options " +
+			"are not set; flush_period and page_size have no effect, because everything is " +
+			"written immediately.",
 		set: setPluginOption,
 	},
 	{
@@ -318,7 +310,7 @@ var globalOptions = []Option{
 		"Each line is IDENTITY:KEY, with the key in hexadecimal.",
 		func(s *security) *string { return &s.pskFile }),
 	brokerBool("queue_qos0_messages", "false",
-		"Queues QoS 0 messages, too, for a disconnected client.",
+		"Also queues QoS 0 messages for offline clients.",
 		func(c *Config) *bool { return &c.QueueQoS0Messages }),
 	brokerBool("retain_available", "true",
 		"Supports retained messages. With false, a client that publishes one is disconnected.",
@@ -326,25 +318,25 @@ var globalOptions = []Option{
 	{
 		Name: "retain_expiry_interval", Kind: Number, Min: 0, Max: 1 << 24, Unit: "minutes",
 		Default: "0",
-		Doc: "The time between two searches for expired retained messages, which are then " +
-			"removed; 0 for none. Expired messages are never delivered, whatever the value is.",
+		Doc: "The interval at which expired retained messages are removed; 0 for never. Expired " +
+			"messages are never delivered, whatever the value is.",
 		set: func(t *target, v value) error {
 			t.cfg.RetainExpiryInterval = time.Duration(v.number) * time.Minute
 			return nil
 		},
 	},
 	noEffect("retry_interval", Global, Number, "Mosquitto no longer has it either. Messages are "+
-		"sent again only after a reconnect [MQTT-4.4.0-1]."),
-	securityText("rules_file", "A file with access rules that have conditions; docs/rules.md "+
-		"describes it. If there is also an acl_file, a client may do only what both allow.",
+		"resent only after a reconnect [MQTT-4.4.0-1]."),
+	securityText("rules_file", "A file with conditional access rules; see docs/rules.md. If "+
+		"there is also an acl_file, a client may do only what both allow.",
 		func(s *security) *string { return &s.rulesFile }),
 	brokerBool("set_tcp_nodelay", "true",
-		"Switches Nagle's algorithm off on client connections. Mosquitto's default is false.",
+		"Disables Nagle's algorithm on client connections. Mosquitto's default is false.",
 		func(c *Config) *bool { return &c.SetTCPNoDelay }),
 	noEffect("store_clean_interval", Global, Number, "Mosquitto no longer has it either."),
 	{
 		Name: "sys_interval", Kind: Number, Min: 0, Max: 65535, Unit: "seconds", Default: "10",
-		Doc: "The time between two refreshes of the $SYS topics; 0 for none.",
+		Doc: "The update interval of the $SYS topics; 0 for none.",
 		set: func(t *target, v value) error {
 			t.cfg.SysInterval = time.Duration(v.number) * time.Second
 			return nil
@@ -357,7 +349,7 @@ var globalOptions = []Option{
 		Name: "user", Kind: Text, Default: defaultUser,
 		Doc: "The user that the broker runs as if root starts it. The broker changes to this " +
 			"user and its groups before it accepts connections. The environment variables PUID " +
-			"and PGID have priority; without PGID the group is that of the user PUID, or has the " +
+			"and PGID override it; without PGID the group is that of the user PUID, or has the " +
 			"same number. If the system has no user mosquitto, the broker runs as the user " +
 			"nobody. Any other user that does not exist is an error. With the value root the " +
 			"broker stays root.",

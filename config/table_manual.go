@@ -41,7 +41,7 @@ var laterWorks = []struct {
 	name    string
 	options []string
 }{
-	{"keys in hardware, which no work is planned for", []string{"tls_*"}},
+	{"hardware keys, which are not planned", []string{"tls_*"}},
 	{"nothing: Mosquitto has no use for it either", []string{"dhparamfile"}},
 }
 

@@ -22,39 +22,37 @@ var operatorRoles = []string{"viewer", "operator", "admin"}
 
 // oidcOptions are the options of the broker about the identity provider of operators.
 var oidcOptions = []Option{
-	brokerText("admin_oidc_issuer", "The identity provider (OpenID Connect) through which "+
-		"operators can log in: its issuer URL, exactly as the provider writes it. See "+
-		"docs/admin.md.",
+	brokerText("admin_oidc_issuer", "The issuer URL of the OpenID Connect provider that "+
+		"operators log in with, exactly as the provider writes it. See docs/admin.md.",
 		func(c *Config) *string { return &c.Admin.OIDC.Issuer }),
-	brokerText("admin_oidc_client_id", "The name under which the provider knows this broker.",
+	brokerText("admin_oidc_client_id", "The broker's client id at the provider.",
 		func(c *Config) *string { return &c.Admin.OIDC.ClientID }),
-	brokerText("admin_oidc_client_secret_file", "A file with the secret that the provider has "+
-		"given to the broker. Without it the broker is a public client, which PKCE alone protects.",
+	brokerText("admin_oidc_client_secret_file", "A file with the client secret. Without it the "+
+		"broker is a public client, protected by PKCE alone.",
 		func(c *Config) *string { return &c.Admin.OIDC.SecretFile }),
-	brokerText("admin_oidc_cafile", "A PEM file with the authorities for the certificate of the "+
-		"provider. Without it those of the operating system are used.",
+	brokerText("admin_oidc_cafile", "A PEM file with the CA certificates for the provider. "+
+		"Default: the system's.",
 		func(c *Config) *string { return &c.Admin.OIDC.CAFile }),
-	brokerText("admin_oidc_redirect_url", "The URL to which the provider sends browsers back. "+
-		"It ends in /api/v1/login/oidc/callback. Without it the name is used under which the "+
-		"browser has reached the broker.",
+	brokerText("admin_oidc_redirect_url", "The redirect URL. It ends in "+
+		"/api/v1/login/oidc/callback. By default it uses the host name with which the browser "+
+		"reached the broker.",
 		func(c *Config) *string { return &c.Admin.OIDC.RedirectURL }),
 	oidcList("admin_oidc_scopes", "a list of scopes",
-		"What the broker asks the provider for. Without it: openid profile email.",
+		"The scopes to request. Default: openid profile email.",
 		func(o *OIDC) *[]string { return &o.Scopes }),
 	oidcList("admin_oidc_role_claim", "a list of claims",
 		"The claims that admin_oidc_role compares. A dot selects a member of an object, as in "+
-			"realm_access.roles. Without it: groups roles.",
+			"realm_access.roles. Default: groups roles.",
 		func(o *OIDC) *[]string { return &o.RoleClaims }),
-	brokerText("admin_oidc_label", "The text of the button with which the login through the "+
-		"provider begins. Without it: Single sign-on.",
+	brokerText("admin_oidc_label", "The label of the provider's login button. Default: Single "+
+		"sign-on.",
 		func(c *Config) *string { return &c.Admin.OIDC.Label }),
 	{
 		Name: "admin_oidc_role", Kind: Fields, Repeated: true,
 		Syntax: "ROLE VALUE, where ROLE is viewer, operator or admin",
-		Doc: "Gives a role to those who have this value in one of the claims of " +
-			"admin_oidc_role_claim, such as a group. The value * stands for everybody who can " +
-			"log in at the provider. Of several roles the highest counts. Without any the login " +
-			"is refused.",
+		Doc: "Grants a role to users who have this value, such as a group, in one of the claims " +
+			"of admin_oidc_role_claim. The value * matches everyone who can log in at the " +
+			"provider. The highest matching role wins. Without any, the login is refused.",
 		set: setRole,
 	},
 }

@@ -88,7 +88,7 @@ func (p *parser) checkListeners(cfg *Config) {
 			{certificates && acme, "acme_domain", expected(
 				"no certfile for the same listener: its certificate comes from one of the two")},
 			{t.RequireCertificate && !t.On() && !proxyTLS, "require_certificate", expected(
-				"certfile and keyfile as well: without them clients cannot show a certificate")},
+				"certfile and keyfile as well: without them clients cannot present a certificate")},
 			{
 				t.RequireCertificate && (certificates || acme) && t.CAFile == "" &&
 					t.CAPath == "", "require_certificate",
@@ -97,7 +97,7 @@ func (p *parser) checkListeners(cfg *Config) {
 			{
 				t.CRLFile != "" && t.On() && t.CAFile == "" &&
 					t.CAPath == "", "crlfile",
-				expectedTLS("cafile or capath as well: it lists certificates that they vouch for"),
+				expectedTLS("cafile or capath as well: it lists certificates that they issued"),
 			},
 			{
 				l.ProxyRequireTLS &&
@@ -111,14 +111,14 @@ func (p *parser) checkListeners(cfg *Config) {
 			},
 			{(l.IdentityAsUsername || l.SubjectAsUsername) && !t.On() &&
 				!proxyTLS, firstSet(l), expected(
-				"TLS, or enable_proxy_protocol 2: without it there is no identity to take")},
+				"TLS, or enable_proxy_protocol 2: without it there is no identity to use")},
 		} {
 			if rule.broken {
 				p.failAt(cfg.Origin(rule.option, i), rule.option, rule.err)
 			}
 		}
 		noTLS, noWebSocket := "without certfile and keyfile the listener is not encrypted",
-			"without protocol websockets nobody asks for it"
+			"it applies only with protocol websockets"
 		for _, idle := range []struct {
 			on          bool
 			option, why string
@@ -127,7 +127,7 @@ func (p *parser) checkListeners(cfg *Config) {
 			{!t.On() && t.CAPath != "", "capath", noTLS},
 			{!t.On() && t.CRLFile != "", "crlfile", noTLS},
 			{t.PSKHint != "" &&
-				t.Ciphers13 != "", "ciphers_tls1.3", "pre-shared keys are for TLS 1.2 alone"},
+				t.Ciphers13 != "", "ciphers_tls1.3", "pre-shared keys work only with TLS 1.2"},
 			{
 				t.PSKHint != "" && t.Version == "tlsv1.3", "tls_version",
 				"the listener speaks TLS 1.2, the only version with pre-shared keys. Write tlsv1.2",
@@ -135,7 +135,7 @@ func (p *parser) checkListeners(cfg *Config) {
 			{
 				l.Protocol == MQTT &&
 					l.HTTPDir != "", "http_dir",
-				"without protocol websockets or http_api nobody asks for it",
+				"it applies only with protocol websockets or http_api",
 			},
 			{l.Protocol != WebSockets &&
 				len(l.WebSocketOrigins) > 0, "websockets_origin", noWebSocket},
@@ -146,7 +146,7 @@ func (p *parser) checkListeners(cfg *Config) {
 		}
 		if l.SubjectAsUsername && proxyTLS && !t.On() {
 			p.warnAt(cfg.Origin("use_subject_as_username", i), "use_subject_as_username",
-				"refuses every client: enable_proxy_protocol 2 tells the common name alone. "+
+				"refuses every client: enable_proxy_protocol 2 passes only the common name. "+
 					"Write use_identity_as_username")
 		}
 	}
@@ -203,10 +203,10 @@ func (t *target) setTLSVersion(field *string, version string) error {
 	case "tlsv1.2", "tlsv1.3":
 		return setOnce(field, version)
 	case "tlsv1.1":
-		t.warn("TLS 1.1 is not safe (RFC 8996): the lowest version is 1.2. Write tlsv1.2 instead")
+		t.warn("TLS 1.1 is insecure (RFC 8996): the minimum version is 1.2. Write tlsv1.2 instead")
 		return setOnce(field, "tlsv1.2")
 	case "tlsv1":
-		return expectedTLS("tlsv1.2 or tlsv1.3: %s is not safe", version)
+		return expectedTLS("tlsv1.2 or tlsv1.3: %s is insecure", version)
 	}
 	return expectedTLS("tlsv1.2 or tlsv1.3, not %q", version)
 }

@@ -88,7 +88,7 @@ func readDuration(word string) (int64, error) {
 	n, err := strconv.ParseInt(number, 10, 64)
 	per, known := seconds[unit]
 	if err != nil || !known || n < 1 || n > most/per {
-		return 0, expected("a number from 1 on and one of s, h, d, w, m, y, such as 14d, not %q",
+		return 0, expected("a positive number and one of s, h, d, w, m, y, such as 14d, not %q",
 			word)
 	}
 	return n * per, nil

@@ -84,7 +84,7 @@ func (e Errors) Add(err error, file string, line int, option string) Errors {
 // Full reports whether there are so many mistakes that the rest of a file is not worth reading.
 // It then adds a last mistake that says so, for the line at which reading stops.
 func (e *Errors) Full(file string, line int) bool {
-	const most, stop = 100, "there are too many mistakes; the rest is not checked"
+	const most, stop = 100, "too many errors; the rest is not checked"
 	if len(*e) < most {
 		return false
 	}
