@@ -147,7 +147,7 @@ func (m *machine) refusesChanges() {
 		err = m.try(http.MethodPost, "/bans", map[string]any{"user": "zoe"}, nil)
 		return err == nil || !strings.Contains(err.Error(), "in time")
 	})
-	if err == nil || !strings.Contains(err.Error(), "too few machines") {
+	if err == nil || !strings.Contains(err.Error(), "no quorum") {
 		m.t.Errorf("a ban at the last of three machines: %v", err)
 	}
 	var answer struct{ Responses []struct{ Error string } }
@@ -155,7 +155,7 @@ func (m *machine) refusesChanges() {
 		map[string]any{"command": "deleteClient", "username": "emil"},
 	}}, &answer)
 	if len(answer.Responses) != 1 ||
-		!strings.Contains(answer.Responses[0].Error, "too few machines") {
+		!strings.Contains(answer.Responses[0].Error, "no quorum") {
 		m.t.Errorf("deleteClient at the last of three machines: %v", answer)
 	}
 }

@@ -237,7 +237,7 @@ func TestAStrangerIsNotLetIn(t *testing.T) {
 		if len(started) > 0 {
 			t.Fatalf("a machine with another secret is in the cluster: %v", <-started)
 		}
-		return strings.Count(log.String(), "nobody has let this machine in") >= 2
+		return strings.Count(log.String(), "no node has admitted this one") >= 2
 	})
 	if all := a.nodes(); len(all) != 1 {
 		t.Errorf("the cluster has %d machines", len(all))
@@ -315,7 +315,7 @@ func TestAMachineWithoutDataBeginsNoCluster(t *testing.T) {
 	if err == nil {
 		err = s.Start()
 	}
-	if err == nil || !strings.Contains(err.Error(), "cannot begin a cluster") {
+	if err == nil || !strings.Contains(err.Error(), "cannot create a cluster") {
 		t.Errorf("it begins one: %v", err)
 	}
 }

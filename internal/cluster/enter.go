@@ -33,14 +33,14 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 	l := openLobby(*o, id.Machine)
 	defer l.close()
 	defer p.outside.Store(nil)
-	p.outside.Store(new("it looks for its cluster"))
+	p.outside.Store(new("looking for its cluster"))
 	for began := time.Now(); ; {
 		listened := time.Since(began) >= p.Timeouts.Found
 		members, why := p.findMembers(o, id, l.seeds(seeds))
 		if founds && (len(members) > 0 || l.called.Load()) {
 			founds = false
 			if err := checkEmpty(p.cfg); err != nil {
-				return nil, fmt.Errorf("other nodes have begun it already: %w", err)
+				return nil, fmt.Errorf("other nodes have already created it: %w", err)
 			}
 		}
 		for _, member := range members {
@@ -50,21 +50,21 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 		}
 		switch {
 		case founds && why == nil && listened:
-			p.log.Info(fmt.Sprintf("cluster %s: this machine begins it", o.Cluster))
+			p.log.Info(fmt.Sprintf("cluster %s: this node creates it", o.Cluster))
 			return founder(id.Machine), nil
 		case founds && why != nil:
-			p.waitOutside(fmt.Sprintf("cluster %s: this node begins it when all other seeds have "+
-				"said that there is none. Start them. Take them out of cluster_seed only if the "+
-				"cluster is new: %v",
+			p.waitOutside(fmt.Sprintf("cluster %s: this node creates it once all other seeds "+
+				"have reported that none exists. Start them. Remove them from cluster_seed only "+
+				"if the cluster is new: %v",
 				o.Cluster, why))
 		case !founds:
-			p.waitOutside(fmt.Sprintf("cluster %s: nobody has let this machine in yet: %v",
+			p.waitOutside(fmt.Sprintf("cluster %s: no node has admitted this one yet: %v",
 				o.Cluster, cmp.Or(why, errNoSeed)))
 		}
 		select {
 		case <-time.After(p.Timeouts.JoinRetry):
 		case <-p.sound.Done():
-			return nil, fmt.Errorf("stopped while it waited for the cluster to let it in: %w",
+			return nil, fmt.Errorf("stopped while waiting to join the cluster: %w",
 				context.Cause(p.sound))
 		}
 	}
@@ -76,7 +76,7 @@ func (p *Part) waitOutside(why string) {
 	p.log.Info(why)
 }
 
-var errNoSeed = errors.New("no seed is in the cluster. Start the first one, or name a member by " +
+var errNoSeed = errors.New("no seed is in the cluster. Start the first one, or name a member in " +
 	"cluster_seed")
 
 // mayJoin returns why a new node that begins no cluster cannot join one either.
@@ -86,13 +86,13 @@ func (p *Part) mayJoin(seeds, secret bool) error {
 	case err != nil, seeds:
 		return err
 	case !c.Data:
-		return errors.New("cluster_data is false, so the machine cannot begin a cluster: name " +
-			"one that has data by cluster_seed")
+		return errors.New("cluster_data is false, so this node cannot create a cluster: name a " +
+			"data node in cluster_seed")
 	case !secret && !c.Insecure:
 		return fmt.Errorf("%s is empty, and cluster_bootstrap is false: this node has lost its "+
 			"data. Run 'unio cluster token' on another node, and 'unio cluster join --force' "+
-			"here. If there is no other one, 'unio db restore' or cluster_bootstrap true begins a "+
-			"new cluster", p.cfg.ClusterFolder())
+			"here. If there is no other one, 'unio db restore' or cluster_bootstrap true creates "+
+			"a new cluster", p.cfg.ClusterFolder())
 	}
 	return nil // the members invite it
 }
@@ -128,7 +128,7 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 		return fmt.Errorf("%s: %s", seed, a.Error)
 	}
 	id.Cluster, id.Members = a.Cluster, a.Members
-	p.log.Info(fmt.Sprintf("cluster %s: %s has let this machine in", o.Cluster, seed))
+	p.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", o.Cluster, seed))
 	return nil
 }
 
@@ -198,8 +198,8 @@ func (p *Part) letIn(m replica.Member) error {
 	}
 	if level := p.replica.Level(); m.Level < level {
 		return fmt.Errorf(
-			"the cluster uses the level %d of the format, and the new machine knows only "+
-				"%d: install a newer version of Unio there",
+			"the cluster uses format level %d, and the new node supports only %d: install a "+
+				"newer version of Unio there",
 			level,
 			m.Level,
 		)
@@ -223,7 +223,7 @@ func (p *Part) letIn(m replica.Member) error {
 // disk, or has forgotten the cluster.
 func (p *Part) replace(old *replica.Member, m replica.Member) error {
 	if old.ID == p.id.Machine || p.mesh.Linked(old.ID) {
-		return fmt.Errorf("its address %s is that of a node that runs: set cluster_address there",
+		return fmt.Errorf("its address %s belongs to a running node: set cluster_address there",
 			m.Address)
 	}
 	err := p.settle(func(all []replica.Member) bool { return !has(all, old.ID) },

@@ -70,7 +70,7 @@ func TestTheFirstSeedWaitsUntilTheOthersHaveNoCluster(t *testing.T) {
 	other := mesh.Options{Cluster: "d", Listener: second.o.Listener, Log: second.log}
 	stranger := openLobby(other, 1)
 	first.start(t)
-	first.awaitLog(t, "when all other seeds have said")
+	first.awaitLog(t, "once all other seeds have reported")
 	stranger.close()
 	second.start(t)
 	if id := testenv.Receive(t, first.entered); id == nil || !id.Founder {
@@ -85,7 +85,7 @@ func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
 	n.start(t)
 	member.id, member.meshOptions, member.address = &identity{Machine: 1}, member.o, "127.0.0.1:0"
 	member.invite(&replica.Member{Address: n.address})
-	n.awaitLog(t, "nobody has let this machine in")
+	n.awaitLog(t, "no node has admitted this one")
 }
 
 func TestANodeOfInitThatHasLostItsFolderDoesNotStart(t *testing.T) {

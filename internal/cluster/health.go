@@ -13,13 +13,13 @@ import (
 
 // Health is how the cluster is, as one node sees it.
 type Health struct {
-	Quorum   bool `json:"quorum" doc:"the node reaches most data nodes"`
-	Replicas int  `json:"replicas" doc:"how many copies each shard should have"`
+	Quorum   bool `json:"quorum" doc:"the node reaches a majority of the data nodes"`
+	Replicas int  `json:"replicas" doc:"the target number of replicas per shard"`
 	// Tolerates is the number of further nodes that may fail.
-	Tolerates       int `json:"tolerates" doc:"how many more nodes may fail, whichever they are"`
+	Tolerates       int `json:"tolerates" doc:"how many more nodes can fail, whichever they are"`
 	WithoutQuorum   int `json:"shards_without_quorum" doc:"of 256: their sessions are not served"`
-	Underreplicated int `json:"shards_underreplicated" doc:"others with too few copies on nodes that run"`
-	BrokenLinks     int `json:"broken_links" doc:"of this node, which a third one relays"`
+	Underreplicated int `json:"shards_underreplicated" doc:"other shards, with too few replicas on running nodes"`
+	BrokenLinks     int `json:"broken_links" doc:"this node's links that a third node relays"`
 
 	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
 	linked  bool // no data node is lost
@@ -67,10 +67,10 @@ func (p *Part) unlinked() (lost []string) {
 func (p *Part) noQuorum() error {
 	lost := p.unlinked()
 	if len(lost) == 0 {
-		return errors.New("no quorum: too few nodes answer in time, so stored sessions and " +
+		return errors.New("no quorum: too few nodes respond in time, so persistent sessions and " +
 			"messages for them may be refused. " + checkLoad)
 	}
-	return errors.New("no quorum: this node reaches too few others, so stored sessions and " +
+	return errors.New("no quorum: this node reaches too few others, so persistent sessions and " +
 		"messages for them are refused. It has no link to " + strings.Join(lost, ", "))
 }
 
@@ -96,10 +96,10 @@ func (h *Health) apart() bool { return !h.Quorum || h.WithoutQuorum == store.Sha
 func (h *Health) lacksQuorum() string {
 	also := ""
 	if h.blocked {
-		also = ", and no message at QoS 1 or 2 is acknowledged"
+		also = ", and no QoS 1 or 2 message is acknowledged"
 	}
-	advice := "Check the network, and start the lost nodes. Only if they are gone for ever, " +
-		"see 'unio cluster recover'"
+	advice := "Check the network, and start the lost nodes. Only if they are gone for good, see " +
+		"'unio cluster recover'"
 	if h.linked {
 		advice = checkLoad + ". If you have removed nodes with their data, see 'unio cluster " +
 			"recover'"
@@ -109,7 +109,7 @@ func (h *Health) lacksQuorum() string {
 }
 
 func (h *Health) lacksCopies() string {
-	return fmt.Sprintf("%d of %d shards have fewer than %d copies", h.Underreplicated,
+	return fmt.Sprintf("%d of %d shards have fewer than %d replicas", h.Underreplicated,
 		store.Shards, h.Replicas)
 }
 
@@ -117,11 +117,11 @@ func (h *Health) lacksCopies() string {
 func (h *Health) Tolerance() string {
 	switch h.Tolerates {
 	case 0:
-		return "no node may fail now"
+		return "no node can fail now"
 	case 1:
-		return "1 node may fail now"
+		return "1 node can fail now"
 	}
-	return fmt.Sprintf("%d nodes may fail now", h.Tolerates)
+	return fmt.Sprintf("%d nodes can fail now", h.Tolerates)
 }
 
 // Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have
@@ -156,7 +156,7 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		switch {
 		case m.About == nil && m.linked:
 			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
-				"answered in time")
+				"responded in time")
 		case m.About == nil:
 			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
 		case m.Copies == 0 && m.Hosts():
@@ -188,8 +188,8 @@ func DrainRisk(all []Machine, id uint64) string {
 		}
 	}
 	if least := replica.MinReplicas(members); left < least {
-		return fmt.Sprintf("without it, running nodes have at most %d of the %d copies that each "+
-			"shard should have", left, least)
+		return fmt.Sprintf("without it, running nodes have at most %d of the %d replicas that "+
+			"each shard should have", left, least)
 	}
 	return ""
 }

@@ -21,7 +21,7 @@ func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
 	}
 	got := (&Health{Quorum: true, Replicas: 3, Underreplicated: 8}).Problems(all)
 	if !slices.Equal(got, []string{
-		"8 of 256 shards have fewer than 3 copies",
+		"8 of 256 shards have fewer than 3 replicas",
 		"the link between a and b is broken, and a third node relays it",
 		"c is lost", "d has no data yet",
 	}) {

@@ -55,7 +55,7 @@ func readIdentity(folder string) (*identity, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if err == nil && (id.Machine == 0 || id.Cluster == "") {
-		err = errors.New("it has no machine or no cluster; restore it")
+		err = errors.New("it names no node or no cluster; restore it")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w, or %s", path, err, replica.IfLost)
@@ -81,14 +81,14 @@ func readState(cfg *config.Config) (*identity, error) {
 		return nil, err
 	}
 	if id == nil && replica.Used(logsFolder(cfg)) {
-		return nil, fmt.Errorf("%s is missing, but the logs show that this machine is in a "+
-			"cluster: restore the file, or %s",
+		return nil, fmt.Errorf("%s is missing, but the logs show that this node is in a cluster: "+
+			"restore the file, or %s",
 			filepath.Join(cfg.ClusterFolder(), identityFile), replica.IfLost)
 	}
 	if id != nil && id.Former != "" {
 		return nil, errors.New("a recovery on this node was interrupted: run 'unio cluster " +
-			"recover --force' again. To give it up, let this node join by 'unio cluster join " +
-			"--force', which removes its data")
+			"recover --force' again. To abandon it, rejoin this node with 'unio cluster join " +
+			"--force', which deletes its data")
 	}
 	if id != nil && id.Started {
 		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
@@ -115,9 +115,9 @@ func (p *Part) noteStart() {
 // checkEmpty returns an error if a machine without an identity cannot join, because it has data.
 func checkEmpty(cfg *config.Config) error {
 	if err := disk.CheckEmpty(cfg.StorePath()); err != nil && !unused(cfg.StorePath()) {
-		return fmt.Errorf("there is no %s, so this machine joins as a new one, and must have "+
-			"no data: %w. Move the data away, or begin the cluster with this machine. If it was "+
-			"in the cluster before, %s",
+		return fmt.Errorf("there is no %s, so this node joins as a new one and must have no "+
+			"data: %w. Move the data away, or create the cluster with this node. If it was in "+
+			"the cluster before, %s",
 			filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
 	}
 	return nil

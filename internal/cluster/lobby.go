@@ -55,7 +55,7 @@ func (l *lobby) Serve(wanted json.RawMessage, conn net.Conn) {
 	case r.About:
 		_ = json.NewEncoder(conn).Encode(About{Self: l.id, New: true}) // the other side notices
 	case r.Join != nil:
-		_ = json.NewEncoder(conn).Encode(joinAnswer{Error: "it is in no cluster yet"})
+		_ = json.NewEncoder(conn).Encode(joinAnswer{Error: "it is not in a cluster yet"})
 	case r.Invite != "":
 		l.inviter.Store(&r.Invite)
 		l.called.Store(true)

@@ -28,7 +28,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		"quorum": {text: "this node has a quorum again"},
 		"shards": {
 			state: fmt.Sprint(h.Replicas, h.Tolerates),
-			text: fmt.Sprintf("all shards have their copies, %d each; %s", h.Replicas,
+			text: fmt.Sprintf("all shards are fully replicated, %d replicas each; %s", h.Replicas,
 				h.Tolerance()),
 		},
 	}
@@ -55,7 +55,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	}
 	if own, most := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < most {
 		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(
-			"cluster_replicas is %d here, but the %d of another node counts", own, most)}
+			"cluster_replicas is %d here, but another node's %d applies", own, most)}
 	}
 	return facts
 }

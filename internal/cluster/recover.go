@@ -44,17 +44,19 @@ type Remains struct {
 func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	id, err := readIdentity(cfg.ClusterFolder())
 	if err == nil && (id == nil || cfg.Cluster.Name == "") {
-		err = errors.New("the machine has not been in a cluster: " +
-			"there is nothing to recover, and 'unio cluster init' begins one")
+		err = errors.New("this node has not been in a cluster: there is nothing to recover. " +
+			"'unio cluster init' creates one")
 	}
 	if err == nil && !cfg.Cluster.Data {
-		err = errors.New("cluster_data is false, so the machine cannot help: use one with data")
+		err = errors.New("cluster_data is false, so this node cannot recover the cluster: use a " +
+			"data node")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(cfg.StorePath()); err != nil {
-		return nil, fmt.Errorf("the data of the machine is missing, so it cannot help: %w", err)
+		return nil, fmt.Errorf("this node's data is missing, so it cannot recover the cluster: "+
+			"%w", err)
 	}
 	r := &Remains{Cluster: cfg.Cluster.Name, Machine: id.Machine}
 	if r.Written, err = lastWrite(logsFolder(cfg)); err != nil {
@@ -171,7 +173,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		}
 	}
 	if err := r.others.choose(ctx, r, true); err != nil {
-		return fmt.Errorf("%w. Nodes that have answered are halted: run the command again", err)
+		return fmt.Errorf("%w. Nodes that responded are halted: run the command again", err)
 	}
 	// The new number comes first. If something fails later, the machine does not start, and another
 	// call continues.

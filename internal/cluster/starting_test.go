@@ -32,7 +32,7 @@ func TestANodeThatWaitsForItsClusterSaysSo(t *testing.T) {
 	if m.admin, err = client.New(client.Options{Socket: socket}); err != nil {
 		t.Fatal(err)
 	}
-	const why = "nobody has let this machine in"
+	const why = "no node has admitted this one"
 	testenv.Until(t, "the API says why", func() bool {
 		p, ok := errors.AsType[*client.Problem](m.try("GET", "/nodes", nil, nil))
 		return ok && p.Status == http.StatusServiceUnavailable && strings.Contains(p.Detail, why)

@@ -87,7 +87,7 @@ func (s *survivors) ask(ctx context.Context, id uint64, r recovery) (a recoveryA
 	defer cancel()
 	err = call(ctx, &s.o, outsider, s.address[id], request{Recover: &r}, &a)
 	if err == nil && (r.Tail == nil && a.Positions == nil || r.Tail != nil && a.Tail == nil) {
-		err = fmt.Errorf("%s: %s", s.address[id], cmp.Or(a.Error, "the answer is empty"))
+		err = fmt.Errorf("%s: %s", s.address[id], cmp.Or(a.Error, "the response is empty"))
 	}
 	return a, err
 }

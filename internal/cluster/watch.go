@@ -73,7 +73,7 @@ const isLost = "is lost"
 func (p *Part) warnOfFounding() {
 	seeds, founds := seedsOf(p.cfg, p.address)
 	if founds && len(seeds) == 0 && p.meshOptions.TLS != nil && p.cfg.Cluster.SecretFile == "" {
-		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node begins a second cluster. "+
-			"Prevent that by the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
+		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node creates a second cluster. "+
+			"Prevent that with the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
 	}
 }

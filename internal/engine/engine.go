@@ -73,7 +73,7 @@ func (e *Engine) Prepare(cfg *config.Config) (part.Prepared, error) {
 		p.Restart = append(p.Restart, "persistence_sync has changed")
 	}
 	if cfg.PersistenceReserve != e.cfg.PersistenceReserve {
-		p.Restart = append(p.Restart, "persistence_reserve is another one")
+		p.Restart = append(p.Restart, "persistence_reserve has changed")
 	}
 	return p, nil
 }

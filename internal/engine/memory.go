@@ -11,7 +11,7 @@ func (e *Engine) checkMemory(cfg *config.Config) error {
 	least, what, databases := int64(8_000_000), "the broker needs", int64(1)
 	switch {
 	case cfg.Cluster.Name != "":
-		least, what, databases = 32_000_000, "a machine of a cluster needs", 2
+		least, what, databases = 32_000_000, "a cluster node needs", 2
 	case cfg.Persistence:
 		least, what = 16_000_000, "with persistence the broker needs"
 	}
@@ -26,7 +26,7 @@ func (e *Engine) checkMemory(cfg *config.Config) error {
 	at := cfg.Origin("memory_limit", -1)
 	return config.Errors{{
 		File: at.File, Line: at.Line, Option: "memory_limit",
-		Msg: fmt.Sprintf("%d bytes are too few: %s at least %d. 0 means no limit",
+		Msg: fmt.Sprintf("%d bytes are not enough: %s at least %d. 0 means no limit",
 			cfg.MemoryLimit, what, least),
 	}}
 }

@@ -23,11 +23,13 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	path := cfg.StorePath()
 	if _, err := os.Stat(path); os.IsNotExist(err) {
 		if _, err := os.Stat(cfg.MosquittoDB()); err == nil {
-			e.o.Log.Warn(fmt.Sprintf("%s was written by Mosquitto and is not read; unio migrate takes over what is in it", cfg.MosquittoDB()))
+			e.o.Log.Warn(fmt.Sprintf("%s was written by Mosquitto and is not read; unio migrate "+
+				"imports it", cfg.MosquittoDB()))
 		}
 		if _, err := os.Stat(cfg.SQLiteFile); cfg.SQLiteFile != "" && err == nil {
 			e.o.Log.Warn(cfg.SQLiteFile +
-				" was written by Mosquitto's plugin and cannot be read: its sessions and retained messages are not there")
+				" was written by Mosquitto's plugin and cannot be read: its sessions and " +
+				"retained messages are missing")
 		}
 	}
 	st, err := disk.Open(path, disk.Options{
@@ -37,7 +39,8 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
 	})
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, or set persistence_location to another folder",
+		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, "+
+			"or set persistence_location to another directory",
 			err, path, os.Geteuid())
 	}
 	if err != nil {
@@ -45,7 +48,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	}
 	e.store, e.path, e.memory = st, path, quota.Memory(cfg.MemoryLimit)
 	if err := st.ListenForBackups(); err != nil {
-		e.o.Log.Warn(err.Error() + "; unio db backup works only while the broker does not run")
+		e.o.Log.Warn(err.Error() + "; unio db backup works only while the broker is stopped")
 	}
 	return st, nil
 }

@@ -178,8 +178,8 @@ func (r *Report) allNotes() []string {
 		}
 	}
 	if !r.shutdown {
-		notes = append(notes, "Mosquitto has not written the file at its end: what came after it "+
-			"was written is not in it. Stop Mosquitto, and begin again.")
+		notes = append(notes, "Mosquitto did not write the file at shutdown, so later changes "+
+			"are not in it. Stop Mosquitto and run this again.")
 	}
 	add(r.Delivered, "QoS 2 messages not released, delivered to the sessions above: %d. "+
 		"Mosquitto does that when they are released, Unio when they arrive.")

@@ -36,7 +36,7 @@ const (
 )
 
 // ErrNoBackups means that the process that has the store open cannot be asked for a backup.
-var ErrNoBackups = errors.New("the process that has the store open cannot be asked for a backup")
+var ErrNoBackups = errors.New("the process that has the store open does not accept backup requests")
 
 // askable is false on Windows, where the socket has not been tested.
 const askable = runtime.GOOS != "windows"
@@ -71,7 +71,7 @@ func (s *Store) ListenForBackups() error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("store: %s: listen for those who ask for a backup: %w", s.dir, err)
+		return fmt.Errorf("store: %s: listen for backup requests: %w", s.dir, err)
 	}
 	// its path may be a short one that no longer exists; close removes the socket
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
@@ -159,7 +159,7 @@ func (b *backupServer) answer(c net.Conn) {
 	case err != nil:
 		b.s.log.Warn(fmt.Sprintf("store: %s: a backup was not finished: %v", b.s.dir, err))
 	default:
-		b.s.log.Info(fmt.Sprintf("store: %s: a backup was made", b.s.dir))
+		b.s.log.Info(fmt.Sprintf("store: %s: a backup was created", b.s.dir))
 	}
 }
 
@@ -273,7 +273,7 @@ func ask(dir, question string) (answer *bufio.Reader, end func(), err error) {
 	}
 	switch {
 	case err != nil:
-		err = fmt.Errorf("%s: the broker does not answer: %w", dir, err)
+		err = fmt.Errorf("%s: the broker is not responding: %w", dir, err)
 	case line != accepted:
 		err = fmt.Errorf("%s: the broker has no answer: %s",
 			dir, strings.TrimSpace(strings.TrimPrefix(line, "error: ")))

@@ -57,7 +57,7 @@ func (s *Store) Backup(w io.Writer) error {
 // backup makes a copy of the store as it is now, and calls fn with the function that writes it.
 func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 	if !s.copying.TryLock() {
-		return errors.New("another backup is being made")
+		return errors.New("another backup is in progress")
 	}
 	defer s.copying.Unlock()
 	if err := s.failed(); err != nil {
@@ -79,13 +79,13 @@ func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 		return s.behind()
 	}
 	if err := s.db.Checkpoint(folder, pebble.WithFlushedWAL()); err != nil {
-		return fmt.Errorf("no backup was made: %w", s.noteDamage(cmp.Or(s.findDamage(), err)))
+		return fmt.Errorf("no backup was created: %w", s.noteDamage(cmp.Or(s.findDamage(), err)))
 	}
 	if s.spool.Behind() { // the files that were copied may lack their ends
 		return s.behind()
 	}
 	if err := s.noteDamage(s.checkCopy(folder)); err != nil {
-		return fmt.Errorf("no backup was made: %w", err)
+		return fmt.Errorf("no backup was created: %w", err)
 	}
 	if err := s.complete(folder, absent); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 	var more map[string][]byte
 	if a, ok := s.o.Replicator.(Attacher); ok {
 		if more, err = a.Attachments(); err != nil {
-			return fmt.Errorf("no backup was made: %w", err)
+			return fmt.Errorf("no backup was created: %w", err)
 		}
 	}
 	return fn(func(w io.Writer) error { return writeBackup(w, s.fs, folder, format, more) })
@@ -308,7 +308,7 @@ func unusable(err error) error {
 		return err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it ends too early")
+		err = errors.New("it is truncated")
 	}
 	return fmt.Errorf("%w: %w", ErrBackup, err)
 }
@@ -319,7 +319,7 @@ func (b *backupReader) manifest(m *Manifest) error {
 		return unusable(err)
 	}
 	if h.Name != manifestName {
-		return unusable(fmt.Errorf("expected %s first, not %q: this is no backup of a store",
+		return unusable(fmt.Errorf("expected %s first, not %q: this is not a backup of a store",
 			manifestName, h.Name))
 	}
 	sum := sha256.New()

@@ -84,7 +84,7 @@ func readExport(r *bufio.Reader, n byte, set func(key, value []byte) error) erro
 		}
 		end := binary.BigEndian.AppendUint64(nil, records)
 		if string(binary.BigEndian.AppendUint32(end, sum)) != string(value) {
-			return fmt.Errorf("%w: it is damaged: the sum at its end, at byte %d, is wrong",
+			return fmt.Errorf("%w: it is damaged: the checksum at its end, at byte %d, is wrong",
 				ErrExport, in.offset)
 		}
 		return nil

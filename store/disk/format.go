@@ -35,7 +35,7 @@ const (
 	ifForeign = "move it away, or set persistence_location to another folder"
 	ifNewer   = "install the version of Unio that has written it, or restore an earlier backup"
 	ifDamaged = "run 'unio db salvage' to copy what is readable, or move the folder away and run " +
-		"'unio db restore', or in a cluster replace this machine"
+		"'unio db restore', or in a cluster replace this node"
 )
 
 // The versions of the store's format. docs/formats.md says which build has written which.

@@ -48,7 +48,7 @@ func (s *Store) complete(folder string, absent []byte) error {
 		}
 		err = s.o.Replicator.(Gatherer).Copy(n, func(r io.Reader) error { return to.replace(n, r) })
 		if err != nil {
-			err = fmt.Errorf("shard %d from another machine: %w", n, err)
+			err = fmt.Errorf("shard %d from another node: %w", n, err)
 			break
 		}
 	}

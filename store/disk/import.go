@@ -52,7 +52,7 @@ type NewFolder struct {
 }
 
 // ErrNotEmpty means that the folder already has content. The folder was not changed.
-var ErrNotEmpty = errors.New("the store has content already")
+var ErrNotEmpty = errors.New("the store is not empty")
 
 // Import creates the store dir with the content c. It writes to a folder next to dir, and renames
 // this folder at the end. So dir has everything or nothing of c. Import replaces an empty store. If

@@ -339,7 +339,7 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 func unreadable(at int, err error) error {
 	remedy := ifDamaged
 	if _, newer := errors.AsType[*wire.UnknownError](err); newer {
-		remedy = "install the version that the other machines have"
+		remedy = "install the version that the other nodes run"
 	}
 	return fmt.Errorf("from byte %d: %w; %s", at, err, remedy)
 }

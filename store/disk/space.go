@@ -61,7 +61,7 @@ func CheckSpace(dir string, size, reserve uint64) error {
 }
 
 // ErrNoRoom means that a volume is too full for a new store.
-var ErrNoRoom = errors.New("there is not enough room")
+var ErrNoRoom = errors.New("there is not enough disk space")
 
 // holds returns an error if the volume has less than size bytes free.
 func (v volume) holds(size uint64) error {
@@ -98,7 +98,7 @@ func (s *Store) checkSpace() {
 			s.dir, v.full(s.o.Reserve), megabytes(s.enough())))
 	case full && v.free >= s.enough():
 		s.full.Store(false)
-		s.log.Warn(fmt.Sprintf("store: %s: the disk has room again: %s are free.",
+		s.log.Warn(fmt.Sprintf("store: %s: the disk has space again: %s are free.",
 			s.dir, megabytes(v.free)))
 	}
 }

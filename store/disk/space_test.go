@@ -80,7 +80,7 @@ func TestFullStoreHasRoomAgainWhenItsMessagesAreDelivered(t *testing.T) {
 					tx.Settle(ref, ordinal+1)
 				}
 			})
-			if line := <-lines; !strings.Contains(line, "the disk has room again") || s.Full() {
+			if line := <-lines; !strings.Contains(line, "the disk has space again") || s.Full() {
 				t.Errorf("full: %v; the log says %q", s.Full(), line)
 			}
 		})

@@ -26,7 +26,7 @@ func (s *Store) noteDamage(err error) error {
 		s.damaged.Store(nil)
 	case errors.Is(err, ErrDamaged):
 		if s.damaged.Swap(&err) == nil {
-			s.log.Error(fmt.Sprintf("store: %s: no backup was made: %v", s.dir, err))
+			s.log.Error(fmt.Sprintf("store: %s: no backup was created: %v", s.dir, err))
 		}
 	}
 	return err

@@ -32,8 +32,8 @@ func Newest() int {
 type LevelError int
 
 func (e LevelError) Error() string {
-	return fmt.Sprintf("the cluster uses the level %d of the format, which all its machines knew, and "+
-		"this version of Unio knows only %d: install the newer version again", int(e), Newest())
+	return fmt.Sprintf("the cluster uses format level %d, which all its nodes supported, and "+
+		"this version of Unio supports only %d: install the newer version again", int(e), Newest())
 }
 
 // CheckLevel returns a LevelError if this program does not know a level.

@@ -70,7 +70,7 @@ func TestAMachineJoinsAgain(t *testing.T) {
 	if err := os.Link(users, users+"2"); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, join(exit.Failure, second, "--force"), "another name")
+	shows(t, join(exit.Failure, second, "--force"), "another hard link")
 	_, err := os.Stat(filepath.Join(data, "cluster/secret"))
 	if err := errors.Join(err, os.Remove(users+"2")); err != nil {
 		t.Fatal(err)

@@ -128,7 +128,7 @@ func TestAClusterIsUpgradedOneMachineAfterTheOther(t *testing.T) {
 
 	c.Terminate()
 	old := clitest.Launch(t, exec.Command(earlier, "-c", c.conf))
-	old.Await(fmt.Sprintf("knows only %d: install the newer version again", level))
+	old.Await(fmt.Sprintf("supports only %d: install the newer version again", level))
 	if status := old.Status(); status == exit.OK {
 		t.Error("the earlier version has ended without an error")
 	}

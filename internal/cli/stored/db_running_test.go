@@ -57,7 +57,7 @@ func TestRunningBrokerIsBackedUp(t *testing.T) {
 	})
 	backup := filepath.Join(t.TempDir(), "backup.tar")
 	told(t, 0, "db", "backup", "-c", conf, backup)
-	broker.Await("a backup was made$")
+	broker.Await("a backup was created$")
 	if _, got := told(t, 1, "db", "restore", "-c", conf, "--force", backup); !strings.Contains(got,
 		"in use by another process") {
 		t.Errorf("restore: %s", got)

@@ -162,7 +162,7 @@ func TestABackupRestoresEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, got := told(t, 1, "db", "restore", "--store", to, "--force",
-		backup); !strings.Contains(got, backup+": the backup cannot be used: it ends too early") {
+		backup); !strings.Contains(got, backup+": the backup cannot be used: it is truncated") {
 		t.Errorf("half a backup: %s", got)
 	}
 	if got, _ := told(t, 0, "db", "dump", "--json", "--store", to); got != want {

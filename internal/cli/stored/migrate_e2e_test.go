@@ -50,7 +50,7 @@ func TestClientsGetFromUnioWhatMosquittoKeptForThem(t *testing.T) {
 		t.Error("mosquitto.db was changed")
 	}
 	_, again := told(t, 1, "migrate", "--from", conf)
-	if !strings.Contains(again, "the store has content already") {
+	if !strings.Contains(again, "the store is not empty") {
 		t.Errorf("again: %s", again)
 	}
 
@@ -287,7 +287,7 @@ func TestAWholeInstallationIsTakenOver(t *testing.T) {
 		t.Errorf("files of Mosquitto were changed:\n%s\nbefore:\n%s", after, before)
 	}
 	_, again := told(t, exit.Failure, "migrate", "--to", to, conf)
-	if !strings.Contains(again, "passwd exists already") {
+	if !strings.Contains(again, "passwd already exists") {
 		t.Errorf("again: %s", again)
 	}
 	again, _ = told(t, exit.OK, "migrate", "--replace", "--to", to, conf)

@@ -238,7 +238,7 @@ func (m *Mesh) keep(p *peer, kind int) {
 		}
 		c, err := m.dial(p.ctx, address, hello{Kind: kinds[kind]}, patience)
 		if err == nil && c.theirs.Machine != p.ID {
-			err = fmt.Errorf("%s is the machine %d, expected %d", address, c.theirs.Machine, p.ID)
+			err = fmt.Errorf("%s is node %d, expected %d", address, c.theirs.Machine, p.ID)
 			_ = c.conn.Close()
 		}
 		if err == nil {
@@ -314,8 +314,8 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 
 // ErrOther is the error if two machines are in clusters that only have the same name.
 var ErrOther = errors.New("it is in another cluster with the same name. If the cluster was " +
-	"recovered or restored meanwhile, stop the machine that has missed this, and let it join as a " +
-	"new one by 'unio cluster join --force'")
+	"recovered or restored in the meantime, stop the node that missed this, and rejoin it as a " +
+	"new one with 'unio cluster join --force'")
 
 // The log says once in complainEvery why a machine is refused, and speaks of no more than
 // maxComplaints machines in this time.
@@ -359,19 +359,19 @@ func (m *Mesh) say(w io.Writer, h hello) error {
 func (m *Mesh) hear(r *bufio.Reader) (h hello, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
-		return h, fmt.Errorf("no greeting: %w", err)
+		return h, fmt.Errorf("no handshake: %w", err)
 	}
 	if err := json.Unmarshal(line, &h); err != nil || h.Unio == 0 {
-		return h, errors.New("the other side does not speak the protocol of a cluster")
+		return h, errors.New("the peer does not speak the cluster protocol")
 	}
 	switch {
 	case h.Number != "" && m.o.Number != "" && h.Number != m.o.Number && h.Cluster == m.o.Cluster:
 		err = ErrOther
 	case h.Error != "":
 	case h.Unio != protocol:
-		err = fmt.Errorf("the other side speaks version %d of the protocol, expected %d", h.Unio, protocol)
+		err = fmt.Errorf("the peer speaks protocol version %d, expected %d", h.Unio, protocol)
 	case h.Cluster != m.o.Cluster:
-		err = fmt.Errorf("the other side is in the cluster %q, expected %q", h.Cluster, m.o.Cluster)
+		err = fmt.Errorf("the peer is in the cluster %q, expected %q", h.Cluster, m.o.Cluster)
 	}
 	return h, err
 }
@@ -515,7 +515,7 @@ func (m *Mesh) Open(ctx context.Context, machine uint64, request any) (net.Conn,
 	p, via := m.peers[machine], m.peers[relay]
 	m.mu.Unlock()
 	if p == nil || m.addressOf(p) == "" {
-		return nil, fmt.Errorf("the machine %d is not known", machine)
+		return nil, fmt.Errorf("node %d is unknown", machine)
 	}
 	if via != nil {
 		c, err := m.dialVia(ctx, via, machine, hello{Request: data})

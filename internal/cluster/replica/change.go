@@ -378,7 +378,7 @@ func (r *Replica) step(frame []byte) {
 		group, loads := frame[0]&^senderLoads, frame[0]&senderLoads != 0
 		size, n := binary.Uvarint(frame[1:])
 		if int(group) > Groups || n <= 0 || size > uint64(len(frame)-1-n) {
-			r.o.Log.Warn("cluster: a damaged frame of another machine is ignored")
+			r.o.Log.Warn("cluster: ignoring a damaged frame from another node")
 			return
 		}
 		m := new(raftpb.Message)
@@ -386,7 +386,7 @@ func (r *Replica) step(frame []byte) {
 		frame = frame[1+n+int(size):]
 		if err := proto.Unmarshal(data, m); err != nil {
 			r.o.Log.Warn(
-				fmt.Sprintf("cluster: a damaged message of another machine is ignored: %v", err),
+				fmt.Sprintf("cluster: ignoring a damaged message from another node: %v", err),
 			)
 			continue
 		}

@@ -39,8 +39,8 @@ func (r *Replica) openDisk() (err error) {
 }
 
 // IfLost is the remedy for a machine that has lost a part of its data.
-const IfLost = "run 'unio cluster remove' for this machine on another one, and then 'unio " +
-	"cluster join --force' here; if there is no other one, 'unio db salvage' copies what is left"
+const IfLost = "run 'unio cluster remove' for this node on another one, and then 'unio cluster " +
+	"join --force' here; if there is no other one, 'unio db salvage' copies what is left"
 
 // receive gives a message to Raft. Raft panics if the leader knows that this machine had more
 // entries than it has now.
@@ -49,8 +49,8 @@ func (r *Replica) receive(g *group, m *raftpb.Message) {
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
 			panic(p)
 		} else if p != nil {
-			r.fail(errors.New("they lack entries that this machine has acknowledged, as in an " +
-				"older copy; " + IfLost))
+			r.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
+				"copy; " + IfLost))
 		}
 	}()
 	_ = g.node.Step(m) // messages of earlier members are errors

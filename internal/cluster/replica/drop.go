@@ -46,7 +46,8 @@ func (r *Replica) dropLater(g *group) {
 			err = errors.Join(err, r.store.Drop(r.stop, shard))
 		}
 		if err != nil && r.stop.Err() == nil { // the next start tries again
-			r.o.Log.Warn(fmt.Sprintf("cluster: the old copy of group %d stays: %v", g.number, err))
+			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
+				"%v", g.number, err))
 		}
 		r.call(func() { g.dropping = false })
 	})

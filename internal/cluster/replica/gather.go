@@ -27,7 +27,7 @@ type reading struct {
 const readTime = 30 * time.Second
 
 // errSilent is the error if a group has no leader.
-var errSilent = errors.New("too few machines of the cluster are there")
+var errSilent = errors.New("the cluster has no quorum")
 
 // current waits until this machine has applied what some groups have committed until now. It
 // returns the groups that have left this machine meanwhile.

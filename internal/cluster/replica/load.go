@@ -156,7 +156,7 @@ func (r *Replica) fetchLater(g *group) {
 			if r.stop.Err() != nil {
 				return
 			}
-			r.o.Log.Warn(fmt.Sprintf("cluster: the data of group %d: %v; it is asked for again",
+			r.o.Log.Warn(fmt.Sprintf("cluster: the data of group %d: %v; retrying",
 				g.number, err))
 			select {
 			case <-time.After(loadRetry):
@@ -256,7 +256,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	return r.store.Export(w, shard)
 }
 
-var errIncomplete = errors.New("this machine has no complete copy itself")
+var errIncomplete = errors.New("this node has no complete replica itself")
 
 // care looks after a group from time to time: its log, its members and its leader.
 func (r *Replica) care(g *group) {

@@ -86,8 +86,8 @@ func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 		}
 		if last, _ := l.LastIndex(); last < stored && l.has(id) {
 			warning = fmt.Sprintf("%s: group %d: the logs are older than the store: they end "+
-				"with entry %d, and it has %d. If they are an older copy, the machine stops when "+
-				"it meets the others; then %s", logs, n, last, stored, IfLost)
+				"with entry %d, and it has %d. If they are an older copy, the node stops when it "+
+				"meets the others; then %s", logs, n, last, stored, IfLost)
 		}
 	}
 	return warning, nil

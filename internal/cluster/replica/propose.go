@@ -13,13 +13,14 @@ import (
 // The errors of Replica.Change.
 var (
 	// ErrTooFew says that nothing has changed, and that nothing will.
-	ErrTooFew = errors.New("too few machines of the cluster are there to change it")
+	ErrTooFew = errors.New("the cluster has no quorum to make this change")
 	// ErrUncertain says that the change may be done, or may still come.
-	ErrUncertain = errors.New("the machines of the cluster have not agreed in time, so it is not " +
-		"certain whether the change is done")
+	ErrUncertain = errors.New("the nodes did not agree in time, so the change may or may not " +
+		"have been applied")
 	// ErrOutdated says that somebody has changed the document before.
-	ErrOutdated = errors.New("somebody has changed it at the same time")
-	ErrTooLarge = errors.New("it is larger than what the machines of a cluster share, 32 MiB")
+	ErrOutdated = errors.New("someone else changed it at the same time")
+	ErrTooLarge = errors.New("it is larger than 32 MiB, the limit for what the nodes of a " +
+		"cluster share")
 )
 
 // The limits of one entry. A longer Data comes in several, so that it delays no election.

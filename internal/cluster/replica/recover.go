@@ -28,7 +28,7 @@ type Standing struct {
 }
 
 // ErrRunning means that a process uses the logs.
-var ErrRunning = errors.New("the broker runs")
+var ErrRunning = errors.New("the broker is running")
 
 // stopped has the logs of a machine that does not run.
 type stopped struct {
@@ -128,7 +128,7 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		return err
 	}
 	if !s.logs[meta].has(self.ID) {
-		return errors.Join(errors.New("the machine has never got anything from its cluster"),
+		return errors.Join(errors.New("this node has never received anything from its cluster"),
 			s.close())
 	}
 	term := uint64(0)
@@ -171,7 +171,7 @@ func beginAfter(b *pebble.Batch, n byte, index, term, id uint64) error {
 func takeMeta(b *pebble.Batch, t *Tail, term uint64, self Member) error {
 	documents, err := t.documents()
 	if err != nil {
-		return fmt.Errorf("the documents of another machine: %w", err)
+		return fmt.Errorf("the documents of another node: %w", err)
 	}
 	alone, err := members{self.ID: self}.encode()
 	return errors.Join(err, beginAfter(b, meta, t.last(), term, self.ID),

@@ -33,8 +33,8 @@ func (l *groupLog) position() Position {
 
 // ErrFrozen is the result of Stalled after a recovery has begun.
 var ErrFrozen = errors.New("'unio cluster recover' on another node has taken this one's data. " +
-	"When that has ended, stop this node, and let it join by 'unio cluster join --force'. If the " +
-	"recovery was given up, remove the file cluster/halted, and restart this node")
+	"When that has finished, stop this node and rejoin it with 'unio cluster join --force'. If " +
+	"the recovery was abandoned, remove the file cluster/halted, and restart this node")
 
 // Positions returns how far the copies of this machine are. With freeze they stay so, because the
 // node takes no further part in the groups.
@@ -87,7 +87,7 @@ type Tail struct {
 // Tail returns the end of a group's log on a frozen machine.
 func (r *Replica) Tail(group byte) (t Tail, err error) {
 	if group > meta || !r.frozen.Load() {
-		return t, fmt.Errorf("group %d is not frozen, so the node has started again", group)
+		return t, fmt.Errorf("group %d is not frozen, so the node has restarted", group)
 	}
 	if !r.call(func() {
 		g := r.groups[group]

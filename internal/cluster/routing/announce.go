@@ -85,7 +85,7 @@ func (n *Node) retained(f *flight) {
 func (n *Node) Announced(done func()) { n.announce(frameAskAll, func(int) { done() }) }
 
 // errTooFew is the error if a subscription could be unknown to the nodes that go on.
-var errTooFew = fmt.Errorf("too few nodes of the cluster answer: %w", mqtt.ServerUnavailable)
+var errTooFew = fmt.Errorf("too few nodes of the cluster respond: %w", mqtt.ServerUnavailable)
 
 // poll is an announcement that half of the voters must answer: see ownerless.go and gaps.go.
 type poll struct {

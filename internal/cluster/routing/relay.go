@@ -378,7 +378,7 @@ func (n *Node) removeAll(which func(*flight) bool) {
 }
 
 // errTimeout is the error if the owner of a shard does not answer.
-var errTimeout = fmt.Errorf("the broker with some of the sessions does not answer: %w",
+var errTimeout = fmt.Errorf("a node that owns some of the sessions is not responding: %w",
 	mqtt.ServerUnavailable)
 
 // giveUp stops what publishers have waited for too long. They may send the message again. What an

@@ -195,7 +195,7 @@ func (n *Node) ownWill(key string) *will {
 // maxWaiting is how many bytes of wills may wait for a shard that does not answer.
 const maxWaiting = 256 << 10
 
-var errTooManyWills = errors.New("too many wills wait for the other nodes")
+var errTooManyWills = errors.New("too many wills are queued for the other nodes")
 
 // EndWill says that a connection with a will has ended. It implements an optional method of
 // broker.Cluster.
@@ -309,8 +309,8 @@ func (n *Node) awaitWills(key string, node, claim uint64) bool {
 }
 
 // errWillPublished ends a connection that the other nodes have given up.
-var errWillPublished = fmt.Errorf("this broker was cut off from its cluster, which has taken the "+
-	"connection for lost: %w", mqtt.ServerBusy)
+var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which treated the "+
+	"connection as lost: %w", mqtt.ServerBusy)
 
 // settled forgets a will that the ledger has.
 func (n *Node) settled(w *will) {

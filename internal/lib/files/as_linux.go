@@ -25,7 +25,7 @@ func (o Owner) As(f func()) error {
 // enter gives this thread the user's rights to files, and no others.
 func (o Owner) enter() error {
 	if err := unix.Setgroups(o.Groups); err != nil {
-		return fmt.Errorf("take the groups of user %d: %w", o.UID, err)
+		return fmt.Errorf("set the groups of user %d: %w", o.UID, err)
 	}
 	if err := unix.Setfsgid(o.GID); err != nil {
 		return err

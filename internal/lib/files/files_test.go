@@ -123,7 +123,7 @@ func TestEditOpensNoFileWithTwoNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := edit(path, 0o644, true); err == nil ||
-		!strings.Contains(err.Error(), "has another name") {
+		!strings.Contains(err.Error(), "has another hard link") {
 		t.Errorf("got %v", err)
 	}
 	has(t, path, "1\n")
@@ -234,7 +234,7 @@ func TestGiveFollowsNoLink(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if err := GiveTree(link(t, filepath.Dir(target)), to); err == nil ||
-		!strings.Contains(err.Error(), "is a link") {
+		!strings.Contains(err.Error(), "is a symlink") {
 		t.Errorf("got %v", err)
 	}
 	if got := ownerOf(t, target); got != os.Geteuid() {
@@ -246,7 +246,7 @@ func TestGiveFollowsNoLink(t *testing.T) {
 	if err := os.Link(target, target+"2"); err != nil {
 		t.Fatal(err)
 	}
-	if err := Give(target, to); err == nil || !strings.Contains(err.Error(), "another name") {
+	if err := Give(target, to); err == nil || !strings.Contains(err.Error(), "another hard link") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -66,9 +66,10 @@ func Give(path string, to Owner) error {
 	}
 	switch {
 	case info.Mode()&fs.ModeSymlink != 0:
-		return fmt.Errorf("%s has become a link, and what it leads to is not given away", path)
+		return fmt.Errorf("%s has become a symlink, so the owner of its target is not "+
+			"changed", path)
 	case !info.IsDir() && linkCount(info) > 1:
-		return fmt.Errorf("%s has another name as well, and may be another file", path)
+		return fmt.Errorf("%s has another hard link, and may be another file", path)
 	}
 	return n.chown(to.UID, to.GID)
 }
@@ -83,7 +84,8 @@ func SetMode(path string, mode fs.FileMode) error {
 	defer n.close()
 	info, err := n.stat()
 	if err == nil && info.Mode()&fs.ModeSymlink != 0 {
-		err = fmt.Errorf("%s has become a link, and the rights to what it leads to stay", path)
+		err = fmt.Errorf("%s has become a symlink, so the permissions of its target are not "+
+			"changed", path)
 	}
 	if err != nil {
 		return err
@@ -162,7 +164,8 @@ func GiveTree(dir string, to Owner) error {
 		return err
 	}
 	if info, err := os.Lstat(dir); err != nil || !os.SameFile(info, is) {
-		return errors.Join(fmt.Errorf("%s is a link, and what it leads to is not given away", dir),
+		return errors.Join(fmt.Errorf("%s is a symlink, so the owner of its target is not "+
+			"changed", dir),
 			err)
 	}
 	var all []string

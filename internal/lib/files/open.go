@@ -33,7 +33,8 @@ func edit(path string, mode fs.FileMode, root bool) (*os.File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && root && info.Mode().IsRegular() && linkCount(info) > 1 {
-		err = fmt.Errorf("%s has another name as well, and root does not empty what may be another file; remove it", path)
+		err = fmt.Errorf("%s has another hard link, and root does not truncate what may be "+
+			"another file; remove it", path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

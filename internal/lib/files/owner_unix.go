@@ -64,7 +64,7 @@ func syncFolder(dir string) error {
 // mayMakeFiles returns an error if the process may not create files in a folder.
 func mayMakeFiles(dir string) error {
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-		return &os.PathError{Op: "make files in", Path: dir, Err: err}
+		return &os.PathError{Op: "create files in", Path: dir, Err: err}
 	}
 	return nil
 }

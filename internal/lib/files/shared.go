@@ -19,10 +19,10 @@ type Shared interface {
 // The errors of a Shared.
 var (
 	// ErrTooFew says that nothing has changed, and that nothing will.
-	ErrTooFew = errors.New("too few machines of the cluster are there, so nothing can be changed")
+	ErrTooFew = errors.New("the cluster has no quorum, so nothing can be changed")
 	// ErrUncertain says that the change may be done, or may still come.
-	ErrUncertain = errors.New("the machines of the cluster have not agreed in time: look whether " +
-		"the change is done")
+	ErrUncertain = errors.New("the nodes did not agree in time: check whether the change was " +
+		"applied")
 )
 
 // Alone is a Shared without any files, for a broker that is in no cluster.

@@ -16,7 +16,7 @@ const compaction vfs.DiskWriteCategory = "pebble-compaction"
 // compactionPause is the time without compactions after one has failed.
 const compactionPause = 10 * time.Second
 
-var errPaused = errors.New("compactions pause")
+var errPaused = errors.New("compactions are paused")
 
 // compactions is what an FS knows of them.
 type compactions struct {
@@ -30,7 +30,7 @@ func (c *compactions) stall() error {
 	if !c.needed || c.err == nil {
 		return nil
 	}
-	return fmt.Errorf("a compaction fails: %w", c.err)
+	return fmt.Errorf("a compaction failed: %w", c.err)
 }
 
 func (s *FS) createForCompaction(name string) (vfs.File, error) {
@@ -72,7 +72,7 @@ func (s *FS) listener() pebble.EventListener {
 			if errors.Is(err, errPaused) {
 				return
 			}
-			s.log.Warn(fmt.Sprintf("%s: %v; it is tried again in %v", s.name, err, compactionPause))
+			s.log.Warn(fmt.Sprintf("%s: %v; retrying in %v", s.name, err, compactionPause))
 			note(func(c *compactions) { c.err, c.next = err, time.Now().Add(compactionPause) })
 		},
 	}

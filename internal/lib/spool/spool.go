@@ -253,8 +253,8 @@ func (s *FS) update() {
 	case err != nil:
 		s.stalled.Store(&err)
 		if !was {
-			s.log.Error(fmt.Sprintf("%s: nothing can be written: %v. All that needs the disk is "+
-				"refused until %s.", s.name, err, remedy(err)))
+			s.log.Error(fmt.Sprintf("%s: nothing can be written: %v. Everything that needs the "+
+				"disk is refused until %s.", s.name, err, remedy(err)))
 		}
 	case was:
 		s.stalled.Store(nil)

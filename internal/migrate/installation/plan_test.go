@@ -160,7 +160,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, info, err)
 		}
 	}
-	if err := p.CheckFree(); err == nil || strings.Count(err.Error(), "exists already") != 3 {
+	if err := p.CheckFree(); err == nil || strings.Count(err.Error(), "already exists") != 3 {
 		t.Errorf("got %v", err)
 	}
 	undo()

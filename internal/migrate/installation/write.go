@@ -15,7 +15,7 @@ func (p *Plan) CheckFree() error {
 	var errs []error
 	for _, path := range p.InTheWay() {
 		if !slices.Contains(p.old, path) {
-			errs = append(errs, fmt.Errorf("%s exists already; --replace gives it another name",
+			errs = append(errs, fmt.Errorf("%s already exists; --replace renames it",
 				path))
 		}
 	}
