@@ -8,7 +8,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The broker {{ $labels.instance }} does not answer"
+          summary: "The broker {{ $labels.instance }} is not responding"
 
       - alert: UnioFault
         expr: increase(unio_faults_total[10m]) > 0
@@ -24,8 +24,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not reach all machines of its cluster"
-          description: "unio cluster status says which. docs/cluster.md says how to replace a lost one."
+          summary: "{{ $labels.instance }} cannot reach all nodes of its cluster"
+          description: "unio cluster status shows which. docs/cluster.md explains how to replace a lost one."
 
       - alert: UnioMajorityLost
         expr: unio_cluster_quorum == 0
@@ -33,8 +33,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} reaches too few machines of its cluster: it refuses clients with stored sessions"
-          description: "Start the others again. docs/cluster.md says what to do if most machines are lost for ever."
+          summary: "{{ $labels.instance }} has no quorum: it refuses clients with persistent sessions"
+          description: "Restart the other nodes. See docs/cluster.md if the majority is lost for good."
 
       - alert: UnioShardsWithoutQuorum
         expr: unio_cluster_shards_without_quorum > 0 and unio_cluster_quorum == 1
@@ -42,8 +42,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} of 256 shards have no quorum, says {{ $labels.instance }}: their sessions are not served"
-          description: "Start the lost nodes again. docs/cluster.md says what to do if they are lost for ever."
+          summary: "{{ $value }} of 256 shards have no quorum, as seen by {{ $labels.instance }}: their sessions are not served"
+          description: "Restart the lost nodes. See docs/cluster.md if they are lost for good."
 
       - alert: UnioTooFewCopies
         expr: unio_cluster_shards_underreplicated > 0
@@ -51,8 +51,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} of 256 shards have too few copies, says {{ $labels.instance }}"
-          description: "unio cluster status says which node is lost, or has no data yet."
+          summary: "{{ $value }} of 256 shards have too few replicas, as seen by {{ $labels.instance }}"
+          description: "unio cluster status shows which node is lost, or has no data yet."
 
       - alert: UnioNoNodeMayFail
         expr: unio_cluster_tolerated_failures == 0 and unio_cluster_machines > 1
@@ -61,7 +61,7 @@ groups:
           severity: warning
         annotations:
           summary: "One more failure stops the cluster of {{ $labels.instance }}, or a part of it"
-          description: "Replace the lost nodes, or add nodes until there are three with data."
+          description: "Replace the lost nodes, or add nodes until there are three data nodes."
 
       - alert: UnioLinkBroken
         expr: unio_cluster_broken_links > 0
@@ -69,16 +69,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} reaches a node of its cluster only by way of a third one"
-          description: "unio cluster status says which. Repair the network between the two."
+          summary: "{{ $labels.instance }} reaches a node of its cluster only through a third node"
+          description: "unio cluster status shows which. Repair the network between the two."
 
       - alert: UnioCopiesDiffer
         expr: increase(unio_cluster_differences_total[1d]) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has other data than another machine of its cluster"
-          description: "The logs say which machine differs from both others. Replace it, and please report this."
+          summary: "The data on {{ $labels.instance }} differs from that on another node"
+          description: "The logs show which node differs from both others. Replace it, and please report this."
 
       - alert: UnioFlowProblem
         expr: unio_flow_problem > 0
@@ -86,16 +86,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The flow {{ $labels.flow }} does not run, or its user lacks a right"
-          description: "The page Flows of the console says why."
+          summary: "The flow {{ $labels.flow }} is not running, or its user lacks a permission"
+          description: "The console's Flows page shows why."
 
       - alert: UnioFlowBehind
         expr: unio_flow_lag_seconds > 300
         labels:
           severity: warning
         annotations:
-          summary: "Messages have waited for 5 minutes for {{ $labels.action }} of the flow {{ $labels.flow }}"
-          description: "The page Flows of the console says why."
+          summary: "Messages have been queued for 5 minutes for {{ $labels.action }} of the flow {{ $labels.flow }}"
+          description: "The console's Flows page shows why."
 
       - alert: UnioStoreFull
         expr: unio_store_full == 1
@@ -118,7 +118,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} loses messages: {{ $labels.cause }}"
+          summary: "{{ $labels.instance }} is dropping messages: {{ $labels.cause }}"
 
       - alert: UnioQueuesNearlyFull
         expr: unio_queues_nearly_full > 0
@@ -134,7 +134,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "One of 100 messages takes longer than {{ $value | humanizeDuration }} in {{ $labels.instance }}"
+          summary: "The p99 delivery latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
 
       - alert: UnioStoreSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(unio_store_commit_seconds_bucket[5m]))) > 1
@@ -142,7 +142,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} is slow: acknowledgements wait for it"
+          summary: "The disk of {{ $labels.instance }} is slow: acknowledgements are delayed"
 
       - alert: UnioLoginsRefused
         expr: sum by (instance) (rate(unio_authentications_total{outcome="refused"}[5m])) > 1
@@ -150,7 +150,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} logins each second"
+          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} logins per second"
 
       - alert: UnioAuthenticationFails
         expr: sum by (instance, backend) (increase(unio_authentications_total{outcome="unavailable"}[5m])) > 0
@@ -158,7 +158,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.backend }} does not answer {{ $labels.instance }}, so clients cannot log in"
+          summary: "{{ $labels.backend }} is not responding to {{ $labels.instance }}, so clients cannot log in"
 
       - alert: UnioCertificateEnds
         expr: unio_certificate_not_after_seconds - time() < 14 * 86400
