@@ -9,11 +9,9 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/part"
@@ -40,13 +38,11 @@ func OpenLog(cfg config.Log) (*Log, error) { return logs.Open(cfg) }
 func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	var warnings []config.Warning
 	var mistakes config.Errors
-	rights, absent := access.Check(), documents.Absent(cfg, cluster.Joins(cfg))
-	rights.Share(absent)
-	for _, checked := range []part.Part{
-		rights, transport.New(transport.Options{Shared: absent}), bridge.New(nil, nil),
-		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), flow.New(flow.Options{}),
-		engine.New(engine.Options{}),
-	} {
+	absent := documents.Absent(cfg, cluster.Joins(cfg))
+	for _, checked := range slices.Concat(part.List{
+		access.Check(absent), transport.New(transport.Options{Shared: absent}),
+		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), engine.New(engine.Options{}),
+	}, newFeatures(new(services))) {
 		p, err := checked.Prepare(cfg)
 		if err != nil {
 			mistakes = mistakes.Add(err, "", 0, "")

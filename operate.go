@@ -117,3 +117,28 @@ func (s *Server) Folders() []string {
 // SetupLink returns a link with which somebody on this machine makes the first operator, within an
 // hour. It is empty if there are operators already, or if no admin listener has a loopback address.
 func (s *Server) SetupLink() string { return s.admin.SetupLink() }
+
+// clientOf returns a client of a user, and its mount point. Without a user it is anonymous. It has
+// logged in at the first listener that may accept it, or else at the first one.
+func (s *Server) clientOf(id, user string) (_ *broker.Client, mountPoint string) {
+	all := s.inForce.Load().Listeners
+	for i := range all {
+		c := s.clientAt(&all[i], id, user)
+		d, _ := s.access.Authenticator.Foresee(c)
+		connect := broker.Access{Client: c, Action: broker.ActionConnect}
+		if (d == nil || d.Allowed) && s.access.Authorizer.Authorize(connect) {
+			return c, all[i].MountPoint
+		}
+	}
+	return s.clientAt(&all[0], id, user), all[0].MountPoint
+}
+
+func (s *Server) clientAt(l *config.Listener, id, user string) *broker.Client {
+	c := &broker.Client{
+		ID: id, Username: user, HasUsername: user != "", LoggedIn: user != "", Listener: l.Name(),
+	}
+	if d := s.access.Dynamic()[c.Listener]; d != nil {
+		c.Attributes = d.Attributes(user)
+	}
+	return c
+}

@@ -4,74 +4,89 @@ import (
 	"errors"
 
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/auth/guard"
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/transport/psk"
 )
 
-// sharedFiles uses the files that all machines of a cluster share. See package documents.
-type sharedFiles struct{ *Server }
-
-var _ documents.User = sharedFiles{}
-
-// Check implements documents.User.
-func (sharedFiles) Check(f *documents.File, text []byte) error {
-	switch f.Option {
-	case documents.Accounts:
-		return accounts.Check(f.Path, text)
-	case documents.Keys:
-		_, err := psk.ParseKeys(f.Path, text)
-		return err
-	case documents.Bans, documents.Flows:
-		return nil // nobody writes them by hand
+// documents returns how the server uses what all nodes of a cluster share.
+func (s *Server) documents() []documents.Kind {
+	check := func(f *documents.File, text []byte) error {
+		return access.CheckFile(f.Option, f.Path, text)
 	}
-	return access.CheckFile(f.Option, f.Path, text)
+	use := func(f *documents.File, text []byte) error {
+		return s.access.UseFile(f.Option, f.Path, text)
+	}
+	all := []documents.Kind{
+		{Name: documents.Passwords, Check: check, Use: s.reviewing(use, s.review.Users)},
+		{Name: documents.ACL, Check: check, Use: s.reviewing(use, s.review.Rules)},
+		{Name: documents.Rules, Check: check, Use: s.reviewing(use, s.review.Rules)},
+		{Name: documents.DynamicSecurity, Check: check, Executor: s.executor},
+		{
+			Name: documents.Keys,
+			Check: func(f *documents.File, text []byte) error {
+				_, err := psk.ParseKeys(f.Path, text)
+				return err
+			},
+			Use: s.reviewing(func(f *documents.File, text []byte) error {
+				return s.listening.UseKeys(f.Path, text)
+			}, s.review.Users),
+		},
+		{
+			Name:  documents.Accounts,
+			Check: func(f *documents.File, text []byte) error { return accounts.Check(f.Path, text) },
+			Use: func(f *documents.File, text []byte, _ bool) error {
+				return s.operators.Use(f.Path, text)
+			},
+		},
+		{Name: guard.Document, Use: s.useBans},
+	}
+	for _, f := range having[withDocuments](s.features) {
+		all = append(all, f.Documents()...)
+	}
+	for i, kind := range all {
+		if kind.Use == nil {
+			continue
+		}
+		all[i].Use = func(f *documents.File, text []byte, here bool) error {
+			if err := kind.Use(f, text, here); !errors.Is(err, errNotRunning) {
+				return err
+			}
+			return nil // it is in force from the next start on
+		}
+	}
+	return all
 }
 
-// Use implements documents.User.
-func (s sharedFiles) Use(f *documents.File, text []byte, here bool) error {
-	switch f.Option {
-	case documents.Accounts:
-		return s.operators.Use(f.Path, text)
-	case documents.Bans:
-		err := s.access.Imposed.Use(text)
-		if err == nil && !here { // here the operator's request does that, and counts them
-			s.review.Banned()
-		}
-		return err
+// reviewing returns a Use that checks the connected clients again, while no reload runs.
+func (s *Server) reviewing(
+	use func(*documents.File, []byte) error, review func(explain bool),
+) func(*documents.File, []byte, bool) error {
+	return func(f *documents.File, text []byte, _ bool) error {
+		return s.alone(func() error {
+			err := use(f, text)
+			if err == nil {
+				review(s.inForce.Load().ExplainToClient)
+			}
+			return err
+		})
 	}
-	err := s.alone(func() (err error) {
-		explain := s.inForce.Load().ExplainToClient
-		switch f.Option {
-		case documents.Flows:
-			err = s.flows.Use(text)
-		case documents.Keys:
-			if err = s.listening.UseKeys(f.Path, text); err == nil {
-				s.review.Users(explain)
-			}
-		case documents.Passwords:
-			if err = s.access.UseFile(f.Option, f.Path, text); err == nil {
-				s.review.Users(explain)
-			}
-		default:
-			if err = s.access.UseFile(f.Option, f.Path, text); err == nil {
-				s.review.Rules(explain)
-			}
-		}
-		return err
-	})
-	if errors.Is(err, errNotRunning) {
-		return nil // it is in force from the next start on
+}
+
+func (s *Server) useBans(_ *documents.File, text []byte, here bool) error {
+	err := s.access.Imposed.Use(text)
+	if err == nil && !here { // here the operator's request does that, and counts them
+		s.review.Banned()
 	}
 	return err
 }
 
-// Executor implements documents.User.
-func (s sharedFiles) Executor(f *documents.File) documents.Executor {
+func (s *Server) executor(f *documents.File) documents.Executor {
 	for _, d := range s.access.Dynamic() {
 		if d != nil && d.Path() == f.Path {
-			return dynamicSecurity{d, s.Server}
+			return dynamicSecurity{d, s}
 		}
 	}
 	return nil

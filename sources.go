@@ -20,12 +20,12 @@ import (
 func (s *Server) sources() api.Sources {
 	return api.Sources{
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
-		Access: s.access, Cluster: s.cluster, Machines: s.machines, Flows: s.flows,
+		Access: s.access, Cluster: s.cluster, Machines: s.machines,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
 		Version:   func() string { return s.Version },
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
-		Bridges:      s.bridges.List,
+		Redact:       s.redact, Reserved: s.reserved,
 		Log: func(after uint64, limit int) []logs.Line {
 			return logs.Recent(s.log, after, limit)
 		},

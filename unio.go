@@ -33,11 +33,9 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/logs"
@@ -107,8 +105,7 @@ type Server struct {
 	sys       *metrics.Part
 	traces    *trace.Traces
 	spans     *otlp.Spans
-	bridges   *bridge.Bridges
-	flows     *flow.Flows
+	features  part.List
 	listening *transport.Listening
 	admin     *admin.Part
 	operators *accounts.Accounts
@@ -144,7 +141,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
 	}
 	s.make()
-	s.cluster.Recall(cfg)
+	s.cluster.Recall(cfg, s.documents())
 	p, err := s.parts.Prepare(cfg)
 	if err != nil {
 		return nil, err
@@ -161,21 +158,24 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 func (s *Server) make() {
 	log, b := s.log, s.broker
 	s.control = control.New(b)
-	s.access = access.New(log, b, s.control)
+	s.cluster = cluster.New(log, b, cluster.Handlers{
+		Describe: func() any { return new(s.sources()).Describe() },
+		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
+	})
+	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {
 		s.access.Embed(s.program[i].Authenticator, s.program[i].Authorizer)
 	}
 	s.review = access.NewReview(log, b, s.access)
 	s.observer.TellDenials(s.access.Why)
-	s.bridges = bridge.New(log, b)
-	s.cluster = cluster.New(log, b, sharedFiles{s}, s.fail)
-	s.bridges.Cluster = s.cluster
-	s.access.Share(s.cluster.Files)
-	s.operators = accounts.New(s.access.UseOperators)
-	s.operators.Shared = s.cluster.Files
+	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
+	s.features = newFeatures(&services{
+		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
+		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
+		refresh: func() { s.engine.Refresh() },
+	})
 	s.engine = engine.New(engine.Options{
-		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail,
-		Answers: map[string]func(io.Writer) error{bridge.Question: s.bridges.WriteList},
+		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
 		Cluster: s.openCluster, Opened: s.cluster.Use,
 		Progress: func(int, int) {
 			if s.Progress != nil {
@@ -183,13 +183,11 @@ func (s *Server) make() {
 			}
 		},
 	})
-	s.flows = s.newFlows()
-	s.cluster.TakeKeys = s.flows.TakeKeys
 	s.memory = memlimit.New(log, b, s.access.Gate.Held)
 	s.spans = otlp.New(log)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Sources: metrics.Sources{
-		Store: s.engine.StoreStats, Bridges: s.bridges.List, Flows: s.flows,
+		Store: s.engine.StoreStats, Features: featureMetrics(s.features),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
@@ -209,15 +207,14 @@ func (s *Server) make() {
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
-	s.cluster.Answer = s.machines.Serve
-	s.sys.AddTo(s.admin.API, s.machines)
-	sources := s.sources()
-	s.cluster.Describe = func() any { return sources.Describe() }
-	operations := api.Mount(s.admin.API, sources)
+	s.sys.Routes(s.admin.API, s.machines)
+	operations := api.Mount(s.admin.API, s.sources())
+	for _, f := range having[withRoutes](s.features) {
+		f.Routes(s.admin.API, s.machines)
+	}
 	s.parts = part.List{
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
-		s.sys,
-		s.traces, part.Setting(s.enableControl), s.bridges, s.flows, operations,
+		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.features, operations,
 	}
 }
 
@@ -225,7 +222,9 @@ func (s *Server) make() {
 func (s *Server) openCluster() (disk.Replicator, broker.Cluster, error) {
 	r, c, err := s.cluster.Open()
 	if id := s.cluster.Identity(); id != "" {
-		s.bridges.Loops.Join(id)
+		for _, f := range having[withIdentity](s.features) {
+			f.Joined(id)
+		}
 	}
 	return r, c, err
 }
@@ -248,14 +247,11 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		Authenticator: s.access.Authenticator, Authorizer: s.access.Judge(), HoldLogin: s.HoldLogin,
 		Interceptors: []broker.Interceptor{s.control}, Follower: s.spans.Follower(),
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
-			broker.Events{
-				Denied: s.access.Denied, Dropped: s.bridges.Dropped,
-				ClockSet: s.access.Imposed.ClockSet,
-			},
+			broker.Events{Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet},
 			s.timeline.Observe(s.reasons, s.access.Why)),
 	}
-	if len(cfg.Bridges) > 0 {
-		o.Interceptors = append(o.Interceptors, s.bridges.Loops)
+	for _, f := range having[withFirstHooks](s.features) {
+		f.AddFirstHooks(cfg, &o)
 	}
 	if cfg.ExplainToClient {
 		o.Explain = func(a broker.Access) string { return s.access.Why(a).Text }
@@ -263,7 +259,9 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 	for i := range s.program {
 		s.program[i].addTo(&o)
 	}
-	s.flows.AddHooks(&o)
+	for _, f := range having[withHooks](s.features) {
+		f.AddHooks(&o)
+	}
 	if cfg.SparkplugAware {
 		o.Interceptors = append(o.Interceptors,
 			sparkplug.Births{Broker: s.broker, Authorizer: o.Authorizer, Denied: o.Events.Denied})

@@ -42,7 +42,7 @@ type operator struct {
 // newOperator opens an admin listener for a broker.
 func newOperator(b *broker.Broker) (*operator, error) {
 	a := admin.New(admin.Options{
-		Accounts: accounts.New(nil), Log: slog.New(slog.DiscardHandler),
+		Accounts: accounts.New(nil, nil), Log: slog.New(slog.DiscardHandler),
 	})
 	api.Mount(a, api.Sources{Broker: b, Reasons: reason.New(config.Default())})
 	dir, err := os.MkdirTemp("", "unio")

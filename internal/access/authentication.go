@@ -53,12 +53,14 @@ type Access struct {
 }
 
 // New returns an Access that refuses all clients until it uses a configuration. Requests to dynamic
-// security arrive through endpoints.
-func New(log *slog.Logger, b *broker.Broker, endpoints *control.Endpoints) *Access {
+// security arrive through endpoints. shared has the files that all nodes of a cluster share.
+func New(
+	log *slog.Logger, b *broker.Broker, endpoints *control.Endpoints, shared files.Shared,
+) *Access {
 	gate := auth.NewGate()
 	a := &Access{
 		log: log, guard: guard.New(guard.Options{}), Authorizer: acl.New(acl.Options{}),
-		faults: map[string]time.Time{}, Imposed: &guard.List{}, shared: files.Alone{}, Gate: gate,
+		faults: map[string]time.Time{}, Imposed: guard.NewList(shared), shared: shared, Gate: gate,
 		logins: guard.New(guard.Options{}),
 	}
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
@@ -67,21 +69,16 @@ func New(log *slog.Logger, b *broker.Broker, endpoints *control.Endpoints) *Acce
 	})
 	a.Operators = auth.New(auth.Options{Listener: auth.Listener{RefuseAnonymous: true}, Gate: gate})
 	a.dynamic = newDynamicSecurity(log, gate, a.Authorizer, b, endpoints)
+	a.dynamic.shared = shared
 	a.Audit = &AuditLog{log: log, failed: func(err error) { a.fault("audit", err) }}
 	return a
 }
 
-// Share makes files count that all machines of a cluster have in the same version. Call it before
-// Prepare.
-func (a *Access) Share(s files.Shared) {
-	a.shared, a.dynamic.shared, a.Imposed.Shared = s, s, s
-}
-
 // Check returns an Access that only checks the files of a configuration, with Prepare. It creates
 // no missing files.
-func Check() *Access {
+func Check(shared files.Shared) *Access {
 	b := broker.Make()
-	a := New(slog.New(slog.DiscardHandler), b, control.New(b))
+	a := New(slog.New(slog.DiscardHandler), b, control.New(b), shared)
 	a.dynamic.dry = true
 	return a
 }

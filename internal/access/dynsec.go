@@ -275,7 +275,7 @@ func Rules(cfg *config.Config) (*Access, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := Check()
+	a := Check(files.Alone{})
 	a.Authenticator.Set(s.auth)
 	a.dynamic.use(s)
 	return a, nil

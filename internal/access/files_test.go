@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -116,7 +117,7 @@ func TestHashThatMayReachMemoryLimitIsWarnedOf(t *testing.T) {
 	for cost, want := range map[string]bool{"m=47104,t=1": true, "m=7168,t=5": false} {
 		servertest.Write(t, cfg.Listeners[0].PasswordFile,
 			"ann:$argon2id$v=19$"+cost+",p=1$c2FsdHNhbHQ$"+strings.Repeat("A", 43)+"\n")
-		p, err := access.Check().Prepare(cfg)
+		p, err := access.Check(files.Alone{}).Prepare(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}

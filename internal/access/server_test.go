@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/control"
 	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -36,7 +37,7 @@ func makeServer(log *slog.Logger) *server {
 	}
 	b := broker.Make()
 	endpoints := control.New(b)
-	a := access.New(log, b, endpoints)
+	a := access.New(log, b, endpoints, files.Alone{})
 	observer := mosqlog.NewObserver(log, reason.New(config.Default()), true)
 	observer.TellDenials(a.Why)
 	e := engine.New(engine.Options{Log: log, Broker: b, Hooks: func(*config.Config) broker.Options {
@@ -103,7 +104,7 @@ func (s *server) Addrs() (all []net.Addr) {
 
 // check looks at the files that a configuration names.
 func check(cfg *config.Config) ([]config.Warning, error) {
-	p, err := access.Check().Prepare(cfg)
+	p, err := access.Check(files.Alone{}).Prepare(cfg)
 	if err != nil {
 		return nil, err
 	}

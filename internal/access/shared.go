@@ -7,6 +7,7 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/part"
 )
 
 // The functions in this file are about files that all machines of a cluster share. They change
@@ -87,6 +88,11 @@ func (a *Access) ShareUsers(
 func (r *Review) Rules(explain bool) {
 	r.Users(explain)
 	r.broker.Recheck(nil)
+}
+
+// LoadBans returns the part that reads the bans. It starts after the broker and the cluster.
+func (r *Review) LoadBans() part.Part {
+	return part.Starter(func() error { return r.access.Imposed.Load(r.broker.Store()) })
 }
 
 // Banned disconnects the clients that an operator has banned on another machine.

@@ -47,7 +47,7 @@ func open(t *testing.T, l config.Listener) *door {
 		login.Set(auth.Options{
 			Listener: auth.Listener{Passwords: p, RefuseAnonymous: true}, Guard: guard,
 		})
-	})
+	}, nil)
 	d.api = admin.New(admin.Options{
 		Accounts: d.accounts, Login: login.Authenticate, Log: slog.New(slog.DiscardHandler),
 		Audit: func(_ string, attrs ...slog.Attr) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -92,7 +91,7 @@ func (c *configured) checkURLs(o *config.OIDC) {
 
 // checkRights warns about a secret that every user can read.
 func (c *configured) checkRights(option, path string) {
-	if info, err := os.Stat(path); path != "" && err == nil && auth.ReadableByAll(info) {
+	if info, err := os.Stat(path); path != "" && err == nil && files.ReadableByAll(info) {
 		c.warn(option, "every user of this machine may read "+path+": chmod o-r "+path)
 	}
 }

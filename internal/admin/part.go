@@ -27,7 +27,7 @@ type Part struct {
 // arguments empty.
 func NewPart(o Options, b *broker.Broker, failed func(error)) *Part {
 	if o.Accounts == nil {
-		o.Accounts = accounts.New(nil)
+		o.Accounts = accounts.New(nil, nil)
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

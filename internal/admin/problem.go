@@ -2,11 +2,14 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Problem is an error as the API sends it (RFC 9457).
@@ -104,4 +107,13 @@ func (p *Problem) Write(w http.ResponseWriter) {
 	h.Set("Content-Type", p.ContentType(""))
 	w.WriteHeader(p.Status)
 	_ = json.NewEncoder(w).Encode(p) // fails if the client has disconnected
+}
+
+// Disagreement returns the problem for a change that a cluster has not agreed on, and nil for all
+// other errors.
+func Disagreement(err error) error {
+	if errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain) {
+		return NewProblem(http.StatusServiceUnavailable, "no_agreement", err.Error())
+	}
+	return nil
 }

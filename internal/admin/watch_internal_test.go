@@ -22,7 +22,7 @@ func TestARequestOverTheSocketEndsWithinASecondOfItsAccount(t *testing.T) {
 		"demoted": func(a *accounts.Accounts) error { return a.Change(name, accounts.Viewer, nil) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			all := accounts.New(nil)
+			all := accounts.New(nil, nil)
 			if err := all.Add(name, accounts.Operator, h); err != nil {
 				t.Fatal(err)
 			}

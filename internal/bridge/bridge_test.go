@@ -34,7 +34,7 @@ type site struct {
 func begin(t *testing.T) *site {
 	t.Helper()
 	s := &site{t: t, broker: broker.Make(), got: make(chan string, 1000)}
-	s.bridges = bridge.New(slog.New(slog.NewTextHandler(&s.log, nil)), s.broker)
+	s.bridges = bridge.New(slog.New(slog.NewTextHandler(&s.log, nil)), s.broker, nil)
 	err := s.broker.Start(broker.Options{
 		Interceptors: []broker.Interceptor{s.bridges.Loops},
 		Events:       broker.Events{Dropped: s.bridges.Dropped},

@@ -22,9 +22,8 @@ import (
 type Bridges struct {
 	// Loops must be one of the broker's Interceptors.
 	Loops *Loops
-	// Cluster knows the other machines. Set it before Start. It may be nil if there are none.
-	Cluster Cluster
 
+	cluster   Cluster // nil: there are no other nodes
 	log       *slog.Logger
 	broker    *broker.Broker
 	started   bool
@@ -44,8 +43,10 @@ type Bridges struct {
 }
 
 // New returns the bridges of a server.
-func New(log *slog.Logger, b *broker.Broker) *Bridges {
-	return &Bridges{Loops: NewLoops(), log: log, broker: b, running: make(map[string]*bridge)}
+func New(log *slog.Logger, b *broker.Broker, c Cluster) *Bridges {
+	return &Bridges{
+		Loops: NewLoops(), cluster: c, log: log, broker: b, running: make(map[string]*bridge),
+	}
 }
 
 // Prepare implements part.Part.
@@ -162,7 +163,7 @@ func (s *Bridges) apply() error {
 			room: s.rooms[name],
 		}
 		if s.clustered {
-			b.cluster = s.Cluster
+			b.cluster = s.cluster
 		}
 		if err := b.start(); err != nil {
 			errs = append(errs, fmt.Errorf("bridge %s: %w", name, err))

@@ -34,7 +34,7 @@ const askAfter = 10 * time.Second
 
 // findAll notes which machines run the bridges.
 func (s *Bridges) findAll(ctx context.Context) {
-	if !s.clustered || s.Cluster == nil {
+	if !s.clustered || s.cluster == nil {
 		return
 	}
 	s.mu.Lock()
@@ -44,7 +44,7 @@ func (s *Bridges) findAll(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	for _, b := range all {
-		b.find(ctx, s.Cluster, time.Now())
+		b.find(ctx, s.cluster, time.Now())
 	}
 }
 

@@ -66,21 +66,15 @@ var defaultTimeouts = Timeouts{
 // Part is the part of a server that connects it with the others of its cluster. Without
 // cluster_name it does nothing.
 type Part struct {
-	// Describe returns what other machines tell operators about this one.
-	Describe func() any
 	// Files are those that all machines have in the same version.
 	Files *documents.Keeper
-	// Answer gets a connection that Ask of another machine has made. The connection is closed when
-	// it returns. Set it before Start.
-	Answer func(net.Conn)
-	// TakeKeys answers ShareKeys of another machine. Set it before Start.
-	TakeKeys func(keys []string) []string
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
 
-	log    *slog.Logger
-	b      *broker.Broker
-	failed func(error)
+	log      *slog.Logger
+	b        *broker.Broker
+	failed   func(error)
+	handlers Handlers
 
 	cfg         *config.Config // in force
 	id          *identity
@@ -111,12 +105,22 @@ type Part struct {
 	abort context.CancelCauseFunc
 }
 
-// New returns the part. user uses the files that all machines share. failed is told when the
-// machine cannot go on.
-func New(
-	log *slog.Logger, b *broker.Broker, user documents.User, failed func(error),
-) *Part {
-	p := &Part{log: log, b: b, failed: failed, Files: documents.New(log, user)}
+// Handlers are what the cluster calls in the rest of the server.
+type Handlers struct {
+	// Describe returns what other nodes tell operators about this one.
+	Describe func() any
+	// Answer gets a connection that Ask of another node has made. The connection is closed when it
+	// returns.
+	Answer func(net.Conn)
+	// TakeKeys answers ShareKeys of another node.
+	TakeKeys func(keys []string) []string
+	// Failed is told when the node cannot go on.
+	Failed func(error)
+}
+
+// New returns the part.
+func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
+	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = defaultTimeouts
 	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
 	p.full = newFullness()
@@ -336,7 +340,7 @@ type request struct {
 	Program *string `json:"program,omitempty"`
 	// Balance makes it give away at once what others should have.
 	Balance bool `json:"balance,omitempty"`
-	// Operator is for the questions and orders of operators: see Part.Answer.
+	// Operator is for the questions and orders of operators: see Handlers.Answer.
 	Operator bool `json:"operator,omitempty"`
 	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
 	Keys bool `json:"keys,omitempty"`
@@ -355,11 +359,11 @@ type joinAnswer struct {
 
 // Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
 // configuration, because some of them read these files.
-func (p *Part) Recall(cfg *config.Config) {
+func (p *Part) Recall(cfg *config.Config, kinds []documents.Kind) {
 	if cfg.Cluster.Name == "" {
 		return
 	}
-	p.Files.Recall(cfg, Joins(cfg))
+	p.Files.Recall(cfg, Joins(cfg), kinds)
 }
 
 // Joins reports whether the next start joins a cluster, and gets the shared files from there.
@@ -610,7 +614,7 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	}
 	switch {
 	case r.Operator:
-		p.Answer(conn)
+		p.handlers.Answer(conn)
 	case r.Keys:
 		p.serveKeys(conn)
 	case r.Full != nil:

@@ -32,7 +32,7 @@ func newNewcomer(t *testing.T) *newcomer {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	n := &newcomer{entered: make(chan *identity, 1)}
-	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, nil, nil)
+	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, Handlers{})
 	n.cfg, n.address = config.Default(), l.Addr().String()
 	n.cfg.PersistenceLocation = t.TempDir()
 	n.Timeouts.JoinRetry, n.Timeouts.Found = 10*time.Millisecond, 0

@@ -36,7 +36,7 @@ type About struct {
 	Clients int `json:"clients"`
 	// Relayed are the nodes to which its direct link is broken.
 	Relayed []uint64 `json:"relayed,omitempty"`
-	// Description is what Part.Describe has returned.
+	// Description is what Handlers.Describe has returned.
 	Description json.RawMessage `json:"description"`
 }
 
@@ -173,7 +173,7 @@ func (p *Part) ask(ctx context.Context, id uint64) *About {
 func (a *About) is(id uint64) bool { return a.Self == id || a.Self == 0 }
 
 func (p *Part) about() *About {
-	description, err := json.Marshal(p.Describe())
+	description, err := json.Marshal(p.handlers.Describe())
 	if err != nil {
 		description = []byte("{}")
 	}

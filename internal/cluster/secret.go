@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/transport/pki"
 )
@@ -94,7 +93,7 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	case errors.Is(err, fs.ErrNotExist) && cfg.Cluster.SecretFile != "":
 		return nil, config.Errors{}.Add(fmt.Errorf("%w: expected the file with the cluster's secret; "+
 			"correct the path, or copy the file from another node", err), at.File, at.Line, option)
-	case err == nil && auth.ReadableByAll(info):
+	case err == nil && files.ReadableByAll(info):
 		return []config.Warning{{
 			File: at.File, Line: at.Line, Option: option,
 			Msg: "every user of this machine may read " + path + ", and so change everything in " +

@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -79,7 +80,7 @@ func (s *Flows) forgetBirths(id string) error {
 	if err != nil || keys == nil {
 		return err
 	}
-	return commit(s.o.Broker.Store(), func(tx *store.Tx) error {
+	return state.Commit(s.o.Broker.Store(), func(tx *store.Tx) error {
 		for _, key := range keys {
 			tx.Delete(format.FlowBirthTable, key)
 		}
@@ -296,7 +297,7 @@ func (b *births) save(to store.Store) error {
 	if len(all) == 0 {
 		return nil
 	}
-	err := commit(to, func(tx *store.Tx) (err error) {
+	err := state.Commit(to, func(tx *store.Tx) (err error) {
 		for _, one := range all {
 			if len(one.Births) == 0 {
 				tx.Delete(format.FlowBirthTable, b.key(one.Topic))

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
 
@@ -146,7 +147,7 @@ func (e *events) start() {
 				}
 			}
 			// they count until the store has them, which may be slower
-			_ = commit(e.s.o.Broker.Store(), func(*store.Tx) error { return nil })
+			_ = state.Commit(e.s.o.Broker.Store(), func(*store.Tx) error { return nil })
 			e.bytes.Add(-size)
 		}
 	})

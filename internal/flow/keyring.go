@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -61,7 +60,7 @@ func checkKeyFile(cfg *config.Config) ([]config.Warning, error) {
 	}
 	_, _, err := readKeys(path)
 	info, missing := os.Stat(path)
-	if err == nil && missing == nil && auth.ReadableByAll(info) {
+	if err == nil && missing == nil && files.ReadableByAll(info) {
 		err = fmt.Errorf("every user of this machine may read %s: use chmod o-r", path)
 	}
 	if err != nil {

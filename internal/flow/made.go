@@ -16,7 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
-	"github.com/uniomq/unio/store"
 )
 
 // Document is the name of the text that has all flows and connectors which operators have made. A
@@ -67,38 +66,30 @@ func parseMade(text []byte) (*made, error) {
 	return m, madeVersion.Unmarshal(text, m)
 }
 
-// stored returns the Document. Until a cluster has one, that of the store counts: the broker may
-// have been alone before.
-func (s *Flows) stored(shared []byte) (*made, error) {
-	if len(shared) > 0 {
-		return s.secrets.open(parseMade(shared))
-	}
-	text, _, err := s.o.Broker.Store().Get(madeTable, Document)
+func (s *Flows) recall() (*made, error) {
+	text, err := s.document.Read()
 	if err != nil {
 		return nil, err
 	}
 	return s.secrets.open(parseMade(text))
 }
 
-func (s *Flows) recall() (*made, error) {
-	text, _ := s.o.Shared.Read(Document)
-	return s.stored(text)
-}
-
-// Use puts another Document in force. No reload may run meanwhile.
+// Use puts another Document in force.
 func (s *Flows) Use(text []byte) error {
-	m, err := s.secrets.open(parseMade(text))
-	if err == nil {
-		s.change(func(next *inForce) { next.made = m })
-		s.secrets.look()
-	}
-	return err
+	return s.o.Alone(func() error {
+		m, err := s.secrets.open(parseMade(text))
+		if err == nil {
+			s.change(func(next *inForce) { next.made = m })
+			s.secrets.look()
+		}
+		return err
+	})
 }
 
 // edit changes the Document, and puts it in force.
 func (s *Flows) edit(change func(m *made, file *source) error) error {
-	apply := func(text []byte) ([]byte, error) {
-		m, err := s.stored(text)
+	return s.document.Change(func(text []byte) ([]byte, error) {
+		m, err := s.secrets.open(parseMade(text))
 		if err == nil {
 			err = change(m, s.current.Load().file)
 		}
@@ -106,21 +97,6 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 			return nil, err
 		}
 		return m.encode()
-	}
-	if shared, err := s.o.Shared.Change(Document, apply); shared {
-		return err
-	}
-	return s.o.Alone(func() error {
-		text, err := apply(nil)
-		if err == nil {
-			err = commit(s.o.Broker.Store(), func(tx *store.Tx) error {
-				return tx.Put(madeTable, Document, text)
-			})
-		}
-		if err != nil {
-			return err
-		}
-		return s.Use(text)
 	})
 }
 

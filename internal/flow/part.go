@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 )
@@ -54,11 +55,12 @@ type Options struct {
 
 // Flows is the part of a server that consists of all its flows.
 type Flows struct {
-	o       Options
-	current atomic.Pointer[inForce]
-	events  *events
-	seats   *seats
-	secrets *secrets
+	o        Options
+	current  atomic.Pointer[inForce]
+	events   *events
+	seats    *seats
+	secrets  *secrets
+	document *state.Document
 
 	births sync.Map // *births, by the ids of the mailboxes
 	unsent unsent
@@ -88,10 +90,9 @@ type source struct {
 
 // New returns the flows of a server.
 func New(o Options) *Flows {
-	if o.Shared == nil {
-		o.Shared = files.Alone{}
-	}
 	s := &Flows{o: o, seats: newSeats()}
+	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
+	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
 	s.events = newEvents(s)
 	s.secrets = &secrets{s: s, wake: make(chan struct{}, 1)}
 	s.current.Store(&inForce{
@@ -186,7 +187,7 @@ func (s *Flows) Start() (err error) {
 	if err != nil {
 		return fmt.Errorf("the flows that operators have made: %w", err)
 	}
-	if _, shared := s.o.Shared.Read(Document); s.clustered && !shared {
+	if s.clustered && !s.document.Shared() {
 		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors)+len(m.Sealed) > 0 {
 			// the broker was alone before, and the others need them, too
 			key, _ := s.secrets.key(context.Background()) // without one they are sealed later

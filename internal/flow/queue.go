@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
 
@@ -95,7 +96,7 @@ func (s *Flows) nameOf(id string) (string, error) {
 	if name = []byte(rand.Text()[:nameLength]); s.clustered {
 		name[0] = clusterMark
 	}
-	return string(name), commit(b.Store(), func(tx *store.Tx) error {
+	return string(name), state.Commit(b.Store(), func(tx *store.Tx) error {
 		return tx.Put(table, id, name)
 	})
 }
@@ -107,7 +108,7 @@ const nameLength = 13 // 65 random bits
 
 // forget removes the name of a mailbox.
 func forget(s store.Store, id string) error {
-	return commit(s, func(tx *store.Tx) error {
+	return state.Commit(s, func(tx *store.Tx) error {
 		tx.Delete(table, id)
 		return nil
 	})
@@ -132,15 +133,4 @@ func checkName(id string, name []byte) error {
 		return fmt.Errorf("the mailbox %s in the store: %w", id, err)
 	}
 	return nil
-}
-
-// commit commits a transaction, and waits for it.
-func commit(s store.Store, fill func(tx *store.Tx) error) error {
-	done := make(chan error, 1)
-	tx := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
-	if err := fill(tx); err != nil {
-		return err
-	}
-	s.Commit(tx)
-	return <-done
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
 
@@ -250,7 +251,7 @@ func (c *secrets) sealStored(ctx context.Context, m *made) bool {
 		return false
 	}
 	text, err := m.encode()
-	return err == nil && commit(c.s.o.Broker.Store(), func(tx *store.Tx) error {
+	return err == nil && state.Commit(c.s.o.Broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(madeTable, Document, text)
 	}) == nil
 }

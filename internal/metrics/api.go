@@ -13,10 +13,10 @@ import (
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 
-// AddTo adds the pages for Prometheus and the operations about numbers to the admin listeners.
-func (s *Part) AddTo(a *admin.API, m *fanout.Machines) {
+// Routes adds the pages for Prometheus and the operations about numbers to the admin listeners.
+func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
 	const tag = "Numbers"
-	s.cluster = &nodes{Machines: m}
+	s.cluster = &nodes{Machines: m, features: s.Features}
 	s.cluster.addQuestions(s)
 	a.Handle("GET /metrics", accounts.ReadClients, s.Handler())
 	a.Handle("GET /metrics/clients", accounts.ReadClients, s.ClientsHandler())
@@ -27,7 +27,7 @@ func (s *Part) AddTo(a *admin.API, m *fanout.Machines) {
 			if err != nil {
 				return nil, err
 			}
-			out := admin.ItemsOf(joinStats(found.All))
+			out := admin.ItemsOf(joinStats(found.All, s.Features...))
 			out.Body.Missing = found.Missing
 			return out, nil
 		})

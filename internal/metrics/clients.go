@@ -37,6 +37,14 @@ type clientMetric struct {
 	read func(*client) float64
 }
 
+// ClientTable returns the metrics that each client has.
+func ClientTable() (all []Metric) {
+	for _, m := range clientMetrics() {
+		all = append(all, m.Metric)
+	}
+	return all
+}
+
 func clientMetrics() []clientMetric {
 	number := func(
 		name string, kind Kind, unit, help string, read func(*client) float64,

@@ -19,6 +19,7 @@ import (
 
 // nodes has the questions about numbers.
 type nodes struct {
+	features []Metric
 	*fanout.Machines
 	stats *fanout.Question[struct{}, []Stat]
 	chart *fanout.Question[chartQuery, *packedChart]
@@ -46,28 +47,41 @@ var (
 	larger = []string{
 		"unio_build_info", "unio_uptime_seconds", "unio_retained_messages", "unio_retained_bytes",
 		"unio_store_full", "unio_cluster_machines", "unio_cluster_connected_machines",
-		"unio_bridge_queue_age_seconds", "unio_cluster_replicas", "unio_cluster_broken_links",
+		"unio_cluster_replicas", "unio_cluster_broken_links",
 		"unio_cluster_shards_without_quorum", "unio_cluster_shards_underreplicated",
 	}
 	smaller = []string{
-		"unio_certificate_not_after_seconds", "unio_store_free_bytes", "unio_bridge_up",
+		"unio_certificate_not_after_seconds", "unio_store_free_bytes",
 		"unio_cluster_quorum", "unio_cluster_tolerated_failures",
 	}
 )
 
-// join makes one number of two machines' numbers.
-func join(metric string, a, b float64) float64 {
-	switch {
+func joinOf(metric string, features []Metric) Join {
+	switch i := slices.IndexFunc(features, func(m Metric) bool { return m.Name == metric }); {
+	case i >= 0:
+		return features[i].Join
 	case slices.Contains(larger, metric):
-		return max(a, b)
+		return Max
 	case slices.Contains(smaller, metric):
-		return min(a, b)
+		return Min
 	}
-	return a + b
+	return Sum
+}
+
+// of makes one value of those of two nodes.
+func (j Join) of(a, b float64) float64 {
+	switch j {
+	case Max:
+		return max(a, b)
+	case Min:
+		return min(a, b)
+	default:
+		return a + b
+	}
 }
 
 // joinStats returns each metric once, with the numbers of all machines.
-func joinStats(found []fanout.Answer[[]Stat]) []Stat {
+func joinStats(found []fanout.Answer[[]Stat], features ...Metric) []Stat {
 	var all []Stat
 	at := map[string]int{}
 	for _, a := range found {
@@ -79,14 +93,14 @@ func joinStats(found []fanout.Answer[[]Stat]) []Stat {
 				continue
 			}
 			for _, v := range s.Values {
-				all[i].add(v)
+				all[i].add(v, joinOf(s.Name, features))
 			}
 		}
 	}
 	return all
 }
 
-func (s *Stat) add(v StatValue) {
+func (s *Stat) add(v StatValue, by Join) {
 	i := slices.IndexFunc(s.Values,
 		func(o StatValue) bool { return maps.Equal(o.Labels, v.Labels) })
 	if i < 0 {
@@ -94,7 +108,7 @@ func (s *Stat) add(v StatValue) {
 		return
 	}
 	sum := &s.Values[i]
-	sum.Value, sum.Sum = join(s.Name, sum.Value, v.Value), sum.Sum+v.Sum
+	sum.Value, sum.Sum = by.of(sum.Value, v.Value), sum.Sum+v.Sum
 	for b := range min(len(sum.Buckets), len(v.Buckets)) {
 		sum.Buckets[b].Count += v.Buckets[b].Count
 	}
@@ -154,7 +168,7 @@ func (c *nodes) history(
 		From: first.From, Step: first.Step.Seconds(), Series: make(map[string]Curve),
 		Missing: found.Missing,
 	}
-	tracks := Tracks()
+	tracks := Tracks(c.features...)
 	for name := range first.Series {
 		sum := first.numbers(name)
 		i := slices.IndexFunc(tracks, func(t Track) bool { return t.Name == name })
@@ -163,7 +177,7 @@ func (c *nodes) history(
 				continue // another version of the broker
 			}
 			for at, n := range a.Value.numbers(name)[:min(len(sum), len(a.Value.Series[name])/4)] {
-				sum[at] = tracks[i].join(sum[at], n)
+				sum[at] = tracks[i].join(joinOf(tracks[i].Metric, c.features), sum[at], n)
 			}
 		}
 		out.Series[name] = Curve{sum}
@@ -172,7 +186,7 @@ func (c *nodes) history(
 }
 
 // join makes one number of those of two machines. A gap counts as nothing.
-func (t *Track) join(a, b float32) float32 {
+func (t *Track) join(by Join, a, b float32) float32 {
 	switch {
 	case math.IsNaN(float64(a)):
 		return b
@@ -181,7 +195,7 @@ func (t *Track) join(a, b float32) float32 {
 	case t.Quantile > 0:
 		return max(a, b) // the slower machine
 	}
-	return float32(join(t.Metric, float64(a), float64(b)))
+	return float32(by.of(float64(a), float64(b)))
 }
 
 // ofEach are the series that a Chart has of each machine.

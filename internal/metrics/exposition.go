@@ -18,7 +18,7 @@ const scrapesAtOnce = 4
 // runtime and of the process. It answers after Start.
 func (s *Part) Handler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(&collector{all: described(Table()), take: s.sample},
+	registry.MustRegister(&collector{all: described(Table(s.Features...)), take: s.sample},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{

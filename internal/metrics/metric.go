@@ -25,18 +25,59 @@ type Metric struct {
 	Unit   string   // "bytes", "seconds", or empty
 	Labels []string // the names of the labels
 	Help   string
+	Join   Join
+	Track  string // the series of the history with the sum of its values; empty: see Tracks
 
 	// Only one of the next three is set. The numbers whose labels are known from the beginning are
 	// in series. The others change with the configuration, and list gives them.
 	series    []series
-	list      func(s *sample, add adder)
+	list      func(s *sample, add Adder)
 	histogram func(s *sample) *broker.Histogram
 
 	topics []topic
 }
 
-// adder is called with a number and the values of its labels.
-type adder func(n float64, labels ...string)
+// Join says how the values of the nodes make that of the cluster.
+type Join int
+
+// The kinds of Join.
+const (
+	Sum Join = iota
+	Max
+	Min
+)
+
+// Source is what several metrics of a feature show. It is read once for each scrape.
+type Source[T any] struct{ read func() T }
+
+// NewSource returns a Source that calls read.
+func NewSource[T any](read func() T) *Source[T] { return &Source[T]{read} }
+
+// Metric completes the description of a metric by the function that lists its values.
+func (from *Source[T]) Metric(m Metric, list func(T, Adder)) Metric {
+	m.list = func(s *sample, add Adder) {
+		now, ok := s.features[from].(T)
+		if !ok {
+			now = from.read()
+			s.features[from] = now
+		}
+		list(now, add)
+	}
+	return m
+}
+
+// Topics returns the topics below $SYS/broker/ that show the metric.
+func (m *Metric) Topics() (all []string) {
+	for _, t := range m.topics {
+		if len(t.names) > 0 {
+			all = append(all, t.names[0])
+		}
+	}
+	return all
+}
+
+// Adder is called with a number and the values of its labels.
+type Adder func(n float64, labels ...string)
 
 // series is one number with the values of its labels.
 type series struct {
@@ -66,7 +107,7 @@ func (m *Metric) sum(t *topic) []func(*sample) int64 {
 }
 
 // each calls fn for all numbers, with the values of their labels. It is not for histograms.
-func (m *Metric) each(s *sample, fn adder) {
+func (m *Metric) each(s *sample, fn Adder) {
 	for _, one := range m.series {
 		fn(float64(one.read(s)), one.labels...)
 	}
@@ -105,5 +146,5 @@ func topicEach(prefix string, all []series) []topic {
 	return topics
 }
 
-// word returns a cause or the like as one word, for a label or a topic level.
-func word(cause fmt.Stringer) string { return strings.ReplaceAll(cause.String(), " ", "_") }
+// Word returns a cause or the like as one word, for a label or a topic level.
+func Word(cause fmt.Stringer) string { return strings.ReplaceAll(cause.String(), " ", "_") }

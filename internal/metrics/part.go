@@ -23,7 +23,7 @@ type Part struct {
 	folder   string        // of the store; empty: nothing is kept; used by Start
 	history  *history.History
 	tree     *SysTree      // nil before Start
-	cluster  *nodes      // nil without AddTo
+	cluster  *nodes        // nil without Routes
 	stop     chan struct{} // closed by Close
 	end      context.CancelFunc
 	running  sync.WaitGroup
@@ -46,7 +46,7 @@ func (s *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 // Start implements part.Part.
 func (s *Part) Start() error {
 	s.tree = New(Options{Broker: s.Broker, Interval: s.interval, Version: s.Version, Log: s.Log})
-	s.history = newHistory()
+	s.history = newHistory(s.Features...)
 	s.stop = make(chan struct{})
 	var ctx context.Context
 	ctx, s.end = context.WithCancel(context.Background())
@@ -58,7 +58,9 @@ func (s *Part) Start() error {
 	}
 	s.tree.source.queues = &queues{broker: s.Broker, stop: s.stop}
 	s.running.Go(s.tree.source.queues.run)
-	r := &recorder{history: s.history, sample: s.sample, log: s.tree.log, reader: newReader()}
+	r := &recorder{
+		history: s.history, sample: s.sample, log: s.tree.log, reader: newReader(s.Features...),
+	}
 	if s.folder != "" {
 		r.open(s.folder)
 	}

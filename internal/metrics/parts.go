@@ -3,19 +3,16 @@ package metrics
 import (
 	"time"
 
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/store/disk"
 )
 
 // Sources are the functions of other parts that have numbers. A function that is nil has none.
 type Sources struct {
 	// Store returns false if nothing is kept on a disk.
-	Store   func() (disk.Stats, bool)
-	Bridges func() []bridge.Status
-	Flows   *flow.Flows
+	Store func() (disk.Stats, bool)
+	// Features are the metrics that features bring: see Source.
+	Features []Metric
 	// CertificateEnds calls fn for each listener with certificates.
 	CertificateEnds func(fn func(listener string, end time.Time))
 	// Authentications calls fn for what each backend has decided.
@@ -38,7 +35,7 @@ func storeMetrics() []Metric {
 	number := func(name string, kind Kind, unit, help string, read func(*disk.Stats) int64) Metric {
 		return Metric{
 			Name: name, Kind: kind, Unit: unit, Help: help,
-			list: func(s *sample, add adder) {
+			list: func(s *sample, add Adder) {
 				if s.store != nil {
 					add(float64(read(s.store)))
 				}
@@ -67,7 +64,7 @@ func spanMetrics() []Metric {
 	return []Metric{{
 		Name: "unio_otlp_spans_total", Kind: Counter, Labels: []string{"outcome"},
 		Help: "Spans for OpenTelemetry that were sent, and that were lost.",
-		list: func(s *sample, add adder) {
+		list: func(s *sample, add Adder) {
 			if s.source.Spans != nil {
 				sent, lost := s.source.Spans()
 				add(float64(sent), "sent")
@@ -80,7 +77,7 @@ func spanMetrics() []Metric {
 // clusterMetrics are the numbers of the cluster, as this machine sees it.
 func clusterMetrics() []Metric {
 	number := func(name, help string, read func(machines, linked, shards int) int) Metric {
-		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add adder) {
+		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add Adder) {
 			if s.source.Cluster == nil {
 				return
 			}
@@ -101,7 +98,7 @@ func clusterMetrics() []Metric {
 		{
 			Name: "unio_cluster_differences_total", Kind: Counter,
 			Help: "Checks at which the data of another machine was not equal to that of this one.",
-			list: func(s *sample, add adder) {
+			list: func(s *sample, add Adder) {
 				if s.source.Differences != nil {
 					add(float64(s.source.Differences()))
 				}
@@ -109,8 +106,9 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_gaps_total", Kind: Counter,
-			Help: "Clean sessions that were ended because this node was cut off or paused.",
-			list: func(s *sample, add adder) {
+			Help: "Clean sessions that were disconnected because they may have missed messages, " +
+				"or lost retained ones, while this node was partitioned or paused.",
+			list: func(s *sample, add Adder) {
 				if s.source.Gaps != nil {
 					clients, _ := s.source.Gaps()
 					add(float64(clients))
@@ -121,7 +119,7 @@ func clusterMetrics() []Metric {
 			Name: "unio_cluster_shared_unconfirmed_total", Kind: Counter,
 			Help: "Messages at QoS 2 for a shared subscription whose clean member was lost " +
 				"with its node.",
-			list: func(s *sample, add adder) {
+			list: func(s *sample, add Adder) {
 				if s.source.Gaps != nil {
 					_, shared := s.source.Gaps()
 					add(float64(shared))
@@ -134,7 +132,7 @@ func clusterMetrics() []Metric {
 // healthMetrics say how the cluster is, as this node sees it.
 func healthMetrics() []Metric {
 	number := func(name, help string, read func(*cluster.Health) int) Metric {
-		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add adder) {
+		return Metric{Name: name, Kind: Gauge, Help: help, list: func(s *sample, add Adder) {
 			if s.source.Health == nil {
 				return
 			}
@@ -164,73 +162,5 @@ func healthMetrics() []Metric {
 		number("unio_cluster_broken_links",
 			"Nodes that this one reaches only by way of a third one.",
 			func(h *cluster.Health) int { return h.BrokenLinks }),
-	}
-}
-
-// bridgeMetrics are the numbers of bridges. The label is the name in the configuration.
-func bridgeMetrics() []Metric {
-	number := func(
-		name string, kind Kind, unit, help string, read func(*bridge.Status) int64,
-	) Metric {
-		return Metric{
-			Name: name, Kind: kind, Unit: unit, Help: help, Labels: []string{"bridge"},
-			list: func(s *sample, add adder) {
-				for i := range s.bridges {
-					add(float64(read(&s.bridges[i])), s.bridges[i].Name)
-				}
-			},
-		}
-	}
-	return []Metric{
-		number("unio_bridge_up", Gauge, "",
-			"0 while the bridge tries to connect, waits to try again, or is blocked, and if no "+
-				"machine of the cluster runs it. Otherwise 1: it is connected, or needs no "+
-				"connection here and now.",
-			func(b *bridge.Status) int64 {
-				if b.State == bridge.Connecting || b.State == bridge.Waiting ||
-					b.State == bridge.Blocked || b.State == bridge.Elsewhere && b.Cause != "" {
-					return 0
-				}
-				return 1
-			}),
-		number("unio_bridge_queue_messages", Gauge, "",
-			"Messages at QoS 1 and 2 that wait for the other broker.",
-			func(b *bridge.Status) int64 { return int64(b.Queue) }),
-		number("unio_bridge_queue_age_seconds", Gauge, "seconds",
-			"How long the oldest of these messages has waited, at least.",
-			func(b *bridge.Status) int64 { return int64(b.Age) }),
-		number("unio_bridge_messages_received_total", Counter, "",
-			"Messages from the other broker.",
-			func(b *bridge.Status) int64 { return b.MessagesIn }),
-		number("unio_bridge_messages_sent_total", Counter, "", "Messages to the other broker.",
-			func(b *bridge.Status) int64 { return b.MessagesOut }),
-		number("unio_bridge_connections_total", Counter, "", "Connections that were accepted.",
-			func(b *bridge.Status) int64 { return b.Connections }),
-		number("unio_bridge_failures_total", Counter, "",
-			"Attempts to connect that did not succeed, and connections that broke.",
-			func(b *bridge.Status) int64 { return b.Failures }),
-		number("unio_bridge_messages_retried_total", Counter, "",
-			"Repetitions of messages that the other broker had refused for now, or not "+
-				"acknowledged.",
-			func(b *bridge.Status) int64 { return b.Retried }),
-		number("unio_bridge_messages_rejected_total", Counter, "",
-			"Messages that were given up because the other broker has refused them.",
-			func(b *bridge.Status) int64 { return b.Rejected }),
-		{
-			Name: "unio_bridge_messages_dropped_total", Kind: Counter,
-			Labels: []string{"bridge", "cause"},
-			Help:   "Messages that the bridge has not got, or has not sent, by cause.",
-			list:   listBridgeDrops,
-		},
-	}
-}
-
-func listBridgeDrops(s *sample, add adder) {
-	for i := range s.bridges {
-		for j := range broker.DropCauses {
-			cause := broker.DropCause(j)
-			n := s.bridges[i].Dropped[cause.String()]
-			add(float64(n), s.bridges[i].Name, word(cause))
-		}
 	}
 }

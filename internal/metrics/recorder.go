@@ -34,9 +34,9 @@ type recorder struct {
 	failed  bool // the last write
 }
 
-func newHistory() *history.History {
+func newHistory(features ...Metric) *history.History {
 	var names []string
-	for _, t := range Tracks() {
+	for _, t := range Tracks(features...) {
 		names = append(names, t.Name)
 	}
 	return history.New(names, levels)

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/bridge"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -33,8 +31,7 @@ type sample struct {
 
 	// only after takeAll
 	listeners []broker.ListenerStats
-	bridges   []bridge.Status
-	flows     []flow.Status
+	features  map[any]any // what each Source has said
 	store     *disk.Stats // nil: nothing is kept on a disk
 	queues    *waiting    // nil: not known yet
 
@@ -72,13 +69,7 @@ func (s *sample) takeAll(now time.Time) {
 	s.take(now)
 	from := s.source
 	s.listeners = from.broker.ListenerStats()
-	s.bridges, s.store, s.queues = nil, nil, from.queues.latest.Load()
-	if from.Bridges != nil {
-		s.bridges = from.Bridges()
-	}
-	if from.Flows != nil {
-		s.flows = from.Flows.List()
-	}
+	s.features, s.store, s.queues = make(map[any]any), nil, from.queues.latest.Load()
 	if from.Store != nil {
 		if stats, ok := from.Store(); ok {
 			s.store = &stats

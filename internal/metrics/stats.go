@@ -30,7 +30,7 @@ type StatBucket struct {
 // Stats returns all metrics of the table with their numbers of this moment. It must be called after
 // Start.
 func (s *Part) Stats() []Stat {
-	now, table := s.sample(), Table()
+	now, table := s.sample(), Table(s.Features...)
 	all := make([]Stat, len(table))
 	for i := range table {
 		m := &table[i]

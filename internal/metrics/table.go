@@ -15,11 +15,11 @@ import (
 // The functions in this file are the table of all metrics. It feeds $SYS, /metrics and Stats. No
 // label holds a client, a user or a topic, because there can be very many of them.
 
-// Table returns all metrics.
-func Table() []Metric {
+// Table returns the metrics of the broker, and among them those of features.
+func Table(features ...Metric) []Metric {
 	return slices.Concat(processMetrics(), connectionMetrics(), accessMetrics(), trafficMetrics(),
 		messageMetrics(), queueMetrics(), keptMetrics(), storeMetrics(), latencyMetrics(),
-		bridgeMetrics(), flowMetrics(), clusterMetrics(), healthMetrics(), spanMetrics())
+		features, clusterMetrics(), healthMetrics(), spanMetrics())
 }
 
 func processMetrics() []Metric {
@@ -27,7 +27,7 @@ func processMetrics() []Metric {
 		{
 			Name: "unio_build_info", Kind: Gauge, Labels: []string{"version", "goversion"},
 			Help: "Always 1. The labels say which version runs.",
-			list: func(s *sample, add adder) { add(1, s.version, s.goVersion) },
+			list: func(s *sample, add Adder) { add(1, s.version, s.goVersion) },
 		},
 		{
 			Name: "unio_uptime_seconds", Kind: Gauge, Unit: "seconds",
@@ -38,7 +38,7 @@ func processMetrics() []Metric {
 		{
 			Name: "unio_cpu_seconds_total", Kind: Counter, Unit: "seconds",
 			Help: "CPU time that the broker has used, on all processors.",
-			list: func(_ *sample, add adder) {
+			list: func(_ *sample, add Adder) {
 				if used, ok := cpuTime(); ok {
 					add(used.Seconds())
 				}
@@ -67,7 +67,7 @@ func processMetrics() []Metric {
 
 func connectionMetrics() []Metric {
 	refused := array(broker.RefuseCauses,
-		func(i int) string { return word(broker.RefuseCause(i)) },
+		func(i int) string { return Word(broker.RefuseCause(i)) },
 		func(s *sample, i int) int64 { return s.RefusedBy[i] })
 	return []Metric{
 		{
@@ -133,7 +133,7 @@ func connectionMetrics() []Metric {
 }
 
 // listConnections adds up the sockets of a listener. One with a host name may have several.
-func listConnections(s *sample, add adder) {
+func listConnections(s *sample, add Adder) {
 	all := make(map[string]*[len(broker.Versions)]int64)
 	for _, l := range s.listeners {
 		if all[l.Name] == nil {
@@ -155,7 +155,7 @@ func ends() []series {
 	for i := range all {
 		cause := broker.EndCause(i)
 		all[i] = series{
-			[]string{cause.By(), word(cause)}, func(s *sample) int64 { return s.EndedBy[i] },
+			[]string{cause.By(), Word(cause)}, func(s *sample) int64 { return s.EndedBy[i] },
 		}
 	}
 	return all
@@ -210,7 +210,7 @@ func trafficMetrics() []Metric {
 
 func messageMetrics() []Metric {
 	dropped := array(broker.DropCauses,
-		func(i int) string { return word(broker.DropCause(i)) },
+		func(i int) string { return Word(broker.DropCause(i)) },
 		func(s *sample, i int) int64 { return s.Dropped[i] })
 	return []Metric{
 		{
@@ -249,7 +249,7 @@ func messageMetrics() []Metric {
 			// were refused or that expired are not included.
 			topics: append(topicEach("publish/messages/dropped/", dropped), topic{
 				names: []string{"publish/messages/dropped"}, load: "publish/dropped",
-				of: []string{word(broker.DropQueueFull), word(broker.DropBufferFull)},
+				of: []string{Word(broker.DropQueueFull), Word(broker.DropBufferFull)},
 			}),
 		},
 		{
@@ -269,8 +269,8 @@ func messageMetrics() []Metric {
 // queueMetrics are the numbers of what waits for clients.
 func queueMetrics() []Metric {
 	// there is no number before the first walk through all sessions
-	sum := func(read func(*waiting) int64) func(*sample, adder) {
-		return func(s *sample, add adder) {
+	sum := func(read func(*waiting) int64) func(*sample, Adder) {
+		return func(s *sample, add Adder) {
 			if s.queues != nil {
 				add(float64(read(s.queues)))
 			}
@@ -354,7 +354,7 @@ func accessMetrics() []Metric {
 			Name: "unio_authentications_total", Kind: Counter,
 			Labels: []string{"backend", "outcome"},
 			Help:   "What was decided about clients that connect, by the backend that decided.",
-			list: func(s *sample, add adder) {
+			list: func(s *sample, add Adder) {
 				if list := s.source.Authentications; list != nil {
 					list(func(n int64, backend, outcome string) {
 						add(float64(n), backend, outcome)
@@ -367,7 +367,7 @@ func accessMetrics() []Metric {
 			Labels: []string{"listener"},
 			Help: "When the first of a listener's certificates expires, " +
 				"in seconds since 1970.",
-			list: func(s *sample, add adder) {
+			list: func(s *sample, add Adder) {
 				if list := s.source.CertificateEnds; list != nil {
 					list(func(listener string, end time.Time) {
 						add(float64(end.Unix()), listener)
@@ -385,7 +385,7 @@ func accessMetrics() []Metric {
 
 func judgements() (all []series) {
 	for a := broker.ActionPublish; int(a) < broker.Actions; a++ {
-		name := word(a)
+		name := Word(a)
 		all = append(all,
 			series{[]string{name, "allowed"}, func(s *sample) int64 { return s.Allowed[a] }},
 			series{[]string{name, "denied"}, func(s *sample) int64 { return s.Denied[a] }})

@@ -18,7 +18,7 @@ type Track struct {
 }
 
 // Tracks returns the series of the history.
-func Tracks() []Track {
+func Tracks(features ...Metric) []Track {
 	tracks := []Track{
 		{Name: "connections", Metric: "unio_sessions", Of: "connected"},
 		{Name: "offline_sessions", Metric: "unio_sessions", Of: "disconnected"},
@@ -50,17 +50,21 @@ func Tracks() []Track {
 		{Name: "store_written_bytes", Metric: "unio_store_written_bytes_total"},
 		{Name: "store_size_bytes", Metric: "unio_store_size_bytes"},
 		{Name: "store_free_bytes", Metric: "unio_store_free_bytes"},
-		{Name: "bridge_messages_received", Metric: "unio_bridge_messages_received_total"},
-		{Name: "bridge_messages_sent", Metric: "unio_bridge_messages_sent_total"},
-		{Name: "bridge_queue_messages", Metric: "unio_bridge_queue_messages"},
+	}
+	for _, m := range features {
+		if m.Track != "" {
+			tracks = append(tracks, Track{Name: m.Track, Metric: m.Name})
+		}
+	}
+	tracks = append(tracks, []Track{
 		{Name: "delivery_p50", Metric: "unio_delivery_seconds", Quantile: 0.5},
 		{Name: "delivery_p99", Metric: "unio_delivery_seconds", Quantile: 0.99},
 		{Name: "ack_p99", Metric: "unio_ack_seconds", Quantile: 0.99},
 		{Name: "store_commit_p99", Metric: "unio_store_commit_seconds", Quantile: 0.99},
 		{Name: "authentication_p99", Metric: "unio_authentication_seconds", Quantile: 0.99},
-	}
+	}...)
 	for i := range broker.DropCauses {
-		cause := word(broker.DropCause(i))
+		cause := Word(broker.DropCause(i))
 		tracks = append(tracks, Track{
 			Name: "messages_dropped_" + cause, Metric: "unio_messages_dropped_total", Of: cause,
 		})
@@ -81,8 +85,8 @@ type reader struct {
 	metrics []*Metric // by track
 }
 
-func newReader() *reader {
-	table, r := Table(), &reader{tracks: Tracks()}
+func newReader(features ...Metric) *reader {
+	table, r := Table(features...), &reader{tracks: Tracks(features...)}
 	for _, t := range r.tracks {
 		i := slices.IndexFunc(table, func(m Metric) bool { return m.Name == t.Metric })
 		r.metrics = append(r.metrics, &table[i])

@@ -105,3 +105,15 @@ func (Setting) Start() error { return nil }
 
 // Close implements Part.
 func (Setting) Close(context.Context) error { return nil }
+
+// A Starter is a part that consists only of its Start.
+type Starter func() error
+
+// Prepare implements Part.
+func (Starter) Prepare(*config.Config) (Prepared, error) { return Prepared{}, nil }
+
+// Start implements Part.
+func (s Starter) Start() error { return s() }
+
+// Close implements Part.
+func (Starter) Close(context.Context) error { return nil }

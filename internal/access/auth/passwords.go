@@ -37,7 +37,7 @@ func LoadPasswords(path string) (*Passwords, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err := os.Stat(path); err == nil && ReadableByAll(info) {
+	if info, err := os.Stat(path); err == nil && files.ReadableByAll(info) {
 		p.warnings = append(p.warnings, mistake.Warning{
 			File: path, Msg: "every user of this machine may read the password file: chmod o-r",
 		})

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // cheap hashes a password with one iteration, so that checks are fast.
@@ -139,7 +140,7 @@ func TestReadablePasswordFileGivesAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !ReadableByAll(info) {
+		if !files.ReadableByAll(info) {
 			want = 0 // this system has no permission bits to check
 		}
 		p, err := LoadPasswords(path)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/state"
 )
 
 // The limits of one broker.
@@ -65,8 +66,8 @@ type content struct {
 
 // Accounts are the accounts of one broker. Any number of goroutines may use them.
 type Accounts struct {
-	// Shared has the file if all machines of a cluster share it. Set it before Prepare.
-	Shared files.Shared
+	shared   files.Shared
+	document *state.Document
 
 	// changing is held while the accounts change, also while the file is written. Nobody waits for
 	// that who only asks.
@@ -82,14 +83,18 @@ type Accounts struct {
 }
 
 // New returns accounts without any user. changed gets the users of each later change, for package
-// auth. It may be nil.
-func New(changed func(*auth.Passwords)) *Accounts {
+// auth. shared has the file if all nodes of a cluster share it. Both may be nil.
+func New(changed func(*auth.Passwords), shared files.Shared) *Accounts {
 	if changed == nil {
 		changed = func(*auth.Passwords) {}
 	}
-	return &Accounts{
-		sessions: map[tokenHash]*session{}, changed: changed, Shared: files.Alone{},
+	if shared == nil {
+		shared = files.Alone{}
 	}
+	a := &Accounts{sessions: map[tokenHash]*session{}, changed: changed, shared: shared}
+	a.document = state.New(shared, a.file, local{a},
+		func(text []byte) error { return a.Use(a.file(), text) })
+	return a
 }
 
 // Users returns all users, by name.

@@ -24,7 +24,7 @@ func hash(t *testing.T) *auth.Hash {
 
 func load(t *testing.T, path string) *accounts.Accounts {
 	t.Helper()
-	a := accounts.New(nil)
+	a := accounts.New(nil, nil)
 	use, err := a.Prepare(path)
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func TestAccountsOutliveTheProcess(t *testing.T) {
 
 func TestOnlyTheLastAdminCannotGo(t *testing.T) {
 	t.Parallel()
-	a := accounts.New(nil)
+	a := accounts.New(nil, nil)
 	for _, name := range []string{"ann", "bob"} {
 		if err := a.Add(name, accounts.Viewer, hash(t)); err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func TestAFileThatIsNoListOfAccountsIsAMistake(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := accounts.New(nil).Prepare(path); err == nil {
+		if _, err := accounts.New(nil, nil).Prepare(path); err == nil {
 			t.Errorf("%s is accepted", text)
 		}
 	}
@@ -125,7 +125,7 @@ func TestAFileThatIsNoListOfAccountsIsAMistake(t *testing.T) {
 func TestSessionsEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := accounts.New(nil)
+		a := accounts.New(nil, nil)
 		if err := a.Add("ann", accounts.Admin, hash(t)); err != nil {
 			t.Fatal(err)
 		}
@@ -161,7 +161,7 @@ func TestSessionsEnd(t *testing.T) {
 func TestOneRequestAMinuteAsksAboutAGuest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := accounts.New(nil)
+		a := accounts.New(nil, nil)
 		g := accounts.Guest{User: accounts.User{Name: "oidc:ann", Role: accounts.Viewer}}
 		forever := a.BeginGuest(g)
 		g.Due = time.Now().Add(time.Hour / 2)

@@ -1,7 +1,6 @@
 package accounts_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -23,11 +22,13 @@ func (s stuck) Change(string, func([]byte) ([]byte, error)) (bool, error) {
 // TestOnlyChangesWaitForTheDisk asks about a session while a change is being saved.
 func TestOnlyChangesWaitForTheDisk(t *testing.T) {
 	t.Parallel()
-	a := load(t, filepath.Join(t.TempDir(), "admin.json"))
+	var shared struct{ files.Shared }
+	shared.Shared = files.Alone{}
+	a := accounts.New(nil, &shared)
 	add(t, a, "ann")
 	session := begin(t, a, "ann")
 	disk := stuck{step: make(chan struct{})}
-	a.Shared = disk
+	shared.Shared = disk
 	changed := make(chan error)
 	go func() { changed <- a.Change("ann", accounts.Viewer, nil) }()
 	<-disk.step

@@ -20,7 +20,7 @@ const fileVersion format.Version = 1
 // Prepare reads a file. use puts its content in force. A file that does not exist has no accounts.
 // An empty path stands for memory.
 func (a *Accounts) Prepare(path string) (use func(), err error) {
-	if text, shared := a.Shared.Read(path); shared {
+	if text, shared := a.shared.Read(path); shared {
 		return a.prepareShared(path, text)
 	}
 	a.changing.Lock()
@@ -112,34 +112,50 @@ func parse(path string, text []byte) (c content, err error) {
 	return c, nil
 }
 
-// change changes the content with f, and writes the file. If that fails, nothing has changed. It
-// begins with what is in the file, so that it undoes no change that somebody has made there. The
-// caller holds a.changing.
+// change changes the content with f, and saves it. If that fails, nothing has changed. The caller
+// holds a.changing.
 func (a *Accounts) change(f func(*content) error) error {
-	path := a.file()
-	if shared, err := a.share(path, f); shared {
-		return err
-	}
-	next, err := read(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		next = a.copy()
-	} else if err != nil {
-		return fmt.Errorf("%w: %w", ErrNotSaved, err)
-	}
-	if err := f(&next); err != nil {
-		return err
-	}
-	if path != "" {
-		text, err := next.text()
+	var refused error // by f
+	err := a.document.Change(func(text []byte) ([]byte, error) {
+		next, err := parse(a.file(), text)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if err := files.Replace(path, text); err != nil {
-			return fmt.Errorf("%w: %w", ErrNotSaved, files.Explain(err))
+		if refused = f(&next); refused != nil {
+			return nil, refused
 		}
-		a.changes++
+		return next.text()
+	})
+	if err != nil && refused == nil {
+		err = fmt.Errorf("%w: %w", ErrNotSaved, err)
 	}
-	a.use(next)
+	return err
+}
+
+// local is the state.Local of Accounts: their file, or else memory.
+type local struct{ *Accounts }
+
+// Load implements state.Local. It reads the file, so that a change undoes none that was made there.
+func (l local) Load() ([]byte, error) {
+	c, err := read(l.file())
+	if errors.Is(err, fs.ErrNotExist) {
+		c = l.copy()
+	} else if err != nil {
+		return nil, err
+	}
+	return c.text()
+}
+
+// Save implements state.Local.
+func (l local) Save(text []byte) error {
+	path := l.file()
+	if path == "" {
+		return nil
+	}
+	if err := files.Replace(path, text); err != nil {
+		return files.Explain(err)
+	}
+	l.changes++
 	return nil
 }
 
@@ -152,31 +168,7 @@ func (c *content) text() ([]byte, error) {
 	return indented.Bytes(), err
 }
 
-// share is change for a file that all machines of a cluster share. Use is called before it returns.
-func (a *Accounts) share(
-	path string, f func(*content) error,
-) (shared bool, err error) {
-	var refused error // by f
-	shared, err = a.Shared.Change(path, func(text []byte) ([]byte, error) {
-		var next content
-		if len(text) > 0 {
-			var err error
-			if next, err = parse(path, text); err != nil {
-				return nil, err
-			}
-		}
-		if refused = f(&next); refused != nil {
-			return nil, refused
-		}
-		return next.text()
-	})
-	if err != nil && refused == nil {
-		err = fmt.Errorf("%w: %w", ErrNotSaved, err)
-	}
-	return shared, err
-}
-
-// Use puts the text of the file in force, after it was changed on any machine of the cluster.
+// Use puts the text of the file in force, after it was changed here or on another node.
 // Whoever changes accounts waits for that with a.changing held.
 func (a *Accounts) Use(path string, text []byte) error {
 	c, err := parse(path, text)

@@ -116,7 +116,7 @@ func TestWhatCannotBeSavedIsNotInForce(t *testing.T) {
 
 func TestASetupLinkMakesOneAdmin(t *testing.T) {
 	t.Parallel()
-	a := accounts.New(nil)
+	a := accounts.New(nil, nil)
 	token := a.Setup("", nil)
 	if err := a.SetUp(token, "a:b", hash(t)); !errors.Is(err, accounts.ErrName) {
 		t.Error(err)
@@ -141,7 +141,7 @@ func TestASetupLinkMakesOneAdmin(t *testing.T) {
 
 func TestAnOldPasswordBeginsNoSessionAfterItsChange(t *testing.T) {
 	t.Parallel()
-	a := accounts.New(nil)
+	a := accounts.New(nil, nil)
 	add(t, a, "ann")
 	asChecked, _ := a.User("ann") // somebody logs in, and the hash takes its time
 	if err := a.Change("ann", "", hash(t)); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -50,7 +51,7 @@ func (s *Sources) mountAccess(a *admin.API) {
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/certificates",
 		"list-certificates", tag, "The certificates of all listeners, and when they end"),
-		there(s, "certificates", func() (all []Certificate) {
+		fanout.ListOfOne(s.Machines, "certificates", func() (all []Certificate) {
 			for _, c := range s.Certificates() {
 				all = append(all, Certificate{
 					c.Listener, string(c.Use), c.File, c.Subject, c.NotBefore.UTC(),

@@ -130,8 +130,8 @@ func (b bans) impose(ctx context.Context, in *struct{ Body NewBan }) (*imposedBa
 	if errors.Is(err, guard.ErrFull) {
 		return nil, admin.NewProblem(http.StatusConflict, "too_many", err.Error())
 	}
-	if isDisagreement(err) {
-		return nil, disagreement(err)
+	if admin.Disagreement(err) != nil {
+		return nil, admin.Disagreement(err)
 	}
 	if err != nil {
 		return nil, err
@@ -161,8 +161,8 @@ func (b bans) lift(ctx context.Context, in *textID) (*struct{}, error) {
 		if err == nil && b.Access.LiftBan(address, user, isAdmin) {
 			return nil, nil
 		}
-	} else if lifted, err := b.Access.Imposed.Lift(in.ID); isDisagreement(err) {
-		return nil, disagreement(err)
+	} else if lifted, err := b.Access.Imposed.Lift(in.ID); admin.Disagreement(err) != nil {
+		return nil, admin.Disagreement(err)
 	} else if lifted || err != nil {
 		return nil, err
 	}

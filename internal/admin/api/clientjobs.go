@@ -279,5 +279,5 @@ func (b *bulkOps) listJobs(ctx context.Context, in *fanout.Where) (*admin.Items[
 	if err != nil {
 		return nil, err
 	}
-	return merged(found, func(j *Job, node string) { j.Node = node }), nil
+	return fanout.Merge(found, func(j *Job, node string) { j.Node = node }), nil
 }

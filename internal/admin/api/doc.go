@@ -26,9 +26,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/bulk"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/topictree"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -44,7 +42,6 @@ type Sources struct {
 	Timeline *timeline.Timeline
 	Traces   *trace.Traces
 	Access   *access.Access
-	Flows    *flow.Flows
 	Cluster  *cluster.Part
 	Machines *fanout.Machines // nil: there is only this one
 	// Recent returns the numbers of the last seconds, as GET /history does.
@@ -54,7 +51,10 @@ type Sources struct {
 	Listeners       func() []config.Listener
 	CertificateEnds func(fn func(listener string, end time.Time))
 	Certificates    func() []transport.Certificate
-	Bridges         func() []bridge.Status
+	// Redact removes from a line of the log what may quote a payload.
+	Redact func(line string) string
+	// Reserved reports whether only a feature may publish to a topic.
+	Reserved func(topic string) bool
 	// Log returns the last lines of the log after the one with a number, at most limit of them.
 	Log     func(after uint64, limit int) []logs.Line
 	Explain func(url.Values) (*explain.Answer, error)
@@ -63,7 +63,7 @@ type Sources struct {
 	// Control passes a request to an endpoint below $CONTROL. It returns false if there is none.
 	Control func(operator *broker.Client, topic string, payload []byte) ([]byte, bool)
 
-	// Visit lets an operator be an MQTT client of a listener. See listening.Listening.Visit.
+	// Visit lets an operator be an MQTT client of a listener. See transport.Listening.Visit.
 	Visit func(
 		w http.ResponseWriter, r *http.Request, listener string, client net.Addr,
 	) (*transport.Visitor, error)
@@ -120,7 +120,6 @@ func Mount(a *admin.API, s Sources) *Operations {
 	bans{o}.mount(a)
 	o.mountPublish(a)
 	o.mountSetup(a)
-	o.mountFlows(a)
 	nodes{&o.Sources}.mount(a)
 	settings{&o.Sources, make(chan struct{}, 1)}.mount(a)
 	o.traces = &traces{Operations: o}
@@ -137,7 +136,7 @@ func (*Operations) Prepare(*config.Config) (part.Prepared, error) { return part.
 func (o *Operations) Start() error {
 	o.undo = bulk.NewUndo(o.Broker)
 	o.Machines.Start()
-	return o.Access.Imposed.Load(o.Broker.Store())
+	return nil
 }
 
 // Close implements part.Part. It cancels all jobs.

@@ -31,56 +31,6 @@ func wherever[I, O any](
 	}
 }
 
-// Elsewhere is the parameter of what each machine has for itself.
-type Elsewhere struct {
-	Node string `query:"node" maxLength:"300" doc:"the name or the ID of a machine of a cluster; without it the one that answers"`
-}
-
-// there returns the handler of a short list that each machine has for itself.
-func there[T any](
-	s *Sources, name string, here func() []T,
-) func(context.Context, *Elsewhere) (*admin.Items[T], error) {
-	q := fanout.Add(s.Machines, name,
-		func(context.Context, struct{}) ([]T, error) { return here(), nil })
-	return func(ctx context.Context, in *Elsewhere) (*admin.Items[T], error) {
-		found, err := q.Ask(ctx, struct{}{}, cmp.Or(in.Node, s.Machines.Here()))
-		if err != nil {
-			return nil, err
-		}
-		return merged(found, func(*T, string) {}), nil
-	}
-}
-
-// everywhere returns the handler of a short list with what all machines have. mark gives an item
-// the name of its machine.
-func everywhere[T any](
-	s *Sources, name string, here func() []T, mark func(item *T, node string),
-) func(context.Context, *fanout.Where) (*admin.Items[T], error) {
-	q := fanout.Add(s.Machines, name,
-		func(context.Context, struct{}) ([]T, error) { return here(), nil })
-	return func(ctx context.Context, in *fanout.Where) (*admin.Items[T], error) {
-		found, err := q.Ask(ctx, struct{}{}, in.Node)
-		if err != nil {
-			return nil, err
-		}
-		return merged(found, mark), nil
-	}
-}
-
-// merged returns a list with the items of all machines. mark gives an item the name of its machine.
-func merged[T any](found *fanout.Answers[[]T], mark func(item *T, node string)) *admin.Items[T] {
-	var all []T
-	for _, a := range found.All {
-		for i := range a.Value {
-			mark(&a.Value[i], a.Node)
-		}
-		all = append(all, a.Value...)
-	}
-	out := admin.ItemsOf(all)
-	out.Body.Missing = found.Missing
-	return out
-}
-
 // clientKeys is what one machine knows of a page of clients: where its first rows are in the order,
 // but not the rows.
 type clientKeys struct {

@@ -13,7 +13,6 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster"
-	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Description is what a machine with the broker says of itself.
@@ -118,21 +117,13 @@ func (n nodes) change(name string, fn func(id uint64) error) error {
 		return admin.NotFound("no_node", err.Error())
 	case errors.Is(err, cluster.ErrNeeded):
 		return admin.NewProblem(http.StatusConflict, "node_needed", err.Error())
-	case isDisagreement(err):
-		return disagreement(err)
+	case admin.Disagreement(err) != nil:
+		return admin.Disagreement(err)
 	}
 	return err
 }
 
 // isDisagreement reports whether the machines of the cluster have not agreed on a change.
-func isDisagreement(err error) bool {
-	return errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain)
-}
-
-func disagreement(err error) error {
-	return admin.NewProblem(http.StatusServiceUnavailable, "no_agreement", err.Error())
-}
-
 func (n nodes) list(ctx context.Context) []Node {
 	machines := n.Cluster.Machines(ctx)
 	if len(machines) == 0 {

@@ -55,7 +55,7 @@ func (o *Operations) mountProblems(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			all := merged(found, func(f *Finding, node string) { f.Node = node })
+			all := fanout.Merge(found, func(f *Finding, node string) { f.Node = node })
 			for _, name := range found.Missing {
 				all.Body.Items = append(all.Body.Items, Finding{
 					Kind: "machine", Text: name + " does not answer", Count: 1,

@@ -10,7 +10,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -50,7 +49,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	if err := topic.ValidName(b.Topic); err != nil {
 		return nil, admin.Invalid("body.topic", err.Error())
 	}
-	if flow.IsEventOrLetter(b.Topic) || broker.Reserved([]byte(b.Topic)) {
+	if s.Reserved(b.Topic) || broker.Reserved([]byte(b.Topic)) {
 		return nil, admin.Invalid("body.topic",
 			"only the broker publishes $SYS, events and dead letters, and $share is no topic")
 	}

@@ -28,7 +28,7 @@ func mountRecords(a *admin.API, s *Sources) {
 			if err != nil {
 				return nil, err
 			}
-			all := merged(found, func(r *admin.AuditRecord, node string) { r.Node = node })
+			all := fanout.Merge(found, func(r *admin.AuditRecord, node string) { r.Node = node })
 			items := all.Body.Items
 			if len(found.All) > 1 {
 				slices.SortStableFunc(items,

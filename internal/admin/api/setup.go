@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/observe/logs"
 )
 
@@ -36,46 +34,12 @@ var protocols = map[config.Protocol]string{
 	config.MQTT: "mqtt", config.WebSockets: "websockets", config.HTTPAPI: "http_api",
 }
 
-// bridges returns the handler for the list of bridges. It has each of them once, as the machine
-// that runs it says.
-func (s *Sources) bridges() func(
-	context.Context, *fanout.Where,
-) (*admin.Items[bridge.Status], error) {
-	list := everywhere(s, "bridges", s.Bridges, func(*bridge.Status, string) {})
-	return func(ctx context.Context, in *fanout.Where) (*admin.Items[bridge.Status], error) {
-		out, err := list(ctx, in)
-		if err != nil {
-			return nil, err
-		}
-		all := out.Body.Items
-		slices.SortStableFunc(all, func(a, b bridge.Status) int {
-			return cmp.Or(cmp.Compare(a.Name, b.Name), distance(&a)-distance(&b))
-		})
-		out.Body.Items = slices.CompactFunc(all,
-			func(a, b bridge.Status) bool { return a.Name == b.Name })
-		return out, nil
-	}
-}
-
-// distance says how much a machine knows of a bridge: the least is 2.
-func distance(b *bridge.Status) int {
-	switch {
-	case b.State != bridge.Elsewhere:
-		return 0
-	case b.Cause != "":
-		return 1 // why nobody runs it
-	}
-	return 2
-}
-
 // mountSetup adds what the broker consists of, and how it is set up.
 func (s *Sources) mountSetup(a *admin.API) {
 	const tag = "The broker"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/listeners",
 		"list-listeners", tag, "The addresses on which clients connect, with their certificates"),
-		there(s, "listeners", s.listeners))
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
-		tag, "Connections to other brokers"), s.bridges())
+		fanout.ListOfOne(s.Machines, "listeners", s.listeners))
 	mountRecords(a, s)
 	lines := fanout.Add(s.Machines, "logs",
 		func(_ context.Context, q logQuery) ([]logs.Line, error) {
@@ -89,9 +53,9 @@ func (s *Sources) mountSetup(a *admin.API) {
 				return nil, err
 			}
 			mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
-			return merged(found, func(l *logs.Line, _ string) {
+			return fanout.Merge(found, func(l *logs.Line, _ string) {
 				if !mayRead {
-					l.Text = withoutQuote(l.Text)
+					l.Text = s.Redact(l.Text)
 				}
 			}), nil
 		})
@@ -133,7 +97,7 @@ func (s *Sources) listeners() []Listener {
 }
 
 type logQuery struct {
-	Elsewhere
+	fanout.One
 	After uint64 `query:"after" doc:"only lines with a larger seq"`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }

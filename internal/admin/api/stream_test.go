@@ -145,7 +145,7 @@ func TestATapShowsMessagesAsTheyCome(t *testing.T) {
 func TestAPanicInAStreamEndsOnlyIt(t *testing.T) {
 	t.Parallel()
 	a := admin.New(admin.Options{
-		Accounts: accounts.New(nil), Log: slog.New(slog.DiscardHandler),
+		Accounts: accounts.New(nil, nil), Log: slog.New(slog.DiscardHandler),
 	})
 	b := broker.Make()
 	if err := b.Start(broker.Options{}); err != nil {

@@ -184,7 +184,7 @@ func (s *subscriptions) clients(
 	if err != nil {
 		return nil, err
 	}
-	all := merged(found, func(s *Subscriber, node string) { s.Node = node })
+	all := fanout.Merge(found, func(s *Subscriber, node string) { s.Node = node })
 	all.Body.Items = all.Body.Items[:min(len(all.Body.Items), q.Limit)]
 	return all, nil
 }

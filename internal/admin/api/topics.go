@@ -179,7 +179,7 @@ func (t *topics) find(ctx context.Context, q *findQuery) (*admin.Items[Topic], e
 		return nil, err
 	}
 	if len(found.All) == 1 {
-		return merged(found, func(*Topic, string) {}), nil
+		return fanout.Merge(found, func(*Topic, string) {}), nil
 	}
 	lists := make([][]Topic, 0, len(found.All))
 	for _, a := range found.All {

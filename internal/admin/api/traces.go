@@ -60,7 +60,7 @@ func (t *traces) mount(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			return merged(found, func(i *trace.Info, node string) { i.Node = node }), nil
+			return fanout.Merge(found, func(i *trace.Info, node string) { i.Node = node }), nil
 		})
 	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces/{id}", "get-trace", tag,
 		"One trace, without its records"),

@@ -112,8 +112,8 @@ func userProblem(err error) error {
 	}
 	mistakes, wrong := errors.AsType[config.Errors](err)
 	switch {
-	case isDisagreement(err):
-		return disagreement(err)
+	case admin.Disagreement(err) != nil:
+		return admin.Disagreement(err)
 	case errors.Is(err, access.ErrNoPasswordFile):
 		return admin.NotFound("unknown_file", err.Error())
 	case wrong:

@@ -52,7 +52,7 @@ func start(t *testing.T, add func(name string, m *fanout.Machines)) *nodes {
 	c := &nodes{names: []string{"a", "b", "c"}}
 	for i, name := range c.names {
 		api := admin.New(admin.Options{
-			Accounts: accounts.New(nil), Log: slog.New(slog.DiscardHandler),
+			Accounts: accounts.New(nil, nil), Log: slog.New(slog.DiscardHandler),
 		})
 		m := fanout.New(api, view{c, i})
 		add(name, m)

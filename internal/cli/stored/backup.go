@@ -169,7 +169,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
-	if err := checkConnectors(cfg, dir, shared[documents.Flows]); err != nil {
+	if err := checkConnectors(cfg, dir, shared[flow.Document]); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
 	}
 	if len(unused) > 0 {

@@ -40,7 +40,7 @@ func (k *Keeper) collect(texts map[string][]byte) error {
 		var x Executor
 		for _, e := range entries {
 			if e.Name == name && !e.refused {
-				x = k.user.Executor(&e.File)
+				x = k.kinds.executor(&e.File)
 			}
 		}
 		if x == nil {
@@ -53,8 +53,12 @@ func (k *Keeper) collect(texts map[string][]byte) error {
 
 // Saved is Texts for a machine that does not run.
 func Saved(cfg *config.Config) (map[string][]byte, error) {
+	names, err := savedNames(cfg)
+	if err != nil {
+		return nil, err
+	}
 	all := make(map[string][]byte)
-	for _, f := range FilesOf(cfg) {
+	for _, f := range withNames(cfg, slices.Values(names)) {
 		text, err := files.Read(filepath.Join(FolderOf(cfg), f.Name), files.MaxUsers)
 		if err == nil {
 			all[f.Name] = text
@@ -65,12 +69,31 @@ func Saved(cfg *config.Config) (map[string][]byte, error) {
 	return all, nil
 }
 
+// savedNames returns the names of the files in the folder of the Keeper.
+func savedNames(cfg *config.Config) (names []string, err error) {
+	all, err := os.ReadDir(FolderOf(cfg))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range all {
+		if !e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
 // Restore makes a stopped machine begin its next cluster with texts. A file that they will replace
 // is kept in the folder of the Keeper. It returns the names that the configuration has no use for.
 func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err error) {
 	k, left := &Keeper{folder: FolderOf(cfg)}, maps.Clone(texts)
+	names, err := savedNames(cfg)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.AppendSeq(names, maps.Keys(texts))
 	records := make(map[string]record)
-	for _, f := range FilesOf(cfg) {
+	for _, f := range withNames(cfg, slices.Values(names)) {
 		text, ok := texts[f.Name]
 		if delete(left, f.Name); !ok {
 			if err := os.RemoveAll(filepath.Join(k.folder, f.Name)); err != nil {

@@ -196,7 +196,7 @@ func (k *Keeper) executeOne(x Executor, c []byte) (mine bool) {
 // after some time for many of them.
 func (k *Keeper) save(e *entry) {
 	k.set(func() { e.saves = false })
-	x := k.user.Executor(&e.File)
+	x := k.kinds.executor(&e.File)
 	if x == nil || e.refused {
 		return
 	}

@@ -75,7 +75,7 @@ func (k *Keeper) create(e *entry) {
 	if e.Option != DynamicSecurity || !e.has {
 		return
 	}
-	x := k.user.Executor(&e.File)
+	x := k.kinds.executor(&e.File)
 	if x == nil {
 		return
 	}
@@ -88,7 +88,7 @@ func (k *Keeper) create(e *entry) {
 
 // propose makes the file of this machine the next version of the document.
 func (k *Keeper) propose(e *entry, own []byte, after uint64) {
-	if err := k.user.Check(&e.File, own); err != nil {
+	if err := k.kinds.check(&e.File, own); err != nil {
 		k.log.Error(fmt.Sprintf("cluster: %s was changed, but has mistakes, so the version before it "+
 			"stays in force: %v", e.key(), err))
 		return

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -18,7 +20,7 @@ type File struct {
 	Path   string // on this machine; empty: it is in no file
 }
 
-// The options whose files are shared. Bans, and the flows that operators make, are in no file.
+// The options whose files are shared.
 const (
 	Passwords       = "password_file"
 	ACL             = "acl_file"
@@ -26,8 +28,6 @@ const (
 	Keys            = "psk_file"
 	DynamicSecurity = "plugin_opt_config_file"
 	Accounts        = "admin_file"
-	Bans            = "bans"
-	Flows           = "flows"
 )
 
 // key returns the name by which the rest of the broker knows the file.
@@ -38,19 +38,15 @@ func (f *File) key() string {
 	return f.Path
 }
 
-// FilesOf returns what a machine with a configuration shares with the others of its cluster.
+// FilesOf returns the files that a node with a configuration shares with the others of its cluster.
 //
 // If all listeners have the same file, the document is called as the option. Otherwise the name
 // also has the number of the listener: the listeners of all machines correspond in their order.
 func FilesOf(cfg *config.Config) []File {
-	if cfg.Cluster.Name == "" {
+	if cfg.Cluster.Name == "" || !cfg.Cluster.ShareAccess {
 		return nil
 	}
-	all := []File{{Name: Bans, Option: Bans}, {Name: Flows, Option: Flows}}
-	if !cfg.Cluster.ShareAccess {
-		return all
-	}
-	all = append(all, File{Accounts, Accounts, cfg.AccountsFile()})
+	all := []File{{Accounts, Accounts, cfg.AccountsFile()}}
 	known := map[string]bool{"": true, cfg.AccountsFile(): true}
 	for _, option := range []struct {
 		name string
@@ -75,6 +71,17 @@ func FilesOf(cfg *config.Config) []File {
 				name = fmt.Sprintf("%s-%d", name, i+1)
 			}
 			all = append(all, File{name, option.name, path})
+		}
+	}
+	return all
+}
+
+// withNames returns FilesOf, and those of some names that are of documents in no file.
+func withNames(cfg *config.Config, names iter.Seq[string]) []File {
+	all := FilesOf(cfg)
+	for _, name := range slices.Compact(slices.Sorted(names)) {
+		if cfg.Cluster.Name != "" && inNoFile.MatchString(name) {
+			all = append(all, File{Name: name, Option: name})
 		}
 	}
 	return all

@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -33,16 +34,6 @@ import (
 // Log changes documents on all machines. It is a *replica.Replica.
 type Log interface {
 	Change(ctx context.Context, c replica.Change) error
-}
-
-// User uses the texts of files.
-type User interface {
-	// Check returns what is wrong with a text.
-	Check(f *File, text []byte) error
-	// Use puts a text in force. here says that it was changed on this machine.
-	Use(f *File, text []byte, here bool) error
-	// Executor returns who has the content of a file that commands change; nil: nobody here.
-	Executor(f *File) Executor
 }
 
 // Executor has the content of a file that commands change. It comes to the same text on all
@@ -64,7 +55,7 @@ type Keeper struct {
 	NameOf func(machine uint64) string
 
 	log     *slog.Logger
-	user    User
+	kinds   kinds
 	folder  string // of copies and records
 	changes Log    // nil before Start
 	machine uint64
@@ -104,9 +95,9 @@ type entry struct {
 }
 
 // New returns a Keeper without any files.
-func New(log *slog.Logger, user User) *Keeper {
+func New(log *slog.Logger) *Keeper {
 	k := &Keeper{
-		log: log, user: user, entries: make(map[string]*entry),
+		log: log, kinds: make(kinds), entries: make(map[string]*entry),
 		documents: make(map[string]document), changed: make(chan struct{}),
 		asked: make(map[uint64]*command), NameOf: func(uint64) string { return "another machine" },
 	}
@@ -120,9 +111,12 @@ func FolderOf(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolde
 
 // Recall makes Read return what this machine had at its last end. Call it before anything else. If
 // the machine joins a cluster, files that it lacks count as empty until Agree.
-func (k *Keeper) Recall(cfg *config.Config, joins bool) {
+func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	k.folder = FolderOf(cfg)
-	all := FilesOf(cfg)
+	for _, kind := range kinds {
+		k.kinds[kind.Name] = kind
+	}
+	all := withNames(cfg, maps.Keys(k.kinds))
 	if len(all) == 0 {
 		return
 	}
@@ -198,7 +192,7 @@ func (k *Keeper) update(e *entry) {
 		return
 	}
 	if e.Option == DynamicSecurity {
-		if x := k.user.Executor(&e.File); x != nil {
+		if x := k.kinds.executor(&e.File); x != nil {
 			k.execute(e, x, &d)
 		}
 		return
@@ -211,7 +205,7 @@ func (k *Keeper) update(e *entry) {
 		old, had := e.text, e.has
 		// first, so that a broker that reads its files at this moment does not undo the change
 		k.set(func() { e.text, e.has = d.Data, true })
-		if err := k.user.Use(&e.File, d.Data, here); err != nil {
+		if err := k.kinds.use(&e.File, d.Data, here); err != nil {
 			k.set(func() { e.text, e.has = old, had })
 			k.refuse(e, &d, err)
 			return
@@ -338,7 +332,7 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 		k.mu.Unlock()
 		if !known {
 			at := cfg.Origin(f.Option, -1)
-			mistakes = mistakes.Add(k.user.Check(&f, own), at.File, at.Line, f.Option)
+			mistakes = mistakes.Add(k.kinds.check(&f, own), at.File, at.Line, f.Option)
 		}
 	}
 	if len(mistakes) > 0 {
@@ -352,7 +346,7 @@ func (k *Keeper) Follow(cfg *config.Config) {
 	if k.changes == nil {
 		return
 	}
-	all := FilesOf(cfg)
+	all := withNames(cfg, maps.Keys(k.kinds))
 	k.work.Put(func() {
 		next := make(map[string]*entry)
 		for _, f := range all {

@@ -152,8 +152,8 @@ func TestAFileThatNoMachineHasIsAnError(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add(map[string]string{"dynsec": "zero\n"})
-	a.Keeper, a.lines = New(slog.New(slog.DiscardHandler), a), new(lines)
-	a.Recall(a.config(), true)
+	a.Keeper, a.lines = New(slog.New(slog.DiscardHandler)), new(lines)
+	a.Recall(a.config(), true, a.uses())
 	a.Start(a, a.id)
 	defer a.stop()
 	if err := a.Agree(t.Context()); err == nil || !strings.Contains(err.Error(), "password_file") {
@@ -319,7 +319,8 @@ func TestEachListenerMayHaveItsFiles(t *testing.T) {
 	cfg.Listeners = append(cfg.Listeners, cfg.Listeners[0])
 	cfg.Listeners[1].PasswordFile = "/other"
 	names := make(map[string]string)
-	for _, f := range FilesOf(cfg) {
+	kinds := slices.Values([]string{Bans, Passwords, "flows", Bans})
+	for _, f := range withNames(cfg, kinds) {
 		names[f.Name] = f.Path
 	}
 	for name, path := range map[string]string{
@@ -332,7 +333,7 @@ func TestEachListenerMayHaveItsFiles(t *testing.T) {
 		}
 	}
 	cfg.Cluster.ShareAccess = false
-	if all := FilesOf(cfg); len(all) != 2 || all[0].Name != Bans || all[1].Name != Flows {
+	if all := withNames(cfg, kinds); len(all) != 2 || all[0].Name != Bans || all[1].Name != "flows" {
 		t.Errorf("shared are %v, want only bans and flows", all)
 	}
 }

@@ -88,8 +88,8 @@ func (m *machine) config() *config.Config {
 func (m *machine) start() *machine {
 	m.t.Helper()
 	m.out, m.inForce, m.lines = new(strings.Builder), make(map[string]string), new(lines)
-	k := New(slog.New(slog.NewTextHandler(m.out, nil)), m)
-	k.Recall(m.config(), len(m.all) > 0)
+	k := New(slog.New(slog.NewTextHandler(m.out, nil)))
+	k.Recall(m.config(), len(m.all) > 0, m.uses())
 	for _, option := range []string{Passwords, DynamicSecurity} { // as the broker does
 		f := File{Option: option, Path: m.path(map[string]string{
 			Passwords: "passwd", DynamicSecurity: "dynsec",
@@ -171,7 +171,16 @@ func (m *machine) Change(_ context.Context, c replica.Change) error {
 	return nil
 }
 
-// Check implements User.
+// Bans is a document in no file.
+const Bans = "bans"
+
+func (m *machine) uses() (all []Kind) {
+	for _, name := range []string{Passwords, ACL, Accounts, DynamicSecurity, Bans} {
+		all = append(all, Kind{name, m.Check, m.Use, m.Executor})
+	}
+	return all
+}
+
 func (m *machine) Check(_ *File, text []byte) error {
 	if strings.Contains(string(text), "mistake") {
 		return errors.New("there is a mistake")
@@ -179,7 +188,6 @@ func (m *machine) Check(_ *File, text []byte) error {
 	return nil
 }
 
-// Use implements User.
 func (m *machine) Use(f *File, text []byte, _ bool) error {
 	m.cluster.mu.Lock()
 	k := m.Keeper
@@ -204,7 +212,6 @@ func (m *machine) has(option string) string {
 	return m.inForce[option]
 }
 
-// Executor implements User.
 func (m *machine) Executor(*File) Executor { return m.lines }
 
 // lines is an Executor whose commands are lines that are appended.

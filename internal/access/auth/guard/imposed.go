@@ -1,11 +1,9 @@
 package guard
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
 
@@ -103,43 +102,37 @@ func (e *entry) dated() Imposed {
 }
 
 // List has the bans that operators have imposed. They are in the store, so they outlive a restart
-// if it does. In a cluster all machines share them. The zero value is an empty List, which Load
-// makes usable.
+// if it does. In a cluster all machines share them.
 type List struct {
-	// Shared has the bans of a cluster. Set it before Load; nil: the broker is alone.
-	Shared files.Shared
-
-	inForce atomic.Pointer[[]entry] // never changed, but replaced
-
-	mu    sync.Mutex // held while the store is written
-	store store.Store
+	document *state.Document
+	rows     rows
+	inForce  atomic.Pointer[[]entry] // never changed, but replaced
 }
 
-// Load reads the bans from a store.
+// NewList returns an empty List, which Load makes usable. shared is nil if the broker is alone.
+func NewList(shared files.Shared) *List {
+	l := new(List)
+	l.rows.list = l
+	l.document = state.New(shared, state.Named(Document), &l.rows, l.Use)
+	return l
+}
+
+// Load reads the bans. A cluster takes over those of the store if it has none yet.
 func (l *List) Load(s store.Store) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var all []entry
-	var wrong error
-	err := s.Scan(store.Range{Table: imposedTable}, func(key string, data []byte) bool {
-		var b Imposed
-		if err := banVersion.Unmarshal(data, &b); err != nil {
-			wrong = fmt.Errorf("ban %s: %w", key, err)
-			return false
-		}
-		all = append(all, entryOf(b))
-		return true
-	})
-	if err = errors.Join(err, wrong); err != nil {
+	all, err := l.rows.open(s)
+	if err != nil {
 		return fmt.Errorf("load the bans: %w", err)
 	}
-	l.store = s
-	joined, err := l.join(all)
-	if err != nil {
-		return err
+	shared := l.document.Shared()
+	if shared {
+		text, _ := l.document.Read() // only the local one fails
+		if all, err = entriesOf(text); err != nil {
+			return err
+		}
 	}
-	if !joined {
-		l.inForce.CompareAndSwap(nil, &all) // others in a cluster may have been faster
+	l.inForce.CompareAndSwap(nil, &all) // other nodes may have been faster
+	if !shared && len(all) > 0 {
+		_ = l.document.Share() // otherwise they are in force here, and the next change shares them
 	}
 	return nil
 }
@@ -182,27 +175,8 @@ func (l *List) Find(login auth.Login) *Imposed {
 // Impose adds a ban, or replaces the one for the same clients. The caller sets ID. The ban returned
 // has the ID that it had before, if it replaces one. Impose waits for the store.
 func (l *List) Impose(b Imposed) (Imposed, error) {
-	if shared, err := l.share(func(all []entry) (_ []entry, err error) {
-		all, err = with(all, &b)
-		return all, err
-	}); shared {
-		return b, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var tx store.Tx
-	all, err := with(l.sweep(&tx), &b)
-	if err != nil {
-		return b, err
-	}
-	data, err := banVersion.Marshal(b)
-	if err == nil {
-		err = tx.Put(imposedTable, b.ID, data)
-	}
-	if err != nil {
-		return b, err
-	}
-	return b, l.replace(all, &tx)
+	err := l.change(func(all []entry) ([]entry, error) { return with(all, &b) })
+	return b, err
 }
 
 // with returns the bans with one more. If it replaces another one, it gets the ID of that.
@@ -221,75 +195,19 @@ func with(all []entry, b *Imposed) ([]entry, error) {
 // Lift ends a ban. It reports whether there was one. It waits for the store.
 func (l *List) Lift(id string) (lifted bool, err error) {
 	has := func(e entry) bool { return e.ID == id }
-	if shared, err := l.share(func(all []entry) ([]entry, error) {
+	err = l.change(func(all []entry) ([]entry, error) {
 		lifted = slices.ContainsFunc(all, has)
 		return slices.DeleteFunc(all, has), nil
-	}); shared {
-		return lifted && err == nil, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var tx store.Tx
-	all := l.sweep(&tx)
-	i := slices.IndexFunc(all, has)
-	if i < 0 {
-		return false, nil
-	}
-	tx.Delete(imposedTable, id)
-	return true, l.replace(slices.Delete(all, i, i+1), &tx)
+	})
+	return lifted && err == nil, err
 }
 
 // ClockSet gives the store the dates of the bans again, after the clock was set. It does not wait.
 // The bans of a cluster keep their dates.
 func (l *List) ClockSet(time.Duration) {
-	if !l.mu.TryLock() {
-		return // the store gets the dates at the next jump, or not at all
+	if !l.document.Shared() {
+		l.rows.redate()
 	}
-	defer l.mu.Unlock()
-	if l.store == nil {
-		return
-	}
-	if l.Shared != nil {
-		if _, shared := l.Shared.Read(sharedName); shared {
-			return
-		}
-	}
-	tx := &store.Tx{Wait: true, Done: func(error) {}} // a store that fails says so itself
-	for _, e := range l.current() {
-		if data, err := banVersion.Marshal(e.dated()); err == nil && !e.ends.IsZero() {
-			_ = tx.Put(imposedTable, e.ID, data) // Impose has put the same key
-		}
-	}
-	if len(tx.Commands) > 0 {
-		l.store.Commit(tx)
-	}
-}
-
-// sweep returns a copy of the bans without those that have ended, and removes these in tx. The
-// caller holds mu.
-func (l *List) sweep(tx *store.Tx) []entry {
-	now := time.Now()
-	return slices.DeleteFunc(slices.Clone(l.current()), func(e entry) bool {
-		if e.over(now) {
-			tx.Delete(imposedTable, e.ID)
-		}
-		return e.over(now)
-	})
-}
-
-// replace commits tx, and then puts the bans in force. The caller holds mu.
-func (l *List) replace(all []entry, tx *store.Tx) error {
-	if l.store == nil {
-		return errors.New("the broker has not started")
-	}
-	done := make(chan error, 1)
-	tx.Wait, tx.Done = true, func(err error) { done <- err }
-	l.store.Commit(tx)
-	if err := <-done; err != nil {
-		return fmt.Errorf("store the bans: %w", err)
-	}
-	l.inForce.Store(&all)
-	return nil
 }
 
 // ForClients is the guard for clients: besides a Guard, it has the bans that operators have

@@ -15,7 +15,7 @@ import (
 
 func loaded(t *testing.T, s *memory.Store) *List {
 	t.Helper()
-	l := &List{}
+	l := NewList(nil)
 	if err := l.Load(s); err != nil {
 		t.Fatal(err)
 	}

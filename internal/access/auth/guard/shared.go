@@ -7,40 +7,12 @@ import (
 	"time"
 )
 
-// sharedName is the name under which the machines of a cluster share their bans.
-const sharedName = "bans"
+// Document is the name under which the nodes of a cluster share their bans.
+const Document = "bans"
 
-// join makes the bans those of the cluster, and returns false if the broker is alone. The cluster
-// takes over those of the store if it has none yet.
-func (l *List) join(stored []entry) (bool, error) {
-	if l.Shared == nil {
-		return false, nil
-	}
-	if text, ok := l.Shared.Read(sharedName); ok {
-		all, err := entriesOf(text)
-		if err == nil {
-			l.inForce.CompareAndSwap(nil, &all) // Use may have been called already
-		}
-		return err == nil, err
-	}
-	if len(stored) == 0 {
-		return false, nil
-	}
-	shared, err := l.share(func(all []entry) ([]entry, error) {
-		if len(all) > 0 {
-			return all, nil
-		}
-		return stored, nil
-	})
-	return shared && err == nil, nil
-}
-
-// share changes the bans of all machines. shared is false if the broker is alone.
-func (l *List) share(change func([]entry) ([]entry, error)) (shared bool, err error) {
-	if l.Shared == nil {
-		return false, nil
-	}
-	return l.Shared.Change(sharedName, func(text []byte) ([]byte, error) {
+// change changes the bans, and removes those that have ended.
+func (l *List) change(change func([]entry) ([]entry, error)) error {
+	return l.document.Change(func(text []byte) ([]byte, error) {
 		all, err := entriesOf(text)
 		if err != nil {
 			return nil, err
@@ -65,7 +37,7 @@ func textOf(all []entry) (_ []byte, err error) {
 	return json.Marshal(bans)
 }
 
-// Use puts the bans of the cluster in force.
+// Use puts a text of the Document in force.
 func (l *List) Use(text []byte) error {
 	all, err := entriesOf(text)
 	if err == nil {

@@ -43,7 +43,7 @@ func (x *listener) file(option, path string) []byte {
 // secret returns the content of a file without the final line break.
 func (x *listener) secret(option, path string) []byte {
 	text := bytes.TrimSuffix(bytes.TrimSuffix(x.file(option, path), []byte("\n")), []byte("\r"))
-	if info, err := os.Stat(path); path != "" && err == nil && auth.ReadableByAll(info) {
+	if info, err := os.Stat(path); path != "" && err == nil && files.ReadableByAll(info) {
 		x.warn(option, "every user of this machine may read "+path+": chmod o-r")
 	}
 	return text

@@ -39,8 +39,9 @@ type newConnector struct {
 
 type flowDefinition struct{ Body flow.Definition }
 
-// mountFlows adds what is about flows, their connectors, and validations.
-func (s *Sources) mountFlows(a *admin.API) {
+// Routes adds the operations on flows, their connectors, and validations.
+func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
+	s := &routes{f.Flows, m}
 	const path, connector = "/flows/{id}", "/connectors/{id}"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
 		flowsTag, "All flows, and how their actions are"), s.listFlows())
@@ -76,7 +77,7 @@ func (s *Sources) mountFlows(a *admin.API) {
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
 		"list-validations", flowsTag, "The validations of each machine, and why a message has failed"),
-		everywhere(s, "validations", s.Flows.Validations,
+		fanout.ListOfAll(s.Machines, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
 	s.mountTrials(a)
@@ -88,10 +89,10 @@ func changed(ctx context.Context, name string, err error) (*struct{}, error) {
 }
 
 // listFlows returns the handler of the list. It has each action as the machine that runs it does.
-func (s *Sources) listFlows() func(
+func (s *routes) listFlows() func(
 	context.Context, *fanout.Where,
 ) (*admin.Items[flow.Status], error) {
-	list := everywhere(s, "flows", s.Flows.List, func(f *flow.Status, node string) {
+	list := fanout.ListOfAll(s.Machines, "flows", s.Flows.List, func(f *flow.Status, node string) {
 		for i := range f.Actions {
 			if a := &f.Actions[i]; a.State != flow.Elsewhere {
 				a.Node = node
@@ -135,8 +136,8 @@ func hideQuotes(f *flow.Status) {
 // aboutMessage matches a line of the log about a flow or a validation, up to its error.
 var aboutMessage = regexp.MustCompile(`\b(?:Flow|Validation) .*?: `)
 
-// withoutQuote returns a line of the log without such an error.
-func withoutQuote(line string) string {
+// Redact returns a line of the log without such an error.
+func (Feature) Redact(line string) string {
 	if at := aboutMessage.FindStringIndex(line); at != nil {
 		return line[:at[1]] + notShown
 	}
@@ -163,8 +164,8 @@ func flowProblem(err error) error {
 	switch {
 	case wrong:
 		return admin.Invalid("body", err.Error())
-	case isDisagreement(err):
-		return disagreement(err)
+	case admin.Disagreement(err) != nil:
+		return admin.Disagreement(err)
 	case errors.Is(err, flow.ErrUnknown):
 		return admin.NotFound("unknown_name", err.Error())
 	case errors.Is(err, flow.ErrInFile):

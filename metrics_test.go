@@ -1,4 +1,4 @@
-package metrics
+package unio
 
 import (
 	"flag"
@@ -6,11 +6,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/metrics"
 )
 
 var update = flag.Bool("update", false, "write the tables of the manual")
 
-const manual = "../../docs/monitoring.md"
+const manual = "docs/monitoring.md"
 
 // TestManualHasEveryMetric checks the tables of the manual; -update writes them.
 func TestManualHasEveryMetric(t *testing.T) {
@@ -18,9 +20,10 @@ func TestManualHasEveryMetric(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := string(text)
+	page, features := string(text), featureMetrics(newFeatures(new(services)))
 	for name, table := range map[string]string{
-		"metrics": metricsTable(), "clients": clientsTable(), "history": historyTable(),
+		"metrics": metricsTable(features), "clients": clientsTable(),
+		"history": historyTable(features),
 	} {
 		marker := "<!-- " + name + " -->\n"
 		before, rest, found := strings.Cut(page, marker)
@@ -35,22 +38,20 @@ func TestManualHasEveryMetric(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if page != string(text) {
-		t.Errorf("the tables of %s are old: run go test ./internal/metrics -update", manual)
+		t.Errorf("the tables of %s are old: run go test . -run Manual -update", manual)
 	}
 }
 
-func metricsTable() string {
+func metricsTable(features []metrics.Metric) string {
 	var b strings.Builder
 	b.WriteString("| Metric | Kind | | Below `$SYS/broker/` |\n|---|---|---|---|\n")
-	for _, m := range Table() {
+	for _, m := range metrics.Table(features...) {
 		var topics []string
-		for _, t := range m.topics {
-			if len(t.names) > 0 {
-				topics = append(topics, "`"+t.names[0]+"`")
-			}
+		for _, t := range m.Topics() {
+			topics = append(topics, "`"+t+"`")
 		}
 		if n := len(topics); n > 5 { // one for each cause
-			prefix := m.topics[0].names[0]
+			prefix := m.Topics()[0]
 			topics = []string{"`" + prefix[:strings.LastIndex(prefix, "/")+1] + "...`"}
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", name(&m), m.Kind, m.Help,
@@ -59,7 +60,7 @@ func metricsTable() string {
 	return b.String()
 }
 
-func name(m *Metric) string {
+func name(m *metrics.Metric) string {
 	if len(m.Labels) == 0 {
 		return "`" + m.Name + "`"
 	}
@@ -69,16 +70,16 @@ func name(m *Metric) string {
 func clientsTable() string {
 	var b strings.Builder
 	b.WriteString("| Metric | Kind | |\n|---|---|---|\n")
-	for _, m := range clientMetrics() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", name(&m.Metric), m.Kind, m.Help)
+	for _, m := range metrics.ClientTable() {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", name(&m), m.Kind, m.Help)
 	}
 	return b.String()
 }
 
-func historyTable() string {
+func historyTable(features []metrics.Metric) string {
 	var b strings.Builder
 	b.WriteString("| Series | Shows |\n|---|---|\n")
-	for _, t := range Tracks() {
+	for _, t := range metrics.Tracks(features...) {
 		shows := "`" + t.Metric + "`"
 		if t.Of != "" {
 			shows += ", only `" + t.Of + "`"

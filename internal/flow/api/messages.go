@@ -39,7 +39,7 @@ const flowTime = fanout.Patience - time.Second
 
 // atLetters returns a handler that runs on the machine with the dead letters of a flow.
 func atLetters[I, O any](
-	s *Sources, name string, here func(context.Context, *I, *O) error,
+	s *routes, name string, here func(context.Context, *I, *O) error,
 ) func(context.Context, *I) (*O, error) {
 	q := fanout.Add(s.Machines, name, func(ctx context.Context, in *I) (*O, error) {
 		ctx, cancel := context.WithTimeout(ctx, flowTime)
@@ -53,7 +53,7 @@ func atLetters[I, O any](
 	}
 }
 
-func (s *Sources) mountLetters(a *admin.API) {
+func (s *routes) mountLetters(a *admin.API) {
 	const path = "/flows/{id}/dead-letters"
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path, "list-dead-letters",
 		flowsTag, "The messages that a flow has given up, the oldest first"),
@@ -103,7 +103,7 @@ type profileQuery struct {
 	Profile string `query:"profile" enum:"emqx,aws" default:"emqx"`
 }
 
-func (s *Sources) mountTrials(a *admin.API) {
+func (s *routes) mountTrials(a *admin.API) {
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
 		flowsTag, "Apply a statement to a message, or to live ones, and send nothing"), s.tryFlow)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flow-sql/functions",
@@ -122,11 +122,11 @@ func (s *Sources) mountTrials(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			return merged(found, func(*flow.Step, string) {}), nil
+			return fanout.Merge(found, func(*flow.Step, string) {}), nil
 		})
 }
 
-func (s *Sources) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Step], error) {
+func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Step], error) {
 	ctx, cancel := context.WithTimeout(ctx, flowTime)
 	defer cancel()
 	b := &in.Body

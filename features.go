@@ -1,0 +1,123 @@
+package unio
+
+import (
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	bridges "github.com/uniomq/unio/internal/bridge/api"
+	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/flow"
+	flows "github.com/uniomq/unio/internal/flow/api"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// services are what a server offers its features. CheckFiles only calls Prepare, and offers none.
+type services struct {
+	log        *slog.Logger
+	broker     *broker.Broker
+	reasons    *reason.Finder
+	cluster    *cluster.Part
+	shared     files.Shared
+	authorizer broker.Authorizer
+	client     func(id, user string) (c *broker.Client, mountPoint string)
+	alone      func(func() error) error // calls a function while no reload runs
+	refresh    func()                   // asks for the hooks again
+}
+
+// features lists the features, in the order in which they start. Tests add one.
+var features = []func(*services) part.Part{
+	func(v *services) part.Part { return bridges.New(v.log, v.broker, v.cluster) },
+	func(v *services) part.Part {
+		return flows.New(flow.Options{
+			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
+			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
+		})
+	},
+}
+
+func newFeatures(v *services) (all part.List) {
+	for _, f := range features {
+		all = append(all, f(v))
+	}
+	return all
+}
+
+// A feature implements those of these interfaces that it needs.
+type (
+	withRoutes interface {
+		Routes(*admin.API, *fanout.Machines)
+	}
+	withMetrics   interface{ Metrics() []metrics.Metric }
+	withDocuments interface{ Documents() []documents.Kind }
+	// AddHooks follows the hooks of an embedding program, and AddFirstHooks precedes them.
+	withHooks      interface{ AddHooks(*broker.Options) }
+	withFirstHooks interface {
+		AddFirstHooks(*config.Config, *broker.Options)
+	}
+	// Joined gets the identity of the cluster before the broker starts.
+	withIdentity interface{ Joined(identity string) }
+	// TakeKeys answers cluster.Part.ShareKeys of another node.
+	withKeys interface{ TakeKeys(keys []string) []string }
+	// Answers are what other processes may ask by way of the store: see disk.Options.
+	withAnswers interface {
+		Answers() map[string]func(io.Writer) error
+	}
+	// Reserves reports whether operators must not publish to a topic.
+	withTopics interface{ Reserves(topic string) bool }
+	// Redact removes from a line of the log what may quote a payload.
+	withPayloadsInLog interface{ Redact(line string) string }
+)
+
+// having returns the features that implement an interface.
+func having[T any](all part.List) (some []T) {
+	for _, p := range all {
+		if f, ok := p.(T); ok {
+			some = append(some, f)
+		}
+	}
+	return some
+}
+
+func featureMetrics(features part.List) (all []metrics.Metric) {
+	for _, f := range having[withMetrics](features) {
+		all = append(all, f.Metrics()...)
+	}
+	return all
+}
+
+func featureAnswers(features part.List) map[string]func(io.Writer) error {
+	all := make(map[string]func(io.Writer) error)
+	for _, f := range having[withAnswers](features) {
+		maps.Copy(all, f.Answers())
+	}
+	return all
+}
+
+func (s *Server) takeKeys(keys []string) (answer []string) {
+	for _, f := range having[withKeys](s.features) {
+		answer = f.TakeKeys(keys) // only one feature has keys
+	}
+	return answer
+}
+
+func (s *Server) reserved(topic string) bool {
+	return slices.ContainsFunc(having[withTopics](s.features),
+		func(f withTopics) bool { return f.Reserves(topic) })
+}
+
+func (s *Server) redact(line string) string {
+	for _, f := range having[withPayloadsInLog](s.features) {
+		line = f.Redact(line)
+	}
+	return line
+}

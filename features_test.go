@@ -1,0 +1,133 @@
+package unio
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// counter is a small feature with a route, a metric, an option and a shared document.
+type counter struct {
+	document *state.Document
+	step     atomic.Int64
+	value    atomic.Int64
+}
+
+func newCounter(v *services) part.Part {
+	c := new(counter)
+	local := state.Value{Store: v.broker.Store, Table: "counter", Key: "value"}
+	c.document = state.New(v.shared, state.Named("counter"), local, c.use)
+	return c
+}
+
+// Prepare borrows an option of the broker.
+func (c *counter) Prepare(cfg *config.Config) (part.Prepared, error) {
+	return part.Prepared{Use: func() { c.step.Store(int64(cfg.MaxClients)) }}, nil
+}
+
+func (c *counter) Start() error {
+	text, err := c.document.Read()
+	if err != nil || len(text) == 0 {
+		return err
+	}
+	return c.use(text)
+}
+
+func (*counter) Close(context.Context) error { return nil }
+
+func (c *counter) use(text []byte) error {
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	c.value.Store(n)
+	return err
+}
+
+func (c *counter) Documents() []documents.Kind {
+	use := func(_ *documents.File, text []byte, _ bool) error { return c.use(text) }
+	return []documents.Kind{{Name: "counter", Use: use}}
+}
+
+func (c *counter) Metrics() []metrics.Metric {
+	m := metrics.Metric{Name: "unio_counter", Kind: metrics.Gauge, Help: "Its value."}
+	return []metrics.Metric{metrics.NewSource(c.value.Load).Metric(m,
+		func(n int64, add metrics.Adder) { add(float64(n)) })}
+}
+
+func (c *counter) Routes(a *admin.API, _ *fanout.Machines) {
+	admin.Add(a, accounts.WriteConfig,
+		admin.Describe(http.MethodPost, "/counter", "count", "Counter", "Count"),
+		func(context.Context, *struct{}) (*struct{}, error) {
+			return nil, c.document.Change(func(text []byte) ([]byte, error) {
+				n, _ := strconv.ParseInt(string(text), 10, 64) // at first there is none
+				return strconv.AppendInt(nil, n+c.step.Load(), 10), nil
+			})
+		})
+}
+
+// The test is not parallel, because it changes the list of features.
+func TestAFeatureNeedsOneLineInTheList(t *testing.T) {
+	before := features
+	features = append(slices.Clip(features), newCounter)
+	defer func() { features = before }()
+	for _, name := range []string{"", "plant"} {
+		cfg := servertest.OnSockets(t, "mqtt")
+		socket := filepath.Join(filepath.Dir(cfg.Listeners[0].Path), "admin")
+		cfg.Admin.Listeners = []config.Listener{{Path: socket, Protocol: config.AdminAPI}}
+		cfg.MaxClients, cfg.Persistence, cfg.PersistenceLocation = 7, true, t.TempDir()
+		if cfg.Cluster.Name = name; name != "" {
+			cfg.Cluster.Address, cfg.Cluster.Port = "127.0.0.1", uint16(testenv.FreePort(t))
+		}
+		for _, want := range []float64{7, 14} { // the second start finds what the first has stored
+			if got := count(t, cfg, socket); got != want {
+				t.Errorf("cluster %q: the metric is %v, want %v", name, got, want)
+			}
+		}
+		saved, err := documents.Saved(cfg)
+		if name != "" && (err != nil || string(saved["counter"]) != "14") {
+			t.Errorf("a backup would have %q: %v", saved, err)
+		}
+	}
+}
+
+// count runs a server for one request to the route, and returns the metric.
+func count(t *testing.T, cfg *config.Config, socket string) float64 {
+	s, err := New(cfg, nil)
+	if err == nil {
+		err = s.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}()
+	var stats struct{ Items []metrics.Stat }
+	c, err := client.New(client.Options{Socket: socket})
+	if err == nil {
+		err = errors.Join(c.Do(t.Context(), http.MethodPost, "/counter", nil, nil, nil),
+			c.Do(t.Context(), http.MethodGet, "/stats", nil, nil, &stats))
+	}
+	i := slices.IndexFunc(stats.Items, func(s metrics.Stat) bool { return s.Name == "unio_counter" })
+	if err != nil || i < 0 {
+		t.Fatalf("no metric: %v", err)
+	}
+	return stats.Items[i].Values[0].Value
+}

@@ -1,0 +1,51 @@
+package fanout
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/uniomq/unio/internal/admin"
+)
+
+// One is the parameter of what each node has for itself.
+type One struct {
+	Node string `query:"node" maxLength:"300" doc:"the name or the ID of a machine of a cluster; without it the one that answers"`
+}
+
+// ListOfOne returns the handler of a short list that each node has for itself.
+func ListOfOne[T any](
+	m *Machines, name string, here func() []T,
+) func(context.Context, *One) (*admin.Items[T], error) {
+	list := ListOfAll(m, name, here, func(*T, string) {})
+	return func(ctx context.Context, in *One) (*admin.Items[T], error) {
+		return list(ctx, &Where{Node: cmp.Or(in.Node, m.Here())})
+	}
+}
+
+// ListOfAll returns the handler of a short list with the items of all nodes. mark is as for Merge.
+func ListOfAll[T any](
+	m *Machines, name string, here func() []T, mark func(item *T, node string),
+) func(context.Context, *Where) (*admin.Items[T], error) {
+	q := Add(m, name, func(context.Context, struct{}) ([]T, error) { return here(), nil })
+	return func(ctx context.Context, in *Where) (*admin.Items[T], error) {
+		found, err := q.Ask(ctx, struct{}{}, in.Node)
+		if err != nil {
+			return nil, err
+		}
+		return Merge(found, mark), nil
+	}
+}
+
+// Merge returns one list with the items of all nodes. mark gives an item the name of its node.
+func Merge[T any](found *Answers[[]T], mark func(item *T, node string)) *admin.Items[T] {
+	var all []T
+	for _, a := range found.All {
+		for i := range a.Value {
+			mark(&a.Value[i], a.Node)
+		}
+		all = append(all, a.Value...)
+	}
+	out := admin.ItemsOf(all)
+	out.Body.Missing = found.Missing
+	return out
+}

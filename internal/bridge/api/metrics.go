@@ -1,0 +1,85 @@
+package api
+
+import (
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/metrics"
+)
+
+var joins = map[string]metrics.Join{
+	"unio_bridge_up": metrics.Min, "unio_bridge_queue_age_seconds": metrics.Max,
+}
+
+var tracks = map[string]string{
+	"unio_bridge_messages_received_total": "bridge_messages_received",
+	"unio_bridge_messages_sent_total":     "bridge_messages_sent",
+	"unio_bridge_queue_messages":          "bridge_queue_messages",
+}
+
+// Metrics returns those of the bridges. The label is the name in the configuration.
+func (f Feature) Metrics() []metrics.Metric {
+	from := metrics.NewSource(f.List)
+	number := func(
+		name string, kind metrics.Kind, unit, help string, read func(*bridge.Status) int64,
+	) metrics.Metric {
+		return from.Metric(metrics.Metric{
+			Name: name, Kind: kind, Unit: unit, Help: help, Labels: []string{"bridge"},
+			Join: joins[name], Track: tracks[name],
+		}, func(all []bridge.Status, add metrics.Adder) {
+			for i := range all {
+				add(float64(read(&all[i])), all[i].Name)
+			}
+		})
+	}
+	return []metrics.Metric{
+		number("unio_bridge_up", metrics.Gauge, "",
+			"0 while the bridge tries to connect, waits to try again, or is blocked, and if no "+
+				"machine of the cluster runs it. Otherwise 1: it is connected, or needs no "+
+				"connection here and now.",
+			func(b *bridge.Status) int64 {
+				if b.State == bridge.Connecting || b.State == bridge.Waiting ||
+					b.State == bridge.Blocked || b.State == bridge.Elsewhere && b.Cause != "" {
+					return 0
+				}
+				return 1
+			}),
+		number("unio_bridge_queue_messages", metrics.Gauge, "",
+			"Messages at QoS 1 and 2 that wait for the other broker.",
+			func(b *bridge.Status) int64 { return int64(b.Queue) }),
+		number("unio_bridge_queue_age_seconds", metrics.Gauge, "seconds",
+			"How long the oldest of these messages has waited, at least.",
+			func(b *bridge.Status) int64 { return int64(b.Age) }),
+		number("unio_bridge_messages_received_total", metrics.Counter, "",
+			"Messages from the other broker.",
+			func(b *bridge.Status) int64 { return b.MessagesIn }),
+		number("unio_bridge_messages_sent_total", metrics.Counter, "", "Messages to the other broker.",
+			func(b *bridge.Status) int64 { return b.MessagesOut }),
+		number("unio_bridge_connections_total", metrics.Counter, "", "Connections that were accepted.",
+			func(b *bridge.Status) int64 { return b.Connections }),
+		number("unio_bridge_failures_total", metrics.Counter, "",
+			"Attempts to connect that did not succeed, and connections that broke.",
+			func(b *bridge.Status) int64 { return b.Failures }),
+		number("unio_bridge_messages_retried_total", metrics.Counter, "",
+			"Repetitions of messages that the other broker had refused for now, or not "+
+				"acknowledged.",
+			func(b *bridge.Status) int64 { return b.Retried }),
+		number("unio_bridge_messages_rejected_total", metrics.Counter, "",
+			"Messages that were given up because the other broker has refused them.",
+			func(b *bridge.Status) int64 { return b.Rejected }),
+		from.Metric(metrics.Metric{
+			Name: "unio_bridge_messages_dropped_total", Kind: metrics.Counter,
+			Labels: []string{"bridge", "cause"},
+			Help:   "Messages that the bridge has not got, or has not sent, by cause.",
+		}, listDrops),
+	}
+}
+
+func listDrops(all []bridge.Status, add metrics.Adder) {
+	for i := range all {
+		for j := range broker.DropCauses {
+			cause := broker.DropCause(j)
+			n := all[i].Dropped[cause.String()]
+			add(float64(n), all[i].Name, metrics.Word(cause))
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/metrics"
+)
+
+// Metrics returns those of flows and validations.
+func (s Feature) Metrics() []metrics.Metric {
+	from := metrics.NewSource(s.List)
+	type action = *flow.ActionStatus
+	each := func(all []flow.Status, fn func(name string, a action)) {
+		for _, f := range all {
+			for i := range f.Actions {
+				fn(f.Name, &f.Actions[i])
+			}
+		}
+	}
+	number := func(
+		name string, kind metrics.Kind, unit, help string, read func(action) float64,
+	) metrics.Metric {
+		return from.Metric(metrics.Metric{
+			Name: name, Kind: kind, Unit: unit, Help: help, Labels: []string{"flow", "action"},
+		}, func(all []flow.Status, add metrics.Adder) {
+			each(all, func(name string, a action) { add(read(a), name, a.Name) })
+		})
+	}
+	byCause := func(name, help string, read func(action) map[string]int64) metrics.Metric {
+		return from.Metric(metrics.Metric{
+			Name: name, Kind: metrics.Counter, Help: help, Labels: []string{"flow", "action", "cause"},
+		}, func(all []flow.Status, add metrics.Adder) {
+			each(all, func(name string, a action) {
+				for _, cause := range slices.Sorted(maps.Keys(read(a))) {
+					add(float64(read(a)[cause]), name, a.Name, cause)
+				}
+			})
+		})
+	}
+	return []metrics.Metric{
+		number("unio_flow_matched_total", metrics.Counter, "", "Messages with a topic of FROM.",
+			func(a action) float64 { return float64(a.Matched) }),
+		number("unio_flow_passed_total", metrics.Counter, "", "Messages that fulfil WHERE.",
+			func(a action) float64 { return float64(a.Passed) }),
+		number("unio_flow_sent_total", metrics.Counter, "", "Messages whose results the target has.",
+			func(a action) float64 { return float64(a.Sent) }),
+		number("unio_flow_retries_total", metrics.Counter, "", "Attempts that have failed.",
+			func(a action) float64 { return float64(a.Retries) }),
+		byCause("unio_flow_failed_total", "Messages that were given up, by cause.",
+			func(a action) map[string]int64 { return a.Failed }),
+		byCause("unio_flow_dropped_total", "Messages that the action has not got, by cause.",
+			func(a action) map[string]int64 { return a.Dropped }),
+		number("unio_flow_queue_messages", metrics.Gauge, "", "Messages that wait for the target.",
+			func(a action) float64 { return float64(a.Queue) }),
+		number("unio_flow_lag_seconds", metrics.Gauge, "seconds", "How long the oldest of them has waited.",
+			func(a action) float64 { return a.Lag }),
+		number("unio_flow_latency_seconds", metrics.Gauge, "seconds",
+			"How long the target took for its last answers, on average.",
+			func(a action) float64 { return a.Latency }),
+		from.Metric(metrics.Metric{
+			Name: "unio_flow_dead_letters", Kind: metrics.Gauge, Labels: []string{"flow"},
+			Help: "Dead letters that wait for an operator.",
+		}, func(all []flow.Status, add metrics.Adder) {
+			for _, f := range all {
+				add(float64(f.Letters), f.Name)
+			}
+		}),
+		from.Metric(metrics.Metric{
+			Name: "unio_flow_problem", Kind: metrics.Gauge, Labels: []string{"flow"},
+			Help: "1 if the flow does not run, lacks a right, or has no room for dead letters.",
+		}, func(all []flow.Status, add metrics.Adder) {
+			for _, f := range all {
+				add(float64(min(len(f.Problem), 1)), f.Name)
+			}
+		}),
+		from.Metric(metrics.Metric{
+			Name: "unio_flow_events_lost_total", Kind: metrics.Counter,
+			Help: "Events that flows have not got, because there was no room for them.",
+		}, func(all []flow.Status, add metrics.Adder) {
+			if len(all) > 0 {
+				add(float64(s.LostEvents()))
+			}
+		}),
+		from.Metric(metrics.Metric{
+			Name: "unio_validations_total", Kind: metrics.Counter,
+			Labels: []string{"validation", "outcome"},
+			Help:   "Messages that were valid, and that were invalid.",
+		}, s.listValidations),
+	}
+}
+
+func (s Feature) listValidations(_ []flow.Status, add metrics.Adder) {
+	for _, v := range s.Validations() {
+		add(float64(v.Valid), v.Name, "valid")
+		add(float64(v.Invalid), v.Name, "invalid")
+	}
+}
