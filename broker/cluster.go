@@ -84,7 +84,7 @@ type Cluster interface {
 	// has none.
 	Member(group string) *Parcel
 	// Send delivers a Parcel. It calls done when all places have it, or with an error if that is
-	// not possible. done may be nil.
+	// not possible. done may be nil. At QoS 0 it need not be called.
 	Send(p *Parcel, done func(error))
 }
 
@@ -239,7 +239,7 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 		p.Message = bt.kept()
 		switch {
 		case m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill):
-			b.cluster.Send(p, nil)
+			b.cluster.Send(p, b.countUnretained(p))
 		case m.outbox != 0:
 			bt.stage().Send(m.outbox.Shard(), p.Append(nil))
 		default:
@@ -247,6 +247,20 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 		}
 	}
 	return n
+}
+
+// countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message that
+// the Cluster has given up.
+func (b *Broker) countUnretained(p *Parcel) func(error) {
+	if !p.Retain {
+		return nil
+	}
+	m := p.Message
+	return func(err error) {
+		if err != nil {
+			lose(b, m.ClientID, DropStoreFull, m.Topic)
+		}
+	}
 }
 
 // sendParcels makes a commit wait until others have what they must know before its acknowledgements

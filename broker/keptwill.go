@@ -30,10 +30,10 @@ type willKeeper interface {
 }
 
 // mayBeStale reports whether a packet is a retained message that may have lain in its socket while
-// this broker was paused. The store checks that for stored sessions.
+// this broker was paused.
 func (c *conn) mayBeStale(frame []byte) bool {
 	return c.b.keeper != nil && frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 &&
-		c.claim() != 0 && c.sub.ref() == 0 && c.b.keeper.WasPaused()
+		c.claim() != 0 && c.b.keeper.WasPaused()
 }
 
 // keepWill is the last step before CONNACK in a cluster.

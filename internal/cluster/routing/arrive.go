@@ -142,8 +142,15 @@ func (in *arrival) event(err error) {
 		in.missing = in.asked
 	}
 	topic := store.ShardOf(in.a.Message.Topic)
-	if in.topic != 0 && in.missing.Has(topic) {
-		in.n.do(func() { in.n.stamps.withdraw(in.topic, in.stamp) })
+	if in.a.Retain && in.asked.Has(topic) {
+		in.n.do(func() {
+			if in.missing.Has(topic) {
+				in.n.stamps.withdraw(in.topic, in.stamp)
+			}
+			if in.a.Shards.Has(topic) {
+				in.n.noteOutdated(topic)
+			}
+		})
 	}
 	if in.a.Retain && in.a.Shards.Has(topic) && !in.missing.Has(topic) {
 		in.n.tellRetained(in.a.Message.Topic, in.stamp)

@@ -212,6 +212,9 @@ func (n *Node) ticks(now time.Time) {
 	if now.Sub(n.ticked) > pauseTime {
 		n.woke = now
 	}
+	if !now.Before(n.trusts) {
+		n.clock.running = n.clock.now() - uint64(time.Since(now).Microseconds())
+	}
 	n.ticked = now
 }
 

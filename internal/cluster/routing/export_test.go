@@ -7,6 +7,7 @@ import "time"
 func (n *Node) Stall(d time.Duration) {
 	n.do(func() {
 		n.ticked = time.Now().Add(-d)
+		n.clock.running = n.clock.now() - uint64(d.Microseconds())
 		n.gaps.isolated, n.gaps.cleared = time.Time{}, false
 	})
 }

@@ -100,6 +100,7 @@ func (n *Node) Gained(shard byte, epoch uint64) {
 	n.do(func() {
 		v := &n.shards[shard]
 		if epoch < v.epoch {
+			n.noteOutdated(shard)
 			return // the loss of the shard follows
 		}
 		v.owner, v.epoch = n.id, epoch

@@ -38,6 +38,7 @@ const (
 	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
 	frameOwned     = 'n' // shard: the sender knows an owner again
+	frameRefeed    = 'F' // shard: the sender needs its feed again
 	frameStamped   = 'Z' // a stamp, and then a frame with a retained message: see retained.go
 
 	// of wills, from level 2 on: see willframes.go
@@ -184,6 +185,12 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 	case frameOwnerless:
 		shard, all := d.Byte(), readFilters(d)
 		learn = func() { n.links[from].records[shard] = all }
+	case frameRefeed:
+		shard := d.Byte()
+		learn = func() {
+			n.links[from].unfed.Add(shard)
+			n.feed(n.links[from])
+		}
 	case frameOwned:
 		shard := d.Byte()
 		learn = func() {

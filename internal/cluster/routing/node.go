@@ -93,6 +93,7 @@ type Node struct {
 	retaining map[*flight]struct{} // whose messages are not retained everywhere yet
 	asked     []question           // that wait for some of retaining
 	stamps    stamps
+	outdated  store.ShardSet // whose retained messages this node has changed as a former owner
 	unacked   unacked
 
 	flights uint64 // number of the last flight
@@ -269,6 +270,7 @@ func (n *Node) tick() {
 				n.keep()
 				n.giveUp(now)
 				n.expireStamps(now)
+				n.askForFeeds()
 				n.tickWills(now)
 				n.answer()
 				n.repeatPolls(now)
@@ -323,9 +325,6 @@ func (n *Node) Down(to uint64) {
 	n.do(func() {
 		now := time.Now()
 		delete(n.links, to)
-		if n.wasPaused(now) {
-			n.giveUpRetained()
-		}
 		n.willsDown(to, now)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })

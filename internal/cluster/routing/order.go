@@ -12,10 +12,11 @@ import (
 // clock is the cluster's time in microseconds. It begins at the wall clock, runs with the monotonic
 // one, and jumps forward to the time of any node that is ahead.
 type clock struct {
-	began  time.Time
-	offset uint64
-	last   uint64    // the last claim number
-	told   time.Time // when the other nodes have got the time
+	began   time.Time
+	offset  uint64
+	last    uint64    // the last claim number
+	running uint64    // the last tick before which the node had not stood still
+	told    time.Time // when the other nodes have got the time
 }
 
 // clockError is far more than the clocks of two linked nodes differ by, in microseconds.
@@ -31,6 +32,12 @@ func (c *clock) now() uint64 { return c.offset + uint64(time.Since(c.began).Micr
 // next returns a claim number that is higher than all earlier ones of this node.
 func (c *clock) next() uint64 {
 	c.last = max(c.last+1, c.now())
+	return c.last
+}
+
+// beforePause is next for something that has begun before the node was paused.
+func (c *clock) beforePause() uint64 {
+	c.last = max(c.last+1, c.running)
 	return c.last
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -325,4 +326,79 @@ func (w *world) expectRetained(topic, want string) {
 			w.t.Errorf("node %d retains %+v, want %q", i, got, want)
 		}
 	}
+}
+
+// The node was paused between reading a message and sending it.
+func TestAMessageFromBeforeAPauseIsOlderThanOneDuringIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		w.empty(there)
+		c := sensor{id: "new"}.connect(t, here)
+		defer c.Close()
+		mend := w.isolate(there)
+		pause(5 * grace)
+		testenv.Receive(t, retain(t, c, "state", "new"))
+		there.node.Stall(10 * grace)
+		p := &broker.Parcel{Retain: true, Message: &store.Message{
+			Topic: "state", Payload: []byte("old"), Retain: true,
+		}}
+		p.Shards.Add(store.ShardOf("state"))
+		there.node.Send(p, nil)
+		mend()
+		w.expectRetained("state", "new")
+	})
+}
+
+func TestAPausedOwnerOfASessionRetainsNothingStale(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		d := sensor{id: w.nameAt(there, "device"), stored: true, qos: 1}
+		topic, shard := w.nameAt(here, "state"), store.ShardOf(d.id)
+		old := d.connect(t, there)
+		defer old.Close()
+		c := sensor{id: "new"}.connect(t, here)
+		defer c.Close()
+		testenv.Receive(t, retain(t, c, topic, "new"))
+		there.node.Stall(10 * grace)
+		p := &mqtt.Publish{Topic: []byte(topic), Payload: []byte("old"), Retain: true}
+		if _, err := old.Publish(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace / 4)
+		w.orders.give(shard, here.member)
+		w.expectRetained(topic, "new")
+	})
+}
+
+// The store of a former owner has changed a retained message after the feed of the next one.
+func TestAFormerOwnerGetsTheRetainedMessagesAgain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, owner := w.nodes[0].p, w.nodes[2].p
+		topic, c := w.nameAt(owner, "state"), sensor{id: "new"}.connect(t, owner)
+		defer c.Close()
+		shard := store.ShardOf(topic)
+		w.orders.give(shard, here.member)
+		pause(grace)
+		testenv.Receive(t, retain(t, c, topic, "new"))
+		owner.b.ReplaceRetained(shard, []*store.Message{{Topic: topic, Payload: []byte("old")}})
+		owner.node.Gained(shard, 0)
+		w.expectRetained(topic, "new")
+	})
+}
+
+func TestARetainedMessageThatIsGivenUpIsCounted(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, owner := w.nodes[0].p, w.nodes[2].p
+		topic, c := w.nameAt(owner, "state"), sensor{id: "device"}.connect(t, here)
+		defer c.Close()
+		w.net.cut(here.port, owner.port)
+		defer w.net.link(here.port, owner.port)
+		p := &mqtt.Publish{Topic: []byte(topic), Payload: []byte("lost"), Retain: true}
+		if _, err := c.Publish(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+		if pause(10 * time.Second); here.b.Stats().Dropped[broker.DropStoreFull] != 1 {
+			t.Errorf("dropped: %v", here.b.Stats().Dropped)
+		}
+	})
 }

@@ -120,7 +120,7 @@ func (n *Node) Send(p *broker.Parcel, done func(error)) {
 			n.dispatch(&flight{parcel: p, source: n.id}, done)
 			return
 		}
-		if p.Retain && n.retainUnacked(p.Message) {
+		if p.Retain && n.retainUnacked(p.Message, done) {
 			p.Shards = store.ShardSet{}
 		}
 		n.cast(p)
@@ -163,7 +163,7 @@ func (n *Node) launch(f *flight) {
 		if f.launch = n.launches; f.parcel.Retain {
 			// What an earlier owner has left in an outbox may be old, or retained already.
 			if !f.relayed || n.shards[f.shard].owner == n.id {
-				f.stamp = n.stamp()
+				f.stamp = n.stamp(f.parcel.Message)
 			}
 			n.retain(f)
 		}

@@ -67,9 +67,12 @@ func stamped(stamp uint64, frame []byte) []byte {
 }
 
 // stamp returns that of a retained message which is sent now; 0: not all nodes know stamps.
-func (n *Node) stamp() uint64 {
+func (n *Node) stamp(m *store.Message) uint64 {
 	if n.level < willsLevel {
 		return 0
+	}
+	if m.Origin == store.OriginClient && n.doubts() && n.wasPaused(time.Now()) {
+		return n.clock.beforePause() // later packets wait in Confirm
 	}
 	return n.clock.next()
 }
@@ -81,6 +84,24 @@ func (n *Node) tellRetained(topic string, stamp uint64) {
 		m := cmp.Or(n.b.Retained().Get(topic), &store.Message{Topic: topic})
 		n.tell(stamped(stamp, retainedFrame(m)))
 	})
+}
+
+// noteOutdated is called when the store has changed retained messages of a shard. If this node knows
+// another owner by now, that may have undone the owner's feed.
+func (n *Node) noteOutdated(shard byte) {
+	if n.shards[shard].owner != n.id && n.level >= willsLevel {
+		n.outdated.Add(shard)
+	}
+}
+
+// askForFeeds asks the owners of outdated shards. A new owner or link brings a feed anyway.
+func (n *Node) askForFeeds() {
+	for shard := range n.outdated.All {
+		if owner := n.shards[shard].owner; owner != n.id && n.links[owner] != nil {
+			n.o.Mesh.Send(owner, []byte{frameRefeed, shard})
+		}
+	}
+	n.outdated = store.ShardSet{}
 }
 
 func (n *Node) learnRetained(from uint64, m *store.Message, stamp uint64) {
@@ -107,8 +128,8 @@ const maxUnacked = 32 << 20
 func weight(m *store.Message) int64 { return m.Size() + 512 }
 
 // retainUnacked has the owner of its topic retain a message at QoS 0, and repeats that as for one
-// at QoS 1. It returns false if it does not.
-func (n *Node) retainUnacked(m *store.Message) bool {
+// at QoS 1. It returns false if it does not. done is called only for the last one of a topic.
+func (n *Node) retainUnacked(m *store.Message, done func(error)) bool {
 	u := &n.unacked
 	f, follows := u.next[m.Topic]
 	if n.level < willsLevel || !follows && u.bytes > maxUnacked {
@@ -122,7 +143,8 @@ func (n *Node) retainUnacked(m *store.Message) bool {
 		u.bytes -= weight(f.parcel.Message)
 	}
 	u.bytes += weight(m)
-	f.parcel, f.stamp = &broker.Parcel{Message: m, Retain: true}, n.stamp()
+	f.parcel, f.stamp = &broker.Parcel{Message: m, Retain: true}, n.stamp(m)
+	f.done = done
 	f.parcel.Shards.Add(store.ShardOf(m.Topic))
 	if follows {
 		u.next[m.Topic] = f
@@ -133,22 +155,25 @@ func (n *Node) retainUnacked(m *store.Message) bool {
 }
 
 func (n *Node) launchUnacked(f *flight) {
-	u, m := &n.unacked, f.parcel.Message
+	u, m, done := &n.unacked, f.parcel.Message, f.done
 	u.next[m.Topic] = nil
-	n.dispatch(f, func(error) {
+	n.dispatch(f, func(err error) {
 		n.do(func() {
 			u.bytes -= weight(m)
 			if next := u.next[m.Topic]; next != nil {
 				n.launchUnacked(next)
-			} else {
-				delete(u.next, m.Topic)
+				return
+			}
+			delete(u.next, m.Topic)
+			if done != nil {
+				n.after = append(n.after, func() { done(err) })
 			}
 		})
 	})
 }
 
 // giveUpRetained stops the messages of publishers whose retained message has waited while this node
-// was cut off or paused. Their wills may have been published, or they have gone to another node.
+// was cut off. Their wills may have been published, or they have gone to another node.
 func (n *Node) giveUpRetained() {
 	for topic, f := range n.unacked.next {
 		if f != nil {
