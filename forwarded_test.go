@@ -109,7 +109,7 @@ func TestWhoTellsAnotherAddressIsBannedAllTheSame(t *testing.T) {
 		if err := s.Shutdown(t.Context()); err != nil {
 			t.Error(err)
 		}
-		told := strings.Count(log.String(), "sends X-Forwarded-For, which is not believed")
+		told := strings.Count(log.String(), "sends X-Forwarded-For, which is not trusted")
 		if told != map[bool]int{true: 0, false: 1}[c.proxies != nil] {
 			t.Errorf("%s: a warning %d times", c.name, told)
 		}

@@ -41,7 +41,7 @@ func TestAReloadIsTakenThoughTheKeyCannotBeRead(t *testing.T) {
 	write(t, conf, append(lines, "allow_anonymous false", "log_timestamp_format taken")...)
 	p.Signal(syscall.SIGHUP)
 	p.Await(fmt.Sprintf(
-		"Error: listener 127.0.0.1:%d: the files of TLS are not used: .*permission denied", secure))
+		"Error: listener 127.0.0.1:%d: the TLS files were not loaded: .*permission denied", secure))
 	p.Signal(syscall.SIGHUP) // the broker handles it after the first reload
 	p.Await("^taken: Reloading config")
 	hello := &mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}
@@ -105,7 +105,7 @@ func TestAReloadIsTakenThoughNoLogCanBeOpened(t *testing.T) {
 					fmt.Sprintf("log_timestamp_format reload %d", n))...)
 				p.Signal(syscall.SIGHUP)
 				p.Await("Error: open the audit log: .*permission denied; security events go on to the file that is open")
-				said = append(said, p.Await(fmt.Sprintf("^reload %d: Error: open the log: .*permission denied; the log goes on where it went", n)))
+				said = append(said, p.Await(fmt.Sprintf("^reload %d: Error: open the log: .*permission denied; logging continues to the open file", n)))
 				exchange(t, clitest.Dial(t, port, mqtt.V311), hello,
 					map[string]string{"false": "20020005", "true": "20020000"}[anonymous])
 			}

@@ -89,7 +89,7 @@ func TestALoopIsRefusedOrEnds(t *testing.T) {
 	t.Parallel()
 	const loop = "[flow.f]\nsql = 'SELECT qos FROM \"a/+\" %s'\n[[flow.f.action]]\ntopic = 'a/${qos}'"
 	_, err := flowfile.Parse("f", fmt.Appendf(nil, loop, ""), flow.Kinds)
-	if err == nil || !strings.Contains(err.Error(), "f:1: the results of the flow come back") {
+	if err == nil || !strings.Contains(err.Error(), "f:1: the flow's results loop back") {
 		t.Error(err)
 	}
 	s := begin(t, t.TempDir(), fmt.Sprintf(loop, "WHERE qos = 1"))

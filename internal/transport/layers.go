@@ -290,8 +290,8 @@ func (ls *layerStack) wrap(
 			MaxFrame:         int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
 			UntrustedProxy: func(peer net.Addr) {
 				log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
-					"believed. If it is a proxy of yours, name it in websockets_forwarded_for: "+
-					"bans and rules about addresses go by the proxy's address otherwise.",
+					"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+
+					"otherwise bans and address rules use the proxy's address.",
 					conf.Name(), peer))
 			},
 			Refused: func(client net.Addr, cause error) {

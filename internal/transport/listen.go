@@ -132,12 +132,13 @@ func (s *Listening) openAll(
 	for i, l := range cfg.Listeners {
 		sockets, err := open(l, passed, log)
 		if err != nil && l.Optional {
-			log.Warn(fmt.Sprintf("No operators at %s: %v. 'admin_listener' chooses another place.",
+			log.Warn(fmt.Sprintf("No admin listener at %s: %v. Use 'admin_listener' to choose "+
+				"another address.",
 				l.Place(), causeOf(err)))
 			continue
 		}
 		if err != nil && cfg.LocalOnly && len(all) > 0 && noSuchAddress(err) {
-			log.Warn(err.Error() + "; going on without")
+			log.Warn(err.Error() + "; continuing without it")
 			continue
 		}
 		if err != nil {

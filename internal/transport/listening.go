@@ -248,18 +248,18 @@ func (s *Listening) watchCertificates() {
 		watch, err := ls.certs.Watch(func(err error) {
 			if err != nil {
 				s.o.Log.Error(fmt.Sprintf(
-					"listener %s: the files of TLS have changed and are not used: %v", place, err))
+					"listener %s: the changed TLS files were not loaded: %v", place, err))
 				return
 			}
 			ls.fileChanges.Add(1)
 			s.o.Broker.RecheckLogins()
 			s.o.Log.Log(context.Background(), mosqlog.LevelInformation,
-				fmt.Sprintf("listener %s: new files of TLS are in force.", place))
+				fmt.Sprintf("listener %s: the new TLS files are active.", place))
 			s.reportExpiries(time.Now())
 		})
 		if err != nil {
 			s.o.Log.Warn(fmt.Sprintf(
-				"listener %s: changes of the files of TLS are seen at a reload only: %v", place,
+				"listener %s: changes to the TLS files are picked up only at a reload: %v", place,
 				err))
 		}
 		ls.watch = watch
@@ -387,7 +387,7 @@ func (s *Listening) reloadLayers(cfg *config.Config, next []*layerStack) {
 		}
 		if err := l.layers.follow(cfg, next[i], s.keyLog); err != nil {
 			// a file has changed since Prepare read it
-			s.o.Log.Error(fmt.Sprintf("listener %s: the files of TLS are not used: %v",
+			s.o.Log.Error(fmt.Sprintf("listener %s: the TLS files were not loaded: %v",
 				l.config.Name(), err))
 		}
 	}

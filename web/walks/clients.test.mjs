@@ -41,7 +41,7 @@ test('one of 10,000 clients is found, its end is explained, and it is disconnect
   const row = page.getByRole('row', { name: /attic-sensor-3/ })
   await row.getByText('closed').waitFor()
   await row.click()
-  await page.getByText('the client has closed the connection without DISCONNECT').first().waitFor()
+  await page.getByText('the client closed the connection without DISCONNECT').first().waitFor()
   await page.goBack()
 
   await page.getByLabel('Search clients').fill('cellar')

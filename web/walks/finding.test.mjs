@@ -48,7 +48,7 @@ test('the keyboard leads from the search to a client, which says why it left, an
   await page.keyboard.press('/')
   await page.keyboard.press('ArrowDown')
   await page.keyboard.press('Enter')
-  await page.getByRole('heading', { name: /^Disconnected .* the client has closed the connection/ }).waitFor()
+  await page.getByRole('heading', { name: /^Disconnected .* the client closed the connection/ }).waitFor()
   await page.goBack()
   await row.and(page.locator('[data-active]')).waitFor()
   await page.keyboard.press('ArrowDown')

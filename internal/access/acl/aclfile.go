@@ -207,7 +207,7 @@ func (p *parser) surprise(pattern bool, filter string) {
 	case !pattern && variable:
 		p.warn("%%u and %%c stand for themselves in `topic`: use `pattern`")
 	case pattern && !variable:
-		p.warn("the pattern %q has neither %%u nor %%c: it holds for everybody", filter)
+		p.warn("the pattern %q has neither %%u nor %%c: it applies to everyone", filter)
 	case pattern && partial(filter):
 		p.warn("%%u and %%c are not a whole level of %q: Mosquitto 2.1 does not replace them there",
 			filter)

@@ -135,7 +135,7 @@ func TestMisleadingLinesGiveWarnings(t *testing.T) {
 	want := []string{
 		"acl:1: the filter is \"read\", for reading and writing: was a filter after it forgotten?",
 		"acl:2: %u and %c stand for themselves in `topic`: use `pattern`",
-		"acl:3: the pattern \"a\" has neither %u nor %c: it holds for everybody",
+		"acl:3: the pattern \"a\" has neither %u nor %c: it applies to everyone",
 		"acl:4: %u and %c are not a whole level of \"x-%c/#\": Mosquitto 2.1 does not replace them there",
 		"acl:5: no message has such a topic: name the filter of shared subscriptions without $share/GROUP/",
 	}

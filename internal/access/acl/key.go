@@ -69,11 +69,11 @@ const maxNumber = 1 << 28
 var keys = []key{
 	{
 		id: keyUser, name: "user", kind: kindText,
-		doc: "The user name. A client without one fulfils `user!=`, whatever stands there.",
+		doc: "The username. A client without one matches every `user!=`.",
 	},
 	{
 		id: keyAnonymous, name: "anonymous", kind: kindYesNo,
-		doc: "Whether the client has no user name.",
+		doc: "Whether the client has no username.",
 	},
 	{id: keyClient, name: "client", kind: kindText, doc: "The client id."},
 	{
@@ -86,7 +86,7 @@ var keys = []key{
 	},
 	{
 		id: keyAttribute, name: attributePrefix + "NAME", kind: kindText,
-		doc: "A value of what the authentication knows of the client, such as the claim NAME of its token.",
+		doc: "An attribute from authentication, such as the claim NAME of the client's token.",
 	},
 	{
 		id: keyAddress, name: "address", kind: kindAddress,
@@ -118,7 +118,7 @@ var keys = []key{
 		doc: "The SHA-256 of the client's certificate in hexadecimal, with or without colons.",
 	},
 	{id: keyPSK, name: "psk", kind: kindText, doc: "The identity of the client's pre-shared key."},
-	{id: keyVersion, name: "version", kind: kindVersion, doc: "The version of MQTT."},
+	{id: keyVersion, name: "version", kind: kindVersion, doc: "The MQTT version."},
 	{
 		id: keyCleanStart, name: "clean-start", kind: kindYesNo,
 		doc: "Whether the client connected with Clean Start, or Clean Session before 5.0.",
@@ -139,7 +139,7 @@ var keys = []key{
 	{
 		id: keyDup, name: "dup", kind: kindYesNo, perRequest: true,
 		actions: ActionsOf(broker.ActionPublish, broker.ActionWill),
-		doc:     "Whether the client sends the message again, as it says (DUP).",
+		doc:     "Whether the client marked the message as a redelivery (DUP).",
 	},
 	{
 		id: keySize, name: "size", kind: kindNumber, high: maxNumber, perRequest: true,

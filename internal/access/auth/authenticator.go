@@ -185,7 +185,7 @@ func (a *Authenticator) Revalidate(ctx context.Context, c *broker.Client) error 
 		return nil
 	}
 	d := &Decision{}
-	d.add(chainName, Denied("what it was let in with does not hold any more"), err)
+	d.add(chainName, Denied("its credentials are no longer valid"), err)
 	g := a.use()
 	defer g.users.Done()
 	g.report(c, d)

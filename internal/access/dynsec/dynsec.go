@@ -110,7 +110,8 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 
 // create creates the first file and returns its content.
 func (s *Security) create() ([]byte, error) {
-	s.options.Log.Info("Dynamic security: " + s.options.Path + " is not there, and is made.")
+	s.options.Log.Info("Dynamic security: " + s.options.Path + " does not exist, and is being " +
+		"created.")
 	c, passwords, err := s.options.first()
 	if err != nil {
 		return nil, err

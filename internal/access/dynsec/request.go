@@ -237,7 +237,8 @@ func (r *request) finish() {
 	if err == nil {
 		return
 	}
-	r.options.Log.Error("Dynamic security: the file could not be written, and what was changed holds until the broker ends: " + err.Error())
+	r.options.Log.Error("Dynamic security: the file could not be written, so the changes last " +
+		"only until the broker stops: " + err.Error())
 	for i := range r.answers.Responses {
 		if a := &r.answers.Responses[i]; a.changed {
 			a.Error, a.Data = internalError, nil

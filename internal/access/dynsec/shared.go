@@ -51,7 +51,7 @@ func (r *request) share(commands []*value) (response []byte, then func() error) 
 	if err == nil {
 		var shared bool
 		if shared, err = r.options.Shared.Append(r.options.Path, data, r); !shared {
-			err = errors.New("the configuration changes at this moment; try again")
+			err = errors.New("the configuration is being changed; retry")
 		}
 	}
 	if err == nil {
@@ -110,7 +110,8 @@ func (s *Security) Execute(data []byte, mine any) {
 func (r *request) execute(data []byte) {
 	commands, err := r.fromShared(data)
 	if err != nil {
-		r.options.Log.Error("Dynamic security: a request of another machine is ignored: " + err.Error())
+		r.options.Log.Error("Dynamic security: ignoring a request from another " +
+			"node: " + err.Error())
 		return
 	}
 	for _, v := range commands {

@@ -34,7 +34,7 @@ func TestClientsSaysWhoIsThereAndWhyOthersHaveLeft(t *testing.T) {
 	s.awaitEnd("turned")
 	shows(t, s.ask("clients"),
 		`^CLIENT +STATE +FOR +USER +ADDRESS +IN/S +OUT/S +QUEUED +DROPPED +WHY IT LEFT$`,
-		`^away +offline +\d+s +- +- .* the client has sent DISCONNECT$`,
+		`^away +offline +\d+s +- +- .* the client sent DISCONNECT$`,
 		`^here/1 +connected +\d+s +- +127.0.0.1:\d+ .* 0$`,
 		`^"turned\\u202e" +offline`)
 	out := s.ask("clients", "--state", "connected", "--sort", "-subscriptions")
@@ -59,10 +59,10 @@ func TestAClientIsShownWithAllThatIsKnownAboutIt(t *testing.T) {
 	s := start(t)
 	s.leave("away", "one", "two!")
 	shows(t, s.ask("clients", "away"), `^away$`, `^  state +offline for \d+s, since 2`,
-		`^  why it left +the client has sent DISCONNECT \(disconnect, by the client\)$`,
+		`^  why it left +the client sent DISCONNECT \(disconnect, by the client\)$`,
 		`^  session +stored, expires in (59m|1h)`, `^  queue +2 messages, \d+ B$`,
 		`^SUBSCRIPTION +QOS$`, `^to/away +1$`,
-		`^LATELY +EVENT +DETAILS$`, `disconnected +the client has sent DISCONNECT$`,
+		`^LATELY +EVENT +DETAILS$`, `disconnected +the client sent DISCONNECT$`,
 		`connected +from 127.0.0.1:\d+$`,
 		`^FIRST IN THE QUEUE +QOS +SIZE +STATE$`, `^to/away +1 +3 B +queued$`, `^to/away +1 +4 B`)
 	var d struct {

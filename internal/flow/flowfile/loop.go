@@ -61,8 +61,8 @@ func (r *reader) findLoops() {
 	})
 	for name, f := range always {
 		if slices.Contains(follow(f, always, takes), name) {
-			r.wrong(r.lines.of("flow."+name), "", "the results of the flow come back to it for "+
-				"ever: publish them to another topic, or leave them out by WHERE")
+			r.wrong(r.lines.of("flow."+name), "", "the flow's results loop back to it forever: "+
+				"publish them to another topic, or filter them out with WHERE")
 		}
 	}
 }

@@ -33,7 +33,7 @@ type Validation struct {
 }
 
 var (
-	errCondition = errors.New("the condition of WHERE is not fulfilled")
+	errCondition = errors.New("the WHERE condition is not met")
 	errResults   = errors.New("expected one result as the new payload")
 )
 

@@ -156,7 +156,7 @@ func (a Answer) Err() error {
 		return nil
 	}
 	text := strings.Join(strings.Fields(string(a.Body[:min(len(a.Body), 4096)])), " ")
-	err := fmt.Errorf("the server answers %d %s: %s", a.Status, http.StatusText(a.Status), text)
+	err := fmt.Errorf("the server responded %d %s: %s", a.Status, http.StatusText(a.Status), text)
 	if a.Pause > 0 {
 		return Throttled(err, a.Pause)
 	}

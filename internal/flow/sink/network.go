@@ -36,7 +36,7 @@ func (r Reach) check(host string, ip netip.Addr) error {
 	if r.Confined {
 		var err error
 		if own, err = net.InterfaceAddrs(); err != nil {
-			return fmt.Errorf("the addresses of this machine: %w", err)
+			return fmt.Errorf("the addresses of this host: %w", err)
 		}
 	}
 	return r.judge(host, ip, own)

@@ -36,7 +36,7 @@ type Table interface {
 }
 
 // NoFiles is the mistake of a confined connector that names a file.
-const NoFiles = "only a connector in flow_file may use files of the broker's machine"
+const NoFiles = "only a connector in flow_file may use files on the broker's host"
 
 // Body returns the text of a template for a result. Without a template it is the result as JSON.
 func Body(t *lang.Template, o lang.Output) ([]byte, error) {

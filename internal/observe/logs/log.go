@@ -179,7 +179,7 @@ func (l *Log) Use(d *Destinations) error {
 	}
 	if d.reopenErr != nil {
 		l.Error(d.reopenErr.Error() +
-			"; the log goes on where it went, to the file that is open even if that has another name now")
+			"; logging continues to the open file, even if it was renamed")
 	}
 	if d.borrowed != nil {
 		d.borrowed = nil // from now on the outlets belong to d

@@ -112,7 +112,7 @@ func TestALogThatCannotBeReopenedKeepsItsFile(t *testing.T) {
 	}
 	log.Info("line")
 	said := "Error: open the log: open " + path +
-		": is a directory; the log goes on where it went, to the file that is open even if that has another name now\n"
+		": is a directory; logging continues to the open file, even if it was renamed\n"
 	fileHas(t, log, path+".1", said+said+"line\nline\n")
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)

@@ -95,9 +95,9 @@ func (e *exporter) report(n, rejected int64, err error) {
 	e.lost.Add(rejected)
 	switch failing := err != nil; {
 	case failing && !e.failing:
-		e.Log.Warn(fmt.Sprintf("Spans for OpenTelemetry are lost: %v.", err))
+		e.Log.Warn(fmt.Sprintf("OpenTelemetry spans are being lost: %v.", err))
 	case !failing && e.failing:
-		e.Log.Info("Spans for OpenTelemetry are sent again.")
+		e.Log.Info("OpenTelemetry spans are being sent again.")
 	}
 	e.failing = err != nil
 }

@@ -287,7 +287,7 @@ func TestSpansThatFindNoRoomAreCounted(t *testing.T) {
 		t.Errorf("%d spans are sent, %d lost, and %d have arrived", sent, lost, len(c.spans))
 	}
 	for _, want := range []string{
-		"Spans for OpenTelemetry are lost", "400 Bad Request", "sent again",
+		"OpenTelemetry spans are being lost", "400 Bad Request", "sent again",
 	} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, log)

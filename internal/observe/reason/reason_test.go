@@ -58,15 +58,15 @@ func TestReasonsOfErrors(t *testing.T) {
 		got  *Reason
 		want string // event, cause, by, text, option and limit
 	}{
-		{f.OfEnd(nil), "disconnected|disconnect|client|the client has sent DISCONNECT||"},
+		{f.OfEnd(nil), "disconnected|disconnect|client|the client sent DISCONNECT||"},
 		{
 			f.OfEnd(io.EOF), "disconnected|closed|network|" +
-				"the client has closed the connection without DISCONNECT||",
+				"the client closed the connection without DISCONNECT||",
 		},
 		{f.OfEnd(errors.New("reset by peer")), "disconnected|failed|network|reset by peer||"},
 		{
 			f.OfEnd(mqtt.AdministrativeAction), "disconnected|administrative_action|broker|" +
-				"an operator has disconnected the client||",
+				"an operator disconnected the client||",
 		},
 		{
 			f.OfEnd(fmt.Errorf("by the operator ann: %w", mqtt.AdministrativeAction)),
@@ -91,7 +91,7 @@ func TestReasonsOfErrors(t *testing.T) {
 			f.OfDrop(broker.DropQueueFull),
 			"dropped|queue_full||the queue of the client is full|max_queued_messages|1000",
 		},
-		{f.OfDrop(broker.DropExpired), "dropped|expired||the message has expired while it waited||"},
+		{f.OfDrop(broker.DropExpired), "dropped|expired||the message expired in the queue||"},
 		{f.OfLimit(errors.New("no room")), "limited|subscribe||no room||"},
 	} {
 		r := test.got

@@ -33,10 +33,10 @@ func TestAFollowerGetsWhatHappens(t *testing.T) {
 			e.Dropped("a", broker.DropExpired, "x")
 			e.Dropped("a", broker.DropExpired, "x")
 		}()
-		next("a dropped expired x the message has expired while it waited x2")
+		next("a dropped expired x the message expired in the queue x2")
 		e.Dropped("b", broker.DropExpired, "x")
 		e.Dropped("a", broker.DropExpired, "x")
-		next("b dropped expired x the message has expired while it waited", "a dropped expired x the message has expired while it waited x3")
+		next("b dropped expired x the message expired in the queue", "a dropped expired x the message expired in the queue x3")
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -46,7 +46,7 @@ func TestAFollowerGetsWhatHappens(t *testing.T) {
 		for range 3 {
 			e.Dropped("c", broker.DropExpired, "x")
 		}
-		next("c dropped expired x the message has expired while it waited x3")
+		next("c dropped expired x the message expired in the queue x3")
 	})
 }
 

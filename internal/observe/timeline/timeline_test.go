@@ -75,9 +75,9 @@ func TestEachEventHasItsReason(t *testing.T) {
 	e.Disconnected(c, nil)
 	got := tl.Events(Filter{}, 100)
 	expect(t, got,
-		"a disconnected disconnect client the client has sent DISCONNECT",
+		"a disconnected disconnect client the client sent DISCONNECT",
 		"a connected",
-		"a disconnected taken_over broker a newer connection has its client id",
+		"a disconnected taken_over broker a newer connection took over its client id",
 		"a fault an internal fault, see the log",
 		"a dropped queue_full x the queue of the client is full",
 		"a limited subscribe y short buffer",
@@ -125,7 +125,7 @@ func TestWhatRepeatsIsCounted(t *testing.T) {
 		deny("one") // its will
 		expect(t, tl.Events(Filter{}, 4), "a denied publish one acl:7 denies one",
 			"a disconnected closed network "+
-				"the client has closed the connection without DISCONNECT", "a denied publish one acl:7 denies one",
+				"the client closed the connection without DISCONNECT", "a denied publish one acl:7 denies one",
 			"a denied publish one acl:7 denies one x4")
 	})
 }

@@ -30,7 +30,7 @@ type LentParty struct {
 const lentMemory = 16 << 20
 
 // errBehind is the error of Lend if the other machine takes too long.
-var errBehind = errors.New("the machine with the trace is too slow")
+var errBehind = errors.New("the node with the trace is too slow")
 
 // Lend records what another machine asks for, until ctx ends. say gets it, at first an empty Lot
 // that tells that the recording has begun. The error is that of say, or as for Begin.
@@ -150,7 +150,7 @@ func (s *Traces) Take(id int, from string, lot *Lot) error {
 	for data := lot.Records; len(data) > lengthSize; {
 		size := int(binary.LittleEndian.Uint32(data))
 		if size < headerSize || size > len(data)-lengthSize {
-			return errors.New("the other machine sends no records")
+			return errors.New("the other node sends no records")
 		}
 		record := data[lengthSize : lengthSize+size]
 		data = data[lengthSize+size:]

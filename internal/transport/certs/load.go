@@ -91,7 +91,8 @@ func (l *loader) versions(o *Options, config *tls.Config) error {
 	case "tlsv1.3":
 		config.MinVersion = tls.VersionTLS13
 	case "tlsv1.1", "tlsv1", "tlsv1.0", "sslv3":
-		return fmt.Errorf("tls_version %s is not safe any more (RFC 8996); want tlsv1.2 or tlsv1.3, the oldest version to accept", o.MinVersion)
+		return fmt.Errorf("tls_version %s is insecure (RFC 8996); want tlsv1.2 or tlsv1.3, the "+
+			"oldest version to accept", o.MinVersion)
 	default:
 		return fmt.Errorf("tls_version %q is not known; want tlsv1.2 or tlsv1.3", o.MinVersion)
 	}

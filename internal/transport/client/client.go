@@ -56,7 +56,7 @@ const closeTimeout = time.Second
 var (
 	ErrClosed           = errors.New("client: the connection is closed")
 	ErrLost             = errors.New("client: the connection was lost")
-	ErrKeepAlive        = errors.New("client: the server does not answer PINGREQ")
+	ErrKeepAlive        = errors.New("client: the server did not respond to PINGREQ")
 	ErrQueueFull        = errors.New("client: the queue is full")
 	ErrQoSNotSupported  = errors.New("client: the server does not support this QoS")
 	ErrRetainNotAllowed = errors.New("client: the server does not support retained messages")

@@ -1579,21 +1579,21 @@ export interface components {
         ClusterHealth: {
             /**
              * Format: int64
-             * @description of this node, which a third one relays
+             * @description this node's links that a third node relays
              */
             broken_links: number;
             /** @description lost nodes, broken links, and shards in trouble */
             problems?: string[];
-            /** @description the node reaches most data nodes */
+            /** @description the node reaches a majority of the data nodes */
             quorum: boolean;
             /**
              * Format: int64
-             * @description how many copies each shard should have
+             * @description the target number of replicas per shard
              */
             replicas: number;
             /**
              * Format: int64
-             * @description others with too few copies on nodes that run
+             * @description other shards, with too few replicas on running nodes
              */
             shards_underreplicated: number;
             /**
@@ -1603,7 +1603,7 @@ export interface components {
             shards_without_quorum: number;
             /**
              * Format: int64
-             * @description how many more nodes may fail, whichever they are
+             * @description how many more nodes can fail, whichever they are
              */
             tolerates: number;
         };

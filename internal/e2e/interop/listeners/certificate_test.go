@@ -97,7 +97,7 @@ func TestARevokedCertificateIsNotResumed(t *testing.T) {
 	}
 	mark := b.Mark()
 	p.ca.revoke(crl, p.client)
-	b.awaitFrom(mark, "new files of TLS are in force")
+	b.awaitFrom(mark, "the new TLS files are active")
 	mark = b.Mark()
 	sClient(t, port, "", append(args, "-sess_in", session)...)
 	b.awaitFrom(mark, "Client <unknown> disconnected: TLS handshake: .*revoked")
@@ -169,7 +169,7 @@ func TestNewAuthoritiesAreUsedWithoutAReload(t *testing.T) {
 	mark := b.Mark()
 	replace(t, authorities, p.stranger.text())
 	// the broker looks for new files by itself
-	b.awaitFrom(mark, "listener 127.0.0.1:.*: new files of TLS are in force")
+	b.awaitFrom(mark, "listener 127.0.0.1:.*: the new TLS files are active")
 	tools.roundTrip()
 	mark = b.Mark()
 	if o := mosquitto(t, port, p.trust()...).with(p.client.flags()...).publish("t",

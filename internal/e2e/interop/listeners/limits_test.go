@@ -84,7 +84,7 @@ func TestAuthoritiesInCapathAreTrusted(t *testing.T) {
 	mark := b.Mark()
 	// a name like those that openssl rehash gives
 	writeFile(t, folder+"/0a1b2c3d.0", p.stranger.text())
-	b.awaitFrom(mark, "new files of TLS are in force")
+	b.awaitFrom(mark, "the new TLS files are active")
 	tools.roundTrip()
 }
 

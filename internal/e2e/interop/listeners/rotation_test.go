@@ -177,8 +177,8 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	b := startBroker(t, p.listen(port, "connection_messages false")...)
 	c := &load{t: t, pki: p, port: port, quit: make(chan struct{}), copies: map[string]int{}}
 	c.start(6, 2)
-	const inForce, refused = "^listener .*: new files of TLS are in force",
-		"listener .*: the files of TLS have changed and are not used: .*"
+	const inForce, refused = "^listener .*: the new TLS files are active",
+		"listener .*: the changed TLS files were not loaded: .*"
 	current := p.server
 	renew := func(write func(*testing.T, string, []byte)) {
 		t.Helper()

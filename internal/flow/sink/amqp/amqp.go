@@ -132,7 +132,7 @@ func (ch *channel) cause(ctx context.Context, err error) error {
 	if why == nil || !why.Server {
 		return err
 	}
-	err = fmt.Errorf("the server answers: %s", why.Reason)
+	err = fmt.Errorf("the server responded: %s", why.Reason)
 	switch why.Code {
 	case amqp.PreconditionFailed, amqp.ContentTooLarge:
 		return sink.Permanent(err) // about a message, mostly about its size

@@ -90,7 +90,7 @@ const lokiBlocked = 260
 // comes again with the same time.
 func readLoki(a answer, _ int) error {
 	if a.Status == lokiBlocked {
-		return fmt.Errorf("the server answers %d: %.500s", a.Status, a.Body)
+		return fmt.Errorf("the server responded %d: %.500s", a.Status, a.Body)
 	}
 	return a.judge()
 }
@@ -174,7 +174,7 @@ func (b bulkItem) result(a answer) error {
 	case documentFault.MatchString(cause):
 		return sink.Permanent(a.Err())
 	case b.Status <= http.StatusBadRequest:
-		return sink.Doubtful(fmt.Errorf("the server answers %d: %.500s", b.Status, b.Error))
+		return sink.Doubtful(fmt.Errorf("the server responded %d: %.500s", b.Status, b.Error))
 	}
 	return a.judge()
 }

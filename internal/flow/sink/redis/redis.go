@@ -205,7 +205,7 @@ var (
 )
 
 func classify(answer redigo.Error) error {
-	switch err := fmt.Errorf("the server answers: %w", answer); {
+	switch err := fmt.Errorf("the server responded: %w", answer); {
 	case aboutServer.MatchString(string(answer)):
 		return err
 	case aboutCommand.MatchString(string(answer)):
