@@ -21,18 +21,12 @@ func (b *Broker) attach(
 	if c.needsStalledStore() {
 		return errStoreFull
 	}
-	if b.cluster != nil { // before the session is held, because the wait may be long
-		if err := c.remains(ctx); err != nil {
-			return err
-		}
-		c.withExtra().claim = b.cluster.Claim(ctx, c.sessionKey(), c.expiry > 0, in.stays)
-		if !c.holdsClaim() {
-			return errSuperseded
-		}
+	if err := b.mode.claim(ctx, c, in); err != nil {
+		return err
 	}
 	sub, fresh, replaced, err := b.ownSession(ctx, c, clean)
 	if err != nil {
-		c.releaseClaim()
+		c.b.mode.release(c)
 		return err
 	}
 	defer b.registry.release(sub)
@@ -41,7 +35,7 @@ func (b *Broker) attach(
 		err = errSessionLost
 	}
 	if err != nil {
-		c.releaseClaim()
+		c.b.mode.release(c)
 		b.giveBackSession(c, sub, fresh)
 		return err
 	}
@@ -49,9 +43,7 @@ func (b *Broker) attach(
 		sub.setRef(at.Ref)
 	}
 	b.timers.set(sub, time.Time{})
-	if b.keeper != nil {
-		b.keepWill(ctx, c, sub)
-	}
+	b.mode.accept(ctx, c, sub)
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
 	c.take(sub, session.New(c.sessionConfig(at))) // [MQTT-3.1.3-9] also discards a delayed will
@@ -75,14 +67,8 @@ func (b *Broker) attach(
 	c.Unlock()
 	sub.conn.Store(c)
 	c.marks.Or(markAccepted)
-	b.tellAttendance(sub)
-	switch {
-	case b.cluster == nil:
-	case !c.holdsClaim():
-		c.Close(mqtt.SessionTakenOver)
-	case sub.ref() != 0 && !b.shards.has(sub.ref().Shard()):
-		b.forgetSession(sub) // loseShard may not have seen that it is stored
-	}
+	b.mode.attendance(sub)
+	b.mode.attached(c, sub)
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)
 	}
@@ -206,7 +192,7 @@ func (b *Broker) attachStore(
 		return store.Attached{}, errStoreFull
 	}
 	a := store.Attach{
-		ClientID: c.client.ID, MountPoint: c.lo.MountPoint, Clean: fresh, Keep: c.expiry > 0,
+		ClientID: c.client.ID, MountPoint: c.ns.MountPoint, Clean: fresh, Keep: c.expiry > 0,
 		Expiry: c.expiry, Now: clock.Now(), Owner: sub,
 	}
 	if away := sub.away.Load(); away != nil && !away.due.IsZero() {
@@ -225,9 +211,9 @@ func (c *conn) sessionConfig(at store.Attached) session.Config {
 	cfg.Window, cfg.WindowBytes = l.MaxInflight, l.MaxInflightBytes
 	if c.version == mqtt.V5 {
 		cfg.ReceiveMaximum = l.MaxInflight
-		cfg.AliasMaximum = uint16(c.lo.MaxTopicAlias)
+		cfg.AliasMaximum = uint16(c.ns.MaxTopicAlias)
 		cfg.Window = min(cfg.Window, int(c.receiveMaximum))
-		cfg.SendAliasMaximum = min(c.aliasMaximum, uint16(c.lo.MaxTopicAliasBroker))
+		cfg.SendAliasMaximum = min(c.aliasMaximum, uint16(c.ns.MaxTopicAliasBroker))
 	}
 	return cfg
 }
@@ -248,8 +234,8 @@ func (b *Broker) detach(c *conn) {
 // MQTT-4.1.0-1, -2]
 func (b *Broker) leave(sub *subscriber, c *conn) {
 	sub.conn.Store(nil)
-	b.tellAttendance(sub)
-	c.releaseClaim()
+	b.mode.attendance(sub)
+	c.b.mode.release(c)
 	c.leavePlace()
 	retained := c.takeBacklog()
 	w := c.will()
@@ -258,7 +244,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	}
 	now := time.Now()
 	if sub.ref() == 0 || c.expiry == 0 {
-		if b.keeper != nil && sub.ref() == 0 && c.will() != nil {
+		if b.cluster.keeper != nil && sub.ref() == 0 && c.will() != nil {
 			b.endKeptWill(c, w)
 		} else {
 			b.publishWill(w, sub)
@@ -396,10 +382,10 @@ func (b *Broker) feedSession(s store.Session) error {
 	defer func() { b.registry.release(sub) }()
 	switch {
 	case fresh:
-	case b.cluster == nil:
+	case !b.clustered:
 		return fmt.Errorf("the session of client %q is there already", s.ClientID)
 	case sub.ref() == 0: // the client has begun a new session, and no broker had this one then
-		b.obsolete.add(s.Ref)
+		b.cluster.obsolete.add(s.Ref)
 		return nil
 	default:
 		b.forgetSession(sub)
@@ -419,7 +405,7 @@ func (b *Broker) feedSession(s store.Session) error {
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)
-	if b.cluster == nil { // otherwise gainShard does it
+	if !b.clustered { // otherwise gainShard does it
 		b.timers.set(sub, left.next())
 	}
 	return nil

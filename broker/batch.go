@@ -62,13 +62,7 @@ type batch struct {
 	mounted   []byte       // buffer for a topic with its mount point
 	why       string       // reason string of the last denial; empty: none; see because
 
-	// for a broker in a cluster
-	arrival   *Arrival       // what Deliver delivers; nil: the message was accepted here
-	numbered  store.ShardSet // for which the number of the arrival is staged
-	parcel    *Parcel        // collects where bt.message must go; nil: nowhere else
-	parcels   []*Parcel      // that must have arrived before the acknowledgements are sent
-	announces bool           // others must know new subscriptions before that
-	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
+	memberBatch
 
 	traffic
 	stripe uint32 // of the counters that the traffic is added to

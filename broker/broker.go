@@ -27,14 +27,10 @@ type Broker struct {
 	options atomic.Pointer[Options] // replaced by Reconfigure; never changed
 	store   store.Store
 	staller store.Staller // the store, if it is one
-	cluster Cluster       // nil: the broker is alone
-	orderly orderly       // the cluster, if it has these methods
-	keeper  willKeeper    // the same
-	shards  shardsHere    // with a cluster
-	names   namesByShard  // with a cluster
-	// with a cluster: sessions in a shard that is being gained, which must end
-	obsolete refs
-	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
+
+	mode      mode
+	clustered bool   // mode is &cluster
+	cluster   member // empty unless clustered
 
 	index    *topic.Index[*subscriber]
 	retained topic.Names[*retainedMessage]
@@ -91,7 +87,7 @@ func New(o Options) (*Broker, error) {
 // not call Serve, Publish or Shutdown before Start.
 func Make() *Broker {
 	b := &Broker{
-		index:     topic.NewIndex[*subscriber](),
+		index: topic.NewIndex[*subscriber](), mode: alone{},
 		listeners: make(map[net.Listener]*listener), conns: make(map[*conn]struct{}),
 	}
 	b.setOptions(Options{})
@@ -124,16 +120,13 @@ func (b *Broker) Start(o Options) error {
 	}
 	left := new(undelivered)
 	r.Parcel = left.add
-	if b.cluster = o.Cluster; b.cluster != nil {
-		b.orderly, _ = b.cluster.(orderly)
-		b.keeper, _ = b.cluster.(willKeeper)
-		r.RetainedOf, r.Parcel, r.Gained, r.Lost =
-			b.ReplaceRetained, b.feedParcel, b.gainShard, b.loseShard
+	if o.Cluster != nil {
+		b.join(o.Cluster, &r)
 	}
 	if err := b.store.Start(b.wake, r); err != nil {
 		return err
 	}
-	if b.cluster == nil { // a cluster has no place in the store that belongs to one machine
+	if !b.clustered { // a cluster has no place in the store that belongs to one machine
 		b.now()
 		pending, err := b.calendar.load(b.store)
 		if err != nil {
@@ -271,7 +264,7 @@ func (b *Broker) Clients() []*Client {
 	defer b.mu.Unlock()
 	clients := make([]*Client, 0, len(b.conns))
 	for c := range b.conns {
-		if c.accepted() && c.ln.peer == nil {
+		if c.accepted() && !c.isLink() {
 			clients = append(clients, c.client)
 		}
 	}

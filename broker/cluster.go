@@ -31,6 +31,16 @@ import (
 type Cluster interface {
 	// Node returns the number of this broker. It is another one after each start.
 	Node() uint64
+
+	ShardObserver
+	SessionLocator
+	ClientRegistry
+	SubscriptionObserver
+	ParcelRouter
+}
+
+// A ShardObserver is the part of a [Cluster] that is told which shards this broker owns.
+type ShardObserver interface {
 	// Gained and Lost tell which shards this broker owns.
 	Gained(shard byte, epoch uint64)
 	Lost(shard byte)
@@ -38,7 +48,10 @@ type Cluster interface {
 	// for what is there, and later for each new Parcel. The Cluster delivers it, and then removes
 	// it from the outbox.
 	Relay(shard byte, number uint64, p *Parcel)
+}
 
+// A SessionLocator is the part of a [Cluster] that finds the broker that has a stored session.
+type SessionLocator interface {
 	// Awake returns when this broker knows what has changed while it did not run. Usually it
 	// returns at once.
 	Awake(ctx context.Context)
@@ -53,6 +66,10 @@ type Cluster interface {
 	// Waits asks the node that has passed on a client whether the client is still there: see
 	// [Broker.Waits].
 	Waits(ctx context.Context, node, number uint64) bool
+}
+
+// A ClientRegistry is the part of a [Cluster] that keeps a client id to one connection.
+type ClientRegistry interface {
 	// Claim makes sure that no other broker has a connection with a client id, and that none has a
 	// stored session of the client if stored is false. It waits for that, unless the others do not
 	// answer. It returns the number of the claim. After a later claim, also of this broker, Holds
@@ -66,7 +83,10 @@ type Cluster interface {
 	) (claim uint64)
 	Holds(key string, claim uint64) bool
 	Release(key string, claim uint64)
+}
 
+// A SubscriptionObserver is the part of a [Cluster] that is told of local subscriptions.
+type SubscriptionObserver interface {
 	// Subscribed and Unsubscribed tell which filters sessions of this broker have. shard is only
 	// for stored sessions.
 	Subscribed(filter string, stored bool, shard byte)
@@ -75,7 +95,10 @@ type Cluster interface {
 	Attendance(group string)
 	// Announced calls done when all brokers know what Subscribed has said before.
 	Announced(done func())
+}
 
+// A ParcelRouter is the part of a [Cluster] that carries messages to other brokers.
+type ParcelRouter interface {
 	// Route adds the places of other brokers whose sessions may get a message. If a shard may have
 	// changed its owner meanwhile, it adds this shard, too. It returns a Parcel without a message
 	// for each shared subscription that matches, also for those of this broker.
@@ -111,7 +134,7 @@ type Arrival struct {
 func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	owned, version := b.shards.get()
+	owned, version := b.cluster.shards.get()
 	a.Shards.All(func(shard byte) bool {
 		if !owned.Has(shard) {
 			a.Shards.Remove(shard)
@@ -137,7 +160,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	}
 	bt.stage()
 	bt.commit.arrived(done)
-	if _, now := b.shards.get(); now != version {
+	if _, now := b.cluster.shards.get(); now != version {
 		// sessions may have gone while the message was matched
 		missing = a.Shards
 	}
@@ -204,7 +227,7 @@ func (bt *batch) collects(sub *subscriber) bool {
 func (b *Broker) routeParcels(bt *batch) int {
 	m, p := &bt.message, new(Parcel)
 	bt.parcel = p
-	_, version := b.shards.get()
+	_, version := b.cluster.shards.get()
 	if bt.retains() {
 		if isSys(m.topic) {
 			b.retain(bt, m)
@@ -221,7 +244,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	}
 	all := append(b.cluster.Route(m.topic, m.qos, others), p)
 	bt.parcel = nil
-	if _, now := b.shards.get(); now != version {
+	if _, now := b.cluster.shards.get(); now != version {
 		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
 	}
 	return n + b.dispatch(bt, all...)
@@ -287,7 +310,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		bt.announces, bt.promises = false, false
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
-		if o := bt.b.orderly; o != nil && c != nil && (promises || c.sub.ref() != 0) {
+		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.ref() != 0) {
 			o.AnnouncedToMost(cm.heard)
 		} else {
 			bt.b.cluster.Announced(cm.event)
@@ -301,15 +324,6 @@ func (cm *commit) heard(err error) {
 		cm.failed.CompareAndSwap(nil, &err)
 	}
 	cm.event()
-}
-
-// passOnParcel passes on a delivery that an ended session has left in a shared subscription.
-func (b *Broker) passOnParcel(bt *batch, ref store.Ref, d *store.Delivery) {
-	if p := b.cluster.Member(d.Group); p != nil {
-		bt.use(d.Message)
-		bt.message.outbox = ref
-		b.dispatch(bt, p)
-	}
 }
 
 // Absent returns the shards with members of a shared subscription of which none is connected.
@@ -332,27 +346,13 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 	return absent
 }
 
-// tellAttendance tells the Cluster that the owner of a session has come or gone.
-func (b *Broker) tellAttendance(sub *subscriber) {
-	if b.cluster == nil {
-		return
-	}
-	if _, shared := sub.filters.count(); shared > 0 {
-		for _, filter := range sub.filters.all() {
-			if sharedCount(filter) > 0 {
-				b.cluster.Attendance(filter)
-			}
-		}
-	}
-}
-
 // gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
 // one may wait for the store.
 func (b *Broker) gainShard(shard byte, epoch uint64) {
-	b.shards.gain(shard)
-	b.gained.Store(new(time.Now()))
+	b.cluster.shards.gain(shard)
+	b.cluster.gained.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
-	if left := b.obsolete.take(); len(left) > 0 {
+	if left := b.cluster.obsolete.take(); len(left) > 0 {
 		bt := b.newBatch()
 		for _, ref := range left {
 			bt.stage().Remove(ref)
@@ -441,17 +441,10 @@ func (c *conn) claim() uint64 {
 // holdsClaim reports whether no later connection of the cluster has the client id.
 func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.claim()) }
 
-// releaseClaim says that the connection needs its client id no more.
-func (c *conn) releaseClaim() {
-	if c.b.cluster != nil && c.claim() != 0 {
-		c.b.cluster.Release(c.sessionKey(), c.claim())
-	}
-}
-
 // loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
 // nothing in the store: another broker continues with them.
 func (b *Broker) loseShard(shard byte) {
-	b.shards.lose(shard)
+	b.cluster.shards.lose(shard)
 	b.cluster.Lost(shard)
 	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 {
@@ -474,7 +467,7 @@ func (b *Broker) forgetSession(sub *subscriber) {
 	}
 	if c := sub.conn.Load(); c != nil {
 		sub.conn.Store(nil)
-		c.releaseClaim()
+		c.b.mode.release(c)
 		c.leavePlace()
 		c.takeBacklog()
 		c.Close(errMoved)
@@ -493,7 +486,7 @@ func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
 		kept[m.Topic] = true
 		b.setRetained(m)
 	}
-	for _, name := range b.names.in(shard) {
+	for _, name := range b.cluster.names.in(shard) {
 		if !kept[name] {
 			b.setRetained(&store.Message{Topic: name})
 		}
@@ -533,7 +526,7 @@ func (b *Broker) SetRetained(m *store.Message) { b.setRetained(m) }
 
 // RetainedIn returns the retained messages whose topics are in a shard.
 func (b *Broker) RetainedIn(shard byte) (all []*store.Message) {
-	for _, name := range b.names.in(shard) {
+	for _, name := range b.cluster.names.in(shard) {
 		if there, ok := b.retained.Get(name); ok {
 			all = append(all, there.message)
 		}

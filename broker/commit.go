@@ -147,7 +147,7 @@ func (cm *commit) durable(err error) {
 	if !cm.asked.IsZero() {
 		cm.b.counters.observe(CommitLatency, cm.asked)
 	}
-	if err == nil && cm.c != nil && cm.b.orderly != nil {
+	if err == nil && cm.c != nil && cm.b.cluster.orderly != nil {
 		cm.awaitOutbox(&cm.events, cm.heard)
 	}
 	cm.event()

@@ -25,9 +25,9 @@ import (
 type conn struct {
 	netio.Conn
 	b      *Broker
-	ln     *listener
-	lo     *ListenerOptions // the options of ln when the connection was accepted
-	client *Client          // for hooks and events; it is complete when sub is set
+	ns     *namespace
+	peer   *peer   // the other broker; nil unless the connection is that of a Link
+	client *Client // for hooks and events; it is complete when sub is set
 	sub    *subscriber
 	sess   *session.Session
 	extra  *extra // may be nil; it is set before other goroutines can find the connection
@@ -117,14 +117,14 @@ func (c *conn) pending() int {
 	return len(c.waits.pending)
 }
 
-func newConn(b *Broker, nc net.Conn, ln *listener) *conn {
-	c := &conn{b: b, ln: ln, lo: ln.options.Load(), maxPacket: mqtt.MaxPacketSize}
+func newConn(b *Broker, nc net.Conn, ns *namespace) *conn {
+	c := &conn{b: b, ns: ns, maxPacket: mqtt.MaxPacketSize}
 	if known, ok := netio.Accepted(nc).(*newcomer); ok {
 		c.client = (*Client)(known)
 	} else {
 		c.client = &Client{RemoteAddr: nc.RemoteAddr(), LocalAddr: nc.LocalAddr()}
 	}
-	c.client.LocalAddr, c.client.Listener = ln.localAddr(c.client.LocalAddr), c.lo.Name
+	c.client.Listener = ns.Name
 	return c
 }
 
@@ -233,8 +233,8 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	c.seen(bt.now)
 	received := len(p)
 	bt.count(bytesReceived, int64(received))
-	if c.ln.peer != nil {
-		p = c.ln.peer.skipped(p)
+	if c.isLink() {
+		p = c.peer.skipped(p)
 	}
 	if len(c.in) > 0 {
 		c.in = append(c.in, p...)
@@ -242,7 +242,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	}
 	for len(p) > 0 && !deferred {
 		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
-		if err != nil && c.ln.peer.oversize(err, p) {
+		if err != nil && c.peer.oversize(err, p) {
 			if rest, err = c.passOver(bt, p); err == nil && len(rest) < len(p) {
 				p = rest
 				continue

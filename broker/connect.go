@@ -48,7 +48,7 @@ var (
 func (c *conn) Begin() error {
 	var rest []byte
 	var err error
-	if c.ln.peer != nil {
+	if c.isLink() {
 		rest, err = c.connectPeer()
 	} else {
 		c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
@@ -129,8 +129,8 @@ func (c *conn) connect(
 	connack := mqtt.Connack{}
 	ctx, cancel := context.WithDeadline(context.WithValue(c.b.ctx, loginKey{}, c), deadline)
 	defer cancel()
-	if err = c.accept(&p, &connack); err == nil && c.b.cluster != nil {
-		err = c.delegate(ctx, &p, frame, &in)
+	if err = c.accept(&p, &connack); err == nil {
+		err = c.b.mode.delegate(ctx, c, &p, frame, &in)
 	}
 	if err == nil {
 		err = c.authenticateConnect(ctx, &in, &p, &connack)
@@ -356,7 +356,7 @@ func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 		p.Username, p.HasUsername = t.Username, true
 		c.client.Username, c.client.HasUsername = t.Username, true
 	}
-	if c.lo.RefuseAnonymous && !c.client.HasUsername && !p.Properties.Has(mqtt.PropAuthMethod) {
+	if c.ns.RefuseAnonymous && !c.client.HasUsername && !p.Properties.Has(mqtt.PropAuthMethod) {
 		return byOption("allow_anonymous", false, errAnonymous)
 	}
 	if err := c.identify(p, connack); err != nil {
@@ -370,7 +370,7 @@ func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 		c.maxPacket = p.Properties.MaximumPacketSize
 	}
 	if _, forwarded := c.Net().(*forwardedConn); c.b.draining.Load() && !forwarded {
-		return c.b.drained(c.lo.door())
+		return c.b.drained(c.ns.door())
 	}
 	if p.Version < mqtt.V5 {
 		if !p.CleanStart {
@@ -394,13 +394,13 @@ func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 // broker. [MQTT-3.2.2-9]
 func (c *conn) describe(props *mqtt.Properties, connack *mqtt.Connack) {
 	l, out := c.b.options.Load(), &connack.Properties
-	if n := c.lo.MaxTopicAlias; n > 0 {
+	if n := c.ns.MaxTopicAlias; n > 0 {
 		out.SetTopicAliasMaximum(uint16(n))
 	}
 	if l.RefuseRetained {
 		out.SetRetainAvailable(false)
 	}
-	if n := c.lo.MaxQoS; n < 2 {
+	if n := c.ns.MaxQoS; n < 2 {
 		out.SetMaximumQoS(byte(n))
 	}
 	out.SetMaximumPacketSize(l.MaxPacketSize)
@@ -422,10 +422,10 @@ func (c *conn) describe(props *mqtt.Properties, connack *mqtt.Connack) {
 
 // identify determines the client id, and checks it. [MQTT-3.1.3-5]
 func (c *conn) identify(p *mqtt.Connect, connack *mqtt.Connack) error {
-	if len(c.lo.Versions) > 0 && !slices.Contains(c.lo.Versions, p.Version) {
-		return byOption("accept_protocol_versions", versions(c.lo.Versions), errVersion)
+	if len(c.ns.Versions) > 0 && !slices.Contains(c.ns.Versions, p.Version) {
+		return byOption("accept_protocol_versions", versions(c.ns.Versions), errVersion)
 	}
-	if c.lo.UsernameAsClientID {
+	if c.ns.UsernameAsClientID {
 		if p.Username == "" {
 			return byOption("use_username_as_clientid", true, errAnonymous)
 		}
@@ -443,13 +443,13 @@ func (c *conn) identify(p *mqtt.Connect, connack *mqtt.Connack) error {
 	if isReservedID(c.client.ID) {
 		return errReservedID
 	}
-	for _, prefix := range c.lo.ClientIDPrefixes {
+	for _, prefix := range c.ns.ClientIDPrefixes {
 		if strings.HasPrefix(c.client.ID, prefix) {
 			return nil
 		}
 	}
-	if len(c.lo.ClientIDPrefixes) > 0 {
-		return byOption("clientid_prefixes", strings.Join(c.lo.ClientIDPrefixes, " "), errIDPrefix)
+	if len(c.ns.ClientIDPrefixes) > 0 {
+		return byOption("clientid_prefixes", strings.Join(c.ns.ClientIDPrefixes, " "), errIDPrefix)
 	}
 	return nil
 }
@@ -461,12 +461,12 @@ func (c *conn) assignID(p *mqtt.Connect, connack *mqtt.Connack) error {
 	switch {
 	case p.Version == mqtt.V31:
 		return errEmptyID
-	case c.lo.RefuseEmptyClientID:
+	case c.ns.RefuseEmptyClientID:
 		return byOption("allow_zero_length_clientid", false, errEmptyID)
 	case p.Version == mqtt.V311 && !p.CleanStart:
 		return errEmptyStoredID
 	}
-	c.client.ID = c.lo.AutoIDPrefix + uuid()
+	c.client.ID = c.ns.AutoIDPrefix + uuid()
 	if p.Version == mqtt.V5 {
 		connack.Properties.SetAssignedClientID(c.client.ID) // [MQTT-3.1.3-7]
 	}

@@ -86,7 +86,7 @@ func (b *Broker) moveDeadlines(change func(*away)) {
 			if sub.away.Load() == nil || !b.registry.hold(sub) {
 				continue
 			}
-			if old := sub.away.Load(); old != nil && !old.next().IsZero() && b.owns(sub) {
+			if old := sub.away.Load(); old != nil && !old.next().IsZero() && b.mode.owns(sub) {
 				a := old.clone() // operators may read the old one
 				change(a)
 				b.timers.set(sub, time.Time{})
@@ -115,11 +115,6 @@ func (b *Broker) awaitStore(result <-chan error) error {
 		}
 	}
 	return nil
-}
-
-// owns reports whether this broker may change a stored session.
-func (b *Broker) owns(sub *subscriber) bool {
-	return b.cluster == nil || b.shards.has(sub.ref().Shard())
 }
 
 // clone returns a copy that is not in the timers.

@@ -76,10 +76,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		return skipped
 	}
 	full := c.Load() >= bt.maxBuffered()
-	pe := c.ln.peer
-	early := pe != nil && !pe.ready
-	d.QoS = pe.lower(d.QoS)
-	held := pe != nil && (pe.holds(bt, d.QoS) || pe.MaxRate > 0 && c.sess.Waiting() > 0)
+	early, held := c.peer.outbound(bt, d)
 	if d.QoS == 0 && !held {
 		switch {
 		case early:
@@ -106,7 +103,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 			return delivered
 		}
 	}
-	if c.lo.MountPoint != "" || c.ln.peer != nil || bt.o.intercepts() ||
+	if c.ns.MountPoint != "" || c.isLink() || bt.o.intercepts() ||
 		c.version == mqtt.V5 && (d.SubscriptionID != 0 || c.sess.UsesAliases()) {
 		bt.prepare(&bt.message, d)
 		if c.Output().Shares(len(bt.out.Payload)) {
@@ -185,7 +182,7 @@ func (c *conn) reportFrame(o *Options, bt *batch, d *store.Delivery, f *frame) {
 // [MQTT-3.3.4-5]
 func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	p := &bt.out
-	if bt.o.intercepts() && c.ln.peer == nil && !c.intercepted(bt, d.Message) {
+	if bt.o.intercepts() && !c.isLink() && !c.intercepted(bt, d.Message) {
 		c.sess.Skip(d)
 		return DropRefused
 	}
@@ -200,7 +197,7 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 		c.sent(bt, d, len(p.Payload))
 	}
 	bt.publishTo(c, p)
-	if pe := c.ln.peer; pe != nil {
+	if pe := c.peer; pe != nil {
 		pe.left(bt, d, len(p.Payload))
 	}
 	c.countSent(bt, d.QoS, len(p.Payload))
@@ -211,7 +208,7 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
-	if c.ln.peer != nil && !c.ln.peer.prepare(p) {
+	if c.isLink() && !c.peer.prepare(p) {
 		return false
 	}
 	if c.version == mqtt.V5 && d.SubscriptionID != 0 {
@@ -267,7 +264,7 @@ const aliasSize = 3 + 3
 // room. The caller holds the lock of c.
 // [MQTT-3.3.4-10]
 func (c *conn) pump(bt *batch) {
-	if c.phase != session.Live || c.ln.peer != nil && !c.ln.peer.ready {
+	if c.phase != session.Live || c.isLink() && !c.peer.ready {
 		return
 	}
 	defer func() { // the goroutine may belong to another connection, which must go on
@@ -276,7 +273,7 @@ func (c *conn) pump(bt *batch) {
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
-	if c.ln.peer != nil {
+	if c.isLink() {
 		c.repeat(bt)
 	}
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
@@ -284,7 +281,7 @@ func (c *conn) pump(bt *batch) {
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ln.peer.holds(bt, d.QoS) {
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.peer.holds(bt, d.QoS) {
 			return
 		}
 		c.forward(bt, d)
@@ -350,7 +347,7 @@ func (c *conn) pull(bt *batch) {
 		sent := uint64(0)
 		for i := range ds {
 			d := &ds[i]
-			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ln.peer.holds(bt, d.QoS) {
+			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.peer.holds(bt, d.QoS) {
 				room = 0
 				break
 			}
@@ -362,8 +359,8 @@ func (c *conn) pull(bt *batch) {
 		}
 		if len(ds) > 0 {
 			c.taken()
-			if c.ln.peer != nil {
-				c.ln.peer.link.mailbox.left(c.cursor)
+			if c.isLink() {
+				c.peer.link.mailbox.left(c.cursor)
 			}
 		}
 		if sent > 0 {
@@ -380,8 +377,8 @@ func (c *conn) pull(bt *batch) {
 // time. The caller holds the lock of c.
 // [MQTT-4.3.3-6]
 func (c *conn) resume(bt *batch, d *store.Delivery) bool {
-	if c.ln.peer != nil {
-		c.ln.peer.resume(d)
+	if c.isLink() {
+		c.peer.resume(d)
 	}
 	if d.State == store.Released { // [MQTT-4.4.0-1] PUBREL again, with the original packet id
 		c.sess.Sent(d, 0, store.Released)

@@ -42,7 +42,7 @@ func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 		ends = append(ends, func() {
 			for _, c := range b.connsOf(client.ID) {
 				if c.client == client && (stored || c.sub.ref() == 0) {
-					c.Close(b.drained(c.lo.door()))
+					c.Close(b.drained(c.ns.door()))
 				}
 			}
 		})

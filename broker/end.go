@@ -31,10 +31,8 @@ func (c *conn) Closing(cause error) {
 	c.cause = cause
 	c.dropPending()
 	c.unpause()
-	if c.ln.peer != nil {
-		if was == session.Live && c.version == mqtt.V5 {
-			c.Output().Add((&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill}).Append(nil, mqtt.V5))
-		}
+	if c.isLink() {
+		c.peer.closing(c, was)
 		return
 	}
 	var code mqtt.ReasonCode
@@ -57,9 +55,7 @@ func (c *conn) Closing(cause error) {
 // Gone counts the refusal.
 // [MQTT-3.14.4-2]
 func (c *conn) Gone(cause error) {
-	if c.ln.peer != nil {
-		defer close(c.ln.peer.gone)
-	}
+	defer c.peer.ended()
 	defer c.b.wg.Done()
 	defer c.b.forget(c)
 	defer c.contain(&cause, nil) // for a panic of a hook
@@ -71,7 +67,7 @@ func (c *conn) Gone(cause error) {
 		c.cause = cause
 	}
 	c.Unlock()
-	if c.sub != nil && c.ln.peer == nil {
+	if c.sub != nil && !c.isLink() {
 		c.reportEnd()
 	}
 	c.traceEnd(cause)
@@ -85,7 +81,7 @@ func (c *conn) Gone(cause error) {
 	}
 	c.Unlock()
 	if c.sub == nil {
-		if c.ln.peer == nil {
+		if !c.isLink() {
 			c.refused(cause)
 		}
 		return
@@ -130,7 +126,7 @@ func (c *conn) refused(cause error) {
 	if errors.Is(cause, errForwarded) || errors.Is(c.closeCause(), errForwarded) {
 		return // another broker has counted it
 	}
-	if c.lo.Harmless != nil && errors.As(cause, &handshakeError{}) && c.lo.Harmless(cause) {
+	if c.ns.Harmless != nil && errors.As(cause, &handshakeError{}) && c.ns.Harmless(cause) {
 		c.b.counters.probes.Add(1)
 		return
 	}

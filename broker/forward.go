@@ -147,8 +147,8 @@ func (c *conn) reach(ctx context.Context, node, number uint64) (net.Conn, error)
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
 	there, err := c.b.cluster.Forward(ctx, node, &Forwarded{
-		Listener:  c.lo.Name,
-		Order:     c.lo.Order,
+		Listener:  c.ns.Name,
+		Order:     c.ns.Order,
 		Node:      c.b.cluster.Node(),
 		Number:    number,
 		Remote:    endpoint(c.client.RemoteAddr),
@@ -290,7 +290,7 @@ func (b *Broker) sameListener(f *Forwarded) (same *listener) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, ln := range b.listeners {
-		switch o := ln.options.Load(); {
+		switch o := ln.namespace.Load(); {
 		case o.Name == f.Listener:
 			return ln
 		case o.Order == f.Order && f.Order > 0:

@@ -18,5 +18,5 @@ func (c *conn) holdLogin() {
 		case <-c.b.ctx.Done():
 		}
 	}
-	c.lo = c.ln.options.Load()
+	c.ns = c.ns.current()
 }

@@ -245,7 +245,7 @@ func TestSilentConnectionIsClosed(t *testing.T) {
 		go b.runKeepAlive()
 		nc, peer := net.Pipe()
 		defer peer.Close()
-		c := &conn{b: &b, ln: new(listener), keepAlive: 3 * time.Second}
+		c := &conn{b: &b, ns: new(namespace), keepAlive: 3 * time.Second}
 		c.Init(&b.engine, nc, c)
 		began := time.Now()
 		c.lastSeen.Store(began.UnixNano())

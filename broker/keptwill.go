@@ -32,16 +32,17 @@ type willKeeper interface {
 // mayBeStale reports whether a packet is a retained message that may have lain in its socket while
 // this broker was paused.
 func (c *conn) mayBeStale(frame []byte) bool {
-	return c.b.keeper != nil && frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 &&
-		c.claim() != 0 && c.b.keeper.WasPaused()
+	return c.b.cluster.keeper != nil && frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 &&
+		c.claim() != 0 && c.b.cluster.keeper.WasPaused()
 }
 
-// keepWill is the last step before CONNACK in a cluster.
-func (b *Broker) keepWill(ctx context.Context, c *conn, sub *subscriber) {
-	if w := c.will(); w != nil && sub.ref() == 0 {
-		b.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
-	} else {
-		b.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)
+func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) {
+	switch w := c.will(); {
+	case m.keeper == nil:
+	case w != nil && sub.ref() == 0:
+		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
+	default:
+		m.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)
 	}
 }
 
@@ -50,7 +51,7 @@ func (b *Broker) keepWill(ctx context.Context, c *conn, sub *subscriber) {
 func (b *Broker) endKeptWill(c *conn, w *will) {
 	end := func() {
 		m := b.acceptWill(w)
-		kept, err := b.keeper.EndWill(c.sessionKey(), c.claim(), m)
+		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
 		switch {
 		case err != nil:
 			lose(b, m.ClientID, DropStoreFull, m.Topic)
@@ -86,8 +87,8 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 	var arrived []func()
 	for _, m := range wills {
 		bt.routeWill(nil, nil, m, store.RefOf(store.ShardOf(v.Key), 1))
-		if b.keeper != nil {
-			arrived = append(arrived, b.keeper.Publishing(m.ClientID))
+		if b.cluster.keeper != nil {
+			arrived = append(arrived, b.cluster.keeper.Publishing(m.ClientID))
 		}
 	}
 	if len(arrived) > 0 {

@@ -77,19 +77,19 @@ func (c *conn) open(deadline time.Time, g *handshakeShare) error {
 			return handshakeError{err}
 		}
 	}
-	if c.lo.Proxied {
+	if c.ns.Proxied {
 		c.opened()
 	}
 	if f, ok := nc.(*forwardedConn); ok {
 		c.client.Transport = f.transport
-	} else if c.lo.Identify != nil {
-		t, err := c.lo.Identify(nc)
+	} else if c.ns.Identify != nil {
+		t, err := c.ns.Identify(nc)
 		c.client.Transport = t
 		if err != nil {
 			c.withExtra().identifyErr = err
 		}
 	}
-	c.Settle(!c.b.options.Load().GoroutinePerConnection && c.ln.peer == nil)
+	c.Settle(!c.b.options.Load().GoroutinePerConnection && !c.isLink())
 	return c.Net().SetDeadline(deadline)
 }
 

@@ -194,20 +194,19 @@ type peer struct {
 // Run runs one connection to the other broker, until it ends. It returns the cause. If ctx ends,
 // Run closes the connection in such a way that the other broker publishes the will.
 func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
-	b, ln := l.mailbox.b, new(listener)
-	if b.cluster != nil { // otherwise it could take the session from the broker that has it now
-		if b.cluster.Awake(ctx); !l.mailbox.isOpen() {
-			return errors.Join(ErrMailboxClosed, nc.Close())
-		}
+	b := l.mailbox.b
+	// otherwise it could take the session from the broker that has it now
+	if b.mode.awake(ctx); b.clustered && !l.mailbox.isOpen() {
+		return errors.Join(ErrMailboxClosed, nc.Close())
 	}
-	ln.set(ListenerOptions{Name: LinkListener})
-	ln.peer = &peer{
+	pe := &peer{
 		Peer: o, link: l, gone: make(chan struct{}), keepAlive: make(chan uint16, 1), maxQoS: 2,
 	}
-	ln.peer.retry, ln.peer.pace = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
-	defer ln.peer.retry.Stop()
-	defer ln.peer.pace.Stop()
-	c := newConn(b, nc, ln)
+	pe.retry, pe.pace = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+	defer pe.retry.Stop()
+	defer pe.pace.Stop()
+	c := newConn(b, nc, newNamespace(ListenerOptions{Name: LinkListener}, new(usage), nil))
+	c.peer = pe
 	c.client.ID, c.client.Username, c.client.HasUsername = l.mailbox.o.ID, o.Username,
 		o.Username != ""
 	c.client.Bridge, c.client.LoggedIn, c.client.Trusted = true, true, o.Username == ""
@@ -233,7 +232,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 // attend does what is due at a time, until the connection has ended: it sends PINGREQ, and the
 // messages that had to wait, and it looks for answers that are missing.
 func (c *conn) attend() {
-	pe := c.ln.peer
+	pe := c.peer
 	var seconds uint16
 	select {
 	case <-pe.gone:
@@ -270,7 +269,7 @@ func (c *conn) attend() {
 // examine looks for answers that are missing, and returns why messages stand still, or nil. It
 // counts PINGRESPs and not seconds, because on a slow line an answer may be behind much else.
 func (c *conn) examine() error {
-	pe, now := c.ln.peer, time.Now()
+	pe, now := c.peer, time.Now()
 	subscribing, parked := !pe.subscribed.Load(), pe.waiting.Load()
 	c.Lock()
 	end := pe.findMissing(now)
@@ -298,7 +297,7 @@ func (c *conn) examine() error {
 
 func (c *conn) ping() {
 	c.Lock()
-	c.ln.peer.pings++
+	c.peer.pings++
 	c.Unlock()
 	c.request(&mqtt.Pingreq{})
 }
@@ -327,7 +326,7 @@ func (c *conn) request(packets ...mqtt.Packet) {
 // after CONNACK. It returns the bytes that have arrived after CONNACK.
 func (c *conn) connectPeer() (rest []byte, err error) {
 	defer c.contain(&err, nil)
-	pe := c.ln.peer
+	pe := c.peer
 	deadline := time.Now().Add(c.b.options.Load().ConnectTimeout)
 	if err := c.Net().SetDeadline(deadline); err != nil {
 		return nil, err
@@ -382,7 +381,7 @@ func (c *conn) connectPeer() (rest []byte, err error) {
 
 // agree applies the limits of the other broker. It returns the keep alive.
 func (c *conn) agree(ack *mqtt.Connack) (seconds uint16) {
-	pe, p := c.ln.peer, &ack.Properties
+	pe, p := c.peer, &ack.Properties
 	pe.present = !pe.link.lost.Load()
 	seconds = pe.Connect.KeepAlive
 	if p.Has(mqtt.PropServerKeepAlive) {
@@ -411,7 +410,7 @@ func (c *conn) agree(ack *mqtt.Connack) (seconds uint16) {
 
 // takeMailbox gives the session of the mailbox to c, and sends the requests for subscriptions.
 func (c *conn) takeMailbox() error {
-	b, pe := c.b, c.ln.peer
+	b, pe := c.b, c.peer
 	box := &pe.link.mailbox
 	sub := box.sub
 	if !b.registry.hold(sub) {
@@ -472,7 +471,7 @@ func (c *conn) takeMailbox() error {
 	c.Unlock()
 	sub.conn.Store(c)
 	c.marks.Or(markAccepted)
-	c.b.tellAttendance(sub)
+	c.b.mode.attendance(sub)
 	if pe.Announce != nil {
 		c.request(pe.Announce)
 	}
@@ -516,7 +515,7 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 // the other broker has kept the session, it has got those of old subscriptions through the queue,
 // but for messages at QoS 0.
 func (c *conn) expectRetained() {
-	pe := c.ln.peer
+	pe := c.peer
 	box := &pe.link.mailbox
 	c.Lock()
 	defer c.Unlock()
@@ -592,7 +591,7 @@ func (c *conn) handleAnswer(frame []byte, bt *batch) error {
 		}
 		c.reportReceived(&p)
 		c.Lock()
-		if pe := c.ln.peer; pe.pings > 0 {
+		if pe := c.peer; pe.pings > 0 {
 			pe.pings--
 			pe.pongs++
 		}
@@ -612,7 +611,7 @@ func (c *conn) handleAnswer(frame []byte, bt *batch) error {
 
 // answer records the answer to a request. codes are those of SUBACK.
 func (c *conn) answer(id uint16, codes []mqtt.ReasonCode) error {
-	pe := c.ln.peer
+	pe := c.peer
 	part, ok := pe.requests[id]
 	if !ok || len(codes) != len(part) {
 		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
@@ -625,7 +624,7 @@ func (c *conn) answer(id uint16, codes []mqtt.ReasonCode) error {
 
 // answered calls Ready if all SUBSCRIBEs are answered. Some brokers never answer UNSUBSCRIBE.
 func (c *conn) answered() {
-	pe := c.ln.peer
+	pe := c.peer
 	for _, codes := range pe.requests {
 		if codes != nil {
 			return

@@ -42,7 +42,7 @@ var errNoRoomHere = errors.New("this broker has no room for the messages of the 
 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
 func (c *conn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
-	pe := c.ln.peer
+	pe := c.peer
 	if len(pe.parked) == 0 && c.place(bt, p, digest) {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *conn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
 
 // unpark routes the parked messages as far as there is room. It is called for each PINGRESP.
 func (c *conn) unpark(bt *batch) error {
-	pe := c.ln.peer
+	pe := c.peer
 	for len(pe.parked) > 0 {
 		m, p := pe.parked[0], &bt.publish
 		if err := p.Decode(mqtt.V5, m.packet); err != nil {
@@ -118,6 +118,6 @@ func (c *conn) passOver(bt *batch, p []byte) (rest []byte, err error) {
 	}
 	c.dismiss(DropOversize, m.Topic)
 	c.addAck(bt, m, session.Digest(m), mqtt.QuotaExceeded)
-	c.ln.peer.skip = int(size)
-	return c.ln.peer.skipped(body), nil
+	c.peer.skip = int(size)
+	return c.peer.skipped(body), nil
 }

@@ -229,7 +229,7 @@ func (pe *peer) isFinal(a *mqtt.Ack, refused time.Duration) bool {
 // repeat sends the oldest message again that is due, when no other one waits for its answer. The
 // caller holds the lock of c.
 func (c *conn) repeat(bt *batch) {
-	pe := c.ln.peer
+	pe := c.peer
 	for pe.due > 0 && pe.due == len(pe.flights) {
 		if wait := time.Until(pe.retryAt); wait > 0 {
 			pe.retry.Reset(wait)
@@ -313,7 +313,7 @@ func (pe *peer) obstacle(now time.Time) error {
 func (c *conn) review() error {
 	c.Lock()
 	defer c.Unlock()
-	pe, l := c.ln.peer, c.ln.peer.link
+	pe, l := c.peer, c.peer.link
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		drop(c.b, c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()

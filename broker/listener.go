@@ -13,19 +13,12 @@ import (
 
 // listener is shared by all connections of one ServeListener.
 type listener struct {
-	options atomic.Pointer[ListenerOptions]
-	count   atomic.Int64 // accepted clients
-	// the same clients, by version
-	versions [mqtt.V5 - mqtt.V31 + 1]atomic.Int64
-	local    atomic.Pointer[net.TCPAddr] // see localAddr
-	// the other broker, if the connection belongs to a Link; nil for connections of clients
-	peer *peer
+	namespace atomic.Pointer[namespace] // of new connections
+	usage
+	local atomic.Pointer[net.TCPAddr] // see localAddr
 }
 
-func (l *listener) set(o ListenerOptions) {
-	o.setDefaults()
-	l.options.Store(&o)
-}
+func (l *listener) set(o ListenerOptions) { l.namespace.Store(newNamespace(o, &l.usage, l)) }
 
 // localAddr returns an address that is equal to the local address of a new connection. If possible,
 // it returns the value of an earlier connection, which saves memory, because most clients connect
@@ -54,12 +47,13 @@ func isResourceError(err error) bool {
 // accept starts a new connection. If a limit is reached, it closes nc and returns nil. The first
 // step of the connection is conn.Begin.
 func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
-	lo := ln.options.Load()
-	if !b.admit(nc, lo) {
+	ns := ln.namespace.Load()
+	if !b.admit(nc, &ns.ListenerOptions) {
 		_ = nc.Close()
 		return nil
 	}
-	c := newConn(b, nc, ln)
+	c := newConn(b, nc, ns)
+	c.client.LocalAddr = ln.localAddr(c.client.LocalAddr)
 	b.mu.Lock()
 	if b.closed {
 		b.mu.Unlock()
@@ -72,7 +66,7 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	b.wg.Add(1)
 	b.mu.Unlock()
 	b.counters.accepted.Add(1)
-	if !lo.Proxied {
+	if !ns.Proxied {
 		c.opened()
 	}
 	c.seen(time.Now())

@@ -175,13 +175,13 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	if before != nil && before.full.CompareAndSwap(true, false) {
 		b.fullMailboxes.Add(-1)
 	}
-	if m.o.Stored && b.cluster != nil && !b.shards.has(sub.ref().Shard()) {
+	if m.o.Stored && !b.mode.owns(sub) {
 		b.forgetSession(sub) // loseShard may not have seen that it is stored
 		b.registry.release(sub)
 		return nil, errMoved
 	}
 	m.noteFull()
-	b.tellAttendance(sub)
+	b.mode.attendance(sub)
 	known := m.subscribe()
 	return func() {
 		b.registry.release(sub)
@@ -244,7 +244,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		}
 		bt.subscribe(m.sub, s)
 	}
-	if m.b.cluster == nil {
+	if !m.b.clustered {
 		close(known)
 		return known
 	}
@@ -277,7 +277,7 @@ func (m *mailbox) release() bool {
 	if !m.sub.mailbox.CompareAndSwap(m, nil) {
 		return false
 	}
-	m.b.tellAttendance(m.sub)
+	m.b.mode.attendance(m.sub)
 	if m.full.CompareAndSwap(true, false) {
 		m.b.fullMailboxes.Add(-1)
 	}

@@ -16,7 +16,7 @@ import (
 // different clients, with different sessions.
 
 // sessionKey returns the key of the client's session.
-func (c *conn) sessionKey() string { return store.Key(c.client.ID, c.lo.MountPoint) }
+func (c *conn) sessionKey() string { return store.Key(c.client.ID, c.ns.MountPoint) }
 
 // clientID returns the client id of the session's client.
 func (s *subscriber) clientID() string {
@@ -32,7 +32,7 @@ type mounted struct{ listener, point string }
 
 // note adds the current mount point of a listener. Broker.mu is held.
 func (m *mounts) note(ln *listener) {
-	o := ln.options.Load()
+	o := ln.namespace.Load()
 	now := mounted{o.Name, o.MountPoint}
 	if all := m.load(); now.point != "" && !slices.Contains(all, now) {
 		all = append(slices.Clip(all), now)
@@ -78,25 +78,25 @@ func (b *Broker) sessionOf(m *store.Message) string {
 // the mount point is added. The client's packet is still well-formed. A v5 client gets a reason
 // code that refuses it. Older versions have no such code, so an older client is disconnected.
 func tooLong[S string | []byte](c *conn, s S) bool {
-	return len(c.lo.MountPoint)+len(s) > topic.MaxBytes
+	return len(c.ns.MountPoint)+len(s) > topic.MaxBytes
 }
 
 // mount returns the topic name with the mount point, as it is inside the broker.
 func (c *conn) mount(bt *batch, name []byte) []byte {
-	if c.lo.MountPoint == "" {
+	if c.ns.MountPoint == "" {
 		return name
 	}
-	bt.mounted = append(append(bt.mounted[:0], c.lo.MountPoint...), name...)
+	bt.mounted = append(append(bt.mounted[:0], c.ns.MountPoint...), name...)
 	return bt.mounted
 }
 
 // unmount returns the topic name without the mount point, as the client sees it.
 func (c *conn) unmount(name []byte) []byte {
-	return bytes.TrimPrefix(name, []byte(c.lo.MountPoint))
+	return bytes.TrimPrefix(name, []byte(c.ns.MountPoint))
 }
 
 // mountFilter returns a filter of the client with the mount point, as it is inside the broker.
-func (c *conn) mountFilter(filter string) string { return mountFilter(c.lo.MountPoint, filter) }
+func (c *conn) mountFilter(filter string) string { return mountFilter(c.ns.MountPoint, filter) }
 
 func mountFilter(point, filter string) string {
 	if point == "" {
@@ -112,7 +112,7 @@ func mountFilter(point, filter string) string {
 // forges reports whether the client may not publish to a topic below its mount point, because the
 // clients there would take the message for one of the broker. name has the mount point.
 func (c *conn) forges(name []byte) bool {
-	if c.lo.MountPoint == "" {
+	if c.ns.MountPoint == "" {
 		return false
 	}
 	name = c.unmount(name)

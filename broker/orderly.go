@@ -61,18 +61,18 @@ func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
 	for i := range cm.tx.Commands {
 		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
 			left.Add(1)
-			cm.b.orderly.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
+			cm.b.cluster.orderly.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
 		}
 	}
 }
 
 // beginRetaining is called before bt.message, which is to be retained, is matched.
 func (bt *batch) beginRetaining() {
-	if bt.message.qos == 0 || bt.b.orderly == nil {
+	if bt.message.qos == 0 || bt.b.cluster.orderly == nil {
 		return
 	}
 	if bt.stage(); bt.commit.retaining == nil {
-		bt.commit.retaining = bt.b.orderly.Retaining()
+		bt.commit.retaining = bt.b.cluster.orderly.Retaining()
 	}
 }
 
@@ -135,7 +135,7 @@ const reconnectTime = 3 * time.Second
 
 // expects reports whether the client of a session may be about to connect again.
 func (b *Broker) expects(sub *subscriber, now time.Time) bool {
-	left := b.gained.Load()
+	left := b.cluster.gained.Load()
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
 	}

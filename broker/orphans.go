@@ -113,10 +113,11 @@ func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 		loseFrom(b, "", DropExpired, d.Message.Topic, d.Message.ClientID)
 		return
 	}
-	if b.cluster != nil {
-		b.passOnParcel(bt, ref, d)
-		return
-	}
+	b.mode.passOn(bt, ref, d)
+}
+
+func (alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
+	b := bt.b
 	g := b.index.Group(d.Group)
 	if g == nil {
 		return

@@ -32,7 +32,7 @@ func (c *conn) atCapacity() error {
 	if n := c.b.options.Load().MaxConnections; n > 0 &&
 		c.b.counters.connections.Load() >= int64(n) {
 		err = c.b.fullBroker()
-	} else if n := c.lo.MaxConnections; n > 0 && c.ln.count.Load() >= int64(n) {
+	} else if n := c.ns.MaxConnections; n > 0 && c.ns.count.Load() >= int64(n) {
 		err = c.fullListener()
 	}
 	if err != nil && c.b.connOf(c.sessionKey()) == nil {
@@ -46,7 +46,7 @@ func (b *Broker) fullBroker() error {
 }
 
 func (c *conn) fullListener() error {
-	return byOption("max_connections", c.lo.MaxConnections, ErrMaxConnections)
+	return byOption("max_connections", c.ns.MaxConnections, ErrMaxConnections)
 }
 
 // takePlace counts an accepted client for MaxConnections, of the broker and of its listener. It
@@ -57,16 +57,16 @@ func (c *conn) takePlace(old *conn) error {
 	if old != nil && !old.placed {
 		old = nil
 	}
-	moves := old != nil && old.ln != c.ln
-	if (old == nil || moves) && !countUp(&c.ln.count, c.lo.MaxConnections) {
+	moves := old != nil && old.ns.usage != c.ns.usage
+	if (old == nil || moves) && !countUp(&c.ns.count, c.ns.MaxConnections) {
 		return c.fullListener()
 	}
 	if old == nil && !countUp(&b.counters.connections, b.options.Load().MaxConnections) {
-		c.ln.count.Add(-1)
+		c.ns.count.Add(-1)
 		return b.fullBroker()
 	}
 	if moves {
-		old.ln.count.Add(-1)
+		old.ns.count.Add(-1)
 	}
 	if old != nil {
 		old.placed = false
@@ -78,14 +78,14 @@ func (c *conn) takePlace(old *conn) error {
 }
 
 // countVersion adds n to the clients of the listener that have the version of c.
-func (c *conn) countVersion(n int64) { c.ln.versions[c.version-mqtt.V31].Add(n) }
+func (c *conn) countVersion(n int64) { c.ns.versions[c.version-mqtt.V31].Add(n) }
 
 // leavePlace ends what takePlace began, unless another connection has taken over the places.
 func (c *conn) leavePlace() {
 	if c.placed {
 		c.placed = false
 		c.countVersion(-1)
-		c.ln.count.Add(-1)
+		c.ns.count.Add(-1)
 		c.b.counters.connections.Add(-1)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
-	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -32,7 +31,7 @@ var (
 // [MQTT-4.9.0-3]
 func (c *conn) handle(frame []byte, bt *batch) error {
 	kind := mqtt.Type(frame[0] >> 4)
-	if c.ln.peer != nil && (kind < mqtt.PUBLISH || kind > mqtt.PUBCOMP) {
+	if c.isLink() && (kind < mqtt.PUBLISH || kind > mqtt.PUBCOMP) {
 		return c.handleAnswer(frame, bt)
 	}
 	switch kind {
@@ -73,7 +72,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	}
 	if err := c.sess.Resolve(p); err != nil {
 		if errors.Is(err, mqtt.TopicAliasInvalid) {
-			return byOption("max_topic_alias", c.lo.MaxTopicAlias, err)
+			return byOption("max_topic_alias", c.ns.MaxTopicAlias, err)
 		}
 		return err
 	}
@@ -104,7 +103,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	}
 	code, taken := c.admit(bt, p)
 	if !code.Failed() && !taken {
-		if c.ln.peer != nil && p.QoS > 0 {
+		if c.isLink() && p.QoS > 0 {
 			return c.receive(bt, p, digest)
 		}
 		switch c.load(bt, p); {
@@ -133,15 +132,13 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	}
 	if p.Retain {
 		bt.message.listener = c.client.StoredListener()
-		if p.QoS == 0 && c.b.cluster != nil {
+		if p.QoS == 0 && c.b.clustered {
 			c.marks.Or(markRetains)
 		}
 	}
 	bt.load(p)
-	if c.ln.peer != nil {
-		bt.message.origin = store.OriginBridge
-	}
-	if p.QoS > 0 && c.b.cluster != nil && c.usesOutbox(bt, p) {
+	bt.message.origin = c.peer.origin()
+	if p.QoS > 0 && c.b.clustered && c.usesOutbox(bt, p) {
 		bt.message.outbox = c.sub.ref()
 	}
 }
@@ -171,7 +168,7 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		}
 		bt.settleUp(c)
 		bt.flush()
-		if err := c.b.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
+		if err := c.b.cluster.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
 			return false, err
 		}
 	}
@@ -214,13 +211,13 @@ const (
 func (c *conn) checkPublish(p *mqtt.Publish) error {
 	l := c.b.options.Load()
 	switch {
-	case c.ln.peer != nil: // the other broker does not know the limits of this one; see admit
+	case c.isLink(): // the other broker does not know the limits of this one; see admit
 		if err := topic.ValidName(p.Topic); err != nil {
 			return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 		}
 		return nil
-	case p.QoS > byte(c.lo.MaxQoS):
-		return byOption("max_qos", c.lo.MaxQoS, errQoS) // [MQTT-3.2.2-11]
+	case p.QoS > byte(c.ns.MaxQoS):
+		return byOption("max_qos", c.ns.MaxQoS, errQoS) // [MQTT-3.2.2-11]
 	case p.Retain && l.RefuseRetained:
 		return byOption("retain_available", false, errRetain) // [MQTT-3.2.2-14]
 	case len(p.Properties.SubscriptionIDs) > 0:
@@ -240,16 +237,11 @@ var errMayWait = errors.New("not in an event loop")
 // asks the Authorizer and the Interceptors. It returns Success, or the code that refuses the
 // message. taken says that an Interceptor has taken the message, so the broker must not route it.
 func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	b, o, from := c.b, c.b.options.Load(), Source{Client: c.client}
-	if pe := c.ln.peer; pe != nil {
-		if from.Origin = store.OriginBridge; pe.Incoming != nil && !pe.Incoming(p) {
-			return mqtt.Success, true
+	o, from := c.b.options.Load(), Source{Client: c.client, Origin: c.peer.origin()}
+	if c.isLink() {
+		if code, done := c.peer.inbound(c, p); done {
+			return code, code == mqtt.Success
 		}
-		if b.checkTopic(p.Topic) != nil {
-			c.dismiss(DropRefused, p.Topic)
-			return mqtt.TopicNameInvalid, false
-		}
-		p.Retain = p.Retain && !o.RefuseRetained
 	}
 	if len(p.Topic) > topic.MaxBytes { // the topic includes the mount point
 		c.dismiss(DropRefused, p.Topic)
@@ -355,7 +347,7 @@ func (c *conn) free(bt *batch, id uint16) {
 // [MQTT-3.6.2-1]
 func (c *conn) handleAck(frame []byte, bt *batch) error {
 	a := &bt.ack
-	if err := a.Decode(c.version, frame); err != nil && !c.ln.peer.excuses(a, frame) {
+	if err := a.Decode(c.version, frame); err != nil && !c.peer.excuses(a, frame) {
 		return err
 	}
 	c.reportReceived(a)
@@ -364,7 +356,7 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	if c.phase >= session.Closing {
 		return nil
 	}
-	if c.ln.peer != nil && c.ln.peer.keeps(a, bt.now) {
+	if c.isLink() && c.peer.keeps(a, bt.now) {
 		c.pump(bt)
 		return nil
 	}
@@ -375,8 +367,8 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	if out.Done {
 		bt.count(inFlight, -1)
 	}
-	if c.ln.peer != nil && out.Known {
-		c.ln.peer.acknowledged(a, out)
+	if c.isLink() && out.Known {
+		c.peer.acknowledged(a, out)
 	}
 	if ref := c.sub.ref(); ref != 0 && out.Known {
 		if !out.Done {

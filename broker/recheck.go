@@ -50,7 +50,7 @@ func (b *Broker) recheckOne(c *conn) int {
 
 // recheck asks the Authorizer about all subscriptions of c, and returns how many it has ended.
 func (c *conn) recheck(bt *batch) (ended int) {
-	if bt.o.Authorizer == nil || c.ln.peer != nil { // each message of a Link is checked
+	if bt.o.Authorizer == nil || c.isLink() { // each message of a Link is checked
 		return 0
 	}
 	for _, filter := range c.sub.filters.all() {
@@ -120,7 +120,7 @@ func (c *conn) recheckLogin(ctx context.Context, nc net.Conn, judged *uint64) er
 		return nil
 	}
 	*judged = now
-	if verify := c.ln.options.Load().Verify; verify != nil {
+	if verify := c.ns.current().Verify; verify != nil {
 		if err := verify(nc); err != nil {
 			return authError(err)
 		}

@@ -44,7 +44,7 @@ func (b *Broker) Doors() []Door {
 	defer b.mu.Unlock()
 	all := make([]Door, 0, len(b.listeners))
 	for _, ln := range b.listeners {
-		all = append(all, ln.options.Load().door())
+		all = append(all, ln.namespace.Load().door())
 	}
 	slices.SortFunc(all, func(x, y Door) int {
 		return cmp.Or(x.Order-y.Order, cmp.Compare(x.Listener, y.Listener))
@@ -78,7 +78,7 @@ func (c *conn) redirect(node uint64) error {
 	if c.version != mqtt.V5 {
 		return nil
 	}
-	to := c.b.cluster.Reference(node, c.lo.door())
+	to := c.b.cluster.Reference(node, c.ns.door())
 	if to == "" || !c.b.directed.add(c.sessionKey(), time.Now()) {
 		return nil
 	}
@@ -87,10 +87,8 @@ func (c *conn) redirect(node uint64) error {
 
 // drained returns errDrained, or errLeaves with the address of another broker if there is one.
 func (b *Broker) drained(from Door) error {
-	if b.cluster != nil {
-		if to := b.cluster.Reference(0, from); to != "" {
-			return &redirection{errLeaves, to}
-		}
+	if to := b.mode.reference(from); to != "" {
+		return &redirection{errLeaves, to}
 	}
 	return errDrained
 }

@@ -46,9 +46,7 @@ func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed 
 		b.counters.retainedBytes.Add(-int64(len(old.message.Payload)))
 	}
 	b.counters.retainedBytes.Add(int64(len(m.Payload)))
-	if b.cluster != nil && !isSys([]byte(m.Topic)) {
-		b.names.note(m.Topic, fresh != nil)
-	}
+	b.mode.retained(m.Topic, fresh != nil)
 	return fresh, true
 }
 

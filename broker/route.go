@@ -140,13 +140,14 @@ func (b *Broker) publish(bt *batch) int {
 // shared subscription. It returns how many subscriptions matched; a shared subscription counts
 // once. [MQTT-3.3.2-3]
 func (b *Broker) route(bt *batch) int {
-	m := &bt.message
 	if len(bt.o.taps) > 0 {
 		bt.tap()
 	}
-	if b.cluster != nil {
-		return b.routeParcels(bt)
-	}
+	return b.mode.route(bt)
+}
+
+func (alone) route(bt *batch) int {
+	b, m := bt.b, &bt.message
 	if bt.retains() {
 		// before matching: a client that subscribes in between may get the message twice, but never
 		// misses it
@@ -330,7 +331,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
 		return skipped
 	}
-	if m.retain && b.cluster != nil && group == "" && b.counters.retainedPending.Load() > 0 {
+	if m.retain && b.clustered && group == "" && b.counters.retainedPending.Load() > 0 {
 		if c := sub.conn.Load(); c != nil {
 			c.supersede(m.topic)
 		}

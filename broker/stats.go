@@ -176,7 +176,7 @@ func (b *Broker) ListenerStats() []ListenerStats {
 	defer b.mu.Unlock()
 	all := make([]ListenerStats, 0, len(b.listeners))
 	for _, ln := range b.listeners {
-		s := ListenerStats{Name: ln.options.Load().Name}
+		s := ListenerStats{Name: ln.namespace.Load().Name}
 		for i, v := range Versions {
 			s.Clients[i] = ln.versions[v-mqtt.V31].Load()
 		}

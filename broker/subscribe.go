@@ -53,14 +53,14 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		s := &p.Subscriptions[i]
 		if j := last[s.Filter]; j > i {
 			if out.reasons[i] = out.reasons[j]; !out.reasons[j].Failed() {
-				out.reasons[i] = mqtt.ReasonCode(min(s.Options.QoS(), byte(c.lo.MaxQoS)))
+				out.reasons[i] = mqtt.ReasonCode(min(s.Options.QoS(), byte(c.ns.MaxQoS)))
 			}
 		}
 	}
 	if out.opens {
 		c.begin(bt)
 	}
-	bt.announces = c.b.cluster != nil
+	bt.announces = c.b.clustered
 	bt.acks = append(bt.acks, out)
 	return nil
 }
@@ -138,7 +138,7 @@ func (c *conn) subscribe(
 		c.reportLimit(bt, filter, err)
 		return mqtt.QuotaExceeded, false
 	}
-	qos := min(o.QoS(), byte(c.lo.MaxQoS))
+	qos := min(o.QoS(), byte(c.ns.MaxQoS))
 	o = o&^3 | mqtt.SubscribeOptions(qos)
 	if c.client.Bridge {
 		o = o.Bridged()
@@ -153,7 +153,7 @@ func (c *conn) subscribe(
 	if c.sub.ref() != 0 {
 		bt.stage().Subscribe(c.sub.ref(), s)
 	}
-	bt.promises = bt.promises || b.cluster != nil && promised(filter, o)
+	bt.promises = bt.promises || b.clustered && promised(filter, o)
 	if event := b.options.Load().Events.Subscribed; event != nil {
 		event(c.client, filter, qos)
 	}
@@ -213,9 +213,7 @@ func (b *Broker) subscribe(sub *subscriber, s store.Subscription) (added bool) {
 	if added {
 		sub.filters.add(s.Filter)
 		b.counters.shared.Add(int64(sharedCount(s.Filter)))
-		if b.cluster != nil {
-			b.cluster.Subscribed(s.Filter, sub.ref() != 0, sub.ref().Shard())
-		}
+		b.mode.subscribed(sub, s.Filter)
 	}
 	return added
 }
@@ -252,9 +250,7 @@ func (b *Broker) unsubscribe(sub *subscriber, filter string) bool {
 		return false
 	}
 	b.counters.shared.Add(-int64(sharedCount(filter)))
-	if b.cluster != nil {
-		b.cluster.Unsubscribed(filter, sub.ref() != 0, sub.ref().Shard())
-	}
+	b.mode.unsubscribed(sub, filter)
 	return true
 }
 

@@ -24,7 +24,7 @@ type term struct {
 
 // Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
 // grows with each change of them.
-func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.shards.get() }
+func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.cluster.shards.get() }
 
 func (h *shardsHere) get() (store.ShardSet, uint64) {
 	h.mu.Lock()
@@ -104,12 +104,12 @@ func (h *shardsHere) await(ctx context.Context, shard byte) context.Context {
 // RunOnOne returns when ctx ends and run has returned. If run returns earlier, it is called again
 // only after another broker had the session. A broker without a cluster calls run once, with ctx.
 func (b *Broker) RunOnOne(ctx context.Context, id string, run func(ctx context.Context)) {
-	if b.cluster == nil {
+	if !b.clustered {
 		run(ctx)
 		return
 	}
 	for ctx.Err() == nil {
-		t := b.shards.await(ctx, store.ShardOf(id))
+		t := b.cluster.shards.await(ctx, store.ShardOf(id))
 		if t == nil {
 			return
 		}

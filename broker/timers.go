@@ -127,7 +127,7 @@ func (b *Broker) setTimers(shard byte) {
 			continue
 		}
 		// if it has lost the shard, and gains it again, this function is called again
-		if away := sub.away.Load(); away != nil && b.shards.has(shard) {
+		if away := sub.away.Load(); away != nil && b.cluster.shards.has(shard) {
 			b.timers.set(sub, away.next())
 		}
 		b.registry.release(sub)

@@ -188,10 +188,10 @@ func (c *conn) trace(o *Options, p mqtt.Packet, sent bool) {
 
 // mounted is mount without a batch, for what happens seldom.
 func (c *conn) mounted(name []byte) []byte {
-	if c.lo.MountPoint == "" {
+	if c.ns.MountPoint == "" {
 		return name
 	}
-	return append([]byte(c.lo.MountPoint), name...)
+	return append([]byte(c.ns.MountPoint), name...)
 }
 
 // traceEnd reports the end of c to the traces that it belongs to.
@@ -230,7 +230,7 @@ func (o *Options) traceDropped(clientID string, cause DropCause, topic string) {
 // whether this broker has sent it. Call Connect only while Tracer.Packet runs.
 func (t *Traced) Connect() (p *mqtt.Connect, sent bool) {
 	c := t.conn
-	if pe := c.ln.peer; pe != nil {
+	if pe := c.peer; pe != nil {
 		p := pe.Connect
 		p.Version, p.Password, p.HasPassword = c.version, nil, false
 		return &p, true

@@ -31,15 +31,15 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 	switch {
 	case l.MaxMessageSize > 0 && len(w.Payload) > int(l.MaxMessageSize):
 		return nil, byOption("message_size_limit", l.MaxMessageSize, errWillTooLarge)
-	case w.QoS > byte(c.lo.MaxQoS):
-		return nil, byOption("max_qos", c.lo.MaxQoS, errWillQoS) // [MQTT-3.2.2-12]
+	case w.QoS > byte(c.ns.MaxQoS):
+		return nil, byOption("max_qos", c.ns.MaxQoS, errWillQoS) // [MQTT-3.2.2-12]
 	case w.Retain && l.RefuseRetained:
 		return nil, byOption("retain_available", false, errWillRetain) // [MQTT-3.2.2-13]
 	}
 	if tooLong(c, w.Topic) {
 		return nil, errMountedTooLong
 	}
-	w.Topic = c.lo.MountPoint + w.Topic
+	w.Topic = c.ns.MountPoint + w.Topic
 	a := Access{
 		Client: c.client, Action: ActionWill, Topic: []byte(w.Topic), QoS: w.QoS, Retain: w.Retain,
 		Size: len(w.Payload),
@@ -92,13 +92,13 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	}
 	ref := sub.ref()
 	var arrived func()
-	if b.keeper != nil {
-		arrived = b.keeper.Publishing(w.client.ID)
+	if b.cluster.keeper != nil {
+		arrived = b.cluster.keeper.Publishing(w.client.ID)
 	}
 	publish := func(bt *batch) {
 		switch m := b.acceptWill(w); {
 		case m == nil:
-		case m.QoS > 0 || b.keeper != nil && b.keeper.SharesWills():
+		case m.QoS > 0 || b.cluster.keeper != nil && b.cluster.keeper.SharesWills():
 			bt.routeWill(w.client, sub, m, ref)
 		default:
 			bt.routeWill(w.client, sub, m, 0)

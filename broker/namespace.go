@@ -1,0 +1,36 @@
+package broker
+
+import (
+	"sync/atomic"
+
+	"github.com/uniomq/unio/mqtt"
+)
+
+// A namespace is what a connection lives in: its mount point, its limits, and the counters that it
+// shares with others. It never changes. A connection gets that of its listener when it is accepted,
+// and for the last time at CONNECT.
+type namespace struct {
+	ListenerOptions
+	*usage
+	listener *listener // nil for the connection of a Link
+}
+
+// usage counts the clients of the namespaces that a listener has had.
+type usage struct {
+	count atomic.Int64 // accepted clients
+	// the same clients, by version
+	versions [mqtt.V5 - mqtt.V31 + 1]atomic.Int64
+}
+
+func newNamespace(o ListenerOptions, u *usage, ln *listener) *namespace {
+	o.setDefaults()
+	return &namespace{o, u, ln}
+}
+
+// current returns the namespace that a new connection would get in place of ns.
+func (ns *namespace) current() *namespace {
+	if ns.listener == nil {
+		return ns
+	}
+	return ns.listener.namespace.Load()
+}
