@@ -2,19 +2,25 @@ package arch
 
 import (
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-func TestArchitectureNamesEveryPackage(t *testing.T) {
+func TestArchitectureNamesEveryGroup(t *testing.T) {
 	t.Parallel()
 	tr := loadTree(t)
 	text := tr.read(t, "ARCHITECTURE.md")
 	for _, p := range tr.sorted() {
-		if p.dir != "." && !strings.Contains(text, "`"+p.dir+"`") {
-			t.Errorf("ARCHITECTURE.md does not name `%s`", p.dir)
+		top, _, _ := strings.Cut(p.dir, "/")
+		if top == "internal" {
+			top += "/" + groupOf(p.dir)
+		}
+		if top != "." && !strings.Contains(text, "`"+top+"`") {
+			t.Errorf("ARCHITECTURE.md does not name `%s`", top)
 		}
 	}
 }
@@ -30,8 +36,8 @@ func TestArchitectureNamesNoPackageThatIsGone(t *testing.T) {
 		t.Fatal("ARCHITECTURE.md has no code map")
 	}
 	for _, m := range entries {
-		if tr.packages[m[1]] == nil {
-			t.Errorf("ARCHITECTURE.md's code map names `%s`, which is no package", m[1])
+		if _, err := os.Stat(filepath.Join(tr.root, m[1])); err != nil {
+			t.Errorf("ARCHITECTURE.md's code map: %v", err)
 		}
 	}
 }

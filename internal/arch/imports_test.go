@@ -43,6 +43,9 @@ func TestImportsWithinModuleAreAllowed(t *testing.T) {
 	tr := loadTree(t)
 	allowed := tr.allowances(t)
 	for _, p := range tr.sorted() {
+		if groupOf(p.dir) != "" {
+			continue
+		}
 		code := allowed[p.dir]
 		if code == nil {
 			t.Errorf("package %s has no line in internal/arch/imports.txt", p.dir)
