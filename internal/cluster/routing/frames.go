@@ -213,22 +213,7 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		filter := string(d.P)
 		learn = func() { n.learnFilter(from, stored, shard, filter, kind == frameSubscribed) }
 	case frameClaim, frameGrant, frameEvict, frameRelease, frameHave:
-		stored, number := d.Byte() != 0, d.Uint()
-		key := string(d.P)
-		learn = func() {
-			switch kind {
-			case frameClaim:
-				n.learnClaim(from, number, key, stored)
-			case frameGrant:
-				n.learnGrant(number, key)
-			case frameEvict:
-				n.learnEvict(number, key, stored)
-			case frameRelease:
-				n.learnRelease(from, number, key)
-			case frameHave:
-				n.learnHave(from, number, key, stored)
-			}
-		}
+		learn = n.readClaim(from, kind, d)
 	case frameWaits:
 		question, number := d.Uint(), d.Uint()
 		learn = func() { n.learnWaits(from, question, number) }
@@ -272,4 +257,24 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 		}
 	})
 	return nil
+}
+
+// readClaim reads a claimFrame, and returns what handles it.
+func (n *Node) readClaim(from uint64, kind byte, d *wire.Decoder) (learn func()) {
+	stored, number := d.Byte() != 0, d.Uint()
+	key := string(d.P)
+	return func() {
+		switch kind {
+		case frameClaim:
+			n.learnClaim(from, number, key, stored)
+		case frameGrant:
+			n.learnGrant(number, key)
+		case frameEvict:
+			n.learnEvict(number, key, stored)
+		case frameRelease:
+			n.learnRelease(from, number, key)
+		case frameHave:
+			n.learnHave(from, number, key, stored)
+		}
+	}
 }

@@ -30,8 +30,9 @@ type port struct {
 	b     *broker.Broker
 	node  *routing.Node
 	id    uint64
-	out   map[uint64]*wire // to other nodes; net.mu guards it
-	delay atomic.Int64     // how long its frames take in addition
+	out   map[uint64]*wire     // to other nodes; net.mu guards it
+	delay atomic.Int64         // how long its frames take in addition
+	mute  atomic.Pointer[port] // gets none of its frames
 
 	replica *replica.Replica // nil: the shards have no logs of their own
 	machine uint64           // of replica
@@ -61,7 +62,9 @@ func (p *port) Send(to uint64, data []byte) {
 	w := p.out[to]
 	p.net.sent += len(data)
 	p.net.mu.Unlock()
-	w.put(frame{data: data})
+	if w == nil || w.to != p.mute.Load() {
+		w.put(frame{data: data})
+	}
 }
 
 // Forward implements cluster.Mesh.

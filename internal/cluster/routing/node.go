@@ -83,9 +83,8 @@ type Node struct {
 	wills   wills
 	// inquiries are questions of Waits.
 	inquiries map[uint64]chan bool
-	numbers   uint64    // of the last inquiry
-	woke      time.Time // when a pause has ended: see paused.go
-	linked    time.Time // when the last link has begun
+	numbers   uint64 // of the last inquiry
+	pause     pause
 	ticked    time.Time // when the node has run last
 	trusts    time.Time // before that, the node may have lost its shards without knowing it
 
@@ -262,6 +261,7 @@ func (n *Node) tick() {
 		case now := <-t.C:
 			n.do(func() {
 				n.ticks(now)
+				n.catchUp(now)
 				n.tellDoors(now)
 				n.retry()
 				n.forget(now)
@@ -292,7 +292,7 @@ func (n *Node) Up(to uint64) {
 			n.giveUpRetained()
 		}
 		l := &link{to: to, broken: store.AllShards, records: make(map[byte][]string)}
-		n.links[to], n.linked = l, time.Now()
+		n.links[to], n.pause.rounds = l, -1
 		if n.nodes[to] == nil {
 			n.nodes[to] = &nodeView{place: place{node: to}, has: make(filters)}
 			n.tellGap(to)
@@ -325,6 +325,7 @@ func (n *Node) Down(to uint64) {
 	n.do(func() {
 		now := time.Now()
 		delete(n.links, to)
+		n.pause.rounds = -1
 		n.willsDown(to, now)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })

@@ -402,3 +402,31 @@ func TestARetainedMessageThatIsGivenUpIsCounted(t *testing.T) {
 		}
 	})
 }
+
+// The device has connected elsewhere and left again before anybody noticed the pause. The paused
+// node's links still look alive when it wakes.
+func TestAPausedNodeWaitsForAnswers(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there, owner := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		w.empty(there)
+		id, topic := w.nameAt(owner, "device"), w.nameAt(owner, "state")
+		d := sensor{id: id, noWill: true}
+		old := d.connect(t, there)
+		defer old.Close()
+		here.port.mute.Store(there.port)
+		owner.port.mute.Store(there.port)
+		next := d.connect(t, here)
+		retain(t, next, topic, "new")
+		pause(grace / 4)
+		_ = next.Close()
+		there.node.Stall(10 * grace)
+		retain(t, old, topic, "old")
+		pause(2 * grace)
+		mend := w.isolate(there)
+		here.port.mute.Store(nil)
+		owner.port.mute.Store(nil)
+		mend()
+		pause(2 * grace)
+		w.expectRetained(topic, "new")
+	})
+}

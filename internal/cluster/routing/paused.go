@@ -14,8 +14,44 @@ import (
 // pauseTime is how long a node must stand still to count as paused. Its links may have ended then.
 const pauseTime = time.Second
 
+// pause is what a node knows of its last one.
+type pause struct {
+	woke   time.Time
+	behind bool      // the node may not know yet what has happened meanwhile
+	caught time.Time // when it has caught up
+	asking bool
+	rounds int // of answers from all nodes; a link that begins or ends sets it to -1
+}
+
+// justWoke reports whether the node may still be working on what it has read before a pause.
+func (n *Node) justWoke(now time.Time) bool {
+	return now.Sub(n.ticked) > pauseTime || now.Sub(n.pause.woke) < doubtTime
+}
+
+// wasPaused reports whether sockets may still have packets from a pause.
 func (n *Node) wasPaused(now time.Time) bool {
-	return now.Sub(n.ticked) > pauseTime || now.Sub(n.woke) < claimTime+doubtTime
+	return !n.caughtUp(now) || now.Sub(n.pause.caught) < claimTime
+}
+
+func (n *Node) caughtUp(now time.Time) bool { return !n.justWoke(now) && !n.pause.behind }
+
+// catchUp asks all nodes twice, because links that look alive may have ended. The first answers
+// follow what the others have to tell, and the second ones their replies to this node's claims. A
+// node without a link has claimTime.
+func (n *Node) catchUp(now time.Time) {
+	p, missing := &n.pause, len(n.links) < n.members
+	switch {
+	case !p.behind || n.doubts():
+	case p.rounds >= 2 || missing && now.Sub(p.woke) > claimTime:
+		p.behind, p.caught = false, now
+	case !missing && !p.asking:
+		p.asking, p.rounds = true, max(p.rounds, 0)
+		n.after = append(n.after, func() {
+			n.announce(frameAsk, func(int) {
+				n.do(func() { p.asking, p.rounds = false, p.rounds+1 })
+			})
+		})
+	}
 }
 
 // WasPaused implements an optional method of broker.Cluster.
@@ -23,12 +59,6 @@ func (n *Node) WasPaused() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.wasPaused(time.Now())
-}
-
-// caughtUp reports whether the other nodes have had the time to tell what this one has missed.
-func (n *Node) caughtUp(now time.Time) bool {
-	return !n.wasPaused(now) ||
-		!n.doubts() && len(n.links) >= n.members && now.Sub(n.linked) >= doubtTime
 }
 
 // Confirm implements an optional method of broker.Cluster.

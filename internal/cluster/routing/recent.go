@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// recent has the clients that have connected to this node while a link was missing. They may have
-// an earlier connection behind that link, whose will must not be published any more. So a node
-// tells them to each new link.
+// recent has the clients that have connected to this node while a link was missing, or just before
+// that was noticed. They may have an earlier connection behind that link, whose will must not be
+// published any more. So a node tells them to each new link.
 type recent struct {
 	// the claim of each client, by digest; a full map replaces the older one
 	newer, older map[uint64]uint64
-	missed       time.Time // when a link was missing for the last time
+	since        time.Time // when the maps have changed places, or a link was missing
 }
 
 // maxRecent is how many clients one map of recent has.
@@ -28,21 +28,21 @@ func digest(key string) uint64 {
 
 func (n *Node) noteRecent(key string, claim uint64) {
 	r := &n.wills.recent
-	if len(n.links) >= n.members {
-		return
+	if len(r.newer) == maxRecent {
+		r.newer, r.older = nil, r.newer
 	}
-	if r.newer == nil || len(r.newer) == maxRecent {
-		r.newer, r.older = make(map[uint64]uint64), r.newer
+	if r.newer == nil {
+		r.newer = make(map[uint64]uint64)
 	}
-	r.newer[digest(key)], r.missed = claim, time.Now()
+	r.newer[digest(key)] = claim
 }
 
 // expireRecent forgets the clients when all links have been there for some time.
 func (n *Node) expireRecent(now time.Time) {
 	if r := &n.wills.recent; len(n.links) < n.members {
-		r.missed = now
-	} else if now.Sub(r.missed) > n.lostTime() {
-		r.newer, r.older = nil, nil
+		r.since = now
+	} else if now.Sub(r.since) > n.lostTime() {
+		r.newer, r.older, r.since = nil, r.newer, now
 	}
 }
 

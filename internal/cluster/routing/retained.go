@@ -71,7 +71,7 @@ func (n *Node) stamp(m *store.Message) uint64 {
 	if n.level < willsLevel {
 		return 0
 	}
-	if m.Origin == store.OriginClient && n.doubts() && n.wasPaused(time.Now()) {
+	if m.Origin == store.OriginClient && n.justWoke(time.Now()) {
 		return n.clock.beforePause() // later packets wait in Confirm
 	}
 	return n.clock.next()

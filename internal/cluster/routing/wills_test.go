@@ -22,6 +22,7 @@ type sensor struct {
 	stored  bool
 	qos     byte
 	padding int // bytes in the will
+	noWill  bool
 }
 
 func (d sensor) connect(t *testing.T, p *process) *client.Client {
@@ -32,6 +33,9 @@ func (d sensor) connect(t *testing.T, p *process) *client.Client {
 			Payload: []byte("offline" + strings.Repeat(" ", d.padding)),
 		},
 	}}
+	if d.noWill {
+		o.Connect.Will = nil
+	}
 	if d.stored {
 		o.Connect.Properties.SetSessionExpiry(store.ExpiryNever)
 	}
