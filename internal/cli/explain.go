@@ -42,7 +42,7 @@ not asked for.
 
 With --url it asks a running broker, by the rules that are in force there, through a
 listener with protocol http_api. The login for it must be one that may read the topic
-/api/v1/explain.
+/api/v1/explain. With --socket, or with --url and --key, it asks the admin listener.
 
 The exit status is 0 if it is allowed, 1 if it is denied, and 3 for wrong usage or a
 broker that gives no answer.`,
@@ -122,9 +122,9 @@ func (e *explanation) run(cmd *cobra.Command, args []string) error {
 
 // ask returns the answer of the running broker, or that of the configuration file.
 func (e *explanation) ask(ctx context.Context) (*unio.Answer, error) {
-	if e.remote.url != "" {
+	if e.remote.named() {
 		answer := &unio.Answer{}
-		return answer, e.remote.get(ctx, "/api/v1/explain", e.Query(), answer)
+		return answer, e.remote.get(ctx, "/explain", e.Query(), answer)
 	}
 	cfg, err := config.Load(e.file)
 	if err != nil {
@@ -135,7 +135,7 @@ func (e *explanation) ask(ctx context.Context) (*unio.Answer, error) {
 
 // complete checks the flags and adds them to the question.
 func (e *explanation) complete() error {
-	if (e.file == "") == (e.remote.url == "") {
+	if (e.file != "") == e.remote.named() {
 		return fmt.Errorf(
 			"expected either -c FILE, the configuration of the broker, or --url URL, where it runs")
 	}

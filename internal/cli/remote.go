@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,26 +14,28 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/uniomq/unio/internal/admin/client"
 )
 
-// remoteAPI is the HTTP API of a running broker.
+// remoteAPI is a running broker: its admin listener, or a listener with protocol http_api.
 type remoteAPI struct {
 	url          string
+	socket       string
+	key          string
 	login        string
 	passwordFile string
 	caFile       string
 }
 
-// Limits for an answer of the broker: its time, and its size in bytes.
-const (
-	remoteTimeout = 30 * time.Second
-	maxRemoteBody = 16 << 20
-)
+const remoteTimeout = 30 * time.Second
 
 // addFlags adds the flags that name a broker.
 func (a *remoteAPI) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&a.url, "url", "",
 		"query the broker whose HTTP API has this `URL`, such as http://127.0.0.1:8080")
+	fs.StringVar(&a.socket, "socket", "", "ask the broker at the admin socket `PATH`")
+	fs.StringVar(&a.key, "key", "", "the API `KEY`, if the URL is that of an admin listener")
 	fs.StringVar(&a.login, "login", "", "the user `NAME` to authenticate as")
 	fs.StringVar(&a.passwordFile, "password-file", "",
 		"a `FILE` with the password, - for standard input; by default the environment variable "+
@@ -44,71 +44,37 @@ func (a *remoteAPI) addFlags(fs *pflag.FlagSet) {
 		"a `FILE` with the CA certificates for the broker; the system's by default")
 }
 
-// get sends a GET request for a path and decodes the JSON of the answer into v.
+// named reports whether the flags name a broker.
+func (a *remoteAPI) named() bool { return a.url != "" || a.socket != "" }
+
+// get decodes the answer for a path below /api/v1 into v.
 func (a *remoteAPI) get(ctx context.Context, path string, query url.Values, v any) error {
-	u, err := url.Parse(a.url)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return errors.New(
-			"expected --url to be http://HOST:PORT or https://HOST:PORT, without credentials")
-	}
-	client, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer client.CloseIdleConnections()
-	u = u.JoinPath(path)
-	u.RawQuery = query.Encode()
-	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
-	if err != nil {
-		return err
-	}
+	o := client.Options{URL: a.url, Socket: a.socket, CAFile: a.caFile, Key: a.key}
 	if a.login != "" {
 		password, err := a.password()
 		if err != nil {
 			return err
 		}
-		r.SetBasicAuth(a.login, password)
+		o.Login = url.UserPassword(a.login, password)
 	}
-	answer, err := client.Do(r)
-	if err != nil {
+	c, err := client.New(o)
+	switch {
+	case errors.Is(err, client.ErrURL):
+		return errors.New(
+			"expected --url to be http://HOST:PORT or https://HOST:PORT, without a login")
+	case err != nil && a.socket == "":
+		return fmt.Errorf("--cafile: %w", err)
+	case err != nil:
 		return err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxRemoteBody))
-	switch {
-	case err != nil:
-		return fmt.Errorf("response from %s: %w", a.url, err)
-	case answer.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s responded %s: %s", a.url, answer.Status, refusalOf(body))
+	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
+	defer cancel()
+	err = c.Do(ctx, http.MethodGet, path, query, nil, v)
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "" {
+		return fmt.Errorf("%s responded %d %s: %s",
+			a.url, p.Status, http.StatusText(p.Status), refusalOf(p.Body))
 	}
-	if err := json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("response from %s: %w", a.url, err)
-	}
-	return nil
-}
-
-// client returns an HTTP client that follows no redirects, because another server must not get the
-// login.
-func (a *remoteAPI) client() (*http.Client, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment}
-	if a.caFile != "" {
-		text, err := os.ReadFile(a.caFile)
-		if err != nil {
-			return nil, fmt.Errorf("--cafile: %w", err)
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--cafile: expected PEM certificates in %s", a.caFile)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
-	}
-	return &http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
-			return http.ErrUseLastResponse
-		},
-	}, nil
+	return err
 }
 
 // password returns the password without the end of the line.

@@ -3,8 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // headerTimeout is how long a broker may take to begin an answer.
@@ -25,9 +26,9 @@ const headerTimeout = 30 * time.Second
 
 // Client asks one broker.
 type Client struct {
-	http *http.Client
-	base string // the URL of the broker
-	key  string
+	http          *http.Client
+	base          string // the URL of the broker
+	authorization string // the header; empty: none
 }
 
 // Options say which broker to ask, and as whom.
@@ -36,7 +37,23 @@ type Options struct {
 	URL    string // such as http://127.0.0.1:9883
 	CAFile string // the authorities that vouch for a broker with https; empty: those of the system
 	Key    string // empty: the broker knows who asks by the Unix socket
+	// Login is in place of Key, for a listener with protocol http_api.
+	Login *url.Userinfo
 }
+
+func (o *Options) authorization() string {
+	if o.Login != nil {
+		password, _ := o.Login.Password()
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(o.Login.Username()+":"+password))
+	}
+	if o.Key != "" {
+		return "Bearer " + o.Key
+	}
+	return ""
+}
+
+// ErrURL is the error if Options.URL is none of a broker.
+var ErrURL = errors.New("expected a URL such as http://HOST:PORT or https://HOST:PORT")
 
 // ErrNoBroker is the error if no broker listens where the client looks for one.
 var ErrNoBroker = errors.New("no broker answers")
@@ -71,7 +88,7 @@ func New(o Options) (*Client, error) {
 		switch {
 		case err == nil:
 			_ = c.Close()
-			return overSocket(path, o.Key), nil
+			return overSocket(path, o.authorization()), nil
 		case errors.Is(err, fs.ErrPermission):
 			failed = ErrNotAllowed
 		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED):
@@ -81,20 +98,20 @@ func New(o Options) (*Client, error) {
 	return nil, fmt.Errorf("%w at %s", failed, strings.Join(paths, " or "))
 }
 
-func overSocket(path, key string) *Client {
+func overSocket(path, authorization string) *Client {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", path)
 		},
 		ResponseHeaderTimeout: headerTimeout,
 	}
-	return &Client{&http.Client{Transport: t}, "http://unio", key}
+	return &Client{&http.Client{Transport: t}, "http://unio", authorization}
 }
 
 func overTCP(o Options) (*Client, error) {
 	u, err := url.Parse(o.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return nil, errors.New("expected a URL such as http://HOST:PORT or https://HOST:PORT")
+		return nil, ErrURL
 	}
 	t := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ResponseHeaderTimeout: headerTimeout,
@@ -104,17 +121,16 @@ func overTCP(o Options) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("expected certificates in PEM in %s", o.CAFile)
+		if t.TLSClientConfig, err = certs.Trusting(text); err != nil {
+			return nil, fmt.Errorf("%w in %s", err, o.CAFile)
 		}
-		t.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}
 	stay := func(*http.Request, []*http.Request) error { // another server must not get the key
 		return http.ErrUseLastResponse
 	}
 	return &Client{
-		&http.Client{Transport: t, CheckRedirect: stay}, strings.TrimSuffix(o.URL, "/"), o.Key,
+		&http.Client{Transport: t, CheckRedirect: stay}, strings.TrimSuffix(o.URL, "/"),
+		o.authorization(),
 	}, nil
 }
 
@@ -124,6 +140,7 @@ type Problem struct {
 	Code   string
 	Detail string
 	Field  string
+	Body   []byte `json:"-"` // as it came
 }
 
 // Error implements error.
@@ -199,8 +216,8 @@ func (c *Client) Open(
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	if c.key != "" {
-		r.Header.Set("Authorization", "Bearer "+c.key)
+	if c.authorization != "" {
+		r.Header.Set("Authorization", c.authorization)
 	}
 	answer, err := c.http.Do(r)
 	if e, ok := errors.AsType[*url.Error](err); ok {
@@ -214,7 +231,8 @@ func (c *Client) Open(
 	}
 	defer answer.Body.Close()
 	p := &Problem{Status: answer.StatusCode}
-	if json.NewDecoder(answer.Body).Decode(p) != nil || p.Detail == "" {
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<20)) // the status says enough
+	if p.Body = text; json.Unmarshal(text, p) != nil || p.Detail == "" {
 		p.Detail = "expected the admin listener of a broker, but the answer is " + answer.Status
 	}
 	return nil, p

@@ -1,14 +1,13 @@
 package oidc
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // Options are what a [Provider] works with. Issuer, ClientID and Roles are necessary.
@@ -58,13 +57,9 @@ func (o *Options) check() error {
 func (o *Options) transport() (*http.Transport, error) {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.MaxConnsPerHost = maxConnections
-	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
-	if o.CA != nil {
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(o.CA) {
-			return nil, errors.New("expected certificates in PEM")
-		}
-		t.TLSClientConfig.RootCAs = pool
+	var err error
+	if t.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
+		return nil, err
 	}
 	return t, nil
 }

@@ -142,7 +142,7 @@ func (t *tlsConfig) openKeyLog() (io.Writer, error) {
 
 // config returns the configuration for TLS with certificates.
 func (t *tlsConfig) config(host string) (*tls.Config, error) {
-	cfg := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
+	cfg := certs.ForHost(host)
 	switch t.version {
 	case "", "tlsv1.2":
 	case "tlsv1.3":
@@ -173,23 +173,9 @@ func (t *tlsConfig) config(host string) (*tls.Config, error) {
 		return nil, err
 	}
 	if t.insecure {
-		verifyChainOnly(cfg)
+		certs.AcceptAnyName(cfg)
 	}
 	return cfg, nil
-}
-
-// verifyChainOnly makes cfg accept a certificate with any name. A trusted authority must still have
-// signed it: --insecure only turns off the check of the name.
-func verifyChainOnly(cfg *tls.Config) {
-	cfg.InsecureSkipVerify = true // VerifyConnection does the remaining checks
-	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(o)
-		return err
-	}
 }
 
 // authorities returns the certificates of the trusted authorities. nil stands for those of the

@@ -57,7 +57,7 @@ func ClientConfig(ctx context.Context, o ClientOptions) (*tls.Config, []Warning,
 		}
 	}
 	if o.AnyName {
-		checkChainOnly(config)
+		AcceptAnyName(config)
 	}
 	if o.RequireOCSP {
 		checkChain := config.VerifyConnection
@@ -97,9 +97,9 @@ func checkOCSP(s tls.ConnectionState, now time.Time) error {
 	return nil
 }
 
-// checkChainOnly makes config accept a certificate for any name. An authority must still have
+// AcceptAnyName makes config accept a certificate for any name. An authority must still have
 // signed it.
-func checkChainOnly(config *tls.Config) {
+func AcceptAnyName(config *tls.Config) {
 	config.InsecureSkipVerify = true // VerifyConnection does the remaining checks
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		o := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
@@ -109,4 +109,24 @@ func checkChainOnly(config *tls.Config) {
 		_, err := s.PeerCertificates[0].Verify(o)
 		return err
 	}
+}
+
+// ErrNoAuthorities is the error of Trusting for a text without certificates.
+var ErrNoAuthorities = errors.New("expected PEM certificates")
+
+// Trusting returns the configuration of a client that accepts the authorities in a PEM text, or
+// those of the system if it is nil.
+func Trusting(pem []byte) (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if pem != nil {
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, ErrNoAuthorities
+		}
+	}
+	return config, nil
+}
+
+// ForHost returns the configuration of a client that accepts the authorities of the system.
+func ForHost(name string) *tls.Config {
+	return &tls.Config{ServerName: name, MinVersion: tls.VersionTLS12}
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +19,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // Name is the backend's name in auth_chain.
@@ -94,12 +93,8 @@ func New(o Options) (*Backend, error) {
 		MaxConnsPerHost: b.Connections(), TLSHandshakeTimeout: 10 * time.Second,
 	}
 	transport.MaxIdleConnsPerHost = transport.MaxConnsPerHost
-	if o.CA != nil {
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(o.CA) {
-			return nil, errors.New("expected certificates in PEM")
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
+		return nil, err
 	}
 	b.client = &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {

@@ -3,7 +3,6 @@ package jwt
 import (
 	"context"
 	"crypto"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -21,6 +20,7 @@ import (
 	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 var (
@@ -90,12 +90,9 @@ func newKeys(o *Options) (*keys, error) {
 		k.refresh = DefaultRefresh
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if o.CA != nil {
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(o.CA) {
-			return nil, errors.New("expected certificates in PEM")
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	var err error
+	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
+		return nil, err
 	}
 	k.client = &http.Client{
 		Transport: transport, Timeout: fetchTimeout,

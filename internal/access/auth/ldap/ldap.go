@@ -3,8 +3,6 @@ package ldap
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // Name is the backend's name in auth_chain.
@@ -59,8 +58,7 @@ var (
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
 	b := &Backend{o: o, pool: &pool{
-		startTLS: o.StartTLS, tls: &tls.Config{MinVersion: tls.VersionTLS12},
-		slots: make(chan struct{}, maxConnections),
+		startTLS: o.StartTLS, slots: make(chan struct{}, maxConnections),
 	}}
 	for _, text := range o.URLs {
 		u, err := url.Parse(text)
@@ -81,11 +79,9 @@ func New(o Options) (*Backend, error) {
 	if (o.DN == "") == (o.Filter == "") {
 		return nil, errors.New("expected either auth_ldap_dn or auth_ldap_filter")
 	}
-	if o.CA != nil {
-		b.pool.tls.RootCAs = x509.NewCertPool()
-		if !b.pool.tls.RootCAs.AppendCertsFromPEM(o.CA) {
-			return nil, errors.New("expected certificates in PEM")
-		}
+	var err error
+	if b.pool.tls, err = certs.Trusting(o.CA); err != nil {
+		return nil, err
 	}
 	if b.o.GroupAttribute == "" {
 		b.o.GroupAttribute = "cn"

@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	redigo "github.com/gomodule/redigo/redis"
+
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 const (
@@ -58,13 +59,10 @@ func parseURL(o *Options) (server, error) {
 		}
 	}
 	if u.Scheme == "rediss" {
-		s.tls = &tls.Config{ServerName: u.Hostname(), MinVersion: tls.VersionTLS12}
-		if o.CA != nil {
-			s.tls.RootCAs = x509.NewCertPool()
-			if !s.tls.RootCAs.AppendCertsFromPEM(o.CA) {
-				return server{}, errors.New("expected certificates in PEM")
-			}
+		if s.tls, err = certs.Trusting(o.CA); err != nil {
+			return server{}, err
 		}
+		s.tls.ServerName = u.Hostname()
 	}
 	return s, nil
 }

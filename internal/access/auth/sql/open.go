@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"crypto/tls"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/ncruces/go-sqlite3/driver"
 
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // Connections are closed after these times. The backend then finds a database that has a new
@@ -102,7 +102,7 @@ func openMySQL(u *url.URL, password string) (*sql.DB, error) {
 		case "tls":
 			switch values[0] {
 			case "true":
-				cfg.TLS = &tls.Config{ServerName: u.Hostname(), MinVersion: tls.VersionTLS12}
+				cfg.TLS = certs.ForHost(u.Hostname())
 			case "false":
 			default:
 				return nil, errors.New("expected tls=true or tls=false in auth_sql_url")
