@@ -272,8 +272,8 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 	return n
 }
 
-// countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message that
-// the Cluster has given up.
+// countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message
+// that the Cluster has given up.
 func (b *Broker) countUnretained(p *Parcel) func(error) {
 	if !p.Retain {
 		return nil

@@ -233,9 +233,6 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	c.seen(bt.now)
 	received := len(p)
 	bt.count(bytesReceived, int64(received))
-	if c.isLink() {
-		p = c.peer.skipped(p)
-	}
 	if len(c.in) > 0 {
 		c.in = append(c.in, p...)
 		p = c.in

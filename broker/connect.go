@@ -46,14 +46,8 @@ var (
 // it handles the packets that the client has sent directly after CONNECT. Begin may wait, because
 // it runs in a goroutine of its own.
 func (c *conn) Begin() error {
-	var rest []byte
-	var err error
-	if c.isLink() {
-		rest, err = c.connectPeer()
-	} else {
-		c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
-		rest, err = c.handshake()
-	}
+	c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
+	rest, err := c.handshake()
 	if err == nil && len(rest) > 0 {
 		_, err = c.Received(rest, nil)
 	}

@@ -76,7 +76,10 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		return skipped
 	}
 	full := c.Load() >= bt.maxBuffered()
-	early, held := c.peer.outbound(bt, d)
+	var early, held bool
+	if c.isLink() {
+		early, held = c.peer.outbound(bt, d)
+	}
 	if d.QoS == 0 && !held {
 		switch {
 		case early:
@@ -264,7 +267,7 @@ const aliasSize = 3 + 3
 // room. The caller holds the lock of c.
 // [MQTT-3.3.4-10]
 func (c *conn) pump(bt *batch) {
-	if c.phase != session.Live || c.isLink() && !c.peer.ready {
+	if c.phase != session.Live {
 		return
 	}
 	defer func() { // the goroutine may belong to another connection, which must go on
@@ -274,6 +277,9 @@ func (c *conn) pump(bt *batch) {
 		}
 	}()
 	if c.isLink() {
+		if !c.peer.ready {
+			return
+		}
 		c.repeat(bt)
 	}
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {

@@ -21,20 +21,8 @@ import (
 // is DISCONNECT, if the client speaks v5 and the cause has a reason code for a failure.
 // [MQTT-3.14.0-1, MQTT-3.14.2-2, MQTT-4.8.0-1, MQTT-4.13.1-1, MQTT-4.13.2-1]
 func (c *conn) Closing(cause error) {
-	switch {
-	case errors.Is(cause, netio.ErrRestRead):
-		cause = mqtt.SessionTakenOver
-	case errors.Is(cause, net.ErrClosed):
-		cause = io.EOF
-	}
-	was := c.phase.Enter(session.Closing)
-	c.cause = cause
-	c.dropPending()
-	c.unpause()
-	if c.isLink() {
-		c.peer.closing(c, was)
-		return
-	}
+	was := c.enterClosing(cause)
+	cause = c.cause
 	var code mqtt.ReasonCode
 	if was != session.Live || c.version != mqtt.V5 || !errors.As(cause, &code) || !code.Failed() {
 		return
@@ -50,12 +38,29 @@ func (c *conn) Closing(cause error) {
 	}
 }
 
+// enterClosing returns the phase that the connection had.
+func (c *conn) enterClosing(cause error) (was session.Phase) {
+	switch {
+	case errors.Is(cause, netio.ErrRestRead):
+		cause = mqtt.SessionTakenOver
+	case errors.Is(cause, net.ErrClosed):
+		cause = io.EOF
+	}
+	was = c.phase.Enter(session.Closing)
+	c.cause = cause
+	c.dropPending()
+	c.unpause()
+	return was
+}
+
 // Gone implements netio.Owner. It is called when nothing is read any more. It reports the end and
 // then releases the session, which may publish the will. If the connection never got a session,
 // Gone counts the refusal.
 // [MQTT-3.14.4-2]
-func (c *conn) Gone(cause error) {
-	defer c.peer.ended()
+func (c *conn) Gone(cause error) { c.finish(cause, true) }
+
+// finish is Gone. report says that the end or the refusal is counted, and passed to the events.
+func (c *conn) finish(cause error, report bool) {
 	defer c.b.wg.Done()
 	defer c.b.forget(c)
 	defer c.contain(&cause, nil) // for a panic of a hook
@@ -67,7 +72,7 @@ func (c *conn) Gone(cause error) {
 		c.cause = cause
 	}
 	c.Unlock()
-	if c.sub != nil && !c.isLink() {
+	if c.sub != nil && report {
 		c.reportEnd()
 	}
 	c.traceEnd(cause)
@@ -81,7 +86,7 @@ func (c *conn) Gone(cause error) {
 	}
 	c.Unlock()
 	if c.sub == nil {
-		if !c.isLink() {
+		if report {
 			c.refused(cause)
 		}
 		return

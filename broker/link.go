@@ -205,7 +205,9 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	pe.retry, pe.pace = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	defer pe.retry.Stop()
 	defer pe.pace.Stop()
-	c := newConn(b, nc, newNamespace(ListenerOptions{Name: LinkListener}, new(usage), nil))
+	ns := newNamespace(ListenerOptions{Name: LinkListener}, new(usage), nil)
+	ns.origin = store.OriginBridge
+	c := newConn(b, nc, ns)
 	c.peer = pe
 	c.client.ID, c.client.Username, c.client.HasUsername = l.mailbox.o.ID, o.Username,
 		o.Username != ""
@@ -216,7 +218,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 		b.mu.Unlock()
 		return errors.Join(ErrClosed, nc.Close())
 	}
-	c.Init(&b.engine, nc, c)
+	c.Init(&b.engine, nc, linkConn{c})
 	b.conns[c] = struct{}{}
 	b.wg.Add(1)
 	b.mu.Unlock()

@@ -173,7 +173,7 @@ func (pe *peer) postpone(f *flight, trouble error, now time.Time) {
 // and then completes a. Mosquitto sends 0x95 for a payload above its message_size_limit.
 func (pe *peer) excuses(a *mqtt.Ack, frame []byte) bool {
 	const code = 4 // the position in a packet whose length takes one byte
-	if pe == nil || pe.Connect.Version < mqtt.V5 || len(frame) <= code || frame[1] >= 0x80 ||
+	if pe.Connect.Version < mqtt.V5 || len(frame) <= code || frame[1] >= 0x80 ||
 		mqtt.Type(frame[0]>>4) == mqtt.PUBCOMP || !mqtt.ReasonCode(frame[code]).Failed() {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // A namespace is what a connection lives in: its mount point, its limits, and the counters that it
@@ -12,7 +13,8 @@ import (
 type namespace struct {
 	ListenerOptions
 	*usage
-	listener *listener // nil for the connection of a Link
+	listener *listener    // nil for the connection of a Link
+	origin   store.Origin // of the messages that it receives
 }
 
 // usage counts the clients of the namespaces that a listener has had.
@@ -24,7 +26,7 @@ type usage struct {
 
 func newNamespace(o ListenerOptions, u *usage, ln *listener) *namespace {
 	o.setDefaults()
-	return &namespace{o, u, ln}
+	return &namespace{ListenerOptions: o, usage: u, listener: ln}
 }
 
 // current returns the namespace that a new connection would get in place of ns.

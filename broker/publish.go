@@ -30,11 +30,10 @@ var (
 // connection, and a v5 client gets the error's reason code in DISCONNECT.
 // [MQTT-4.9.0-3]
 func (c *conn) handle(frame []byte, bt *batch) error {
-	kind := mqtt.Type(frame[0] >> 4)
-	if c.isLink() && (kind < mqtt.PUBLISH || kind > mqtt.PUBCOMP) {
-		return c.handleAnswer(frame, bt)
+	if c.isLink() {
+		return linkConn{c}.handle(frame, bt)
 	}
-	switch kind {
+	switch kind := mqtt.Type(frame[0] >> 4); kind {
 	case mqtt.PUBLISH:
 		return c.handlePublish(frame, bt)
 	case mqtt.PUBACK, mqtt.PUBREC, mqtt.PUBCOMP:
@@ -101,24 +100,30 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 			return nil
 		}
 	}
-	code, taken := c.admit(bt, p)
-	if !code.Failed() && !taken {
-		if c.isLink() && p.QoS > 0 {
-			return c.receive(bt, p, digest)
+	if c.isLink() {
+		return c.peer.inbound(c, bt, p, digest)
+	}
+	if code, taken := c.admit(bt, p); code.Failed() || taken {
+		c.addAck(bt, p, digest, code)
+		return nil
+	}
+	return c.routePublish(bt, p, digest)
+}
+
+// routePublish routes a message that admit has accepted, if there is room for it.
+func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
+	code := mqtt.QuotaExceeded
+	switch c.load(bt, p); {
+	case c.hasNoRoom(bt):
+		c.dismiss(DropStoreFull, p.Topic)
+		if c.version < mqtt.V5 {
+			c.unanswered = true
+			return nil // no reason code exists before v5: the message is not acknowledged
 		}
-		switch c.load(bt, p); {
-		case c.hasNoRoom(bt):
-			c.dismiss(DropStoreFull, p.Topic)
-			if c.version < mqtt.V5 {
-				c.unanswered = true
-				return nil // no reason code exists before v5: the message is not acknowledged
-			}
-			code = mqtt.QuotaExceeded
-		case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
-			return errSendAgain
-		default:
-			code = c.route(bt)
-		}
+	case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
+		return errSendAgain
+	default:
+		code = c.route(bt)
 	}
 	c.addAck(bt, p, digest, code)
 	return nil
@@ -137,7 +142,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		}
 	}
 	bt.load(p)
-	bt.message.origin = c.peer.origin()
+	bt.message.origin = c.ns.origin
 	if p.QoS > 0 && c.b.clustered && c.usesOutbox(bt, p) {
 		bt.message.outbox = c.sub.ref()
 	}
@@ -211,11 +216,8 @@ const (
 func (c *conn) checkPublish(p *mqtt.Publish) error {
 	l := c.b.options.Load()
 	switch {
-	case c.isLink(): // the other broker does not know the limits of this one; see admit
-		if err := topic.ValidName(p.Topic); err != nil {
-			return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
-		}
-		return nil
+	case c.isLink():
+		return c.peer.check(p)
 	case p.QoS > byte(c.ns.MaxQoS):
 		return byOption("max_qos", c.ns.MaxQoS, errQoS) // [MQTT-3.2.2-11]
 	case p.Retain && l.RefuseRetained:
@@ -237,12 +239,7 @@ var errMayWait = errors.New("not in an event loop")
 // asks the Authorizer and the Interceptors. It returns Success, or the code that refuses the
 // message. taken says that an Interceptor has taken the message, so the broker must not route it.
 func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	o, from := c.b.options.Load(), Source{Client: c.client, Origin: c.peer.origin()}
-	if c.isLink() {
-		if code, done := c.peer.inbound(c, p); done {
-			return code, code == mqtt.Success
-		}
-	}
+	o, from := c.b.options.Load(), Source{Client: c.client, Origin: c.ns.origin}
 	if len(p.Topic) > topic.MaxBytes { // the topic includes the mount point
 		c.dismiss(DropRefused, p.Topic)
 		return mqtt.TopicNameInvalid, false
@@ -347,7 +344,7 @@ func (c *conn) free(bt *batch, id uint16) {
 // [MQTT-3.6.2-1]
 func (c *conn) handleAck(frame []byte, bt *batch) error {
 	a := &bt.ack
-	if err := a.Decode(c.version, frame); err != nil && !c.peer.excuses(a, frame) {
+	if err := a.Decode(c.version, frame); err != nil {
 		return err
 	}
 	c.reportReceived(a)
@@ -356,19 +353,18 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	if c.phase >= session.Closing {
 		return nil
 	}
-	if c.isLink() && c.peer.keeps(a, bt.now) {
-		c.pump(bt)
-		return nil
-	}
 	out, err := c.sess.Acknowledge(a)
-	if err != nil {
-		return err
+	if err == nil {
+		c.acknowledged(bt, out)
 	}
+	return err
+}
+
+// acknowledged continues after the session has taken bt.ack. The caller holds the lock of c.
+func (c *conn) acknowledged(bt *batch, out session.Outcome) {
+	a := &bt.ack
 	if out.Done {
 		bt.count(inFlight, -1)
-	}
-	if c.isLink() && out.Known {
-		c.peer.acknowledged(a, out)
 	}
 	if ref := c.sub.ref(); ref != 0 && out.Known {
 		if !out.Done {
@@ -376,7 +372,7 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 			// message again. PUBREL therefore waits until the store has noted this.
 			bt.stage().SetReleased(ref, out.Ordinal)
 			bt.acks = append(bt.acks, ack{kind: mqtt.PUBREL, id: a.PacketID})
-			return nil
+			return
 		}
 		bt.stage().Settle(ref, out.Ordinal)
 	}
@@ -388,7 +384,6 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 		c.taken()
 		c.pump(bt)
 	}
-	return nil
 }
 
 // errSendAgain ends the connection of a client before v5 that waits for the acknowledgement of a

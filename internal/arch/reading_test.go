@@ -14,7 +14,7 @@ var unbounded = regexp.MustCompile(`\b(os\.ReadFile|os\.Open|tls\.LoadX509KeyPai
 var mayRead = []string{
 	"bench/", "examples/", "packaging/", "tools/", "internal/e2e/crash/", // programs
 	"internal/cli/", "internal/admin/client/", // what the user of a command names
-	"internal/testkit/", // tests
+	"internal/testkit/",   // tests
 	"internal/lib/clock/", // UNIO_TEST_CLOCK
 	"internal/lib/files/", "internal/lib/processes/", "store/disk/lock_unix.go",
 	"config/parse.go", // the main file may be a pipe

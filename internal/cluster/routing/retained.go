@@ -86,8 +86,8 @@ func (n *Node) tellRetained(topic string, stamp uint64) {
 	})
 }
 
-// noteOutdated is called when the store has changed retained messages of a shard. If this node knows
-// another owner by now, that may have undone the owner's feed.
+// noteOutdated is called when the store has changed retained messages of a shard. If this node
+// knows another owner by now, that may have undone the owner's feed.
 func (n *Node) noteOutdated(shard byte) {
 	if n.shards[shard].owner != n.id && n.level >= willsLevel {
 		n.outdated.Add(shard)
