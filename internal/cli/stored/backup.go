@@ -15,11 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth/guard"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -150,6 +153,9 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	finish := o.Finish
 	o.Finish = func(folder string) (err error) { // before the store has its name
 		shared, err = disk.TakeAttachments(folder)
+		if err == nil && !begins {
+			err = dropOutdated(folder, shared)
+		}
 		if unused = slices.Sorted(maps.Keys(shared)); err == nil && finish != nil {
 			err = finish(folder)
 		}
@@ -169,6 +175,9 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
+	if slices.Contains(unused, flow.Document) {
+		shared[flow.Document] = nil // no connector of it is restored
+	}
 	if err := checkConnectors(cfg, dir, shared[flow.Document]); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
 	}
@@ -187,6 +196,41 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 			"with 'unio cluster join --force'.")
 	}
 	return nil
+}
+
+// dropOutdated removes from a restored store the bans and flows that it had before its cluster took
+// them over. A single broker would put them in force again.
+func dropOutdated(folder string, shared map[string][]byte) error {
+	var tables []string
+	for name, table := range map[string]string{
+		guard.Document: format.BanTable, flow.Document: format.FlowTable,
+	} {
+		if len(shared[name]) > 0 {
+			tables = append(tables, table)
+		}
+	}
+	if len(tables) == 0 {
+		return nil
+	}
+	s, err := disk.Open(folder, disk.Options{})
+	if err != nil {
+		return err
+	}
+	// What ended sessions have left stays for the broker.
+	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
+	if err = s.Start(func([]any) {}, r); err == nil {
+		err = state.Commit(s, func(tx *store.Tx) (err error) {
+			for _, table := range tables {
+				drop := func(key string, _ []byte) bool {
+					tx.Delete(table, key)
+					return true
+				}
+				err = errors.Join(err, s.Scan(store.Range{Table: table}, drop))
+			}
+			return err
+		})
+	}
+	return errors.Join(err, s.Close())
 }
 
 // beginCluster makes the machine the first one of a cluster with some documents. Without any, as

@@ -1,8 +1,11 @@
 package stored_test
 
 import (
+	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,5 +40,40 @@ func TestRestoreNamesTheConnectorsWithoutAKey(t *testing.T) {
 	}
 	if _, errs = told(t, 0, "db", "restore", "--store", location+"/with", backup); errs != "" {
 		t.Errorf("with the key: %s", errs)
+	}
+}
+
+// The store still has what the broker had before it founded the cluster.
+func TestASingleBrokerGetsNoBansThatItsClusterHasLifted(t *testing.T) {
+	t.Parallel()
+	location := t.TempDir()
+	dir, backup := filepath.Join(location, "old"), new(bytes.Buffer)
+	err := disk.Import(dir, &disk.Content{Values: []store.Value{
+		{Table: "bans", Key: "1", Data: []byte(`{"id":"1","client":"lifted"}`)},
+		{Table: "flow/made", Key: "flows", Data: []byte(`{}`)},
+		{Table: "other", Key: "stays", Data: []byte("x")},
+	}}, disk.NewFolder{})
+	if err == nil {
+		shared := map[string][]byte{"bans": []byte("[]"), "flows": []byte("{}")}
+		err = disk.BackupFolderWith(backup, dir, shared)
+	}
+	if err == nil {
+		err = os.WriteFile(location+"/b.tar", backup.Bytes(), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	told(t, 0, "db", "restore", "--store", location+"/new", location+"/b.tar")
+	r, err := disk.OpenReader(location + "/new")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	err = r.Values(func(v *store.Value) error {
+		keys = append(keys, v.Key)
+		return nil
+	})
+	if err := errors.Join(err, r.Close()); err != nil || !slices.Equal(keys, []string{"stays"}) {
+		t.Errorf("the store has %q: %v", keys, err)
 	}
 }
