@@ -125,7 +125,8 @@ func count(t *testing.T, cfg *config.Config, socket string) float64 {
 		err = errors.Join(c.Do(t.Context(), http.MethodPost, "/counter", nil, nil, nil),
 			c.Do(t.Context(), http.MethodGet, "/stats", nil, nil, &stats))
 	}
-	i := slices.IndexFunc(stats.Items, func(s metrics.Stat) bool { return s.Name == "unio_counter" })
+	i := slices.IndexFunc(stats.Items,
+		func(s metrics.Stat) bool { return s.Name == "unio_counter" })
 	if err != nil || i < 0 {
 		t.Fatalf("no metric: %v", err)
 	}

@@ -35,8 +35,10 @@ func (s *Server) documents() []documents.Kind {
 			}, s.review.Users),
 		},
 		{
-			Name:  documents.Accounts,
-			Check: func(f *documents.File, text []byte) error { return accounts.Check(f.Path, text) },
+			Name: documents.Accounts,
+			Check: func(f *documents.File, text []byte) error {
+				return accounts.Check(f.Path, text)
+			},
 			Use: func(f *documents.File, text []byte, _ bool) error {
 				return s.operators.Use(f.Path, text)
 			},

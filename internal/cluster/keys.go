@@ -59,7 +59,8 @@ func (p *Part) PurgeLogs(ctx context.Context) error { return p.replica.Purge(ctx
 
 func (p *Part) serveKeys(conn net.Conn) {
 	if keys, err := receiveKeys(conn); err == nil {
-		_ = json.NewEncoder(conn).Encode(p.handlers.TakeKeys(keys)) // the other node notices an error
+		// The other node notices an error.
+		_ = json.NewEncoder(conn).Encode(p.handlers.TakeKeys(keys))
 	}
 }
 

@@ -76,7 +76,8 @@ func (t *target) initCluster() *cobra.Command {
 	var name string
 	cmd := m.command("init -c FILE [--name NAME] [--start]", "Create a cluster with this node",
 		`Init makes this node the first of a new cluster. It prints a token that other nodes pass to
-'unio cluster join'. Anyone who has the token can read and change everything in the cluster.`+aboutFile)
+'unio cluster join'. Anyone who has the token can read and change everything
+in the cluster.`+aboutFile)
 	cmd.Args = exit.NoArguments
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return exit.Failed(m.setUp(cmd, invitation{Name: name, Secret: cluster.NewSecret()}))

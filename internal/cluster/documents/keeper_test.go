@@ -333,7 +333,8 @@ func TestEachListenerMayHaveItsFiles(t *testing.T) {
 		}
 	}
 	cfg.Cluster.ShareAccess = false
-	if all := withNames(cfg, kinds); len(all) != 2 || all[0].Name != Bans || all[1].Name != "flows" {
+	all := withNames(cfg, kinds)
+	if len(all) != 2 || all[0].Name != Bans || all[1].Name != "flows" {
 		t.Errorf("shared are %v, want only bans and flows", all)
 	}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // Metrics returns those of flows and validations.
-func (s Feature) Metrics() []metrics.Metric {
-	from := metrics.NewSource(s.List)
+func (f Feature) Metrics() []metrics.Metric {
+	from := metrics.NewSource(f.List)
 	type action = *flow.ActionStatus
 	each := func(all []flow.Status, fn func(name string, a action)) {
 		for _, f := range all {
@@ -30,7 +30,8 @@ func (s Feature) Metrics() []metrics.Metric {
 	}
 	byCause := func(name, help string, read func(action) map[string]int64) metrics.Metric {
 		return from.Metric(metrics.Metric{
-			Name: name, Kind: metrics.Counter, Help: help, Labels: []string{"flow", "action", "cause"},
+			Name: name, Kind: metrics.Counter, Help: help,
+			Labels: []string{"flow", "action", "cause"},
 		}, func(all []flow.Status, add metrics.Adder) {
 			each(all, func(name string, a action) {
 				for _, cause := range slices.Sorted(maps.Keys(read(a))) {
@@ -44,7 +45,8 @@ func (s Feature) Metrics() []metrics.Metric {
 			func(a action) float64 { return float64(a.Matched) }),
 		number("unio_flow_passed_total", metrics.Counter, "", "Messages that fulfil WHERE.",
 			func(a action) float64 { return float64(a.Passed) }),
-		number("unio_flow_sent_total", metrics.Counter, "", "Messages whose results the target has.",
+		number("unio_flow_sent_total", metrics.Counter, "",
+			"Messages whose results the target has.",
 			func(a action) float64 { return float64(a.Sent) }),
 		number("unio_flow_retries_total", metrics.Counter, "", "Attempts that have failed.",
 			func(a action) float64 { return float64(a.Retries) }),
@@ -54,7 +56,8 @@ func (s Feature) Metrics() []metrics.Metric {
 			func(a action) map[string]int64 { return a.Dropped }),
 		number("unio_flow_queue_messages", metrics.Gauge, "", "Messages that wait for the target.",
 			func(a action) float64 { return float64(a.Queue) }),
-		number("unio_flow_lag_seconds", metrics.Gauge, "seconds", "How long the oldest of them has waited.",
+		number("unio_flow_lag_seconds", metrics.Gauge, "seconds",
+			"How long the oldest of them has waited.",
 			func(a action) float64 { return a.Lag }),
 		number("unio_flow_latency_seconds", metrics.Gauge, "seconds",
 			"How long the target took for its last answers, on average.",
@@ -80,19 +83,19 @@ func (s Feature) Metrics() []metrics.Metric {
 			Help: "Events that flows have not got, because there was no room for them.",
 		}, func(all []flow.Status, add metrics.Adder) {
 			if len(all) > 0 {
-				add(float64(s.LostEvents()))
+				add(float64(f.LostEvents()))
 			}
 		}),
 		from.Metric(metrics.Metric{
 			Name: "unio_validations_total", Kind: metrics.Counter,
 			Labels: []string{"validation", "outcome"},
 			Help:   "Messages that were valid, and that were invalid.",
-		}, s.listValidations),
+		}, f.listValidations),
 	}
 }
 
-func (s Feature) listValidations(_ []flow.Status, add metrics.Adder) {
-	for _, v := range s.Validations() {
+func (f Feature) listValidations(_ []flow.Status, add metrics.Adder) {
+	for _, v := range f.Validations() {
 		add(float64(v.Valid), v.Name, "valid")
 		add(float64(v.Invalid), v.Name, "invalid")
 	}
