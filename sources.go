@@ -87,7 +87,7 @@ func (s *Server) reloadConfig() error {
 func (s *Server) ready() error {
 	switch {
 	case s.closed.Load():
-		return errors.New("the broker stops")
+		return errors.New("the broker is shutting down")
 	case !s.running.Load():
 		return s.starts()
 	case s.broker.Draining():
@@ -99,9 +99,9 @@ func (s *Server) ready() error {
 // starts returns the error for requests that come during the start.
 func (s *Server) starts() error {
 	if why := s.cluster.Waits(); why != "" {
-		return errors.New("the broker starts: " + why)
+		return errors.New("the broker is starting: " + why)
 	}
-	return errors.New("the broker starts")
+	return errors.New("the broker is starting")
 }
 
 // fault returns why a server that has started cannot do all its work, or nil.

@@ -383,7 +383,7 @@ func (b *Broker) feedParcel(shard byte, number uint64, data []byte) error {
 }
 
 // errMoved ends the connections of sessions that another broker has now.
-var errMoved = fmt.Errorf("another broker of the cluster has the session now: %w",
+var errMoved = fmt.Errorf("another node owns the session now: %w",
 	mqtt.UseAnotherServer)
 
 // moved returns errMoved for the store's error with the same meaning, and all other errors as they

@@ -33,7 +33,7 @@ var (
 	errIDPrefix = fmt.Errorf("client id without an allowed prefix: %w", mqtt.NotAuthorized)
 	// errExpired closes a connection at Client.Expires. The will is published, because the client
 	// has not sent DISCONNECT [MQTT-3.1.2-8].
-	errExpired = fmt.Errorf("what the client was let in with has expired: %w",
+	errExpired = fmt.Errorf("the client's credentials have expired: %w",
 		mqtt.MaximumConnectTime)
 	errDisconnects = errors.New("client disconnected during authentication")
 	errVersion     = fmt.Errorf("a version that the listener does not accept: %w",

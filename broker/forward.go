@@ -61,7 +61,7 @@ func (e Endpoint) addr() net.Addr {
 }
 
 // errForwarded ends a connection that another broker has served.
-var errForwarded = errors.New("another broker has served the client")
+var errForwarded = errors.New("another node has served the client")
 
 // homeTime is how long a client waits for its session while no broker has it.
 const homeTime = 5 * time.Second
@@ -137,7 +137,7 @@ func (c *conn) home(ctx context.Context, stored bool) (uint64, error) {
 	if err != nil && c.b.Stalled() != nil {
 		err = errStoreFull
 	} else if err != nil {
-		err = fmt.Errorf("no broker has the session now: %w: %w", err, mqtt.ServerUnavailable)
+		err = fmt.Errorf("no node owns the session now: %w: %w", err, mqtt.ServerUnavailable)
 	}
 	return node, err
 }
@@ -156,7 +156,8 @@ func (c *conn) reach(ctx context.Context, node, number uint64) (net.Conn, error)
 		Transport: c.client.Transport,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the broker with the session: %w: %w", err, mqtt.ServerUnavailable)
+		return nil, fmt.Errorf("the node that owns the session: %w: "+
+			"%w", err, mqtt.ServerUnavailable)
 	}
 	return there, nil
 }

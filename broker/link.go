@@ -154,9 +154,9 @@ type Peer struct {
 // wraps its reason code.
 var (
 	ErrLinkClosed  = errors.New("broker: the link is closed, or has a connection already")
-	errPeerRefuses = errors.New("the other broker refuses the connection")
-	errPeerEnded   = errors.New("the other broker has ended the connection")
-	errNoAnswer    = errors.New("the other broker does not answer SUBSCRIBE")
+	errPeerRefuses = errors.New("the remote broker refused the connection")
+	errPeerEnded   = errors.New("the remote broker closed the connection")
+	errNoAnswer    = errors.New("the remote broker did not respond to SUBSCRIBE")
 )
 
 // requestSize is how many filters a SUBSCRIBE or UNSUBSCRIBE to another broker has at most. Some

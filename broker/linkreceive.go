@@ -38,7 +38,7 @@ const (
 	headSize = 128 << 10
 )
 
-var errNoRoomHere = errors.New("this broker has no room for the messages of the other one")
+var errNoRoomHere = errors.New("this broker has no room for the messages of the remote broker")
 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
 func (c *conn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {

@@ -34,7 +34,7 @@ const (
 	suspectAfter = 3
 )
 
-var errNoAck = errors.New("the other broker does not acknowledge a message")
+var errNoAck = errors.New("the remote broker does not acknowledge a message")
 
 // flight is a message at QoS 1 or 2 that the other broker has not accepted yet.
 type flight struct {
@@ -282,7 +282,7 @@ func (pe *peer) findMissing(now time.Time) error {
 			pe.postpone(f, errNoAck, now)
 		case pe.pongs-f.pongs >= reconnectAfter: // [MQTT-4.4.0-1] 5.0 repeats only then
 			pe.postpone(f, errNoAck, now)
-			return fmt.Errorf("the other broker does not acknowledge %v", f)
+			return fmt.Errorf("the remote broker does not acknowledge %v", f)
 		}
 	}
 	return nil
@@ -302,9 +302,9 @@ func (pe *peer) obstacle(now time.Time) error {
 	case f.trouble == nil && now.Sub(pe.first) < stuckTime:
 		return nil
 	case f.trouble == nil || errors.Is(f.trouble, errNoAck):
-		return fmt.Errorf("the other broker does not acknowledge %v", f)
+		return fmt.Errorf("the remote broker does not acknowledge %v", f)
 	default:
-		return fmt.Errorf("the other broker refuses %v: %w", f, f.trouble)
+		return fmt.Errorf("the remote broker rejected %v: %w", f, f.trouble)
 	}
 }
 

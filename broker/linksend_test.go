@@ -120,7 +120,7 @@ func TestALinkSendsRefusedMessagesAgainInOrder(t *testing.T) {
 			for range 100 { // for minutes
 				l.answer(l.take(0), mqtt.QuotaExceeded)
 			}
-			l.expectState(30, 0, `refuses the message on "out" with 1 bytes`)
+			l.expectState(30, 0, `rejected the message on "out" with 1 bytes`)
 			l.leave()
 			l.connect(t)
 			l.expectState(30, 0, "")

@@ -160,8 +160,8 @@ func exceeds(w store.Waiting, limit store.Limit, n int) bool {
 }
 
 // errGap ends the connections that EndGaps is for.
-var errGap = fmt.Errorf("this broker was cut off from its cluster, so the session may have "+
-	"missed messages: %w", mqtt.ServerBusy)
+var errGap = fmt.Errorf("this node was cut off from its cluster, so the session may have missed "+
+	"messages: %w", mqtt.ServerBusy)
 
 // promised reports whether a subscription must get the messages that other brokers acknowledge.
 func promised(filter string, o mqtt.SubscribeOptions) bool {
@@ -180,8 +180,8 @@ func (b *Broker) EndGaps() int {
 	})
 }
 
-var errUnretained = fmt.Errorf("this broker was cut off from its cluster, so the client's "+
-	"retained messages at QoS 0 may be lost: %w", mqtt.ServerBusy)
+var errUnretained = fmt.Errorf("this node was cut off from its cluster, so the client's retained "+
+	"messages at QoS 0 may be lost: %w", mqtt.ServerBusy)
 
 // EndUnretained disconnects the clients without a stored session that publish retained messages at
 // QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off.

@@ -359,7 +359,7 @@ func TestALinkEndsWithoutAnswersToItsSubscriptions(t *testing.T) {
 		r.read()
 		select {
 		case err := <-r.ended:
-			if !strings.Contains(err.Error(), "does not answer SUBSCRIBE") {
+			if !strings.Contains(err.Error(), "did not respond to SUBSCRIBE") {
 				t.Errorf("Run returns %v", err)
 			}
 		case <-time.After(10 * time.Minute):

@@ -72,7 +72,7 @@ func (e lateError) Unwrap() error { return e.cause }
 
 func (e lateError) Error() string {
 	if errors.As(e.cause, &handshakeError{}) {
-		return fmt.Sprintf("the handshake was not over within %v", e.timeout)
+		return fmt.Sprintf("the handshake did not finish within %v", e.timeout)
 	}
 	return fmt.Sprintf("no CONNECT was accepted within %v", e.timeout)
 }

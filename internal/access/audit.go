@@ -28,7 +28,8 @@ func (a *AuditLog) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if a.path() == cfg.AuditLog {
 		return part.Prepared{Use: func() {
 			if err := a.Reopen(); err != nil {
-				a.log.Error(err.Error() + "; security events go on to the file that is open, even if that has another name now")
+				a.log.Error(err.Error() + "; security events keep going to the open file, even " +
+					"if it was renamed")
 			}
 		}}, nil
 	}

@@ -166,7 +166,7 @@ func (s *security) openDynsec(o *opener, from config.DynamicSecurity) (*dynsec.S
 		if _, err := os.Stat(options.Path); errors.Is(err, fs.ErrNotExist) {
 			s.warnings = append(s.warnings, config.Warning{
 				File: options.Path,
-				Msg:  "the file of dynamic security is not there; the broker will make it",
+				Msg:  "the dynamic security file does not exist; the broker will create it",
 			})
 			return nil, nil
 		}

@@ -90,7 +90,7 @@ func (r *Review) disconnectInvalid(explain bool) {
 		a := (broker.Access{Client: c, Action: broker.ActionConnect})
 		if !judge.Authorize(a) {
 			why := r.access.Why(a).Text
-			cause := fmt.Errorf("the rules do not let it be connected any more: %s: %w", why,
+			cause := fmt.Errorf("the rules no longer allow it to be connected: %s: %w", why,
 				mqtt.NotAuthorized)
 			if explain {
 				cause = broker.WithReason(cause, why)
@@ -131,7 +131,7 @@ func (r *Review) recheck(ctx context.Context) {
 	done.Wait()
 }
 
-var errRevoked = fmt.Errorf("its login is not valid any more: %w", mqtt.NotAuthorized)
+var errRevoked = fmt.Errorf("its credentials are no longer valid: %w", mqtt.NotAuthorized)
 
 // revoke disconnects a client that would no longer be accepted.
 func (r *Review) revoke(c *broker.Client) {

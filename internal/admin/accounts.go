@@ -22,7 +22,7 @@ type Account struct {
 type Items[T any] struct {
 	Body struct {
 		Items   []T      `json:"items"`
-		Missing []string `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+		Missing []string `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
@@ -61,7 +61,7 @@ func (a *API) addAccounts() {
 	const tag, path = "Operators", "/accounts"
 	all := a.o.Accounts
 	Add(a, accounts.ManageAccounts, Describe(http.MethodGet, path, "list-accounts", tag,
-		"All operators"), func(context.Context, *struct{}) (*Items[Account], error) {
+		"List operators"), func(context.Context, *struct{}) (*Items[Account], error) {
 		var list []Account
 		for _, u := range all.Users() {
 			list = append(list, Account{u.Name, u.Role, u.Created})
@@ -78,7 +78,7 @@ func (a *API) addAccounts() {
 		return nil, accountProblem(all.Add(in.Body.Name, in.Body.Role, h))
 	})
 	Add(a, accounts.ManageAccounts, Describe(http.MethodPatch, path, "change-account", tag,
-		"Change the role or the password of an operator, and end the sessions"),
+		"Change an operator's role or password, and end their sessions"),
 		func(ctx context.Context, in *accountChange) (*struct{}, error) {
 			before, _ := all.User(in.Name)
 			Note(ctx, slog.String("user", in.Name), slog.String("before", string(before.Role)),
@@ -94,13 +94,13 @@ func (a *API) addAccounts() {
 			return nil, accountProblem(all.Change(in.Name, in.Body.Role, h))
 		})
 	Add(a, accounts.ManageAccounts, Describe(http.MethodDelete, path, "delete-account", tag,
-		"Delete an operator with the keys"),
+		"Delete an operator and their API keys"),
 		func(ctx context.Context, in *accountName) (*struct{}, error) {
 			Note(ctx, slog.String("user", in.Name))
 			return nil, accountProblem(all.Delete(in.Name))
 		})
 	Add(a, accounts.ManageAccounts, Describe(http.MethodPost, "/setup-link", "make-setup-link",
-		tag, "Make a link with which somebody becomes an admin, within an hour"),
+		tag, "Create a setup link for a new admin, valid for an hour"),
 		func(ctx context.Context, _ *struct{}) (*struct{ Body SetupLink }, error) {
 			c := CallerOf(ctx)
 			token := all.Setup(c.Name, func() bool { // also the lock may take the right away
@@ -117,7 +117,7 @@ func (a *API) addAccounts() {
 
 // SetupLink is a setup link.
 type SetupLink struct {
-	URL     string    `json:"url,omitempty" doc:"for a browser on the broker's machine; missing if no port is open for browsers"`
+	URL     string    `json:"url,omitempty" doc:"for a browser on the broker's host; absent if no port is open for browsers"`
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
 }
@@ -137,7 +137,7 @@ func accountProblem(err error) error {
 		return NewProblem(http.StatusConflict, "too_many", err.Error())
 	case errors.Is(err, accounts.ErrSetup):
 		return NewProblem(http.StatusForbidden, "setup_over",
-			err.Error()+"; 'unio admin setup' makes another one")
+			err.Error()+"; 'unio admin setup' creates a new one")
 	case errors.Is(err, accounts.ErrNotSaved):
 		return NewProblem(http.StatusInternalServerError, "not_saved", err.Error())
 	case errors.Is(err, accounts.ErrName):
@@ -161,7 +161,7 @@ type newKey struct {
 	Body struct {
 		Name    string    `json:"name" minLength:"1" maxLength:"200"`
 		Scopes  []string  `json:"scopes" minItems:"1" maxItems:"20" doc:"such as clients:read or access:*"`
-		Expires time.Time `json:"expires,omitzero" doc:"without it the key never ends"`
+		Expires time.Time `json:"expires,omitzero" doc:"by default the key never expires"`
 	}
 }
 
@@ -171,11 +171,12 @@ type keyID struct {
 
 // addKeys adds the operations about keys.
 func (a *API) addKeys() {
-	const tag, path = "Keys of programs", "/keys"
+	const tag, path = "API keys", "/keys"
 	show := func(k accounts.Key) Key {
 		return Key{k.ID, k.Name, k.Owner, k.Scopes, k.Created, k.Expires, ""}
 	}
-	Add(a, accounts.ManageAccounts, Describe(http.MethodGet, path, "list-keys", tag, "All keys"),
+	Add(a, accounts.ManageAccounts, Describe(http.MethodGet, path, "list-keys", tag, "List API "+
+		"keys"),
 		func(context.Context, *struct{}) (*Items[Key], error) {
 			var list []Key
 			for _, k := range a.o.Accounts.Keys() {
@@ -184,14 +185,14 @@ func (a *API) addKeys() {
 			return ItemsOf(list), nil
 		})
 	Add(a, accounts.ManageAccounts, Describe(http.MethodPost, path, "add-key", tag,
-		"Make a key. Its secret is in this answer only"),
+		"Create an API key. Its secret appears only in this response"),
 		func(ctx context.Context, in *newKey) (*struct{ Body Key }, error) {
 			scopes, err := accounts.ParseScopes(in.Body.Scopes)
 			if err != nil {
 				return nil, Invalid("body.scopes", err.Error())
 			}
 			if e := in.Body.Expires; !e.IsZero() && e.Before(time.Now()) {
-				return nil, Invalid("body.expires", "the time has passed already")
+				return nil, Invalid("body.expires", "the time is in the past")
 			}
 			secret, k, err := a.o.Accounts.AddKey(accounts.Key{
 				Name: in.Body.Name, Owner: CallerOf(ctx).account(), Scopes: scopes,
@@ -206,7 +207,7 @@ func (a *API) addKeys() {
 			return &struct{ Body Key }{out}, nil
 		})
 	Add(a, accounts.ManageAccounts, Describe(http.MethodDelete, path+"/{id}", "delete-key", tag,
-		"Delete a key"), func(ctx context.Context, in *keyID) (*struct{}, error) {
+		"Delete an API key"), func(ctx context.Context, in *keyID) (*struct{}, error) {
 		Note(ctx, slog.String("key", in.ID))
 		return nil, accountProblem(a.o.Accounts.DeleteKey(in.ID))
 	})

@@ -206,12 +206,12 @@ func (a *API) allow(c *Caller, scope accounts.Scope, method string) *Problem {
 			"log in, or send a key as 'Authorization: Bearer KEY'")
 	case !c.May(scope):
 		return NewProblem(http.StatusForbidden, "not_allowed",
-			c.Name+" may not do this: it needs the scope "+string(scope))
+			c.Name+" is not allowed to do this: it requires the scope "+string(scope))
 	case scope == accounts.ManageAccounts && c.byUID:
 		return nil // otherwise nobody could make the first operator
 	case a.settings.Load().Locked && !isSafe(method) && slices.Contains(locked, scope):
 		return NewProblem(http.StatusForbidden, "settings_locked",
-			"settings are changed in the configuration only: admin_settings_locked is true")
+			"settings can be changed only in the configuration: admin_settings_locked is true")
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (a *API) explain(operation string, err error) error {
 	a.o.Log.Error("The operation " + operation + " of the admin listener has failed: " +
 		err.Error())
 	return NewProblem(http.StatusInternalServerError, "internal",
-		"an error in the broker; its log says more")
+		"an internal error; see the broker's log")
 }
 
 // Server returns the server for one admin listener.

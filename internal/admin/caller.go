@@ -81,8 +81,8 @@ func (s *Server) clientOf(r *http.Request) (net.Addr, *Problem) {
 	if !s.proxies.Trust(peer) {
 		s.hint.Do(func() {
 			s.api.o.Log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
-				"believed. If it is a proxy of yours, name it in websockets_forwarded_for: bans and "+
-				"the audit log go by the proxy's address otherwise.", s.name, peer))
+				"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+
+				"otherwise bans and the audit log use the proxy's address.", s.name, peer))
 		})
 		return peer, nil
 	}
@@ -145,7 +145,7 @@ func (s *Server) peer(conn *httpserver.Conn, c *Caller) (*Caller, *Problem) {
 	uid, err := peerUser(conn)
 	if err != nil {
 		return nil, NewProblem(http.StatusForbidden, "unknown_peer",
-			"the operating system does not tell who asks: "+err.Error()+"; use a key")
+			"the operating system does not identify the caller: "+err.Error()+"; use a key")
 	}
 	return s.asUser(uid, c)
 }
@@ -163,7 +163,7 @@ func (s *Server) asUser(uid int, c *Caller) (*Caller, *Problem) {
 	account, ok := s.api.o.Accounts.User(c.Name)
 	if !ok {
 		return nil, NewProblem(http.StatusForbidden, "no_account", "the user "+c.Name+
-			" has no account here; 'unio admin user add "+c.Name+" --role viewer' makes one")
+			" has no account here; 'unio admin user add "+c.Name+" --role viewer' creates one")
 	}
 	c.Scopes = account.Role.Scopes()
 	c.still = func() bool { return s.api.o.Accounts.Unchanged(account) }

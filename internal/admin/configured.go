@@ -84,15 +84,15 @@ func (c *configured) checkURLs(o *config.OIDC) {
 	}
 	ip := net.ParseIP(u.Hostname())
 	if u.Hostname() != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		c.warn("admin_oidc_issuer", "the broker asks "+u.Host+
-			" without TLS: others in the network can log in as anybody")
+		c.warn("admin_oidc_issuer", "the broker contacts "+u.Host+
+			" without TLS: others on the network can log in as anyone")
 	}
 }
 
 // checkRights warns about a secret that every user can read.
 func (c *configured) checkRights(option, path string) {
 	if info, err := os.Stat(path); path != "" && err == nil && files.ReadableByAll(info) {
-		c.warn(option, "every user of this machine may read "+path+": chmod o-r "+path)
+		c.warn(option, "every user on this host can read "+path+": chmod o-r "+path)
 	}
 }
 
@@ -106,8 +106,8 @@ func (c *configured) checkListeners() {
 		at := c.cfg.ForAdmin().Origin("admin_listener", i)
 		c.warnings = append(c.warnings, config.Warning{
 			File: at.File, Line: at.Line, Option: "admin_listener",
-			Msg: "passwords and keys go over the network as they are: certfile and keyfile below " +
-				"this line protect them",
+			Msg: "passwords and keys cross the network unencrypted: add certfile and keyfile " +
+				"below this line",
 		})
 	}
 }

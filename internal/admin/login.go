@@ -39,8 +39,8 @@ type credentials struct {
 
 // addLogin adds what a browser does first.
 func (a *API) addLogin() {
-	const tag = "Who you are"
-	Add(a, public, Describe(http.MethodPost, "/login", "login", tag, "Begin a session"),
+	const tag = "Authentication"
+	Add(a, public, Describe(http.MethodPost, "/login", "login", tag, "Log in"),
 		func(ctx context.Context, in *credentials) (*session, error) {
 			Note(ctx, slog.String("user", in.Body.Name))
 			u, _ := a.o.Accounts.User(in.Body.Name)
@@ -50,7 +50,7 @@ func (a *API) addLogin() {
 			}
 			return a.begin(ctx, u)
 		})
-	Add(a, public, Describe(http.MethodPost, "/logout", "logout", tag, "End the session"),
+	Add(a, public, Describe(http.MethodPost, "/logout", "logout", tag, "Log out"),
 		func(ctx context.Context, _ *struct{}) (*farewell, error) {
 			if c := CallerOf(ctx); c != nil && c.token != "" {
 				a.askHome(ctx, c.token, SessionQuery{End: true})
@@ -58,7 +58,7 @@ func (a *API) addLogin() {
 			return &farewell{newCookie(ctx, serverOf(ctx).cookie, "", -1)}, nil
 		})
 	Add(a, public, Describe(http.MethodGet, "/me", "me", tag,
-		"Who has asked, and what they may do"),
+		"Get the caller's identity and permissions"),
 		func(ctx context.Context, _ *struct{}) (*struct{ Body Me }, error) {
 			c := CallerOf(ctx)
 			if c == nil {
@@ -67,7 +67,7 @@ func (a *API) addLogin() {
 			return &struct{ Body Me }{Me{c.Name, c.Via, c.Scopes}}, nil
 		})
 	Add(a, public, Describe(http.MethodPost, "/setup", "setup", tag,
-		"Make the first admin, with the token of a setup link"), a.firstAdmin)
+		"Create the first admin with the token of a setup link"), a.firstAdmin)
 }
 
 // setupRequest has the token of a setup link.

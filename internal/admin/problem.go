@@ -20,7 +20,7 @@ type Problem struct {
 	Detail string `json:"detail" doc:"what is wrong, and what to do"`
 	Field  string `json:"field,omitempty" doc:"the part of the request that is wrong"`
 
-	Errors []*huma.ErrorDetail `json:"errors,omitempty" doc:"all mistakes of the request"`
+	Errors []*huma.ErrorDetail `json:"errors,omitempty" doc:"all errors in the request"`
 
 	headers http.Header
 }

@@ -53,7 +53,7 @@ type LoginLink struct {
 // pages.
 func (a *API) addProvider() {
 	Add(a, public, Describe(http.MethodGet, "/login", "list-logins", "Who you are",
-		"The ways to log in, other than by name and password"),
+		"List the login methods other than name and password"),
 		func(ctx context.Context, _ *struct{}) (*Items[LoginLink], error) {
 			if p := a.providerFor(ctx); p != nil {
 				return ItemsOf([]LoginLink{{p.Label, providerPath}}), nil
@@ -117,7 +117,7 @@ func (a *API) beginLogin(w http.ResponseWriter, r *http.Request, p *Provider) (i
 	c.SameSite = http.SameSiteLaxMode
 	http.SetCookie(w, &c)
 	w.Header().Set("Location", l.URL)
-	return http.StatusFound, "The login goes on at the identity provider."
+	return http.StatusFound, "The login continues at the identity provider."
 }
 
 // loginCookie returns the name of the cookie of a login. Each login has its own, so that it may
@@ -132,8 +132,8 @@ func (a *API) endLogin(w http.ResponseWriter, r *http.Request, p *Provider) (int
 	state, name := q.Get("state"), cookieName(r.Context(), loginCookie(q.Get("state")))
 	c, err := r.Cookie(name)
 	if err != nil || subtle.ConstantTimeCompare([]byte(oidc.StateOf(c.Value)), []byte(state)) != 1 {
-		return http.StatusUnauthorized, "This login has not begun in this browser under this " +
-			"address, or it has taken more than ten minutes."
+		return http.StatusUnauthorized, "This login was not started in this browser at this " +
+			"address, or it took more than ten minutes."
 	}
 	over := newCookie(r.Context(), loginCookie(state), "", -1)
 	http.SetCookie(w, &over)
@@ -196,8 +196,8 @@ func (a *API) renew(token string) {
 			// the broker stops, or has another provider now
 		default:
 			if ok, _ := a.logins.failures.Take(time.Now(), netip.Prefix{}); ok {
-				a.o.Log.Warn(fmt.Sprintf("The identity provider does not answer about operator "+
-					"%s, whose session goes on: %.1000s", g.Name, err))
+				a.o.Log.Warn(fmt.Sprintf("The identity provider is not responding about operator "+
+					"%s, whose session continues: %.1000s", g.Name, err))
 			}
 		}
 	})
@@ -222,8 +222,8 @@ func (a *API) failed(r *http.Request, err error) (int, string) {
 		}
 		a.o.Log.Warn(text)
 	}
-	return http.StatusBadGateway, "The login through the identity provider has failed. The log of " +
-		"the broker says why."
+	return http.StatusBadGateway, "The login through the identity provider failed. See the " +
+		"broker's log for the reason."
 }
 
 // networkOf returns the address that a request has come from, or its /64 network.

@@ -165,7 +165,7 @@ func TestATokenThatIsNotForThisLoginIsRefused(t *testing.T) {
 		p.set(func() { p.claims = claims })
 		c := browser(t)
 		status, text := d.visit(c, d.url+providerPath)
-		if status != 502 || !strings.Contains(text, "has failed") {
+		if status != 502 || !strings.Contains(text, "provider failed") {
 			t.Errorf("%s: status %d, %s", name, status, text)
 		}
 		d.expect(c, "GET", "/api/v1/me", nil, 401, "not_logged_in")
@@ -390,7 +390,7 @@ func TestAnIncompleteProviderIsAMistake(t *testing.T) {
 		issuer + id:                       "1: admin_oidc_issuer: expected a role",
 		"admin_oidc_issuer x" + id + role: "1: admin_oidc_issuer: expected the URL",
 		issuer + id + role + "\nadmin_oidc_client_secret_file /none": "4: admin_oidc_client_sec",
-		issuer + id + role + "\nadmin_oidc_cafile provider_test.go":  "expected certificates",
+		issuer + id + role + "\nadmin_oidc_cafile provider_test.go":  "expected PEM certificates",
 		issuer + id + role + "\nadmin_oidc_redirect_url https://x/":  "4: admin_oidc_redirect_url:",
 	} {
 		cfg, err := config.Parse("unio.conf", strings.NewReader(lines))

@@ -80,9 +80,9 @@ type AuditRecord struct {
 	Via       string            `json:"via,omitempty"`
 	Address   string            `json:"address"`
 	Operation string            `json:"operation"`
-	Status    int               `json:"status" doc:"of HTTP: below 300 it was done"`
+	Status    int               `json:"status" doc:"the HTTP status; below 300 means success"`
 	Details   map[string]string `json:"details,omitempty" doc:"the target, and what has changed"`
-	Node      string            `json:"node,omitempty" doc:"the machine of the cluster that was asked"`
+	Node      string            `json:"node,omitempty" doc:"the cluster node that received the request"`
 }
 
 // records are the last records, the oldest first.

@@ -138,7 +138,7 @@ func (s *Server) setHeaders(h http.Header) {
 func (s *Server) checkOrigin(r *http.Request) *Problem {
 	if !s.unix && !s.leadsHere(r) {
 		return NewProblem(http.StatusMisdirectedRequest, "unknown_host", fmt.Sprintf(
-			"%q is no name of this broker; 'admin_host NAME' in its configuration adds one",
+			"%q is not a host name of this broker; 'admin_host NAME' in its configuration adds one",
 			r.Host))
 	}
 	like := *r
@@ -147,7 +147,7 @@ func (s *Server) checkOrigin(r *http.Request) *Problem {
 	}
 	if s.csrf.Check(&like) != nil {
 		return NewProblem(http.StatusForbidden, "foreign_origin",
-			"requests for a page of another site are refused")
+			"cross-site requests are refused")
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (b *bridge) end(forget bool) error {
 	if l == nil {
 		return nil
 	}
-	b.notify(false, "the bridge has ended")
+	b.notify(false, "the bridge has stopped")
 	if l.Close(false); forget {
 		part.RemoveMailbox(b.log, b.broker, b.cfg.LocalClientID, "Bridge "+b.cfg.Name)
 		return b.remember(false)
@@ -202,7 +202,7 @@ func (b *bridge) run(ctx context.Context) {
 // only if the cause is another one than before.
 func (b *bridge) failed(cause error) {
 	if errors.Is(cause, io.EOF) {
-		cause = errors.New("the other broker has closed the connection" +
+		cause = errors.New("the remote broker closed the connection" +
 			strings.TrimPrefix(cause.Error(), io.EOF.Error()))
 	}
 	if b.status.fail(cause) {

@@ -27,7 +27,7 @@ const (
 	probing                  // it does not, and the connection ends with errProbed after CONNACK
 )
 
-var errProbed = errors.New("the other broker accepts a client that is no bridge")
+var errProbed = errors.New("the remote broker accepts a client that is not a bridge")
 
 // experiment shows that the other broker closes connections because of the bridge bit: it must
 // accept each probe, and close each of the others. The order is irregular, because a load balancer
@@ -142,8 +142,8 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 		Retried:  func() { b.status.retried.Add(1) },
 		Rejected: b.rejected, Blocked: b.blocked,
 		Unannounced: func(code mqtt.ReasonCode) {
-			b.warn("the other broker refuses the state on %s: %s. 'notifications_local_only true' "+
-				"does not send it", b.cfg.NotificationTopic, code.String())
+			b.warn("the remote broker refuses the state on %s: %s. 'notifications_local_only "+
+				"true' does not send it", b.cfg.NotificationTopic, code.String())
 		},
 	}
 	// Before 5.0 a broker cannot name its limit. Mosquitto 2.0 acknowledges what exceeds it, at QoS
@@ -233,18 +233,18 @@ func (b *bridge) warn(format string, args ...any) {
 // reportFallbacks logs what this connection does otherwise than the configuration says.
 func (b *bridge) reportFallbacks(ack *mqtt.Connack, m manner) {
 	if m == withoutBit && b.private() {
-		b.warn("the other broker does not accept the bridge bit, so this connection is without " +
+		b.warn("the remote broker does not accept the bridge bit, so this connection is without " +
 			"it: messages may come back, and lose their retain flag. The next one tries the bit " +
 			"again, unless you set 'try_private false'")
 	}
 	p := &ack.Properties
 	lowered := func(l config.BridgeTopic) bool { return l.Out && l.QoS > p.MaximumQoS }
 	if p.Has(mqtt.PropMaximumQoS) && slices.ContainsFunc(b.cfg.Topics, lowered) {
-		b.warn("the other broker accepts only QoS %d, so messages are sent at this QoS",
+		b.warn("the remote broker accepts only QoS %d, so messages are sent at this QoS",
 			p.MaximumQoS)
 	}
 	if p.Has(mqtt.PropRetainAvailable) && p.RetainAvailable == 0 && b.cfg.OutgoingRetain {
-		b.warn("the other broker retains no messages, so they are sent without the retain flag")
+		b.warn("the remote broker retains no messages, so they are sent without the retain flag")
 	}
 }
 
@@ -254,11 +254,11 @@ func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
 	for i, code := range codes {
 		switch s := wanted[i]; {
 		case code.Failed():
-			cause := fmt.Errorf("the other broker refuses to send %s: %s", s.Filter, code.String())
+			cause := fmt.Errorf("the remote broker refuses to send %s: %s", s.Filter, code.String())
 			b.status.deny(cause)
 			b.warn("%v", cause)
 		case byte(code) < s.Options.QoS():
-			b.warn("the other broker sends %s only at QoS %d", s.Filter, byte(code))
+			b.warn("the remote broker sends %s only at QoS %d", s.Filter, byte(code))
 		}
 	}
 }
@@ -266,8 +266,8 @@ func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
 // rejected counts a message that is given up because the other broker has not accepted it.
 func (b *bridge) rejected(code mqtt.ReasonCode) {
 	if b.status.rejected.Add(1) == 1 {
-		b.warn("the other broker has refused a message: %s. The status of the bridge counts "+
-			"further ones", code.String())
+		b.warn("the remote broker rejected a message: %s. The bridge's status counts further "+
+			"ones", code.String())
 	}
 }
 
@@ -275,8 +275,9 @@ func (b *bridge) rejected(code mqtt.ReasonCode) {
 func (b *bridge) blocked(cause error) {
 	switch news := b.status.block(cause); {
 	case news && cause != nil:
-		b.log.Warn("Bridge " + b.cfg.Name + " is blocked: " + cause.Error() + ". Messages wait.")
+		b.log.Warn("Bridge " + b.cfg.Name + " is blocked: " + cause.Error() + ". Messages are " +
+			"queued.")
 	case news:
-		b.log.Info("Bridge " + b.cfg.Name + " is not blocked any more.")
+		b.log.Info("Bridge " + b.cfg.Name + " is no longer blocked.")
 	}
 }

@@ -193,7 +193,7 @@ func TestMessagesBeyondTheLimitsAreDroppedAndOthersGoOn(t *testing.T) {
 	testenv.Eventually(t, func() error {
 		s := a.bridges.List()[0]
 		if s.Dropped["too large for the client"] != 3 || s.Rejected != 1 || s.Queue != 0 ||
-			!a.log.has(`has dropped a message on \"t\"`) {
+			!a.log.has(`dropped a message on \"t\"`) {
 			return fmt.Errorf("the status is %+v", s)
 		}
 		return nil

@@ -62,9 +62,9 @@ func (s *Bridges) forgetOld() error {
 			continue
 		}
 		if s.clustered {
-			s.log.Warn(fmt.Sprintf("The cluster has a bridge %s, which the configuration of this "+
-				"machine lacks: add it, because this machine may have to run it. If no machine needs "+
-				"it any more, end its session with 'unio kick --remove %s'.", name, id))
+			s.log.Warn(fmt.Sprintf("The cluster has a bridge %s that is missing from this node's "+
+				"configuration: add it, because this node may have to run it. If no node needs "+
+				"it any more, delete its session with 'unio kick --remove %s'.", name, id))
 			continue
 		}
 		part.RemoveMailbox(s.log, s.broker, id, "Bridge "+name)

@@ -112,15 +112,15 @@ func (b *bridge) report() Status {
 
 // reportLosses logs the first message that is lost for each cause.
 func (b *bridge) reportLosses() {
-	const further = "The status of the bridge counts further ones."
+	const further = "The bridge's status counts further ones."
 	for cause := range b.status.dropped {
 		if name, ok := b.status.dropped[cause].news(); ok {
-			b.log.Warn(fmt.Sprintf("Bridge %s has dropped a message on %q: %v. %s",
+			b.log.Warn(fmt.Sprintf("Bridge %s dropped a message on %q: %v. %s",
 				b.cfg.Name, name, broker.DropCause(cause), further))
 		}
 	}
 	if name, ok := b.status.ignored.news(); ok {
-		b.log.Warn(fmt.Sprintf("Bridge %s has ignored a message on %q: no topic line asks "+
-			"for it. %s", b.cfg.Name, name, further))
+		b.log.Warn(fmt.Sprintf("Bridge %s ignored a message on %q: no topic line matches it. "+
+			"%s", b.cfg.Name, name, further))
 	}
 }

@@ -70,10 +70,10 @@ func (b *bridge) find(ctx context.Context, c Cluster, now time.Time) {
 		b.status.lack(nil)
 		return
 	}
-	err = fmt.Errorf("it is the turn of the machine %s, whose configuration has no such bridge",
+	err = fmt.Errorf("it is assigned to node %s, whose configuration has no such bridge",
 		home)
 	if b.status.lack(err) {
-		b.log.Warn("Bridge " + b.cfg.Name + " does not run: " + err.Error() + ".")
+		b.log.Warn("Bridge " + b.cfg.Name + " is not running: " + err.Error() + ".")
 	}
 }
 

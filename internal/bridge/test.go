@@ -111,7 +111,7 @@ func (t *test) accepted(ack *mqtt.Connack) {
 		t.say("", "packets of at most %d bytes", p.MaximumPacketSize)
 	}
 	if p.Has(mqtt.PropReceiveMaximum) {
-		t.say("", "%d messages without an acknowledgement at most", p.ReceiveMaximum)
+		t.say("", "at most %d messages in flight", p.ReceiveMaximum)
 	}
 	if p.Has(mqtt.PropServerKeepAlive) {
 		t.say("", "a keep alive of %d seconds", p.ServerKeepAlive)
@@ -141,7 +141,7 @@ func (t *test) subscribe(ctx context.Context, c *client.Client) error {
 		}
 	}
 	if refused > 0 {
-		return fmt.Errorf("the other broker refuses %d topics", refused)
+		return fmt.Errorf("the remote broker refuses %d topics", refused)
 	}
 	return nil
 }
@@ -151,13 +151,14 @@ func explain(err error) error {
 	hint := ""
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		hint = "bridge_cafile must name the authority that has signed the certificate"
+		hint = "bridge_cafile must name the CA that signed the certificate"
 	case errors.As(err, new(x509.HostnameError)):
 		hint = "address must have a name that is in the certificate"
 	case errors.Is(err, mqtt.NotAuthorized), errors.Is(err, mqtt.BadUserNameOrPassword):
-		hint = "check remote_username and remote_password, and what the other broker lets this user do"
+		hint = "check remote_username and remote_password, and what the remote broker lets this " +
+			"user do"
 	case errors.Is(err, mqtt.ClientIdentifierNotValid):
-		hint = "the other broker may allow only the client id of remote_clientid"
+		hint = "the remote broker may allow only the client id of remote_clientid"
 	case errors.Is(err, mqtt.UnsupportedProtocolVersion):
 		hint = "check bridge_protocol_version; before 5.0, some brokers need 'try_private false'"
 	default:

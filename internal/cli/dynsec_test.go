@@ -52,7 +52,7 @@ func startWithoutDynsecFile(t *testing.T, password string) (*clitest.Process, in
 	conf := clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port),
 		"plugin mosquitto_dynamic_security.so", "plugin_opt_config_file "+path)
 	if p := clitest.Run(t, "--test-config", "-c", conf); p.Status() != exit.OK ||
-		!strings.Contains(p.Text(), "the broker will make it") {
+		!strings.Contains(p.Text(), "the broker will create it") {
 		t.Errorf("%s", p.Text())
 	}
 	cmd := exec.Command(clitest.Binary, "-c", conf)

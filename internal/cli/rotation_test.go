@@ -104,7 +104,7 @@ func TestAReloadIsTakenThoughNoLogCanBeOpened(t *testing.T) {
 				write(t, conf, append(lines, "allow_anonymous "+anonymous,
 					fmt.Sprintf("log_timestamp_format reload %d", n))...)
 				p.Signal(syscall.SIGHUP)
-				p.Await("Error: open the audit log: .*permission denied; security events go on to the file that is open")
+				p.Await("Error: open the audit log: .*permission denied; security events keep going to the open file")
 				said = append(said, p.Await(fmt.Sprintf("^reload %d: Error: open the log: .*permission denied; logging continues to the open file", n)))
 				exchange(t, clitest.Dial(t, port, mqtt.V311), hello,
 					map[string]string{"false": "20020005", "true": "20020000"}[anonymous])

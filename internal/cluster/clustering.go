@@ -146,7 +146,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	}}
 	if p.cfg != nil {
 		if c.Name != p.cfg.Cluster.Name {
-			ready.Restart = append(ready.Restart, "cluster_name is another one")
+			ready.Restart = append(ready.Restart, "cluster_name has changed")
 		}
 		if c.ShareAccess != p.cfg.Cluster.ShareAccess {
 			ready.Restart = append(ready.Restart, "cluster_share_access has changed")
@@ -160,7 +160,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if !cfg.Persistence {
 		return ready, config.Errors{}.Add(
 			errors.New(
-				"needs persistence true: the machines of a cluster keep the sessions on their disks",
+				"needs persistence true: cluster nodes store sessions on disk",
 			),
 			at.File,
 			at.Line,
@@ -210,9 +210,9 @@ func (p *Part) open() error {
 	if k == nil && !c.Insecure && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		return errors.Join(
 			fmt.Errorf(
-				"there is no secret in %s, so other machines could not be told from strangers: "+
-					"make one with unio cluster init, copy that of another machine there, or set "+
-					"cluster_insecure true",
+				"there is no secret in %s, so other nodes cannot be authenticated: create one "+
+					"with unio cluster init, copy it from another node, or set cluster_insecure "+
+					"true",
 				p.cfg.ClusterSecret(),
 			),
 			l.Close(),
@@ -415,7 +415,8 @@ func (p *Part) Start() error {
 	case <-time.After(patience):
 		p.log.Warn(
 			fmt.Sprintf(
-				"cluster %s: too few machines are there. Until more come, clients get no stored sessions here",
+				"cluster %s: no quorum. Until more nodes are up, clients get no persistent "+
+					"sessions here",
 				p.cfg.Cluster.Name,
 			),
 		)
@@ -455,9 +456,9 @@ func (p *Part) Waits() string {
 		return ""
 	}
 	if lost := p.unlinked(); len(lost) > 0 {
-		return "it waits for a quorum, and has no link to " + strings.Join(lost, ", ")
+		return "waiting for a quorum, with no link to " + strings.Join(lost, ", ")
 	}
-	return "it waits until all shards have an owner"
+	return "waiting for all shards to have an owner"
 }
 
 // Stalled returns why the machine cannot write for now, or nil. It may be called after Start.
@@ -637,7 +638,7 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		p.b.ServeForwarded(r.Client, conn)
 	case r.Shard != nil:
 		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
-			p.log.Warn(fmt.Sprintf("cluster: shard %d for another machine: %v", *r.Shard, err))
+			p.log.Warn(fmt.Sprintf("cluster: shard %d for another node: %v", *r.Shard, err))
 		}
 	case r.Join != nil:
 		a := joinAnswer{Cluster: p.id.Cluster}

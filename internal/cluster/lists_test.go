@@ -74,7 +74,7 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 	stopping.Wait()
 	var problems struct{ Items []api.Finding }
 	a.do("GET", "/problems", nil, &problems)
-	if len(problems.Items) == 0 || problems.Items[0].Text != gone+" does not answer" {
+	if len(problems.Items) == 0 || problems.Items[0].Text != gone+" is not responding" {
 		t.Errorf("%s is gone, and the problems are %+v", gone, problems.Items)
 	}
 	ids := idsOf(first.Items)

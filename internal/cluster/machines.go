@@ -186,8 +186,8 @@ func (p *Part) about() *About {
 
 // The errors of Drain, Resume and Remove.
 var (
-	ErrUnknown = errors.New("the cluster has no such machine")
-	ErrNeeded  = errors.New("the cluster needs the machine")
+	ErrUnknown = errors.New("the cluster has no such node")
+	ErrNeeded  = errors.New("the cluster needs the node")
 )
 
 // Drain moves the sessions and the data of a machine to others, and disconnects its clients within
@@ -196,7 +196,7 @@ func (p *Part) Drain(id uint64, over time.Duration) error {
 	return p.change(id, func(m *replica.Member, others []replica.Member) error {
 		has := func(m replica.Member) bool { return !m.Leaving && !m.Front }
 		if !slices.ContainsFunc(others, has) {
-			return fmt.Errorf("%w: no other one is left that could have its data", ErrNeeded)
+			return fmt.Errorf("%w: no other node is left to take its data", ErrNeeded)
 		}
 		m.Leaving, m.Over = true, over
 		return p.set(*m)
@@ -217,7 +217,8 @@ func (p *Part) Remove(ctx context.Context, id uint64) error {
 		ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 		defer cancel()
 		if a := p.ask(ctx, id); a != nil && (!m.Leaving || a.Copies > 0) {
-			return fmt.Errorf("%w: it is there, and has copies of data. Drain it first, and wait for that",
+			return fmt.Errorf("%w: it is running and holds replicas. Drain it first, and wait "+
+				"until that is done",
 				ErrNeeded)
 		}
 		return p.settle(func(all []replica.Member) bool { return !has(all, id) },
@@ -229,7 +230,8 @@ func (p *Part) Remove(ctx context.Context, id uint64) error {
 // wait some time, because clients must connect again.
 func (p *Part) Balance(ctx context.Context) error {
 	if p.replica == nil {
-		return fmt.Errorf("%w: the broker is alone, because cluster_name is missing", ErrUnknown)
+		return fmt.Errorf("%w: the broker is standalone, because cluster_name is not "+
+			"set", ErrUnknown)
 	}
 	p.replica.Balance()
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
@@ -253,7 +255,8 @@ func (p *Part) change(
 	id uint64, fn func(m *replica.Member, others []replica.Member) error,
 ) error {
 	if p.replica == nil {
-		return fmt.Errorf("%w: the broker is alone, because cluster_name is missing", ErrUnknown)
+		return fmt.Errorf("%w: the broker is standalone, because cluster_name is not "+
+			"set", ErrUnknown)
 	}
 	all := p.replica.Members()
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == id })
@@ -281,7 +284,7 @@ func (p *Part) settle(done func([]replica.Member) bool, propose func() error) er
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-p.stop.Done():
-			return errors.New("this machine is stopping")
+			return errors.New("this node is stopping")
 		}
 	}
 	return files.ErrTooFew
@@ -292,7 +295,7 @@ func (p *Part) nameOf(id uint64) string {
 	all := p.Members()
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == id })
 	if i < 0 {
-		return "another machine"
+		return "another node"
 	}
 	return all[i].Address
 }
@@ -312,12 +315,12 @@ func (p *Part) follow(all []replica.Member) {
 	case leaving && p.undrain == nil:
 		ctx, cancel := context.WithCancel(p.stop)
 		p.undrain = cancel
-		p.log.Info("cluster: this machine is drained")
+		p.log.Info("cluster: this node is drained")
 		p.wg.Go(func() { p.b.Drain(ctx, all[i].Over) })
 	case !leaving && p.undrain != nil:
 		p.undrain()
 		p.undrain = nil
 		p.b.Resume()
-		p.log.Info("cluster: this machine accepts clients again")
+		p.log.Info("cluster: this node accepts clients again")
 	}
 }

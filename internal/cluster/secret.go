@@ -62,7 +62,8 @@ func ReadSecrets(path string) (all []string, err error) {
 		}
 		if len(secret) < 32 {
 			return nil, fmt.Errorf(
-				"%s has a secret of %d characters, expected at least 32: make one with unio cluster init",
+				"%s has a secret of %d characters, expected at least 32: create one with unio "+
+					"cluster init",
 				path, len(secret),
 			)
 		}
@@ -96,7 +97,7 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	case err == nil && files.ReadableByAll(info):
 		return []config.Warning{{
 			File: at.File, Line: at.Line, Option: option,
-			Msg: "every user of this machine may read " + path + ", and so change everything in " +
+			Msg: "every user on this host can read " + path + ", and so change everything in " +
 				"the cluster: chmod o-r " + path,
 		}}, nil
 	}
@@ -149,9 +150,10 @@ func (k *keys) TLS() *tls.Config {
 	info, err := os.Stat(k.path)
 	if err == nil && (!info.ModTime().Equal(k.changed) || info.Size() != k.size) {
 		if err = k.read(info); err == nil {
-			k.log.Info(fmt.Sprintf("cluster: %s has changed, and is used from now on", k.path))
+			k.log.Info(fmt.Sprintf("cluster: %s has changed, and the new secret is now in "+
+				"use", k.path))
 		} else {
-			k.log.Error(fmt.Sprintf("cluster: the earlier secret stays in use: %v", err))
+			k.log.Error(fmt.Sprintf("cluster: the previous secret stays in use: %v", err))
 		}
 	}
 	return k.config

@@ -185,6 +185,6 @@ func (w *worker) probe() {
 		}
 	}
 	if !passed() {
-		w.retryLater(fmt.Errorf("messages wait, because the target takes none: %w", j.err))
+		w.retryLater(fmt.Errorf("messages are queued, because the target accepts none: %w", j.err))
 	}
 }

@@ -246,7 +246,7 @@ func TestMessagesInMemoryOutliveAReloadOrAreCounted(t *testing.T) {
 		s.publish(0, "m", 300)
 		s.publish(1, "m", 400)
 		s.load("name = 'other'")
-		if log := s.log.String(); !strings.Contains(log, "with it the 400 messages") {
+		if log := s.log.String(); !strings.Contains(log, "with its 400 queued messages") {
 			t.Error(log)
 		}
 		if n := s.b.Stats().Dropped[broker.DropQueueFull]; n != 300 {

@@ -78,7 +78,7 @@ func (l *letters) fullHere() bool {
 }
 
 // ErrElsewhere is the error about dead letters that this machine does not have.
-var ErrElsewhere = errors.New("no machine has the dead letters of this flow at the moment")
+var ErrElsewhere = errors.New("no node has the dead letters of this flow at the moment")
 
 // take removes the letters that are there now. next returns what is published for a letter.
 func (l *letters) take(

@@ -61,7 +61,7 @@ func checkKeyFile(cfg *config.Config) ([]config.Warning, error) {
 	_, _, err := readKeys(path)
 	info, missing := os.Stat(path)
 	if err == nil && missing == nil && files.ReadableByAll(info) {
-		err = fmt.Errorf("every user of this machine may read %s: use chmod o-r", path)
+		err = fmt.Errorf("every user on this host can read %s: use chmod o-r", path)
 	}
 	if err != nil {
 		file := cmp.Or(at.File, path) // no line names the default
@@ -108,8 +108,8 @@ func (k *keyring) add(more ...string) (stored []string, err error) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("the key of connectors cannot be kept in %s: %w; mend that, or name "+
-			"another file by flow_key_file", k.path, err)
+		err = fmt.Errorf("the key of connectors cannot be kept in %s: %w; fix that, or name "+
+			"another file in flow_key_file", k.path, err)
 	}
 	return stored, err
 }

@@ -130,7 +130,8 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	if len(file.Flows) > 0 && !cfg.Persistence {
 		p.Warnings = append(p.Warnings, config.Warning{
 			File: at.File, Line: at.Line, Option: "flow_file",
-			Msg: "without persistence true, messages wait in memory, and are lost when the broker ends",
+			Msg: "without persistence true, messages are queued in memory, and are lost when the " +
+				"broker stops",
 		})
 	}
 	p.Discard, p.Use = file.Close, func() {
@@ -185,14 +186,14 @@ func (s *Flows) Start() (err error) {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("the flows that operators have made: %w", err)
+		return fmt.Errorf("the flows that operators created: %w", err)
 	}
 	if s.clustered && !s.document.Shared() {
 		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors)+len(m.Sealed) > 0 {
 			// the broker was alone before, and the others need them, too
 			key, _ := s.secrets.key(context.Background()) // without one they are sealed later
 			if err := s.edit(func(m *made, _ *source) error { return m.seal(key) }); err != nil {
-				s.o.Log.Warn("Other machines do not have the flows of the console: " + err.Error())
+				s.o.Log.Warn("Other nodes do not have the flows from the console: " + err.Error())
 			}
 		}
 	}
@@ -265,13 +266,14 @@ func (s *Flows) plan(next *inForce) {
 	}
 	for name, d := range next.made.Flows {
 		if next.flows[name] != nil {
-			s.o.Log.Error("Flow " + name + " of the console does not run: flow_file has this name.")
+			s.o.Log.Error("Flow " + name + " from the console is not running: flow_file has this " +
+				"name.")
 			continue
 		}
 		f := before[name]
 		switch from, err := next.made.compile(name, next.file, next.hosts); {
 		case err != nil:
-			s.o.Log.Error("Flow " + name + " does not run: " + err.Error() + ".")
+			s.o.Log.Error("Flow " + name + " is not running: " + err.Error() + ".")
 			f = &running{s: s, name: name, definition: &d, problem: err}
 		case f != nil && f.source != nil && f.source.sum == from.sum:
 			from.Close()
@@ -323,8 +325,9 @@ func (s *Flows) forgetOld() error {
 		switch {
 		case now.flows[name].keeps(id):
 		case s.clustered || ofCluster: // this machine may be the one that lacks something
-			s.o.Log.Warn("Messages may wait in the session " + id + ", but this machine has no " +
-				"such flow. Add the flow, or remove the session.")
+			s.o.Log.Warn("Messages may be queued in the " +
+				"session " + id + ", but this node has no such " +
+				"flow. Add the flow, or remove the session.")
 		default:
 			s.forget(id)
 		}

@@ -53,7 +53,7 @@ func (r *runner) start() {
 	})
 	o.Filled = filled
 	standDown := r.standBy()
-	stop := r.f.s.host(o, func(err error) { r.fail("does not run", err) }, r.run)
+	stop := r.f.s.host(o, func(err error) { r.fail("is not running", err) }, r.run)
 	r.stop = func() {
 		stop()
 		standDown()

@@ -29,7 +29,7 @@ const plainVersion format.Version = 1
 // lockedError says that no key opens a connector.
 func lockedError(name string) error {
 	return fmt.Errorf("the connector %s needs its secret again: flow_key_file lacks the key that "+
-		"it was encrypted with. Put that file back, or save the connector anew", name)
+		"it was encrypted with. Put that file back, or save the connector again", name)
 }
 
 func cipherOf(key string) (cipher.AEAD, error) {

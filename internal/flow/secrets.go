@@ -109,7 +109,8 @@ func (c *secrets) key(ctx context.Context) (string, error) {
 	case len(stored) == 0:
 		return "", err
 	case !safe:
-		return "", fmt.Errorf("most nodes must be able to write the key to flow_key_file: %w",
+		return "", fmt.Errorf("a majority of the nodes must be able to write the key to "+
+			"flow_key_file: %w",
 			files.ErrTooFew)
 	}
 	return stored[0], nil

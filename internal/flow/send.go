@@ -136,7 +136,7 @@ func sendTo(ctx context.Context, a *flowfile.Action, records []sink.Record) (err
 	defer value.Contain(&fault)
 	explain := func(err error) error {
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
-			return fmt.Errorf("the target has not answered in time (timeout is %v)", a.Timeout)
+			return fmt.Errorf("the target did not respond in time (timeout is %v)", a.Timeout)
 		}
 		return err
 	}

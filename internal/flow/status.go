@@ -27,9 +27,9 @@ const (
 // Status describes a flow for operators.
 type Status struct {
 	Name    string         `json:"name"`
-	InFile  bool           `json:"in_file" doc:"flow_file has it, so the API cannot change it"`
+	InFile  bool           `json:"in_file" doc:"defined in flow_file, so the API cannot change it"`
 	Topics  []string       `json:"topics"`
-	Problem string         `json:"problem,omitempty" doc:"why it does not run, the right that its user lacks, or that its dead letters are full"`
+	Problem string         `json:"problem,omitempty" doc:"why it is not running, the permission that its user lacks, or that its dead letters are full"`
 	Letters int            `json:"dead_letters"`
 	Actions []ActionStatus `json:"actions"`
 }
@@ -38,21 +38,21 @@ type Status struct {
 type ActionStatus struct {
 	Name        string           `json:"name"`
 	Connector   string           `json:"connector"`
-	Node        string           `json:"node,omitempty" doc:"the machine of a cluster that runs it"`
+	Node        string           `json:"node,omitempty" doc:"the cluster node that runs it"`
 	State       State            `json:"state" enum:"running,failing,elsewhere"`
 	Since       time.Time        `json:"since"`
 	Cause       string           `json:"cause,omitempty" doc:"why it is failing"`
-	LastFailure string           `json:"last_failure,omitempty" doc:"why the last message was given up"`
-	Queue       int              `json:"queue" doc:"messages that wait"`
-	Lag         float64          `json:"lag" doc:"seconds for which the oldest of them has waited"`
-	Latency     float64          `json:"latency" doc:"seconds that the target took for its last answers, on average"`
-	Matched     int64            `json:"matched" doc:"messages with a topic of FROM"`
-	Passed      int64            `json:"passed" doc:"those of them that fulfil WHERE"`
-	Sent        int64            `json:"sent" doc:"messages whose results the target has"`
+	LastFailure string           `json:"last_failure,omitempty" doc:"why the last message failed permanently"`
+	Queue       int              `json:"queue" doc:"queued messages"`
+	Lag         float64          `json:"lag" doc:"the age of the oldest queued message, in seconds"`
+	Latency     float64          `json:"latency" doc:"the average latency of the target's recent responses, in seconds"`
+	Matched     int64            `json:"matched" doc:"messages whose topic matches FROM"`
+	Passed      int64            `json:"passed" doc:"those of them that pass WHERE"`
+	Sent        int64            `json:"sent" doc:"messages whose results reached the target"`
 	Without     int64            `json:"without_result"`
-	Retries     int64            `json:"retries" doc:"attempts that have failed"`
-	Failed      map[string]int64 `json:"failed" doc:"messages that were given up, by cause: statement, refused, too_old"`
-	Dropped     map[string]int64 `json:"dropped" doc:"messages that the action has not got, by cause"`
+	Retries     int64            `json:"retries" doc:"failed attempts"`
+	Failed      map[string]int64 `json:"failed" doc:"messages that failed permanently, by cause: statement, refused, too_old"`
+	Dropped     map[string]int64 `json:"dropped" doc:"messages dropped before they reached the action, by cause"`
 }
 
 // The causes for which an action gives up a message.
@@ -134,7 +134,7 @@ func (w *worker) works() {
 	defer s.mu.Unlock()
 	if s.state == Failing && s.failing.Load() == 0 {
 		s.state, s.since, s.cause = Running, time.Now(), ""
-		w.r.say("works again", "")
+		w.r.say("has recovered", "")
 	}
 }
 
@@ -178,7 +178,7 @@ func (r *runner) note(kind int, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.noted = cause.Error()
-	r.say("gives up a message", ": "+s.noted)
+	r.say("gives up on a message", ": "+s.noted)
 }
 
 func (r *runner) report() ActionStatus {

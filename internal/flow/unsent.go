@@ -77,7 +77,7 @@ func (s *Flows) closeMailbox(id string) {
 		read[i] = j.delivery
 	}
 	if n := r.c.Abandon(read); n > 0 {
-		s.o.Log.Warn(fmt.Sprintf("The action %s ends, and drops %d messages that waited only in "+
-			"memory.", id[len(mailboxIDs):], n))
+		s.o.Log.Warn(fmt.Sprintf("The action %s stops, and drops %d messages that were queued "+
+			"only in memory.", id[len(mailboxIDs):], n))
 	}
 }

@@ -154,7 +154,7 @@ func (w *worker) retryLater(err error) {
 		return
 	}
 	w.r.status.retries.Add(1)
-	w.failing("tries again", err)
+	w.failing("is retrying", err)
 	sleep(w.ctx, backoff(w.failures))
 	w.failures++
 }

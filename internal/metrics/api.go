@@ -21,7 +21,7 @@ func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
 	a.Handle("GET /metrics", accounts.ReadClients, s.Handler())
 	a.Handle("GET /metrics/clients", accounts.ReadClients, s.ClientsHandler())
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/stats", "get-stats", tag,
-		"All numbers of the broker, the same as in /metrics. For a cluster it adds them up"),
+		"Get all metrics, as in /metrics. In a cluster they are summed across nodes"),
 		func(ctx context.Context, in *fanout.Where) (*admin.Items[Stat], error) {
 			found, err := s.cluster.stats.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
@@ -32,26 +32,26 @@ func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
 			return out, nil
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/history", "get-history",
-		tag, "How numbers have changed, for charts"), s.answerHistory)
+		tag, "Get the history of metrics, for charts"), s.answerHistory)
 }
 
 type historyQuery struct {
 	fanout.Where
-	Series []string  `query:"series,explode" doc:"the names; without any, all of them"`
-	From   time.Time `query:"from" doc:"a quarter of an hour before the end, if it is missing"`
-	To     time.Time `query:"to" doc:"now, if it is missing"`
-	Points int       `query:"points" default:"300" minimum:"1" maximum:"2000" doc:"at most so many"`
+	Series []string  `query:"series,explode" doc:"the metric names; all by default"`
+	From   time.Time `query:"from" doc:"by default 15 minutes before the end"`
+	To     time.Time `query:"to" doc:"now by default"`
+	Points int       `query:"points" default:"300" minimum:"1" maximum:"2000" doc:"maximum count"`
 }
 
 // Chart is an answer about the history.
 type Chart struct {
-	From   time.Time        `json:"from" doc:"of the first number"`
-	Step   float64          `json:"step" doc:"seconds between two numbers"`
+	From   time.Time        `json:"from" doc:"of the first sample"`
+	Step   float64          `json:"step" doc:"seconds between two samples"`
 	Series map[string]Curve `json:"series" doc:"by name; null is a gap"`
 	// Nodes has the newest numbers of each machine of a cluster. Only the stream of events has
 	// them.
-	Nodes   map[string]map[string]float64 `json:"nodes,omitempty" doc:"the newest numbers of each machine of a cluster, in the stream of events"`
-	Missing []string                      `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+	Nodes   map[string]map[string]float64 `json:"nodes,omitempty" doc:"the latest metrics of each cluster node, in the event stream"`
+	Missing []string                      `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 }
 
 // Curve has the numbers of one series in a Chart.

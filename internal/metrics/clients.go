@@ -67,23 +67,23 @@ func clientMetrics() []clientMetric {
 		number("unio_client_messages_sent_total", Counter, "", "Messages to the client.",
 			func(c *client) float64 { return float64(c.traffic.Sent) }),
 		number("unio_client_payload_received_bytes_total", Counter, "bytes",
-			"Payloads of the messages from the client.",
+			"Payload bytes of the messages from the client.",
 			func(c *client) float64 { return float64(c.traffic.ReceivedBytes) }),
 		number("unio_client_payload_sent_bytes_total", Counter, "bytes",
-			"Payloads of the messages to the client.",
+			"Payload bytes of the messages to the client.",
 			func(c *client) float64 { return float64(c.traffic.SentBytes) }),
 		number("unio_client_messages_refused_total", Counter, "",
 			"Messages that were not accepted from the client.",
 			func(c *client) float64 { return float64(c.traffic.Refused) }),
 		number("unio_client_messages_dropped_total", Counter, "",
-			"Messages that the client did not get.",
+			"Messages dropped for the client.",
 			func(c *client) float64 { return float64(c.traffic.Dropped) }),
-		number("unio_client_queue_messages", Gauge, "", "Messages that wait for the client.",
+		number("unio_client_queue_messages", Gauge, "", "Messages queued for the client.",
 			func(c *client) float64 { return float64(c.queue.Messages) }),
 		number("unio_client_queue_bytes", Gauge, "bytes", "The size of these messages.",
 			func(c *client) float64 { return float64(c.queue.Bytes) }),
 		number("unio_client_inflight_messages", Gauge, "",
-			"Messages that were sent to the client, and are not acknowledged yet.",
+			"Messages in flight to the client: sent, but not yet acknowledged.",
 			func(c *client) float64 { return float64(c.queue.InFlight) }),
 	}
 }
@@ -98,12 +98,13 @@ func (s *Part) ClientsHandler() http.Handler {
 		case running <- struct{}{}:
 			defer func() { <-running }()
 		default:
-			http.Error(w, "too many requests at once; try again", http.StatusServiceUnavailable)
+			http.Error(w, "too many concurrent requests; retry "+
+				"later", http.StatusServiceUnavailable)
 			return
 		}
 		query := r.URL.Query()
 		if n := len(query["id"]) + len(query["prefix"]); n == 0 || n > clientsAtOnce {
-			http.Error(w, "say which clients, at most 500 times: ?id=CLIENT or ?prefix=BEGINNING",
+			http.Error(w, "select clients with up to 500 parameters: ?id=CLIENT or ?prefix=PREFIX",
 				http.StatusBadRequest)
 			return
 		}

@@ -43,18 +43,18 @@ func storeMetrics() []Metric {
 		}
 	}
 	return []Metric{
-		number("unio_store_syncs_total", Counter, "", "Syncs of the log of the store.",
+		number("unio_store_syncs_total", Counter, "", "Syncs of the store's log.",
 			func(s *disk.Stats) int64 { return s.Syncs }),
 		number("unio_store_logged_bytes_total", Counter, "bytes",
-			"What was written to the log of the store.",
+			"Bytes written to the store's log.",
 			func(s *disk.Stats) int64 { return int64(s.BytesLogged) }),
 		number("unio_store_written_bytes_total", Counter, "bytes",
-			"What the store has written to the disk, with its log and with all rewriting.",
+			"Bytes that the store wrote to disk, including its log and compactions.",
 			func(s *disk.Stats) int64 { return int64(s.BytesWritten) }),
 		number("unio_store_size_bytes", Gauge, "bytes", "The size of all files of the store.",
 			func(s *disk.Stats) int64 { return int64(s.Size) }),
 		number("unio_store_free_bytes", Gauge, "bytes",
-			"What is free on the volume of the store; 0 if that is not known.",
+			"Free space on the store's volume; 0 if unknown.",
 			func(s *disk.Stats) int64 { return int64(s.Free) }),
 	}
 }
@@ -63,7 +63,7 @@ func storeMetrics() []Metric {
 func spanMetrics() []Metric {
 	return []Metric{{
 		Name: "unio_otlp_spans_total", Kind: Counter, Labels: []string{"outcome"},
-		Help: "Spans for OpenTelemetry that were sent, and that were lost.",
+		Help: "OpenTelemetry spans, sent and lost.",
 		list: func(s *sample, add Adder) {
 			if s.source.Spans != nil {
 				sent, lost := s.source.Spans()
@@ -87,17 +87,17 @@ func clusterMetrics() []Metric {
 		}}
 	}
 	return []Metric{
-		number("unio_cluster_machines", "Machines of the cluster, also lost ones.",
+		number("unio_cluster_machines", "Nodes in the cluster, including lost ones.",
 			func(machines, _, _ int) int { return machines }),
 		number("unio_cluster_connected_machines",
-			"Machines that this one is connected with, itself included.",
+			"Nodes that this one is connected to, including itself.",
 			func(_, linked, _ int) int { return linked }),
 		number("unio_cluster_shards",
-			"How many of the 256 shards with stored sessions this machine serves.",
+			"How many of the 256 shards this node owns.",
 			func(_, _, shards int) int { return shards }),
 		{
 			Name: "unio_cluster_differences_total", Kind: Counter,
-			Help: "Checks at which the data of another machine was not equal to that of this one.",
+			Help: "Consistency checks in which another node's data differed from this node's.",
 			list: func(s *sample, add Adder) {
 				if s.source.Differences != nil {
 					add(float64(s.source.Differences()))
@@ -117,7 +117,7 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_shared_unconfirmed_total", Kind: Counter,
-			Help: "Messages at QoS 2 for a shared subscription whose clean member was lost " +
+			Help: "QoS 2 messages for a shared subscription whose clean-session member was lost " +
 				"with its node.",
 			list: func(s *sample, add Adder) {
 				if s.source.Gaps != nil {
@@ -142,25 +142,26 @@ func healthMetrics() []Metric {
 		}}
 	}
 	return []Metric{
-		number("unio_cluster_quorum", "1 if this node reaches most data nodes, and else 0.",
+		number("unio_cluster_quorum", "1 if this node reaches a majority of the data nodes, else "+
+			"0.",
 			func(h *cluster.Health) int {
 				if h.Quorum {
 					return 1
 				}
 				return 0
 			}),
-		number("unio_cluster_replicas", "How many copies each shard should have.",
+		number("unio_cluster_replicas", "The target number of replicas per shard.",
 			func(h *cluster.Health) int { return h.Replicas }),
 		number("unio_cluster_tolerated_failures",
-			"How many more nodes may fail now, whichever they are.",
+			"How many more nodes can fail now, whichever they are.",
 			func(h *cluster.Health) int { return h.Tolerates }),
 		number("unio_cluster_shards_without_quorum", "Shards whose sessions are not served.",
 			func(h *cluster.Health) int { return h.WithoutQuorum }),
 		number("unio_cluster_shards_underreplicated",
-			"Shards that have a quorum, but too few copies on nodes that run.",
+			"Shards that have a quorum, but too few replicas on running nodes.",
 			func(h *cluster.Health) int { return h.Underreplicated }),
 		number("unio_cluster_broken_links",
-			"Nodes that this one reaches only by way of a third one.",
+			"Nodes that this one reaches only through a third node.",
 			func(h *cluster.Health) int { return h.BrokenLinks }),
 	}
 }

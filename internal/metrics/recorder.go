@@ -45,7 +45,7 @@ func newHistory(features ...Metric) *history.History {
 // open reads the history of an earlier process. folder is that of the store.
 func (r *recorder) open(folder string) {
 	if err := r.history.Open(filepath.Join(folder, historyName)); err != nil {
-		r.log.Warn("The history of the metrics begins anew: " + err.Error())
+		r.log.Warn("The metrics history starts over: " + err.Error())
 	}
 }
 
@@ -106,7 +106,7 @@ const mostLate = 10
 func (r *recorder) save() {
 	err := r.history.Save()
 	if err != nil && !r.failed {
-		r.log.Warn("Unable to save the history of the metrics: " + err.Error())
+		r.log.Warn("Unable to save the metrics history: " + err.Error())
 	}
 	r.failed = err != nil
 }

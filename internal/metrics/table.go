@@ -26,18 +26,18 @@ func processMetrics() []Metric {
 	return []Metric{
 		{
 			Name: "unio_build_info", Kind: Gauge, Labels: []string{"version", "goversion"},
-			Help: "Always 1. The labels say which version runs.",
+			Help: "Always 1. The labels give the running version.",
 			list: func(s *sample, add Adder) { add(1, s.version, s.goVersion) },
 		},
 		{
 			Name: "unio_uptime_seconds", Kind: Gauge, Unit: "seconds",
-			Help:   "Time since the start of the broker.",
+			Help:   "The broker's uptime.",
 			series: one(func(s *sample) int64 { return s.uptime }),
 			topics: []topic{{names: []string{"uptime"}, suffix: " seconds"}},
 		},
 		{
 			Name: "unio_cpu_seconds_total", Kind: Counter, Unit: "seconds",
-			Help: "CPU time that the broker has used, on all processors.",
+			Help: "CPU time used by the broker, across all cores.",
 			list: func(_ *sample, add Adder) {
 				if used, ok := cpuTime(); ok {
 					add(used.Seconds())
@@ -51,7 +51,7 @@ func processMetrics() []Metric {
 		},
 		{
 			Name: "unio_heap_peak_bytes", Kind: Gauge, Unit: "bytes",
-			Help:   "The highest value of unio_heap_bytes that was seen since the start.",
+			Help:   "The highest value of unio_heap_bytes seen since startup.",
 			series: one(func(s *sample) int64 { return s.heapMax }),
 			topics: []topic{{names: []string{"heap/maximum", "heap/maximum size"}}},
 		},
@@ -72,12 +72,12 @@ func connectionMetrics() []Metric {
 	return []Metric{
 		{
 			Name: "unio_connections", Kind: Gauge, Labels: []string{"listener", "version"},
-			Help: "Connected clients, by listener and by version of MQTT.",
+			Help: "Connected clients, by listener and by MQTT version.",
 			list: listConnections,
 		},
 		{
 			Name: "unio_connections_peak", Kind: Gauge,
-			Help:   "The most clients that were connected at the same time since the start.",
+			Help:   "The peak number of connected clients since startup.",
 			series: one(func(s *sample) int64 { return s.ConnectionsMax }),
 			topics: []topic{{names: []string{"clients/maximum"}}},
 		},
@@ -100,13 +100,13 @@ func connectionMetrics() []Metric {
 		},
 		{
 			Name: "unio_disconnects_total", Kind: Counter, Labels: []string{"by", "reason"},
-			Help:   "Ends of accepted connections, by who ended them and why.",
+			Help:   "Disconnects of accepted connections, by initiator and reason.",
 			series: ends(),
 		},
 		{
 			Name: "unio_sessions", Kind: Gauge, Labels: []string{"state"},
-			Help: "Sessions, by whether their client is connected. " +
-				"That of a bridge counts as disconnected.",
+			Help: "Sessions, by whether their client is connected. A bridge's session counts as " +
+				"disconnected.",
 			series: []series{
 				{[]string{"connected"}, func(s *sample) int64 { return s.Connections }},
 				{[]string{"disconnected"}, (*sample).disconnected},
@@ -125,7 +125,7 @@ func connectionMetrics() []Metric {
 		},
 		{
 			Name: "unio_sessions_expired_total", Kind: Counter,
-			Help:   "Sessions that ended because their client did not come back in time.",
+			Help:   "Sessions that expired.",
 			series: one(func(s *sample) int64 { return s.Expired }),
 			topics: []topic{{names: []string{"clients/expired"}}},
 		},
@@ -180,28 +180,25 @@ func trafficMetrics() []Metric {
 		},
 		{
 			Name: "unio_received_bytes_total", Kind: Counter, Unit: "bytes",
-			Help: "Bytes of MQTT from clients, " +
-				"without the bytes that TLS and WebSocket add.",
+			Help:   "MQTT bytes from clients, excluding TLS and WebSocket overhead.",
 			series: one(func(s *sample) int64 { return s.BytesReceived }),
 			topics: []topic{{names: []string{"bytes/received"}, load: "bytes/received"}},
 		},
 		{
 			Name: "unio_sent_bytes_total", Kind: Counter, Unit: "bytes",
-			Help:   "Bytes of MQTT to clients.",
+			Help:   "MQTT bytes to clients.",
 			series: one(func(s *sample) int64 { return s.BytesSent }),
 			topics: []topic{{names: []string{"bytes/sent"}, load: "bytes/sent"}},
 		},
 		{
 			Name: "unio_output_packets", Kind: Gauge,
-			Help: "Packets that wait because the connection of their client " +
-				"accepts no more data.",
+			Help:   "Packets buffered because the client's connection accepts no more data.",
 			series: one(func(s *sample) int64 { return s.PacketsWaiting }),
 			topics: []topic{{names: []string{"packet/out/count"}}},
 		},
 		{
 			Name: "unio_output_bytes", Kind: Gauge, Unit: "bytes",
-			Help: "Bytes that wait because the connection of their client " +
-				"accepts no more data.",
+			Help:   "Bytes buffered because the client's connection accepts no more data.",
 			series: one(func(s *sample) int64 { return s.BytesWaiting }),
 			topics: []topic{{names: []string{"packet/out/bytes"}}},
 		},
@@ -230,20 +227,19 @@ func messageMetrics() []Metric {
 		},
 		{
 			Name: "unio_payload_received_bytes_total", Kind: Counter, Unit: "bytes",
-			Help:   "Payloads of PUBLISH packets from clients.",
+			Help:   "Payload bytes of PUBLISH packets from clients.",
 			series: one(func(s *sample) int64 { return s.PublishBytesReceived }),
 			topics: []topic{{names: []string{"publish/bytes/received"}}},
 		},
 		{
 			Name: "unio_payload_sent_bytes_total", Kind: Counter, Unit: "bytes",
-			Help:   "Payloads of PUBLISH packets to clients.",
+			Help:   "Payload bytes of PUBLISH packets to clients.",
 			series: one(func(s *sample) int64 { return s.PublishBytesSent }),
 			topics: []topic{{names: []string{"publish/bytes/sent"}}},
 		},
 		{
 			Name: "unio_messages_dropped_total", Kind: Counter, Labels: []string{"cause"},
-			Help: "Messages that a client did not get, " +
-				"or that were not accepted from a client.",
+			Help:   "Messages dropped for a client, or rejected from a client.",
 			series: dropped,
 			// Mosquitto counts what was lost because a queue or a buffer was full. Messages that
 			// were refused or that expired are not included.
@@ -259,8 +255,8 @@ func messageMetrics() []Metric {
 		},
 		{
 			Name: "unio_tap_lost_total", Kind: Counter,
-			Help: "Messages that operators who watch topics did not see, " +
-				"because too many came at once. Clients got them.",
+			Help: "Messages that operators watching topics missed because of overload. Clients " +
+				"still got them.",
 			series: one(func(s *sample) int64 { return s.TapLost }),
 		},
 	}
@@ -279,22 +275,23 @@ func queueMetrics() []Metric {
 	return []Metric{
 		{
 			Name: "unio_queue_messages", Kind: Gauge,
-			Help: "Messages that wait for clients, connected or not, and were not sent yet.",
+			Help: "Messages queued for connected and offline clients, and not yet sent.",
 			list: sum(func(w *waiting) int64 { return w.messages }),
 		},
 		{
 			Name: "unio_queue_bytes", Kind: Gauge, Unit: "bytes",
-			Help: "The size of the messages that wait for clients.",
+			Help: "The size of the queued messages.",
 			list: sum(func(w *waiting) int64 { return w.bytes }),
 		},
 		{
 			Name: "unio_queues_nearly_full", Kind: Gauge,
-			Help: "Clients for which at least 80 % of max_queued_messages or max_queued_bytes wait.",
+			Help: "Clients whose queue is at 80 % or more of max_queued_messages or " +
+				"max_queued_bytes.",
 			list: sum(func(w *waiting) int64 { return w.nearlyFull }),
 		},
 		{
 			Name: "unio_inflight_messages", Kind: Gauge,
-			Help:   "Messages that were sent to clients, and are not acknowledged yet.",
+			Help:   "Messages in flight to clients: sent, but not yet acknowledged.",
 			series: one(func(s *sample) int64 { return s.InFlight }),
 		},
 	}
@@ -306,7 +303,7 @@ func keptMetrics() []Metric {
 	return []Metric{
 		{
 			Name: "unio_retained_messages", Kind: Gauge,
-			Help:   "Retained messages, with those of $SYS.",
+			Help:   "Retained messages, including those of $SYS.",
 			series: one(retained),
 			topics: []topic{
 				{names: []string{"store/messages/count", "messages/stored"}},
@@ -315,7 +312,7 @@ func keptMetrics() []Metric {
 		},
 		{
 			Name: "unio_retained_bytes", Kind: Gauge, Unit: "bytes",
-			Help:   "Payloads of the retained messages.",
+			Help:   "Payload bytes of the retained messages.",
 			series: one(func(s *sample) int64 { return s.RetainedBytes }),
 			topics: []topic{{names: []string{"store/messages/bytes"}}},
 		},
@@ -353,7 +350,7 @@ func accessMetrics() []Metric {
 		{
 			Name: "unio_authentications_total", Kind: Counter,
 			Labels: []string{"backend", "outcome"},
-			Help:   "What was decided about clients that connect, by the backend that decided.",
+			Help:   "Authentication results, by the backend that decided.",
 			list: func(s *sample, add Adder) {
 				if list := s.source.Authentications; list != nil {
 					list(func(n int64, backend, outcome string) {
@@ -365,8 +362,7 @@ func accessMetrics() []Metric {
 		{
 			Name: "unio_certificate_not_after_seconds", Kind: Gauge, Unit: "seconds",
 			Labels: []string{"listener"},
-			Help: "When the first of a listener's certificates expires, " +
-				"in seconds since 1970.",
+			Help:   "When the first of a listener's certificates expires, in Unix time.",
 			list: func(s *sample, add Adder) {
 				if list := s.source.CertificateEnds; list != nil {
 					list(func(listener string, end time.Time) {
@@ -377,7 +373,7 @@ func accessMetrics() []Metric {
 		},
 		{
 			Name: "unio_authorizations_total", Kind: Counter, Labels: []string{"action", "outcome"},
-			Help:   "What access rules were asked about, and their answers.",
+			Help:   "Authorization checks, by action and outcome.",
 			series: judgements(),
 		},
 	}
@@ -396,13 +392,13 @@ func judgements() (all []series) {
 func latencyMetrics() []Metric {
 	all := make([]Metric, broker.Latencies)
 	for i, m := range [broker.Latencies]struct{ name, help string }{
-		broker.DeliveryLatency: {"delivery", "From a PUBLISH to the write to its subscribers, " +
-			"for messages that need not be stored. One of 32 reads is measured."},
-		broker.AckLatency: {"ack", "From a PUBLISH to its acknowledgement. " +
-			"One of 32 reads is measured."},
-		broker.CommitLatency: {"store_commit", "Until the store has what it was given. " +
-			"One of 32 is measured."},
-		broker.AuthenticationLatency: {"authentication", "Until it was decided who a client is."},
+		broker.DeliveryLatency: {"delivery", "Latency from a PUBLISH to the write to its " +
+			"subscribers, for messages that need not be stored. One read in 32 is sampled."},
+		broker.AckLatency: {"ack", "Latency from a PUBLISH to its acknowledgement. One read in " +
+			"32 is sampled."},
+		broker.CommitLatency: {"store_commit", "Latency of commits to the store. One in 32 is " +
+			"sampled."},
+		broker.AuthenticationLatency: {"authentication", "Authentication latency."},
 	} {
 		all[i] = Metric{
 			Name: fmt.Sprintf("unio_%s_seconds", m.name), Kind: Histogram, Unit: "seconds",

@@ -12,7 +12,7 @@ import (
 func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) {
 	if session, ok := b.Session(id, ""); ok {
 		if n, _ := session.CountStored(); n > 0 { // after an error of the store the broker ends
-			log.Warn(fmt.Sprintf("%s is removed, and with it the %d messages that wait.", owner, n))
+			log.Warn(fmt.Sprintf("%s is removed, along with its %d queued messages.", owner, n))
 		}
 	}
 	b.RemoveSession(id)

@@ -218,7 +218,7 @@ const drainChunk = 64 << 10
 
 // ErrWriteTimeout is the cause of the end if the client has not taken enough data within the write
 // timeout.
-var ErrWriteTimeout = errors.New("it has taken no data for too long")
+var ErrWriteTimeout = errors.New("write timeout: it has not read any data for too long")
 
 // writeOut writes the first bytes of p, drainChunk at most, and waits until they are written. It is
 // also called with an empty p: then a layer writes the data that it still holds.

@@ -39,7 +39,7 @@ func LoadPasswords(path string) (*Passwords, error) {
 	}
 	if info, err := os.Stat(path); err == nil && files.ReadableByAll(info) {
 		p.warnings = append(p.warnings, mistake.Warning{
-			File: path, Msg: "every user of this machine may read the password file: chmod o-r",
+			File: path, Msg: "every user on this host can read the password file: chmod o-r",
 		})
 	}
 	return p, nil

@@ -32,11 +32,11 @@ const (
 var (
 	ErrUnknown   = errors.New("there is no such user or key")
 	ErrExists    = errors.New("the name is taken")
-	ErrLastAdmin = errors.New("this is the only admin; make another one first")
+	ErrLastAdmin = errors.New("this is the only admin; create another one first")
 	ErrTooMany   = errors.New("there are too many of them; delete one first")
 	ErrName      = errors.New("the name cannot be used")
 	ErrNotSaved  = errors.New("the accounts cannot be saved")
-	ErrSetup     = errors.New("the setup link is not valid any more")
+	ErrSetup     = errors.New("the setup link is no longer valid")
 )
 
 // User is somebody who logs in with a password.

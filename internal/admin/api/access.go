@@ -35,7 +35,7 @@ const maxRules = 1 << 20
 func (s *Sources) mountAccess(a *admin.API) {
 	const tag = "Settings"
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/rules", "list-rules", tag,
-		"The files with access rules"),
+		"List the ACL and rules files"),
 		func(context.Context, *struct{}) (*admin.Items[RulesFile], error) {
 			var all []RulesFile
 			for _, option := range []string{"acl_file", "rules_file"} {
@@ -50,7 +50,8 @@ func (s *Sources) mountAccess(a *admin.API) {
 			return admin.ItemsOf(all), nil
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/certificates",
-		"list-certificates", tag, "The certificates of all listeners, and when they end"),
+		"list-certificates", tag, "List the certificates of all listeners, with their expiry "+
+			"dates"),
 		fanout.ListOfOne(s.Machines, "certificates", func() (all []Certificate) {
 			for _, c := range s.Certificates() {
 				all = append(all, Certificate{

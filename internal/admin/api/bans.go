@@ -28,9 +28,9 @@ type Ban struct {
 	User     string    `json:"user,omitempty"`
 	Address  string    `json:"address,omitempty" doc:"an IP address or a network"`
 	Since    time.Time `json:"since"`
-	Until    time.Time `json:"until,omitzero" doc:"missing: for ever"`
-	By       string    `json:"by,omitempty" doc:"the operator; missing: because of failed logins"`
-	Why      string    `json:"why,omitempty" doc:"in the operator's words"`
+	Until    time.Time `json:"until,omitzero" doc:"absent: never"`
+	By       string    `json:"by,omitempty" doc:"the operator; absent for an automatic ban"`
+	Why      string    `json:"why,omitempty" doc:"the operator's reason"`
 	Attempts int       `json:"attempts,omitempty" doc:"failed logins that led to the ban"`
 	Admin    bool      `json:"admin,omitempty" doc:"it applies to logins at the admin listener, and not to clients"`
 }
@@ -40,7 +40,7 @@ type NewBan struct {
 	Client  string    `json:"client,omitempty" maxLength:"65535" doc:"a client id"`
 	User    string    `json:"user,omitempty" maxLength:"65535"`
 	Address string    `json:"address,omitempty" doc:"an IP address or a network, such as 10.1.0.0/16; a single IPv6 address stands for its /64"`
-	Until   time.Time `json:"until,omitzero" doc:"without it the ban never ends"`
+	Until   time.Time `json:"until,omitzero" doc:"by default the ban never expires"`
 	Why     string    `json:"why,omitempty" maxLength:"200" doc:"for the log and for other operators"`
 }
 
@@ -54,14 +54,14 @@ type imposedBan struct {
 func (b bans) mount(a *admin.API) {
 	const tag, path = "Bans", "/bans"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, path, "list-bans", tag,
-		"Who may not connect: bans by operators, and because of failed logins"),
+		"List bans, both by operators and for failed logins"),
 		func(context.Context, *struct{}) (*admin.Items[Ban], error) {
 			return admin.ItemsOf(b.all()), nil
 		})
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, path, "ban", tag,
-		"Ban a client id, a user or an address, and disconnect those who are connected"), b.impose)
+		"Ban a client id, a user or an address, and disconnect matching clients"), b.impose)
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, path+"/{id}", "lift-ban",
-		tag, "End a ban"), b.lift)
+		tag, "Lift a ban"), b.lift)
 }
 
 // guessed begins the ID of a ban because of failed logins. The rest has the address and the user,
@@ -115,7 +115,7 @@ func (b bans) impose(ctx context.Context, in *struct{ Body NewBan }) (*imposedBa
 	case n.Client == "" && n.User == "" && n.Address == "":
 		return nil, admin.Invalid("body", "expected a client, a user or an address")
 	case !n.Until.IsZero() && !n.Until.After(clock.Now()):
-		return nil, admin.Invalid("body.until", "the time has passed already")
+		return nil, admin.Invalid("body.until", "the time is in the past")
 	}
 	if n.Address != "" {
 		network, err := parseNetwork(n.Address)
@@ -166,5 +166,5 @@ func (b bans) lift(ctx context.Context, in *textID) (*struct{}, error) {
 	} else if lifted || err != nil {
 		return nil, err
 	}
-	return nil, admin.NotFound("unknown_ban", "there is no such ban, or it has ended")
+	return nil, admin.NotFound("unknown_ban", "there is no such ban, or it has expired")
 }

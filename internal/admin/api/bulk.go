@@ -25,8 +25,8 @@ type bulkOps struct {
 
 // ClientSelection selects sessions, as the parameters of the list of clients do.
 type ClientSelection struct {
-	Action   string   `json:"action" enum:"disconnect,remove,clear" doc:"close connections, end sessions, or remove what waits"`
-	IDs      []string `json:"ids,omitempty" maxItems:"10000" doc:"client ids; without them all clients that the rest selects"`
+	Action   string   `json:"action" enum:"disconnect,remove,clear" doc:"close connections, delete sessions, or clear queues"`
+	IDs      []string `json:"ids,omitempty" maxItems:"10000" doc:"client ids; by default all clients that the other fields select"`
 	Q        string   `json:"q,omitempty" maxLength:"1000"`
 	State    string   `json:"state,omitempty" enum:"connected,offline"`
 	User     string   `json:"user,omitempty"`
@@ -37,7 +37,7 @@ type ClientSelection struct {
 	SinceLt  int      `json:"since_lt,omitempty" minimum:"0"`
 	SinceGt  int      `json:"since_gt,omitempty" minimum:"0"`
 	QueuedGt int      `json:"queued_gt,omitempty" minimum:"0"`
-	Node     string   `json:"node,omitempty" doc:"only those of this machine of a cluster"`
+	Node     string   `json:"node,omitempty" doc:"only clients on this cluster node"`
 }
 
 // RetainedSelection selects retained messages.
@@ -57,7 +57,7 @@ type Preview struct {
 	Examples []string  `json:"examples"`
 	Token    string    `json:"token"`
 	Expires  time.Time `json:"expires"`
-	Missing  []string  `json:"missing,omitempty" doc:"machines of the cluster that have not answered; the job leaves them out"`
+	Missing  []string  `json:"missing,omitempty" doc:"cluster nodes that did not respond; the job skips them"`
 }
 
 // Job is a job that runs, or has ended within the last hour.
@@ -69,15 +69,15 @@ type Job struct {
 	State     string       `json:"state"`
 	Total     int          `json:"total"`
 	Done      int          `json:"done"`
-	Skipped   int          `json:"skipped" doc:"of these, because they have changed or gone"`
+	Skipped   int          `json:"skipped" doc:"of these, because they changed or disappeared"`
 	Failed    int          `json:"failed" doc:"of these"`
 	Errors    []JobFailure `json:"errors"`
-	Error     string       `json:"error,omitempty" doc:"why the job has stopped"`
+	Error     string       `json:"error,omitempty" doc:"why the job stopped"`
 	Undo      string       `json:"undo,omitempty" doc:"the id for an undo"`
 	PerSecond int          `json:"per_second"`
 	Began     time.Time    `json:"began"`
 	Ended     time.Time    `json:"ended,omitzero"`
-	Node      string       `json:"node,omitempty" doc:"in a list: the machine of the cluster that has this part of a job"`
+	Node      string       `json:"node,omitempty" doc:"in a list: the cluster node that runs this part of the job"`
 }
 
 // JobFailure is something that a job could not do.
@@ -121,15 +121,16 @@ type (
 )
 
 func (b *bulkOps) mount(a *admin.API) {
-	const tag = "Many at once"
+	const tag = "Bulk actions"
 	b.addParts()
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, "/clients/preview",
-		"preview-clients", tag, "What a job would do to which clients"), b.previewClients)
+		"preview-clients", tag, "Preview a bulk action on clients"), b.previewClients)
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, "/clients/jobs",
-		"change-clients", tag, "Disconnect many clients, or end or empty their sessions"),
+		"change-clients", tag, "Disconnect many clients, delete their sessions or clear their "+
+			"queues"),
 		b.beginClients)
 	admin.Add(a, accounts.WriteRetained, admin.Describe(http.MethodPost, "/retained/preview",
-		"preview-retained", tag, "Which retained messages a job would delete"),
+		"preview-retained", tag, "Preview a bulk deletion of retained messages"),
 		func(ctx context.Context, in *retainedPreview) (*previewAnswer, error) {
 			work, err := b.retained(ctx, in.Body)
 			p, err := b.preview(ctx, work, err)
@@ -149,9 +150,9 @@ func (b *bulkOps) mount(a *admin.API) {
 			return &jobAnswer{*j}, nil
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/jobs", "list-jobs", tag,
-		"Jobs that run, and those of the last hour"), b.listJobs)
+		"List running jobs, and those of the last hour"), b.listJobs)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/jobs/{id}", "get-job", tag,
-		"One job with its progress"), b.job)
+		"Get a job and its progress"), b.job)
 	b.mountCancel(a, accounts.ActOnClients, "/clients/jobs/{id}", "cancel-clients-job", "sessions.")
 	b.mountCancel(a, accounts.WriteRetained, "/retained/jobs/{id}", "cancel-retained-job",
 		"retained.")
@@ -160,8 +161,8 @@ func (b *bulkOps) mount(a *admin.API) {
 
 // mountCancel adds the operation that cancels jobs of one kind.
 func (b *bulkOps) mountCancel(a *admin.API, scope accounts.Scope, path, name, kind string) {
-	admin.Add(a, scope, admin.Describe(http.MethodDelete, path, name, "Many at once",
-		"Cancel a job. What is done stays done"), b.cancelJob(kind))
+	admin.Add(a, scope, admin.Describe(http.MethodDelete, path, name, "Bulk actions",
+		"Cancel a job. Completed work is not undone"), b.cancelJob(kind))
 }
 
 // Deletion is a job that has deleted retained messages, and can be undone.
@@ -176,9 +177,9 @@ type Deletion struct {
 }
 
 func (b *bulkOps) mountUndo(a *admin.API) {
-	const tag = "Many at once"
+	const tag = "Bulk actions"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained/deletions",
-		"list-deletions", tag, "Deletions of retained messages that can be undone"),
+		"list-deletions", tag, "List deletions of retained messages that can be undone"),
 		func(context.Context, *struct{}) (*admin.Items[Deletion], error) {
 			var all []Deletion
 			records, err := b.undo.Records()
@@ -191,7 +192,7 @@ func (b *bulkOps) mountUndo(a *admin.API) {
 		})
 	admin.Add(a, accounts.WriteRetained, admin.Describe(http.MethodPost,
 		"/retained/deletions/{id}/undo", "undo-deletion", tag,
-		"Restore deleted messages, but not where a topic has a newer one"),
+		"Restore deleted messages, except on topics that have a newer one"),
 		func(ctx context.Context, in *textID) (*jobAnswer, error) {
 			admin.Note(ctx, slog.String("deletion", in.ID))
 			work, err := b.undo.Restore(in.ID, admin.CallerOf(ctx).Name)

@@ -175,7 +175,7 @@ func (b *bulkOps) beginClients(ctx context.Context, in *clientApproval) (*jobAns
 func lostPart(machine string) Job {
 	return Job{
 		State: string(bulk.Stopped),
-		Error: "the machine " + machine + " does not answer about its part of the job",
+		Error: "node " + machine + " did not report on its part of the job",
 	}
 }
 

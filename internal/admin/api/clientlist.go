@@ -19,18 +19,18 @@ import (
 type clientQuery struct {
 	Paging
 	fanout.Where
-	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; with - the largest first"`
+	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order"`
 	ID   []string `query:"id,explode" maxItems:"200" doc:"only these client ids, for refreshing rows"`
 
-	State    string `query:"state" enum:"connected,offline" doc:"connected, or away with a stored session"`
-	User     string `query:"user" doc:"the user name"`
+	State    string `query:"state" enum:"connected,offline" doc:"connected, or offline with a persistent session"`
+	User     string `query:"user" doc:"the username"`
 	Listener string `query:"listener" doc:"the name of the listener, such as 0.0.0.0:1883"`
 	Address  string `query:"address" doc:"an IP address, or a network such as 10.1.0.0/16"`
-	Version  string `query:"version" enum:"3.1,3.1.1,5.0" doc:"of MQTT"`
-	Cause    string `query:"cause" doc:"why the client is away, such as keep_alive"`
-	SinceLt  int    `query:"since_lt" minimum:"0" doc:"connected or away for less than so many seconds"`
-	SinceGt  int    `query:"since_gt" minimum:"0" doc:"connected or away for more than so many seconds"`
-	QueuedGt int    `query:"queued_gt" minimum:"0" doc:"more than so many messages wait"`
+	Version  string `query:"version" enum:"3.1,3.1.1,5.0" doc:"the MQTT version"`
+	Cause    string `query:"cause" doc:"why the client disconnected, such as keep_alive"`
+	SinceLt  int    `query:"since_lt" minimum:"0" doc:"connected or offline for less than this many seconds"`
+	SinceGt  int    `query:"since_gt" minimum:"0" doc:"connected or offline for more than this many seconds"`
+	QueuedGt int    `query:"queued_gt" minimum:"0" doc:"more than this many queued messages"`
 }
 
 // clientPage is one page of the list.
@@ -38,12 +38,12 @@ type clientPage struct {
 	Body struct {
 		Items []Client `json:"items"`
 		Next  string   `json:"next,omitempty" doc:"the cursor for the next page"`
-		Total int      `json:"total" doc:"of all pages"`
+		Total int      `json:"total" doc:"across all pages"`
 		// Facets count the values that other filters leave. A facet ignores its own filter.
 		Facets  map[string]map[string]int `json:"facets"`
 		TookMs  float64                   `json:"took_ms"`
-		Refresh int                       `json:"refresh_after_ms" doc:"when to ask for the whole list again; rows can be refreshed by id before"`
-		Missing []string                  `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+		Refresh int                       `json:"refresh_after_ms" doc:"when to fetch the whole list again; until then, refresh rows by id"`
+		Missing []string                  `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
@@ -274,7 +274,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	order := sorts[name]
 	if order == nil {
 		return nil, 0, admin.Invalid("query.sort",
-			fmt.Sprintf("nothing can be sorted by %q", name))
+			fmt.Sprintf("cannot sort by %q", name))
 	}
 	f, err := q.filter()
 	if err != nil {
@@ -332,7 +332,7 @@ type TopClients struct {
 	RateOut []Client `json:"rate_out"`
 	Queued  []Client `json:"queued"`
 	Dropped []Client `json:"dropped"`
-	Missing []string `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+	Missing []string `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 }
 
 // mostTop is how many clients each list of TopClients has.

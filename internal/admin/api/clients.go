@@ -20,29 +20,29 @@ import (
 // Client is a client, or the stored session of one that is away.
 type Client struct {
 	ID         string    `json:"id"`
-	Node       string    `json:"node,omitempty" doc:"the machine of the cluster that has the session; the client may be connected by way of another one"`
+	Node       string    `json:"node,omitempty" doc:"the cluster node that owns the session; the client may be connected through another node"`
 	MountPoint string    `json:"mount_point,omitempty"`
 	State      string    `json:"state" enum:"connected,offline"`
-	Since      time.Time `json:"since,omitzero" doc:"when it has connected or left; missing: before the broker has started"`
-	Stored     bool      `json:"stored" doc:"the session outlives the connection"`
-	Expires    time.Time `json:"expires,omitzero" doc:"when the session of a client that is away ends; missing: never"`
+	Since      time.Time `json:"since,omitzero" doc:"when it connected or disconnected; absent if before the broker started"`
+	Stored     bool      `json:"stored" doc:"the session is persistent"`
+	Expires    time.Time `json:"expires,omitzero" doc:"when an offline client's session expires; absent: never"`
 	User       string    `json:"user,omitempty"`
 	Address    string    `json:"address,omitempty"`
 	Listener   string    `json:"listener,omitempty"`
-	Version    string    `json:"version,omitempty" doc:"of MQTT"`
+	Version    string    `json:"version,omitempty" doc:"the MQTT version"`
 	KeepAlive  uint16    `json:"keep_alive,omitempty" doc:"in seconds"`
 
-	Cause  string `json:"cause,omitempty" doc:"why it has left, in one of a few fixed texts"`
+	Cause  string `json:"cause,omitempty" doc:"why it disconnected, as one of a few fixed texts"`
 	By     string `json:"by,omitempty" enum:"client,network,broker"`
-	Reason string `json:"reason,omitempty" doc:"why it has left, with details"`
+	Reason string `json:"reason,omitempty" doc:"why it disconnected, in detail"`
 
 	Subscriptions       int     `json:"subscriptions"`
 	SharedSubscriptions int     `json:"shared_subscriptions"`
 	Traffic             Traffic `json:"traffic"`
-	Queued              int     `json:"queued" doc:"messages that wait"`
+	Queued              int     `json:"queued" doc:"queued messages"`
 	QueuedBytes         int64   `json:"queued_bytes"`
 	InFlight            int     `json:"in_flight" doc:"messages that the client has not acknowledged"`
-	Buffered            int     `json:"buffered_bytes" doc:"what waits for the client's socket"`
+	Buffered            int     `json:"buffered_bytes" doc:"bytes buffered for the client's socket"`
 }
 
 // Traffic counts the messages of a client.
@@ -51,7 +51,7 @@ type Traffic struct {
 	Sent          uint64  `json:"sent" doc:"messages to the client"`
 	ReceivedBytes uint64  `json:"received_bytes" doc:"of payloads"`
 	SentBytes     uint64  `json:"sent_bytes"`
-	ReceivedRate  float64 `json:"received_rate" doc:"in a second"`
+	ReceivedRate  float64 `json:"received_rate" doc:"per second"`
 	SentRate      float64 `json:"sent_rate"`
 	Refused       uint32  `json:"refused" doc:"messages that were not accepted from the client"`
 	Dropped       uint32  `json:"dropped" doc:"messages that were not delivered to the client"`
@@ -74,29 +74,31 @@ func (l *clients) mount(a *admin.API) {
 	const tag = "Clients"
 	l.addQuestions()
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/clients", "list-clients",
-		tag, "Clients that are connected, and stored sessions of others"), l.list)
+		tag, "List connected clients and offline sessions"), l.list)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/top", "top-clients", tag,
-		"The ten clients with most of each: messages a second in and out, queued and dropped ones"),
+		"List the top ten clients by inbound rate, outbound rate, queued messages and dropped "+
+			"messages"),
 		l.top)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client", "get-client", tag,
-		"Everything about one client"), l.detail)
+		"Get a client's details"), l.detail)
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, "/client/disconnect",
-		"disconnect-client", tag, "Close the connection of a client. Its session stays"),
+		"disconnect-client", tag, "Disconnect a client. Its session is kept"),
 		wherever(&l.Sources, "disconnect-client", l.disconnect))
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client",
-		"remove-session", tag, "End a session with all that waits in it, and the connection"),
+		"remove-session", tag, "Delete a session with its queued messages, and close its "+
+			"connection"),
 		wherever(&l.Sources, "remove-session", l.remove))
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client/queue",
-		"get-queue", tag, "The messages that a stored session has not delivered, the oldest first"),
+		"get-queue", tag, "List the undelivered messages of a persistent session, oldest first"),
 		wherever(&l.Sources, "get-queue", l.queue))
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/queue",
-		"clear-queue", tag, "Remove the messages that wait for a client"),
+		"clear-queue", tag, "Clear a client's queue"),
 		wherever(&l.Sources, "clear-queue", l.clearQueue))
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPut, "/client/subscription",
-		"subscribe-client", tag, "Subscribe for a client"),
+		"subscribe-client", tag, "Add a subscription for a client"),
 		wherever(&l.Sources, "subscribe-client", l.subscribe))
 	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/subscription",
-		"unsubscribe-client", tag, "End a subscription of a client"),
+		"unsubscribe-client", tag, "Remove a client's subscription"),
 		wherever(&l.Sources, "unsubscribe-client", l.unsubscribe))
 }
 
@@ -130,7 +132,7 @@ func (l *clients) find(w Which) (broker.Session, error) {
 type ClientDetail struct {
 	Client
 	Filters    []Subscription      `json:"filters" doc:"its subscriptions"`
-	Transport  *Transport          `json:"transport,omitempty" doc:"what TLS or a proxy says"`
+	Transport  *Transport          `json:"transport,omitempty" doc:"details from TLS or a proxy"`
 	Attributes map[string][]string `json:"attributes,omitempty" doc:"groups, roles and claims"`
 	HasWill    bool                `json:"has_will"`
 	CleanStart bool                `json:"clean_start"`
@@ -146,8 +148,8 @@ type Transport struct {
 	Names       []string `json:"names,omitempty" doc:"the alternative names of the certificate"`
 	Fingerprint string   `json:"fingerprint,omitempty" doc:"of the certificate, SHA-256"`
 	PSKIdentity string   `json:"psk_identity,omitempty" doc:"of the pre-shared key"`
-	Forwarded   bool     `json:"forwarded,omitempty" doc:"a proxy says the address, or the address is that of a proxy"`
-	Username    string   `json:"username,omitempty" doc:"the user name that the certificate or the key gives"`
+	Forwarded   bool     `json:"forwarded,omitempty" doc:"the address was reported by a proxy, or is that of a proxy"`
+	Username    string   `json:"username,omitempty" doc:"the username from the certificate or the key"`
 }
 
 // Subscription is a subscription of a client.
@@ -233,7 +235,7 @@ func sessionProblem(err error) error {
 // queueQuery has the parameters for the messages that wait.
 type queueQuery struct {
 	Which
-	After uint64 `query:"after" doc:"the ordinal of the last message of the page before"`
+	After uint64 `query:"after" doc:"the ordinal of the last message of the previous page"`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 
@@ -245,7 +247,7 @@ type QueuedMessage struct {
 	Retain  bool   `json:"retain,omitempty"`
 	Size    int    `json:"size" doc:"of the payload, in bytes"`
 	Payload []byte `json:"payload,omitempty" doc:"the first 4096 bytes, in Base64; it needs the scope payloads:read"`
-	State   string `json:"state" enum:"queued,sent,received" doc:"received: the client has answered PUBREC"`
+	State   string `json:"state" enum:"queued,sent,received" doc:"received: the client has sent PUBREC"`
 }
 
 // shownPayload is how many bytes of a payload a list has.

@@ -54,17 +54,17 @@ type RetainedMessage struct {
 	Topic      string    `json:"topic"`
 	Size       int       `json:"size" doc:"of the payload, in bytes"`
 	QoS        byte      `json:"qos"`
-	Published  time.Time `json:"published,omitzero" doc:"missing: not known"`
+	Published  time.Time `json:"published,omitzero" doc:"absent if unknown"`
 	Expires    time.Time `json:"expires,omitzero"`
 	Client     string    `json:"client,omitempty" doc:"the publisher"`
 	User       string    `json:"user,omitempty"`
-	SourceGone bool      `json:"source_gone,omitempty" doc:"the publisher has no session any more"`
+	SourceGone bool      `json:"source_gone,omitempty" doc:"the publisher no longer has a session"`
 	Payload    []byte    `json:"payload,omitempty" doc:"the first 4096 bytes, in Base64; it needs the scope payloads:read"`
 }
 
 type retainedQuery struct {
-	Filter string `query:"filter" default:"#" doc:"a topic filter; # has nothing below $SYS"`
-	After  string `query:"after" doc:"the last topic of the page before"`
+	Filter string `query:"filter" default:"#" doc:"a topic filter; # does not match $SYS"`
+	After  string `query:"after" doc:"the last topic of the previous page"`
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 
@@ -72,9 +72,9 @@ func (m *messages) mount(a *admin.API) {
 	const tag = "Messages"
 	m.sources = fanout.Add(m.Machines, "retained-sources", m.sourcesHere)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained", "list-retained",
-		tag, "Retained messages, by topic, level by level"), m.retained)
+		tag, "List retained messages by topic, level by level"), m.retained)
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/retained/message",
-		"get-retained", tag, "One retained message with its whole payload"), m.message)
+		"get-retained", tag, "Get a retained message with its full payload"), m.message)
 }
 
 func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessage {

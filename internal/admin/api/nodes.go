@@ -23,24 +23,24 @@ type Description struct {
 	System  string    `json:"system"`
 	CPUs    int       `json:"cpus"`
 	PID     int       `json:"pid"`
-	Problem string    `json:"problem,omitempty" doc:"why it cannot do all its work, such as a full disk"`
+	Problem string    `json:"problem,omitempty" doc:"why it is impaired, such as a full disk"`
 }
 
 // Node is one machine with the broker. A broker that is alone has one.
 type Node struct {
 	ID string `json:"id,omitempty" doc:"in the cluster"`
 	Description
-	Here     bool   `json:"here" doc:"it has answered this request"`
-	Address  string `json:"address,omitempty" doc:"for the other machines"`
-	State    string `json:"state" enum:"running,draining,drained,lost" doc:"lost: it does not answer"`
+	Here     bool   `json:"here" doc:"this node answered the request"`
+	Address  string `json:"address,omitempty" doc:"for the other nodes"`
+	State    string `json:"state" enum:"running,draining,drained,lost" doc:"lost: it is not responding"`
 	Clients  int    `json:"clients"`
-	Sessions int    `json:"sessions" doc:"percentage of the stored sessions that it serves"`
+	Sessions int    `json:"sessions" doc:"percentage of the persistent sessions that it serves"`
 	Copies   int    `json:"copies" doc:"percentage of the stored data that it has on disk"`
-	Level    int    `json:"level,omitempty" doc:"of the cluster's format that its version knows; the cluster uses the lowest one"`
-	Moving   int    `json:"moving" doc:"percentage of the stored sessions that it serves, and that move to other machines, or whose data does"`
+	Level    int    `json:"level,omitempty" doc:"the highest cluster level that its version supports; the cluster uses the lowest"`
+	Moving   int    `json:"moving" doc:"percentage of the persistent sessions that it serves and that are moving to other nodes, or whose data is"`
 
-	DrainRisk string         `json:"drain_risk,omitempty" doc:"why a drain of it would leave too few copies"`
-	Cluster   *ClusterHealth `json:"cluster,omitempty" doc:"only of the node that has answered"`
+	DrainRisk string         `json:"drain_risk,omitempty" doc:"why draining it would leave too few replicas"`
+	Cluster   *ClusterHealth `json:"cluster,omitempty" doc:"only for the node that answered"`
 }
 
 // ClusterHealth is how the cluster is, as one node sees it.
@@ -67,7 +67,7 @@ type nodes struct{ *Sources }
 func (n nodes) mount(a *admin.API) {
 	const tag = "The broker"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/nodes", "list-nodes", tag,
-		"The machines with this broker"),
+		"List the nodes"),
 		func(ctx context.Context, _ *struct{}) (*admin.Items[Node], error) {
 			return admin.ItemsOf(n.list(ctx)), nil
 		})
@@ -76,8 +76,8 @@ func (n nodes) mount(a *admin.API) {
 		"/nodes/{id}/drain",
 		"drain-node",
 		tag,
-		"Move the sessions, the data and the clients of a machine to others, so "+
-			"that it can be stopped or removed",
+		"Drain a node: move its sessions, data and clients to other nodes, so that it can be "+
+			"stopped or removed",
 	),
 		func(_ context.Context, in *drainNode) (*struct{}, error) {
 			return nil, n.change(in.ID, func(id uint64) error {
@@ -85,13 +85,12 @@ func (n nodes) mount(a *admin.API) {
 			})
 		})
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/nodes/{id}/resume",
-		"resume-node", tag, "Let a machine take part again that was drained"),
+		"resume-node", tag, "Return a drained node to service"),
 		func(_ context.Context, in *nodeID) (*struct{}, error) {
 			return nil, n.change(in.ID, n.Cluster.Resume)
 		})
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/nodes/rebalance",
-		"rebalance-nodes", tag, "Spread the sessions evenly over the machines now, and not after "+
-			"some time"),
+		"rebalance-nodes", tag, "Rebalance the sessions across the nodes now"),
 		func(ctx context.Context, _ *struct{}) (*struct{}, error) {
 			err := n.Cluster.Balance(ctx)
 			if errors.Is(err, cluster.ErrUnknown) {
@@ -100,7 +99,7 @@ func (n nodes) mount(a *admin.API) {
 			return nil, err
 		})
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodDelete, "/nodes/{id}",
-		"remove-node", tag, "Remove a machine that is lost or drained from the cluster"),
+		"remove-node", tag, "Remove a lost or drained node from the cluster"),
 		func(ctx context.Context, in *nodeID) (*struct{}, error) {
 			return nil, n.change(in.ID, func(id uint64) error { return n.Cluster.Remove(ctx, id) })
 		})
@@ -110,7 +109,7 @@ func (n nodes) mount(a *admin.API) {
 func (n nodes) change(name string, fn func(id uint64) error) error {
 	id, err := strconv.ParseUint(name, 10, 64)
 	if err != nil {
-		return admin.Invalid("id", "expected the number of a machine, as in the list of nodes")
+		return admin.Invalid("id", "expected a node ID from the list of nodes")
 	}
 	switch err = fn(id); {
 	case errors.Is(err, cluster.ErrUnknown):

@@ -27,8 +27,8 @@ type ConfigOption struct {
 // mountOptions adds the configuration as data.
 func (s *Sources) mountOptions(a *admin.API) {
 	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/config/options",
-		"list-options", "Settings", "The values of the configuration in force, with their origins. "+
-			"An option with several values has several items"),
+		"list-options", "Settings", "List the active configuration values with their sources. An "+
+			"option with several values has several items"),
 		func(context.Context, *struct{}) (*admin.Items[ConfigOption], error) {
 			var all []ConfigOption
 			for _, section := range s.Config().Sections() {

@@ -14,9 +14,9 @@ import (
 // Paging has the parameters of a list that is sorted in memory.
 type Paging struct {
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500" doc:"the number of rows"`
-	Cursor string `query:"cursor" doc:"the value next of the page before"`
+	Cursor string `query:"cursor" doc:"the value of next from the previous page"`
 	Offset int    `query:"offset" minimum:"0" maximum:"50000" doc:"how many rows to skip, for scroll bars"`
-	Q      string `query:"q" maxLength:"1000" doc:"a text that the row has, in any letter case"`
+	Q      string `query:"q" maxLength:"1000" doc:"a text to search for, case-insensitive"`
 }
 
 // key is the place of a row in the order: by number, then by text, then by id and by mount point.
@@ -59,7 +59,8 @@ func decodeKey(cursor string) (*key, error) {
 		err = json.Unmarshal(text, k)
 	}
 	if err != nil {
-		return nil, admin.Invalid("query.cursor", "expected the value next of another answer")
+		return nil, admin.Invalid("query.cursor", "expected the value of next from an earlier "+
+			"response")
 	}
 	return k, nil
 }

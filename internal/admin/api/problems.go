@@ -23,9 +23,9 @@ type Finding struct {
 	Client string    `json:"client,omitempty"`
 	Cause  string    `json:"cause,omitempty" doc:"as in the timeline"`
 	Text   string    `json:"text"`
-	Count  int       `json:"count" doc:"how often, or how many messages wait"`
+	Count  int       `json:"count" doc:"how often, or how many messages are queued"`
 	Last   time.Time `json:"last,omitzero"`
-	Node   string    `json:"node,omitempty" doc:"the machine of the cluster that says so"`
+	Node   string    `json:"node,omitempty" doc:"the cluster node that reports it"`
 }
 
 // What counts as a problem.
@@ -48,8 +48,8 @@ func (o *Operations) mountProblems(a *admin.API) {
 			return slices.Concat(o.endings(), slow, o.unrest()), err
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
-		"Why", "What an operator should look at: slow clients, clients that come and go, denials, "+
-			"lost messages, certificates that end"),
+		"Why", "List problems: slow consumers, flapping clients, denials, dropped messages and "+
+			"expiring certificates"),
 		func(ctx context.Context, in *fanout.Where) (*admin.Items[Finding], error) {
 			found, err := q.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
@@ -58,7 +58,7 @@ func (o *Operations) mountProblems(a *admin.API) {
 			all := fanout.Merge(found, func(f *Finding, node string) { f.Node = node })
 			for _, name := range found.Missing {
 				all.Body.Items = append(all.Body.Items, Finding{
-					Kind: "machine", Text: name + " does not answer", Count: 1,
+					Kind: "machine", Text: name + " is not responding", Count: 1,
 				})
 			}
 			all.Body.Items = append(all.Body.Items, o.ofCluster(ctx)...)
@@ -105,7 +105,7 @@ func (o *Operations) endings() (all []Finding) {
 		if left := time.Until(end); left < certificateEnd {
 			all = append(all, Finding{
 				Kind: "certificate", Count: max(int(left.Hours()/24), 0), Last: end.UTC(),
-				Text: fmt.Sprintf("a certificate of the listener %s ends on %s", listener,
+				Text: fmt.Sprintf("a certificate of listener %s expires on %s", listener,
 					end.UTC().Format(time.DateOnly)),
 			})
 		}
@@ -130,7 +130,7 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	for _, c := range page.Body.Items {
 		all = append(all, Finding{
 			Kind: "slow", Client: c.ID, Count: c.Queued,
-			Text: fmt.Sprintf("%d messages wait, and the limit is %d", c.Queued, most),
+			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
 		})
 	}
 	return all, nil

@@ -25,7 +25,7 @@ type outgoingMessage struct {
 		QoS     byte   `json:"qos,omitempty" minimum:"0" maximum:"2"`
 		Retain  bool   `json:"retain,omitempty" doc:"an empty payload removes the retained message"`
 
-		Expiry          uint32      `json:"expiry,omitempty" doc:"seconds after which the message is not delivered any more"`
+		Expiry          uint32      `json:"expiry,omitempty" doc:"the message expiry interval, in seconds"`
 		ContentType     string      `json:"content_type,omitempty" maxLength:"65535"`
 		ResponseTopic   string      `json:"response_topic,omitempty" maxLength:"65535"`
 		CorrelationData []byte      `json:"correlation_data,omitempty" maxLength:"65535"`
@@ -51,7 +51,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	}
 	if s.Reserved(b.Topic) || broker.Reserved([]byte(b.Topic)) {
 		return nil, admin.Invalid("body.topic",
-			"only the broker publishes $SYS, events and dead letters, and $share is no topic")
+			"only the broker publishes $SYS, events and dead letters, and $share is not a topic")
 	}
 	if b.ResponseTopic != "" {
 		if err := topic.ValidName(b.ResponseTopic); err != nil {
@@ -85,7 +85,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	}
 	err := s.Broker.Publish(m)
 	if code, refused := errors.AsType[mqtt.ReasonCode](err); refused {
-		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker refuses it: "+
+		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
 			code.Error())
 	}
 	return nil, err

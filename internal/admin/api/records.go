@@ -22,7 +22,8 @@ func mountRecords(a *admin.API, s *Sources) {
 			return a.Records(limit), nil
 		})
 	admin.Add(a, accounts.ReadAudit, admin.Describe(http.MethodGet, "/audit", "get-audit",
-		"Operators", "What operators have done since the start, the newest first. The file audit_log has all"),
+		"Operators", "List operator actions since startup, newest first. The audit_log file has "+
+			"all of them"),
 		func(ctx context.Context, in *recordsQuery) (*admin.Items[admin.AuditRecord], error) {
 			found, err := q.Ask(ctx, in.Limit, in.Node)
 			if err != nil {

@@ -47,23 +47,24 @@ type configText struct {
 func (s settings) mount(a *admin.API) {
 	const tag = "Settings"
 	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/config", "get-config", tag,
-		"The configuration in force, each line with its origin. Secrets are not shown"),
+		"Get the active configuration, each line with its source. Secrets are not shown"),
 		func(context.Context, *struct{}) (*configText, error) {
 			out := &configText{}
 			out.Body.Text = written(s.Config())
 			return out, nil
 		})
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/config/validate",
-		"validate-config", tag, "Check a configuration, without using it"), s.validate)
+		"validate-config", tag, "Check a configuration without applying it"), s.validate)
 	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/config/diff", "diff-config",
-		tag, "What a reload would change"), s.diff)
+		tag, "Preview a reload"), s.diff)
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPost, "/config/reload",
-		"reload-config", tag, "Read the configuration and its files again, and use them"), s.reload)
+		"reload-config", tag, "Reload the configuration and its files"), s.reload)
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/dynamic-security/{kind}",
-		"list-dynamic-security", tag, "Clients, groups or roles of dynamic security"), s.list)
+		"list-dynamic-security", tag, "List the clients, groups or roles of dynamic "+
+			"security"), s.list)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/dynamic-security",
 		"change-dynamic-security", tag,
-		"Commands for dynamic security, as on its topic $CONTROL/dynamic-security/v1"), s.command)
+		"Run dynamic security commands, as on the topic $CONTROL/dynamic-security/v1"), s.command)
 }
 
 func written(cfg *config.Config) string {
@@ -97,7 +98,7 @@ type configDiff struct {
 
 // ErrFixed is the error of Sources.Read and Sources.Reload if the program that runs the broker does
 // not read its configuration again.
-var ErrFixed = errors.New("the program that runs this broker does not read a configuration again")
+var ErrFixed = errors.New("the program that embeds this broker does not support reloads")
 
 func fixed() error {
 	return admin.NewProblem(http.StatusConflict, "no_reload", ErrFixed.Error())
@@ -194,7 +195,7 @@ func (s settings) ask(ctx context.Context, request any) (*securityAnswer, error)
 	response, ok := s.Control(operator, dynamicTopic, payload)
 	if !ok {
 		return nil, admin.NewProblem(http.StatusConflict, "no_dynamic_security",
-			"dynamic security is off: the configuration has no line for its plugin")
+			"dynamic security is disabled: the configuration has no line for its plugin")
 	}
 	out := &securityAnswer{}
 	return out, json.Unmarshal(response, &out.Body)

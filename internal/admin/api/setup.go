@@ -25,7 +25,7 @@ type Listener struct {
 	Protocol  string           `json:"protocol" enum:"mqtt,websockets,http_api"`
 	TLS       bool             `json:"tls"`
 	Anonymous bool             `json:"allow_anonymous"`
-	Clients   map[string]int64 `json:"clients" doc:"connected ones, by the version of MQTT"`
+	Clients   map[string]int64 `json:"clients" doc:"connected clients, by MQTT version"`
 	// CertificateEnds is when the first certificate of the listener expires.
 	CertificateEnds time.Time `json:"certificate_ends,omitzero"`
 }
@@ -38,7 +38,7 @@ var protocols = map[config.Protocol]string{
 func (s *Sources) mountSetup(a *admin.API) {
 	const tag = "The broker"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/listeners",
-		"list-listeners", tag, "The addresses on which clients connect, with their certificates"),
+		"list-listeners", tag, "List listeners with their certificates"),
 		fanout.ListOfOne(s.Machines, "listeners", s.listeners))
 	mountRecords(a, s)
 	lines := fanout.Add(s.Machines, "logs",
@@ -46,7 +46,7 @@ func (s *Sources) mountSetup(a *admin.API) {
 			return s.Log(q.After, q.Limit), nil
 		})
 	admin.Add(a, accounts.ReadAudit, admin.Describe(http.MethodGet, "/logs", "get-logs", tag,
-		"The last lines of the log"),
+		"Get the last lines of the log"),
 		func(ctx context.Context, q *logQuery) (*admin.Items[logs.Line], error) {
 			found, err := lines.Ask(ctx, *q, cmp.Or(q.Node, s.Machines.Here()))
 			if err != nil {
@@ -60,7 +60,7 @@ func (s *Sources) mountSetup(a *admin.API) {
 			}), nil
 		})
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/explain", "explain",
-		"Why", "What a client may do, and which rule decides"), s.explain)
+		"Why", "Check what a client may do, and which rule decides"), s.explain)
 	// The store has payloads, and the flows and connectors of the API with their headers.
 	a.HandleRecorded("GET /api/v1/backup", "backup",
 		[]accounts.Scope{accounts.WriteConfig, accounts.ReadPayloads, accounts.WriteFlows},
@@ -111,9 +111,9 @@ type explainQuery struct {
 	Retain      bool     `query:"retain"`
 	Size        int      `query:"size" minimum:"0" maximum:"268435455" doc:"of the payload, in bytes"`
 	Client      string   `query:"client" doc:"the client id"`
-	User        string   `query:"user" doc:"the user name; without it the client is anonymous"`
+	User        string   `query:"user" doc:"the username; without it the client is anonymous"`
 	Address     string   `query:"address"`
-	Listener    string   `query:"listener" doc:"without it the first one"`
+	Listener    string   `query:"listener" doc:"by default the first one"`
 	TLS         bool     `query:"tls"`
 	CommonName  string   `query:"cn" doc:"of the client's certificate"`
 	Groups      []string `query:"group,explode" maxItems:"100"`

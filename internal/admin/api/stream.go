@@ -110,7 +110,7 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	if !st.enter(caller.Name) {
 		admin.NewProblem(http.StatusTooManyRequests, "too_many_streams",
-			"too many viewers watch already").WithHeader("Retry-After", "10").Write(w)
+			"too many viewers are connected").WithHeader("Retry-After", "10").Write(w)
 		return
 	}
 	defer st.leave(caller.Name)
@@ -160,7 +160,7 @@ func (st *streams) contain(ctx context.Context, to viewer, run source) (err erro
 	defer func() {
 		if v := recover(); v != nil {
 			st.api.Panicked("a stream of events", v)
-			err = errors.New("an error in the broker; its log says more")
+			err = errors.New("an internal error; see the broker's log")
 		}
 	}()
 	return run(ctx, to)

@@ -161,7 +161,7 @@ func TestAPanicInAStreamEndsOnlyIt(t *testing.T) {
 	go func() { served <- s.Serve(l) }()
 	d := &desk{t: t, socket: path}
 	d.operator = d.client("")
-	if data := d.watch("topics", "stats")("error"); !strings.Contains(data, "its log says more") {
+	if data := d.watch("topics", "stats")("error"); !strings.Contains(data, "see the broker's log") {
 		t.Errorf("the viewer gets %s", data)
 	}
 	a.Close()

@@ -21,7 +21,7 @@ type subscriptions struct {
 type filterQuery struct {
 	Paging
 	fanout.Where
-	Topic string `query:"topic" doc:"only filters that match this topic: who gets its messages"`
+	Topic string `query:"topic" doc:"only filters that match this topic"`
 }
 
 // SubscribedFilter is a filter with subscriptions.
@@ -35,8 +35,8 @@ type filterPage struct {
 	Body struct {
 		Items   []SubscribedFilter `json:"items"`
 		Next    string             `json:"next,omitempty"`
-		Total   int                `json:"total" doc:"in a cluster with thousands of filters: about"`
-		Missing []string           `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+		Total   int                `json:"total" doc:"approximate in a cluster with thousands of filters"`
+		Missing []string           `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
@@ -51,10 +51,10 @@ type filterPart struct {
 // Subscriber is a client with one of its subscriptions.
 type Subscriber struct {
 	Client     string `json:"client"`
-	Node       string `json:"node,omitempty" doc:"the machine of the cluster that has the session"`
+	Node       string `json:"node,omitempty" doc:"the cluster node that owns the session"`
 	MountPoint string `json:"mount_point,omitempty"`
 	Connected  bool   `json:"connected"`
-	Queued     int    `json:"queued" doc:"messages that wait for the client"`
+	Queued     int    `json:"queued" doc:"queued messages"`
 	Subscription
 }
 
@@ -63,10 +63,10 @@ func (s *subscriptions) mount(a *admin.API) {
 	s.filters = fanout.Add(s.Machines, "filters", s.here)
 	s.of = fanout.Add(s.Machines, "subscribers", s.clientsHere)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions",
-		"list-filters", tag, "The filters of all subscriptions, with the number of subscribers"),
+		"list-filters", tag, "List topic filters with their subscriber counts"),
 		s.list)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions/clients",
-		"list-subscribers", tag, "Who has subscribed to a filter"), s.clients)
+		"list-subscribers", tag, "List the subscribers of a filter"), s.clients)
 }
 
 func (s *subscriptions) here(_ context.Context, q filterQuery) (*filterPart, error) {

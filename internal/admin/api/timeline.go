@@ -21,8 +21,8 @@ type timelineQuery struct {
 	Event  []string `query:"event,explode" maxItems:"20" doc:"such as disconnected, refused, denied or dropped"`
 	Cause  string   `query:"cause" doc:"such as keep_alive"`
 	After  uint64   `query:"after" doc:"only events with a larger seq"`
-	Before uint64   `query:"before" doc:"only events with a smaller seq: that of the last one on the page before"`
-	Cursor string   `query:"cursor" doc:"the value next of the page before"`
+	Before uint64   `query:"before" doc:"only events with a smaller seq: that of the last one on the previous page"`
+	Cursor string   `query:"cursor" doc:"the value of next from the previous page"`
 	Limit  int      `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 
@@ -30,7 +30,7 @@ type timelinePage struct {
 	Body struct {
 		Items   []timeline.Event `json:"items"`
 		Next    string           `json:"next,omitempty" doc:"the cursor for the next page"`
-		Missing []string         `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+		Missing []string         `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
@@ -58,7 +58,7 @@ type events struct {
 func (e *events) mount(a *admin.API) {
 	e.some = fanout.Add(e.Machines, "timeline", e.here)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/timeline", "get-timeline",
-		"Why", "What has happened to clients lately, and why, the newest first"), e.list)
+		"Why", "List recent client events with their causes, newest first"), e.list)
 }
 
 func (e *events) here(_ context.Context, q timelineQuery) ([]timeline.Event, error) {
@@ -112,14 +112,15 @@ func (e *events) ask(
 ) (*fanout.Answers[[]timeline.Event], error) {
 	if q.Cursor == "" {
 		if (q.After > 0 || q.Before > 0) && q.Node == "" && len(e.Machines.Peers()) > 0 {
-			return nil, admin.Invalid("query.node", "before and after are numbers of one machine: "+
-				"name it, or use cursor")
+			return nil, admin.Invalid("query.node", "before and after are sequence numbers of "+
+				"one node: name the node, or use cursor")
 		}
 		return e.some.Ask(ctx, *q, q.Node)
 	}
 	places, ok := decodeSeqs(q.Cursor)
 	if !ok {
-		return nil, admin.Invalid("query.cursor", "expected the value next of another answer")
+		return nil, admin.Invalid("query.cursor", "expected the value of next from an earlier "+
+			"response")
 	}
 	if before, alone := places[""]; alone {
 		from := *q

@@ -26,19 +26,19 @@ type topics struct {
 type topicQuery struct {
 	fanout.Where
 	Prefix string `query:"prefix" doc:"a topic and a slash; without it the first levels"`
-	After  string `query:"after" doc:"the last topic of the page before, and a slash"`
+	After  string `query:"after" doc:"the last topic of the previous page, and a slash"`
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
-	Since  uint64 `query:"since" doc:"seq of an earlier answer: only what has changed since. A cluster sends all"`
+	Since  uint64 `query:"since" doc:"seq from an earlier response, to get only what has changed since. A cluster returns everything"`
 }
 
 // Topic is a level of topics. Its numbers are about the topic itself and all below it.
 type Topic struct {
 	Topic    string      `json:"topic"`
-	Topics   int         `json:"topics" doc:"at least so many have messages"`
+	Topics   int         `json:"topics" doc:"at least this many have messages"`
 	Messages uint64      `json:"messages"`
-	Rate     float64     `json:"rate" doc:"messages a second"`
-	Retained bool        `json:"retained" doc:"this very topic has a retained message"`
-	Last     *TopicValue `json:"last,omitempty" doc:"the last message to this very topic"`
+	Rate     float64     `json:"rate" doc:"messages per second"`
+	Retained bool        `json:"retained" doc:"this exact topic has a retained message"`
+	Last     *TopicValue `json:"last,omitempty" doc:"the last message on this exact topic"`
 }
 
 // TopicValue is the last message to a topic.
@@ -57,13 +57,13 @@ type TopicLevels struct {
 	More  bool      `json:"more"`
 	Seq   uint64    `json:"seq" doc:"for since"`
 	Begun time.Time `json:"begun" doc:"since when messages are counted"`
-	Lost  uint64    `json:"lost" doc:"messages that are not counted, because too many came"`
+	Lost  uint64    `json:"lost" doc:"messages that were not counted because of overload"`
 }
 
 type topicPage struct {
 	Body struct {
 		TopicLevels
-		Missing []string `json:"missing,omitempty" doc:"machines of the cluster that have not answered"`
+		Missing []string `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
@@ -72,9 +72,9 @@ func (t *topics) mount(a *admin.API) {
 	t.some = fanout.Add(t.Machines, "topics", t.here)
 	t.found = fanout.Add(t.Machines, "topics-found", t.findHere)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/topics", "list-topics", tag,
-		"The next levels below a prefix, with their rates and last values"), t.list)
+		"List the topic levels below a prefix, with their rates and last values"), t.list)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/topics/find", "find-topics",
-		tag, "Topics on any level by a part of their names, those with the newest messages first"),
+		tag, "Search topics on any level by name, most recently active first"),
 		t.find)
 }
 
@@ -161,7 +161,7 @@ func (t *Topic) at() time.Time {
 
 type findQuery struct {
 	fanout.Where
-	Text  string `query:"text" required:"true" minLength:"1" doc:"in any case"`
+	Text  string `query:"text" required:"true" minLength:"1" doc:"case-insensitive"`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 

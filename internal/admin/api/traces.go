@@ -52,9 +52,9 @@ func (t *traces) mount(a *admin.API) {
 	t.record = fanout.AddFeed(t.Machines, "record", t.Traces.Lend)
 	t.read = fanout.AddFeed(t.Machines, "trace-records", t.tell)
 	admin.Add(a, accounts.Trace, admin.Describe(http.MethodPost, "/traces", "begin-trace", tag,
-		"Record what some clients send and receive, for a time"), t.begin)
+		"Start a trace of what some clients send and receive"), t.begin)
 	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces", "list-traces", tag,
-		"All traces, the newest first"),
+		"List traces, newest first"),
 		func(ctx context.Context, in *fanout.Where) (*admin.Items[trace.Info], error) {
 			found, err := t.list.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
@@ -63,7 +63,7 @@ func (t *traces) mount(a *admin.API) {
 			return fanout.Merge(found, func(i *trace.Info, node string) { i.Node = node }), nil
 		})
 	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces/{id}", "get-trace", tag,
-		"One trace, without its records"),
+		"Get a trace, without its records"),
 		func(ctx context.Context, in *traceID) (*traceInfo, error) {
 			info, node, err := t.get.Find(ctx, in.ID, unknownTrace)
 			info.Node = node
@@ -73,7 +73,8 @@ func (t *traces) mount(a *admin.API) {
 		method, path, name, text string
 		do                       func(id int) error
 	}{
-		{http.MethodPost, "/stop", "stop-trace", "End a trace. Its records stay", t.Traces.Stop},
+		{http.MethodPost, "/stop", "stop-trace", "Stop a trace. Its records are " +
+			"kept", t.Traces.Stop},
 		{http.MethodDelete, "", "delete-trace", "Delete a trace with its records", t.Traces.Delete},
 	} {
 		q := fanout.Add(t.Machines, change.name,

@@ -44,7 +44,7 @@ type fileUserName struct {
 func (s *Sources) mountUsers(a *admin.API) {
 	const tag, path = "Users", "/users"
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, path, "list-users", tag,
-		"The users of all password files"), s.users)
+		"List the users of all password files"), s.users)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPut, path, "set-user", tag,
 		"Add a user to a password file, or change the password. Clients with the old one are "+
 			"disconnected"),
@@ -120,7 +120,8 @@ func userProblem(err error) error {
 		return conflict("mistakes", mistakes.Error())
 	case errors.Is(err, fs.ErrPermission):
 		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
-			". Give it to the user that the broker runs as, or use 'unio passwd' and reload")
+			". Change its owner to the user that the broker runs as, or use 'unio passwd' and "+
+			"reload")
 	case errors.Is(err, fs.ErrNotExist):
 		return conflict("no_file", err.Error())
 	}

@@ -29,8 +29,8 @@ const (
 
 const (
 	sentName = "unio.conf"
-	withheld = "the text is not shown, because it may quote a file that the configuration in " +
-		"force does not name; 'unio -c FILE --test-config' on the broker's machine shows it"
+	withheld = "the text is not shown, because it may quote a file that the active configuration " +
+		"does not name; 'unio -c FILE --test-config' on the broker's host shows it"
 )
 
 // namesFile matches the options whose value is a file or a folder.

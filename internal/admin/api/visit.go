@@ -44,7 +44,8 @@ func (v *visits) serve(w http.ResponseWriter, r *http.Request) {
 		defer func() { <-v.open }()
 	default:
 		admin.NewProblem(http.StatusTooManyRequests, "too_many_clients",
-			"too many operators are MQTT clients already").WithHeader("Retry-After", "10").Write(w)
+			"too many operators are already connected as MQTT "+
+				"clients").WithHeader("Retry-After", "10").Write(w)
 		return
 	}
 	visitor, err := v.visit(w, r, name, admin.AddressOf(r.Context()))

@@ -116,7 +116,7 @@ func (b Bulk[T]) run(
 }
 
 // errLeft ends a job whose selection has grown while it ran.
-var errLeft = fmt.Errorf("%w; look again at what is left", ErrGrown)
+var errLeft = fmt.Errorf("%w; preview again to see what is left", ErrGrown)
 
 // sleep waits until d has passed, or returns the error of ctx when it ends.
 func sleep(ctx context.Context, d time.Duration) error {

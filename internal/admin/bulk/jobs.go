@@ -39,7 +39,7 @@ const (
 
 // The errors of Start and Run.
 var (
-	ErrBusy = errors.New("jobs: too many jobs run already")
+	ErrBusy = errors.New("jobs: too many jobs are running")
 	// ErrToken is for a token that is older than TokenLife, or from a preview of something else.
 	ErrToken = errors.New("jobs: the preview is too old, or was for another selection")
 	// ErrGrown is for a selection that is much larger than in the preview.

@@ -56,13 +56,13 @@ func (o *Options) authorization() string {
 var ErrURL = errors.New("expected a URL such as http://HOST:PORT or https://HOST:PORT")
 
 // ErrNoBroker is the error if no broker listens where the client looks for one.
-var ErrNoBroker = errors.New("no broker answers")
+var ErrNoBroker = errors.New("no broker is responding")
 
 // ErrNotAllowed is the error if the operating system does not let this user ask a broker.
-var ErrNotAllowed = errors.New("this user may not ask the broker")
+var ErrNotAllowed = errors.New("this user may not connect to the broker")
 
 // ErrForeign is the error if a socket may be that of somebody who pretends to be a broker.
-var ErrForeign = errors.New("others can write in the folder, and could pretend to be a broker")
+var ErrForeign = errors.New("others can write to the directory, and could impersonate a broker")
 
 // New returns a client. To find the broker, it connects to the sockets once.
 func New(o Options) (*Client, error) {
@@ -160,7 +160,7 @@ func (c *Client) Do(
 		return nil
 	}
 	if err := json.NewDecoder(answer).Decode(out); err != nil {
-		return fmt.Errorf("the broker's answer is not as expected: %w", err)
+		return fmt.Errorf("unexpected response from the broker: %w", err)
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	}
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return fmt.Errorf("the broker does not answer: %w", err)
+		return fmt.Errorf("the broker is not responding: %w", err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode == http.StatusOK {
@@ -224,7 +224,7 @@ func (c *Client) Open(
 		err = e.Err // without the URL, which says nothing to an operator
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the broker does not answer: %w", err)
+		return nil, fmt.Errorf("the broker is not responding: %w", err)
 	}
 	if answer.StatusCode < 300 {
 		return answer.Body, nil
@@ -233,7 +233,7 @@ func (c *Client) Open(
 	p := &Problem{Status: answer.StatusCode}
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<20)) // the status says enough
 	if p.Body = text; json.Unmarshal(text, p) != nil || p.Detail == "" {
-		p.Detail = "expected the admin listener of a broker, but the answer is " + answer.Status
+		p.Detail = "expected the admin listener of a broker, but the response is " + answer.Status
 	}
 	return nil, p
 }

@@ -105,7 +105,7 @@ func (f *Feed[I, O]) Others(
 		running.Go(func() {
 			defer func() {
 				if v := recover(); v != nil {
-					f.m.api.Panicked("the feed "+f.name+" of another machine", v)
+					f.m.api.Panicked("the feed "+f.name+" of another node", v)
 				}
 			}()
 			f.follow(ctx, p.ID, func() I {

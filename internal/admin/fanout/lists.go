@@ -9,7 +9,7 @@ import (
 
 // One is the parameter of what each node has for itself.
 type One struct {
-	Node string `query:"node" maxLength:"300" doc:"the name or the ID of a machine of a cluster; without it the one that answers"`
+	Node string `query:"node" maxLength:"300" doc:"the name or ID of a cluster node; by default the one that receives the request"`
 }
 
 // ListOfOne returns the handler of a short list that each node has for itself.

@@ -190,7 +190,7 @@ func handle[I, O any](
 		defer func() {
 			if v := recover(); v != nil {
 				if v != http.ErrAbortHandler { //nolint:errorlint // net/http's own value, not wrapped
-					m.api.Panicked("another machine about "+name, v)
+					m.api.Panicked("another node about "+name, v)
 				}
 				panic(http.ErrAbortHandler)
 			}
@@ -214,7 +214,7 @@ func handle[I, O any](
 }
 
 // errLost is the error of a machine that is not connected with this one.
-var errLost = errors.New("the machine is lost")
+var errLost = errors.New("the node is lost")
 
 // send sends a question to another machine, and returns the body of the answer. An error that the
 // other machine has answered is a *admin.Problem.

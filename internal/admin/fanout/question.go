@@ -19,7 +19,7 @@ import (
 
 // Where is the parameter of operations that are about all machines.
 type Where struct {
-	Node string `query:"node" maxLength:"300" doc:"only what this machine of a cluster knows: its name or its ID, as in /nodes"`
+	Node string `query:"node" maxLength:"300" doc:"only the data of this cluster node: its name or ID, as in /nodes"`
 }
 
 // A Question is a function that every machine has under the same name. What it gets and returns
@@ -67,7 +67,7 @@ func (q *Question[I, O]) Ask(ctx context.Context, in I, node string) (*Answers[O
 		})
 		if i < 0 {
 			return nil, admin.NotFound("unknown_node", fmt.Sprintf(
-				"the broker has no machine %q: /api/v1/nodes has the names", node)).
+				"the broker has no node %q: /api/v1/nodes has the names", node)).
 				WithField("query.node")
 		}
 		all = all[i : i+1]
@@ -206,7 +206,7 @@ func doubt(unknown error, missing []string) error {
 		return unknown
 	}
 	return admin.NewProblem(http.StatusServiceUnavailable, "node_missing", fmt.Sprintf(
-		"%v. But the machine %s does not answer, and may have it", unknown,
+		"%v. But node %s is not responding, and may have it", unknown,
 		strings.Join(missing, " and ")))
 }
 

@@ -48,7 +48,7 @@ type RoleError struct {
 
 // Error implements error.
 func (e *RoleError) Error() string {
-	return fmt.Sprintf("%q may log in at the provider, but no admin_oidc_role fits: %s",
+	return fmt.Sprintf("%q may log in at the provider, but no admin_oidc_role matches: %s",
 		e.Name, e.Claims)
 }
 
@@ -75,7 +75,7 @@ func (p *Provider) claims(
 		return nil, fmt.Errorf("ask the provider about the user: %w", err)
 	}
 	if more.Subject != subject {
-		return nil, errors.New("the provider has answered about another user")
+		return nil, errors.New("the provider responded about another user")
 	}
 	all := map[string]any{}
 	if err := more.Claims(&all); err != nil {

@@ -78,7 +78,7 @@ func (p *Provider) Finish(ctx context.Context, redirect, secret, code string) (I
 }
 
 // ErrOver is the error if the provider does not vouch for somebody any more.
-var ErrOver = errors.New("the provider does not vouch for the user any more")
+var ErrOver = errors.New("the provider no longer confirms the user")
 
 // Renew asks the provider again about somebody, when i.Due has come. The error is ErrOver or a
 // *RoleError if the session must end. Any other error means that the provider does not answer now.
@@ -127,7 +127,7 @@ func (p *Provider) verify(
 	}
 	// The token may be for several clients, but it must have been made for this one.
 	if err := id.Claims(&party); err != nil || party.Name != nil && *party.Name != p.o.ClientID {
-		return nil, errors.New("the token of the provider was made for another client")
+		return nil, errors.New("the provider's token was issued for another client")
 	}
 	return id, nil
 }

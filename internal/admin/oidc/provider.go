@@ -84,7 +84,7 @@ func (p *Provider) describe(ctx context.Context) (*description, error) {
 func (p *Provider) discover(ctx context.Context) error {
 	found, err := gooidc.NewProvider(gooidc.ClientContext(ctx, p.client), p.o.Issuer)
 	if err != nil {
-		return fmt.Errorf("ask the provider for its description: %w", err)
+		return fmt.Errorf("fetch the provider's discovery document: %w", err)
 	}
 	var more struct {
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
@@ -94,7 +94,7 @@ func (p *Provider) discover(ctx context.Context) error {
 	}
 	endpoint := found.Endpoint()
 	if endpoint.AuthURL == "" || endpoint.TokenURL == "" {
-		return errors.New("the provider's description has no endpoints for a login")
+		return errors.New("the provider's discovery document has no login endpoints")
 	}
 	endpoint.AuthStyle = authStyle(p.o.Secret != "", more.Methods)
 	p.known.Store(&description{

@@ -44,7 +44,7 @@ func (f Feature) Answers() map[string]func(io.Writer) error {
 // Routes adds the list of bridges.
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
-		"The broker", "Connections to other brokers"), f.list(m))
+		"The broker", "List bridges"), f.list(m))
 }
 
 // list returns the handler for the list of bridges. It has each of them once, as the machine

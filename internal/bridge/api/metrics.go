@@ -33,9 +33,8 @@ func (f Feature) Metrics() []metrics.Metric {
 	}
 	return []metrics.Metric{
 		number("unio_bridge_up", metrics.Gauge, "",
-			"0 while the bridge tries to connect, waits to try again, or is blocked, and if no "+
-				"machine of the cluster runs it. Otherwise 1: it is connected, or needs no "+
-				"connection here and now.",
+			"0 while the bridge is connecting, waiting to retry or blocked, or if no node runs "+
+				"it. 1 if it is connected, or currently needs no connection on this node.",
 			func(b *bridge.Status) int64 {
 				if b.State == bridge.Connecting || b.State == bridge.Waiting ||
 					b.State == bridge.Blocked || b.State == bridge.Elsewhere && b.Cause != "" {
@@ -44,34 +43,34 @@ func (f Feature) Metrics() []metrics.Metric {
 				return 1
 			}),
 		number("unio_bridge_queue_messages", metrics.Gauge, "",
-			"Messages at QoS 1 and 2 that wait for the other broker.",
+			"QoS 1 and 2 messages queued for the remote broker.",
 			func(b *bridge.Status) int64 { return int64(b.Queue) }),
 		number("unio_bridge_queue_age_seconds", metrics.Gauge, "seconds",
-			"How long the oldest of these messages has waited, at least.",
+			"The minimum age of the oldest queued message.",
 			func(b *bridge.Status) int64 { return int64(b.Age) }),
 		number("unio_bridge_messages_received_total", metrics.Counter, "",
-			"Messages from the other broker.",
+			"Messages from the remote broker.",
 			func(b *bridge.Status) int64 { return b.MessagesIn }),
 		number("unio_bridge_messages_sent_total", metrics.Counter, "",
-			"Messages to the other broker.",
+			"Messages to the remote broker.",
 			func(b *bridge.Status) int64 { return b.MessagesOut }),
 		number("unio_bridge_connections_total", metrics.Counter, "",
 			"Connections that were accepted.",
 			func(b *bridge.Status) int64 { return b.Connections }),
 		number("unio_bridge_failures_total", metrics.Counter, "",
-			"Attempts to connect that did not succeed, and connections that broke.",
+			"Failed connection attempts and broken connections.",
 			func(b *bridge.Status) int64 { return b.Failures }),
 		number("unio_bridge_messages_retried_total", metrics.Counter, "",
-			"Repetitions of messages that the other broker had refused for now, or not "+
-				"acknowledged.",
+			"Retries of messages that the remote broker rejected temporarily or did not "+
+				"acknowledge.",
 			func(b *bridge.Status) int64 { return b.Retried }),
 		number("unio_bridge_messages_rejected_total", metrics.Counter, "",
-			"Messages that were given up because the other broker has refused them.",
+			"Messages discarded because the remote broker rejected them.",
 			func(b *bridge.Status) int64 { return b.Rejected }),
 		from.Metric(metrics.Metric{
 			Name: "unio_bridge_messages_dropped_total", Kind: metrics.Counter,
 			Labels: []string{"bridge", "cause"},
-			Help:   "Messages that the bridge has not got, or has not sent, by cause.",
+			Help:   "Messages that the bridge dropped or did not send, by cause.",
 		}, listDrops),
 	}
 }

@@ -106,10 +106,10 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		args   []string
 		text   string
 	}{
-		{exit.Failure, []string{"--socket", s.socket + "x"}, `no broker answers at .*admin.sockx$`},
+		{exit.Failure, []string{"--socket", s.socket + "x"}, `no broker is responding at .*admin.sockx$`},
 		{exit.Failure, []string{"--url", url}, `requires an API key: set UNIO_KEY`},
 		{exit.Failure, []string{"--url", url, "--key", "x"}, `rejected the API key`},
-		{exit.Failure, []string{"--url", "http://127.0.0.1:" + s.port}, `does not answer: EOF`},
+		{exit.Failure, []string{"--url", "http://127.0.0.1:" + s.port}, `is not responding: EOF`},
 		{exit.Failure, []string{"--url", "127.0.0.1:1"}, `expected a URL such as`},
 		{exit.Invalid, []string{"--url", url, "--socket", "x"}, `only one of --url`},
 		{exit.Invalid, []string{"-c", s.conf, "--limit", "0"}, `--limit`},

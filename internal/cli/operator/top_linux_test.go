@@ -22,7 +22,7 @@ func TestTopShowsTheBrokerUntilTheUserQuits(t *testing.T) {
 	c.Enter("<r")
 	c.Await("\x1b[1;7mIN/S")
 	s.log.Terminate()
-	c.Await("the broker does not answer")
+	c.Await("the broker is not responding")
 	c.Enter("q")
 	restored(t, c)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-var errStopping = errors.New("the broker stops")
+var errStopping = errors.New("the broker is shutting down")
 
 // Texts returns all documents as files, by name, with each change that Document has got before.
 func (k *Keeper) Texts() (map[string][]byte, error) {
@@ -44,7 +44,7 @@ func (k *Keeper) collect(texts map[string][]byte) error {
 			}
 		}
 		if x == nil {
-			return fmt.Errorf("%s is not in force on this node: ask one where it is", name)
+			return fmt.Errorf("%s is not active on this node: use a node where it is", name)
 		}
 		texts[name] = x.Text()
 	}

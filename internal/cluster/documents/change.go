@@ -157,8 +157,8 @@ func (k *Keeper) execute(e *entry, x Executor, d *document) {
 		return
 	case d.Start == d.Version && !bytes.Equal(x.Text(), d.Data):
 		// another version of Unio, perhaps, which understands a command in another way
-		k.log.Warn(fmt.Sprintf("cluster: %s has become another one here than on %s, and is taken from "+
-			"there", e.Path, k.NameOf(d.by)))
+		k.log.Warn(fmt.Sprintf("cluster: %s has diverged from the version on %s, and is copied "+
+			"from there", e.Path, k.NameOf(d.by)))
 		if err := x.Load(d.Data, nil); err != nil {
 			k.refuse(e, d, err)
 			return

@@ -37,7 +37,7 @@ func (k *Keeper) match(e *entry, asked bool) {
 	// An empty file that nobody has shared yet was made so that the broker may write it.
 	missing := errors.Is(err, fs.ErrNotExist) || err == nil && len(own) == 0 && e.Version == 0
 	if err != nil && !missing {
-		k.tell(e, fmt.Sprintf("%v; changes of this file on this machine do not count", err))
+		k.tell(e, fmt.Sprintf("%v; changes to this file on this node are ignored", err))
 		return
 	}
 	switch {
@@ -89,8 +89,8 @@ func (k *Keeper) create(e *entry) {
 // propose makes the file of this machine the next version of the document.
 func (k *Keeper) propose(e *entry, own []byte, after uint64) {
 	if err := k.kinds.check(&e.File, own); err != nil {
-		k.log.Error(fmt.Sprintf("cluster: %s was changed, but has mistakes, so the version before it "+
-			"stays in force: %v", e.key(), err))
+		k.log.Error(fmt.Sprintf("cluster: %s was changed, but has errors, so the previous "+
+			"version stays active: %v", e.key(), err))
 		return
 	}
 	k.set(func() { e.busy++ })
@@ -116,9 +116,9 @@ func (k *Keeper) proposed(e *entry, own []byte, after uint64, err error) {
 	case errors.Is(err, replica.ErrOutdated):
 		k.match(e, true)
 	case errors.Is(err, replica.ErrTooLarge):
-		k.tell(e, fmt.Sprintf("%s is not shared: %v. Other machines do not get it", e.key(), err))
+		k.tell(e, fmt.Sprintf("%s is not shared: %v. Other nodes do not get it", e.key(), err))
 	default:
-		k.tell(e, fmt.Sprintf("%s was changed. This comes into force when more machines are there",
+		k.tell(e, fmt.Sprintf("%s was changed. The change takes effect once there is a quorum",
 			e.key()))
 		time.AfterFunc(retry, func() { k.work.Put(func() { k.compare(e, true) }) })
 	}
@@ -130,13 +130,14 @@ func (k *Keeper) setAside(e *entry, own []byte) {
 	if files.Replace(beside, own) != nil { // the broker may not write there
 		beside = filepath.Join(k.folder, e.Name+".before-cluster")
 		if err := files.Replace(beside, own); err != nil {
-			k.tell(e, fmt.Sprintf("%s differs from what the other machines have, and cannot be kept "+
-				"under another name: %v", e.Path, err))
+			k.tell(e, fmt.Sprintf("%s differs from the version on the other nodes, and cannot be "+
+				"kept under another name: %v", e.Path, err))
 			return
 		}
 	}
-	k.log.Warn(fmt.Sprintf("cluster: %s differs from what the other machines have, which is newer and "+
-		"in force. What was in the file is now in %s: change %[1]s again if something is missing",
+	k.log.Warn(fmt.Sprintf("cluster: %s differs from the version on the other nodes, which is "+
+		"newer and active. The local content is now in %s: edit %[1]s again if something is "+
+		"missing",
 		e.Path, beside))
 	k.note(e, own, e.Version)
 	k.write(e)
@@ -146,8 +147,8 @@ func (k *Keeper) setAside(e *entry, own []byte) {
 func (k *Keeper) write(e *entry) {
 	k.note(e, e.text, e.Version) // first, so that after a crash it is not taken for a change
 	if err := files.Replace(e.Path, e.text); err != nil {
-		k.tell(e, fmt.Sprintf("%s stays as it is, because the broker may not write it. In force is %s, "+
-			"as on all machines: %v", e.Path, filepath.Join(k.folder, e.Name), err))
+		k.tell(e, fmt.Sprintf("%s is unchanged, because the broker may not write it. %s is "+
+			"active, as on all nodes: %v", e.Path, filepath.Join(k.folder, e.Name), err))
 		return
 	}
 	k.note(e, e.text, e.version)

@@ -99,7 +99,7 @@ func New(log *slog.Logger) *Keeper {
 	k := &Keeper{
 		log: log, kinds: make(kinds), entries: make(map[string]*entry),
 		documents: make(map[string]document), changed: make(chan struct{}),
-		asked: make(map[uint64]*command), NameOf: func(uint64) string { return "another machine" },
+		asked: make(map[uint64]*command), NameOf: func(uint64) string { return "another node" },
 	}
 	k.work.Init()
 	k.stop, k.end = context.WithCancel(context.Background())
@@ -211,7 +211,7 @@ func (k *Keeper) update(e *entry) {
 			return
 		}
 		if !here && d.by != 0 {
-			k.log.Info(fmt.Sprintf("cluster: %s was changed on %s, and is in force here.",
+			k.log.Info(fmt.Sprintf("cluster: %s was changed on %s, and is active here.",
 				e.Name, k.NameOf(d.by)))
 		}
 	}
@@ -226,8 +226,8 @@ func (k *Keeper) refuse(e *entry, d *document, err error) {
 		return // it is not the fault of the document
 	}
 	k.set(func() { e.version, e.refused = d.Version, true })
-	k.log.Error(fmt.Sprintf("cluster: the machine %s cannot use %s as it was changed on %s, and goes "+
-		"on with the version before: %v", k.NameOf(k.machine), e.Name, k.NameOf(d.by), err))
+	k.log.Error(fmt.Sprintf("cluster: node %s cannot use %s as it was changed on %s, and keeps "+
+		"the previous version: %v", k.NameOf(k.machine), e.Name, k.NameOf(d.by), err))
 }
 
 // Agree makes this machine have the same as all others, at its start. It returns an error if the
@@ -241,8 +241,8 @@ func (k *Keeper) Agree(ctx context.Context) error {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil
 		}
-		k.log.Warn("cluster: too few machines are there. Until more come, users, rules and bans are " +
-			"those that this machine had before, and cannot be changed.")
+		k.log.Warn("cluster: no quorum. Until more nodes are up, this node keeps its last known " +
+			"users, rules and bans, and they cannot be changed.")
 		return nil
 	}
 	k.Settle(ctx)
@@ -260,7 +260,7 @@ func (k *Keeper) missing() error {
 		}
 		if _, err := os.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
 			all = append(all,
-				fmt.Errorf("%s: %w, and no machine of the cluster has it", e.Option, err))
+				fmt.Errorf("%s: %w, and no node of the cluster has it", e.Option, err))
 		}
 	}
 	return errors.Join(all...)

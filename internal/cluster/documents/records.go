@@ -61,8 +61,8 @@ func readRecords(folder string) (all map[string]record, err error) {
 func CheckRecords(cfg *config.Config) error {
 	_, err := readRecords(FolderOf(cfg))
 	if err != nil && !errors.Is(err, format.ErrNewer) {
-		err = fmt.Errorf("%w, or remove it: shared files that were changed on this node while it was "+
-			"off are then set aside", err)
+		err = fmt.Errorf("%w, or remove it: shared files that were changed on this node while it "+
+			"was offline are then set aside", err)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (k *Keeper) replace(name string, data []byte) error {
 
 func (k *Keeper) report(err error) {
 	if err != nil {
-		k.log.Error(fmt.Sprintf("cluster: what all machines share is in force, but not kept for the "+
+		k.log.Error(fmt.Sprintf("cluster: the shared state is active, but was not saved for the "+
 			"next start: %v", files.Explain(err)))
 	}
 }

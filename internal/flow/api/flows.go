@@ -44,29 +44,30 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	s := &routes{f.Flows, m}
 	const path, connector = "/flows/{id}", "/connectors/{id}"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
-		flowsTag, "All flows, and how their actions are"), s.listFlows())
+		flowsTag, "List flows, with the status of their actions"), s.listFlows())
 	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, path, "get-flow", flowsTag,
 		"What a flow does"), func(ctx context.Context, in *Named) (*flowDefinition, error) {
 		d, err := s.Flows.Definition(in.Name, admin.CallerOf(ctx).May(accounts.WriteFlows))
 		return &flowDefinition{d}, flowProblem(err)
 	})
 	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
-		"Add a flow, or replace it"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
+		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
 		return changed(ctx, in.Name, s.Flows.SetFlow(in.Name, in.Body))
 	})
 	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, path, "delete-flow",
-		flowsTag, "Delete a flow, with the messages that wait for it and its dead letters"),
+		flowsTag, "Delete a flow with its queued messages and dead letters"),
 		func(ctx context.Context, in *Named) (*struct{}, error) {
 			return changed(ctx, in.Name, s.Flows.DeleteFlow(in.Name))
 		})
 	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connectors",
-		"list-connectors", flowsTag, "The connectors of flows, without their secrets"),
+		"list-connectors", flowsTag, "List connectors, without their secrets"),
 		func(context.Context, *struct{}) (*admin.Items[flow.Connector], error) {
 			return admin.ItemsOf(s.Flows.Connectors()), nil
 		})
 	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, connector, "set-connector",
-		flowsTag, "Add a connector, or replace all its keys. They are those of flow_file"),
+		flowsTag, "Create a connector, or replace all its keys. The keys are the same as in "+
+			"flow_file"),
 		func(ctx context.Context, in *newConnector) (*struct{}, error) {
 			return changed(ctx, in.Name, s.Flows.SetConnector(in.Name, in.Body))
 		})
@@ -76,7 +77,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 			return changed(ctx, in.Name, s.Flows.DeleteConnector(in.Name))
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
-		"list-validations", flowsTag, "The validations of each machine, and why a message has failed"),
+		"list-validations", flowsTag, "List each node's validations, with the last failure"),
 		fanout.ListOfAll(s.Machines, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)

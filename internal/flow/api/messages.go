@@ -18,7 +18,7 @@ import (
 
 type lettersQuery struct {
 	Named
-	After uint64 `query:"after" doc:"last of the page before"`
+	After uint64 `query:"after" doc:"last from the previous page"`
 }
 
 type deadLetters struct {
@@ -56,7 +56,7 @@ func atLetters[I, O any](
 func (s *routes) mountLetters(a *admin.API) {
 	const path = "/flows/{id}/dead-letters"
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path, "list-dead-letters",
-		flowsTag, "The messages that a flow has given up, the oldest first"),
+		flowsTag, "List a flow's dead letters, oldest first"),
 		atLetters(s, "letters", func(_ context.Context, in *lettersQuery, out *deadLetters) error {
 			all, last, err := s.Flows.Letters(in.Name, in.After, 20)
 			out.Body.Items, out.Body.Last = append([]flow.Letter{}, all...), last
@@ -71,7 +71,7 @@ func (s *routes) mountLetters(a *admin.API) {
 			}))
 	}
 	take(http.MethodPost, path+"/retry", "retry-dead-letters",
-		"Give all dead letters of a flow to its actions again", s.Flows.Retry)
+		"Retry all dead letters of a flow", s.Flows.Retry)
 	take(http.MethodDelete, path, "purge-dead-letters",
 		"Delete all dead letters of a flow", s.Flows.Purge)
 }
@@ -83,7 +83,7 @@ type dryRun struct {
 		Topic    string `json:"topic,omitempty"`
 		Payload  string `json:"payload,omitempty"`
 		ClientID string `json:"clientid,omitempty"`
-		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"take so many of the next messages instead, for 4 seconds at most"`
+		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"use this many live messages instead, for at most 4 seconds"`
 	}
 }
 
@@ -105,9 +105,10 @@ type profileQuery struct {
 
 func (s *routes) mountTrials(a *admin.API) {
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
-		flowsTag, "Apply a statement to a message, or to live ones, and send nothing"), s.tryFlow)
+		flowsTag, "Dry-run a statement on a sample or on live messages"), s.tryFlow)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flow-sql/functions",
-		"list-flow-functions", flowsTag, "The functions that statements may call"), flowFunctions)
+		"list-flow-functions", flowsTag, "List the functions that statements can "+
+			"call"), flowFunctions)
 	trace := fanout.Add(s.Machines, "flow-trace",
 		func(ctx context.Context, in *flowTrace) ([]flow.Step, error) {
 			ctx, cancel := context.WithTimeout(ctx, flowTime)
@@ -116,7 +117,7 @@ func (s *routes) mountTrials(a *admin.API) {
 			return all, flowProblem(err)
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/flows/{id}/trace",
-		"trace-flow", flowsTag, "What the actions of a flow do next, for 4 seconds at most"),
+		"trace-flow", flowsTag, "Trace a flow's actions, for at most 4 seconds"),
 		func(ctx context.Context, in *flowTrace) (*admin.Items[flow.Step], error) {
 			found, err := trace.Ask(ctx, in, "")
 			if err != nil {

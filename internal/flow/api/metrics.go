@@ -41,30 +41,31 @@ func (f Feature) Metrics() []metrics.Metric {
 		})
 	}
 	return []metrics.Metric{
-		number("unio_flow_matched_total", metrics.Counter, "", "Messages with a topic of FROM.",
+		number("unio_flow_matched_total", metrics.Counter, "", "Messages whose topic matches FROM.",
 			func(a action) float64 { return float64(a.Matched) }),
-		number("unio_flow_passed_total", metrics.Counter, "", "Messages that fulfil WHERE.",
+		number("unio_flow_passed_total", metrics.Counter, "", "Messages that pass WHERE.",
 			func(a action) float64 { return float64(a.Passed) }),
 		number("unio_flow_sent_total", metrics.Counter, "",
-			"Messages whose results the target has.",
+			"Messages whose results were delivered to the target.",
 			func(a action) float64 { return float64(a.Sent) }),
-		number("unio_flow_retries_total", metrics.Counter, "", "Attempts that have failed.",
+		number("unio_flow_retries_total", metrics.Counter, "", "Failed attempts.",
 			func(a action) float64 { return float64(a.Retries) }),
-		byCause("unio_flow_failed_total", "Messages that were given up, by cause.",
+		byCause("unio_flow_failed_total", "Messages that failed permanently, by cause.",
 			func(a action) map[string]int64 { return a.Failed }),
-		byCause("unio_flow_dropped_total", "Messages that the action has not got, by cause.",
+		byCause("unio_flow_dropped_total", "Messages dropped before they reached the action, by "+
+			"cause.",
 			func(a action) map[string]int64 { return a.Dropped }),
-		number("unio_flow_queue_messages", metrics.Gauge, "", "Messages that wait for the target.",
+		number("unio_flow_queue_messages", metrics.Gauge, "", "Messages queued for the target.",
 			func(a action) float64 { return float64(a.Queue) }),
 		number("unio_flow_lag_seconds", metrics.Gauge, "seconds",
-			"How long the oldest of them has waited.",
+			"The age of the oldest queued message.",
 			func(a action) float64 { return a.Lag }),
 		number("unio_flow_latency_seconds", metrics.Gauge, "seconds",
-			"How long the target took for its last answers, on average.",
+			"The average latency of the target's recent responses.",
 			func(a action) float64 { return a.Latency }),
 		from.Metric(metrics.Metric{
 			Name: "unio_flow_dead_letters", Kind: metrics.Gauge, Labels: []string{"flow"},
-			Help: "Dead letters that wait for an operator.",
+			Help: "Stored dead letters.",
 		}, func(all []flow.Status, add metrics.Adder) {
 			for _, f := range all {
 				add(float64(f.Letters), f.Name)
@@ -72,7 +73,8 @@ func (f Feature) Metrics() []metrics.Metric {
 		}),
 		from.Metric(metrics.Metric{
 			Name: "unio_flow_problem", Kind: metrics.Gauge, Labels: []string{"flow"},
-			Help: "1 if the flow does not run, lacks a right, or has no room for dead letters.",
+			Help: "1 if the flow is not running, lacks a permission, or has no room for dead " +
+				"letters.",
 		}, func(all []flow.Status, add metrics.Adder) {
 			for _, f := range all {
 				add(float64(min(len(f.Problem), 1)), f.Name)
@@ -80,7 +82,7 @@ func (f Feature) Metrics() []metrics.Metric {
 		}),
 		from.Metric(metrics.Metric{
 			Name: "unio_flow_events_lost_total", Kind: metrics.Counter,
-			Help: "Events that flows have not got, because there was no room for them.",
+			Help: "Events dropped for flows because there was no room for them.",
 		}, func(all []flow.Status, add metrics.Adder) {
 			if len(all) > 0 {
 				add(float64(f.LostEvents()))
@@ -89,7 +91,7 @@ func (f Feature) Metrics() []metrics.Metric {
 		from.Metric(metrics.Metric{
 			Name: "unio_validations_total", Kind: metrics.Counter,
 			Labels: []string{"validation", "outcome"},
-			Help:   "Messages that were valid, and that were invalid.",
+			Help:   "Validated messages, valid and invalid.",
 		}, f.listValidations),
 	}
 }

@@ -65,7 +65,7 @@ func TestAStatementSaysWhatItDoesNotKnow(t *testing.T) {
 		{`SELECT regex_match(topic, '(?=a)') AS a FROM "t"`, EMQX, "line 1, column 27: expected a regular expression as RE2 knows them"},
 		{`SELECT [3..1] AS a FROM "t"`, EMQX, "line 1, column 8: expected a range from the smaller number"},
 		{`SELECT @x AS a FROM 't'`, AWS, "line 1, column 8: @x has no value: expected SET @x = ... before"},
-		{`SELECT parse_time('yyyy', 0, 'Nowhere') AS a FROM 't'`, AWS, "line 1, column 30: this time zone is not known on this machine"},
+		{`SELECT parse_time('yyyy', 0, 'Nowhere') AS a FROM 't'`, AWS, "line 1, column 30: this time zone is not known on this host"},
 	} {
 		if _, err := Parse(
 			c.text,

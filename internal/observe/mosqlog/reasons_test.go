@@ -73,7 +73,7 @@ var ends = [broker.EndCauses]error{
 	broker.EndTakenOver:    mqtt.SessionTakenOver,
 	broker.EndProtocol: forbidden("max_packet_size", "200", "a packet of 306 bytes",
 		mqtt.PacketTooLarge),
-	broker.EndNotAuthorized: fmt.Errorf("its login is not valid any more: %w", mqtt.NotAuthorized),
+	broker.EndNotAuthorized: fmt.Errorf("its credentials are no longer valid: %w", mqtt.NotAuthorized),
 	broker.EndExpired: fmt.Errorf("the client's credentials expired: %w",
 		mqtt.MaximumConnectTime),
 	broker.EndAdministrative: fmt.Errorf("by the operator ann: %w", mqtt.AdministrativeAction),

@@ -11,16 +11,16 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All operators */
+        /** List operators */
         get: operations["list-accounts"];
         put?: never;
         /** Add an operator */
         post: operations["add-account"];
-        /** Delete an operator with the keys */
+        /** Delete an operator and their API keys */
         delete: operations["delete-account"];
         options?: never;
         head?: never;
-        /** Change the role or the password of an operator, and end the sessions */
+        /** Change an operator's role or password, and end their sessions */
         patch: operations["change-account"];
         trace?: never;
     };
@@ -31,7 +31,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What operators have done since the start, the newest first. The file audit_log has all */
+        /** List operator actions since startup, newest first. The audit_log file has all of them */
         get: operations["get-audit"];
         put?: never;
         post?: never;
@@ -48,10 +48,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who may not connect: bans by operators, and because of failed logins */
+        /** List bans, both by operators and for failed logins */
         get: operations["list-bans"];
         put?: never;
-        /** Ban a client id, a user or an address, and disconnect those who are connected */
+        /** Ban a client id, a user or an address, and disconnect matching clients */
         post: operations["ban"];
         delete?: never;
         options?: never;
@@ -69,7 +69,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** End a ban */
+        /** Lift a ban */
         delete: operations["lift-ban"];
         options?: never;
         head?: never;
@@ -83,7 +83,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Connections to other brokers */
+        /** List bridges */
         get: operations["list-bridges"];
         put?: never;
         post?: never;
@@ -100,7 +100,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The certificates of all listeners, and when they end */
+        /** List the certificates of all listeners, with their expiry dates */
         get: operations["list-certificates"];
         put?: never;
         post?: never;
@@ -117,11 +117,11 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Everything about one client */
+        /** Get a client's details */
         get: operations["get-client"];
         put?: never;
         post?: never;
-        /** End a session with all that waits in it, and the connection */
+        /** Delete a session with its queued messages, and close its connection */
         delete: operations["remove-session"];
         options?: never;
         head?: never;
@@ -137,7 +137,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Close the connection of a client. Its session stays */
+        /** Disconnect a client. Its session is kept */
         post: operations["disconnect-client"];
         delete?: never;
         options?: never;
@@ -152,11 +152,11 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The messages that a stored session has not delivered, the oldest first */
+        /** List the undelivered messages of a persistent session, oldest first */
         get: operations["get-queue"];
         put?: never;
         post?: never;
-        /** Remove the messages that wait for a client */
+        /** Clear a client's queue */
         delete: operations["clear-queue"];
         options?: never;
         head?: never;
@@ -171,10 +171,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Subscribe for a client */
+        /** Add a subscription for a client */
         put: operations["subscribe-client"];
         post?: never;
-        /** End a subscription of a client */
+        /** Remove a client's subscription */
         delete: operations["unsubscribe-client"];
         options?: never;
         head?: never;
@@ -188,7 +188,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Clients that are connected, and stored sessions of others */
+        /** List connected clients and offline sessions */
         get: operations["list-clients"];
         put?: never;
         post?: never;
@@ -207,7 +207,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Disconnect many clients, or end or empty their sessions */
+        /** Disconnect many clients, delete their sessions or clear their queues */
         post: operations["change-clients"];
         delete?: never;
         options?: never;
@@ -225,7 +225,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Cancel a job. What is done stays done */
+        /** Cancel a job. Completed work is not undone */
         delete: operations["cancel-clients-job"];
         options?: never;
         head?: never;
@@ -241,7 +241,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** What a job would do to which clients */
+        /** Preview a bulk action on clients */
         post: operations["preview-clients"];
         delete?: never;
         options?: never;
@@ -256,7 +256,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The configuration in force, each line with its origin. Secrets are not shown */
+        /** Get the active configuration, each line with its source. Secrets are not shown */
         get: operations["get-config"];
         put?: never;
         post?: never;
@@ -273,7 +273,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What a reload would change */
+        /** Preview a reload */
         get: operations["diff-config"];
         put?: never;
         post?: never;
@@ -290,7 +290,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The values of the configuration in force, with their origins. An option with several values has several items */
+        /** List the active configuration values with their sources. An option with several values has several items */
         get: operations["list-options"];
         put?: never;
         post?: never;
@@ -309,7 +309,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Read the configuration and its files again, and use them */
+        /** Reload the configuration and its files */
         post: operations["reload-config"];
         delete?: never;
         options?: never;
@@ -326,7 +326,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Check a configuration, without using it */
+        /** Check a configuration without applying it */
         post: operations["validate-config"];
         delete?: never;
         options?: never;
@@ -341,7 +341,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The connectors of flows, without their secrets */
+        /** List connectors, without their secrets */
         get: operations["list-connectors"];
         put?: never;
         post?: never;
@@ -359,7 +359,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Add a connector, or replace all its keys. They are those of flow_file */
+        /** Create a connector, or replace all its keys. The keys are the same as in flow_file */
         put: operations["set-connector"];
         post?: never;
         /** Delete a connector that no flow uses */
@@ -378,7 +378,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Commands for dynamic security, as on its topic $CONTROL/dynamic-security/v1 */
+        /** Run dynamic security commands, as on the topic $CONTROL/dynamic-security/v1 */
         post: operations["change-dynamic-security"];
         delete?: never;
         options?: never;
@@ -393,7 +393,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Clients, groups or roles of dynamic security */
+        /** List the clients, groups or roles of dynamic security */
         get: operations["list-dynamic-security"];
         put?: never;
         post?: never;
@@ -410,7 +410,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What a client may do, and which rule decides */
+        /** Check what a client may do, and which rule decides */
         get: operations["explain"];
         put?: never;
         post?: never;
@@ -427,7 +427,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The functions that statements may call */
+        /** List the functions that statements can call */
         get: operations["list-flow-functions"];
         put?: never;
         post?: never;
@@ -446,7 +446,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Apply a statement to a message, or to live ones, and send nothing */
+        /** Dry-run a statement on a sample or on live messages */
         post: operations["try-flow"];
         delete?: never;
         options?: never;
@@ -461,7 +461,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All flows, and how their actions are */
+        /** List flows, with the status of their actions */
         get: operations["list-flows"];
         put?: never;
         post?: never;
@@ -480,10 +480,10 @@ export interface paths {
         };
         /** What a flow does */
         get: operations["get-flow"];
-        /** Add a flow, or replace it */
+        /** Create or replace a flow */
         put: operations["set-flow"];
         post?: never;
-        /** Delete a flow, with the messages that wait for it and its dead letters */
+        /** Delete a flow with its queued messages and dead letters */
         delete: operations["delete-flow"];
         options?: never;
         head?: never;
@@ -497,7 +497,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The messages that a flow has given up, the oldest first */
+        /** List a flow's dead letters, oldest first */
         get: operations["list-dead-letters"];
         put?: never;
         post?: never;
@@ -517,7 +517,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Give all dead letters of a flow to its actions again */
+        /** Retry all dead letters of a flow */
         post: operations["retry-dead-letters"];
         delete?: never;
         options?: never;
@@ -532,7 +532,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What the actions of a flow do next, for 4 seconds at most */
+        /** Trace a flow's actions, for at most 4 seconds */
         get: operations["trace-flow"];
         put?: never;
         post?: never;
@@ -549,7 +549,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How numbers have changed, for charts */
+        /** Get the history of metrics, for charts */
         get: operations["get-history"];
         put?: never;
         post?: never;
@@ -566,7 +566,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Jobs that run, and those of the last hour */
+        /** List running jobs, and those of the last hour */
         get: operations["list-jobs"];
         put?: never;
         post?: never;
@@ -583,7 +583,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One job with its progress */
+        /** Get a job and its progress */
         get: operations["get-job"];
         put?: never;
         post?: never;
@@ -600,10 +600,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All keys */
+        /** List API keys */
         get: operations["list-keys"];
         put?: never;
-        /** Make a key. Its secret is in this answer only */
+        /** Create an API key. Its secret appears only in this response */
         post: operations["add-key"];
         delete?: never;
         options?: never;
@@ -621,7 +621,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Delete a key */
+        /** Delete an API key */
         delete: operations["delete-key"];
         options?: never;
         head?: never;
@@ -635,7 +635,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The addresses on which clients connect, with their certificates */
+        /** List listeners with their certificates */
         get: operations["list-listeners"];
         put?: never;
         post?: never;
@@ -652,10 +652,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The ways to log in, other than by name and password */
+        /** List the login methods other than name and password */
         get: operations["list-logins"];
         put?: never;
-        /** Begin a session */
+        /** Log in */
         post: operations["login"];
         delete?: never;
         options?: never;
@@ -672,7 +672,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** End the session */
+        /** Log out */
         post: operations["logout"];
         delete?: never;
         options?: never;
@@ -687,7 +687,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The last lines of the log */
+        /** Get the last lines of the log */
         get: operations["get-logs"];
         put?: never;
         post?: never;
@@ -704,7 +704,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who has asked, and what they may do */
+        /** Get the caller's identity and permissions */
         get: operations["me"];
         put?: never;
         post?: never;
@@ -721,7 +721,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The machines with this broker */
+        /** List the nodes */
         get: operations["list-nodes"];
         put?: never;
         post?: never;
@@ -741,7 +741,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Remove a machine that is lost or drained from the cluster */
+        /** Remove a lost or drained node from the cluster */
         delete: operations["remove-node"];
         options?: never;
         head?: never;
@@ -757,7 +757,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Move the sessions, the data and the clients of a machine to others, so that it can be stopped or removed */
+        /** Drain a node: move its sessions, data and clients to other nodes, so that it can be stopped or removed */
         post: operations["drain-node"];
         delete?: never;
         options?: never;
@@ -774,7 +774,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Let a machine take part again that was drained */
+        /** Return a drained node to service */
         post: operations["resume-node"];
         delete?: never;
         options?: never;
@@ -791,7 +791,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Spread the sessions evenly over the machines now, and not after some time */
+        /** Rebalance the sessions across the nodes now */
         post: operations["rebalance-nodes"];
         delete?: never;
         options?: never;
@@ -806,7 +806,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What an operator should look at: slow clients, clients that come and go, denials, lost messages, certificates that end */
+        /** List problems: slow consumers, flapping clients, denials, dropped messages and expiring certificates */
         get: operations["list-problems"];
         put?: never;
         post?: never;
@@ -840,7 +840,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Retained messages, by topic, level by level */
+        /** List retained messages by topic, level by level */
         get: operations["list-retained"];
         put?: never;
         post?: never;
@@ -857,7 +857,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Deletions of retained messages that can be undone */
+        /** List deletions of retained messages that can be undone */
         get: operations["list-deletions"];
         put?: never;
         post?: never;
@@ -876,7 +876,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Restore deleted messages, but not where a topic has a newer one */
+        /** Restore deleted messages, except on topics that have a newer one */
         post: operations["undo-deletion"];
         delete?: never;
         options?: never;
@@ -911,7 +911,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Cancel a job. What is done stays done */
+        /** Cancel a job. Completed work is not undone */
         delete: operations["cancel-retained-job"];
         options?: never;
         head?: never;
@@ -925,7 +925,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One retained message with its whole payload */
+        /** Get a retained message with its full payload */
         get: operations["get-retained"];
         put?: never;
         post?: never;
@@ -944,7 +944,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Which retained messages a job would delete */
+        /** Preview a bulk deletion of retained messages */
         post: operations["preview-retained"];
         delete?: never;
         options?: never;
@@ -959,7 +959,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The files with access rules */
+        /** List the ACL and rules files */
         get: operations["list-rules"];
         put?: never;
         post?: never;
@@ -978,7 +978,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Make the first admin, with the token of a setup link */
+        /** Create the first admin with the token of a setup link */
         post: operations["setup"];
         delete?: never;
         options?: never;
@@ -995,7 +995,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Make a link with which somebody becomes an admin, within an hour */
+        /** Create a setup link for a new admin, valid for an hour */
         post: operations["make-setup-link"];
         delete?: never;
         options?: never;
@@ -1010,7 +1010,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All numbers of the broker, the same as in /metrics. For a cluster it adds them up */
+        /** Get all metrics, as in /metrics. In a cluster they are summed across nodes */
         get: operations["get-stats"];
         put?: never;
         post?: never;
@@ -1027,7 +1027,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The filters of all subscriptions, with the number of subscribers */
+        /** List topic filters with their subscriber counts */
         get: operations["list-filters"];
         put?: never;
         post?: never;
@@ -1044,7 +1044,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who has subscribed to a filter */
+        /** List the subscribers of a filter */
         get: operations["list-subscribers"];
         put?: never;
         post?: never;
@@ -1061,7 +1061,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What has happened to clients lately, and why, the newest first */
+        /** List recent client events with their causes, newest first */
         get: operations["get-timeline"];
         put?: never;
         post?: never;
@@ -1078,7 +1078,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The ten clients with most of each: messages a second in and out, queued and dropped ones */
+        /** List the top ten clients by inbound rate, outbound rate, queued messages and dropped messages */
         get: operations["top-clients"];
         put?: never;
         post?: never;
@@ -1095,7 +1095,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The next levels below a prefix, with their rates and last values */
+        /** List the topic levels below a prefix, with their rates and last values */
         get: operations["list-topics"];
         put?: never;
         post?: never;
@@ -1112,7 +1112,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Topics on any level by a part of their names, those with the newest messages first */
+        /** Search topics on any level by name, most recently active first */
         get: operations["find-topics"];
         put?: never;
         post?: never;
@@ -1129,10 +1129,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All traces, the newest first */
+        /** List traces, newest first */
         get: operations["list-traces"];
         put?: never;
-        /** Record what some clients send and receive, for a time */
+        /** Start a trace of what some clients send and receive */
         post: operations["begin-trace"];
         delete?: never;
         options?: never;
@@ -1147,7 +1147,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One trace, without its records */
+        /** Get a trace, without its records */
         get: operations["get-trace"];
         put?: never;
         post?: never;
@@ -1167,7 +1167,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** End a trace. Its records stay */
+        /** Stop a trace. Its records are kept */
         post: operations["stop-trace"];
         delete?: never;
         options?: never;
@@ -1182,7 +1182,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The users of all password files */
+        /** List the users of all password files */
         get: operations["list-users"];
         /** Add a user to a password file, or change the password. Clients with the old one are disconnected */
         put: operations["set-user"];
@@ -1201,7 +1201,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The validations of each machine, and why a message has failed */
+        /** List each node's validations, with the last failure */
         get: operations["list-validations"];
         put?: never;
         post?: never;
@@ -1229,7 +1229,7 @@ export interface components {
         };
         AccountList: {
             items: components["schemas"]["Account"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         AuditRecord: {
@@ -1238,13 +1238,13 @@ export interface components {
             details?: {
                 [key: string]: string;
             };
-            /** @description the machine of the cluster that was asked */
+            /** @description the cluster node that received the request */
             node?: string;
             operation: string;
             operator: string;
             /**
              * Format: int64
-             * @description of HTTP: below 300 it was done
+             * @description the HTTP status; below 300 means success
              */
             status: number;
             /** Format: date-time */
@@ -1253,7 +1253,7 @@ export interface components {
         };
         AuditRecordList: {
             items: components["schemas"]["AuditRecord"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Ban: {
@@ -1266,7 +1266,7 @@ export interface components {
              * @description failed logins that led to the ban
              */
             attempts?: number;
-            /** @description the operator; missing: because of failed logins */
+            /** @description the operator; absent for an automatic ban */
             by?: string;
             /** @description the client id */
             client?: string;
@@ -1275,16 +1275,16 @@ export interface components {
             since: string;
             /**
              * Format: date-time
-             * @description missing: for ever
+             * @description absent: never
              */
             until?: string;
             user?: string;
-            /** @description in the operator's words */
+            /** @description the operator's reason */
             why?: string;
         };
         BanList: {
             items: components["schemas"]["Ban"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         BridgeStatus: {
@@ -1325,7 +1325,7 @@ export interface components {
         };
         BridgeStatusList: {
             items: components["schemas"]["BridgeStatus"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Certificate: {
@@ -1341,18 +1341,18 @@ export interface components {
         };
         CertificateList: {
             items: components["schemas"]["Certificate"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Chart: {
             /**
              * Format: date-time
-             * @description of the first number
+             * @description of the first sample
              */
             from: string;
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
-            /** @description the newest numbers of each machine of a cluster, in the stream of events */
+            /** @description the latest metrics of each cluster node, in the event stream */
             nodes?: {
                 [key: string]: {
                     [key: string]: number;
@@ -1364,7 +1364,7 @@ export interface components {
             };
             /**
              * Format: double
-             * @description seconds between two numbers
+             * @description seconds between two samples
              */
             step: number;
         };
@@ -1372,16 +1372,16 @@ export interface components {
             address?: string;
             /**
              * Format: int64
-             * @description what waits for the client's socket
+             * @description bytes buffered for the client's socket
              */
             buffered_bytes: number;
             /** @enum {string} */
             by?: "client" | "network" | "broker";
-            /** @description why it has left, in one of a few fixed texts */
+            /** @description why it disconnected, as one of a few fixed texts */
             cause?: string;
             /**
              * Format: date-time
-             * @description when the session of a client that is away ends; missing: never
+             * @description when an offline client's session expires; absent: never
              */
             expires?: string;
             id: string;
@@ -1397,47 +1397,47 @@ export interface components {
             keep_alive?: number;
             listener?: string;
             mount_point?: string;
-            /** @description the machine of the cluster that has the session; the client may be connected by way of another one */
+            /** @description the cluster node that owns the session; the client may be connected through another node */
             node?: string;
             /**
              * Format: int64
-             * @description messages that wait
+             * @description queued messages
              */
             queued: number;
             /** Format: int64 */
             queued_bytes: number;
-            /** @description why it has left, with details */
+            /** @description why it disconnected, in detail */
             reason?: string;
             /** Format: int64 */
             shared_subscriptions: number;
             /**
              * Format: date-time
-             * @description when it has connected or left; missing: before the broker has started
+             * @description when it connected or disconnected; absent if before the broker started
              */
             since?: string;
             /** @enum {string} */
             state: "connected" | "offline";
-            /** @description the session outlives the connection */
+            /** @description the session is persistent */
             stored: boolean;
             /** Format: int64 */
             subscriptions: number;
             traffic: components["schemas"]["Traffic"];
             user?: string;
-            /** @description of MQTT */
+            /** @description the MQTT version */
             version?: string;
         };
         ClientApproval: {
             /**
-             * @description close connections, end sessions, or remove what waits
+             * @description close connections, delete sessions, or clear queues
              * @enum {string}
              */
             action: "disconnect" | "remove" | "clear";
             address?: string;
             cause?: string;
-            /** @description client ids; without them all clients that the rest selects */
+            /** @description client ids; by default all clients that the other fields select */
             ids?: string[];
             listener?: string;
-            /** @description only those of this machine of a cluster */
+            /** @description only clients on this cluster node */
             node?: string;
             /** Format: int64 */
             per_second?: number;
@@ -1466,17 +1466,17 @@ export interface components {
             bridge: boolean;
             /**
              * Format: int64
-             * @description what waits for the client's socket
+             * @description bytes buffered for the client's socket
              */
             buffered_bytes: number;
             /** @enum {string} */
             by?: "client" | "network" | "broker";
-            /** @description why it has left, in one of a few fixed texts */
+            /** @description why it disconnected, as one of a few fixed texts */
             cause?: string;
             clean_start: boolean;
             /**
              * Format: date-time
-             * @description when the session of a client that is away ends; missing: never
+             * @description when an offline client's session expires; absent: never
              */
             expires?: string;
             /** @description its subscriptions */
@@ -1495,35 +1495,35 @@ export interface components {
             keep_alive?: number;
             listener?: string;
             mount_point?: string;
-            /** @description the machine of the cluster that has the session; the client may be connected by way of another one */
+            /** @description the cluster node that owns the session; the client may be connected through another node */
             node?: string;
             /**
              * Format: int64
-             * @description messages that wait
+             * @description queued messages
              */
             queued: number;
             /** Format: int64 */
             queued_bytes: number;
-            /** @description why it has left, with details */
+            /** @description why it disconnected, in detail */
             reason?: string;
             /** Format: int64 */
             shared_subscriptions: number;
             /**
              * Format: date-time
-             * @description when it has connected or left; missing: before the broker has started
+             * @description when it connected or disconnected; absent if before the broker started
              */
             since?: string;
             /** @enum {string} */
             state: "connected" | "offline";
-            /** @description the session outlives the connection */
+            /** @description the session is persistent */
             stored: boolean;
             /** Format: int64 */
             subscriptions: number;
             traffic: components["schemas"]["Traffic"];
-            /** @description what TLS or a proxy says */
+            /** @description details from TLS or a proxy */
             transport?: components["schemas"]["Transport"];
             user?: string;
-            /** @description of MQTT */
+            /** @description the MQTT version */
             version?: string;
         };
         ClientPage: {
@@ -1533,35 +1533,35 @@ export interface components {
                 };
             };
             items: components["schemas"]["Client"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
             /** @description the cursor for the next page */
             next?: string;
             /**
              * Format: int64
-             * @description when to ask for the whole list again; rows can be refreshed by id before
+             * @description when to fetch the whole list again; until then, refresh rows by id
              */
             refresh_after_ms: number;
             /** Format: double */
             took_ms: number;
             /**
              * Format: int64
-             * @description of all pages
+             * @description across all pages
              */
             total: number;
         };
         ClientSelection: {
             /**
-             * @description close connections, end sessions, or remove what waits
+             * @description close connections, delete sessions, or clear queues
              * @enum {string}
              */
             action: "disconnect" | "remove" | "clear";
             address?: string;
             cause?: string;
-            /** @description client ids; without them all clients that the rest selects */
+            /** @description client ids; by default all clients that the other fields select */
             ids?: string[];
             listener?: string;
-            /** @description only those of this machine of a cluster */
+            /** @description only clients on this cluster node */
             node?: string;
             q?: string;
             /** Format: int64 */
@@ -1649,7 +1649,7 @@ export interface components {
         };
         ConfigOptionList: {
             items: components["schemas"]["ConfigOption"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         ConfigText: {
@@ -1680,7 +1680,7 @@ export interface components {
         };
         DeletionList: {
             items: components["schemas"]["Deletion"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         DrainNode: {
@@ -1694,7 +1694,7 @@ export interface components {
             clientid?: string;
             /**
              * Format: int64
-             * @description take so many of the next messages instead, for 4 seconds at most
+             * @description use this many live messages instead, for at most 4 seconds
              */
             live?: number;
             payload?: string;
@@ -1735,12 +1735,12 @@ export interface components {
         };
         FilterPage: {
             items: components["schemas"]["SubscribedFilter"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
             next?: string;
             /**
              * Format: int64
-             * @description in a cluster with thousands of filters: about
+             * @description approximate in a cluster with thousands of filters
              */
             total: number;
         };
@@ -1750,72 +1750,72 @@ export interface components {
             client?: string;
             /**
              * Format: int64
-             * @description how often, or how many messages wait
+             * @description how often, or how many messages are queued
              */
             count: number;
             /** @enum {string} */
             kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine";
             /** Format: date-time */
             last?: string;
-            /** @description the machine of the cluster that says so */
+            /** @description the cluster node that reports it */
             node?: string;
             text: string;
         };
         FindingList: {
             items: components["schemas"]["Finding"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         FlowActionStatus: {
             /** @description why it is failing */
             cause?: string;
             connector: string;
-            /** @description messages that the action has not got, by cause */
+            /** @description messages dropped before they reached the action, by cause */
             dropped: {
                 [key: string]: number;
             };
-            /** @description messages that were given up, by cause: statement, refused, too_old */
+            /** @description messages that failed permanently, by cause: statement, refused, too_old */
             failed: {
                 [key: string]: number;
             };
             /**
              * Format: double
-             * @description seconds for which the oldest of them has waited
+             * @description the age of the oldest queued message, in seconds
              */
             lag: number;
-            /** @description why the last message was given up */
+            /** @description why the last message failed permanently */
             last_failure?: string;
             /**
              * Format: double
-             * @description seconds that the target took for its last answers, on average
+             * @description the average latency of the target's recent responses, in seconds
              */
             latency: number;
             /**
              * Format: int64
-             * @description messages with a topic of FROM
+             * @description messages whose topic matches FROM
              */
             matched: number;
             name: string;
-            /** @description the machine of a cluster that runs it */
+            /** @description the cluster node that runs it */
             node?: string;
             /**
              * Format: int64
-             * @description those of them that fulfil WHERE
+             * @description those of them that pass WHERE
              */
             passed: number;
             /**
              * Format: int64
-             * @description messages that wait
+             * @description queued messages
              */
             queue: number;
             /**
              * Format: int64
-             * @description attempts that have failed
+             * @description failed attempts
              */
             retries: number;
             /**
              * Format: int64
-             * @description messages whose results the target has
+             * @description messages whose results reached the target
              */
             sent: number;
             /** Format: date-time */
@@ -1835,7 +1835,7 @@ export interface components {
         };
         FlowConnectorList: {
             items: components["schemas"]["FlowConnector"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         FlowDefinition: {
@@ -1865,7 +1865,7 @@ export interface components {
         };
         FlowFunctionList: {
             items: components["schemas"]["FlowFunction"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         FlowLetter: {
@@ -1890,16 +1890,16 @@ export interface components {
             actions: components["schemas"]["FlowActionStatus"][];
             /** Format: int64 */
             dead_letters: number;
-            /** @description flow_file has it, so the API cannot change it */
+            /** @description defined in flow_file, so the API cannot change it */
             in_file: boolean;
             name: string;
-            /** @description why it does not run, the right that its user lacks, or that its dead letters are full */
+            /** @description why it is not running, the permission that its user lacks, or that its dead letters are full */
             problem?: string;
             topics: string[];
         };
         FlowStatusList: {
             items: components["schemas"]["FlowStatus"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         FlowStep: {
@@ -1916,7 +1916,7 @@ export interface components {
         };
         FlowStepList: {
             items: components["schemas"]["FlowStep"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         FlowValidation: {
@@ -1932,7 +1932,7 @@ export interface components {
         };
         FlowValidationList: {
             items: components["schemas"]["FlowValidation"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         ImposedBan: {
@@ -1945,7 +1945,7 @@ export interface components {
              * @description failed logins that led to the ban
              */
             attempts?: number;
-            /** @description the operator; missing: because of failed logins */
+            /** @description the operator; absent for an automatic ban */
             by?: string;
             /** @description the client id */
             client?: string;
@@ -1959,11 +1959,11 @@ export interface components {
             since: string;
             /**
              * Format: date-time
-             * @description missing: for ever
+             * @description absent: never
              */
             until?: string;
             user?: string;
-            /** @description in the operator's words */
+            /** @description the operator's reason */
             why?: string;
         };
         Job: {
@@ -1974,7 +1974,7 @@ export interface components {
             done: number;
             /** Format: date-time */
             ended?: string;
-            /** @description why the job has stopped */
+            /** @description why the job stopped */
             error?: string;
             errors: components["schemas"]["JobFailure"][];
             /**
@@ -1984,13 +1984,13 @@ export interface components {
             failed: number;
             id: string;
             kind: string;
-            /** @description in a list: the machine of the cluster that has this part of a job */
+            /** @description in a list: the cluster node that runs this part of the job */
             node?: string;
             /** Format: int64 */
             per_second: number;
             /**
              * Format: int64
-             * @description of these, because they have changed or gone
+             * @description of these, because they changed or disappeared
              */
             skipped: number;
             state: string;
@@ -2007,7 +2007,7 @@ export interface components {
         };
         JobList: {
             items: components["schemas"]["Job"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Key: {
@@ -2024,14 +2024,14 @@ export interface components {
         };
         KeyList: {
             items: components["schemas"]["Key"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Listener: {
             allow_anonymous: boolean;
             /** Format: date-time */
             certificate_ends?: string;
-            /** @description connected ones, by the version of MQTT */
+            /** @description connected clients, by MQTT version */
             clients: {
                 [key: string]: number;
             };
@@ -2042,7 +2042,7 @@ export interface components {
         };
         ListenerList: {
             items: components["schemas"]["Listener"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         LoginLink: {
@@ -2053,7 +2053,7 @@ export interface components {
         };
         LoginLinkList: {
             items: components["schemas"]["LoginLink"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         LogLine: {
@@ -2067,7 +2067,7 @@ export interface components {
         };
         LogLineList: {
             items: components["schemas"]["LogLine"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Me: {
@@ -2089,7 +2089,7 @@ export interface components {
             client?: string;
             /**
              * Format: date-time
-             * @description without it the ban never ends
+             * @description by default the ban never expires
              */
             until?: string;
             user?: string;
@@ -2105,7 +2105,7 @@ export interface components {
         NewKey: {
             /**
              * Format: date-time
-             * @description without it the key never ends
+             * @description by default the key never expires
              */
             expires?: string;
             name: string;
@@ -2113,11 +2113,11 @@ export interface components {
             scopes: string[];
         };
         Node: {
-            /** @description for the other machines */
+            /** @description for the other nodes */
             address?: string;
             /** Format: int64 */
             clients: number;
-            /** @description only of the node that has answered */
+            /** @description only for the node that answered */
             cluster?: components["schemas"]["ClusterHealth"];
             /**
              * Format: int64
@@ -2126,36 +2126,36 @@ export interface components {
             copies: number;
             /** Format: int64 */
             cpus: number;
-            /** @description why a drain of it would leave too few copies */
+            /** @description why draining it would leave too few replicas */
             drain_risk?: string;
-            /** @description it has answered this request */
+            /** @description this node answered the request */
             here: boolean;
             /** @description in the cluster */
             id?: string;
             /**
              * Format: int64
-             * @description of the cluster's format that its version knows; the cluster uses the lowest one
+             * @description the highest cluster level that its version supports; the cluster uses the lowest
              */
             level?: number;
             /**
              * Format: int64
-             * @description percentage of the stored sessions that it serves, and that move to other machines, or whose data does
+             * @description percentage of the persistent sessions that it serves and that are moving to other nodes, or whose data is
              */
             moving: number;
             name: string;
             /** Format: int64 */
             pid: number;
-            /** @description why it cannot do all its work, such as a full disk */
+            /** @description why it is impaired, such as a full disk */
             problem?: string;
             /**
              * Format: int64
-             * @description percentage of the stored sessions that it serves
+             * @description percentage of the persistent sessions that it serves
              */
             sessions: number;
             /** Format: date-time */
             started?: string;
             /**
-             * @description lost: it does not answer
+             * @description lost: it is not responding
              * @enum {string}
              */
             state: "running" | "draining" | "drained" | "lost";
@@ -2164,7 +2164,7 @@ export interface components {
         };
         NodeList: {
             items: components["schemas"]["Node"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         OutgoingMessage: {
@@ -2172,7 +2172,7 @@ export interface components {
             correlation_data?: string;
             /**
              * Format: int32
-             * @description seconds after which the message is not delivered any more
+             * @description the message expiry interval, in seconds
              */
             expiry?: number;
             /** @description the payload in Base64, instead of text */
@@ -2193,7 +2193,7 @@ export interface components {
             examples: string[];
             /** Format: date-time */
             expires: string;
-            /** @description machines of the cluster that have not answered; the job leaves them out */
+            /** @description cluster nodes that did not respond; the job skips them */
             missing?: string[];
             token: string;
         };
@@ -2202,7 +2202,7 @@ export interface components {
             code: string;
             /** @description what is wrong, and what to do */
             detail: string;
-            /** @description all mistakes of the request */
+            /** @description all errors in the request */
             errors?: components["schemas"]["ErrorDetail"][];
             /** @description the part of the request that is wrong */
             field?: string;
@@ -2225,7 +2225,7 @@ export interface components {
              */
             size: number;
             /**
-             * @description received: the client has answered PUBREC
+             * @description received: the client has sent PUBREC
              * @enum {string}
              */
             state: "queued" | "sent" | "received";
@@ -2233,7 +2233,7 @@ export interface components {
         };
         QueuedMessageList: {
             items: components["schemas"]["QueuedMessage"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         RemovedMessages: {
@@ -2257,7 +2257,7 @@ export interface components {
             payload?: string;
             /**
              * Format: date-time
-             * @description missing: not known
+             * @description absent if unknown
              */
             published?: string;
             /** Format: int32 */
@@ -2267,14 +2267,14 @@ export interface components {
              * @description of the payload, in bytes
              */
             size: number;
-            /** @description the publisher has no session any more */
+            /** @description the publisher no longer has a session */
             source_gone?: boolean;
             topic: string;
             user?: string;
         };
         RetainedMessageList: {
             items: components["schemas"]["RetainedMessage"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         RetainedSelection: {
@@ -2314,7 +2314,7 @@ export interface components {
         };
         RulesFileList: {
             items: components["schemas"]["RulesFile"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         SecurityAnswer: {
@@ -2338,7 +2338,7 @@ export interface components {
             /** Format: date-time */
             expires: string;
             token: string;
-            /** @description for a browser on the broker's machine; missing if no port is open for browsers */
+            /** @description for a browser on the broker's host; absent if no port is open for browsers */
             url?: string;
         };
         SetupRequest: {
@@ -2361,7 +2361,7 @@ export interface components {
         };
         StatList: {
             items: components["schemas"]["Stat"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         StatValue: {
@@ -2392,13 +2392,13 @@ export interface components {
             id?: number;
             mount_point?: string;
             no_local?: boolean;
-            /** @description the machine of the cluster that has the session */
+            /** @description the cluster node that owns the session */
             node?: string;
             /** Format: int32 */
             qos: number;
             /**
              * Format: int64
-             * @description messages that wait for the client
+             * @description queued messages
              */
             queued: number;
             retain_as_published?: boolean;
@@ -2407,7 +2407,7 @@ export interface components {
         };
         SubscriberList: {
             items: components["schemas"]["Subscriber"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         Subscription: {
@@ -2457,41 +2457,41 @@ export interface components {
         };
         TimelinePage: {
             items: components["schemas"]["TimelineEvent"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
             /** @description the cursor for the next page */
             next?: string;
         };
         TopClients: {
             dropped: components["schemas"]["Client"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
             queued: components["schemas"]["Client"][];
             rate_in: components["schemas"]["Client"][];
             rate_out: components["schemas"]["Client"][];
         };
         Topic: {
-            /** @description the last message to this very topic */
+            /** @description the last message on this exact topic */
             last?: components["schemas"]["TopicValue"];
             /** Format: int64 */
             messages: number;
             /**
              * Format: double
-             * @description messages a second
+             * @description messages per second
              */
             rate: number;
-            /** @description this very topic has a retained message */
+            /** @description this exact topic has a retained message */
             retained: boolean;
             topic: string;
             /**
              * Format: int64
-             * @description at least so many have messages
+             * @description at least this many have messages
              */
             topics: number;
         };
         TopicList: {
             items: components["schemas"]["Topic"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         TopicPage: {
@@ -2503,10 +2503,10 @@ export interface components {
             items: components["schemas"]["Topic"][];
             /**
              * Format: int64
-             * @description messages that are not counted, because too many came
+             * @description messages that were not counted because of overload
              */
             lost: number;
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
             more: boolean;
             /**
@@ -2559,7 +2559,7 @@ export interface components {
         };
         TraceInfoList: {
             items: components["schemas"]["TraceInfo"][];
-            /** @description machines of the cluster that have not answered */
+            /** @description cluster nodes that did not respond */
             missing?: string[];
         };
         TraceRequest: {
@@ -2594,7 +2594,7 @@ export interface components {
             received_bytes: number;
             /**
              * Format: double
-             * @description in a second
+             * @description per second
              */
             received_rate: number;
             /**
@@ -2618,7 +2618,7 @@ export interface components {
             common_name?: string;
             /** @description of the certificate, SHA-256 */
             fingerprint?: string;
-            /** @description a proxy says the address, or the address is that of a proxy */
+            /** @description the address was reported by a proxy, or is that of a proxy */
             forwarded?: boolean;
             /** @description the alternative names of the certificate */
             names?: string[];
@@ -2628,7 +2628,7 @@ export interface components {
             subject?: string;
             /** @description the version, such as TLSv1.3 */
             tls?: string;
-            /** @description the user name that the certificate or the key gives */
+            /** @description the username from the certificate or the key */
             username?: string;
         };
     };
@@ -2865,7 +2865,7 @@ export interface operations {
         parameters: {
             query?: {
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -3087,7 +3087,7 @@ export interface operations {
     "list-bridges": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -3146,7 +3146,7 @@ export interface operations {
     "list-certificates": {
         parameters: {
             query?: {
-                /** @description the name or the ID of a machine of a cluster; without it the one that answers */
+                /** @description the name or ID of a cluster node; by default the one that receives the request */
                 node?: string;
             };
             header?: never;
@@ -3384,7 +3384,7 @@ export interface operations {
     "get-queue": {
         parameters: {
             query: {
-                /** @description the ordinal of the last message of the page before */
+                /** @description the ordinal of the last message of the previous page */
                 after?: number;
                 /** @description the client id */
                 id: string;
@@ -3634,9 +3634,9 @@ export interface operations {
             query?: {
                 /** @description an IP address, or a network such as 10.1.0.0/16 */
                 address?: string;
-                /** @description why the client is away, such as keep_alive */
+                /** @description why the client disconnected, such as keep_alive */
                 cause?: string;
-                /** @description the value next of the page before */
+                /** @description the value of next from the previous page */
                 cursor?: string;
                 /** @description only these client ids, for refreshing rows */
                 id?: string[];
@@ -3644,25 +3644,25 @@ export interface operations {
                 limit?: number;
                 /** @description the name of the listener, such as 0.0.0.0:1883 */
                 listener?: string;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
                 /** @description how many rows to skip, for scroll bars */
                 offset?: number;
-                /** @description a text that the row has, in any letter case */
+                /** @description a text to search for, case-insensitive */
                 q?: string;
-                /** @description more than so many messages wait */
+                /** @description more than this many queued messages */
                 queued_gt?: number;
-                /** @description connected or away for more than so many seconds */
+                /** @description connected or offline for more than this many seconds */
                 since_gt?: number;
-                /** @description connected or away for less than so many seconds */
+                /** @description connected or offline for less than this many seconds */
                 since_lt?: number;
-                /** @description id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; with - the largest first */
+                /** @description id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order */
                 sort?: string;
-                /** @description connected, or away with a stored session */
+                /** @description connected, or offline with a persistent session */
                 state?: "connected" | "offline";
-                /** @description the user name */
+                /** @description the username */
                 user?: string;
-                /** @description of MQTT */
+                /** @description the MQTT version */
                 version?: "3.1" | "3.1.1" | "5.0";
             };
             header?: never;
@@ -4435,7 +4435,7 @@ export interface operations {
                 /** @description of the client's certificate */
                 cn?: string;
                 group?: string[];
-                /** @description without it the first one */
+                /** @description by default the first one */
                 listener?: string;
                 "mqtt-version"?: "3.1" | "3.1.1" | "5";
                 qos?: number;
@@ -4446,7 +4446,7 @@ export interface operations {
                 tls?: boolean;
                 /** @description or a filter */
                 topic?: string;
-                /** @description the user name; without it the client is anonymous */
+                /** @description the username; without it the client is anonymous */
                 user?: string;
             };
             header?: never;
@@ -4623,7 +4623,7 @@ export interface operations {
     "list-flows": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -4856,7 +4856,7 @@ export interface operations {
     "list-dead-letters": {
         parameters: {
             query?: {
-                /** @description last of the page before */
+                /** @description last from the previous page */
                 after?: number;
             };
             header?: never;
@@ -5093,15 +5093,15 @@ export interface operations {
     "get-history": {
         parameters: {
             query?: {
-                /** @description a quarter of an hour before the end, if it is missing */
+                /** @description by default 15 minutes before the end */
                 from?: string;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
-                /** @description at most so many */
+                /** @description maximum count */
                 points?: number;
-                /** @description the names; without any, all of them */
+                /** @description the metric names; all by default */
                 series?: string[];
-                /** @description now, if it is missing */
+                /** @description now by default */
                 to?: string;
             };
             header?: never;
@@ -5160,7 +5160,7 @@ export interface operations {
     "list-jobs": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -5440,7 +5440,7 @@ export interface operations {
     "list-listeners": {
         parameters: {
             query?: {
-                /** @description the name or the ID of a machine of a cluster; without it the one that answers */
+                /** @description the name or ID of a cluster node; by default the one that receives the request */
                 node?: string;
             };
             header?: never;
@@ -5593,7 +5593,7 @@ export interface operations {
                 /** @description only lines with a larger seq */
                 after?: number;
                 limit?: number;
-                /** @description the name or the ID of a machine of a cluster; without it the one that answers */
+                /** @description the name or ID of a cluster node; by default the one that receives the request */
                 node?: string;
             };
             header?: never;
@@ -5945,7 +5945,7 @@ export interface operations {
     "list-problems": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -6062,9 +6062,9 @@ export interface operations {
     "list-retained": {
         parameters: {
             query?: {
-                /** @description the last topic of the page before */
+                /** @description the last topic of the previous page */
                 after?: string;
-                /** @description a topic filter; # has nothing below $SYS */
+                /** @description a topic filter; # does not match $SYS */
                 filter?: string;
                 limit?: number;
             };
@@ -6591,7 +6591,7 @@ export interface operations {
     "get-stats": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -6650,17 +6650,17 @@ export interface operations {
     "list-filters": {
         parameters: {
             query?: {
-                /** @description the value next of the page before */
+                /** @description the value of next from the previous page */
                 cursor?: string;
                 /** @description the number of rows */
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
                 /** @description how many rows to skip, for scroll bars */
                 offset?: number;
-                /** @description a text that the row has, in any letter case */
+                /** @description a text to search for, case-insensitive */
                 q?: string;
-                /** @description only filters that match this topic: who gets its messages */
+                /** @description only filters that match this topic */
                 topic?: string;
             };
             header?: never;
@@ -6722,7 +6722,7 @@ export interface operations {
                 /** @description as in the list of filters */
                 filter: string;
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -6783,18 +6783,18 @@ export interface operations {
             query?: {
                 /** @description only events with a larger seq */
                 after?: number;
-                /** @description only events with a smaller seq: that of the last one on the page before */
+                /** @description only events with a smaller seq: that of the last one on the previous page */
                 before?: number;
                 /** @description such as keep_alive */
                 cause?: string;
                 /** @description the client id; without it, all clients */
                 client?: string;
-                /** @description the value next of the page before */
+                /** @description the value of next from the previous page */
                 cursor?: string;
                 /** @description such as disconnected, refused, denied or dropped */
                 event?: string[];
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -6853,7 +6853,7 @@ export interface operations {
     "top-clients": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -6912,14 +6912,14 @@ export interface operations {
     "list-topics": {
         parameters: {
             query?: {
-                /** @description the last topic of the page before, and a slash */
+                /** @description the last topic of the previous page, and a slash */
                 after?: string;
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
                 /** @description a topic and a slash; without it the first levels */
                 prefix?: string;
-                /** @description seq of an earlier answer: only what has changed since. A cluster sends all */
+                /** @description seq from an earlier response, to get only what has changed since. A cluster returns everything */
                 since?: number;
             };
             header?: never;
@@ -6979,9 +6979,9 @@ export interface operations {
         parameters: {
             query: {
                 limit?: number;
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
-                /** @description in any case */
+                /** @description case-insensitive */
                 text: string;
             };
             header?: never;
@@ -7040,7 +7040,7 @@ export interface operations {
     "list-traces": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;
@@ -7491,7 +7491,7 @@ export interface operations {
     "list-validations": {
         parameters: {
             query?: {
-                /** @description only what this machine of a cluster knows: its name or its ID, as in /nodes */
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
             };
             header?: never;

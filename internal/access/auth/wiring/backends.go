@@ -44,7 +44,7 @@ func (x *listener) file(option, path string) []byte {
 func (x *listener) secret(option, path string) []byte {
 	text := bytes.TrimSuffix(bytes.TrimSuffix(x.file(option, path), []byte("\n")), []byte("\r"))
 	if info, err := os.Stat(path); path != "" && err == nil && files.ReadableByAll(info) {
-		x.warn(option, "every user of this machine may read "+path+": chmod o-r")
+		x.warn(option, "every user on this host can read "+path+": chmod o-r")
 	}
 	return text
 }
@@ -58,7 +58,7 @@ func (x *listener) plaintext(option, text string) {
 	ip := net.ParseIP(u.Hostname())
 	if u.Hostname() != "localhost" && u.Hostname() != "" && (ip == nil || !ip.IsLoopback()) {
 		x.warn(option, "passwords go to "+u.Host+
-			" as they are, without TLS: others in the network can read them")
+			" unencrypted, without TLS: others on the network can read them")
 	}
 }
 

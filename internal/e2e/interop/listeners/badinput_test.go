@@ -174,7 +174,7 @@ func TestBadInputIsRefusedByEveryListener(t *testing.T) {
 		return tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 	}
 	const hugeFrame = "\x82\xff\x3f\xff\xff\xff\xff\xff\xff\xff\x00\x00\x00\x00"
-	const slow, mute = "the handshake was not over within 1s", "no CONNECT was accepted within 1s"
+	const slow, mute = "the handshake did not finish within 1s", "no CONNECT was accepted within 1s"
 	clients := []*badClient{
 		{
 			name: "MQTT to TLS", port: overTLS, send: mqttConnect,
@@ -263,7 +263,7 @@ func TestBadInputIsRefusedByEveryListener(t *testing.T) {
 		},
 		{
 			name: "half of a handshake to WebSocket over TLS", port: secureWeb, send: hello[:20],
-			line: "not over within 1s|no complete HTTP request within 1s",
+			line: "did not finish within 1s|no complete HTTP request within 1s",
 		},
 		{
 			name: "a huge frame over TLS", port: secureWeb, wrap: withTLS,

@@ -190,7 +190,7 @@ func loadZone(name string) (*time.Location, string) {
 	}
 	z, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, "this time zone is not known on this machine"
+		return nil, "this time zone is not known on this host"
 	}
 	return z, ""
 }
