@@ -63,7 +63,7 @@ func TestAKeyIsPrintedOnceAndOpensTheBrokerFromElsewhere(t *testing.T) {
 	t.Setenv("UNIO_KEY", secret)
 	url := "http://127.0.0.1:" + s.admin
 	s.fail(exit.OK, "clients", "--url", url)
-	shows(t, s.fail(exit.Failure, "kick", "a", "--url", url), `it needs the scope clients:act`)
+	shows(t, s.fail(exit.Failure, "kick", "a", "--url", url), `it requires the scope clients:act`)
 	shows(t, s.fail(exit.Failure, "admin", "user", "list", "--url", url), `without --url$`)
 	list := s.ask("admin", "key", "list")
 	shows(t, list, `^ID +NAME +OWNER +SINCE +ENDS +SCOPES$`, `^\w+ +laptop .* clients:read$`)

@@ -113,7 +113,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{exit.Failure, []string{"--url", "127.0.0.1:1"}, `expected a URL such as`},
 		{exit.Invalid, []string{"--url", url, "--socket", "x"}, `only one of --url`},
 		{exit.Invalid, []string{"-c", s.conf, "--limit", "0"}, `--limit`},
-		{exit.Failure, []string{"-c", s.conf, "--sort", "colour"}, `sorted by "colour"`},
+		{exit.Failure, []string{"-c", s.conf, "--sort", "colour"}, `cannot sort by "colour"`},
 		{exit.Invalid, []string{"-c", s.conf + "x"}, `unio.confx`},
 	} {
 		shows(t, s.fail(c.status, append([]string{"clients"}, c.args...)...), c.text)
