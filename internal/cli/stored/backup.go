@@ -154,7 +154,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	o.Finish = func(folder string) (err error) { // before the store has its name
 		shared, err = disk.TakeAttachments(folder)
 		if err == nil && !begins {
-			err = dropOutdated(folder, shared)
+			err = storeDocuments(folder, shared)
 		}
 		if unused = slices.Sorted(maps.Keys(shared)); err == nil && finish != nil {
 			err = finish(folder)
@@ -175,9 +175,6 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
-	if slices.Contains(unused, flow.Document) {
-		shared[flow.Document] = nil // no connector of it is restored
-	}
 	if err := checkConnectors(cfg, dir, shared[flow.Document]); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
 	}
@@ -198,18 +195,13 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	return nil
 }
 
-// dropOutdated removes from a restored store the bans and flows that it had before its cluster took
-// them over. A single broker would put them in force again.
-func dropOutdated(folder string, shared map[string][]byte) error {
-	var tables []string
-	for name, table := range map[string]string{
-		guard.Document: format.BanTable, flow.Document: format.FlowTable,
-	} {
-		if len(shared[name]) > 0 {
-			tables = append(tables, table)
-		}
-	}
-	if len(tables) == 0 {
+// storeDocuments gives a single broker the bans and flows of a cluster, and removes them from
+// shared. The store has those from before the cluster was created.
+func storeDocuments(folder string, shared map[string][]byte) error {
+	bans, flows := shared[guard.Document], shared[flow.Document]
+	delete(shared, guard.Document)
+	delete(shared, flow.Document)
+	if len(bans)+len(flows) == 0 {
 		return nil
 	}
 	s, err := disk.Open(folder, disk.Options{})
@@ -218,16 +210,13 @@ func dropOutdated(folder string, shared map[string][]byte) error {
 	}
 	// What ended sessions have left stays for the broker.
 	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
-	if err = s.Start(func([]any) {}, r); err == nil {
-		err = state.Commit(s, func(tx *store.Tx) (err error) {
-			for _, table := range tables {
-				drop := func(key string, _ []byte) bool {
-					tx.Delete(table, key)
-					return true
-				}
-				err = errors.Join(err, s.Scan(store.Range{Table: table}, drop))
-			}
-			return err
+	err = s.Start(func([]any) {}, r)
+	if err == nil && len(bans) > 0 {
+		err = guard.Import(s, bans)
+	}
+	if err == nil && len(flows) > 0 {
+		err = state.Commit(s, func(tx *store.Tx) error {
+			return tx.Put(format.FlowTable, flow.Document, flows)
 		})
 	}
 	return errors.Join(err, s.Close())

@@ -44,17 +44,20 @@ func TestRestoreNamesTheConnectorsWithoutAKey(t *testing.T) {
 }
 
 // The store still has what the broker had before it founded the cluster.
-func TestASingleBrokerGetsNoBansThatItsClusterHasLifted(t *testing.T) {
+func TestASingleBrokerGetsTheBansAndFlowsOfItsCluster(t *testing.T) {
 	t.Parallel()
 	location := t.TempDir()
 	dir, backup := filepath.Join(location, "old"), new(bytes.Buffer)
+	const flows = `{"flows":{"later":{"sql":"SELECT * FROM 'a'"}}}`
 	err := disk.Import(dir, &disk.Content{Values: []store.Value{
 		{Table: "bans", Key: "1", Data: []byte(`{"id":"1","client":"lifted"}`)},
 		{Table: "flow/made", Key: "flows", Data: []byte(`{}`)},
 		{Table: "other", Key: "stays", Data: []byte("x")},
 	}}, disk.NewFolder{})
 	if err == nil {
-		shared := map[string][]byte{"bans": []byte("[]"), "flows": []byte("{}")}
+		shared := map[string][]byte{
+			"bans": []byte(`[{"id":"2","client":"later"}]`), "flows": []byte(flows),
+		}
 		err = disk.BackupFolderWith(backup, dir, shared)
 	}
 	if err == nil {
@@ -70,10 +73,14 @@ func TestASingleBrokerGetsNoBansThatItsClusterHasLifted(t *testing.T) {
 	}
 	var keys []string
 	err = r.Values(func(v *store.Value) error {
-		keys = append(keys, v.Key)
+		if keys = append(keys, v.Key); v.Key == "flows" && string(v.Data) != flows {
+			t.Errorf("the flows are %s", v.Data)
+		}
 		return nil
 	})
-	if err := errors.Join(err, r.Close()); err != nil || !slices.Equal(keys, []string{"stays"}) {
+	slices.Sort(keys)
+	err = errors.Join(err, r.Close())
+	if err != nil || !slices.Equal(keys, []string{"2", "flows", "stays"}) {
 		t.Errorf("the store has %q: %v", keys, err)
 	}
 }

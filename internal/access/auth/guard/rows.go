@@ -36,6 +36,15 @@ func (r *rows) open(s store.Store) (all []entry, err error) {
 	return all, err
 }
 
+// Import replaces the bans in a store by those in a text of the Document.
+func Import(s store.Store, text []byte) error {
+	l := NewList(nil)
+	if err := l.Load(s); err != nil {
+		return err
+	}
+	return l.rows.Save(text)
+}
+
 // Load implements state.Local. The bans have the dates of the present clock.
 func (r *rows) Load() ([]byte, error) {
 	var all []entry
