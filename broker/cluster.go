@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/mqtt"
@@ -352,6 +350,7 @@ func (b *Broker) gainShard(shard byte, epoch uint64) {
 	b.cluster.shards.gain(shard)
 	b.cluster.gained.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
+	b.cluster.loading.end(shard)
 	if left := b.cluster.obsolete.take(); len(left) > 0 {
 		bt := b.newBatch()
 		for _, ref := range left {
@@ -445,6 +444,7 @@ func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.cl
 // nothing in the store: another broker continues with them.
 func (b *Broker) loseShard(shard byte) {
 	b.cluster.shards.lose(shard)
+	b.cluster.loading.end(shard)
 	b.cluster.Lost(shard)
 	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 {
@@ -476,60 +476,4 @@ func (b *Broker) forgetSession(sub *subscriber) {
 		away.will = nil // the new owner publishes it
 	}
 	b.endSession(sub)
-}
-
-// ReplaceRetained makes messages the only retained ones whose topics are in a shard. It does not
-// change the store. It is for a Cluster, which gets them from the owner of the shard.
-func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
-	kept := make(map[string]bool, len(all))
-	for _, m := range all {
-		kept[m.Topic] = true
-		b.setRetained(m)
-	}
-	for _, name := range b.cluster.names.in(shard) {
-		if !kept[name] {
-			b.setRetained(&store.Message{Topic: name})
-		}
-	}
-}
-
-// namesByShard are the topics with a retained message. Only a broker in a cluster needs them.
-type namesByShard struct {
-	mu  sync.Mutex
-	all [store.Shards]map[string]struct{}
-}
-
-// note records whether a topic has a retained message.
-func (n *namesByShard) note(name string, has bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	all := &n.all[store.ShardOf(name)]
-	switch {
-	case !has:
-		delete(*all, name)
-	case *all == nil:
-		*all = map[string]struct{}{name: {}}
-	default:
-		(*all)[name] = struct{}{}
-	}
-}
-
-func (n *namesByShard) in(shard byte) []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Collect(maps.Keys(n.all[shard]))
-}
-
-// SetRetained makes m the retained message of its topic; an empty payload clears it. Like
-// ReplaceRetained, it does not change the store.
-func (b *Broker) SetRetained(m *store.Message) { b.setRetained(m) }
-
-// RetainedIn returns the retained messages whose topics are in a shard.
-func (b *Broker) RetainedIn(shard byte) (all []*store.Message) {
-	for _, name := range b.cluster.names.in(shard) {
-		if there, ok := b.retained.Get(name); ok {
-			all = append(all, there.message)
-		}
-	}
-	return all
 }

@@ -75,6 +75,7 @@ type member struct {
 
 	shards   shardsHere
 	names    namesByShard
+	loading  loading
 	obsolete refs                      // sessions in a shard that is being gained, which must end
 	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
 }
@@ -85,7 +86,7 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	b.mode, b.clustered, m.Cluster = m, true, c
 	m.orderly, _ = c.(orderly)
 	m.keeper, _ = c.(willKeeper)
-	r.RetainedOf, r.Parcel = b.ReplaceRetained, b.feedParcel
+	r.RetainedOf, r.Parcel = b.loadRetained, b.feedParcel
 	r.Gained, r.Lost = b.gainShard, b.loseShard
 }
 

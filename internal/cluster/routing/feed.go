@@ -157,6 +157,7 @@ func (n *Node) Lost(shard byte) {
 			return store.ShardOf(key) == shard
 		})
 		n.drop(shard)
+		n.noteOutdated(shard) // the store may have replaced them for a gain that has failed
 		if v.owner == n.id {
 			// the next owner has the same sessions, and tells so later
 			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
@@ -197,7 +198,7 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 	v.owner, v.epoch = from, f.epoch
 	n.lift(f.shard)
 	n.replace(v, f.filters)
-	n.after = append(n.after, func() { n.b.ReplaceRetained(f.shard, f.retained) })
+	n.b.ReplaceRetained(f.shard, f.retained) // with the lock, or it could follow Gained
 	n.sift(f.shard)
 	n.restart(&v.place)
 	n.repeatClaims(f.shard, from)

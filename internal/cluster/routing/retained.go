@@ -112,7 +112,7 @@ func (n *Node) learnRetained(from uint64, m *store.Message, stamp uint64) {
 		n.clock.observe(stamp)
 		n.stamps.note(digest(m.Topic), stamp)
 	}
-	n.after = append(n.after, func() { n.b.SetRetained(m) })
+	n.b.SetRetained(m) // with the lock, or it could follow Gained
 }
 
 // unacked has the retained messages at QoS 0 that are on their way to the owners of their topics.

@@ -1,0 +1,36 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/uniomq/unio/store"
+)
+
+type silentCluster struct{ Cluster }
+
+func (silentCluster) Gained(byte, uint64) {}
+func (silentCluster) Lost(byte)           {}
+
+func TestTheLastOwnerDoesNotUndoTheRetainedMessagesOfAGainedShard(t *testing.T) {
+	t.Parallel()
+	b, shard := Make(), store.ShardOf("state")
+	var r store.Recovery
+	b.join(silentCluster{}, &r)
+	value := func(text string) []*store.Message {
+		return []*store.Message{{Topic: "state", Payload: []byte(text)}}
+	}
+	expect := func(want string) {
+		t.Helper()
+		if got := b.RetainedIn(shard); len(got) != 1 || string(got[0].Payload) != want {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+	r.RetainedOf(shard, value("online"))
+	b.SetRetained(value("offline")[0])
+	b.ReplaceRetained(shard, value("offline"))
+	r.Gained(shard, 2)
+	expect("online")
+	r.Lost(shard)
+	b.SetRetained(value("of the next owner")[0])
+	expect("of the next owner")
+}
