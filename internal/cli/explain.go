@@ -40,7 +40,7 @@ in the same way as the broker does. It also says if an option of the configurati
 refuses the client or the message, such as allow_anonymous or max_qos. Passwords are
 not asked for.
 
-With --url it asks a running broker, by the rules that are in force there, through a
+With --url it asks a running broker, with the rules that it uses now, through a
 listener with protocol http_api. The login for it must be one that may read the topic
 /api/v1/explain. With --socket, or with --url and --key, it asks the admin listener.
 
