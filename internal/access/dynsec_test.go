@@ -390,7 +390,8 @@ func TestDynamicSecurityIsExplained(t *testing.T) {
 		t.Error("explaining makes a file")
 	}
 	warnings, err := check(cfg)
-	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].String(), "will create it") {
+	if err != nil || len(warnings) != 1 ||
+		!strings.Contains(warnings[0].String(), "will create it") {
 		t.Errorf("%v, %v", warnings, err)
 	}
 	s := makeServer(nil)

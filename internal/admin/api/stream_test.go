@@ -161,7 +161,8 @@ func TestAPanicInAStreamEndsOnlyIt(t *testing.T) {
 	go func() { served <- s.Serve(l) }()
 	d := &desk{t: t, socket: path}
 	d.operator = d.client("")
-	if data := d.watch("topics", "stats")("error"); !strings.Contains(data, "see the broker's log") {
+	data := d.watch("topics", "stats")("error")
+	if !strings.Contains(data, "see the broker's log") {
 		t.Errorf("the viewer gets %s", data)
 	}
 	a.Close()

@@ -106,7 +106,10 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		args   []string
 		text   string
 	}{
-		{exit.Failure, []string{"--socket", s.socket + "x"}, `no broker is responding at .*admin.sockx$`},
+		{
+			exit.Failure, []string{"--socket", s.socket + "x"},
+			`no broker is responding at .*admin.sockx$`,
+		},
 		{exit.Failure, []string{"--url", url}, `requires an API key: set UNIO_KEY`},
 		{exit.Failure, []string{"--url", url, "--key", "x"}, `rejected the API key`},
 		{exit.Failure, []string{"--url", "http://127.0.0.1:" + s.port}, `is not responding: EOF`},

@@ -300,7 +300,8 @@ func TestWithTooFewMachinesNothingChanges(t *testing.T) {
 		a.write("passwd", "new")
 		c.settle(a)
 		out := a.out.String()
-		if got := a.has(Passwords); got != "old" || !strings.Contains(out, "once there is a quorum") {
+		if got := a.has(Passwords); got != "old" ||
+			!strings.Contains(out, "once there is a quorum") {
 			t.Errorf("%q is in force, and the log has %s", got, out)
 		}
 		c.mu.Lock()
