@@ -107,7 +107,8 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		text   string
 	}{
 		{
-			exit.Failure, []string{"--socket", s.socket + "x"},
+			exit.Failure,
+			[]string{"--socket", s.socket + "x"},
 			`no broker is responding at .*admin.sockx$`,
 		},
 		{exit.Failure, []string{"--url", url}, `requires an API key: set UNIO_KEY`},
