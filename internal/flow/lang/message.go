@@ -158,7 +158,7 @@ type attribute struct {
 var attributes = []attribute{
 	{
 		"id",
-		"The id of the message. Each action has its own for it.",
+		"The message's id. It differs between actions.",
 		func(m *Message) value.Value { return known(m.ID) },
 	},
 	{

@@ -88,7 +88,7 @@ var Groups = sync.OnceValue(func() []Group {
 	groups := []Group{
 		{"The message", messageFunctions},
 		{"Numbers", numberFunctions},
-		{"Texts", textFunctions},
+		{"Strings", textFunctions},
 		{"Regular expressions", patternFunctions},
 		{"Arrays and objects", arrayFunctions},
 		{"Types", typeFunctions},
