@@ -1,4 +1,4 @@
-# A cluster of three machines, each with a disk of its own. docs/cluster.md describes clusters.
+# A cluster of three nodes, each with a disk of its own. docs/cluster.md describes clusters.
 #
 #   kubectl create secret generic unio --from-literal=cluster="$(head -c 32 /dev/urandom | base64)"
 #   kubectl apply -f kubernetes.yaml
@@ -21,7 +21,7 @@ data:
     cluster_seed unio-0.unio-machines unio-1.unio-machines unio-2.unio-machines
     cluster_secret_file /secret/cluster
 ---
-# The address for clients. Any machine serves any client.
+# The address for clients. Any node serves any client.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,7 +33,7 @@ spec:
     - name: mqtt
       port: 1883
 ---
-# The names of the machines, for each other. They must find each other before they serve clients.
+# The names of the nodes, for each other. They must find each other before they serve clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,7 +47,7 @@ spec:
     - name: cluster
       port: 7883
 ---
-# Kubernetes takes away one machine at a time.
+# Kubernetes takes away one node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -74,12 +74,12 @@ spec:
       labels:
         app: unio
     spec:
-      # other machines know this one by its full name
+      # other nodes know this one by its full name
       setHostnameAsFQDN: true
       # the broker begins as root, and becomes this user
       securityContext:
         fsGroup: 1883
-      # a machine that stops gives its sessions to the others first
+      # a node that stops gives its sessions to the others first
       terminationGracePeriodSeconds: 60
       affinity:
         podAntiAffinity:
@@ -99,7 +99,7 @@ spec:
             - name: cluster
               containerPort: 7883
           # The Service first stops sending new clients here. Then the broker gets SIGTERM, and gives
-          # its sessions to the others. Its data stays: see docs/cluster.md for taking a machine away.
+          # its sessions to the others. Its data stays: see docs/cluster.md for taking a node away.
           lifecycle:
             preStop:
               sleep:

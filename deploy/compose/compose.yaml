@@ -1,4 +1,4 @@
-# Three machines of a cluster, to see how it works. docs/cluster.md describes clusters.
+# Three nodes of a cluster, to see how it works. docs/cluster.md describes clusters.
 #
 #   (umask 077 && head -c 32 /dev/urandom | base64 > secret) && sudo chown 1883 secret
 #   docker compose up -d
