@@ -202,10 +202,12 @@ func (s Session) Traffic(now time.Time) Traffic {
 		}
 		c.Lock()
 		defer c.Unlock()
-		out := trafficOf(t, countedOf(t))
-		now = clock.Steady(now)
-		out.ReceivedRate, out.SentRate = t.In.Rate(now), t.Out.Rate(now)
-		return out
+		if s.sub.conn.Load() == c { // otherwise the next connection may be writing to t
+			out := trafficOf(t, countedOf(t))
+			now = clock.Steady(now)
+			out.ReceivedRate, out.SentRate = t.In.Rate(now), t.Out.Rate(now)
+			return out
+		}
 	}
 	if away := s.sub.away.Load(); away != nil {
 		if t := away.tally.Load(); t != nil {
