@@ -14,7 +14,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -74,6 +76,12 @@ func (p *Ports) Release() {
 }
 
 func free(address string, port int) bool {
+	// A child process would keep the socket until its exec, and seem to be the server. Elsewhere
+	// package net takes this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	l, err := net.Listen("tcp", net.JoinHostPort(address, fmt.Sprint(port)))
 	if err != nil {
 		return false
