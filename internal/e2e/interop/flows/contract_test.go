@@ -140,7 +140,7 @@ func (w *world) wrongPasswords() {
 	w.send("device", 5, nil)
 	for _, to := range w.targets {
 		if strings.Contains(to.connector, "password_file") {
-			w.broker.Await("action " + to.name + ", tries again")
+			w.broker.Await("action " + to.name + ", is retrying")
 		}
 	}
 	w.kill()
