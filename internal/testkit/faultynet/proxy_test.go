@@ -7,15 +7,12 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/faultynet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestAProxyPassesDataOnUntilItIsCut(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l := testenv.Listen(t)
 	go func() { // returns what it gets
 		for {
 			c, err := l.Accept()
@@ -32,11 +29,7 @@ func TestAProxyPassesDataOnUntilItIsCut(t *testing.T) {
 	}
 	defer p.Close()
 	dial := func() net.Conn {
-		c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Port())))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
+		return testenv.Dial(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Port())))
 	}
 	c := dial()
 	_, _ = io.WriteString(c, "hello")

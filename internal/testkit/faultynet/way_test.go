@@ -7,35 +7,15 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/faultynet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
-
-// pair returns both ends of a TCP connection.
-func pair(t *testing.T) (a, b net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if a, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if b, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = a.Close()
-		_ = b.Close()
-	})
-	return a, b
-}
 
 // connect returns both ends of a connection through a Way, and a channel that is closed when the
 // Way carries nothing more.
 func connect(t *testing.T, w *faultynet.Way) (from, to net.Conn, ended chan struct{}) {
 	t.Helper()
-	from, in := pair(t)
-	out, to := pair(t)
+	in, from := testenv.Loopback(t)
+	to, out := testenv.Loopback(t)
 	ended = make(chan struct{})
 	go func() {
 		w.Carry(out, in)

@@ -1,11 +1,11 @@
 package illegal_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/illegal"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -36,10 +36,7 @@ func TestCitedStatementsExist(t *testing.T) {
 	for v, file := range map[mqtt.Version]string{
 		mqtt.V31: "v3.1.1", mqtt.V311: "v3.1.1", mqtt.V5: "v5.0",
 	} {
-		text, err := os.ReadFile("../../../docs/spec/" + file + ".txt")
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testenv.ReadFile(t, "../../../docs/spec/"+file+".txt")
 		listed, cited := "\n"+string(text), map[string]bool{}
 		for _, c := range illegal.Cases(v) {
 			for _, id := range c.Spec {

@@ -29,11 +29,7 @@ func freePort(t testing.TB) string {
 // is short, because the path of a socket must be short.
 func folder(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "unio")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	chown(t, dir)
 	return dir
 }

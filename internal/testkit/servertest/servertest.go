@@ -33,11 +33,7 @@ const (
 // OnSockets returns a configuration that listens on Unix sockets of a new folder.
 func OnSockets(t testing.TB, names ...string) *config.Config {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	cfg := config.Default()
 	like := cfg.Listeners[0]
 	like.Port, like.Address = 0, ""
@@ -78,10 +74,7 @@ func Audited(t testing.TB, path string, n int) []string {
 // events returns what an audit log has, as Audited does, but for a line that is not at its end.
 func events(t testing.TB, path string) []string {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, path)
 	var all []string
 	for line := range strings.Lines(string(text)) {
 		if !strings.HasSuffix(line, "\n") {

@@ -99,24 +99,39 @@ func HasIPv6() bool {
 	return err == nil
 }
 
-// Loopback returns both sides of a TCP connection. They are closed at the end of the test.
-func Loopback(t testing.TB) (server, client net.Conn) {
+// Listen listens on a free TCP port of 127.0.0.1 until the end of the test.
+func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// Dial returns a TCP connection that is closed at the end of the test.
+func Dial(t testing.TB, address string) net.Conn {
+	t.Helper()
+	nc, err := net.DialTimeout("tcp", address, Patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = nc.Close() })
+	return nc
+}
+
+// Loopback returns both sides of a TCP connection. They are closed at the end of the test.
+func Loopback(t testing.TB) (server, client net.Conn) {
+	t.Helper()
+	l := Listen(t)
 	defer l.Close()
-	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
+	client = Dial(t, l.Addr().String())
+	server, err := l.Accept()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if server, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Close()
-		_ = client.Close()
-	})
+	t.Cleanup(func() { _ = server.Close() })
 	return server, client
 }
 
@@ -127,4 +142,33 @@ func Track(t testing.TB, folder string) {
 	if _, err := os.ReadDir(folder); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// ReadFile is like os.ReadFile, but an error fails the test.
+func ReadFile(t testing.TB, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// ShortDir is like t.TempDir, whose path may be too long for a Unix socket.
+func ShortDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "unio")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+// Random returns a generator with a new seed, and logs the seed.
+func Random(t testing.TB) *rand.Rand {
+	t.Helper()
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	return rand.New(rand.NewPCG(seed, 0))
 }
