@@ -45,9 +45,7 @@ func TestPacketsThatSpanReadsNeedNoNewBuffer(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range rounds {
-		if _, err := c.nc.Write(packets); err != nil {
-			t.Fatal(err)
-		}
+		c.write(packets)
 		c.quiet()
 	}
 	runtime.ReadMemStats(&after)

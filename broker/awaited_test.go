@@ -62,13 +62,9 @@ func TestConnectMayComeByteByByte(t *testing.T) {
 		p := clean("pieces")
 		text := p.Append(nil, mqtt.V5)
 		for i := range len(text) - 1 {
-			if _, err := c.nc.Write(text[i : i+1]); err != nil {
-				t.Fatal(err)
-			}
+			c.write(text[i : i+1])
 		}
-		if _, err := c.nc.Write((&mqtt.Pingreq{}).Append(text[len(text)-1:], mqtt.V5)); err != nil {
-			t.Fatal(err)
-		}
+		c.write((&mqtt.Pingreq{}).Append(text[len(text)-1:], mqtt.V5))
 		if _, ok := c.read().(*mqtt.Connack); !ok {
 			t.Fatal("no CONNACK")
 		}
@@ -128,18 +124,11 @@ func TestAcceptedConnectionsHaveTheAddressesThatGoReports(t *testing.T) {
 			continue
 		}
 		o, in, _ := watched(time.Hour)
-		b, err := broker.New(o())
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := newBroker(t, o())
 		l = socketListener(t, l)
-		served := make(chan error, 1)
-		go func() { served <- b.Serve(l) }()
+		shutdown := serveOn(t, b, l)
 		_, port, _ := net.SplitHostPort(l.Addr().String())
-		nc, err := net.Dial("tcp", net.JoinHostPort(c.dial, port))
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := testenv.Dial(t, net.JoinHostPort(c.dial, port))
 		(&client{t: t, nc: nc, version: mqtt.V5}).begin(clean("id"))
 		got := <-in
 		if got.RemoteAddr.String() != nc.LocalAddr().String() ||
@@ -148,10 +137,7 @@ func TestAcceptedConnectionsHaveTheAddressesThatGoReports(t *testing.T) {
 				c.listen, got.RemoteAddr, got.LocalAddr, nc.LocalAddr(), nc.RemoteAddr())
 		}
 		_ = nc.Close()
-		if err := errors.Join(b.Shutdown(context.Background()),
-			<-served); !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
+		shutdown()
 	}
 }
 
@@ -159,14 +145,8 @@ func TestAcceptedConnectionsHaveTheAddressesThatGoReports(t *testing.T) {
 // package net.
 func TestClosingASocketListenerEndsServe(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
+	b := newBroker(t, broker.Options{})
 	s := socketListener(t, l)
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(s) }()

@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"errors"
 	"net"
 	"testing"
@@ -10,15 +9,15 @@ import (
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
+
+var newBroker, serveOn = broker.NewBroker, broker.ServeOn
 
 // serve starts a broker on a memnet listener that ends with the test.
 func serve(t testing.TB, o broker.Options) (*broker.Broker, *memnet.Listener) {
 	t.Helper()
-	b, err := broker.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, o)
 	t.Cleanup(func() {
 		if n := b.Stats().Panics; n > 0 {
 			t.Errorf("%d panics", n)
@@ -31,17 +30,16 @@ func serve(t testing.TB, o broker.Options) (*broker.Broker, *memnet.Listener) {
 func listen(t testing.TB, b *broker.Broker) *memnet.Listener {
 	t.Helper()
 	l := memnet.Listen()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Errorf("shutdown: %v", err)
-		}
-		if err := <-served; err != broker.ErrClosed {
-			t.Errorf("serve: %v", err)
-		}
-	})
+	serveOn(t, b, l)
 	return l
+}
+
+// inject publishes a message as the broker itself.
+func inject(t testing.TB, b *broker.Broker, m *store.Message) {
+	t.Helper()
+	if err := b.Publish(m); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // client is a minimal MQTT client. Its methods do not check the packets that they read. The tests
@@ -81,6 +79,14 @@ func (c *client) wire() *servertest.Client {
 
 func (c *client) send(packets ...mqtt.Packet) {
 	_ = c.wire().TrySend(packets...) // if the connection is closed, read returns nil
+}
+
+// write sends bytes that need not be whole packets.
+func (c *client) write(p []byte) {
+	c.t.Helper()
+	if _, err := c.nc.Write(p); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 // read returns the next packet, nil when the connection has ended.

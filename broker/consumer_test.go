@@ -119,9 +119,7 @@ func TestASecondCloseDoesNotTouchTheNextConsumer(t *testing.T) {
 	if _, err := b.Consume(t.Context(), o); !errors.Is(err, broker.ErrMailboxInUse) {
 		t.Errorf("a second Consumer: %v", err)
 	}
-	if err := b.Publish(&store.Message{Topic: "in", QoS: 1, Payload: []byte("x")}); err != nil {
-		t.Fatal(err)
-	}
+	inject(t, b, &store.Message{Topic: "in", QoS: 1, Payload: []byte("x")})
 	if _, got := next(t, c, 1); got != "x" {
 		t.Errorf("got %s", got)
 	}

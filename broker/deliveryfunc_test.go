@@ -65,9 +65,7 @@ func TestADeliveryFuncChangesWhatOneClientGets(t *testing.T) {
 		{Topic: "b", Payload: []byte("three"), QoS: 1, Retain: true},
 		{Topic: "c", Payload: []byte(large), QoS: 1},
 	} {
-		if err := b.Publish(&m); err != nil {
-			t.Fatal(err)
-		}
+		inject(t, b, &m)
 	}
 	expect := func(c *client, want ...string) {
 		t.Helper()

@@ -24,10 +24,7 @@ func TestAdmitCountsThoseThatWait(t *testing.T) {
 		b.Stats().Refused != 1 {
 		t.Errorf("a third one: %v, and %d are refused", err, b.Stats().Refused)
 	}
-	nc, err := l.Dial()
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := dial(t, l, mqtt.V5).nc
 	c := servertest.NewClient(t, nc, mqtt.V5)
 	if ack, err := c.TryConnect(mqtt.Connect{Version: mqtt.V5}); err == nil {
 		t.Errorf("a client of a listener gets %+v", ack)

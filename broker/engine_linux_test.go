@@ -1,14 +1,13 @@
 package broker
 
 import (
-	"context"
-	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -88,15 +87,10 @@ func serveSockets(
 	t *testing.T, o Options, accepts bool, before ...func(*Broker),
 ) (b *Broker, dial func() net.Conn) {
 	t.Helper()
-	b, err := New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	b = newBroker(t, o)
+	l := testenv.Listen(t)
 	if accepts {
+		var err error
 		if l, err = SocketListener(l.(*net.TCPListener), func() bool { return true }); err != nil {
 			t.Fatal(err)
 		}
@@ -104,20 +98,9 @@ func serveSockets(
 	for _, f := range before {
 		f(b)
 	}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		if err := errors.Join(b.Shutdown(context.Background()),
-			<-served); !errors.Is(err, ErrClosed) {
-			t.Error(err)
-		}
-	})
+	serveOn(t, b, l)
 	return b, func() net.Conn {
-		nc, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = nc.Close() })
+		nc := testenv.Dial(t, l.Addr().String())
 		_ = nc.SetDeadline(time.Now().Add(20 * time.Second))
 		return nc
 	}

@@ -2,7 +2,6 @@ package broker_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store/memory"
 	"github.com/uniomq/unio/store/storetest"
@@ -28,34 +28,18 @@ func onSockets(
 		t.Run(name, func(t *testing.T) {
 			options := o()
 			options.GoroutinePerConnection = name == "goroutines"
-			b, err := broker.New(options)
-			if err != nil {
-				t.Fatal(err)
-			}
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := newBroker(t, options)
+			l := testenv.Listen(t)
 			if name == "accepted" {
 				l = socketListener(t, l)
 			}
-			served := make(chan error, 1)
-			go func() { served <- b.Serve(l) }()
+			shutdown := serveOn(t, b, l)
+			defer shutdown() // before the clients close their connections
 			test(t, b, func() *client {
-				nc, err := net.Dial("tcp", l.Addr().String())
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(func() { _ = nc.Close() })
+				nc := testenv.Dial(t, l.Addr().String())
 				_ = nc.SetDeadline(time.Now().Add(2 * time.Minute))
 				return &client{t: t, nc: nc, version: mqtt.V5}
 			})
-			if err := b.Shutdown(context.Background()); err != nil {
-				t.Error(err)
-			}
-			if err := <-served; err != broker.ErrClosed {
-				t.Error(err)
-			}
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/memnet"
@@ -26,21 +25,9 @@ func (f *feeding) Start(wake func([]any), r store.Recovery) error {
 func TestStoreCanAddSessionsWhileTheBrokerRuns(t *testing.T) {
 	t.Parallel()
 	f := &feeding{Store: memory.New()}
-	b, err := New(Options{Store: f})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, Options{Store: f})
 	l := memnet.Listen()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	defer func() {
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != ErrClosed {
-			t.Error(err)
-		}
-	}()
+	serveOn(t, b, l)
 	nc, err := l.Dial()
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -104,40 +103,28 @@ func (a alsoFrom) Accept() (net.Conn, error) {
 	}
 }
 
-// heap returns how many bytes of the heap are in use after garbage collection.
-func heap() int {
-	runtime.GC()
-	runtime.GC() // frees the objects that pools have released
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
-}
-
 // TestUnacceptedConnectionsShareALimitOfMemory has 300 connections that each send as much of a
 // CONNECT as is allowed.
 func TestUnacceptedConnectionsShareALimitOfMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const crowd, sum, own, bound = 300, 4 << 20, 4 << 10, 8 << 20
 		refused := make(chan error, crowd)
-		b, err := broker.New(broker.Options{
+		b := newBroker(t, broker.Options{
 			Limits: broker.Limits{MaxUnacceptedBytes: sum},
 			Events: broker.Events{Refused: func(_ *broker.Client, err error) { refused <- err }},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
 		l := newAlsoFrom()
 		go func() { _ = b.Serve(l) }()
 		conns := make([]*hoarder, crowd)
 		for i := range conns {
 			conns[i] = hoard(100 << 10)
 		}
-		before := heap()
+		before := heapInUse()
 		for _, h := range conns {
 			l.more <- h
 		}
 		synctest.Wait()
-		held := heap() - before
+		held := heapInUse() - before
 		t.Logf("%d connections hold %d bytes of heap, %d each", crowd, held, held/crowd)
 		if held > bound || held < sum/2 {
 			t.Errorf("%d connections hold %d bytes, want at most %d, of which %d are stacks and the like",
@@ -248,12 +235,9 @@ func (s *shaker) HandshakeContext(context.Context) error {
 // handshake of a layer, and then connects others.
 func TestHandshakesOfLayersUseTheSameRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, err := broker.New(broker.Options{
+		b := newBroker(t, broker.Options{
 			Limits: broker.Limits{MaxUnacceptedBytes: 10 * 96 << 10},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
 		l := newAlsoFrom()
 		go func() { _ = b.Serve(l) }()
 		for range 5 {
@@ -357,10 +341,7 @@ func TestUnfinishedExchangesDoNotCountForMaxConnections(t *testing.T) {
 		if n := b.Stats(); n.Unaccepted != 4 || n.Connections != 0 {
 			t.Errorf("%+v", n)
 		}
-		nc, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := dial(t, l, mqtt.V5).nc
 		if !closed(t, nc) {
 			t.Error("one more connection is not closed")
 		}

@@ -4,7 +4,6 @@ package broker_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -100,22 +100,12 @@ func (l talking) Accept() (net.Conn, error) {
 // write waits for the socket. No other write follows.
 func TestLayerIsCalledAfterAWriteThatWaited(t *testing.T) {
 	t.Parallel()
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, broker.Options{})
+	inner := testenv.Listen(t)
 	l := talking{inner, make(chan *talker, 1)}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	nc, err := net.Dial("tcp", inner.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
+	shutdown := serveOn(t, b, l)
+	defer shutdown() // before the clients close their connections
+	nc := testenv.Dial(t, inner.Addr().String())
 	_ = nc.SetDeadline(time.Now().Add(20 * time.Second))
 	c := &client{t: t, nc: nc, version: mqtt.V5}
 	layer := <-l.accepted
@@ -140,11 +130,5 @@ func TestLayerIsCalledAfterAWriteThatWaited(t *testing.T) {
 	layer.read <- struct{}{}
 	if _, ok := c.read().(*mqtt.Pingresp); !ok {
 		t.Error("no PINGRESP")
-	}
-	if err := b.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if err := <-served; err != broker.ErrClosed {
-		t.Error(err)
 	}
 }

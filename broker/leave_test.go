@@ -59,10 +59,7 @@ func TestShutdownWaitsForAWrite(t *testing.T) {
 	inner, dial := listenTCP(t, false)
 	l := sticking{inner, make(chan *stuck, 1)}
 	gone := make(chan struct{})
-	b, err := New(Options{Events: Events{Disconnected: func(*Client, error) { close(gone) }}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, Options{Events: Events{Disconnected: func(*Client, error) { close(gone) }}})
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(l) }()
 	nc, err := dial()

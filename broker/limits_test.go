@@ -55,21 +55,9 @@ func relay(from, to net.Conn) {
 // full.
 func serveNarrow(t *testing.T, o broker.Options) (*broker.Broker, *memnet.Listener) {
 	t.Helper()
-	b, err := broker.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, o)
 	l := memnet.Listen()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(narrow{l}) }()
-	t.Cleanup(func() {
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Errorf("shutdown: %v", err)
-		}
-		if err := <-served; err != broker.ErrClosed {
-			t.Errorf("serve: %v", err)
-		}
-	})
+	serveOn(t, b, narrow{l})
 	return b, l
 }
 
@@ -261,12 +249,9 @@ func TestConnectionWithoutConnectIsClosedAfterTheTimeout(t *testing.T) {
 // TestShutdownDoesNotWaitForAStuckClient has a client that takes nothing of what is written to it.
 func TestShutdownDoesNotWaitForAStuckClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, err := broker.New(broker.Options{
+		b := newBroker(t, broker.Options{
 			Limits: broker.Limits{WriteTimeout: time.Hour, MaxBufferedBytes: 32 << 20},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
 		l := memnet.Listen()
 		served := make(chan error, 1)
 		go func() { served <- b.Serve(narrow{l}) }()

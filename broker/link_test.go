@@ -59,11 +59,9 @@ type station struct {
 
 func join(t *testing.T, l *memnet.Listener) *station {
 	t.Helper()
-	nc, err := l.Dial()
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := dial(t, l, mqtt.V5).nc
 	s := &station{t: t, got: make(chan string, 1000)}
+	var err error
 	s.Client, err = mqttclient.Connect(t.Context(), nc, mqttclient.Options{
 		Connect:   mqtt.Connect{Version: mqtt.V5, CleanStart: true},
 		OnPublish: func(p *mqtt.Publish) { s.got <- fmt.Sprintf("%s %s", p.Topic, p.Payload) },

@@ -47,10 +47,7 @@ func (l *line) connect(t *testing.T) {
 func (l *line) put(qos byte, from, to int) {
 	l.t.Helper()
 	for i := from; i < to; i++ {
-		m := &store.Message{Topic: "out", QoS: qos, Payload: fmt.Append(nil, i)}
-		if err := l.b.Publish(m); err != nil {
-			l.t.Fatal(err)
-		}
+		inject(l.t, l.b, &store.Message{Topic: "out", QoS: qos, Payload: fmt.Append(nil, i)})
 	}
 }
 

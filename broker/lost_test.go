@@ -62,24 +62,14 @@ func (*one) Addr() net.Addr { return &net.TCPAddr{} }
 func TestWhatTheReaderFoundIsTheCause(t *testing.T) {
 	t.Parallel()
 	causes := make(chan error, 1)
-	b, err := New(Options{Events: Events{
+	b := newBroker(t, Options{Events: Events{
 		Disconnected: func(_ *Client, cause error) { causes <- cause },
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
 	hello := (&mqtt.Connect{ClientID: "c", CleanStart: true}).Append(nil, mqtt.V5)
 	l := &one{conn: make(chan net.Conn, 1)}
 	l.conn <- &failing{first: hello, failed: make(chan struct{})}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
+	serveOn(t, b, l)
 	if cause := <-causes; !errors.Is(cause, errFrame) {
 		t.Errorf("the cause is %v; want %v", cause, errFrame)
-	}
-	if err := b.Shutdown(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := <-served; err != ErrClosed {
-		t.Error(err)
 	}
 }

@@ -1,13 +1,13 @@
 package broker_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -22,31 +22,12 @@ func sockets(
 	t testing.TB, z broker.Authorizer,
 ) func(id string, v mqtt.Version, filters ...string) socket {
 	t.Helper()
-	b, err := broker.New(broker.Options{Authorizer: z})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != broker.ErrClosed {
-			t.Error(err)
-		}
-	})
+	b := newBroker(t, broker.Options{Authorizer: z})
+	l := testenv.Listen(t)
+	serveOn(t, b, l)
 	return func(id string, v mqtt.Version, filters ...string) socket {
 		t.Helper()
-		nc, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = nc.Close() })
+		nc := testenv.Dial(t, l.Addr().String())
 		s := socket{nc, t}
 		s.send((&mqtt.Connect{Version: v, ClientID: id, CleanStart: true}).Append(nil, v))
 		s.packet(v)

@@ -13,13 +13,6 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// resumed is stored, with the session that there is.
-func resumed(id string) mqtt.Connect {
-	p := stored(id)
-	p.CleanStart = false
-	return p
-}
-
 // TestAnotherMountPointIsAnotherSession has one client id at two tenants, at a listener without
 // mount point, and at a second listener of the first tenant.
 func TestAnotherMountPointIsAnotherSession(t *testing.T) {
@@ -31,15 +24,15 @@ func TestAnotherMountPointIsAnotherSession(t *testing.T) {
 		watcher, _ := connect(t, plain, clean("watcher"))
 		watcher.subscribe("+/will")
 
-		p := resumed("c")
+		p := stored("c")
 		p.Will = &mqtt.Will{Topic: "will", Payload: []byte("one")}
 		first, _ := connect(t, one, p)
 		first.subscribe("t")
-		second, ack := connect(t, two, resumed("c"))
+		second, ack := connect(t, two, stored("c"))
 		if ack.SessionPresent {
 			t.Error("the second tenant resumed the first one's session")
 		}
-		third, ack := connect(t, plain, resumed("c"))
+		third, ack := connect(t, plain, stored("c"))
 		if ack.SessionPresent {
 			t.Error("without mount point the first tenant's session was resumed")
 		}
@@ -52,10 +45,10 @@ func TestAnotherMountPointIsAnotherSession(t *testing.T) {
 		first.send(&mqtt.Disconnect{})
 		synctest.Wait()
 		pub, _ := connect(t, again, clean("pub"))
-		accepted(t, pub, "t", "for one")
+		put(t, pub, "t", "for one")
 		second.quiet()
 		third.quiet()
-		first, ack = connect(t, again, resumed("c"))
+		first, ack = connect(t, again, stored("c"))
 		if !ack.SessionPresent {
 			t.Error("another listener with the same mount point has another session")
 		}
@@ -195,18 +188,18 @@ func TestRecoveredSessionsKeepTheirMountPoints(t *testing.T) {
 	b, plain := serve(t, broker.Options{Store: r})
 	one := listenWith(t, b, broker.ListenerOptions{Name: "one", MountPoint: "one/"})
 	two := listenWith(t, b, broker.ListenerOptions{Name: "two", MountPoint: "two/"})
-	tenant, ack := connect(t, one, resumed("c"))
+	tenant, ack := connect(t, one, stored("c"))
 	if !ack.SessionPresent {
 		t.Error("the session of the mount point was not found")
 	}
-	if _, ack := connect(t, plain, resumed("c")); !ack.SessionPresent {
+	if _, ack := connect(t, plain, stored("c")); !ack.SessionPresent {
 		t.Error("the session without mount point was not found")
 	}
-	if _, ack := connect(t, two, resumed("c")); ack.SessionPresent {
+	if _, ack := connect(t, two, stored("c")); ack.SessionPresent {
 		t.Error("a session was found that there never was")
 	}
 	pub, _ := connect(t, one, clean("pub"))
-	accepted(t, pub, "t", "x")
+	put(t, pub, "t", "x")
 	if m := tenant.message(); string(m.Topic) != "t" {
 		t.Errorf("got %s", m.Topic)
 	}

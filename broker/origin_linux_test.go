@@ -137,10 +137,7 @@ func TestSessionEndsWhileAnInterceptorDelaysTheWill(t *testing.T) {
 // TestMessagesKeepTheirOriginInMemory checks the origin of a retained and of a queued message.
 func TestMessagesKeepTheirOriginInMemory(t *testing.T) {
 	t.Parallel()
-	b, err := New(Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, Options{})
 	defer func() {
 		if err := b.Shutdown(context.Background()); err != nil {
 			t.Error(err)

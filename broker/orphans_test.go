@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"sync"
 	"testing"
 
@@ -76,13 +75,9 @@ func TestLongQueueIsPassedOnInParts(t *testing.T) {
 // Shutdown ends its session. A member with a stored session must get the message.
 func TestShutdownPassesOnMessagesOfAMember(t *testing.T) {
 	kept := &sizes{Store: memory.New()}
-	b, err := broker.New(broker.Options{Store: kept})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, broker.Options{Store: kept})
 	l := memnet.Listen()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
+	shutdown := serveOn(t, b, l)
 	away, _ := connect(t, l, stored("stored"))
 	away.subscribe("$share/g/t")
 	_ = away.nc.Close()
@@ -93,12 +88,7 @@ func TestShutdownPassesOnMessagesOfAMember(t *testing.T) {
 	if p, ok := here.read().(*mqtt.Publish); !ok || kept.enqueues() > 0 {
 		t.Fatalf("the member that is there got %+v", p)
 	}
-	if err := b.Shutdown(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-served; err != broker.ErrClosed {
-		t.Error(err)
-	}
+	shutdown()
 	if n := kept.enqueues(); n != 1 {
 		t.Errorf("%d messages were enqueued, want 1", n)
 	}

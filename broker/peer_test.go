@@ -145,9 +145,7 @@ func TestAFullMailboxTakesMessagesAgainAfterOthersHaveExpired(t *testing.T) {
 	link := openLink(t, b,
 		broker.MailboxOptions{Filters: toGet(1, "out"), MaxMessages: 1, Refuse: true})
 	old := &store.Message{Topic: "out", QoS: 1, Expires: time.Now().UnixMilli()}
-	if err := b.Publish(old); err != nil {
-		t.Fatal(err)
-	}
+	inject(t, b, old)
 	r := accept(t, link, asBridge, mqtt.Connack{})
 	r.sync()
 	if err := b.Publish(&store.Message{Topic: "out", QoS: 1, Payload: []byte("a")}); err != nil {
@@ -265,9 +263,7 @@ func TestTheAnnouncementIsOneOfTheMessagesInFlight(t *testing.T) {
 	t.Parallel()
 	b, _ := serve(t, broker.Options{})
 	link := openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "out")})
-	if err := b.Publish(&store.Message{Topic: "out", QoS: 1}); err != nil {
-		t.Fatal(err)
-	}
+	inject(t, b, &store.Message{Topic: "out", QoS: 1})
 	var ack mqtt.Connack
 	ack.Properties.SetReceiveMaximum(1)
 	for _, qos := range []byte{0, 1, 2} {
@@ -341,9 +337,7 @@ func TestAMessageThatMatchesTwiceWaitsOnce(t *testing.T) {
 	t.Parallel()
 	b, _ := serve(t, broker.Options{})
 	link := openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "out/#", "out/a")})
-	if err := b.Publish(&store.Message{Topic: "out/a", QoS: 1}); err != nil {
-		t.Fatal(err)
-	}
+	inject(t, b, &store.Message{Topic: "out/a", QoS: 1})
 	if got, sent := link.Queue(); got-sent != 1 {
 		t.Errorf("%d messages wait; want 1", got-sent)
 	}

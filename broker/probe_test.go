@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // failing has its connections fail their handshake.
@@ -37,13 +38,10 @@ func TestHarmlessHandshakeIsNotCountedAsRefused(t *testing.T) {
 		errProbe, errOther := errors.New("probe"), errors.New("other")
 		var refused []error
 		opened := 0
-		b, err := broker.New(broker.Options{Events: broker.Events{
+		b := newBroker(t, broker.Options{Events: broker.Events{
 			Refused: func(_ *broker.Client, err error) { refused = append(refused, err) },
 			Opened:  func(net.Addr, net.Addr) { opened++ },
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
 		defer func() { _ = b.Shutdown(context.Background()) }()
 		for _, err := range []error{errProbe, errOther} {
 			l := memnet.Listen()
@@ -51,10 +49,7 @@ func TestHarmlessHandshakeIsNotCountedAsRefused(t *testing.T) {
 				return errors.Is(err, errProbe)
 			}}
 			go func() { _ = b.ServeListener(failing{l, err}, o) }()
-			nc, err := l.Dial()
-			if err != nil {
-				t.Fatal(err)
-			}
+			nc := dial(t, l, mqtt.V5).nc
 			if !closed(t, nc) {
 				t.Error("the connection is open")
 			}

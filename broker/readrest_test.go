@@ -3,8 +3,6 @@
 package broker
 
 import (
-	"context"
-	"errors"
 	"io"
 	"net"
 	"slices"
@@ -65,10 +63,7 @@ var doorways = []doorway{
 }
 
 func listenTCP(t *testing.T, layered bool) (net.Listener, func() (net.Conn, error)) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	dial := func() (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }
 	if layered {
 		return bareListener{l}, dial
@@ -80,18 +75,8 @@ func listenTCP(t *testing.T, layered bool) (net.Listener, func() (net.Conn, erro
 func (d doorway) open(t *testing.T, o Options) (*Broker, func() net.Conn) {
 	t.Helper()
 	l, dial := d.listen(t)
-	b, err := New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		if err := errors.Join(b.Shutdown(context.Background()),
-			<-served); !errors.Is(err, ErrClosed) {
-			t.Error(err)
-		}
-	})
+	b := newBroker(t, o)
+	serveOn(t, b, l)
 	return b, func() net.Conn {
 		nc, err := dial()
 		if err != nil {

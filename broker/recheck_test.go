@@ -34,14 +34,6 @@ func (r *rules) set(action broker.Action, what ...string) {
 	r.deny = map[broker.Action][]string{action: what}
 }
 
-// accepted publishes a message, and expects success. There need not be a subscriber.
-func accepted(t *testing.T, c *client, topic, payload string) {
-	t.Helper()
-	if code := c.publish(topic, payload); code.Failed() {
-		t.Fatalf("publish to %s: %v", topic, code)
-	}
-}
-
 // subscriptions lists all, as "CLIENT FILTER".
 func subscriptions(b *broker.Broker) []string {
 	var all []string
@@ -89,9 +81,9 @@ func TestRecheckEndsSubscriptionsOfConnectedClients(t *testing.T) {
 		t.Errorf("ended %q, want %q", ended, want)
 	}
 	pub, _ := connect(t, l, clean("pub"))
-	accepted(t, pub, "a/x", "1")
-	accepted(t, pub, "c", "2")
-	accepted(t, pub, "b", "3")
+	put(t, pub, "a/x", "1")
+	put(t, pub, "c", "2")
+	put(t, pub, "b", "3")
 	if m := kept.message(); string(m.Topic) != "b" {
 		t.Errorf("kept got %s", m.Topic)
 	}
@@ -102,7 +94,7 @@ func TestRecheckEndsSubscriptionsOfConnectedClients(t *testing.T) {
 	plain.quiet()
 	r.set(broker.ActionSubscribe)
 	kept.subscribe("a/+") // and it is delivered again
-	accepted(t, pub, "a/x", "4")
+	put(t, pub, "a/x", "4")
 	if m := kept.message(); string(m.Topic) != "a/x" {
 		t.Errorf("kept got %s", m.Topic)
 	}
@@ -127,7 +119,7 @@ func TestStoredSubscriptionsAreCheckedWhenTheClientReconnects(t *testing.T) {
 		}
 		pub, _ := connect(t, l, clean("pub"))
 		for _, name := range []string{"a/1", "a/2", "b"} {
-			accepted(t, pub, name, "x")
+			put(t, pub, name, "x")
 		}
 		again := stored("c")
 		again.CleanStart = false
@@ -162,10 +154,10 @@ func TestMessagesOfARevokedSubscriptionAreNotDeliveredAfterReconnect(t *testing.
 		c.subscribe("secret")
 		c.subscribe("a")
 		pub, _ := connect(t, l, clean("pub"))
-		accepted(t, pub, "a", "in flight")
+		put(t, pub, "a", "in flight")
 		c.message()
-		accepted(t, pub, "secret", "x")
-		accepted(t, pub, "a", "y")
+		put(t, pub, "secret", "x")
+		put(t, pub, "a", "y")
 		r.set(broker.ActionSubscribe, "c secret")
 		b.Recheck(nil)
 		c.send(&mqtt.Disconnect{})
@@ -204,10 +196,7 @@ func TestSubscriptionDuringARecheckIsNotMissed(t *testing.T) {
 }
 
 func TestPanicOfTheAuthorizerInRecheckClosesOneConnection(t *testing.T) {
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, broker.Options{})
 	l := listen(t, b)
 	bad, _ := connect(t, l, clean("bad"))
 	good, _ := connect(t, l, clean("good"))

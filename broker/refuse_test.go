@@ -47,10 +47,7 @@ func closed(t *testing.T, nc net.Conn) bool {
 
 func TestConnectionRateIsLimitedForEachAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, err := broker.New(broker.Options{Limits: broker.Limits{MaxConnectionRate: 2}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := newBroker(t, broker.Options{Limits: broker.Limits{MaxConnectionRate: 2}})
 		defer func() { _ = b.Shutdown(context.Background()) }()
 		l := memnet.Listen()
 		f := from{l, make(chan string, 1)}
@@ -70,10 +67,7 @@ func TestConnectionRateIsLimitedForEachAddress(t *testing.T) {
 			{"2001:db8:0:1::1", false},
 		} {
 			f.addresses <- c.from
-			nc, err := l.Dial()
-			if err != nil {
-				t.Fatal(err)
-			}
+			nc := dial(t, l, mqtt.V5).nc
 			if got := closed(t, nc); got != c.refuse {
 				t.Errorf("connection %d, from %s: closed is %v", i, c.from, got)
 			}
@@ -83,10 +77,7 @@ func TestConnectionRateIsLimitedForEachAddress(t *testing.T) {
 		}
 		time.Sleep(time.Second) // of virtual time
 		f.addresses <- "192.0.2.1"
-		nc, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := dial(t, l, mqtt.V5).nc
 		if closed(t, nc) {
 			t.Error("refused a second later")
 		}
@@ -104,10 +95,7 @@ func TestNumberOfConnectionsWithoutConnectIsLimited(t *testing.T) {
 		synctest.Wait()
 		var silent []net.Conn
 		for range 4 {
-			nc, err := l.Dial()
-			if err != nil {
-				t.Fatal(err)
-			}
+			nc := dial(t, l, mqtt.V5).nc
 			silent = append(silent, nc)
 			synctest.Wait()
 		}
@@ -136,10 +124,7 @@ func TestRefusalsAreCountedByCause(t *testing.T) {
 		},
 	})
 	send := func(p []byte) {
-		nc, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := dial(t, l, mqtt.V5).nc
 		_, _ = nc.Write(p)
 		_, _ = io.Copy(io.Discard, nc)
 	}
@@ -158,10 +143,7 @@ func TestRefusalsAreCountedByCause(t *testing.T) {
 	send(user("b", "good"))
 	send([]byte("GET / HTTP/1.1\r\n\r\n"))
 	send([]byte{0x10, 2, 0, 0})
-	nc, err := l.Dial()
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := dial(t, l, mqtt.V5).nc
 	_ = nc.Close()
 	for range cap(refused) { // a client may know of its refusal before it is counted
 		<-refused
@@ -186,10 +168,7 @@ func TestOtherProtocolsAreNamedInTheError(t *testing.T) {
 		_, l := serve(t, broker.Options{
 			Events: broker.Events{Refused: func(_ *broker.Client, err error) { refused <- err }},
 		})
-		nc, err := l.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := dial(t, l, mqtt.V5).nc
 		if _, err := nc.Write([]byte(prefix)); err != nil {
 			t.Fatal(err)
 		}

@@ -19,10 +19,7 @@ import (
 func keep(t *testing.T, b *broker.Broker, topics ...string) {
 	t.Helper()
 	for _, name := range topics {
-		m := &store.Message{Topic: name, Payload: []byte("x"), Retain: true}
-		if err := b.Publish(m); err != nil {
-			t.Fatal(err)
-		}
+		inject(t, b, &store.Message{Topic: name, Payload: []byte("x"), Retain: true})
 	}
 }
 
@@ -39,12 +36,10 @@ func TestRetainedMessagesAreReadInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := serve(t, broker.Options{})
 		keep(t, b, "a", "a/b", "a-b", "b", "$SYS/x")
-		if err := b.Publish(&store.Message{
+		inject(t, b, &store.Message{
 			Topic: "a/gone", Payload: []byte("x"), Retain: true,
 			Expires: time.Now().Add(time.Second).UnixMilli(),
-		}); err != nil {
-			t.Fatal(err)
-		}
+		})
 		for _, c := range []struct {
 			filter, after string
 			want          []string

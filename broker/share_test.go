@@ -189,10 +189,7 @@ func (c *stopped) Close() error {
 func TestMemberWithAFullBufferIsPassedOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 100
-		b, err := broker.New(broker.Options{Limits: broker.Limits{MaxBufferedBytes: 4 << 10}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := newBroker(t, broker.Options{Limits: broker.Limits{MaxBufferedBytes: 4 << 10}})
 		l := &stopping{memnet.Listen(), make(chan struct{}), true}
 		served := make(chan error, 1)
 		go func() { served <- b.Serve(l) }()

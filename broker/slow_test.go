@@ -148,20 +148,14 @@ func TestWithoutRoomALargePacketIsRefused(t *testing.T) {
 		Topic: []byte("t"), Payload: make([]byte, 300_000),
 	}).Append(nil, mqtt.V5)
 	half := len(frame) / 2
-	if _, err := c.nc.Write(frame[:half]); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.nc.Write(frame[half:]); err != nil {
-		t.Fatal(err)
-	}
+	c.write(frame[:half])
+	c.write(frame[half:])
 	c.send(&mqtt.Pingreq{})
 	if p, ok := c.read().(*mqtt.Pingresp); !ok {
 		t.Fatalf("with room the answer is %+v", p)
 	}
 	b.SetRoom(0)
-	if _, err := c.nc.Write(frame[:half]); err != nil {
-		t.Fatal(err)
-	}
+	c.write(frame[:half])
 	if p, ok := c.read().(*mqtt.Disconnect); !ok || p.Reason != mqtt.QuotaExceeded {
 		t.Errorf("without room the answer is %+v", p)
 	}

@@ -105,9 +105,7 @@ func TestNothingWaitsForAStalledStore(t *testing.T) {
 	m := &store.Message{Topic: "r", Payload: []byte(strings.Repeat("x", 1_000_000)), Retain: true}
 	before := b.Stats().Dropped[broker.DropStoreFull]
 	for range 10 {
-		if err := b.Publish(m); err != nil {
-			t.Fatal(err)
-		}
+		inject(t, b, m)
 	}
 	if n, lost := s.waiting.Load(), b.Stats().Dropped[broker.DropStoreFull]-before; n != 4 ||
 		lost != 6 {

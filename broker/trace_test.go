@@ -171,10 +171,7 @@ func TestTraceKnowsHowASessionBegan(t *testing.T) {
 }
 
 func TestTraceOfATopic(t *testing.T) {
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := newBroker(t, broker.Options{})
 	l := listen(t, b)
 	a, _ := connect(t, l, clean("a"))
 	a.subscribe("#")
