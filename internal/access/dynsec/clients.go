@@ -54,16 +54,21 @@ func (r *request) setHash(c *client, v *value) (fail string) {
 	return ""
 }
 
-// username returns the user name in a command.
-func username(v *value) (name, fail string) {
-	name, ok := v.str("username")
+// nameIn returns the name that a command has under key, or one of two failures.
+func nameIn(v *value, key, missing, invalid string) (name, fail string) {
+	name, ok := v.str(key)
 	switch {
 	case !ok:
-		return "", badUsername
+		return "", missing
 	case !validName(name):
-		return "", "Username not valid UTF-8"
+		return "", invalid
 	}
 	return name, ""
+}
+
+// username returns the user name in a command.
+func username(v *value) (name, fail string) {
+	return nameIn(v, "username", badUsername, "Username not valid UTF-8")
 }
 
 // findClient returns the client that a command names.

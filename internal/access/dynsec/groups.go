@@ -7,14 +7,7 @@ const (
 
 // groupname returns the group name in a command.
 func groupname(v *value) (name, fail string) {
-	name, ok := v.str("groupname")
-	switch {
-	case !ok:
-		return "", badGroupname
-	case !validName(name):
-		return "", "Group name not valid UTF-8"
-	}
-	return name, ""
+	return nameIn(v, "groupname", badGroupname, "Group name not valid UTF-8")
 }
 
 func (r *request) findGroup(v *value) (g *group, fail string) {

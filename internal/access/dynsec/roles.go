@@ -12,14 +12,7 @@ const (
 
 // rolename returns the role name in a command.
 func rolename(v *value) (name, fail string) {
-	name, ok := v.str("rolename")
-	switch {
-	case !ok:
-		return "", badRolename
-	case !validName(name):
-		return "", "Role name not valid UTF-8"
-	}
-	return name, ""
+	return nameIn(v, "rolename", badRolename, "Role name not valid UTF-8")
 }
 
 func (r *request) findRole(v *value) (role *role, fail string) {
