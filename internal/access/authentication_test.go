@@ -273,17 +273,13 @@ func TestClientsAuthenticateBySCRAM(t *testing.T) {
 	if _, code := servertest.Login(t, s, "joe", "JOE"); code != mqtt.NotAuthorized {
 		t.Errorf("the password in CONNECT: %v", code)
 	}
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg)
 	conns[1].Send(&mqtt.Pingreq{})
 	if _, ok := conns[1].Receive().(*mqtt.Pingresp); !ok {
 		t.Error("a reload that changes nothing disconnects")
 	}
 	servertest.Write(t, path, credentials(t, "NEW"))
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg)
 	if d, ok := conns[1].Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized {
 		t.Errorf("joe, whose password changed, got %+v", d)
@@ -309,9 +305,7 @@ func TestAPasswordThatIsGoneAtTheEndOfTheLogin(t *testing.T) {
 				if o.gone {
 					servertest.Write(t, path, credentials(t, "NEW"))
 				}
-				if err := s.Reload(cfg); err != nil {
-					t.Fatal(err)
-				}
+				s.mustReload(t, cfg)
 			})
 			if code != o.want {
 				t.Errorf("CONNACK says %v, want %v", code, o.want)

@@ -274,15 +274,11 @@ func TestReloadReadsDynamicSecurityAgain(t *testing.T) {
 		t.Errorf("after a broken file: %v", code)
 	}
 	servertest.Write(t, path, strings.Replace(dynsecFile, `"ann"`, `"bob"`, 1))
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg)
 	ann.expectDisconnect(mqtt.NotAuthorized)
 	enter(t, s, 0, "bob", false)
 	admin.do(`{"command":"getClient","username":"bob"}`)
-	if err := s.Reload(cfg); err != nil { // nothing has changed
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg) // nothing has changed
 	admin.do(`{"command":"listClients"}`)
 	next := *cfg
 	next.Listeners = append([]config.Listener(nil), cfg.Listeners...)
@@ -395,9 +391,7 @@ func TestDynamicSecurityIsExplained(t *testing.T) {
 		t.Errorf("%v, %v", warnings, err)
 	}
 	s := makeServer(nil)
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg)
 	if got := s.MadeFiles(); len(got) == 0 || got[0] != path && got[len(got)-1] != path {
 		t.Errorf("made %q", got)
 	}

@@ -40,9 +40,7 @@ func TestUsersComeFromThePasswordFileAndReloadFollowsIt(t *testing.T) {
 	}
 
 	servertest.Write(t, path, "ann:"+servertest.SecretHash+"\nbob:"+servertest.OtherHash+"\n")
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	s.mustReload(t, cfg)
 	got, err := io.ReadAll(bob)
 	want := (&mqtt.Disconnect{Reason: mqtt.NotAuthorized}).Append(nil, mqtt.V5)
 	if err != nil || !bytes.Equal(got, want) {

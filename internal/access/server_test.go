@@ -91,6 +91,13 @@ func (s *server) Reload(cfg *config.Config) error {
 	return nil
 }
 
+func (s *server) mustReload(t *testing.T, cfg *config.Config) {
+	t.Helper()
+	if err := s.Reload(cfg); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Broker returns the engine.
 func (s *server) Broker() *broker.Broker { return s.broker }
 

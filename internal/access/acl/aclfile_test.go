@@ -2,13 +2,13 @@ package acl
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // mustParse parses a correct ACL file.
@@ -120,12 +120,8 @@ func TestAllMistakesOfAFileAreReportedAtOnce(t *testing.T) {
 		"f:11: the user name must be UTF-8 without NUL, or no client can have it",
 		"f:13: expected a filter of at most 201 levels, not 202",
 	}
-	var got []string
-	for _, m := range mistakes {
-		got = append(got, m.Error())
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("mistakes:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	if got := mistakes.Error(); got != strings.Join(want, "\n") {
+		t.Errorf("mistakes:\n%s\nwant:\n%s", got, strings.Join(want, "\n"))
 	}
 }
 
@@ -160,9 +156,7 @@ func TestUnreadableFileIsAnError(t *testing.T) {
 		}
 	}
 	path := filepath.Join(dir, "acl")
-	if err := os.WriteFile(path, []byte("topic a\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, path, "topic a\n")
 	if f, err := Load(path); err != nil || len(f.rules) != 1 {
 		t.Errorf("Load of a correct file = %v, %v", f, err)
 	}

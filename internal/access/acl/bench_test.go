@@ -49,18 +49,7 @@ var questions = []struct {
 
 func BenchmarkAuthorize(b *testing.B) {
 	z := New(Options{Rules: []*Rules{mustParse(b, manyRules(1000, 10)).Compile()}})
-	c := client("joe", "sensor-0001")
-	for _, q := range questions {
-		b.Run("1k-users/100-rules-each/"+q.name, func(b *testing.B) {
-			b.ReportAllocs()
-			a := broker.Access{Client: c, Action: q.action, Topic: []byte(q.topic)}
-			for b.Loop() {
-				if z.Authorize(a) != q.want {
-					b.Fatal("wrong decision")
-				}
-			}
-		})
-	}
+	benchQuestions(b, "1k-users/100-rules-each/", z, client("joe", "sensor-0001"))
 }
 
 func TestAuthorizeDoesNotAllocate(t *testing.T) {
@@ -68,16 +57,7 @@ func TestAuthorizeDoesNotAllocate(t *testing.T) {
 		Rules:     []*Rules{mustParse(t, manyRules(2, 10)).Compile()},
 		Listeners: map[string][]*Rules{"x": nil},
 	})
-	c := client("joe", "sensor-0001")
-	for _, q := range questions {
-		a := broker.Access{Client: c, Action: q.action, Topic: []byte(q.topic)}
-		if got := z.Authorize(a); got != q.want {
-			t.Errorf("%s: %v", q.name, got)
-		}
-		if n := testing.AllocsPerRun(100, func() { z.Authorize(a) }); n != 0 {
-			t.Errorf("%s: %v allocations", q.name, n)
-		}
-	}
+	expectNoAllocations(t, z, broker.Access{Client: client("joe", "sensor-0001")})
 }
 
 // manyRuleLines returns a rules file with 100 rules that apply to the client of the benchmark, and
@@ -108,18 +88,7 @@ func manyRuleLines(users int) string {
 
 func BenchmarkAuthorizeRulesFile(b *testing.B) {
 	z := New(Options{Rules: []*Rules{mustParseRules(b, manyRuleLines(11)).Compile()}})
-	c := benchClient()
-	for _, q := range questions {
-		b.Run("100-rules-of-1100/"+q.name, func(b *testing.B) {
-			b.ReportAllocs()
-			a := broker.Access{Client: c, Action: q.action, Topic: []byte(q.topic)}
-			for b.Loop() {
-				if z.Authorize(a) != q.want {
-					b.Fatal("wrong decision")
-				}
-			}
-		})
-	}
+	benchQuestions(b, "100-rules-of-1100/", z, benchClient())
 }
 
 // BenchmarkConnect measures the first request of a client after it has connected.
@@ -143,9 +112,27 @@ func TestAuthorizeByARulesFileDoesNotAllocate(t *testing.T) {
 	z := New(Options{Rules: []*Rules{
 		mustParseRules(t, manyRuleLines(2)).Compile(), mustParse(t, manyRules(2, 10)).Compile(),
 	}})
-	c := benchClient()
+	expectNoAllocations(t, z, broker.Access{Client: benchClient(), Size: 10})
+}
+
+func benchQuestions(b *testing.B, prefix string, z *Authorizer, c *broker.Client) {
 	for _, q := range questions {
-		a := broker.Access{Client: c, Action: q.action, Topic: []byte(q.topic), Size: 10}
+		b.Run(prefix+q.name, func(b *testing.B) {
+			b.ReportAllocs()
+			a := broker.Access{Client: c, Action: q.action, Topic: []byte(q.topic)}
+			for b.Loop() {
+				if z.Authorize(a) != q.want {
+					b.Fatal("wrong decision")
+				}
+			}
+		})
+	}
+}
+
+// expectNoAllocations asks all questions, with the client and the size of a.
+func expectNoAllocations(t *testing.T, z *Authorizer, a broker.Access) {
+	for _, q := range questions {
+		a.Action, a.Topic = q.action, []byte(q.topic)
 		if got := z.Authorize(a); got != q.want {
 			t.Errorf("%s: %v", q.name, got)
 		}

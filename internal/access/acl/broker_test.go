@@ -3,11 +3,11 @@ package acl
 import (
 	"context"
 	"errors"
-	"net"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -20,10 +20,7 @@ func serve(t *testing.T, z *Authorizer) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(l) }()
 	t.Cleanup(func() {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 var update = flag.Bool("update", false, "write the table of docs/rules.md anew")
@@ -15,10 +17,7 @@ const manual = "../../../docs/rules.md"
 // TestManualHasTheTableOfAllConditions compares the table between the markers "<!-- conditions -->"
 // and "<!-- end -->". With -update it writes the table.
 func TestManualHasTheTableOfAllConditions(t *testing.T) {
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, manual)
 	before, rest, found := strings.Cut(string(text), "<!-- conditions -->\n")
 	got, after, ended := strings.Cut(rest, "<!-- end -->")
 	if !found || !ended {
@@ -58,10 +57,7 @@ func table() string {
 // TestExamplesOfTheManualAreCorrect parses the example in docs/rules.md.
 func TestExamplesOfTheManualAreCorrect(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, manual)
 	blocks := strings.Split(string(text), "```\n")
 	n := 0
 	for i := 1; i < len(blocks); i += 2 {

@@ -3,8 +3,6 @@
 package acl
 
 import (
-	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -27,16 +25,10 @@ const adminRules = "\nuser admin\ntopic readwrite #\ntopic readwrite $x/#\ntopic
 
 func startMosquitto(t *testing.T, path, rules string) *mosquitto {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "unio-acl") // not TempDir: a socket's path must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	m := &mosquitto{t: t, socket: filepath.Join(dir, "socket"), clients: map[string]*peer{}}
 	file := filepath.Join(dir, "acl")
-	if err := os.WriteFile(file, []byte(rules+adminRules), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, rules+adminRules)
 	p := testenv.Mosquitto(t, path, "listener 0 "+m.socket, "allow_anonymous true",
 		"acl_file "+file)
 	t.Cleanup(func() {
@@ -115,9 +107,7 @@ func TestMosquittoDecidesTheSame(t *testing.T) {
 func TestMosquittoDecidesTheSameByRandomRules(t *testing.T) {
 	t.Parallel()
 	path := testenv.Program(t, "mosquitto", "mosquitto")
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	users, ids := []string{"-", "a", "b", "joe"}, []string{"c", "x", "a#", "b"}
 	for range 12 {
 		text := randomRules(r, true)

@@ -356,9 +356,7 @@ func randomName(r *rand.Rand) string {
 
 func TestCompiledRulesDecideAsTheyAreWritten(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	names := []string{"", "a", "b", "joe", "c", "a/b", "a/", "+", "a#", "$x", "%c", "x"}
 	for range testenv.Sample(500, 4000) {
 		file := mustParse(t, randomRules(r, false))

@@ -244,9 +244,7 @@ func randomRulesFile(r *rand.Rand) string {
 
 func TestCompiledRulesDecideLikeASimpleLoop(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	names := []string{"", "a", "b", "a/b", "+", "a#", "$x", "a%", "v"}
 	for range testenv.Sample(400, 1500) {
 		rules := mustParseRules(t, randomRulesFile(r)).Compile()

@@ -263,12 +263,8 @@ func TestAllMistakesOfARulesFileAreReportedAtOnce(t *testing.T) {
 	if !errors.As(err, &mistakes) {
 		t.Fatalf("error is %v", err)
 	}
-	var got strings.Builder
-	for _, m := range mistakes {
-		got.WriteString(m.Error() + "\n")
-	}
-	if got.String() != want.String() {
-		t.Errorf("mistakes:\n%s\nwant:\n%s", &got, &want)
+	if got := mistakes.Error() + "\n"; got != want.String() {
+		t.Errorf("mistakes:\n%s\nwant:\n%s", got, &want)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // events returns the events in a file.
@@ -18,10 +20,7 @@ func events(t *testing.T, l *Log, path string) []map[string]any {
 	if err := l.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, path)
 	var all []map[string]any
 	for line := range strings.Lines(string(text)) {
 		var e map[string]any

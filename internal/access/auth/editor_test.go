@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // edit opens an Editor for a file with this text.
 func edit(t *testing.T, text string) (e *Editor, path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "passwd")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, path, text)
 	e, err := OpenEditor(path)
 	if err != nil {
 		t.Fatal(err)
@@ -29,11 +29,7 @@ func saved(t *testing.T, e *Editor, path string) string {
 	if err := e.Save(); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testenv.ReadFile(t, path))
 }
 
 func TestEditorKeepsAllOtherLines(t *testing.T) {

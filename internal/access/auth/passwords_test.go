@@ -104,12 +104,8 @@ func TestAllMistakesOfAPasswordFileAreReportedAtOnce(t *testing.T) {
 		"f:6: user \"rob\": expected $7$ITERATIONS$SALT$HASH, but ITERATIONS is \"x\", not 1 to 10000000",
 		"f:7: expected a user name of 1 to 65535 bytes before the colon",
 	}
-	var got []string
-	for _, m := range mistakes {
-		got = append(got, m.Error())
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("mistakes:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	if got := mistakes.Error(); got != strings.Join(want, "\n") {
+		t.Errorf("mistakes:\n%s\nwant:\n%s", got, strings.Join(want, "\n"))
 	}
 }
 

@@ -3,7 +3,6 @@ package dynsec_test
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // empty is a file that contains only an administrator.
@@ -50,18 +51,12 @@ func (b *bench) options() dynsec.Options {
 
 func (b *bench) write(text string) {
 	b.t.Helper()
-	if err := os.WriteFile(b.path, []byte(text), 0o600); err != nil {
-		b.t.Fatal(err)
-	}
+	servertest.Write(b.t, b.path, text)
 }
 
 func (b *bench) read() string {
 	b.t.Helper()
-	text, err := os.ReadFile(b.path)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return string(text)
+	return string(testenv.ReadFile(b.t, b.path))
 }
 
 // admin is the client that sends the commands.

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // The PBKDF2 hash of "secret" with few iterations, in both formats.
@@ -125,9 +126,7 @@ func TestMistakesInAFileHaveTheirLine(t *testing.T) {
 		"\xff":                           "FILE:1: expected JSON: it is not UTF-8",
 	} {
 		path := filepath.Join(t.TempDir(), "d.json")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 		_, _, err := dynsec.Open(dynsec.Options{Path: path})
 		var mistakes mistake.Errors
 		if !errors.As(err, &mistakes) ||
@@ -152,9 +151,7 @@ func TestIgnoredPartsOfAFileGiveWarnings(t *testing.T) {
 {"username":"joe"}],
 "groups":[{"groupname":"g","clients":[{"username":"nix"}]}],"anonymousGroup":"nix",
 "defaultACLAccess":{"subscribe":"yes"}}`
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, path, text)
 	s, warnings, err := dynsec.Open(dynsec.Options{Path: path})
 	if err != nil {
 		t.Fatal(err)
@@ -293,9 +290,7 @@ func TestFirstPasswordsAreRandomAndSaved(t *testing.T) {
 func TestFirstPasswordIsReadFromAFile(t *testing.T) {
 	t.Parallel()
 	init := filepath.Join(t.TempDir(), "init")
-	if err := os.WriteFile(init, []byte("a password \t\r\nanother line\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, init, "a password \t\r\nanother line\n")
 	s, path, err := first(t,
 		dynsec.Options{PasswordInitFile: init, LookupEnv: env("not that of the environment")})
 	if err != nil {
@@ -307,9 +302,7 @@ func TestFirstPasswordIsReadFromAFile(t *testing.T) {
 func TestNoFileIsCreatedWithoutAPassword(t *testing.T) {
 	t.Parallel()
 	blank := filepath.Join(t.TempDir(), "init")
-	if err := os.WriteFile(blank, []byte(" \npassword\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, blank, " \npassword\n")
 	for want, o := range map[string]dynsec.Options{
 		"at least 12 bytes":                        {LookupEnv: env("too short")},
 		"expected a password in the first line of": {PasswordInitFile: blank},

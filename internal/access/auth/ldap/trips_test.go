@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // directory is a server with the entry cn=joe, which refuses every password. It records the
@@ -76,11 +77,7 @@ func (d *directory) serve(c net.Conn) {
 // TestUnknownUsersTakeAsManyRoundTrips compares them with known users whose password is wrong.
 func TestUnknownUsersTakeAsManyRoundTrips(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l := testenv.Listen(t)
 	d := &directory{}
 	go func() {
 		for {

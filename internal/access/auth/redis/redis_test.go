@@ -2,11 +2,11 @@ package redis
 
 import (
 	"context"
-	"net"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func backend(t *testing.T, o Options) *Backend {
@@ -26,10 +26,7 @@ func client(user string) *broker.Client {
 
 func TestServerThatIsDownIsAnError(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	address := l.Addr().String()
 	_ = l.Close()
 	b := backend(t, Options{URL: "redis://" + address})

@@ -26,10 +26,7 @@ func joe(ctx context.Context, b *Backend) error {
 // address.
 func serve(t *testing.T, handle func(net.Conn)) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func parse(t *testing.T, lines ...string) *config.Config {
@@ -46,9 +47,7 @@ func TestChainHasWhatIsConfigured(t *testing.T) {
 	for path, text := range map[string]string{
 		secret: strings.Repeat("s", 32), empty: "# nobody yet\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 	}
 	all := []string{
 		"auth_http_url https://h/", "auth_ldap_url ldaps://h", "auth_ldap_dn uid=%u",
@@ -78,9 +77,7 @@ func TestBackendsSurviveAReloadUnlessTheirOptionsChange(t *testing.T) {
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "pw")
 	write := func(text string) {
-		if err := os.WriteFile(secret, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, secret, text)
 	}
 	write("a")
 	lines := []string{
@@ -142,9 +139,7 @@ func TestMistakesInOptionsAreReportedOnce(t *testing.T) {
 func TestTokensWithoutAUserNameGiveAWarning(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, secret, strings.Repeat("s", 32))
 	for line, want := range map[string]int{
 		"": 1, "auth_jwt_username_claim sub": 0, "auth_jwt_check sub %u": 0,
 		"auth_jwt_check client_id %c": 1,
