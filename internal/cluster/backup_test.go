@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/api"
@@ -19,16 +18,7 @@ import (
 // backup returns a backup that the machine makes.
 func (m *machine) backup() []byte {
 	m.t.Helper()
-	answer, err := m.admin.Open(m.t.Context(), "GET", "/backup", nil, nil)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	defer func() { _ = answer.Close() }()
-	all, err := io.ReadAll(answer)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return all
+	return []byte(m.text("/backup"))
 }
 
 // expectRetained checks that a new subscriber gets the message of publish.

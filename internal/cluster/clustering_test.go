@@ -75,6 +75,15 @@ func (m *machine) config() *config.Config {
 	return cfg
 }
 
+// startError is start for a node that must refuse to run.
+func (m *machine) startError() error {
+	s, err := unio.New(m.config(), nil)
+	if err != nil {
+		return err
+	}
+	return s.Start()
+}
+
 // start starts the machine. It joins the cluster if it is new, and stops at the end of the test.
 func (m *machine) start() {
 	m.t.Helper()
@@ -266,9 +275,7 @@ func TestAWrongSecretIsExplained(t *testing.T) {
 func TestAMachineWithADamagedStoreStops(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "", cluster.NewSecret())
-	if err := os.WriteFile(m.config().StorePath(), []byte("no folder"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, m.config().StorePath(), "no folder")
 	s, err := unio.New(m.config(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -291,10 +298,7 @@ func TestAMachineThatHasLostAFolderDoesNotStart(t *testing.T) {
 		if err := os.Rename(dir, dir+".away"); err != nil {
 			t.Fatal(err)
 		}
-		s, err := unio.New(m.config(), nil)
-		if err == nil {
-			err = s.Start()
-		}
+		err := m.startError()
 		_, checked := cluster.CheckState(m.config())
 		for _, err := range []error{err, checked} {
 			if err == nil || !strings.Contains(err.Error(), dir+" is missing") {
@@ -311,21 +315,19 @@ func TestAMachineWithoutDataBeginsNoCluster(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "", "")
 	m.lines = []string{"cluster_data false"}
-	s, err := unio.New(m.config(), nil)
-	if err == nil {
-		err = s.Start()
-	}
+	err := m.startError()
 	if err == nil || !strings.Contains(err.Error(), "cannot create a cluster") {
 		t.Errorf("it begins one: %v", err)
 	}
 }
 
 // trio starts a cluster of three machines, and waits until all have the data.
-func trio(t *testing.T, secret string) (a, b, c *machine) {
+func trio(t *testing.T, secret string, lines ...string) (a, b, c *machine) {
 	t.Helper()
 	a = newMachine(t, "", secret)
 	b, c = newMachine(t, a.address(), secret), newMachine(t, a.address(), secret)
 	for _, m := range []*machine{a, b, c} {
+		m.more = lines
 		m.start()
 	}
 	for _, m := range []*machine{b, c} {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,11 +25,7 @@ type newcomer struct {
 
 func newNewcomer(t *testing.T) *newcomer {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
+	l := testenv.Listen(t)
 	n := &newcomer{entered: make(chan *identity, 1)}
 	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, Handlers{})
 	n.cfg, n.address = config.Default(), l.Addr().String()

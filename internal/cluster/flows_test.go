@@ -134,10 +134,7 @@ func TestAllNodesGetTheKeyOfConnectors(t *testing.T) {
 		keys := flow.Keys{"type": "http", "url": "http://127.0.0.1:1", "token": "t0ps3cr3t"}
 		return a.try("PUT", "/connectors/w", keys, nil) == nil
 	})
-	key, err := os.ReadFile(a.config().FlowKey())
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := testenv.ReadFile(t, a.config().FlowKey())
 	a.stop()
 	d := newMachine(t, b.address(), "")
 	d.start()

@@ -1,12 +1,13 @@
 package cluster
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestASeedMayHaveAShortName(t *testing.T) {
@@ -31,11 +32,7 @@ func TestASeedMayHaveAShortName(t *testing.T) {
 func TestTheConfigurationsInDeployAreValid(t *testing.T) {
 	t.Parallel()
 	read := func(name string) string {
-		text, err := os.ReadFile(filepath.Join("../../deploy", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+		return string(testenv.ReadFile(t, filepath.Join("../../deploy", name)))
 	}
 	_, inMap, _ := strings.Cut(read("kubernetes.yaml"), "mosquitto.conf: |\n")
 	inMap, _, _ = strings.Cut(inMap, "---")
@@ -66,9 +63,7 @@ func TestADamagedIdentityIsRefused(t *testing.T) {
 	if id, err := readIdentity(dir); err != nil || id.Machine != 5 {
 		t.Errorf("got %v, %v, want what was written", id, err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, identityFile), []byte("{}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, filepath.Join(dir, identityFile), "{}")
 	if _, err := readIdentity(dir); err == nil || !strings.Contains(err.Error(), identityFile) {
 		t.Errorf("got %v, want an error that names the file", err)
 	}

@@ -38,10 +38,7 @@ func TestOlderLogsAreFoundAndEndTheStart(t *testing.T) {
 	if err != nil || !strings.Contains(fmt.Sprint(warnings), "older than the store") {
 		t.Errorf("the check says %v, %v", warnings, err)
 	}
-	s, err := unio.New(c.config(), nil)
-	if err == nil {
-		err = s.Start()
-	}
+	err = c.startError()
 	if err == nil || !strings.Contains(err.Error(), "older copy") {
 		t.Errorf("the start says %v", err)
 	}

@@ -22,16 +22,7 @@ import (
 // three starts a cluster of three machines.
 func three(t *testing.T, lines ...string) (a, b, c *machine) {
 	t.Helper()
-	a = newMachine(t, "", "")
-	b, c = newMachine(t, a.address(), ""), newMachine(t, a.address(), "")
-	for _, m := range []*machine{a, b, c} {
-		m.more = append([]string{"sys_interval 1"}, lines...)
-		m.start()
-	}
-	for _, m := range []*machine{b, c} {
-		a.await(m, hasAll)
-	}
-	return a, b, c
+	return trio(t, "", append([]string{"sys_interval 1"}, lines...)...)
 }
 
 // name returns the name that operators have for the machine.

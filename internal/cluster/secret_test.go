@@ -6,12 +6,13 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // connect makes a connection between two machines. Both check each other.
@@ -89,10 +90,7 @@ func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 	before, after := NewSecret(), NewSecret()
 	write := func(secrets ...string) {
 		t.Helper()
-		err := os.WriteFile(path, []byte(strings.Join(secrets, "\n")+"\n"), 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, strings.Join(secrets, "\n")+"\n")
 	}
 	write(before)
 	k, err := openKeys(path, "home", slog.New(slog.DiscardHandler))

@@ -13,6 +13,8 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // cluster is a log for machines in one process. All agree at once, unless too few are there.
@@ -59,18 +61,12 @@ func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
 func (m *machine) write(name, text string) {
 	m.t.Helper()
-	if err := os.WriteFile(m.path(name), []byte(text), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
+	servertest.Write(m.t, m.path(name), text)
 }
 
 func (m *machine) read(name string) string {
 	m.t.Helper()
-	text, err := os.ReadFile(m.path(name))
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return string(text)
+	return string(testenv.ReadFile(m.t, m.path(name)))
 }
 
 func (m *machine) config() *config.Config {

@@ -8,7 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // witness is the Handler and the log of one machine.
@@ -37,10 +38,7 @@ func (w *witness) Write(line []byte) (int, error) {
 // start starts a machine of the cluster with a number.
 func start(t *testing.T, id uint64, number string) (*Mesh, *witness) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	w := &witness{make(chan string, 100), make(chan string, 100)}
 	m := New(Options{
 		Cluster: "home", Number: number, ID: id, Node: id, Listener: l, Handler: w,
@@ -49,17 +47,6 @@ func start(t *testing.T, id uint64, number string) (*Mesh, *witness) {
 	m.Start()
 	t.Cleanup(m.Close)
 	return m, w
-}
-
-func await(t *testing.T, c chan string) string {
-	t.Helper()
-	select {
-	case text := <-c:
-		return text
-	case <-time.After(time.Minute):
-		t.Fatal("nothing happens")
-		return ""
-	}
 }
 
 func TestAMachineOfAnEarlierClusterIsRefused(t *testing.T) {
@@ -74,14 +61,14 @@ func TestAMachineOfAnEarlierClusterIsRefused(t *testing.T) {
 		m.SetPeers([]Peer{{2, now.o.Listener.Addr().String()}})
 		now.SetPeers([]Peer{{c.id, m.o.Listener.Addr().String()}})
 		if c.log == "" {
-			await(t, there.up)
-			await(t, w.up)
+			testenv.Receive(t, there.up)
+			testenv.Receive(t, w.up)
 			continue
 		}
-		if text := await(t, w.said); !strings.Contains(text, c.log) {
+		if text := testenv.Receive(t, w.said); !strings.Contains(text, c.log) {
 			t.Errorf("the old machine says %s", text)
 		}
-		if text := await(t, there.said); !strings.Contains(text, c.log) {
+		if text := testenv.Receive(t, there.said); !strings.Contains(text, c.log) {
 			t.Errorf("the new machine says %s", text)
 		}
 	}

@@ -53,7 +53,7 @@ func TestAConnectionEndsWithTheLinkToItsMachine(t *testing.T) {
 	a, w := start(t, 1, "1")
 	b, _ := start(t, 2, "1")
 	a.SetPeers([]Peer{{2, address(b)}})
-	await(t, w.up)
+	testenv.Receive(t, w.up)
 	conn := open(t, a, 2)
 	_ = b.o.Listener.Close()
 	b.mu.Lock()
@@ -65,5 +65,5 @@ func TestAConnectionEndsWithTheLinkToItsMachine(t *testing.T) {
 		_, err := conn.Read(make([]byte, 1))
 		ended <- err.Error()
 	}()
-	await(t, ended)
+	testenv.Receive(t, ended)
 }

@@ -69,10 +69,7 @@ func TestASharedSubscriptionPrefersConnectedMembers(t *testing.T) {
 }
 
 func TestClientsThatArePassedOnLeaveRoomForLogins(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, false)
-		defer w.end()
+	inWorld(t, func(t *testing.T, w *world) {
 		for _, m := range w.nodes {
 			m.p.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxUnaccepted: 2}})
 		}
@@ -88,10 +85,7 @@ func TestClientsThatArePassedOnLeaveRoomForLogins(t *testing.T) {
 }
 
 func TestAClientThatWasLoggingInIsDrainedToo(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, false)
-		defer w.end()
+	inWorld(t, func(t *testing.T, w *world) {
 		for _, m := range w.nodes {
 			m.p.b.Reconfigure(broker.Options{Authenticator: slowLogin{}})
 			time.AfterFunc(time.Second, func() { m.p.b.Drain(t.Context(), 0) })
