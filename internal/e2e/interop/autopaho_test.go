@@ -14,6 +14,8 @@ import (
 	"github.com/eclipse/paho.golang/autopaho"
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // autopahoClient is an autopaho connection with MQTT 5. It has the received messages, and the
@@ -98,13 +100,7 @@ func (c *autopahoClient) drop() {
 // sessionPresent returns Session Present of the next CONNACK.
 func (c *autopahoClient) sessionPresent() bool {
 	c.t.Helper()
-	select {
-	case p := <-c.present:
-		return p
-	case <-c.ctx.Done():
-		c.t.Fatal("no connection")
-		return false
-	}
+	return testenv.Receive(c.t, c.present)
 }
 
 func (c *autopahoClient) subscribe(
@@ -131,13 +127,7 @@ func (c *autopahoClient) publish(p *paho.Publish) {
 // next returns the next message.
 func (c *autopahoClient) next() *paho.Publish {
 	c.t.Helper()
-	select {
-	case p := <-c.messages:
-		return p
-	case <-c.ctx.Done():
-		c.t.Fatal("no message")
-		return nil
-	}
+	return testenv.Receive(c.t, c.messages)
 }
 
 func (c *autopahoClient) expect(topic string, qos byte, retain bool, payload string) {

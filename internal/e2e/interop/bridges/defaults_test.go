@@ -4,7 +4,6 @@ package bridges
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,10 +15,7 @@ import (
 // without starts the broker again, without a line of its configuration.
 func (n *node) without(line string) {
 	n.t.Helper()
-	text, err := os.ReadFile(n.conf)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	text := testenv.ReadFile(n.t, n.conf)
 	n.write(strings.Replace(string(text), line+"\n", "", 1))
 	n.crash()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/faultynet"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -67,9 +68,7 @@ func begin(t *testing.T, program string, lines ...string) *node {
 
 func (n *node) write(lines ...string) {
 	n.t.Helper()
-	if err := os.WriteFile(n.conf, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-		n.t.Fatal(err)
-	}
+	servertest.Write(n.t, n.conf, strings.Join(lines, "\n")+"\n")
 }
 
 func (n *node) start() {

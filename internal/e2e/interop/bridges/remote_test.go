@@ -39,10 +39,7 @@ func TestTheOtherBrokerMayForgetTheSession(t *testing.T) {
 // badBroker accepts bridges, and then sends what no broker may send.
 func badBroker(t *testing.T, version mqtt.Version, packets ...[]byte) (port int, seen chan string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	seen = make(chan string, 1000)
 	done := make(chan struct{})
 	go func() {

@@ -4,11 +4,11 @@ package bridges
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -31,9 +31,7 @@ func TestBridgesUseCertificatesAndKeys(t *testing.T) {
 		}
 	}
 	file := func(name string) string { return filepath.Join(dir, name) }
-	if err := os.WriteFile(file("keys"), []byte("site:0123456789abcdef\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file("keys"), "site:0123456789abcdef\n")
 	ways := map[string]struct{ listener, bridge []string }{
 		"certificates": {
 			[]string{

@@ -48,11 +48,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	dir, err := os.MkdirTemp("", "unio") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	w := &world{t: t, dir: dir, port: testenv.FreePort(t), letters: make(map[string]int)}
 	w.openGate()
 	return w

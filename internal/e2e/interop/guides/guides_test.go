@@ -63,11 +63,7 @@ type reader struct {
 func newReader(t *testing.T) *reader {
 	t.Helper()
 	// t.TempDir may be too long for the path of a socket, and only its owner may enter it.
-	root, err := os.MkdirTemp("", "guide-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(root) })
+	root := testenv.ShortDir(t)
 	r := &reader{
 		t: t, root: root, ports: map[string]string{}, words: map[string]string{},
 		confs: map[string]string{},

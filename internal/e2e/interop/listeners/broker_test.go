@@ -130,11 +130,7 @@ func writeFile(t *testing.T, path string, content []byte) string {
 // dial connects to a port of this machine.
 func dial(t *testing.T, port int) net.Conn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", fmt.Sprintf("127.0.0.1:%d", port), patience)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := testenv.Dial(t, fmt.Sprintf("127.0.0.1:%d", port))
 	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}

@@ -89,10 +89,7 @@ func (e *example) startHAProxy() (port int) {
 func TestAClusterBehindHAProxy(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
-	text, err := os.ReadFile("../../../../deploy/haproxy.cfg")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "../../../../deploy/haproxy.cfg")
 	e := &example{t, string(text)}
 	all, first := e.startCluster()
 	writer := mosquitto(t, e.startHAProxy())

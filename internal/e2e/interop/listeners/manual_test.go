@@ -17,19 +17,12 @@ import (
 // replaces the files and ports in them by those of the test.
 func TestExamplesOfTheManualStart(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../../docs/listeners.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "../../../../docs/listeners.md")
 	p := newPKI(t)
 	if err := os.Mkdir(filepath.Join(p.dir, "www"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	runDir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
+	runDir := testenv.ShortDir(t)
 	files := strings.NewReplacer(
 		"/etc/unio/server.crt", p.server.file, "/etc/unio/server.key", p.server.pem,
 		"/etc/unio/ca.crt", p.ca.file,

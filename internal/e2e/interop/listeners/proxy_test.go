@@ -166,12 +166,9 @@ func TestPROXYHeadersWithoutRequiredTLSAreRefusedAtOnce(t *testing.T) {
 		"no TLS, WebSocket":        {web, plain, "without TLS"},
 	} {
 		mark := b.Mark()
-		nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", c.port))
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := testenv.Dial(t, fmt.Sprintf("127.0.0.1:%d", c.port))
 		_ = nc.SetDeadline(time.Now().Add(patience))
-		if _, err = io.WriteString(nc, c.sent); err != nil {
+		if _, err := io.WriteString(nc, c.sent); err != nil {
 			t.Error(err)
 		}
 		answer := make([]byte, 4)

@@ -16,11 +16,7 @@ import (
 func TestUnixSocketServesClientsAndIsRemoved(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	path := filepath.Join(dir, "mqtt.sock")
 	b := startBroker(t, "listener 0 "+path, "allow_anonymous true")
 	tools := tool{t: t, args: []string{"--unix", path}}

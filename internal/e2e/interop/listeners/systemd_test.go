@@ -52,11 +52,7 @@ func socket(t *testing.T, network, address string) (*os.File, net.Addr) {
 func TestListenersUseTheSocketsOfSystemd(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	p, path := newPKI(t), filepath.Join(dir, "s")
 	overUnix, _ := socket(t, "unix", path)
 	one, at := socket(t, "tcp4", "127.0.0.1:0")
@@ -106,11 +102,7 @@ func TestASocketWithoutListenerIsAnError(t *testing.T) {
 // The broker notifies systemd's watchdog twice in the time of WatchdogSec=.
 func TestTheWatchdogIsNotifiedTwiceInItsTime(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	path := filepath.Join(dir, "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {

@@ -103,10 +103,7 @@ func TestAPageInABrowserConnects(t *testing.T) {
 	for file, from := range map[string]string{
 		"index.html": "js/page.html", "mqtt.min.js": "js/node_modules/mqtt/dist/mqtt.min.js",
 	} {
-		content, err := os.ReadFile(from)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := testenv.ReadFile(t, from)
 		writeFile(t, filepath.Join(web, file), content)
 	}
 	plain, secure, tcp := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)

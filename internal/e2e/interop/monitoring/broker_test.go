@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -41,13 +42,6 @@ func run(t *testing.T, input string, args ...string) string {
 	return string(out)
 }
 
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // startBroker starts a broker with a store, passwords, a certificate and a bridge to nowhere. One
 // client is away, and another was refused.
 func startBroker(t *testing.T) *node {
@@ -59,7 +53,7 @@ func startBroker(t *testing.T) *node {
 	}
 	run(t, "", "cert", "server", "--dir", dir, "localhost")
 	run(t, "secret\nsecret\n", "passwd", "-c", filepath.Join(dir, "passwords"), "ann")
-	write(t, filepath.Join(dir, "flows"),
+	servertest.Write(t, filepath.Join(dir, "flows"),
 		`flow.f = {sql = "SELECT * FROM 'in'", action = [{topic = "out"}]}`)
 	socket := filepath.Join(dir, "admin.sock")
 	conf := filepath.Join(dir, "unio.conf")
@@ -80,7 +74,7 @@ func startBroker(t *testing.T) *node {
 	if os.Geteuid() == 0 {
 		lines = append(lines, "user root") // the files of the test are root's
 	}
-	write(t, conf, strings.Join(lines, "\n")+"\n")
+	servertest.Write(t, conf, strings.Join(lines, "\n")+"\n")
 	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
 	t.Cleanup(func() { t.Log(p.Text()) })
 	p.Await(" running$")

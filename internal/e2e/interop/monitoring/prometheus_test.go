@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -25,11 +25,7 @@ const (
 
 func read(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(files, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testenv.ReadFile(t, filepath.Join(files, name)))
 }
 
 // prometheus is a running Prometheus.
@@ -45,9 +41,9 @@ func startPrometheus(t *testing.T, n *node) *prometheus {
 	dir, address := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))
 	conf := strings.NewReplacer("15s", "1s", "localhost:9883", n.admin).
 		Replace(read(t, "prometheus.yml"))
-	write(t, filepath.Join(dir, "prometheus.yml"), conf)
-	write(t, filepath.Join(dir, "alerts.yml"), read(t, "alerts.yml"))
-	write(t, filepath.Join(dir, "key"), n.key+"\n")
+	servertest.Write(t, filepath.Join(dir, "prometheus.yml"), conf)
+	servertest.Write(t, filepath.Join(dir, "alerts.yml"), read(t, "alerts.yml"))
+	servertest.Write(t, filepath.Join(dir, "key"), n.key+"\n")
 	p := testenv.Start(t, exec.Command(testenv.Program(t, "prometheus", "prometheus"),
 		"--config.file", filepath.Join(dir, "prometheus.yml"), "--web.listen-address", address,
 		"--storage.tsdb.path", filepath.Join(dir, "data")))
@@ -160,10 +156,7 @@ func TestPrometheusFindsWhatTheDashboardAndTheRulesAskFor(t *testing.T) {
 	if len(rules) < 10 {
 		t.Errorf("%d rules", len(rules))
 	}
-	manual, err := os.ReadFile("../../../../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	manual := testenv.ReadFile(t, "../../../../docs/monitoring.md")
 	for name, expression := range rules {
 		for _, metric := range regexp.MustCompile(`\bunio_\w+`).FindAllString(expression, -1) {
 			if !p.finds(metric) {

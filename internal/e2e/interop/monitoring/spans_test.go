@@ -12,12 +12,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	collector "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -45,7 +45,7 @@ func TestACollectorGetsTheSpansOfAMessage(t *testing.T) {
 	if os.Geteuid() == 0 {
 		lines = append(lines, "user root")
 	}
-	write(t, conf, strings.Join(lines, "\n")+"\n")
+	servertest.Write(t, conf, strings.Join(lines, "\n")+"\n")
 	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
 	t.Cleanup(func() { t.Log(p.Text()) })
 	p.Await(" running$")
@@ -54,13 +54,8 @@ func TestACollectorGetsTheSpansOfAMessage(t *testing.T) {
 	run(t, "", "pub", "-p", port, "-V", "5", "-t", "a", "-m", "x", "-D", "publish", "user-property",
 		"traceparent", "00-"+trace+"-b7ad6b7169203331-01")
 	for _, want := range []string{"route " + trace, "PUBLISH " + trace} {
-		select {
-		case got := <-names:
-			if got != want {
-				t.Errorf("got %s, want %s", got, want)
-			}
-		case <-time.After(patience):
-			t.Fatalf("no span %s", want)
+		if got := testenv.Receive(t, names); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
