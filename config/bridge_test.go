@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // minimal returns a bridge with only the lines that it must have.
@@ -101,10 +102,7 @@ func TestABridgeOfAClusterNeedsAClientID(t *testing.T) {
 
 // TestTheExamplesOfTheManualAreValid reads the configurations in docs/bridges.md.
 func TestTheExamplesOfTheManualAreValid(t *testing.T) {
-	page, err := os.ReadFile("../docs/bridges.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testenv.ReadFile(t, "../docs/bridges.md")
 	blocks := strings.Split(string(page), "```conf\n")[1:]
 	if len(blocks) < 3 {
 		t.Errorf("only %d examples", len(blocks))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 var update = flag.Bool("update", false, "write the golden files and the tables of the manual")
@@ -38,10 +39,7 @@ func golden(t *testing.T, file, got string) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testenv.ReadFile(t, file)
 	if got != string(want) {
 		t.Errorf("%s\ngot:\n%s\nwant:\n%s", file, got, want)
 	}
@@ -252,10 +250,7 @@ func FuzzParse(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*.conf")
 	ofBridges, _ := filepath.Glob("testdata/bridges/*.conf")
 	for _, file := range append(files, ofBridges...) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			f.Fatal(err)
-		}
+		text := testenv.ReadFile(f, file)
 		f.Add(string(text))
 	}
 	f.Fuzz(func(t *testing.T, text string) {

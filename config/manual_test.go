@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 const manual = "../docs/unio.conf.md"
@@ -21,10 +22,7 @@ var optionTable = regexp.MustCompile(`(?s)(<!-- options: ([^\n]*) -->\n).*?(<!--
 // TestManualHasEveryOption checks the tables of the manual; -update writes them. The table of an
 // option depends on the comments alone: see optionTable.
 func TestManualHasEveryOption(t *testing.T) {
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, manual)
 	left := slices.DeleteFunc(config.Options(), func(o config.Option) bool {
 		return o.State != config.Available
 	})
@@ -144,10 +142,7 @@ func TestTableIsComplete(t *testing.T) {
 // TestEveryWordOfMosquittoIsKnown names the words of mosquitto.conf(5) of Mosquitto
 // 2.0 and 2.1, and those that its manual leaves out.
 func TestEveryWordOfMosquittoIsKnown(t *testing.T) {
-	text, err := os.ReadFile("testdata/words.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "testdata/words.txt")
 	known := map[string]bool{}
 	for _, o := range config.Options() {
 		for _, name := range append([]string{o.Name}, o.Aliases...) {

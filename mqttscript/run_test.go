@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/xml"
 	"flag"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/mqttscript"
 )
@@ -262,10 +262,7 @@ func TestRunFailsIfItCannotConnect(t *testing.T) {
 
 func TestRunConnectsToATCPTarget(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	p := newPeer()
 	p.conns.Go(func() {
 		conn, err := l.Accept()
@@ -291,10 +288,7 @@ func TestFailureReportsMatchTheirGoldenFiles(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			src, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			src := testenv.ReadFile(t, file)
 			s, err := mqttscript.Parse(filepath.Base(file), src)
 			if err != nil {
 				t.Fatal(err)
@@ -317,10 +311,7 @@ func golden(t *testing.T, file, got string) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testenv.ReadFile(t, file)
 	if got != string(want) {
 		t.Errorf("%s differs; got:\n%s", file, got)
 	}

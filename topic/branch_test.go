@@ -2,10 +2,11 @@ package topic
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // branchesOf returns the branches below a prefix, found n at a time, as text.
@@ -57,9 +58,7 @@ func TestBranchesAreTheNextLevels(t *testing.T) {
 // TestBranchesCountAllNames compares the branches of many names with those that a map counts.
 func TestBranchesCountAllNames(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	var names Names[string]
 	all := map[string]bool{}
 	for range 5000 {

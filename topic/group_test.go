@@ -1,11 +1,12 @@
 package topic
 
 import (
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func group(keys ...int) *Group[int] {
@@ -131,9 +132,7 @@ func TestGroupMayChangeWhilePickAsks(t *testing.T) {
 // queue in a slice.
 func TestGroupAgreesWithASlice(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	g, queue := group(), []int(nil)
 	for step := range 20_000 {
 		k := r.IntN(100)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestIndexFindsWhatMatchFinds(t *testing.T) {
@@ -135,9 +137,7 @@ func TestWhatDidNotMatchBeforeHidesNothing(t *testing.T) {
 // Only an index with few filters has many names that nothing matches.
 func TestOneResultServesManyNames(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	var m Matches[int]
 	for range 1000 {
 		ix, filters := NewIndex[int](), []string(nil)
@@ -280,9 +280,7 @@ func randomOp(t *testing.T, r *rand.Rand, ix *Index[string], m model, prefix str
 // with a plain map and with Match.
 func TestIndexAgreesWithMatch(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	ix, m := NewIndex[string](), model{}
 	for step := range 8000 {
 		randomOp(t, r, ix, m, "", step/1000%2 == 1)

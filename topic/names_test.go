@@ -117,9 +117,7 @@ func TestNamesMatchSkipsMoreThanItHoldsTheLockFor(t *testing.T) {
 // map and with Match.
 func TestNamesAgreeWithMatch(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	var names Names[string]
 	model := map[string]string{}
 	for step := range testenv.Sample(9000, 30_000) {

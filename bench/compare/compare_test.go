@@ -4,12 +4,12 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/bench"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestFiguresHaveThreeDigits(t *testing.T) {
@@ -144,10 +144,7 @@ func TestPagesHaveTheTextsThatANewRunWrites(t *testing.T) {
 		"README.md": comparison, "second.md": {secondText}, "durable.md": {durableText},
 		"growth.md": {growthText, fairnessText},
 	} {
-		page, err := os.ReadFile(filepath.Join(l.out, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		page := testenv.ReadFile(t, filepath.Join(l.out, name))
 		for _, text := range texts {
 			if !strings.Contains(string(page), text) {
 				t.Errorf("%s lacks %q", name, text)

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -170,9 +171,7 @@ func TestBackupWorksAfterAKilledBackup(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "checkpoint", "rest"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "backup.sock"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, filepath.Join(dir, "backup.sock"), "")
 	s := serving(t, dir)
 	if got := contents(t, restored(t, asked(t, dir))); len(got) != 12 {
 		t.Errorf("got %q", got)

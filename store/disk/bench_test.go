@@ -14,11 +14,7 @@ import (
 // the sync of a real disk would hide everything else.
 func BenchmarkCommit(b *testing.B) {
 	storetest.Bench(b, func(b *testing.B) store.Store {
-		s, err := disk.Open("store",
+		return openWith(b, "store",
 			disk.Options{FS: vfs.NewMem(), Failed: func(err error) { b.Error(err) }})
-		if err != nil {
-			b.Fatal(err)
-		}
-		return s
 	})
 }

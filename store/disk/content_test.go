@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -143,17 +145,29 @@ func TestReaderFindsWhatWasImported(t *testing.T) {
 	}
 }
 
-// opened returns a started store on the disk of the system.
-func opened(t *testing.T, dir string, r store.Recovery) *disk.Store {
+func openWith(t testing.TB, dir string, o disk.Options) *disk.Store {
 	t.Helper()
-	s, err := disk.Open(dir, disk.Options{Failed: func(err error) { t.Error(err) }})
+	s, err := disk.Open(dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = s.Close() }) // a second Close does no harm
+	return s
+}
+
+// startStore starts a store that has nobody to wake.
+func startStore(t *testing.T, s store.Store, r store.Recovery) {
+	t.Helper()
 	if err := s.Start(func([]any) {}, r); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// opened returns a started store on the disk of the system.
+func opened(t *testing.T, dir string, r store.Recovery) *disk.Store {
+	t.Helper()
+	s := openWith(t, dir, disk.Options{Failed: func(err error) { t.Error(err) }})
+	t.Cleanup(func() { _ = s.Close() }) // a second Close does no harm
+	startStore(t, s, r)
 	return s
 }
 
@@ -181,7 +195,7 @@ func attached(t *testing.T, s *disk.Store, id string) store.Attached {
 	return a.at
 }
 
-func committed(t *testing.T, s *disk.Store, fill func(tx *store.Tx)) {
+func committed(t *testing.T, s store.Store, fill func(tx *store.Tx)) {
 	t.Helper()
 	done := make(chan error, 1)
 	tx := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
@@ -251,10 +265,7 @@ func hashes(t *testing.T, dir string) map[string][32]byte {
 	}
 	for _, e := range entries {
 		if e.Type().IsRegular() && e.Name() != "LOCK" { // it is empty, and stays after its use
-			text, err := os.ReadFile(filepath.Join(dir, e.Name()))
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := testenv.ReadFile(t, filepath.Join(dir, e.Name()))
 			out[e.Name()] = sha256.Sum256(text)
 		}
 	}
@@ -292,9 +303,7 @@ func TestImportDoesNotChangeAStoreWithContent(t *testing.T) {
 		t.Errorf("with Replace it still has %q", got)
 	}
 	other := t.TempDir()
-	if err := os.WriteFile(filepath.Join(other, "letter"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, filepath.Join(other, "letter"), "")
 	if err := disk.Import(other, sample(),
 		disk.NewFolder{Replace: true}); !errors.Is(err, disk.ErrNotEmpty) {
 		t.Errorf("a folder that is no store: %v, want ErrNotEmpty", err)

@@ -39,13 +39,8 @@ func used(t *testing.T, sync disk.Sync) (stopped, killed string) {
 	stopped = filepath.Join(t.TempDir(), "store")
 	r := rand.New(rand.NewPCG(1, 2))
 	for run := range 3 {
-		s, err := disk.Open(stopped, disk.Options{Sync: sync})
-		if err == nil {
-			err = s.Start(func([]any) {}, store.Recovery{Now: expires})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openWith(t, stopped, disk.Options{Sync: sync})
+		startStore(t, s, store.Recovery{Now: expires})
 		ref := attached(t, s, "away").Ref
 		for i := range 8 {
 			committed(t, s, func(tx *store.Tx) {
@@ -93,10 +88,8 @@ func harmed(t *testing.T, dir, name string, harm func([]byte) []byte) string {
 	t.Helper()
 	dir = copyOf(t, dir)
 	path := filepath.Join(dir, name)
-	p, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := testenv.ReadFile(t, path)
+	var err error
 	if p = harm(p); p == nil {
 		err = os.Remove(path)
 	} else {
@@ -342,10 +335,7 @@ func TestTheUpgradeWarnsOfWhatItCannotCheck(t *testing.T) {
 		var log bytes.Buffer
 		dir := oldStore(t, format)
 		for range 2 {
-			s, err := disk.Open(dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := openWith(t, dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
 			closed(t, s)
 		}
 		if strings.Count(log.String(), "the newest log was not checked") != 1 {
@@ -396,10 +386,7 @@ func TestAnOutdatedProgressGetsAWarning(t *testing.T) {
 	changed(t, dir)
 	for _, want := range []int{1, 0} {
 		var log bytes.Buffer
-		s, err := disk.Open(dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openWith(t, dir, disk.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
 		if closed(t, s); strings.Count(log.String(), "the newest log was not checked") != want {
 			t.Errorf("want %d warnings: %s", want, log.String())
 		}
@@ -426,10 +413,7 @@ func without(t *testing.T, dir string, prefixes ...string) string {
 func withLogs(t *testing.T, o disk.Options) (s *disk.Store, dir string, logs []string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "store")
-	s, err := disk.Open(dir, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s = openWith(t, dir, o)
 	t.Cleanup(func() { _ = s.Close() }) // a second Close does no harm
 	begin(t, s)
 	for i := range 100 {
@@ -498,10 +482,7 @@ func TestAKillDuringTheFirstStartLeavesANewStore(t *testing.T) {
 		return nil
 	}))
 	dir = t.TempDir()
-	s, err := disk.Open(dir, disk.Options{FS: fs})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openWith(t, dir, disk.Options{FS: fs})
 	closed(t, s)
 	if _, ok := hashes(t, killed)["PROGRESS"]; !ok {
 		t.Fatal("it was killed too early")

@@ -13,11 +13,7 @@ import (
 
 func open(t *testing.T, fs vfs.FS) *disk.Store {
 	t.Helper()
-	s, err := disk.Open("store", disk.Options{FS: fs, Failed: func(err error) { t.Error(err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return openWith(t, "store", disk.Options{FS: fs, Failed: func(err error) { t.Error(err) }})
 }
 
 func TestDiskStorePassesTheStoreTests(t *testing.T) {

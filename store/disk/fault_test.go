@@ -176,22 +176,12 @@ func read(fs vfs.FS, name string) []byte {
 // TestFolderIsLockedWhileAStoreIsOpen opens a store twice.
 func TestFolderIsLockedWhileAStoreIsOpen(t *testing.T) {
 	dir := t.TempDir()
-	s, err := disk.Open(dir, disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openWith(t, dir, disk.Options{})
 	if _, err := disk.Open(dir, disk.Options{}); err == nil ||
 		!strings.Contains(err.Error(), disk.ErrInUse.Error()) {
 		t.Errorf("a second one: %v, want %v", err, disk.ErrInUse)
 	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	s, err = disk.Open(dir, disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	closed(t, s)
+	s = openWith(t, dir, disk.Options{})
+	closed(t, s)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -42,9 +43,7 @@ func TestAForeignFolderIsRefused(t *testing.T) {
 	t.Parallel()
 	refused(t, changed(t, t.TempDir(), "key", "value"), disk.ErrForeign, "persistence_location")
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "letter.txt"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, filepath.Join(dir, "letter.txt"), "")
 	refused(t, dir, disk.ErrForeign, "letter.txt")
 	if all, err := os.ReadDir(dir); len(all) != 1 || err != nil {
 		t.Errorf("the folder has %v, %v", all, err)
@@ -59,10 +58,7 @@ func TestTheRootOfANewVolumeIsNotForeign(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s, err := disk.Open(dir, disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openWith(t, dir, disk.Options{})
 	closed(t, s)
 }
 
@@ -128,9 +124,7 @@ func TestEntriesAndExportsKeepTheirLevel(t *testing.T) {
 	t.Parallel()
 	m := newReplicated().(replicated)
 	s := m.Open(t)
-	if err := s.Start(func([]any) {}, store.Recovery{Now: expires}); err != nil {
-		t.Fatal(err)
-	}
+	startStore(t, s, store.Recovery{Now: expires})
 	defer closed(t, m.log.s)
 	done := make(chan error)
 	s.Attach(t.Context(), store.Attach{
@@ -182,11 +176,10 @@ func TestAnUnknownKeyIsRefused(t *testing.T) {
 	}
 	// after a good key of its kind, only the cursor comes to it
 	key := string([]byte{store.ShardOf("one"), 'U', 0xFF})
-	s, err := disk.Open(changed(t, made(t, sample()), key, ""), disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = s.Start(func([]any) {}, store.Recovery{Session: func(store.Session) error { return nil }})
+	s := openWith(t, changed(t, made(t, sample()), key, ""), disk.Options{})
+	err := s.Start(func([]any) {}, store.Recovery{
+		Session: func(store.Session) error { return nil },
+	})
 	if !errors.Is(err, disk.ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
@@ -197,9 +190,7 @@ func TestFilesOfANewerLibraryAreRefused(t *testing.T) {
 	t.Parallel()
 	dir := made(t, sample())
 	marker := filepath.Join(dir, "marker.format-version.000099.999")
-	if err := os.WriteFile(marker, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, marker, "")
 	refused(t, dir, disk.ErrVersion, "install the version")
 }
 

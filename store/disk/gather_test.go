@@ -47,13 +47,8 @@ func TestABackupHasTheShardsOfOtherMachines(t *testing.T) {
 	dir := made(t, sample())
 	want := contents(t, dir)
 	p := &partial{other: opened(t, dir, store.Recovery{}), fails: 100}
-	s, err := disk.Open(filepath.Join(t.TempDir(), "store"), disk.Options{Replicator: p})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
-		t.Fatal(err)
-	}
+	s := openWith(t, filepath.Join(t.TempDir(), "store"), disk.Options{Replicator: p})
+	startStore(t, s, store.Recovery{})
 	var b bytes.Buffer
 	if err := s.Backup(&b); err != nil {
 		t.Fatal(err)

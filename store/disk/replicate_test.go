@@ -91,13 +91,9 @@ func (m replicated) Open(t *testing.T) store.Store {
 }
 
 func openReplica(t *testing.T, fs vfs.FS, r disk.Replicator) *disk.Store {
-	s, err := disk.Open("store", disk.Options{
+	return openWith(t, "store", disk.Options{
 		FS: fs, Failed: func(err error) { t.Error(err) }, Replicator: r,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
 }
 
 var _ storetest.ShardedMachine = replicated{}
@@ -134,15 +130,10 @@ func TestAnEntryOfANewerProgramStopsTheStore(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	failed := make(chan error, 1)
 	open := func() *disk.Store {
-		s, err := disk.Open("store", disk.Options{
+		s := openWith(t, "store", disk.Options{
 			FS: fs, Replicator: new(loopback), Failed: func(err error) { failed <- err },
 		})
-		if err == nil {
-			err = s.Start(func([]any) {}, store.Recovery{})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		startStore(t, s, store.Recovery{})
 		return s
 	}
 	s := open()
@@ -170,15 +161,10 @@ func TestAnEntryOfANewerProgramStopsTheStore(t *testing.T) {
 func TestADamagedEntryStopsTheStore(t *testing.T) {
 	t.Parallel()
 	failed := make(chan error, 1)
-	s, err := disk.Open("store", disk.Options{
+	s := openWith(t, "store", disk.Options{
 		FS: vfs.NewMem(), Replicator: new(loopback), Failed: func(err error) { failed <- err },
 	})
-	if err == nil {
-		err = s.Start(func([]any) {}, store.Recovery{})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	startStore(t, s, store.Recovery{})
 	defer func() { _ = s.Close() }() // it has failed
 	const level, epoch, number, commands = 1, 1, 0, 0
 	s.Apply(3, 1, []byte{level, epoch, number, commands, 1, byte(store.Remove), 1, 0})

@@ -126,20 +126,13 @@ func (w *scribe) disconnect() {
 
 func (w *scribe) open() {
 	w.t.Helper()
-	var err error
-	if w.s, err = disk.Open(w.dir, disk.Options{}); err != nil {
-		w.t.Fatal(err)
-	}
-	if err := w.s.Start(func([]any) {}, store.Recovery{Now: time.Unix(3, 0)}); err != nil {
-		w.t.Fatal(err)
-	}
+	w.s = openWith(w.t, w.dir, disk.Options{})
+	startStore(w.t, w.s, store.Recovery{Now: time.Unix(3, 0)})
 }
 
 func (w *scribe) reopen() {
 	w.t.Helper()
-	if err := w.s.Close(); err != nil {
-		w.t.Fatal(err)
-	}
+	closed(w.t, w.s)
 	w.open()
 }
 
@@ -205,9 +198,7 @@ func (w *scribe) write(r *rand.Rand) {
 // background. It also leaves out how often the store was started.
 func (w *scribe) content() map[string]string {
 	w.t.Helper()
-	if err := w.s.Close(); err != nil {
-		w.t.Fatal(err)
-	}
+	closed(w.t, w.s)
 	db, err := pebble.Open(w.dir, &pebble.Options{FS: vfs.Default, ReadOnly: true})
 	if err != nil {
 		w.t.Fatal(err)

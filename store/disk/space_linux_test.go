@@ -14,15 +14,8 @@ import (
 func TestAnEmptyStoreTakesLittleSpace(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, err := disk.Open(dir, disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	s := openWith(t, dir, disk.Options{})
+	defer closed(t, s)
 	begin(t, s)
 	files, err := os.ReadDir(dir)
 	if err != nil {

@@ -54,18 +54,11 @@ func TestFullStoreHasRoomAgainWhenItsMessagesAreDelivered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fs, lines := smallFS{vfs.NewMem()}, make(chan string, 100)
-			s, err := disk.Open("store", disk.Options{
+			s := openWith(t, "store", disk.Options{
 				FS: fs, Log: slog.New(logLines{slog.DiscardHandler, lines}),
 				Failed: func(err error) { t.Error(err) },
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() {
-				if err := s.Close(); err != nil {
-					t.Error(err)
-				}
-			}()
+			defer closed(t, s)
 			ref := begin(t, s)
 			stored := fill(t, s, ref, size)
 			if line := <-lines; !strings.Contains(line, "refused until 15.7 MB are free") {
@@ -75,7 +68,7 @@ func TestFullStoreHasRoomAgainWhenItsMessagesAreDelivered(t *testing.T) {
 			if u, err := fs.GetDiskUsage("store"); err != nil || u.AvailBytes < smallSize/16 {
 				t.Errorf("%v; %d bytes are free", err, u.AvailBytes)
 			}
-			commit(t, s, func(tx *store.Tx) {
+			committed(t, s, func(tx *store.Tx) {
 				for ordinal := range uint64(stored) {
 					tx.Settle(ref, ordinal+1)
 				}
@@ -90,9 +83,7 @@ func TestFullStoreHasRoomAgainWhenItsMessagesAreDelivered(t *testing.T) {
 // begin starts a store and returns a new session.
 func begin(t *testing.T, s store.Store) store.Ref {
 	t.Helper()
-	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
-		t.Fatal(err)
-	}
+	startStore(t, s, store.Recovery{})
 	refs := make(chan store.Ref, 1)
 	a := store.Attach{ClientID: "c", Keep: true, Expiry: store.ExpiryNever, Now: time.Now()}
 	s.Attach(t.Context(), a, func(at store.Attached, err error) {
@@ -110,21 +101,10 @@ func fill(t *testing.T, s store.Store, ref store.Ref, size int) (n int) {
 	for ; !s.Full(); n++ {
 		payload := make([]byte, size)
 		_, _ = rand.Read(payload) // data that cannot be compressed; it never fails
-		commit(t, s, func(tx *store.Tx) {
+		committed(t, s, func(tx *store.Tx) {
 			m := &store.Message{Topic: "a", Payload: payload, QoS: 1}
 			tx.Enqueue(ref, store.Delivery{Message: m, QoS: 1}, store.Limit{})
 		})
 	}
 	return n
-}
-
-func commit(t *testing.T, s store.Store, stage func(*store.Tx)) {
-	t.Helper()
-	done := make(chan error, 1)
-	tx := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
-	stage(tx)
-	s.Commit(tx)
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
 }

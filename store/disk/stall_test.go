@@ -37,13 +37,8 @@ func TestCommitsWaitOnAFullDiskAlsoAfterARestart(t *testing.T) {
 func testFullDisk(t *testing.T, sync disk.Sync) {
 	fs := spooltest.New()
 	start := func() *disk.Store {
-		s, err := disk.Open("store", disk.Options{FS: fs, Sync: sync})
-		if err == nil {
-			err = s.Start(func([]any) {}, store.Recovery{})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openWith(t, "store", disk.Options{FS: fs, Sync: sync})
+		startStore(t, s, store.Recovery{})
 		return s
 	}
 	s := start()
@@ -90,10 +85,7 @@ func TestMemtablesAndCacheFollowTheMemoryLimit(t *testing.T) {
 	}
 	for limit, memtable := range sizes {
 		fs := vfs.NewMem()
-		s, err := disk.Open("store", disk.Options{FS: fs, MemoryLimit: limit})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openWith(t, "store", disk.Options{FS: fs, MemoryLimit: limit})
 		names, err := fs.List("store")
 		if err != nil || s.Close() != nil {
 			t.Fatal(err)

@@ -26,11 +26,7 @@ import (
 // oldStore returns a copy of a store that an earlier version has written: see testdata/README.md.
 func oldStore(t *testing.T, format string) string {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "store")
-	if err := os.CopyFS(dir, os.DirFS("testdata/"+format)); err != nil {
-		t.Fatal(err)
-	}
-	return dir
+	return copyOf(t, "testdata/"+format)
 }
 
 func TestAnOldStoreIsUpgraded(t *testing.T) {
@@ -94,13 +90,10 @@ func checkUpgraded(t *testing.T, r *disk.Reader, s *disk.Stored) {
 // checkGoesOn checks that a broker can use an upgraded store, and that new sessions are other ones.
 func checkGoesOn(t *testing.T, dir string) {
 	t.Helper()
-	s, err := disk.Open(dir, disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openWith(t, dir, disk.Options{})
 	refs := make(map[store.Ref]bool)
 	var mu sync.Mutex
-	err = s.Start(func([]any) {}, store.Recovery{Session: func(s store.Session) error {
+	err := s.Start(func([]any) {}, store.Recovery{Session: func(s store.Session) error {
 		mu.Lock()
 		defer mu.Unlock()
 		refs[s.Ref] = true
@@ -264,11 +257,7 @@ func TestBackupsOfAllReleasesAreRestored(t *testing.T) {
 	o.MountPoints.Unmounted = []string{"watcher"}
 	first := strings.Replace(withMounts, "watcher@tenant/", "watcher@", 1)
 	file := func(name string) []byte {
-		data, err := os.ReadFile("testdata/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return data
+		return testenv.ReadFile(t, "testdata/"+name)
 	}
 	for i, c := range []struct {
 		backup []byte

@@ -15,9 +15,7 @@ import (
 func TestCloseEndsAScan(t *testing.T) {
 	t.Parallel()
 	s := open(t, vfs.NewMem())
-	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
-		t.Fatal(err)
-	}
+	startStore(t, s, store.Recovery{})
 	committed(t, s, func(tx *store.Tx) {
 		for _, key := range []string{"a", "b"} {
 			if err := tx.Put("t", key, nil); err != nil {

@@ -45,17 +45,13 @@ func testCrashes(t *testing.T, m Machine) {
 		f, _ := begin(t, m)
 		p := &program{f: f, r: r, model: model, states: []string{model.String()}}
 		c := p.run(m)
-		if err := f.store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		f.close()
 		f, rec := begin(t, c.Crash(r)) // a copy, because observe changes the store
 		got, err := observe(f, rec)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		f.close()
 		allowed := p.models[c.acked:c.sent]
 		model = lastEqual(allowed, got, func(byte) bool { return true })
 		if model == nil && sharded {

@@ -92,9 +92,7 @@ func testCrashAtEveryWrite(t *testing.T, m FaultyMachine) {
 		p.wait() // so that each command is written separately
 	}
 	m.OnWrite(nil)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	if len(crashes) < 60 {
 		t.Fatalf("only %d writes and syncs", len(crashes))
 	}
@@ -104,9 +102,7 @@ func testCrashAtEveryWrite(t *testing.T, m FaultyMachine) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		f.close()
 		found := false
 		for _, state := range p.states[c.acked:] {
 			found = found || state == got.String()
@@ -239,9 +235,7 @@ func fill(t *testing.T, m FaultyMachine) filled {
 		if life == 2 {
 			break
 		}
-		if err := f.store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		f.close()
 	}
 	retain := func(topic string) { // asks for a sync
 		p.model.retained[topic] = "x"
@@ -260,9 +254,7 @@ func fill(t *testing.T, m FaultyMachine) filled {
 	c.last = len(m.Content(c.log))
 	retain("last")
 	c.m, c.state = m.Crash(rand.New(rand.NewPCG(1, 1))).(FaultyMachine), p.model.String()
-	if err := p.f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	p.f.close()
 	return c
 }
 

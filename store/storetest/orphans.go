@@ -75,9 +75,7 @@ func grouped(qos byte, payload string) store.Delivery {
 // testOrphans ends sessions in each possible way.
 func testOrphans(t *testing.T, f *fixture) {
 	h := newHeir()
-	if err := f.store.Start(f.wake, store.Recovery{Orphaned: h.take(f.store)}); err != nil {
-		t.Fatal(err)
-	}
+	f.start(store.Recovery{Orphaned: h.take(f.store)})
 	fill := func(id string) store.Ref {
 		ref := f.session(id)
 		f.commit(func(tx *store.Tx) {
@@ -126,9 +124,7 @@ func testOrphansSurvive(t *testing.T, m Machine) {
 	f, r := newFixture(t, m.Open(t))
 	recovery := r.recovery()
 	recovery.Orphaned = h.take(f.store)
-	if err := f.store.Start(f.wake, recovery); err != nil {
-		t.Fatal(err)
-	}
+	f.start(recovery)
 	ref, other := f.session("c"), f.session("other")
 	f.commit(func(tx *store.Tx) {
 		for _, p := range []string{"a", "b"} {
@@ -145,23 +141,17 @@ func testOrphansSurvive(t *testing.T, m Machine) {
 	h.want(t, "$share/g/t 2/1/false:a", "$share/g/t 2/0/false:b", "$share/g/t 2/0/false:c")
 	f.commit(func(tx *store.Tx) { tx.Forget(ref, 2) })
 	m2 := cut(m)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	for _, want := range [][]string{{"$share/g/t 2/1/false:a", "$share/g/t 2/0/false:c"}, nil} {
 		h, f = newHeir(), nil
 		f, r = newFixture(t, m2.Open(t))
 		recovery = r.recovery()
 		recovery.Orphaned = h.take(f.store)
-		if err := f.store.Start(f.wake, recovery); err != nil {
-			t.Fatal(err)
-		}
+		f.start(recovery)
 		h.want(t, want...)
 		f.attach(store.Attach{ClientID: "other", Keep: true, Expiry: store.ExpiryNever})
 		f.want(other, 0, 8, "1/1/2/0:a", "2/2/2/0:b")
-		if err := f.store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		f.close()
 	}
 }
 
@@ -172,17 +162,13 @@ func testOrphansInDoubt(t *testing.T, m Machine) {
 	ref := f.session("c")
 	f.commit(func(tx *store.Tx) { tx.Enqueue(ref, grouped(2, "a"), store.Limit{}) })
 	m2 := cut(m)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	h := newHeir()
 	f, r := newFixture(t, m2.Open(t))
 	defer f.store.Close()
 	recovery := r.recovery()
 	recovery.Orphaned = h.take(f.store)
-	if err := f.store.Start(f.wake, recovery); err != nil {
-		t.Fatal(err)
-	}
+	f.start(recovery)
 	f.commit(func(tx *store.Tx) { tx.Remove(ref) })
 	h.want(t, "$share/g/t 2/0/true:a")
 }

@@ -48,9 +48,7 @@ func cut(m Machine) Machine { return m.Crash(rand.New(rand.NewPCG(1, 2))) }
 func begin(t *testing.T, m Machine) (*fixture, *recovered) {
 	t.Helper()
 	f, r := newFixture(t, m.Open(t))
-	if err := f.store.Start(f.wake, r.recovery()); err != nil {
-		t.Fatal(err)
-	}
+	f.start(r.recovery())
 	return f, r
 }
 
@@ -118,9 +116,7 @@ func testSurvives(t *testing.T, m Machine, end func(Machine) Machine) {
 		tx.Detach(at.Ref, start, 60, start.Add(5*time.Second))
 	})
 	m2 := end(m)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	f, r := begin(t, m2)
 	defer f.store.Close()
 	s := r.sessions["c"]
@@ -188,9 +184,7 @@ func testRemovedIsGone(t *testing.T, m Machine) {
 	})
 	f.commit(func(tx *store.Tx) { tx.Remove(refs[0]); tx.Remove(refs[1]) })
 	m2 := cut(m) // perhaps while the store deletes the sessions
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	f, r := begin(t, m2)
 	defer f.store.Close()
 	if len(r.sessions) != 1 {
@@ -218,9 +212,7 @@ func testUncertain(t *testing.T, m Machine) {
 	}})
 	f.enqueue(at.Ref, "a", "b")
 	m2 := cut(m)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	f, r := begin(t, m2)
 	defer f.store.Close()
 	s := r.sessions["c"]

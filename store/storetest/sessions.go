@@ -105,9 +105,7 @@ func testStaleRefs(t *testing.T, f *fixture) {
 }
 
 func testClosed(t *testing.T, f *fixture) {
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	done := make(chan error, 2)
 	f.store.Commit(&store.Tx{Done: func(err error) { done <- err }})
 	f.store.Attach(context.Background(), store.Attach{ClientID: "c"},

@@ -42,9 +42,7 @@ func Run(t *testing.T, open func(t *testing.T) store.Store) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, _ := newFixture(t, open(t))
-			if err := f.store.Start(f.wake, store.Recovery{}); err != nil {
-				t.Fatal(err)
-			}
+			f.start(store.Recovery{})
 			defer f.store.Close()
 			test(t, f)
 		})
@@ -97,6 +95,20 @@ func (f *fixture) wakes(owner any) int {
 	n := f.woken[owner]
 	delete(f.woken, owner)
 	return n
+}
+
+func (f *fixture) start(r store.Recovery) {
+	f.t.Helper()
+	if err := f.store.Start(f.wake, r); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fixture) close() {
+	f.t.Helper()
+	if err := f.store.Close(); err != nil {
+		f.t.Fatal(err)
+	}
 }
 
 func (f *fixture) attach(a store.Attach) store.Attached {

@@ -226,9 +226,7 @@ func testValuesSurvive(t *testing.T, m Machine) {
 	})
 	f.commit(func(tx *store.Tx) { tx.Delete("u", "a") })
 	m2 := cut(m)
-	if err := f.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	f.close()
 	if _, err := f.try(func(tx *store.Tx) {
 		f.put(tx, "t", "a", "late")
 		f.put(tx, "t", "c", "late")
