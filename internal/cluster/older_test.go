@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster"
 )
