@@ -244,11 +244,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	}
 	now := time.Now()
 	if sub.ref() == 0 || c.expiry == 0 {
-		if b.cluster.keeper != nil && sub.ref() == 0 && c.will() != nil {
-			b.endKeptWill(c, w)
-		} else {
-			b.publishWill(w, sub)
-		}
+		b.mode.endWill(c, sub, w)
 		b.removeSession(sub, c)
 		b.passOnLater(0, c.orphans(), func() {})
 		return
@@ -382,7 +378,7 @@ func (b *Broker) feedSession(s store.Session) error {
 	defer func() { b.registry.release(sub) }()
 	switch {
 	case fresh:
-	case !b.clustered:
+	case !b.mode.sharesStore():
 		return fmt.Errorf("the session of client %q is there already", s.ClientID)
 	case sub.ref() == 0: // the client has begun a new session, and no broker had this one then
 		b.cluster.obsolete.add(s.Ref)
@@ -405,7 +401,7 @@ func (b *Broker) feedSession(s store.Session) error {
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)
-	if !b.clustered { // otherwise gainShard does it
+	if !b.mode.sharesStore() { // otherwise gainShard does it
 		b.timers.set(sub, left.next())
 	}
 	return nil

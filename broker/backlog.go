@@ -123,7 +123,7 @@ func (c *conn) expect(
 		Cursor: topic.NewCursor(rest), filter: filter, options: o, id: id,
 		serial: c.b.serial.Load(), number: bl.begun,
 	}
-	if c.b.clustered {
+	if c.b.mode.sharesStore() {
 		// Another broker may have routed a newer message before it knew the subscription. The
 		// client rather gets it twice.
 		cur.serial = math.MaxUint64
@@ -190,7 +190,7 @@ func (c *conn) sendRetained(bt *batch) {
 	if bl == nil || bl.staged || bl.full || bl.search || c.cursor < bl.until {
 		return
 	}
-	if bl.opening > 0 && c.b.clustered {
+	if bl.opening > 0 && c.b.mode.sharesStore() {
 		return // until SUBACK, messages that were routed without the subscription may be retained
 	}
 	chunk := bt.commands() + chunkOf(bt.o.queueLimit())
@@ -272,7 +272,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 		}
 		full := c.Load() >= min(backlogBuffer, bt.maxBuffered())
 		if full || c.backlog().opening > 0 || qos > 0 && !c.sess.CanSend(c.sess.NextID()) ||
-			c.peer.holds(bt, qos) {
+			c.ns.role.holds(bt, qos) {
 			if full {
 				c.WantRoom()
 			}
@@ -291,10 +291,10 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos byte, ok bool) {
 	m, o := r.message, cur.options
 	if r.serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
-		hides(c.ns.MountPoint, cur.filter, m.Topic) || !c.peer.wants(m) {
+		hides(c.ns.MountPoint, cur.filter, m.Topic) {
 		return 0, false
 	}
-	if qos = c.peer.lower(bt.o.deliveryQoS(m.QoS, o)); cur.unqueued && qos > 0 {
+	if qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, o)); !ok || cur.unqueued && qos > 0 {
 		return 0, false
 	}
 	if !bt.mayStillPublish(m) {

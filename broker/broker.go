@@ -28,9 +28,8 @@ type Broker struct {
 	store   store.Store
 	staller store.Staller // the store, if it is one
 
-	mode      mode
-	clustered bool   // mode is &cluster
-	cluster   member // empty unless clustered
+	mode    mode
+	cluster member // empty unless it is the mode
 
 	index    *topic.Index[*subscriber]
 	retained topic.Names[*retainedMessage]
@@ -126,7 +125,7 @@ func (b *Broker) Start(o Options) error {
 	if err := b.store.Start(b.wake, r); err != nil {
 		return err
 	}
-	if !b.clustered { // a cluster has no place in the store that belongs to one machine
+	if !b.mode.sharesStore() { // a cluster has no place in the store that belongs to one node
 		b.now()
 		pending, err := b.calendar.load(b.store)
 		if err != nil {
@@ -264,7 +263,7 @@ func (b *Broker) Clients() []*Client {
 	defer b.mu.Unlock()
 	clients := make([]*Client, 0, len(b.conns))
 	for c := range b.conns {
-		if c.accepted() && !c.isLink() {
+		if c.accepted() && c.ns.hasClients() {
 			clients = append(clients, c.client)
 		}
 	}

@@ -61,7 +61,7 @@ func (b *Broker) noteJump() time.Time {
 	if by == 0 {
 		return now
 	}
-	if by > 0 || !b.clustered { // most dates in a cluster are from other clocks
+	if by > 0 || !b.mode.sharesStore() { // most dates in a cluster are from other clocks
 		c.replace(c.history.Load().With(by.Milliseconds(), clock.Shown(now).UnixMilli()))
 	}
 	c.skew.Add(int64(by))

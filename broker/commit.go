@@ -147,8 +147,8 @@ func (cm *commit) durable(err error) {
 	if !cm.asked.IsZero() {
 		cm.b.counters.observe(CommitLatency, cm.asked)
 	}
-	if err == nil && cm.c != nil && cm.b.cluster.orderly != nil {
-		cm.awaitOutbox(&cm.events, cm.heard)
+	if err == nil && cm.c != nil {
+		cm.b.mode.committed(cm)
 	}
 	cm.event()
 }

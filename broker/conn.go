@@ -26,7 +26,6 @@ type conn struct {
 	netio.Conn
 	b      *Broker
 	ns     *namespace
-	peer   *peer   // the other broker; nil unless the connection is that of a Link
 	client *Client // for hooks and events; it is complete when sub is set
 	sub    *subscriber
 	sess   *session.Session
@@ -239,14 +238,14 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	}
 	for len(p) > 0 && !deferred {
 		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
-		if err != nil && c.peer.oversize(err, p) {
-			if rest, err = c.passOver(bt, p); err == nil && len(rest) < len(p) {
+		if err != nil {
+			if rest, err = c.ns.role.unframed(c, bt, p, err); err != nil {
+				return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
+			}
+			if len(rest) < len(p) {
 				p = rest
 				continue
 			}
-		}
-		if err != nil {
-			return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
 		}
 		if frame == nil {
 			break
@@ -263,7 +262,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 		kind := packetsReceived + packetType(frame)
 		bt.count(kind, 1)
 		bt.handling = frame
-		if err := c.handle(frame, bt); err != nil {
+		if err := c.ns.role.handle(c, frame, bt); err != nil {
 			if !errors.Is(err, errMayWait) {
 				return false, err
 			}

@@ -77,8 +77,8 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 	}
 	full := c.Load() >= bt.maxBuffered()
 	var early, held bool
-	if c.isLink() {
-		early, held = c.peer.outbound(bt, d)
+	if c.ns.rewrites {
+		early, held = c.ns.role.outbound(bt, d)
 	}
 	if d.QoS == 0 && !held {
 		switch {
@@ -106,7 +106,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 			return delivered
 		}
 	}
-	if c.ns.MountPoint != "" || c.isLink() || bt.o.intercepts() ||
+	if c.ns.rewrites || bt.o.intercepts() ||
 		c.version == mqtt.V5 && (d.SubscriptionID != 0 || c.sess.UsesAliases()) {
 		bt.prepare(&bt.message, d)
 		if c.Output().Shares(len(bt.out.Payload)) {
@@ -185,7 +185,7 @@ func (c *conn) reportFrame(o *Options, bt *batch, d *store.Delivery, f *frame) {
 // [MQTT-3.3.4-5]
 func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	p := &bt.out
-	if bt.o.intercepts() && !c.isLink() && !c.intercepted(bt, d.Message) {
+	if bt.o.intercepts() && c.ns.hasClients() && !c.intercepted(bt, d.Message) {
 		c.sess.Skip(d)
 		return DropRefused
 	}
@@ -200,9 +200,7 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 		c.sent(bt, d, len(p.Payload))
 	}
 	bt.publishTo(c, p)
-	if pe := c.peer; pe != nil {
-		pe.left(bt, d, len(p.Payload))
-	}
+	c.ns.role.left(bt, d, len(p.Payload))
 	c.countSent(bt, d.QoS, len(p.Payload))
 	return delivered
 }
@@ -211,7 +209,7 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
-	if c.isLink() && !c.peer.prepare(p) {
+	if !c.ns.role.prepare(p) {
 		return false
 	}
 	if c.version == mqtt.V5 && d.SubscriptionID != 0 {
@@ -276,18 +274,15 @@ func (c *conn) pump(bt *batch) {
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
-	if c.isLink() {
-		if !c.peer.ready {
-			return
-		}
-		c.repeat(bt)
+	if !c.ns.role.pumps(c, bt) {
+		return
 	}
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
 		c.pull(bt)
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.peer.holds(bt, d.QoS) {
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ns.role.holds(bt, d.QoS) {
 			return
 		}
 		c.forward(bt, d)
@@ -353,7 +348,7 @@ func (c *conn) pull(bt *batch) {
 		sent := uint64(0)
 		for i := range ds {
 			d := &ds[i]
-			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.peer.holds(bt, d.QoS) {
+			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) {
 				room = 0
 				break
 			}
@@ -365,9 +360,7 @@ func (c *conn) pull(bt *batch) {
 		}
 		if len(ds) > 0 {
 			c.taken()
-			if c.isLink() {
-				c.peer.link.mailbox.left(c.cursor)
-			}
+			c.ns.role.pulled(c.cursor)
 		}
 		if sent > 0 {
 			bt.stage().SetSent(ref, sent)
@@ -383,9 +376,7 @@ func (c *conn) pull(bt *batch) {
 // time. The caller holds the lock of c.
 // [MQTT-4.3.3-6]
 func (c *conn) resume(bt *batch, d *store.Delivery) bool {
-	if c.isLink() {
-		c.peer.resume(d)
-	}
+	c.ns.role.resume(d)
 	if d.State == store.Released { // [MQTT-4.4.0-1] PUBREL again, with the original packet id
 		c.sess.Sent(d, 0, store.Released)
 		bt.count(inFlight, 1)

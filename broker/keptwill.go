@@ -29,11 +29,26 @@ type willKeeper interface {
 	Confirm(ctx context.Context, key string, claim uint64) error
 }
 
-// mayBeStale reports whether a packet is a retained message that may have lain in its socket while
-// this broker was paused.
-func (c *conn) mayBeStale(frame []byte) bool {
-	return c.b.cluster.keeper != nil && frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 &&
-		c.claim() != 0 && c.b.cluster.keeper.WasPaused()
+func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {
+	// the message may have lain in its socket while this broker was paused
+	if m.keeper != nil && c.claim() != 0 && m.keeper.WasPaused() {
+		if bt.round != nil {
+			return true, nil
+		}
+		bt.settleUp(c)
+		bt.flush()
+		if err := m.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
+			return false, err
+		}
+	}
+	return c.retaining && qos0 && c.awaitRetained(bt), nil
+}
+
+func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
+	if m.keeper == nil {
+		return nil, false
+	}
+	return m.keeper.Publishing(clientID), m.keeper.SharesWills()
 }
 
 func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) {
@@ -46,9 +61,12 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) {
 	}
 }
 
-// endKeptWill is publishWill for a will that the Cluster keeps. w is nil if the client has
-// discarded it.
-func (b *Broker) endKeptWill(c *conn, w *will) {
+func (m *member) endWill(c *conn, sub *subscriber, w *will) {
+	b := c.b
+	if m.keeper == nil || sub.ref() != 0 || c.will() == nil {
+		b.publishWill(w, sub)
+		return
+	}
 	end := func() {
 		m := b.acceptWill(w)
 		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
@@ -87,8 +105,8 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 	var arrived []func()
 	for _, m := range wills {
 		bt.routeWill(nil, nil, m, store.RefOf(store.ShardOf(v.Key), 1))
-		if b.cluster.keeper != nil {
-			arrived = append(arrived, b.cluster.keeper.Publishing(m.ClientID))
+		if done, _ := b.mode.beginWill(m.ClientID); done != nil {
+			arrived = append(arrived, done)
 		}
 	}
 	if len(arrived) > 0 {

@@ -89,7 +89,7 @@ func (c *conn) open(deadline time.Time, g *handshakeShare) error {
 			c.withExtra().identifyErr = err
 		}
 	}
-	c.Settle(!c.b.options.Load().GoroutinePerConnection && !c.isLink())
+	c.Settle(!c.b.options.Load().GoroutinePerConnection && c.ns.hasClients())
 	return c.Net().SetDeadline(deadline)
 }
 

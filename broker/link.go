@@ -196,7 +196,7 @@ type peer struct {
 func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	b := l.mailbox.b
 	// otherwise it could take the session from the broker that has it now
-	if b.mode.awake(ctx); b.clustered && !l.mailbox.isOpen() {
+	if b.mode.awake(ctx); b.mode.sharesStore() && !l.mailbox.isOpen() {
 		return errors.Join(ErrMailboxClosed, nc.Close())
 	}
 	pe := &peer{
@@ -206,9 +206,8 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	defer pe.retry.Stop()
 	defer pe.pace.Stop()
 	ns := newNamespace(ListenerOptions{Name: LinkListener}, new(usage), nil)
-	ns.origin = store.OriginBridge
-	c := newConn(b, nc, ns)
-	c.peer = pe
+	ns.origin, ns.role, ns.rewrites = store.OriginBridge, pe, true
+	c := linkConn{newConn(b, nc, ns), pe}
 	c.client.ID, c.client.Username, c.client.HasUsername = l.mailbox.o.ID, o.Username,
 		o.Username != ""
 	c.client.Bridge, c.client.LoggedIn, c.client.Trusted = true, true, o.Username == ""
@@ -218,8 +217,8 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 		b.mu.Unlock()
 		return errors.Join(ErrClosed, nc.Close())
 	}
-	c.Init(&b.engine, nc, linkConn{c})
-	b.conns[c] = struct{}{}
+	c.Init(&b.engine, nc, c)
+	b.conns[c.conn] = struct{}{}
 	b.wg.Add(1)
 	b.mu.Unlock()
 	c.seen(time.Now())
@@ -233,7 +232,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 
 // attend does what is due at a time, until the connection has ended: it sends PINGREQ, and the
 // messages that had to wait, and it looks for answers that are missing.
-func (c *conn) attend() {
+func (c linkConn) attend() {
 	pe := c.peer
 	var seconds uint16
 	select {
@@ -270,7 +269,7 @@ func (c *conn) attend() {
 
 // examine looks for answers that are missing, and returns why messages stand still, or nil. It
 // counts PINGRESPs and not seconds, because on a slow line an answer may be behind much else.
-func (c *conn) examine() error {
+func (c linkConn) examine() error {
 	pe, now := c.peer, time.Now()
 	subscribing, parked := !pe.subscribed.Load(), pe.waiting.Load()
 	c.Lock()
@@ -297,7 +296,7 @@ func (c *conn) examine() error {
 	return cause
 }
 
-func (c *conn) ping() {
+func (c linkConn) ping() {
 	c.Lock()
 	c.peer.pings++
 	c.Unlock()
@@ -305,35 +304,35 @@ func (c *conn) ping() {
 }
 
 // goOn sends the messages that may leave now.
-func (c *conn) goOn() {
+func (c linkConn) goOn() {
 	bt := c.b.newBatch()
 	defer bt.finish(nil)
 	c.fetch(bt)
 }
 
 // request sends a packet to the other broker.
-func (c *conn) request(packets ...mqtt.Packet) {
+func (c linkConn) request(packets ...mqtt.Packet) {
 	bt := c.b.newBatch()
 	defer bt.finish(nil)
 	c.Lock()
 	defer c.Unlock()
 	for _, p := range packets {
 		if c.phase == session.Live {
-			bt.packet(c, p)
+			bt.packet(c.conn, p)
 		}
 	}
 }
 
 // connectPeer is Begin for a connection to another broker. It sends CONNECT, and takes the session
 // after CONNACK. It returns the bytes that have arrived after CONNACK.
-func (c *conn) connectPeer() (rest []byte, err error) {
+func (c linkConn) connectPeer() (rest []byte, err error) {
 	defer c.contain(&err, nil)
 	pe := c.peer
 	deadline := time.Now().Add(c.b.options.Load().ConnectTimeout)
 	if err := c.Net().SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	g := &handshakeShare{c: c}
+	g := &handshakeShare{c: c.conn}
 	defer c.b.handshakeRoom.leave(g)
 	if err := c.open(deadline, g); err != nil {
 		return nil, err
@@ -341,7 +340,7 @@ func (c *conn) connectPeer() (rest []byte, err error) {
 	if _, err := c.Net().Write(pe.Connect.Append(nil, c.version)); err != nil {
 		return nil, err
 	}
-	in := handshakeReader{c: c, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize}
+	in := handshakeReader{c: c.conn, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize}
 	frame, err := in.next()
 	if err != nil {
 		return nil, err
@@ -376,13 +375,13 @@ func (c *conn) connectPeer() (rest []byte, err error) {
 	c.seen(time.Now())
 	pe.keepAlive <- seconds
 	if c.keepAlive > 0 {
-		c.b.wheel.add(c, c.keepAlive)
+		c.b.wheel.add(c.conn, c.keepAlive)
 	}
 	return in.p, nil
 }
 
 // agree applies the limits of the other broker. It returns the keep alive.
-func (c *conn) agree(ack *mqtt.Connack) (seconds uint16) {
+func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 	pe, p := c.peer, &ack.Properties
 	pe.present = !pe.link.lost.Load()
 	seconds = pe.Connect.KeepAlive
@@ -411,7 +410,7 @@ func (c *conn) agree(ack *mqtt.Connack) (seconds uint16) {
 }
 
 // takeMailbox gives the session of the mailbox to c, and sends the requests for subscriptions.
-func (c *conn) takeMailbox() error {
+func (c linkConn) takeMailbox() error {
 	b, pe := c.b, c.peer
 	box := &pe.link.mailbox
 	sub := box.sub
@@ -425,7 +424,7 @@ func (c *conn) takeMailbox() error {
 	if sub.ref() != 0 {
 		c.expiry = store.ExpiryNever
 	}
-	at, err := b.attachStore(c, sub, false, false)
+	at, err := b.attachStore(c.conn, sub, false, false)
 	if err == nil && at.Ref != sub.ref() {
 		err = errSessionLost
 	}
@@ -471,7 +470,7 @@ func (c *conn) takeMailbox() error {
 	c.join()
 	c.phase.Enter(session.Live)
 	c.Unlock()
-	sub.conn.Store(c)
+	sub.conn.Store(c.conn)
 	c.marks.Or(markAccepted)
 	c.b.mode.attendance(sub)
 	if pe.Announce != nil {
@@ -516,7 +515,7 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 // expectRetained makes the connection send the retained messages that the subscriptions match. If
 // the other broker has kept the session, it has got those of old subscriptions through the queue,
 // but for messages at QoS 0.
-func (c *conn) expectRetained() {
+func (c linkConn) expectRetained() {
 	pe := c.peer
 	box := &pe.link.mailbox
 	c.Lock()
@@ -532,7 +531,7 @@ func (c *conn) expectRetained() {
 
 // freeID returns a packet id that no message in flight has, and that none gets soon. Ids below it
 // are free, too. waiting reports whether the queue in the store has messages.
-func (c *conn) freeID() (id uint16, waiting bool) {
+func (c linkConn) freeID() (id uint16, waiting bool) {
 	if c.sub.ref() == 0 {
 		return 65535, false // the ids of messages begin at 1
 	}
@@ -570,7 +569,7 @@ func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
 }
 
 // handleAnswer handles a packet that only servers send.
-func (c *conn) handleAnswer(frame []byte, bt *batch) error {
+func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 	switch mqtt.Type(frame[0] >> 4) {
 	case mqtt.SUBACK:
 		var p mqtt.Suback
@@ -612,7 +611,7 @@ func (c *conn) handleAnswer(frame []byte, bt *batch) error {
 }
 
 // answer records the answer to a request. codes are those of SUBACK.
-func (c *conn) answer(id uint16, codes []mqtt.ReasonCode) error {
+func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 	pe := c.peer
 	part, ok := pe.requests[id]
 	if !ok || len(codes) != len(part) {
@@ -625,7 +624,7 @@ func (c *conn) answer(id uint16, codes []mqtt.ReasonCode) error {
 }
 
 // answered calls Ready if all SUBSCRIBEs are answered. Some brokers never answer UNSUBSCRIBE.
-func (c *conn) answered() {
+func (c linkConn) answered() {
 	pe := c.peer
 	for _, codes := range pe.requests {
 		if codes != nil {
@@ -649,10 +648,9 @@ func (pe *peer) prepare(p *mqtt.Publish) bool {
 	return pe.Fits == nil || pe.Fits(p)
 }
 
-// wants reports whether the mailbox takes a retained message. pe is nil for the connection of a
-// client.
-func (pe *peer) wants(m *store.Message) bool {
-	return pe == nil || pe.link.mailbox.o.Match == nil || pe.link.mailbox.o.Match(m, new(Memo))
+func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
+	match := pe.link.mailbox.o.Match
+	return min(qos, pe.maxQoS), match == nil || match(m, new(Memo))
 }
 
 // resume changes a delivery from the store to what the other broker still needs. The caller holds
@@ -668,15 +666,7 @@ func (pe *peer) resume(d *store.Delivery) {
 		pe.earlier--
 		pe.noteUnanswered()
 	}
-	d.QoS = pe.lower(d.QoS)
-}
-
-// lower returns the QoS at which a message leaves. pe is nil for the connection of a client.
-func (pe *peer) lower(qos byte) byte {
-	if pe == nil {
-		return qos
-	}
-	return min(qos, pe.maxQoS)
+	d.QoS = min(d.QoS, pe.maxQoS)
 }
 
 // acknowledged is called for each answer to a message in flight. The caller holds the lock of the

@@ -12,10 +12,11 @@ import (
 
 // linkConn is the connection of a Link: a conn with a peer. It is the netio.Owner, so it has its
 // own beginning and end. PUBLISH and its acknowledgements are the same in both directions, so they
-// take the path of clients, with the methods of peer below.
-type linkConn struct{ *conn }
-
-func (c *conn) isLink() bool { return c.peer != nil }
+// take the path of clients, with the peer as its role.
+type linkConn struct {
+	*conn
+	peer *peer
+}
 
 // Begin implements netio.Owner.
 func (c linkConn) Begin() error {
@@ -46,8 +47,8 @@ func (c linkConn) Gone(cause error) {
 	c.finish(cause, false)
 }
 
-// handle handles a packet of the other broker.
-func (c linkConn) handle(frame []byte, bt *batch) error {
+func (pe *peer) handle(of *conn, frame []byte, bt *batch) error {
+	c := linkConn{of, pe}
 	switch mqtt.Type(frame[0] >> 4) {
 	case mqtt.PUBLISH:
 		return c.handlePublish(frame, bt)
@@ -87,16 +88,22 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	return nil
 }
 
-// check is checkPublish for the other broker, which does not know the limits of this one.
-func (*peer) check(p *mqtt.Publish) error {
+// handlePublish does not hold the other broker to limits of this one that it cannot know.
+func (c linkConn) handlePublish(frame []byte, bt *batch) error {
+	pe, p := c.peer, &bt.publish
+	if err := c.decodePublish(frame, bt); err != nil {
+		return err
+	}
 	if err := topic.ValidName(p.Topic); err != nil {
 		return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 	}
-	return nil
-}
-
-// inbound takes the place of admit and of routing for a PUBLISH of the other broker.
-func (pe *peer) inbound(c *conn, bt *batch, p *mqtt.Publish, digest uint64) error {
+	var digest uint64
+	if p.QoS == 2 {
+		digest = session.Digest(p)
+		if fresh, err := c.acceptOnce(bt, digest); !fresh {
+			return err
+		}
+	}
 	code, taken := mqtt.Success, true
 	switch {
 	case pe.Incoming != nil && !pe.Incoming(p):
@@ -117,9 +124,17 @@ func (pe *peer) inbound(c *conn, bt *batch, p *mqtt.Publish, digest uint64) erro
 	return c.routePublish(bt, p, digest)
 }
 
-// outbound lowers the QoS of a delivery. It reports whether the delivery must wait for the end of
-// the handshake, and whether it must wait for its turn.
+func (pe *peer) hello() *mqtt.Connect  { return new(pe.Connect) }
+func (pe *peer) pulled(ordinal uint64) { pe.link.mailbox.left(ordinal) }
+
+func (pe *peer) pumps(c *conn, bt *batch) bool {
+	if pe.ready {
+		linkConn{c, pe}.repeat(bt)
+	}
+	return pe.ready
+}
+
 func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
-	d.QoS = pe.lower(d.QoS)
+	d.QoS = min(d.QoS, pe.maxQoS)
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0
 }

@@ -41,7 +41,7 @@ const (
 var errNoRoomHere = errors.New("this broker has no room for the messages of the remote broker")
 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
-func (c *conn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
+func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	pe := c.peer
 	if len(pe.parked) == 0 && c.place(bt, p, digest) {
 		return nil
@@ -60,7 +60,7 @@ func (c *conn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 }
 
 // place routes and acknowledges a message, if there is room for it.
-func (c *conn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
+func (c linkConn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
 	if c.load(bt, p); c.hasNoRoom(bt) {
 		return false
 	}
@@ -69,7 +69,7 @@ func (c *conn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
 }
 
 // unpark routes the parked messages as far as there is room. It is called for each PINGRESP.
-func (c *conn) unpark(bt *batch) error {
+func (c linkConn) unpark(bt *batch) error {
 	pe := c.peer
 	for len(pe.parked) > 0 {
 		m, p := pe.parked[0], &bt.publish
@@ -94,15 +94,11 @@ func (pe *peer) skipped(p []byte) []byte {
 	return p[n:]
 }
 
-// oversize reports whether err says that p begins with a PUBLISH above MaxPacketSize. pe is nil for
-// the connection of a client.
-func (pe *peer) oversize(err error, p []byte) bool {
-	return pe != nil && errors.Is(err, mqtt.PacketTooLarge) && mqtt.Type(p[0]>>4) == mqtt.PUBLISH
-}
-
-// passOver refuses the PUBLISH with which p begins, and returns what follows it. If too little of
-// it has arrived, it returns p.
-func (c *conn) passOver(bt *batch, p []byte) (rest []byte, err error) {
+// unframed refuses and skips a PUBLISH above MaxPacketSize.
+func (pe *peer) unframed(c *conn, bt *batch, p []byte, err error) ([]byte, error) {
+	if !errors.Is(err, mqtt.PacketTooLarge) || mqtt.Type(p[0]>>4) != mqtt.PUBLISH {
+		return nil, err
+	}
 	size, n := binary.Uvarint(p[1:]) // the remaining length has the same format
 	body, head := p[1+n:], min(int(size), headSize)
 	if len(body) < head {
@@ -118,6 +114,6 @@ func (c *conn) passOver(bt *batch, p []byte) (rest []byte, err error) {
 	}
 	c.dismiss(DropOversize, m.Topic)
 	c.addAck(bt, m, session.Digest(m), mqtt.QuotaExceeded)
-	c.peer.skip = int(size)
-	return c.peer.skipped(body), nil
+	pe.skip = int(size)
+	return pe.skipped(body), nil
 }

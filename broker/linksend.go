@@ -72,12 +72,7 @@ type sending struct {
 	pings, pongs int // PINGREQs without an answer, and PINGRESPs
 }
 
-// holds reports whether a new message must wait. Then pump is called later. pe is nil for the
-// connection of a client.
 func (pe *peer) holds(bt *batch, qos byte) bool {
-	if pe == nil {
-		return false
-	}
 	if qos > 0 && len(pe.flights) > 0 && (pe.due > 0 || bt.now.Before(pe.careful)) {
 		return true
 	}
@@ -228,7 +223,7 @@ func (pe *peer) isFinal(a *mqtt.Ack, refused time.Duration) bool {
 
 // repeat sends the oldest message again that is due, when no other one waits for its answer. The
 // caller holds the lock of c.
-func (c *conn) repeat(bt *batch) {
+func (c linkConn) repeat(bt *batch) {
 	pe := c.peer
 	for pe.due > 0 && pe.due == len(pe.flights) {
 		if wait := time.Until(pe.retryAt); wait > 0 {
@@ -249,7 +244,7 @@ func (c *conn) repeat(bt *batch) {
 		p := bt.prepareKept(&f.Delivery)
 		p.Dup = !refused // [MQTT-4.3.2-5, MQTT-4.3.3-9] after a refusal it is a new message
 		c.address(p, &f.Delivery)
-		bt.publishTo(c, p)
+		bt.publishTo(c.conn, p)
 		pe.count()
 		f.due, f.pongs = false, pe.pongs
 		if pe.due--; pe.Retried != nil {
@@ -259,7 +254,7 @@ func (c *conn) repeat(bt *batch) {
 }
 
 // abandon drops a refused message that has expired. The caller holds the lock of c.
-func (c *conn) abandon(bt *batch, f *flight) {
+func (c linkConn) abandon(bt *batch, f *flight) {
 	a := mqtt.Ack{Kind: mqtt.PUBACK, PacketID: f.PacketID, Reason: mqtt.UnspecifiedError}
 	if f.QoS == 2 {
 		a.Kind = mqtt.PUBREC
@@ -310,7 +305,7 @@ func (pe *peer) obstacle(now time.Time) error {
 
 // review is called after an accepted connection has ended. It counts what is lost with it, tells
 // the next connection what it must know, and returns the cause of the end.
-func (c *conn) review() error {
+func (c linkConn) review() error {
 	c.Lock()
 	defer c.Unlock()
 	pe, l := c.peer, c.peer.link

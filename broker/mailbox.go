@@ -244,11 +244,10 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		}
 		bt.subscribe(m.sub, s)
 	}
-	if !m.b.clustered {
+	if !m.b.mode.announce(bt, false) {
 		close(known)
 		return known
 	}
-	bt.announces = true
 	bt.stage()
 	bt.commit.then = func(error) { close(known) }
 	return known

@@ -13,6 +13,11 @@ import (
 type mode interface {
 	sessionMode
 	routingMode
+	// sharesStore reports whether other brokers write to the store. Then a session may come while
+	// the broker runs, dates are from other clocks, and a message is retained after it was routed.
+	sharesStore() bool
+	// runOnOne is Broker.RunOnOne.
+	runOnOne(ctx context.Context, id string, run func(context.Context))
 }
 
 // sessionMode has the steps of a connection, in their order.
@@ -26,6 +31,11 @@ type sessionMode interface {
 	attached(c *conn, sub *subscriber)
 	// release says that c needs its client id no more.
 	release(c *conn)
+	// endWill disposes of the will of a session that ends with c. w is nil if it is discarded.
+	endWill(c *conn, sub *subscriber, w *will)
+	// beginWill says that a will is about to be published. arrived, unless it is nil, must be called
+	// when it has left the outbox. anyQoS says that the outbox also takes a will at QoS 0.
+	beginWill(clientID string) (arrived func(), anyQoS bool)
 
 	// owns reports whether this broker may change a stored session.
 	owns(sub *subscriber) bool
@@ -43,6 +53,15 @@ type routingMode interface {
 	attendance(sub *subscriber)
 	// retained says whether a topic has a retained message now.
 	retained(name string, has bool)
+	// announce makes the batch's acknowledgements wait until its subscriptions are known everywhere.
+	// It reports whether that takes time. promises is as in memberBatch.
+	announce(bt *batch, promises bool) bool
+	// mayRetain is called before a PUBLISH with RETAIN is handled. Its results are those of throttle.
+	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
+	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
+	order(c *conn, bt *batch, p *mqtt.Publish)
+	// committed is called when the commit of a client is durable.
+	committed(cm *commit)
 	// route is the rest of Broker.route.
 	route(bt *batch) int
 	// passOn passes on a delivery that an ended session has left in a shared subscription.
@@ -66,6 +85,15 @@ func (alone) subscribed(*subscriber, string)                       {}
 func (alone) unsubscribed(*subscriber, string)                     {}
 func (alone) attendance(*subscriber)                               {}
 func (alone) retained(string, bool)                                {}
+func (alone) sharesStore() bool                                    { return false }
+func (alone) endWill(c *conn, sub *subscriber, w *will)            { c.b.publishWill(w, sub) }
+func (alone) beginWill(string) (func(), bool)                      { return nil, false }
+func (alone) announce(*batch, bool) bool                           { return false }
+func (alone) mayRetain(*conn, *batch, bool) (bool, error)          { return false, nil }
+func (alone) order(*conn, *batch, *mqtt.Publish)                   {}
+func (alone) committed(*commit)                                    {}
+
+func (alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) { run(ctx) }
 
 // member is the mode of a broker in a cluster, with the state that only such a broker has.
 type member struct {
@@ -83,7 +111,7 @@ type member struct {
 // join makes the broker a member of a cluster, and r tell it of its shards.
 func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
-	b.mode, b.clustered, m.Cluster = m, true, c
+	b.mode, m.Cluster = m, c
 	m.orderly, _ = c.(orderly)
 	m.keeper, _ = c.(willKeeper)
 	r.RetainedOf, r.Parcel = b.loadRetained, b.feedParcel
@@ -132,6 +160,12 @@ func (m *member) release(c *conn) {
 	}
 }
 
+func (*member) announce(bt *batch, promises bool) bool {
+	bt.announces, bt.promises = true, bt.promises || promises
+	return true
+}
+
+func (*member) sharesStore() bool            { return true }
 func (m *member) owns(sub *subscriber) bool  { return m.shards.has(sub.ref().Shard()) }
 func (m *member) awake(ctx context.Context)  { m.Awake(ctx) }
 func (m *member) reference(from Door) string { return m.Reference(0, from) }

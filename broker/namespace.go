@@ -9,10 +9,13 @@ import (
 
 // A namespace is what a connection lives in: its mount point, its limits, and the counters that it
 // shares with others. It never changes. A connection gets that of its listener when it is accepted,
-// and for the last time at CONNECT.
+// and for the last time at CONNECT. The limits of Options are not in it, because Reconfigure also
+// changes them for connected clients.
 type namespace struct {
 	ListenerOptions
 	*usage
+	role     role
+	rewrites bool         // packets differ from those that other namespaces get
 	listener *listener    // nil for the connection of a Link
 	origin   store.Origin // of the messages that it receives
 }
@@ -26,13 +29,18 @@ type usage struct {
 
 func newNamespace(o ListenerOptions, u *usage, ln *listener) *namespace {
 	o.setDefaults()
-	return &namespace{ListenerOptions: o, usage: u, listener: ln}
+	return &namespace{
+		ListenerOptions: o, usage: u, listener: ln, role: new(server), rewrites: o.MountPoint != "",
+	}
 }
 
 // current returns the namespace that a new connection would get in place of ns.
 func (ns *namespace) current() *namespace {
-	if ns.listener == nil {
+	if !ns.hasClients() {
 		return ns
 	}
 	return ns.listener.namespace.Load()
 }
+
+// hasClients is false for the namespace of a Link, which the hooks for clients do not concern.
+func (ns *namespace) hasClients() bool { return ns.listener != nil }

@@ -25,6 +25,20 @@ type orderly interface {
 	AnnouncedToMost(done func(error))
 }
 
+func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
+	if p.QoS == 0 {
+		c.marks.Or(markRetains)
+	} else if c.usesOutbox(bt, p) {
+		bt.message.outbox = c.sub.ref()
+	}
+}
+
+func (m *member) committed(cm *commit) {
+	if m.orderly != nil {
+		cm.awaitOutbox(&cm.events, cm.heard)
+	}
+}
+
 // usesOutbox reports whether a message at QoS 1 or 2 goes through the outbox of the session. One at
 // QoS 2 must arrive once, and a retained one must be the last in the end. Others follow them while
 // they are not acknowledged, so that they do not overtake [MQTT-4.6.0-6].

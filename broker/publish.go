@@ -29,10 +29,7 @@ var (
 // handle handles one packet of a connected client. frame is the whole packet. An error ends the
 // connection, and a v5 client gets the error's reason code in DISCONNECT.
 // [MQTT-4.9.0-3]
-func (c *conn) handle(frame []byte, bt *batch) error {
-	if c.isLink() {
-		return linkConn{c}.handle(frame, bt)
-	}
+func (*server) handle(c *conn, frame []byte, bt *batch) error {
 	switch kind := mqtt.Type(frame[0] >> 4); kind {
 	case mqtt.PUBLISH:
 		return c.handlePublish(frame, bt)
@@ -66,6 +63,30 @@ func (c *conn) handle(frame []byte, bt *batch) error {
 // committed.
 func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	p := &bt.publish
+	if err := c.decodePublish(frame, bt); err != nil {
+		return err
+	}
+	if err := c.checkPublish(p); err != nil {
+		return err
+	}
+	p.Topic = c.mount(bt, p.Topic)
+	var digest uint64 // computed before an Interceptor can change p
+	if p.QoS == 2 {
+		digest = session.Digest(p)
+		if fresh, err := c.acceptOnce(bt, digest); !fresh {
+			return err
+		}
+	}
+	if code, taken := c.admit(bt, p); code.Failed() || taken {
+		c.addAck(bt, p, digest, code)
+		return nil
+	}
+	return c.routePublish(bt, p, digest)
+}
+
+// decodePublish decodes a packet into bt.publish, and counts it.
+func (c *conn) decodePublish(frame []byte, bt *batch) error {
+	p := &bt.publish
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
@@ -84,30 +105,20 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
 	c.reportReceived(p)
-	if err := c.checkPublish(p); err != nil {
-		return err
+	return nil
+}
+
+// acceptOnce reports whether bt.publish, at QoS 2, is new. It acknowledges a duplicate.
+func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
+	id := bt.publish.PacketID
+	duplicate, err := c.sess.Accept(id, digest, int(c.owed.Load())+bt.owed)
+	if err != nil {
+		return false, byOption("max_inflight_messages", bt.o.MaxInflight, err)
 	}
-	p.Topic = c.mount(bt, p.Topic)
-	var digest uint64 // computed before an Interceptor can change p
-	if p.QoS == 2 {
-		digest = session.Digest(p)
-		duplicate, err := c.sess.Accept(p.PacketID, digest, int(c.owed.Load())+bt.owed)
-		if err != nil {
-			return byOption("max_inflight_messages", bt.o.MaxInflight, err)
-		}
-		if duplicate {
-			bt.acks = append(bt.acks, ack{kind: mqtt.PUBREC, id: p.PacketID})
-			return nil
-		}
+	if duplicate {
+		bt.acks = append(bt.acks, ack{kind: mqtt.PUBREC, id: id})
 	}
-	if c.isLink() {
-		return c.peer.inbound(c, bt, p, digest)
-	}
-	if code, taken := c.admit(bt, p); code.Failed() || taken {
-		c.addAck(bt, p, digest, code)
-		return nil
-	}
-	return c.routePublish(bt, p, digest)
+	return !duplicate, nil
 }
 
 // routePublish routes a message that admit has accepted, if there is room for it.
@@ -137,14 +148,11 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	}
 	if p.Retain {
 		bt.message.listener = c.client.StoredListener()
-		if p.QoS == 0 && c.b.clustered {
-			c.marks.Or(markRetains)
-		}
 	}
 	bt.load(p)
 	bt.message.origin = c.ns.origin
-	if p.QoS > 0 && c.b.clustered && c.usesOutbox(bt, p) {
-		bt.message.outbox = c.sub.ref()
+	if p.QoS > 0 || p.Retain {
+		c.b.mode.order(c, bt, p)
 	}
 }
 
@@ -167,18 +175,10 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 // released also count, but only the client can release them. Waiting does not help there, so the
 // connection ends.
 func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
-	if c.mayBeStale(frame) {
-		if bt.round != nil {
-			return true, nil
+	if frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 {
+		if hold, err := c.b.mode.mayRetain(c, bt, frame[0]&publishQoS == 0); hold || err != nil {
+			return hold, err
 		}
-		bt.settleUp(c)
-		bt.flush()
-		if err := c.b.cluster.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
-			return false, err
-		}
-	}
-	if c.retaining && frame[0] == publishRetainedQoS0 {
-		return c.awaitRetained(bt), nil
 	}
 	if frame[0]&^(publishDup|publishRetain) != publishQoS1 ||
 		!c.sess.Full(int(c.owed.Load())+bt.owed) {
@@ -216,8 +216,6 @@ const (
 func (c *conn) checkPublish(p *mqtt.Publish) error {
 	l := c.b.options.Load()
 	switch {
-	case c.isLink():
-		return c.peer.check(p)
 	case p.QoS > byte(c.ns.MaxQoS):
 		return byOption("max_qos", c.ns.MaxQoS, errQoS) // [MQTT-3.2.2-11]
 	case p.Retain && l.RefuseRetained:

@@ -50,7 +50,7 @@ func (b *Broker) recheckOne(c *conn) int {
 
 // recheck asks the Authorizer about all subscriptions of c, and returns how many it has ended.
 func (c *conn) recheck(bt *batch) (ended int) {
-	if bt.o.Authorizer == nil || c.isLink() { // each message of a Link is checked
+	if bt.o.Authorizer == nil || !c.ns.hasClients() { // each message of a Link is checked
 		return 0
 	}
 	for _, filter := range c.sub.filters.all() {

@@ -331,7 +331,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
 		return skipped
 	}
-	if m.retain && b.clustered && group == "" && b.counters.retainedPending.Load() > 0 {
+	if m.retain && b.mode.sharesStore() && group == "" && b.counters.retainedPending.Load() > 0 {
 		if c := sub.conn.Load(); c != nil {
 			c.supersede(m.topic)
 		}

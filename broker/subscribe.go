@@ -60,7 +60,7 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if out.opens {
 		c.begin(bt)
 	}
-	bt.announces = c.b.clustered
+	c.b.mode.announce(bt, false)
 	bt.acks = append(bt.acks, out)
 	return nil
 }
@@ -153,7 +153,7 @@ func (c *conn) subscribe(
 	if c.sub.ref() != 0 {
 		bt.stage().Subscribe(c.sub.ref(), s)
 	}
-	bt.promises = bt.promises || b.clustered && promised(filter, o)
+	b.mode.announce(bt, promised(filter, o))
 	if event := b.options.Load().Events.Subscribed; event != nil {
 		event(c.client, filter, qos)
 	}

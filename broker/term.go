@@ -104,12 +104,12 @@ func (h *shardsHere) await(ctx context.Context, shard byte) context.Context {
 // RunOnOne returns when ctx ends and run has returned. If run returns earlier, it is called again
 // only after another broker had the session. A broker without a cluster calls run once, with ctx.
 func (b *Broker) RunOnOne(ctx context.Context, id string, run func(ctx context.Context)) {
-	if !b.clustered {
-		run(ctx)
-		return
-	}
+	b.mode.runOnOne(ctx, id, run)
+}
+
+func (m *member) runOnOne(ctx context.Context, id string, run func(context.Context)) {
 	for ctx.Err() == nil {
-		t := b.cluster.shards.await(ctx, store.ShardOf(id))
+		t := m.shards.await(ctx, store.ShardOf(id))
 		if t == nil {
 			return
 		}

@@ -230,10 +230,9 @@ func (o *Options) traceDropped(clientID string, cause DropCause, topic string) {
 // whether this broker has sent it. Call Connect only while Tracer.Packet runs.
 func (t *Traced) Connect() (p *mqtt.Connect, sent bool) {
 	c := t.conn
-	if pe := c.peer; pe != nil {
-		p := pe.Connect
+	if p := c.ns.role.hello(); p != nil {
 		p.Version, p.Password, p.HasPassword = c.version, nil, false
-		return &p, true
+		return p, true
 	}
 	p = &mqtt.Connect{
 		Version: c.version, Bridge: c.client.Bridge, CleanStart: c.client.CleanStart,

@@ -91,14 +91,11 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 		return
 	}
 	ref := sub.ref()
-	var arrived func()
-	if b.cluster.keeper != nil {
-		arrived = b.cluster.keeper.Publishing(w.client.ID)
-	}
+	arrived, anyQoS := b.mode.beginWill(w.client.ID)
 	publish := func(bt *batch) {
 		switch m := b.acceptWill(w); {
 		case m == nil:
-		case m.QoS > 0 || b.cluster.keeper != nil && b.cluster.keeper.SharesWills():
+		case m.QoS > 0 || anyQoS:
 			bt.routeWill(w.client, sub, m, ref)
 		default:
 			bt.routeWill(w.client, sub, m, 0)
