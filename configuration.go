@@ -41,7 +41,8 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	absent := documents.Absent(cfg, cluster.Joins(cfg))
 	for _, checked := range slices.Concat(part.List{
 		access.Check(absent), transport.New(transport.Options{Shared: absent}),
-		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil), engine.New(engine.Options{}),
+		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil, nil),
+		engine.New(engine.Options{}),
 	}, newFeatures(new(services))) {
 		p, err := checked.Prepare(cfg)
 		if err != nil {

@@ -22,7 +22,7 @@ func (s *Server) sources() api.Sources {
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Machines: s.machines,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
-		Version:   func() string { return s.Version },
+		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
 		Redact:       s.redact, Reserved: s.reserved,

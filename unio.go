@@ -183,10 +183,10 @@ func (s *Server) make() {
 			}
 		},
 	})
-	s.memory = memlimit.New(log, b, s.access.Gate.Held)
-	s.spans = otlp.New(log)
+	s.memory = memlimit.New(log, b, s.access.Gate.Held, func() bool { return s.OwnsProcess })
+	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
-	s.sys = &metrics.Part{Log: log, Broker: b, Sources: metrics.Sources{
+	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{
 		Store: s.engine.StoreStats, Features: featureMetrics(s.features),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
@@ -203,7 +203,7 @@ func (s *Server) make() {
 	})
 	s.admin = admin.NewPart(admin.Options{
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
-		Log: log, Audit: s.access.Audit.Write,
+		Log: log, Audit: s.access.Audit.Write, Version: s.version,
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
@@ -217,6 +217,9 @@ func (s *Server) make() {
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.features, operations,
 	}
 }
+
+// version lets the parts read Version late: a program sets it after New has made them.
+func (s *Server) version() string { return s.Version }
 
 // openCluster opens what the store and the broker need of the cluster.
 func (s *Server) openCluster() (disk.Replicator, broker.Cluster, error) {
@@ -311,9 +314,6 @@ func (s *Server) start() error {
 			return err
 		}
 	}
-	s.spans.Version = s.Version
-	s.sys.Version, s.memory.OwnsProcess = s.Version, s.OwnsProcess
-	s.admin.SetVersion(s.Version)
 	started := s.admin.Starting(s.cluster.Patience(), s.starts)
 	if err := s.parts.Start(); err != nil {
 		return err

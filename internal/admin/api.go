@@ -30,6 +30,8 @@ type Options struct {
 	Log  *slog.Logger
 	// Audit writes an event to the audit log. It must not wait.
 	Audit func(event string, attrs ...slog.Attr)
+	// Version returns the version that the description of the API names. It may be nil.
+	Version func() string
 }
 
 // Settings are the options of the configuration that a reload may change.
@@ -95,9 +97,6 @@ func New(o Options) *API {
 
 // Use puts settings in force.
 func (a *API) Use(s Settings) { a.settings.Store(&s) }
-
-// SetVersion sets the version that the description of the API names. Call it before Serve.
-func (a *API) SetVersion(version string) { a.huma.OpenAPI().Info.Version = version }
 
 // Handle adds a handler for what is not an operation, such as metrics. Everybody who reaches the
 // listener may ask it, if scope is empty. The request ends when its caller loses rights.

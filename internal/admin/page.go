@@ -36,10 +36,17 @@ func (a *API) addPages() {
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
 		http.ServeFileFS(w, r, pageFiles, "page/style.css")
 	})
-	api := a.huma.OpenAPI()
+	api := sync.OnceValue(func() *huma.OpenAPI {
+		api := a.huma.OpenAPI()
+		if a.o.Version != nil {
+			api.Info.Version = a.o.Version()
+		}
+		return api
+	})
 	for path, write := range map[string]func() ([]byte, error){
-		"/openapi.json":     func() ([]byte, error) { return json.Marshal(api) },
-		"/openapi-3.0.json": api.Downgrade, // for programs that do not know 3.1
+		"/openapi.json": func() ([]byte, error) { return json.Marshal(api()) },
+		// for programs that do not know 3.1
+		"/openapi-3.0.json": func() ([]byte, error) { return api().Downgrade() },
 	} {
 		text := sync.OnceValues(write)
 		a.mux.HandleFunc("GET "+prefix+path, func(w http.ResponseWriter, _ *http.Request) {
@@ -52,7 +59,7 @@ func (a *API) addPages() {
 		})
 	}
 	page := template.Must(template.ParseFS(pageFiles, "page/api.html"))
-	describe := sync.OnceValue(func() description { return describeAPI(a.huma.OpenAPI()) })
+	describe := sync.OnceValue(func() description { return describeAPI(api()) })
 	a.mux.HandleFunc("GET /api", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_ = page.Execute(w, describe()) // fails if the client has disconnected

@@ -25,7 +25,7 @@ import (
 // startPart starts the part of a server that has all numbers of x.
 func (x *bench) startPart(from ...metrics.Sources) *metrics.Part {
 	x.t.Helper()
-	p := &metrics.Part{Broker: x.b, Version: "1.2.3"}
+	p := &metrics.Part{Broker: x.b, Version: func() string { return "1.2.3" }}
 	for _, sources := range from {
 		p.Sources = sources
 	}

@@ -16,7 +16,7 @@ import (
 type Part struct {
 	Log     *slog.Logger
 	Broker  *broker.Broker
-	Version string // like the other fields, set before Start
+	Version func() string // called by Start; may be nil
 	Sources
 
 	interval time.Duration // used by Start
@@ -45,7 +45,11 @@ func (s *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 
 // Start implements part.Part.
 func (s *Part) Start() error {
-	s.tree = New(Options{Broker: s.Broker, Interval: s.interval, Version: s.Version, Log: s.Log})
+	o := Options{Broker: s.Broker, Interval: s.interval, Log: s.Log}
+	if s.Version != nil {
+		o.Version = s.Version()
+	}
+	s.tree = New(o)
 	s.history = newHistory(s.Features...)
 	s.stop = make(chan struct{})
 	var ctx context.Context

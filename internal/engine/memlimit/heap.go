@@ -72,13 +72,10 @@ const (
 
 // Watch is the part of a server that implements memory_limit.
 type Watch struct {
-	// OwnsProcess says that the process contains only the broker. Watch then sets the limit of Go's
-	// runtime, too, and collects garbage when the process is idle. It must be set before Start.
-	OwnsProcess bool
-
-	log    *slog.Logger
-	broker *broker.Broker
-	exempt func() int64
+	log         *slog.Logger
+	broker      *broker.Broker
+	exempt      func() int64
+	ownsProcess func() bool
 
 	limit   atomic.Int64
 	short   atomic.Bool   // the limit is reached
@@ -89,8 +86,12 @@ type Watch struct {
 
 // New returns a Watch that makes b refuse work when the heap of the process is too large. exempt
 // returns the bytes that do not count, because they have a bound of their own and are free soon.
-func New(log *slog.Logger, b *broker.Broker, exempt func() int64) *Watch {
-	return &Watch{log: log, broker: b, exempt: exempt, done: make(chan struct{})}
+// ownsProcess reports, from Start on, whether the process contains only the broker. Watch then sets
+// the limit of Go's runtime, too, and collects garbage when the process is idle.
+func New(log *slog.Logger, b *broker.Broker, exempt func() int64, ownsProcess func() bool) *Watch {
+	return &Watch{
+		log: log, broker: b, exempt: exempt, ownsProcess: ownsProcess, done: make(chan struct{}),
+	}
 }
 
 // Prepare implements part.Part.
@@ -126,13 +127,13 @@ func (m *Watch) watch() {
 			return
 		}
 		heap := m.measure(sample)
-		if m.OwnsProcess && tidy.due(time.Now(), heap, sample[liveBytes].Value.Uint64(),
+		if m.ownsProcess() && tidy.due(time.Now(), heap, sample[liveBytes].Value.Uint64(),
 			sample[freeBytes].Value.Uint64(), sample[allocatedBytes].Value.Uint64()) {
 			debug.FreeOSMemory() // the next measurement shows the smaller heap
 		}
 		if now := m.limit.Load(); now != limit {
 			limit = now
-			if m.OwnsProcess {
+			if m.ownsProcess() {
 				setMemoryLimit(limit)
 			}
 			if limit > 0 {

@@ -33,8 +33,7 @@ func TestGoMemoryLimitIsSetOnlyIfThePartOwnsTheProcess(t *testing.T) {
 	} {
 		log := &testenv.Buffer{}
 		all := slog.New(mosqlog.New(log, config.Log{Types: config.LogAll}))
-		m := New(all, broker.Make(), nothing)
-		m.OwnsProcess = c.owns
+		m := New(all, broker.Make(), nothing, func() bool { return c.owns })
 		p, err := m.Prepare(&config.Config{MemoryLimit: c.limit})
 		if err != nil {
 			t.Fatal(err)
@@ -104,7 +103,7 @@ func TestRoomLeavesMemoryForNewClients(t *testing.T) {
 func TestRefusingEndsWhenTheMemoryIsGarbage(t *testing.T) {
 	const size = 64 << 20
 	held := make([]byte, size)
-	m := New(slog.New(slog.DiscardHandler), broker.Make(), nothing)
+	m := New(slog.New(slog.DiscardHandler), broker.Make(), nothing, library)
 	m.limit.Store(size)
 	if err := m.Start(); err != nil {
 		t.Fatal(err)
@@ -119,7 +118,7 @@ func TestRefusingMessagesBelowTheLimitIsShown(t *testing.T) {
 	const size = 128 << 20
 	held := make([]byte, size*7/8)
 	log := &testenv.Buffer{}
-	m := New(slog.New(slog.NewTextHandler(log, nil)), broker.Make(), nothing)
+	m := New(slog.New(slog.NewTextHandler(log, nil)), broker.Make(), nothing, library)
 	m.limit.Store(size)
 	if err := m.Start(); err != nil {
 		t.Fatal(err)
@@ -136,7 +135,7 @@ func TestRefusingIsShownInThePauseAfterACollection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 128 << 20
 		var exempt atomic.Int64
-		m := New(slog.New(slog.DiscardHandler), broker.Make(), exempt.Load)
+		m := New(slog.New(slog.DiscardHandler), broker.Make(), exempt.Load, library)
 		m.limit.Store(size)
 		held := make([]byte, size*7/8)
 		if err := m.Start(); err != nil {
@@ -158,10 +157,11 @@ func TestRefusingIsShownInThePauseAfterACollection(t *testing.T) {
 }
 
 func nothing() int64 { return 0 }
+func library() bool  { return false }
 
 func TestARunningHashDoesNotCount(t *testing.T) {
 	hash := make([]byte, 46<<20)
-	m := New(slog.New(slog.DiscardHandler), broker.Make(), func() int64 { return 46 << 20 })
+	m := New(slog.New(slog.DiscardHandler), broker.Make(), func() int64 { return 46 << 20 }, library)
 	sample := memorySamples()
 	if got, all := m.measure(sample), sample[heapBytes].Value.Uint64(); got != all-46<<20 {
 		t.Errorf("%d of %d bytes count", got, all)

@@ -11,7 +11,7 @@ import (
 
 // BenchmarkSpans makes the spans of a message with one subscriber. It does not send them.
 func BenchmarkSpans(b *testing.B) {
-	s := New(slog.New(slog.DiscardHandler))
+	s := New(slog.New(slog.DiscardHandler), func() string { return "" })
 	s.settings.Store(&settings{ratio: 1})
 	c := &broker.Client{ID: "subscriber"}
 	b.ReportAllocs()

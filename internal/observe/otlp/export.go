@@ -44,8 +44,8 @@ type exporter struct {
 
 func newExporter(s *Spans) *exporter {
 	return &exporter{
-		Spans: s, client: http.Client{Timeout: requestTime}, resource: resourceOf(s.Version),
-		scope: &common.InstrumentationScope{Name: "github.com/uniomq/unio", Version: s.Version},
+		Spans: s, client: http.Client{Timeout: requestTime}, resource: resourceOf(s.version()),
+		scope: &common.InstrumentationScope{Name: "github.com/uniomq/unio", Version: s.version()},
 	}
 }
 

@@ -31,7 +31,7 @@ import (
 // Spans is the part of a server that sends spans. It is the broker's Follower.
 type Spans struct {
 	Log     *slog.Logger
-	Version string // of the broker; like Log, set before Start
+	version func() string
 
 	settings atomic.Pointer[settings] // in force
 	started  bool
@@ -52,9 +52,9 @@ type settings struct {
 	header http.Header
 }
 
-// New returns Spans that log to log.
-func New(log *slog.Logger) *Spans {
-	s := &Spans{Log: log, done: make(chan struct{})}
+// New returns Spans that log to log. version returns that of the broker, from Start on.
+func New(log *slog.Logger, version func() string) *Spans {
+	s := &Spans{Log: log, version: version, done: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.settings.Store(new(settings))
 	return s

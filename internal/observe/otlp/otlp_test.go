@@ -102,8 +102,7 @@ func use(t *testing.T, s *otlp.Spans, lines ...string) {
 // serve starts a broker that sends spans. end ends both, and with that all spans are sent.
 func serve(t *testing.T, lines ...string) (at net.Addr, end func()) {
 	t.Helper()
-	s := otlp.New(slog.New(slog.DiscardHandler))
-	s.Version = "1.2.3"
+	s := otlp.New(slog.New(slog.DiscardHandler), version)
 	use(t, s, lines...)
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
@@ -262,7 +261,7 @@ func TestSpansThatFindNoRoomAreCounted(t *testing.T) {
 	c := collect(t)
 	c.mu.Lock() // the collector does not answer
 	log := &testenv.Buffer{}
-	s := otlp.New(slog.New(slog.NewTextHandler(log, nil)))
+	s := otlp.New(slog.New(slog.NewTextHandler(log, nil)), version)
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +298,7 @@ func TestWrongHeadersAreAMistake(t *testing.T) {
 	t.Parallel()
 	file := t.TempDir() + "/header"
 	cfg := servertest.Configure(t, "otlp_endpoint http://localhost", "otlp_header_file "+file)
-	s := otlp.New(slog.New(slog.DiscardHandler))
+	s := otlp.New(slog.New(slog.DiscardHandler), version)
 	for _, text := range []string{"", "secret\n"} {
 		_, err := s.Prepare(cfg)
 		if e, ok := errors.AsType[config.Errors](err); !ok || e[0].Option != "otlp_header_file" ||
@@ -309,3 +308,5 @@ func TestWrongHeadersAreAMistake(t *testing.T) {
 		servertest.Write(t, file, "secret\n")
 	}
 }
+
+func version() string { return "1.2.3" }

@@ -78,7 +78,7 @@ func TestTheEnvironmentNamesTheService(t *testing.T) {
 }
 
 func TestAMessageWithoutSpansCostsNoMemory(t *testing.T) {
-	s := New(slog.New(slog.DiscardHandler))
+	s := New(slog.New(slog.DiscardHandler), func() string { return "" })
 	m := &broker.Passage{Topic: []byte("t"), Properties: []byte("\x03\x00\x04text")}
 	if n := testing.AllocsPerRun(100, func() {
 		if s.Publish(m) != nil {
