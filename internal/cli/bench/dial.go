@@ -3,7 +3,6 @@ package bench
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/transport/certs"
 	mqttclient "github.com/uniomq/unio/internal/transport/client"
 )
 
@@ -49,7 +49,7 @@ func newDialer(o *Options) (*dialer, error) {
 	if u.Scheme == "mqtts" || u.Scheme == "wss" {
 		d.PSK, d.TLS = o.PSK, o.TLS
 		if d.TLS == nil {
-			d.TLS = new(tls.Config)
+			d.TLS = certs.ForHost(u.Hostname())
 		}
 	}
 	if u.Scheme == "ws" || u.Scheme == "wss" {

@@ -184,12 +184,7 @@ func (t *tlsConfig) authorities() (*x509.CertPool, error) {
 	if t.caFile == "" && t.caPath == "" {
 		return nil, nil
 	}
-	pool := x509.NewCertPool()
-	if t.osCerts {
-		if system, err := x509.SystemCertPool(); err == nil {
-			pool = system
-		}
-	}
+	pool := certs.NewPool(t.osCerts)
 	if t.caFile != "" {
 		pem, err := os.ReadFile(t.caFile)
 		if err != nil {

@@ -130,3 +130,23 @@ func Trusting(pem []byte) (*tls.Config, error) {
 func ForHost(name string) *tls.Config {
 	return &tls.Config{ServerName: name, MinVersion: tls.VersionTLS12}
 }
+
+// TrustingAlso returns the configuration of a client that accepts the authorities of the system,
+// if it has any, and those that a PEM text may have.
+func TrustingAlso(pem []byte) *tls.Config {
+	config := ForHost("")
+	config.RootCAs = NewPool(true)
+	config.RootCAs.AppendCertsFromPEM(pem)
+	return config
+}
+
+// NewPool returns a pool to add authorities to. With system it begins with those of the system, if
+// they can be read.
+func NewPool(system bool) *x509.CertPool {
+	if system {
+		if pool, err := x509.SystemCertPool(); err == nil {
+			return pool
+		}
+	}
+	return x509.NewCertPool()
+}

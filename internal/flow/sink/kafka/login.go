@@ -2,8 +2,6 @@ package kafka
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 const mechanisms = "plain, scram-sha-256, scram-sha-512 or oauthbearer"
@@ -115,13 +114,10 @@ func fromServer(
 // webClient returns the client for token_url. It trusts the system's authorities and ca_file, and
 // follows no redirect.
 func (o *options) webClient(t sink.Table) *http.Client {
-	config := new(tls.Config)
+	config := certs.ForHost("")
 	if o.CAFile != "" && t.Uses("ca_file", o.CAFile) {
 		text, _ := files.Read(o.CAFile, files.MaxText) // TLS.Config reports it
-		if config.RootCAs, _ = x509.SystemCertPool(); config.RootCAs == nil {
-			config.RootCAs = x509.NewCertPool()
-		}
-		config.RootCAs.AppendCertsFromPEM(text)
+		config = certs.TrustingAlso(text)
 	}
 	return &http.Client{
 		Timeout: sink.DialTimeout,
