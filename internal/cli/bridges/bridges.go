@@ -3,10 +3,14 @@
 package bridges
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -15,6 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/operator"
@@ -23,6 +29,9 @@ import (
 
 // defaultConfig is the configuration that a package installs.
 const defaultConfig = "/etc/unio/unio.conf"
+
+// adminTimeout is how long list waits for the admin listener if it can also ask at the store.
+const adminTimeout = 5 * time.Second
 
 // flags are the flags of all subcommands.
 type flags struct {
@@ -91,9 +100,8 @@ func (f *flags) list() *cobra.Command {
 	return cmd
 }
 
-// ask returns the list of the running broker, as JSON. A broker with persistence answers at its
-// store, also without an admin listener.
-func (f *flags) ask(cmd *cobra.Command) ([]byte, error) {
+// ask returns the bridges of the running broker.
+func (f *flags) ask(cmd *cobra.Command) ([]bridge.Status, error) {
 	file := ""
 	if !f.admin.Named() {
 		cfg, err := f.read()
@@ -102,30 +110,70 @@ func (f *flags) ask(cmd *cobra.Command) ([]byte, error) {
 		case err != nil:
 			return nil, err
 		case cfg.Persistence:
-			answer, err := disk.Ask(cfg.StorePath(), bridge.Question)
-			if errors.Is(err, disk.ErrNoBackups) {
-				err = fmt.Errorf("no broker runs with %s, or this user may not ask it: %w",
-					f.configFile, err)
+			if all, err := f.askNode(cmd.Context(), cfg); err == nil {
+				return all, nil
 			}
-			return answer, exit.Failed(err)
+			return f.askStore(cfg)
 		default:
 			file = f.configFile
 		}
 	}
-	var list struct{ Items json.RawMessage }
-	err := f.admin.Get(cmd.Context(), f.load, file, "/bridges", &list)
-	return append(list.Items, '\n'), err
+	var list struct{ Items []bridge.Status }
+	err := f.admin.Ask(f.load, file, func(c *client.Client) error {
+		return c.Do(cmd.Context(), http.MethodGet, "/bridges", nil, nil, &list)
+	})
+	return list.Items, err
 }
 
-// print prints the answer of the broker, which is JSON, as a table.
-func (f *flags) print(cmd *cobra.Command, answer []byte) error {
-	if f.asJSON {
-		_, err := cmd.OutOrStdout().Write(answer)
-		return err
+// askNode returns the bridges as the node that runs with cfg sees them, in the order of cfg.
+func (f *flags) askNode(ctx context.Context, cfg *config.Config) ([]bridge.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	var list struct{ Items []bridge.Status }
+	err := f.admin.Ask(f.load, f.configFile, func(c *client.Client) error {
+		var active struct{ Text string } // each line ends with "# FILE:LINE"
+		var nodes struct{ Items []api.Node }
+		file, err := filepath.Abs(f.configFile)
+		if err := errors.Join(err, c.Do(ctx, http.MethodGet, "/config", nil, nil, &active),
+			c.Do(ctx, http.MethodGet, "/nodes", nil, nil, &nodes)); err != nil {
+			return err
+		}
+		// Of several brokers on a host, the first one has the default socket.
+		here := slices.IndexFunc(nodes.Items, func(n api.Node) bool { return n.Here })
+		if here < 0 || !strings.Contains(active.Text, "# "+file+":") {
+			return client.ErrNoBroker
+		}
+		query := url.Values{"node": {nodes.Items[here].ID}}
+		return c.Do(ctx, http.MethodGet, "/bridges", query, nil, &list)
+	})
+	slices.SortStableFunc(list.Items, func(a, b bridge.Status) int {
+		return index(cfg, a.Name) - index(cfg, b.Name)
+	})
+	return list.Items, err
+}
+
+// askStore asks at the socket of the store, for a broker whose admin socket cannot be reached.
+func (f *flags) askStore(cfg *config.Config) (all []bridge.Status, err error) {
+	answer, err := disk.Ask(cfg.StorePath(), bridge.Question)
+	if errors.Is(err, disk.ErrNoBackups) {
+		err = fmt.Errorf("no broker runs with %s, or this user may not ask it: %w",
+			f.configFile, err)
 	}
-	var all []bridge.Status
-	if err := json.Unmarshal(answer, &all); err != nil {
-		return err
+	if err == nil {
+		err = json.Unmarshal(answer, &all)
+	}
+	return all, exit.Failed(err)
+}
+
+// index returns the position of a bridge in cfg, or -1.
+func index(cfg *config.Config, name string) int {
+	return slices.IndexFunc(cfg.Bridges, func(b config.Bridge) bool { return b.Name == name })
+}
+
+// print prints the bridges as a table, or as JSON.
+func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
+	if f.asJSON {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(all)
 	}
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSTATE\tSINCE\tADDRESS\tQUEUE\tAGE\tSENT\tRECEIVED\tDROPPED\tCAUSE")
@@ -159,8 +207,7 @@ publishes nothing.`,
 			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(cfg.Bridges,
-				func(b config.Bridge) bool { return b.Name == args[0] })
+			i := index(cfg, args[0])
 			if i < 0 {
 				var names []string
 				for _, b := range cfg.Bridges {

@@ -2,11 +2,11 @@ package operator
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
 
@@ -25,17 +25,17 @@ func (t *Target) AddFlags(cmd *cobra.Command) {
 // Named reports whether the flags name an admin listener.
 func (t *Target) Named() bool { return t.t.socket != "" || t.t.url != "" }
 
-// Get decodes the answer for a path of the API into out. If the flags name no admin listener, it
-// asks that of the configuration in file or, if file is empty, one at the usual sockets.
-func (t *Target) Get(
-	ctx context.Context, load func(file string) (*config.Config, error), file, path string, out any,
+// Ask calls fn with a client of the admin listener that the flags name. If they name none, it is
+// that of the configuration in file or, if file is empty, one at the usual sockets.
+func (t *Target) Ask(
+	load func(file string) (*config.Config, error), file string, fn func(*client.Client) error,
 ) error {
 	t.t.load, t.t.configFile = load, file
 	c, err := t.t.connect()
 	if err != nil {
 		return err
 	}
-	return t.t.explain(c.Do(ctx, http.MethodGet, path, nil, nil, out))
+	return t.t.explain(fn(c))
 }
 
 // Ready returns why the broker of the configuration in file does not serve clients, or nil.
