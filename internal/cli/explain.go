@@ -51,9 +51,7 @@ broker that gives no answer.`,
   unio explain -c /etc/unio/unio.conf --client dev-7 --group ops subscribe 'plant/#' --json
   unio explain --url https://broker:8443 --login admin --password-file pw \
     --client dev-7 publish plant/7`,
-		Args:          cobra.RangeArgs(1, 2),
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return e.run(cmd, args)
 		},
@@ -89,7 +87,6 @@ broker that gives no answer.`,
 	fs.BoolVar(&e.Dup, "dup", false, "the message is sent again")
 	fs.IntVar(&e.Size, "size", 0, "the `BYTES` of the payload")
 	fs.BoolVar(&e.asJSON, "json", false, "print JSON")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	return cmd
 }
 

@@ -63,7 +63,6 @@ ready.`,
 		},
 		DisableFlagsInUseLine: true,
 	}
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	cmd.Flags().StringVarP(&file, "config-file", "c", "",
 		"the `FILE` that the broker was started with")
 	cmd.Flags().BoolVar(&ready, "ready", false,

@@ -43,7 +43,7 @@ accepts all clients. The file has the syntax of mosquitto.conf(5).`,
 			return serve(context.Background(), cmd, version, &f, func() {})
 		},
 		DisableFlagsInUseLine: true,
-		SilenceErrors:         true,
+		SilenceErrors:         true, // also for all subcommands, like the flag errors below
 		SilenceUsage:          true,
 	}
 	root.SetVersionTemplate("unio version {{.Version}}\n")

@@ -40,8 +40,6 @@ If only one broker is running, no flag is needed. The command prints nothing if 
 delivered. On Linux, config-reload returns once the new configuration is active, and fails if the
 broker rejected it. For the other signals, see the broker's log.`,
 		Args:                  exit.Arguments("SIGNAL"),
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
 		RunE: func(_ *cobra.Command, args []string) error {
 			return exit.Failed(s.send(args[0]))
@@ -54,7 +52,6 @@ broker rejected it. For the other signals, see the broker's log.`,
 	fs.IntVarP(&s.pid, "pid", "p", 0, "the broker with this process `ID`")
 	fs.BoolVarP(&s.all, "all", "a", false, "all brokers running on this host")
 	cmd.MarkFlagsMutuallyExclusive("config", "pid", "all")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	return cmd
 }
 

@@ -83,7 +83,6 @@ func serviceCommand(version string) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	cmd.Flags().StringVarP(&f.configFile, "config-file", "c", "",
 		"the `FILE` that the service reads its configuration from; log_dest should name a file there")
 	return cmd

@@ -61,8 +61,6 @@ the same time, with a prefix before their client ids and topics.
 
 The exit status is 0 if no script failed, 1 if one did or the broker cannot be reached,
 2 for wrong usage or an error in a script, and 77 if all scripts were skipped.`,
-		SilenceUsage:  true,
-		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			run.out, run.progress = cmd.OutOrStdout(), terminal.NewProgress(cmd.ErrOrStderr())
 			if err := run.setVersions(versions); err != nil {

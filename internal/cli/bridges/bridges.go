@@ -52,21 +52,12 @@ func Command(load func(file string) (*config.Config, error)) *cobra.Command {
 List asks the running broker what they do. Test connects by itself, and says step by step
 what works.`,
 		Args:                  exit.NoArguments,
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_ = cmd.Help() // an error would be about the terminal; the status reports wrong usage
-			return exit.Reported(exit.Invalid)
-		},
+		RunE:                  exit.NoSubcommand,
 	}
 	cmd.PersistentFlags().StringVarP(&f.configFile, "config", "c", defaultConfig,
 		"the broker's configuration `FILE`")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
-	for _, sub := range []*cobra.Command{f.list(), f.test()} {
-		sub.SilenceUsage, sub.SilenceErrors = true, true
-		cmd.AddCommand(sub)
-	}
+	cmd.AddCommand(f.list(), f.test())
 	return cmd
 }
 

@@ -39,14 +39,11 @@ authority (CA). The first call creates the CA. All files are in one directory:
 		Example: `  unio cert server broker.lan 192.168.1.10
   unio cert client thermostat
   unio cert renew broker.lan`,
-		Args:          exit.NoArguments,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Args: exit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	dir := (*string)(&c.dir)
 	cmd.PersistentFlags().StringVarP(dir, "dir", "d", "certs", "the `FOLDER` for the files")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	cmd.AddCommand(c.serverCommand(), c.clientCommand(), c.renewCommand())
 	return cmd
 }
@@ -93,8 +90,6 @@ func (c *call) subcommand(use string, run func(names []string) error) *cobra.Com
 			c.out, c.errOut, c.now = cmd.OutOrStdout(), cmd.ErrOrStderr(), time.Now()
 			return exit.Failed(run(args))
 		},
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
 	}
 }

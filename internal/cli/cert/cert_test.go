@@ -18,6 +18,7 @@ import (
 func run(dir string, args ...string) (stdout string, err error) {
 	var out bytes.Buffer
 	cmd := Command()
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true // as below the root command
 	cmd.SetArgs(append(args, "--dir", dir))
 	cmd.SetOut(&out)
 	err = cmd.Execute()

@@ -54,10 +54,8 @@ docs/bench.md says what each figure means.`,
 		Example: `  unio bench one-to-one --qos 1 --pairs 100 --for 30s
   unio bench fan-in --rate 5000 --broker ws://127.0.0.1:8080/mqtt
   unio bench idle --connections 10000 --pid $(pidof unio) --bind 127.0.0.1-127.0.0.4`,
-		Args:          benchScenario,
-		ValidArgs:     bench.Scenarios(),
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Args:      benchScenario,
+		ValidArgs: bench.Scenarios(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b.options.Scenario = args[0]
 			return b.do(cmd)

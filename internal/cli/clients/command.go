@@ -47,8 +47,6 @@ func clientCommand(t tool, version, short string, run toolRun) *cobra.Command {
 		Aliases:            []string{t.linkName()},
 		Short:              short,
 		DisableFlagParsing: true, // argv.go parses the flags; -h is the host, not help
-		SilenceUsage:       true,
-		SilenceErrors:      true,
 
 		DisableFlagsInUseLine: true,
 	}

@@ -132,3 +132,16 @@ func Arguments(names ...string) cobra.PositionalArgs {
 		return AtMost(len(names))(cmd, args)
 	}
 }
+
+// AtLeastOne returns a check that wants one or more arguments with a name.
+func AtLeastOne(name string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		return Arguments(name)(cmd, args[:min(len(args), 1)])
+	}
+}
+
+// NoSubcommand runs a command that only groups others: it prints the help, and fails.
+func NoSubcommand(cmd *cobra.Command, _ []string) error {
+	_ = cmd.Help() // an error would be about the terminal; the status reports wrong usage
+	return Reported(Invalid)
+}

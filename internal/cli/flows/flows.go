@@ -25,19 +25,13 @@ Statements use the syntax of AWS IoT or EMQX, so you can also try rules from tho
 
 The broker runs the flows in the file that the option flow_file names.`,
 		Args:                  exit.NoArguments,
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_ = cmd.Help() // an error would be about the terminal; the status reports wrong usage
-			return exit.Reported(exit.Invalid)
-		},
+		RunE:                  exit.NoSubcommand,
 	}
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	for _, sub := range []*cobra.Command{
 		evalCommand(), testCommand(), checkCommand(), importCommand(),
 	} {
-		sub.SilenceUsage, sub.SilenceErrors, sub.DisableFlagsInUseLine = true, true, true
+		sub.DisableFlagsInUseLine = true
 		cmd.AddCommand(sub)
 	}
 	return cmd
@@ -59,7 +53,7 @@ result:
   want = '{"temp": 31.5}'
 
 The exit status is 0 if all cases passed, 1 if one failed, and 3 if a file is invalid.`,
-		Args: atLeastOne,
+		Args: exit.AtLeastOne("FILE"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			out, failed, all := cmd.OutOrStdout(), 0, 0
 			err := each(names, cmd.ErrOrStderr(), func(name string, f *flowfile.File) {
@@ -99,7 +93,7 @@ func checkCommand() *cobra.Command {
 		Short: "Check flow files for errors",
 		Long: `Check reads flow files and reports each error with its line. It runs no test cases.
 The exit status is 0 if there are no errors, and 3 otherwise.`,
-		Args: atLeastOne,
+		Args: exit.AtLeastOne("FILE"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return each(names, cmd.ErrOrStderr(), func(name string, f *flowfile.File) {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: no errors in %d flows and %d cases\n", name,
@@ -107,13 +101,6 @@ The exit status is 0 if there are no errors, and 3 otherwise.`,
 			})
 		},
 	}
-}
-
-func atLeastOne(_ *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return exit.Usage(exit.Invalid, errors.New("expected an argument FILE"))
-	}
-	return nil
 }
 
 // each reads files and calls do for each one without a mistake. It returns the mistakes of all.

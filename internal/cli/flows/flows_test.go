@@ -14,6 +14,7 @@ import (
 func run(stdin string, args ...string) (stdout, stderr string, status int) {
 	var out bytes.Buffer
 	cmd := Command()
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true // as below the root command
 	cmd.SetArgs(args)
 	cmd.SetIn(strings.NewReader(stdin))
 	cmd.SetOut(&out)

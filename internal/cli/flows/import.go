@@ -32,7 +32,7 @@ get-topic-rule", the files for "aws iot create-topic-rule", and one rule or the 
 Remaining manual steps, such as adding passwords, are listed on standard error. The exit status
 is then 1.`,
 		Example: "  aws iot get-topic-rule --rule-name hot | unio flow import - > flows.toml",
-		Args:    atLeastOne,
+		Args:    exit.AtLeastOne("FILE"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			im := importer{Connectors: make(keys), Flows: make(keys)}
 			for _, name := range names {

@@ -49,10 +49,7 @@ func group(name, short, long string, subs ...*cobra.Command) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_ = cmd.Help() // an error would be about the terminal; the status reports wrong usage
-			return exit.Reported(exit.Invalid)
-		},
+		RunE: exit.NoSubcommand,
 	}
 	cmd.AddCommand(subs...)
 	return cmd
@@ -165,7 +162,7 @@ func (t *target) deleteUsers() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete operators and their API keys",
-		Args:  atLeastOne("NAME"),
+		Args:  exit.AtLeastOne("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(name string) error {
 				return c.Do(cmd.Context(), http.MethodDelete, "/accounts",

@@ -66,7 +66,7 @@ func (t *target) deleteKeys() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete ID...",
 		Short: "Delete API keys by their ids from the list",
-		Args:  atLeastOne("ID"),
+		Args:  exit.AtLeastOne("ID"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args, "deleted", func(id string) error {
 				path := "/keys/" + url.PathEscape(id)

@@ -18,16 +18,6 @@ type outcome struct {
 	Detail string `json:"detail,omitempty"`
 }
 
-// atLeastOne returns a check that wants one or more arguments.
-func atLeastOne(name string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return exit.Usage(exit.Invalid, fmt.Errorf("expected an argument %s", name))
-		}
-		return nil
-	}
-}
-
 // each does something to each of the things, and reports it as done. It goes on if one of them does
 // not exist, or not in this state.
 func (t *target) each(

@@ -51,8 +51,6 @@ broker reloads the file on SIGHUP.
 
 Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 -H sha512-pbkdf2.`,
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.in, p.out, p.errOut = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()

@@ -103,25 +103,18 @@ func dbCommand(load Load) *cobra.Command {
 sessions, subscriptions, queued and retained messages, and values. List and dump need a
 stopped broker and change nothing. Backup also works while the broker is running.`,
 		Args:                  exit.NoArguments,
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			// an error would be about the terminal; the exit status reports the wrong usage
-			_ = cmd.Help()
-			return exit.Reported(exit.Invalid)
-		},
+		RunE:                  exit.NoSubcommand,
 	}
 	flags := cmd.PersistentFlags()
 	flags.SortFlags = false
 	flags.StringVarP(&f.configFile, "config", "c", "", "the broker's configuration `FILE`")
 	flags.StringVar(&f.folder, "store", "", "the store's `FOLDER`, if no configuration names it")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	for _, sub := range []*cobra.Command{
 		listCommand(&f), dumpCommand(&f), backupCommand(&f), restoreCommand(&f),
 		upgradeCommand(&f), salvageCommand(&f),
 	} {
-		sub.SilenceUsage, sub.SilenceErrors, sub.DisableFlagsInUseLine = true, true, true
+		sub.DisableFlagsInUseLine = true
 		cmd.AddCommand(sub)
 	}
 	return cmd

@@ -47,8 +47,6 @@ Start with --check: it reports what will differ and writes nothing.
 With --from, the command imports only the stored data, for a broker that keeps using
 Mosquitto's configuration.`,
 		Args:                  exit.AtMost(1),
-		SilenceUsage:          true,
-		SilenceErrors:         true,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if m.configFile != "" || m.folder != "" {
@@ -72,7 +70,6 @@ Mosquitto's configuration.`,
 	flags.BoolVar(&m.dryRun, "dry-run", false, "the same as --check")
 	cmd.MarkFlagsMutuallyExclusive("from", "to")
 	cmd.MarkFlagsMutuallyExclusive("from", "replace")
-	cmd.SetFlagErrorFunc(exit.InvalidFlag)
 	return cmd
 }
 
