@@ -23,16 +23,7 @@ func (r *runner) retained() (err error) {
 		r.close()
 		err = errors.Join(err, r.removeRetained())
 	}()
-	err = r.phase(phaseStore, func() (measured, error) {
-		err := r.traffic(0, r.o.Messages)
-		sent, _ := r.counters()
-		return measured{published: int(sent), count: int(sent), unit: perMessage}, err
-	})
-	if err != nil {
-		return err
-	}
-	r.describe()
-	if err := r.ctx.Err(); err != nil {
+	if err := r.fill(phaseStore); err != nil {
 		return err
 	}
 	stored, _ := r.counters()
@@ -58,6 +49,20 @@ func (r *runner) retained() (err error) {
 		r.readSubscriber(s)
 		return s.write(packet.Append(nil, s.version))
 	})
+}
+
+// fill measures how the publishers send the messages that the broker is to keep.
+func (r *runner) fill(name string) error {
+	err := r.phase(name, func() (measured, error) {
+		err := r.traffic(0, r.o.Messages)
+		sent, _ := r.counters()
+		return measured{published: int(sent), count: int(sent), unit: perMessage}, err
+	})
+	if err != nil {
+		return err
+	}
+	r.describe()
+	return r.ctx.Err()
 }
 
 // receive starts the subscribers, and measures until all expected messages have arrived. If
@@ -128,16 +133,7 @@ func (r *runner) offline() (err error) {
 	for _, p := range r.publishers {
 		r.readPublisher(p)
 	}
-	err = r.phase(phaseQueue, func() (measured, error) {
-		err := r.traffic(0, r.o.Messages)
-		sent, _ := r.counters()
-		return measured{published: int(sent), count: int(sent), unit: perMessage}, err
-	})
-	if err != nil {
-		return err
-	}
-	r.describe()
-	if err := r.ctx.Err(); err != nil {
+	if err := r.fill(phaseQueue); err != nil {
 		return err
 	}
 	queued, _ := r.counters()

@@ -35,15 +35,15 @@ type propertyKind struct {
 }
 
 // textKind returns the kind of a property whose value is a text or binary data.
-func textKind(id mqtt.PropertyID, set func(p *mqtt.Properties, s string)) propertyKind {
-	return propertyKind{id, 0, func(p *mqtt.Properties, s string, _ int64) { set(p, s) }}
+func textKind[S string | []byte](id mqtt.PropertyID, set func(p *mqtt.Properties, s S)) propertyKind {
+	return propertyKind{id, 0, func(p *mqtt.Properties, s string, _ int64) { set(p, S(s)) }}
 }
 
 // numberKind returns the kind of a property whose value is a number.
-func numberKind(
-	id mqtt.PropertyID, most int64, set func(p *mqtt.Properties, n int64),
+func numberKind[N byte | uint16 | uint32](
+	id mqtt.PropertyID, most int64, set func(p *mqtt.Properties, n N),
 ) propertyKind {
-	return propertyKind{id, most, func(p *mqtt.Properties, _ string, n int64) { set(p, n) }}
+	return propertyKind{id, most, func(p *mqtt.Properties, _ string, n int64) { set(p, N(n)) }}
 }
 
 const (
@@ -54,61 +54,40 @@ const (
 
 // propertyKinds are all properties that a client may send, except user-property.
 var propertyKinds = map[string]propertyKind{
-	"authentication-data": textKind(mqtt.PropAuthData, func(p *mqtt.Properties, s string) {
-		p.SetAuthData([]byte(s))
-	}),
+	"authentication-data":   textKind(mqtt.PropAuthData, (*mqtt.Properties).SetAuthData),
 	"authentication-method": textKind(mqtt.PropAuthMethod, (*mqtt.Properties).SetAuthMethod),
 	"content-type":          textKind(mqtt.PropContentType, (*mqtt.Properties).SetContentType),
-	"correlation-data": textKind(mqtt.PropCorrelationData, func(p *mqtt.Properties, s string) {
-		p.SetCorrelationData([]byte(s))
-	}),
-	"reason-string":  textKind(mqtt.PropReasonString, (*mqtt.Properties).SetReasonString),
-	"response-topic": textKind(mqtt.PropResponseTopic, (*mqtt.Properties).SetResponseTopic),
+	"correlation-data":      textKind(mqtt.PropCorrelationData, (*mqtt.Properties).SetCorrelationData),
+	"reason-string":         textKind(mqtt.PropReasonString, (*mqtt.Properties).SetReasonString),
+	"response-topic":        textKind(mqtt.PropResponseTopic, (*mqtt.Properties).SetResponseTopic),
 	"maximum-packet-size": numberKind(mqtt.PropMaximumPacketSize, most32,
-		func(p *mqtt.Properties, n int64) {
-			p.SetMaximumPacketSize(uint32(n))
-		}),
+		(*mqtt.Properties).SetMaximumPacketSize),
 	"message-expiry-interval": numberKind(mqtt.PropMessageExpiry, most32,
-		func(p *mqtt.Properties, n int64) {
-			p.SetMessageExpiry(uint32(n))
-		}),
+		(*mqtt.Properties).SetMessageExpiry),
 	"payload-format-indicator": numberKind(mqtt.PropPayloadFormat, most8,
-		func(p *mqtt.Properties, n int64) {
-			p.SetPayloadFormat(byte(n))
-		}),
+		(*mqtt.Properties).SetPayloadFormat),
 	"receive-maximum": numberKind(mqtt.PropReceiveMaximum, most16,
-		func(p *mqtt.Properties, n int64) {
-			p.SetReceiveMaximum(uint16(n))
-		}),
+		(*mqtt.Properties).SetReceiveMaximum),
 	"request-problem-information": numberKind(mqtt.PropRequestProblemInfo, most8,
-		func(p *mqtt.Properties, n int64) {
-			p.RequestProblemInfo = byte(n)
+		func(p *mqtt.Properties, n byte) {
+			p.RequestProblemInfo = n
 			p.Set(mqtt.PropRequestProblemInfo)
 		}),
 	"request-response-information": numberKind(mqtt.PropRequestResponseInfo, most8,
-		func(p *mqtt.Properties, n int64) {
-			p.RequestResponseInfo = byte(n)
+		func(p *mqtt.Properties, n byte) {
+			p.RequestResponseInfo = n
 			p.Set(mqtt.PropRequestResponseInfo)
 		}),
 	"session-expiry-interval": numberKind(mqtt.PropSessionExpiry, most32,
-		func(p *mqtt.Properties, n int64) {
-			p.SetSessionExpiry(uint32(n))
-		}),
+		(*mqtt.Properties).SetSessionExpiry),
 	"subscription-identifier": numberKind(mqtt.PropSubscriptionID, 268_435_455,
-		func(p *mqtt.Properties, n int64) {
-			p.AddSubscriptionID(uint32(n))
-		}),
-	"topic-alias": numberKind(mqtt.PropTopicAlias, most16, func(p *mqtt.Properties, n int64) {
-		p.SetTopicAlias(uint16(n))
-	}),
+		(*mqtt.Properties).AddSubscriptionID),
+	"topic-alias": numberKind(mqtt.PropTopicAlias, most16,
+		(*mqtt.Properties).SetTopicAlias),
 	"topic-alias-maximum": numberKind(mqtt.PropTopicAliasMaximum, most16,
-		func(p *mqtt.Properties, n int64) {
-			p.SetTopicAliasMaximum(uint16(n))
-		}),
+		(*mqtt.Properties).SetTopicAliasMaximum),
 	"will-delay-interval": numberKind(mqtt.PropWillDelay, most32,
-		func(p *mqtt.Properties, n int64) {
-			p.SetWillDelay(uint32(n))
-		}),
+		(*mqtt.Properties).SetWillDelay),
 }
 
 // propertyList are the properties of one command.

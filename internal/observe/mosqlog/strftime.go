@@ -27,13 +27,13 @@ func appendStrftime(line []byte, t time.Time, format string) []byte {
 		if after == "" {
 			return append(line, '%')
 		}
-		line = appendConversion(line, t, after[0])
+		line = AppendConversion(line, t, after[0])
 		format = after[1:]
 	}
 }
 
-// appendConversion appends t in the format of the conversion %c, where c is a letter.
-func appendConversion(line []byte, t time.Time, c byte) []byte {
+// AppendConversion appends t in the format of the conversion %c, where c is a letter.
+func AppendConversion(line []byte, t time.Time, c byte) []byte {
 	if layout, known := layouts[c]; known {
 		return t.AppendFormat(line, layout)
 	}
