@@ -126,15 +126,9 @@ func TestTheHTTPAPITellsOfTheBroker(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := withAPI(t, dir)
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, nil)
 	s.Version = "v1.2.3"
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
+	run(t, s)
 	api := apiOf(t, s, 1, nil)
 	for _, c := range []struct {
 		request, login string
@@ -187,9 +181,7 @@ func TestTheHTTPAPITellsOfTheBroker(t *testing.T) {
 	next.Listeners = append([]config.Listener(nil), cfg.Listeners...)
 	next.Listeners[0].AllowAnonymous = true
 	servertest.Write(t, filepath.Join(dir, "acl"), "user ann\ntopic read /api/v1/listeners\n")
-	if err := s.Reload(&next); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, &next)
 	if _, body := api("GET /api/v1/listeners", "ann:secret"); strings.Count(body,
 		`"allow_anonymous": true`) != 1 {
 		t.Errorf("after the reload: %s", body)
@@ -307,9 +299,7 @@ func TestExplainOverHTTPSaysWhatExplainSays(t *testing.T) {
 	}
 	servertest.Write(t, filepath.Join(dir, "acl"),
 		"topic read /api/v1/explain\nuser ann\ntopic read /api/#\n")
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	if _, body := api("GET /api/v1/explain?action=publish&topic=a/b&user=ann",
 		"ann:secret"); !strings.Contains(body, `"allow": false`) {
 		t.Errorf("by the rules in force: %s", body)
@@ -333,9 +323,7 @@ func TestExplainOverHTTPSaysWhatExplainSays(t *testing.T) {
 	next := *cfg
 	next.Listeners = append([]config.Listener(nil), cfg.Listeners...)
 	next.Listeners[1].AllowAnonymous = true
-	if err := s.Reload(&next); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, &next)
 	if status, _ := api("GET /api/v1/explain?action=connect", ""); status != 401 {
 		t.Errorf("for the anonymous, to whom the rules grant it: status %d", status)
 	}
@@ -434,9 +422,7 @@ func TestTheBrokerTellsOfItselfOnItsTopic(t *testing.T) {
 	}
 	next := *cfg
 	next.EnableControlAPI = true
-	if err := s.Reload(&next); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, &next)
 	want := topic +
 		`/response {"responses":[{"command":"listListeners","data":{"listeners":[{"port":0,"protocol":"mqtt","socket-path":"` +
 		cfg.Listeners[0].Path +
@@ -450,9 +436,7 @@ func TestTheBrokerTellsOfItselfOnItsTopic(t *testing.T) {
 	if !strings.Contains(out.String(), "Broker: id-ann/ann | listListeners") {
 		t.Errorf("log: %s", out.String())
 	}
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	if _, answer := ask(ann); answer != unavailable {
 		t.Errorf("switched off: %s", answer)
 	}

@@ -13,10 +13,7 @@ import (
 // Nodes ignore fields that they do not know, and report a node that lacks a question. So only what
 // goes away or changes needs a new level.
 func TestQuestionsOfOperatorsKeepTheirLevel(t *testing.T) {
-	s, err := New(servertest.OnSockets(t, "a"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, servertest.OnSockets(t, "a"), nil)
 	var now []string
 	types := s.machines.Types()
 	for _, name := range slices.Sorted(maps.Keys(types)) {

@@ -2,7 +2,6 @@ package unio
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"net"
 	"net/http"
@@ -21,12 +20,9 @@ func webLogin(
 	t *testing.T, addr net.Addr, user, password string, headers ...string,
 ) (status int, reason mqtt.ReasonCode) {
 	t.Helper()
-	nc, err := net.Dial(addr.Network(), addr.String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := servertest.Dial(t, addr, mqtt.V5)
 	defer nc.Close()
-	status, reason, err = servertest.WebLogin(nc, user, password, headers...)
+	status, reason, err := servertest.WebLogin(nc, user, password, headers...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,19 +50,9 @@ func onWeb(t *testing.T, proxies []netip.Prefix, log *slog.Logger) *Server {
 // startOn starts a server that gets a socket from outside.
 func startOn(t *testing.T, socket net.Listener, cfg *config.Config, log *slog.Logger) *Server {
 	t.Helper()
-	s, err := New(cfg, log)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, log)
 	s.Sockets = []net.Listener{socket}
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
-		defer cancel()
-		_ = s.Shutdown(ctx)
-	})
+	run(t, s)
 	return s
 }
 

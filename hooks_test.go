@@ -111,17 +111,13 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	conn.Send(&mqtt.Pingreq{})
 	if _, ok := conn.Receive().(*mqtt.Pingresp); !ok {
 		t.Error("a reload has disconnected the guest")
 	}
 	close(g.gone)
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	if d, ok := conn.Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized {
 		t.Errorf("after the program has forgotten the guest: %+v", d)

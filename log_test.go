@@ -94,9 +94,7 @@ func TestDenialsAreLoggedAndToldToClients(t *testing.T) {
 	}
 	servertest.Write(t, rules,
 		"allow read,write topic=a\ndeny connect user=eve\ndeny connect user=ann\n")
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	if d, ok := conn.Receive().(*mqtt.Disconnect); !ok ||
 		d.Reason != mqtt.NotAuthorized ||
 		string(d.Properties.ReasonString) != rules+":3: deny connect user=ann" {

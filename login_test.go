@@ -31,11 +31,7 @@ func span(t *testing.T, change func(l *config.Listener)) *spanning {
 	p := &spanning{cfg: servertest.OnSockets(t, "a"), dir: t.TempDir()}
 	change(&p.cfg.Listeners[0])
 	p.s = start(t, p.cfg, nil)
-	var err error
-	if p.conn, err = net.Dial("unix", p.cfg.Listeners[0].Path); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = p.conn.Close() })
+	p.conn = servertest.Dial(t, p.s.Addrs()[0], mqtt.V5).Conn
 	if err := p.conn.SetDeadline(time.Now().Add(servertest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
@@ -44,9 +40,7 @@ func span(t *testing.T, change func(l *config.Listener)) *spanning {
 
 func (p *spanning) reload(t *testing.T) {
 	t.Helper()
-	if err := p.s.Reload(p.cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, p.s, p.cfg)
 	if n := len(p.s.Broker().Clients()); n > 0 {
 		t.Fatalf("%d clients are connected already", n)
 	}

@@ -33,10 +33,7 @@ func (s *stallingStore) Stalled() error {
 
 func TestAServerWithoutRoomIsNotReady(t *testing.T) {
 	cfg := servertest.OnSockets(t, "a")
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, nil)
 	st := &stallingStore{Store: memory.New()}
 	s.engine.OpenStore = func(*config.Config) (store.Store, error) { return st, nil }
 	run(t, s)
@@ -61,11 +58,7 @@ func TestAServerWithoutRoomIsNotReady(t *testing.T) {
 
 func TestAServerIsNotReadyWhileBackupsFindDamage(t *testing.T) {
 	cfg := servertest.Configure(t, "persistence true", "persistence_location "+t.TempDir())
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run(t, s)
+	s := start(t, cfg, nil)
 	path := filepath.Join(cfg.StorePath(), "MANIFEST-000001")
 	manifest, err := os.ReadFile(path)
 	if err != nil {

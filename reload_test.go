@@ -67,9 +67,7 @@ func TestReloadSaysWhatNeedsARestart(t *testing.T) {
 	next.User, next.PIDFile, next.Log.Types = "somebody", "/pid", config.LogAll
 	for range 2 { // the second time it still does
 		out.Reset()
-		if err := s.Reload(next); err != nil {
-			t.Fatal(err)
-		}
+		reload(t, s, next)
 		for _, want := range []string{
 			"listener " + next.Listeners[0].Path +
 				" is new and is not opened; this needs a restart\n",
@@ -97,9 +95,7 @@ func TestReloadChangesLimitsAndListenerOptions(t *testing.T) {
 	next.Listeners = []config.Listener{cfg.Listeners[0]}
 	next.MaxPacketSize, next.Listeners[0].MaxQoS, next.ClientIDPrefix = 1000, 1, "ok-"
 	next.Listeners[0].Versions = []byte{5}
-	if err := s.Reload(&next); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, &next)
 	for _, test := range []struct {
 		version mqtt.Version
 		id      string
@@ -120,10 +116,7 @@ func TestReloadChangesLimitsAndListenerOptions(t *testing.T) {
 func TestAServerThatIsNotStartedCannotReload(t *testing.T) {
 	t.Parallel()
 	cfg := servertest.OnSockets(t, "a")
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, nil)
 	if err := s.Reload(cfg); err == nil {
 		t.Error("no error")
 	}
@@ -144,10 +137,7 @@ func TestAServerThatIsNotStartedCannotReload(t *testing.T) {
 func TestSysTopicsAreThere(t *testing.T) {
 	t.Parallel()
 	cfg := servertest.OnSockets(t, "a")
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, nil)
 	s.Version = "1.2.3"
 	ctx, cancel := context.WithCancel(context.Background())
 	if err := s.Start(); err != nil {
@@ -199,9 +189,7 @@ func TestReloadAsksTheDatabaseAgain(t *testing.T) {
 		t.Errorf("a wrong password: %v", code)
 	}
 	exec("UPDATE users SET hash = ? WHERE name = 'bob'", servertest.OtherHash)
-	if err := s.Reload(cfg); err != nil {
-		t.Fatal(err)
-	}
+	reload(t, s, cfg)
 	got, err := io.ReadAll(bob)
 	if want := (&mqtt.Disconnect{Reason: mqtt.NotAuthorized}).Append(nil, mqtt.V5); err != nil ||
 		!bytes.Equal(got, want) {

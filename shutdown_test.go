@@ -28,11 +28,7 @@ func withAudit(t *testing.T) *Server {
 	t.Helper()
 	cfg := servertest.OnSockets(t, "a")
 	cfg.AuditLog = filepath.Join(t.TempDir(), "audit.log")
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return newServer(t, cfg, nil)
 }
 
 func TestShutdownEndsAllWhenTheStoreFails(t *testing.T) {

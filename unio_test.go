@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -19,13 +18,27 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// start starts a server that ends with the test.
-func start(t *testing.T, cfg *config.Config, log *slog.Logger) *Server {
+// newServer returns a server that is not started.
+func newServer(t *testing.T, cfg *config.Config, log *slog.Logger) *Server {
 	t.Helper()
 	s, err := New(cfg, log)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+func reload(t *testing.T, s *Server, cfg *config.Config) {
+	t.Helper()
+	if err := s.Reload(cfg); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start starts a server that ends with the test.
+func start(t *testing.T, cfg *config.Config, log *slog.Logger) *Server {
+	t.Helper()
+	s := newServer(t, cfg, log)
 	run(t, s)
 	return s
 }
@@ -70,21 +83,13 @@ func TestEachListenerHasItsOwnOptions(t *testing.T) {
 func TestRunEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	cfg := servertest.OnSockets(t, "a")
-	s, err := New(cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(t, cfg, nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	cancel()
-	select {
-	case err := <-ended:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(servertest.Timeout):
-		t.Fatal("Run goes on")
+	if err := testenv.Receive(t, ended); err != nil {
+		t.Error(err)
 	}
 	if _, err := os.Stat(cfg.Listeners[0].Path); !os.IsNotExist(err) {
 		t.Errorf("the socket is still there: %v", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -349,9 +350,7 @@ func TestAReloadEndsSessionsOfTheProviderBefore(t *testing.T) {
 	p := newIdentityProvider(t)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret")
-	if err := os.WriteFile(secret, []byte("hush\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, secret, "hush\n")
 	part := admin.NewPart(admin.Options{}, nil, nil)
 	t.Cleanup(func() { _ = part.Close(t.Context()) })
 	d := &door{t: t, api: part.API}

@@ -13,7 +13,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
-	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -27,7 +26,7 @@ type site struct {
 	port    uint16
 	client  *client.Client
 	got     chan string
-	log     logText
+	log     testenv.Buffer
 }
 
 // begin starts a broker that the test ends.
@@ -56,23 +55,9 @@ func begin(t *testing.T) *site {
 			t.Error(err, served)
 		}
 	})
-	nc, err := net.Dial("tcp4", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.client, err = client.Connect(t.Context(), nc, client.Options{
-		Connect:   mqtt.Connect{Version: mqtt.V5, CleanStart: true},
-		OnPublish: func(p *mqtt.Publish) { s.got <- fmt.Sprintf("%s %s", p.Topic, p.Payload) },
+	s.client = s.listen("#", 2, func(p *mqtt.Publish) {
+		s.got <- fmt.Sprintf("%s %s", p.Topic, p.Payload)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.client.Close() })
-	_, err = s.client.Subscribe(t.Context(),
-		&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: "#", Options: 2}}})
-	if err != nil {
-		t.Fatal(err)
-	}
 	return s
 }
 
@@ -133,13 +118,8 @@ func (s *site) publish(name, payload string, qos byte) {
 func (s *site) expect(want ...string) {
 	s.t.Helper()
 	for _, w := range want {
-		select {
-		case got := <-s.got:
-			if got != w {
-				s.t.Fatalf("got %q, want %q", got, w)
-			}
-		case <-time.After(servertest.Timeout):
-			s.t.Fatalf("%q has not come", w)
+		if got := testenv.Receive(s.t, s.got); got != w {
+			s.t.Fatalf("got %q, want %q", got, w)
 		}
 	}
 }
@@ -195,7 +175,7 @@ func TestResponseTopicsAndExpiryAreKept(t *testing.T) {
 		config.BridgeTopic{Pattern: "ask/#", Out: true, QoS: 1, Remote: "site/"},
 		config.BridgeTopic{Pattern: "answer/#", In: true, QoS: 1, Remote: "site/"}))
 	got := make(chan string, 1)
-	b.listen("site/ask/#", func(p *mqtt.Publish) {
+	b.listen("site/ask/#", 1, func(p *mqtt.Publish) {
 		props := &p.Properties
 		got <- fmt.Sprintf("%s %s, expires soon: %v", props.ResponseTopic, props.CorrelationData,
 			props.MessageExpiry > 50 && props.MessageExpiry <= 100)
@@ -216,7 +196,9 @@ func TestResponseTopicsAndExpiryAreKept(t *testing.T) {
 }
 
 // listen connects one more client, which gets the messages of a filter.
-func (s *site) listen(filter string, got func(*mqtt.Publish)) {
+func (s *site) listen(
+	filter string, qos mqtt.SubscribeOptions, got func(*mqtt.Publish),
+) *client.Client {
 	s.t.Helper()
 	nc, err := net.Dial("tcp4", fmt.Sprintf("127.0.0.1:%d", s.port))
 	if err != nil {
@@ -230,10 +212,11 @@ func (s *site) listen(filter string, got func(*mqtt.Publish)) {
 	}
 	s.t.Cleanup(func() { _ = c.Close() })
 	_, err = c.Subscribe(s.t.Context(),
-		&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}}})
+		&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: filter, Options: qos}}})
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	return c
 }
 
 func (s *site) drop(id string) {

@@ -100,7 +100,7 @@ func TestTheBridgeBitIsTriedAgain(t *testing.T) {
 		var knows atomic.Bool
 		x := to(b, "x", 4, both)
 		x.Addresses[0] = gate(b, answer, func(_ int, bit bool) bool { return !bit || knows.Load() })
-		if a.configure(x); b.hasBit() || !a.log.has("does not accept the bridge bit") {
+		if a.configure(x); b.hasBit() || !a.logged("does not accept the bridge bit") {
 			t.Error("no fallback, or none in the log")
 		}
 		knows.Store(true)
@@ -193,7 +193,7 @@ func TestMessagesBeyondTheLimitsAreDroppedAndOthersGoOn(t *testing.T) {
 	testenv.Eventually(t, func() error {
 		s := a.bridges.List()[0]
 		if s.Dropped["too large for the client"] != 3 || s.Rejected != 1 || s.Queue != 0 ||
-			!a.log.has(`dropped a message on \"t\"`) {
+			!a.logged(`dropped a message on \"t\"`) {
 			return fmt.Errorf("the status is %+v", s)
 		}
 		return nil
@@ -241,25 +241,9 @@ func TestMessagesWaitWhileTheOtherBrokerIsFull(t *testing.T) {
 		}
 	}
 	a.await(bridge.Connected)
-	if s := a.bridges.List()[0]; s.Rejected != 0 || !a.log.has("is blocked") {
+	if s := a.bridges.List()[0]; s.Rejected != 0 || !a.logged("is blocked") {
 		t.Errorf("the status is %+v", s)
 	}
 }
 
-// logText is the log of a site.
-type logText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logText) has(part string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.text.String(), part)
-}
+func (s *site) logged(part string) bool { return strings.Contains(s.log.String(), part) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/pki"
 )
@@ -31,9 +32,7 @@ func authenticationFiles(t *testing.T) *strings.Replacer {
 		"JWKS": `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`,
 	} {
 		path := filepath.Join(dir, strings.ToLower(name))
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 		replace = append(replace, "="+name, path)
 	}
 	return strings.NewReplacer(replace...)

@@ -23,16 +23,13 @@ func TestPUIDAloneGivesUpRootsGroups(t *testing.T) {
 		cmd.Env = append(os.Environ(), fmt.Sprintf("PUID=%d", puid))
 		p := clitest.Launch(t, cmd)
 		p.Await("running$")
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-		if err != nil {
-			t.Fatal(err)
-		}
+		status := contentOf(t, fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 		for _, line := range []string{
 			fmt.Sprintf("Uid:\t%[1]d\t%[1]d\t%[1]d\t%[1]d\n", puid),
 			fmt.Sprintf("Gid:\t%[1]d\t%[1]d\t%[1]d\t%[1]d\n", want),
 			fmt.Sprintf("Groups:\t%d", want),
 		} {
-			if !strings.Contains(string(status), line) {
+			if !strings.Contains(status, line) {
 				t.Errorf("PUID %d: no %q in\n%s", puid, line, status)
 			}
 		}

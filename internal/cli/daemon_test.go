@@ -29,11 +29,8 @@ func TestADaemonServesWhenItsStarterEnds(t *testing.T) {
 	if status := p.Status(); status != exit.OK {
 		t.Fatalf("status %d\n%s", status, p.Text())
 	}
-	text, err := os.ReadFile(pid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	daemon, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	text := contentOf(t, pid)
+	daemon, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil || daemon == p.Cmd.Process.Pid {
 		t.Fatalf("the process id's file: %q", text)
 	}

@@ -3,13 +3,13 @@ package cli_test
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func TestExplainPrintsTheDecisionAndTheRule(t *testing.T) {
@@ -20,9 +20,7 @@ func TestExplainPrintsTheDecisionAndTheRule(t *testing.T) {
 		conf:  "listener 1883\nallow_anonymous true\nrules_file " + rules + "\n",
 		rules: "allow write topic=a/%c/%{dept} group=ops tls=yes size=..10\nallow read topic=\"b c\" role=x san=s version=3.1.1\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 	}
 	explain := func(args ...string) (status int, stdout, stderr string) {
 		var out, errs bytes.Buffer

@@ -119,16 +119,13 @@ func TestSignalReturnsTheResultOfTheReload(t *testing.T) {
 func TestReloadSocketKeepsItsNameAndAnswers(t *testing.T) {
 	t.Parallel()
 	s := startSlowReload(t)
-	golden, err := os.ReadFile("testdata/reload-1.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	golden := contentOf(t, "testdata/reload-1.txt")
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil {
 		t.Fatal(err)
 	}
 	name, want, _ := strings.Cut(strings.NewReplacer("NAMESPACE", namespace, "FILE", s.conf,
-		"PID", strconv.Itoa(s.Cmd.Process.Pid)).Replace(string(golden)), "\n")
+		"PID", strconv.Itoa(s.Cmd.Process.Pid)).Replace(golden), "\n")
 	var got []byte
 	for _, line := range []string{"max_qos 1", "max_qos 7"} {
 		c, err := net.Dial("unix", name)

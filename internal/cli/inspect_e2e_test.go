@@ -3,13 +3,13 @@
 package cli_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/inspect"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -17,17 +17,13 @@ func TestAServiceMustReadItsKeysAsItsUser(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
 	dir := t.TempDir()
-	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	chmod(t, filepath.Dir(dir), 0o755)
 	conf, key := filepath.Join(dir, "unio.conf"), filepath.Join(dir, "key")
 	for path, text := range map[string]string{
 		key: "", conf: "user nobody\nlistener 8883\ncertfile " + key + "\nkeyfile " + key +
 			"\nconnection x\naddress 192.0.2.1\ntopic a\nbridge_cafile " + key + "\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 	}
 	cfg, err := config.Check(conf)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/inspect"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func TestMistakesInTheTLSOfBridgesAreFound(t *testing.T) {
@@ -17,9 +18,7 @@ func TestMistakesInTheTLSOfBridgesAreFound(t *testing.T) {
 	conf := filepath.Join(t.TempDir(), "unio.conf")
 	text := "connection x\naddress 192.0.2.1\ntopic a\nbridge_cafile /none/ca.pem\n" +
 		"bridge_ciphers fast\n"
-	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, conf, text)
 	cfg, err := config.Check(conf)
 	if err != nil {
 		t.Fatal(err)
@@ -43,9 +42,7 @@ func TestTheBrokerMustReadItsHeadersAsItsUser(t *testing.T) {
 		header: "a line without a colon\n",
 		conf:   "user nobody\notlp_endpoint http://localhost\notlp_header_file " + header + "\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 	}
 	cfg, err := config.Check(conf)
 	if err != nil {

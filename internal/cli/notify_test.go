@@ -18,11 +18,7 @@ import (
 
 func TestTheServiceManagerIsToldWhenClientsAreServed(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := openFolder(t) // t.TempDir may be too long for a socket
 	path := filepath.Join(dir, "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -33,9 +29,7 @@ func TestTheServiceManagerIsToldWhenClientsAreServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, open := range []string{dir, path} { // for the user that the broker becomes
-		if err := os.Chmod(open, 0o777); err != nil {
-			t.Fatal(err)
-		}
+		chmod(t, open, 0o777)
 	}
 	port := testenv.FreePort(t)
 	cmd := exec.Command(clitest.Binary, "-p", strconv.Itoa(port))

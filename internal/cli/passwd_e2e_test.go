@@ -42,11 +42,7 @@ func TestMosquittoAcceptsFilesOfPasswd(t *testing.T) {
 	t.Parallel()
 	mosquitto := testenv.Program(t, "mosquitto", "mosquitto")
 	pub := testenv.Program(t, "mosquitto_pub", "mosquitto-clients")
-	dir, err := os.MkdirTemp("", "unio-passwd") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := openFolder(t) // t.TempDir may be too long for a socket
 	file, socket := filepath.Join(dir, "passwd"), filepath.Join(dir, "socket")
 	for user, hash := range map[string]string{"joe": "sha512-pbkdf2", "anne": "sha512"} {
 		args := []string{"-H", hash, "-b", file, user, user + "'s pässword"}
@@ -119,9 +115,7 @@ func TestTheBrokerCanReadAFileThatRootCreates(t *testing.T) {
 	if err := os.Chown(plain, 65532, group); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(plain, 0o440); err != nil {
-		t.Fatal(err)
-	}
+	chmod(t, plain, 0o440)
 	unioPasswd("-b", plain, "joe", "x")
 	if uid, gid, mode := stat(plain); uid != 65532 || gid != group || mode != 0o440 {
 		t.Errorf("an existing file: %d:%d, %o", uid, gid, mode)

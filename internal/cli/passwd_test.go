@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth/scram"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // unioPasswd runs "unio passwd" in this process, without input.
@@ -123,9 +124,7 @@ func TestPasswdUpgradesPlainText(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "passwd")
 	_, hashed, _ := unioPasswd("-c", "-b", "-H", "sha512", "-", "anne", "two")
-	if err := os.WriteFile(file, []byte("joe:one\n"+hashed), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, "joe:one\n"+hashed)
 	status, out, errs := unioPasswd("-H", "sha512-pbkdf2", "-U", file)
 	if status != exit.OK || out+errs != "" {
 		t.Errorf("status %d, stdout %q, stderr %q", status, out, errs)
@@ -176,9 +175,7 @@ func TestPasswdMistakesHaveStatus1(t *testing.T) {
 	dir := t.TempDir()
 	file, missing := filepath.Join(dir, "passwd"), filepath.Join(dir, "missing")
 	const before = "joe:secret\nanne:$6$damaged\n"
-	if err := os.WriteFile(file, []byte(before), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, before)
 	for _, c := range []struct {
 		args []string
 		errs string

@@ -12,15 +12,14 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
 func rewrite(t *testing.T, path string, lines ...string) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, path, strings.Join(lines, "\n")+"\n")
 }
 
 func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
@@ -138,15 +137,8 @@ func TestAReloadWithoutAFileChangesNothing(t *testing.T) {
 
 func TestTheAuditLogIsRotatedAndBelongsToTheUser(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio") // other users may not enter t.TempDir
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o777); err != nil {
-		// the broker creates a file there after it has changed its user
-		t.Fatal(err)
-	}
+	dir := openFolder(t) // other users may not enter t.TempDir
+	chmod(t, dir, 0o777) // the broker creates a file there after it has changed its user
 	trail, port := filepath.Join(dir, "audit"), testenv.FreePort(t)
 	p := clitest.Run(t, "-c", clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port),
 		"audit_log "+trail, "user nobody"))

@@ -16,11 +16,7 @@ import (
 
 func TestTheBrokerStopsBeingRootAndGivesItsFilesAway(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := openFolder(t) // t.TempDir may be too long for a socket
 	log, pid, socket :=
 		filepath.Join(dir, "log"), filepath.Join(dir, "pid"), filepath.Join(dir, "socket")
 	p := clitest.Run(t, "-c", clitest.File(t, "listener 0 "+socket, "log_dest file "+log,
@@ -45,14 +41,8 @@ func TestTheBrokerStopsBeingRootAndGivesItsFilesAway(t *testing.T) {
 // After the broker has changed its user, a command makes it write the dynamic security file again.
 func TestRootGivesAwayTheFilesOfDynamicSecurityThatItMade(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio") // other users may not enter t.TempDir
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o777); err != nil { //nolint:gosec // every user must be able to write
-		t.Fatal(err)
-	}
+	dir := openFolder(t) // other users may not enter t.TempDir
+	chmod(t, dir, 0o777) // every user must be able to write
 	path, port := filepath.Join(dir, "dynsec.json"), testenv.FreePort(t)
 	p := clitest.Run(t, "-c", clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", port),
 		"plugin mosquitto_dynamic_security", "plugin_opt_config_file "+path))
@@ -63,11 +53,8 @@ func TestRootGivesAwayTheFilesOfDynamicSecurityThatItMade(t *testing.T) {
 			t.Errorf("%s is user %d's, the process user %d's", made, got, process)
 		}
 	}
-	passwords, err := os.ReadFile(path + ".pw")
-	if err != nil {
-		t.Fatal(err)
-	}
-	admin := strings.Fields(string(passwords))
+	passwords := contentOf(t, path+".pw")
+	admin := strings.Fields(passwords)
 	clitest.ExpectRun(t, 0, "", clitest.PlainWarning, "ctrl", "-h", "127.0.0.1", "-p",
 		strconv.Itoa(port), "-u", admin[0], "-P", admin[1], "dynsec", "createRole", "r")
 	if text, err := os.ReadFile(path); err != nil || !strings.Contains(string(text), `"r"`) {

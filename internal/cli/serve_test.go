@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -371,13 +372,8 @@ func TestVerboseLogsPacketsAsMosquittoDoes(t *testing.T) {
 		"Received UNSUBSCRIBE from x", "\ta/#", "x a/#", "Sending UNSUBACK to x",
 		"Received PINGREQ from x", "Sending PINGRESP to x", "Client x closed its connection.",
 	} {
-		p.Await(`^\d+: ` + quote(want) + "$")
+		p.Await(`^\d+: ` + regexp.QuoteMeta(want) + "$")
 	}
-}
-
-// quote escapes the special characters of a pattern.
-func quote(s string) string {
-	return strings.NewReplacer(".", `\.`, "(", `\(`, ")", `\)`, "[", `\[`, "]", `\]`).Replace(s)
 }
 
 func TestTheLogGoesWhereTheFileSays(t *testing.T) {

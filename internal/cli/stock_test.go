@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -67,12 +68,9 @@ func TestEachOptionOfTheStockFilesStartsOrSaysWhatIsMissing(t *testing.T) {
 // commented returns the options in a file. The test fails if there are fewer than least.
 func commented(t *testing.T, path string, line *regexp.Regexp, least int) map[string]string {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := contentOf(t, path)
 	lines := map[string]string{}
-	for _, match := range line.FindAllStringSubmatch(string(text), -1) {
+	for _, match := range line.FindAllStringSubmatch(text, -1) {
 		if optionOf(match[1]) != nil {
 			lines[match[1]] = match[2]
 		}
@@ -192,9 +190,7 @@ func companions(t *testing.T, option string, a *clitest.Authority) []string {
 		return []string{"certfile " + certificate, "keyfile " + key, "cafile " + certificate}
 	case "psk_hint":
 		path := filepath.Join(t.TempDir(), "psk")
-		if err := os.WriteFile(path, []byte("device:0123456789abcdef\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, "device:0123456789abcdef\n")
 		return []string{"psk_file " + path}
 	case "acme_domain": // the broker must not ask a real authority
 		return []string{"acme_directory https://127.0.0.1:1/directory"}
@@ -248,9 +244,7 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return "tlsv1.3"
 	case "acl_file", "password_file", "psk_file", "rules_file":
 		path := filepath.Join(dir, "file")
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, "")
 		return path
 	case "plugin", "global_plugin":
 		return "/usr/lib/mosquitto_acl_file.so"

@@ -9,26 +9,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // unioTest runs "unio test" with the arguments and returns what it printed.
 func unioTest(args ...string) (status int, stdout, stderr string) {
-	var out, errs bytes.Buffer
-	status = cli.Main("1.2.3-test", append([]string{"test"}, args...), &out, &errs)
-	return status, out.String(), errs.String()
+	return clitest.Unio(append([]string{"test"}, args...)...)
 }
 
 // scriptFile writes a script into a new folder.
 func scriptFile(t *testing.T, folder, name, src string) string {
 	t.Helper()
 	file := filepath.Join(folder, name)
-	if err := os.WriteFile(file, []byte(src), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, src)
 	return file
 }
 

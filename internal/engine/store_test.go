@@ -3,13 +3,13 @@ package engine
 import (
 	"bytes"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // begin starts an engine with a configuration.
@@ -41,10 +41,7 @@ func use(t *testing.T, e *Engine, cfg *config.Config) []string {
 func TestThePluginForSQLiteMeansPersistence(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "mosquitto.sqlite3"), []byte("x"),
-		0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, filepath.Join(dir, "mosquitto.sqlite3"), "x")
 	for run, told := range []bool{true, false} {
 		cfg, err := config.Parse("f", strings.NewReader("persistence_location "+dir+
 			"\nplugin /usr/lib/mosquitto_persist_sqlite.so\nplugin_opt_flush_period 5\n"))

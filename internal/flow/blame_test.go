@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -66,9 +66,7 @@ func (s *scripted) load(keys string) {
 	text := "[connector.c]\ntype = 'file'\npath = 'none'\n[flow.f]\n" +
 		`sql = "FOREACH split(payload, ' ') DO item FROM 'a'"` +
 		"\n[[flow.f.action]]\nconnector = 'c'\n" + keys
-	if err := os.WriteFile(s.file, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	servertest.Write(s.t, s.file, text)
 	file, err := load(s.file)
 	if err != nil {
 		s.t.Fatal(err)

@@ -9,13 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -90,9 +88,7 @@ func (s *site) listen() net.Addr {
 func (s *site) load(text string) {
 	s.t.Helper()
 	name := filepath.Join(s.dir, "flows.toml")
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	servertest.Write(s.t, name, text)
 	p, err := s.flows.Prepare(&config.Config{
 		FlowFile: name, FlowKeyFile: filepath.Join(s.dir, "key"),
 		FlowAllowHosts: []string{"127.0.0.1"},
@@ -147,15 +143,9 @@ func serve(t *testing.T, answer func(body string) int) web {
 
 func expect(t *testing.T, got <-chan string, want ...string) {
 	t.Helper()
-	late := time.After(time.Minute)
 	for _, w := range want {
-		select {
-		case g := <-got:
-			if g != w {
-				t.Fatalf("got %s, want %s", g, w)
-			}
-		case <-late:
-			t.Fatalf("%s has not arrived", w)
+		if g := testenv.Receive(t, got); g != w {
+			t.Fatalf("got %s, want %s", g, w)
 		}
 	}
 }
@@ -277,14 +267,8 @@ body = "x n=${n}"
 	}
 	close(open)
 	var lines []string
-	late := time.After(time.Minute)
 	for len(lines) < 19 {
-		select {
-		case body := <-to.got:
-			lines = append(lines, strings.Split(body, "\n")...)
-		case <-late:
-			t.Fatalf("only %q have arrived", lines)
-		}
+		lines = append(lines, strings.Split(testenv.Receive(t, to.got), "\n")...)
 	}
 	for i, line := range lines {
 		lines[i] = line[:strings.LastIndexByte(line, ' ')] // without the time

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/servers"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 const messages = 300
@@ -26,9 +26,7 @@ func put(t *testing.T, connector, action string) *site {
 	dir := t.TempDir()
 	secrets := map[string]string{"password": servers.Password + "\n", "guest": "guest"}
 	for name, text := range secrets {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, filepath.Join(dir, name), text)
 	}
 	s := begin(t, dir, strings.ReplaceAll(`
 [connector.target]

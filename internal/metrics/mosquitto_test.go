@@ -3,8 +3,6 @@
 package metrics_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -12,8 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -43,36 +40,17 @@ func startMosquitto(t *testing.T) string {
 // startUnio starts a broker with its tree on a loopback port.
 func startUnio(t *testing.T) string {
 	t.Helper()
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	sys := metrics.New(metrics.Options{Broker: b, Interval: time.Second, Version: "1.2.3"})
-	sys.Start()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		sys.Close()
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Errorf("shutdown: %v", err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Errorf("serve: %v", err)
-		}
-	})
+	serve(t, l, time.Second)
 	return l.Addr().String()
 }
 
 func dial(t *testing.T, addr string, p mqtt.Connect) *client {
 	t.Helper()
-	nc, err := net.DialTimeout("tcp", addr, patience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := servertest.Dial(t, servertest.Addr(addr), mqtt.V5).Conn
 	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -31,28 +32,33 @@ type bench struct {
 func inBubble(t *testing.T, every time.Duration, test func(*bench)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b, err := broker.New(broker.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		x := &bench{
-			t: t, b: b, l: memnet.Listen(),
-			sys: metrics.New(metrics.Options{Broker: b, Interval: every, Version: "1.2.3"}),
-		}
-		x.sys.Start()
-		served := make(chan error, 1)
-		go func() { served <- b.Serve(x.l) }()
-		t.Cleanup(func() {
-			x.sys.Close()
-			if err := b.Shutdown(context.Background()); err != nil {
-				t.Errorf("shutdown: %v", err)
-			}
-			if err := <-served; !errors.Is(err, broker.ErrClosed) {
-				t.Errorf("serve: %v", err)
-			}
-		})
+		x := &bench{t: t, l: memnet.Listen()}
+		x.b, x.sys = serve(t, x.l, every)
 		test(x)
 	})
+}
+
+// serve runs a broker with its tree until the test ends.
+func serve(t *testing.T, l net.Listener, every time.Duration) (*broker.Broker, *metrics.SysTree) {
+	t.Helper()
+	b, err := broker.New(broker.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sys := metrics.New(metrics.Options{Broker: b, Interval: every, Version: "1.2.3"})
+	sys.Start()
+	served := make(chan error, 1)
+	go func() { served <- b.Serve(l) }()
+	t.Cleanup(func() {
+		sys.Close()
+		if err := b.Shutdown(context.Background()); err != nil {
+			t.Errorf("shutdown: %v", err)
+		}
+		if err := <-served; !errors.Is(err, broker.ErrClosed) {
+			t.Errorf("serve: %v", err)
+		}
+	})
+	return b, sys
 }
 
 func (x *bench) connect(p mqtt.Connect) *client {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func hash(t *testing.T) *auth.Hash {
@@ -113,9 +114,7 @@ func TestAFileThatIsNoListOfAccountsIsAMistake(t *testing.T) {
 			`"},{"name":"a","role":"admin","hash":"` + hash(t).String() + `"}]}`,
 	} {
 		path := filepath.Join(t.TempDir(), "admin.json")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 		if _, err := accounts.New(nil, nil).Prepare(path); err == nil {
 			t.Errorf("%s is accepted", text)
 		}

@@ -2,13 +2,13 @@ package accounts_test
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 func known(a *accounts.Accounts, name string) bool {
@@ -102,9 +102,7 @@ func TestAKeyEndsWithItsOwner(t *testing.T) {
 func TestWhatCannotBeSavedIsNotInForce(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, "")
 	a := load(t, filepath.Join(file, "admin.json"))
 	if err := a.Add("ann", accounts.Admin, hash(t)); !errors.Is(err, accounts.ErrNotSaved) {
 		t.Error(err)

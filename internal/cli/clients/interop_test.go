@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -134,9 +134,7 @@ func TestPubSendsWhatDebiansSends(t *testing.T) {
 	onBothBrokers(t, func(t *testing.T, port, ours string) {
 		const input = "one\n\nthree\nfour"
 		path := filepath.Join(t.TempDir(), "f")
-		if err := os.WriteFile(path, []byte(input), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, input)
 		for i, c := range []struct {
 			messages int
 			args     string

@@ -35,7 +35,9 @@ type propertyKind struct {
 }
 
 // textKind returns the kind of a property whose value is a text or binary data.
-func textKind[S string | []byte](id mqtt.PropertyID, set func(p *mqtt.Properties, s S)) propertyKind {
+func textKind[S string | []byte](
+	id mqtt.PropertyID, set func(p *mqtt.Properties, s S),
+) propertyKind {
 	return propertyKind{id, 0, func(p *mqtt.Properties, s string, _ int64) { set(p, S(s)) }}
 }
 
@@ -57,9 +59,10 @@ var propertyKinds = map[string]propertyKind{
 	"authentication-data":   textKind(mqtt.PropAuthData, (*mqtt.Properties).SetAuthData),
 	"authentication-method": textKind(mqtt.PropAuthMethod, (*mqtt.Properties).SetAuthMethod),
 	"content-type":          textKind(mqtt.PropContentType, (*mqtt.Properties).SetContentType),
-	"correlation-data":      textKind(mqtt.PropCorrelationData, (*mqtt.Properties).SetCorrelationData),
-	"reason-string":         textKind(mqtt.PropReasonString, (*mqtt.Properties).SetReasonString),
-	"response-topic":        textKind(mqtt.PropResponseTopic, (*mqtt.Properties).SetResponseTopic),
+	"correlation-data": textKind(mqtt.PropCorrelationData,
+		(*mqtt.Properties).SetCorrelationData),
+	"reason-string":  textKind(mqtt.PropReasonString, (*mqtt.Properties).SetReasonString),
+	"response-topic": textKind(mqtt.PropResponseTopic, (*mqtt.Properties).SetResponseTopic),
 	"maximum-packet-size": numberKind(mqtt.PropMaximumPacketSize, most32,
 		(*mqtt.Properties).SetMaximumPacketSize),
 	"message-expiry-interval": numberKind(mqtt.PropMessageExpiry, most32,

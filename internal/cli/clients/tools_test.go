@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -332,9 +333,7 @@ func TestOptionsComeFromAFileToo(t *testing.T) {
 	port := clitest.StartBroker(t)
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, path, text)
 		return path
 	}
 	write("mosquitto_pub", "# comment\n\n-p "+port+
@@ -375,9 +374,7 @@ func TestPayloadComesFromFilesAndLines(t *testing.T) {
 	t.Parallel()
 	port := clitest.StartBroker(t)
 	input := filepath.Join(t.TempDir(), "input")
-	if err := os.WriteFile(input, []byte("one\n\nthree"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, input, "one\n\nthree")
 	sub := clitest.InBackground(t, "sub", "-p", port, "-t", "p/#", "-q", "1", "-C", "6", "-d", "-F",
 		"%t %l %x")
 	sub.WaitFor("Subscribed")

@@ -2,12 +2,12 @@ package flows
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // run runs "unio flow" and returns its output, its error and its status.
@@ -82,9 +82,7 @@ want = '{"t":30}'
 func TestTestTellsWhichCasesFail(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "flows.toml")
-	if err := os.WriteFile(name, []byte(cases), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, name, cases)
 	out, _, status := run("", "test", name)
 	want := name + ":7: cold: expected {\"t\":30}, not no result\n1 ok, 1 failed\n"
 	if out != want || status != exit.Failure {
@@ -99,9 +97,7 @@ func TestTestTellsWhichCasesFail(t *testing.T) {
 func TestAFileWithAMistakeIsNamed(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "flows.toml")
-	if err := os.WriteFile(name, []byte("[flow.a]\nsql = 'SELECT'\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, name, "[flow.a]\nsql = 'SELECT'\n")
 	for _, command := range []string{"test", "check"} {
 		out, problem, status := run("", command, name)
 		want := name + ":2: sql: column 7: expected an expression, not the end"

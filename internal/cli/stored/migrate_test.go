@@ -134,9 +134,7 @@ func TestDamagedMosquittoDBLeavesNothingBehind(t *testing.T) {
 			": offset 57: the file ends within the chunk (client) at 47, 23 bytes too early"},
 		{"listener 1883\n", source + ": offset 0: this is not a mosquitto.db"},
 	} {
-		if err := os.WriteFile(source, []byte(c.file), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		servertest.Write(t, source, c.file)
 		if _, got := told(t, 1, "migrate", "--db", source, "--store",
 			to); !strings.Contains(got, c.want) {
 			t.Errorf("got %s, want %s", got, c.want)
@@ -171,9 +169,7 @@ func TestMigrateAcceptsAnEmptyFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	empty := filepath.Join(dir, "mosquitto.db")
-	if err := os.WriteFile(empty, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, empty, "")
 	status, out, errs := clitest.Unio("migrate", "--db", empty, "--store",
 		filepath.Join(dir, "store"))
 	if status != exit.OK || errs != "" || !strings.Contains(out, "The file is empty.") ||

@@ -161,7 +161,8 @@ func library() bool  { return false }
 
 func TestARunningHashDoesNotCount(t *testing.T) {
 	hash := make([]byte, 46<<20)
-	m := New(slog.New(slog.DiscardHandler), broker.Make(), func() int64 { return 46 << 20 }, library)
+	m := New(slog.New(slog.DiscardHandler), broker.Make(), func() int64 { return 46 << 20 },
+		library)
 	sample := memorySamples()
 	if got, all := m.measure(sample), sample[heapBytes].Value.Uint64(); got != all-46<<20 {
 		t.Errorf("%d of %d bytes count", got, all)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/metrics/history"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 var (
@@ -217,9 +218,7 @@ func TestADamagedFileIsReadUpToTheDamage(t *testing.T) {
 func TestAnotherFileIsReplaced(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "history")
-	if err := os.WriteFile(path, []byte("shopping list\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, path, "shopping list\n")
 	h := history.New([]string{"x", "y"}, levels)
 	if err := h.Open(path); err == nil || !strings.Contains(err.Error(), "is not the history") {
 		t.Errorf("got %v", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/migrate/installation"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
 // planned plans the takeover of a configuration. In all texts, the folder of Mosquitto is M and
@@ -124,9 +125,7 @@ func TestAFileThatAnotherUserHasReplacedIsNotCopied(t *testing.T) {
 func TestTheServiceHasItsOwnUser(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "mosquitto.conf")
-	if err := os.WriteFile(conf, []byte("user mosquitto\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, conf, "user mosquitto\n")
 	to := installation.System()
 	to.User = "unio"
 	p, err := installation.New(conf, to)
@@ -178,9 +177,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	main := filepath.Join(p.To.Config, "unio.conf")
-	if err := os.WriteFile(main, []byte("of the package"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, main, "of the package")
 	if _, err := p.Write(nil); err == nil {
 		t.Error("an existing file was replaced")
 	}

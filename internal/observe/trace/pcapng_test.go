@@ -3,7 +3,6 @@
 package trace_test
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/trace"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -67,9 +67,7 @@ func tshark(t *testing.T, traces *trace.Traces, id int, fields ...string) string
 	t.Helper()
 	program, file := testenv.Program(t, "tshark", "tshark"), filepath.Join(t.TempDir(), "pcapng")
 	text := written(t, traces, id, trace.PcapNG, trace.Reading{})
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, file, text)
 	args := []string{"-n", "-r", file, "-T", "fields", "-E", "separator=|"}
 	for _, f := range fields {
 		args = append(args, "-e", f)
