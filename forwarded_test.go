@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -32,10 +33,7 @@ func webLogin(
 // onWeb returns a started server with a WebSocket listener on 127.0.0.1 that bans after 3 guesses.
 func onWeb(t *testing.T, proxies []netip.Prefix, log *slog.Logger) *Server {
 	t.Helper()
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	socket := testenv.Listen(t)
 	dir := t.TempDir()
 	servertest.Write(t, filepath.Join(dir, "passwd"), "ann:"+servertest.SecretHash+"\n")
 	cfg := servertest.OnSockets(t, "a")
@@ -104,10 +102,7 @@ func TestWhoTellsAnotherAddressIsBannedAllTheSame(t *testing.T) {
 
 func TestOverTheHTTPAPIWhoTellsAnotherAddressIsBannedAllTheSame(t *testing.T) {
 	t.Parallel()
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	socket := testenv.Listen(t)
 	cfg := withAPI(t, t.TempDir())
 	l := &cfg.Listeners[1]
 	l.Path, l.Address, l.Port = "", "127.0.0.1", uint16(socket.Addr().(*net.TCPAddr).Port)

@@ -7,13 +7,13 @@ import (
 	"encoding/hex"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/psk"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -144,10 +144,7 @@ func TestACertificateThatIsGoneAtTheEndOfTheLogin(t *testing.T) {
 
 func copyFile(t *testing.T, to, from string) {
 	t.Helper()
-	text, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, from)
 	servertest.Write(t, to, string(text))
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 var update = flag.Bool("update", false, "write the tables of the manual")
@@ -16,10 +17,7 @@ const manual = "docs/monitoring.md"
 
 // TestManualHasEveryMetric checks the tables of the manual; -update writes them.
 func TestManualHasEveryMetric(t *testing.T) {
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, manual)
 	page, features := string(text), featureMetrics(newFeatures(new(services)))
 	for name, table := range map[string]string{
 		"metrics": metricsTable(features), "clients": clientsTable(),

@@ -3,7 +3,6 @@ package unio
 import (
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -60,15 +59,10 @@ func TestAServerIsNotReadyWhileBackupsFindDamage(t *testing.T) {
 	cfg := servertest.Configure(t, "persistence true", "persistence_location "+t.TempDir())
 	s := start(t, cfg, nil)
 	path := filepath.Join(cfg.StorePath(), "MANIFEST-000001")
-	manifest, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	manifest := testenv.ReadFile(t, path)
 	for _, damaged := range []bool{true, false} {
 		manifest[20] ^= 1
-		if err := os.WriteFile(path, manifest, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.WriteFile(t, path, manifest)
 		for _, err := range []error{s.engine.Backup(io.Discard), s.ready(), s.sources().Damaged()} {
 			if errors.Is(err, disk.ErrDamaged) != damaged {
 				t.Errorf("damaged is %v, and the error %v", damaged, err)

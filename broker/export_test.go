@@ -42,8 +42,11 @@ func serveOn(t testing.TB, b *Broker, l net.Listener) (shutdown func()) {
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(l) }()
 	shutdown = sync.OnceFunc(func() {
-		// Some tests have called Shutdown themselves.
-		if err := b.Shutdown(context.Background()); err != nil && err != ErrClosed {
+		var want error
+		if b.isClosed() { // by the test itself
+			want = ErrClosed
+		}
+		if err := b.Shutdown(context.Background()); err != want {
 			t.Errorf("shutdown: %v", err)
 		}
 		if err := <-served; err != ErrClosed {

@@ -1,11 +1,12 @@
 package config
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // The names are not files in testdata: a module cannot have two that differ only in case.
@@ -25,9 +26,7 @@ func TestIncludeDirInAnIncludedFileIsSkippedWithAWarning(t *testing.T) {
 	dir := t.TempDir()
 	copied := filepath.Join(dir, "copy.conf")
 	text := "include_dir " + dir + "\ninclude_dir /nowhere\nlistener 1884\n"
-	if err := os.WriteFile(copied, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, copied, text)
 	cfg, err := Parse("main.conf", strings.NewReader("include_dir "+dir))
 	if err != nil {
 		t.Fatal(err)

@@ -90,11 +90,7 @@ func TestTheConnectionsOfAViewerKeepNobodyOut(t *testing.T) {
 		}
 		var browsers []net.Conn // a browser connects several times before it asks
 		for range 3 {
-			c, err := net.Dial("tcp", strings.TrimPrefix(d.url, "http://"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = c.Close() })
+			c := testenv.Dial(t, strings.TrimPrefix(d.url, "http://"))
 			browsers = append(browsers, c)
 		}
 		d.logIn("root")

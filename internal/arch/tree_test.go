@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 const modulePath = "github.com/uniomq/unio"
@@ -171,11 +173,7 @@ func (tr *tree) sorted() []*pkg {
 // read returns a file's text.
 func (tr *tree) read(t *testing.T, rel string) string {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(tr.root, filepath.FromSlash(rel)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
+	return string(testenv.ReadFile(t, filepath.Join(tr.root, filepath.FromSlash(rel))))
 }
 
 // list returns the lines of a list in this folder without comments and blank lines, each with its

@@ -54,11 +54,7 @@ func TestADaemonServesWhenItsStarterEnds(t *testing.T) {
 
 func TestADaemonThatCannotListenSaysSoToItsStarter(t *testing.T) {
 	t.Parallel()
-	busy, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer busy.Close()
+	busy := testenv.Listen(t)
 	p := clitest.Run(t, "-d", "-c",
 		clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", busy.Addr().(*net.TCPAddr).Port)))
 	if status := p.Status(); status != exit.Failure {

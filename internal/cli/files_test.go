@@ -89,11 +89,7 @@ func statOf(t *testing.T, path string) *syscall.Stat_t {
 
 func contentOf(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testenv.ReadFile(t, path))
 }
 
 // asNobody runs unio and returns its output. If the tests run as root, it runs unio as the user

@@ -28,11 +28,7 @@ func TestHealthTellsWhetherTheBrokerAnswers(t *testing.T) {
 
 func TestHealthConnectsToAListenerWithoutMQTT(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l := testenv.Listen(t)
 	file := clitest.File(t, fmt.Sprintf("listener %d", l.Addr().(*net.TCPAddr).Port),
 		"protocol websockets")
 	clitest.ExpectRun(t, 0, "", "", "health", "-c", file)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -86,9 +85,7 @@ func TestAnInvalidAnswerOfTheAPIIsAnError(t *testing.T) {
 	defer server.Close()
 	authority, secret := filepath.Join(t.TempDir(), "ca"), clitest.File(t, "secret")
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	if err := os.WriteFile(authority, block, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, authority, block)
 	for _, c := range []struct {
 		client, flags string
 		status        int

@@ -285,11 +285,7 @@ func checkStarts(t *testing.T, tests []start) {
 
 func TestAPortInUseIsStatus1WithAddressAndCause(t *testing.T) {
 	t.Parallel()
-	busy, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer busy.Close()
+	busy := testenv.Listen(t)
 	addr := busy.Addr().(*net.TCPAddr)
 	p := clitest.Run(t, "-c", clitest.File(t, fmt.Sprintf("listener %d 127.0.0.1", addr.Port)))
 	if status := p.Status(); status != exit.Failure {

@@ -11,15 +11,14 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestTheIdentityKeepsItsFormat(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, identityFile)
 	golden.Document(t, "machine", identityVersion, func(text []byte) ([]byte, error) {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.WriteFile(t, path, text)
 		id, err := readIdentity(dir)
 		if err == nil {
 			err = id.write(dir)

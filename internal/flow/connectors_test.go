@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -85,10 +84,7 @@ func TestAConnectorThatAsksForTLSEncrypts(t *testing.T) {
 			`INFO {"tls_available":true}` + "\r\n", 0,
 		},
 	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := testenv.Listen(t)
 		first := make(chan []byte, 1)
 		go func() {
 			got := make([]byte, c.plain+2)

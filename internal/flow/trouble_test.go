@@ -3,7 +3,6 @@ package flow_test
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -202,10 +202,7 @@ func TestAResultWaitsForItsIndex(t *testing.T) {
 
 func TestARedisThatAnnouncesTooMuchTakesNoMemory(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	s := begin(t, t.TempDir(), fmt.Sprintf(`connector.r = {type = "redis", url = "redis://%s"}
 flow.f = {sql = "SELECT * FROM 'a'", action = [{connector = "r", command = ["PING"]}]}`, l.Addr()))
 	defer s.end()

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // quoted finds the names in a row of the manual's table.
@@ -17,10 +17,7 @@ var quoted = regexp.MustCompile("`([a-z_/]+)`")
 
 func TestManualNamesEverySumOverACluster(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/sys.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "../../docs/sys.md")
 	_, row, _ := strings.Cut(string(text), "| `"+clusterRoot+"NAME` |")
 	row, _, _ = strings.Cut(row, "\n")
 	var named []string

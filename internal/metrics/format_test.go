@@ -1,11 +1,12 @@
 package metrics_test
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // formats are regular expressions for topics, each with one for the values. The first topic
@@ -75,10 +76,7 @@ var manualTopic = regexp.MustCompile("`(\\$SYS/broker/[^`]+)`")
 
 func TestManualNamesEveryTopicAndNoOther(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/sys.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "../../docs/sys.md")
 	var named []string
 	for line := range strings.Lines(string(text)) {
 		if !strings.HasPrefix(line, "| `$SYS/") || strings.HasPrefix(line, "| `$SYS/broker/cluster/") {

@@ -4,7 +4,6 @@ package metrics_test
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -40,10 +39,7 @@ func startMosquitto(t *testing.T) string {
 // startUnio starts a broker with its tree on a loopback port.
 func startUnio(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	serve(t, l, time.Second)
 	return l.Addr().String()
 }

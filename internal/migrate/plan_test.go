@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/mosquittodb"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -382,10 +383,7 @@ func golden(t *testing.T, name string, r *migrate.Report) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testenv.ReadFile(t, file)
 	if got.String() != string(want) {
 		t.Errorf("%s: got\n%s\nwant\n%s", file, &got, want)
 	}

@@ -111,9 +111,7 @@ func TestASocketThatAnEarlierRunLeftIsReplaced(t *testing.T) {
 func TestAFileInPlaceOfASocketIsKept(t *testing.T) {
 	t.Parallel()
 	cfg := servertest.OnSockets(t, "a")
-	if err := os.WriteFile(cfg.Listeners[0].Path, []byte("precious"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	servertest.Write(t, cfg.Listeners[0].Path, "precious")
 	var listenErr *Error
 	if err := closed().Open(cfg, nil, nil); !errors.As(err, &listenErr) ||
 		listenErr.Address != cfg.Listeners[0].Path {

@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,14 +8,12 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestEachSettingSaysWhereItComesFromAndWhatItDoes(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../docs/unio.conf.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	manual := testenv.ReadFile(t, "../../../docs/unio.conf.md")
 	dir := t.TempDir()
 	file := filepath.Join(dir, "unio.conf")
 	servertest.Write(t, file, "max_queued_messages 7\nlistener 0 "+dir+"/s\nmount_point m/\n"+

@@ -28,10 +28,7 @@ func serve(
 	t *testing.T, o broker.Options, wrap func(net.Listener) net.Listener,
 ) (*broker.Broker, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	addr := l.Addr().String()
 	if wrap != nil {
 		l = wrap(l)

@@ -4,7 +4,6 @@ package clients_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -25,10 +24,7 @@ func dynsecFile(t *testing.T) string {
 	clitest.ExpectRun(t, 0, "Created "+path+" with the client admin, which may administer "+
 		"the broker but not publish to other topics.\n", "",
 		"ctrl", "dynsec", "init", path, "admin", "secret")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, path)
 	servertest.Write(t, path, regexp.MustCompile(`\$argon2id\$[^"]+`).
 		ReplaceAllLiteralString(string(text), servertest.SecretHash))
 	return path

@@ -5,7 +5,6 @@ package clients_test
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -295,10 +294,7 @@ func TestUsageErrorsAreMosquittos(t *testing.T) {
 
 func TestHelpNamesEveryOption(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "tools.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	manual := testenv.ReadFile(t, filepath.Join("..", "..", "..", "docs", "tools.md"))
 	for _, name := range []string{"pub", "sub", "rr"} {
 		status, out, _ := clitest.Unio(name, "--help")
 		if status != 0 {

@@ -11,16 +11,14 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // A configuration that cannot be in a cluster stays as it is, so that it can be mended.
 func TestInitChangesNothingWithoutPersistence(t *testing.T) {
 	t.Parallel()
 	path := clitest.File(t, "allow_anonymous true")
-	before, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := testenv.ReadFile(t, path)
 	for range 2 {
 		status, _, errs := clitest.Unio("cluster", "init", "-c", path)
 		if status != exit.Failure {
@@ -76,10 +74,7 @@ func TestAMachineJoinsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	join(exit.OK, second, "--force")
-	text, err := os.ReadFile(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, conf)
 	if s := string(text); strings.Count(s, "cluster_") != 2 ||
 		!strings.HasPrefix(s, "cluster_name second\n") || !strings.Contains(s, "persistence true") {
 		t.Errorf("the configuration is\n%s", s)

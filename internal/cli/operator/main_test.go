@@ -29,11 +29,7 @@ type site struct {
 // start starts a broker whose configuration has more lines.
 func start(t *testing.T, lines ...string) *site {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for the path of a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	s := &site{
 		t: t, socket: filepath.Join(dir, "admin.sock"), port: strconv.Itoa(testenv.FreePort(t)),
 		admin: strconv.Itoa(testenv.FreePort(t)),

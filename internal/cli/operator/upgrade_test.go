@@ -5,7 +5,6 @@ package operator_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -29,11 +28,7 @@ func newNodes(t *testing.T, count int) []*node {
 	t.Helper()
 	all, seed := make([]*node, count), ""
 	for i := range all {
-		dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for the path of a socket
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = os.RemoveAll(dir) })
+		dir := testenv.ShortDir(t)
 		n := &node{site: site{t: t, port: strconv.Itoa(testenv.FreePort(t))}}
 		cluster := testenv.FreePort(t)
 		n.conf = clitest.File(t, "user root", "allow_anonymous true",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -25,10 +26,7 @@ func compareGolden(t *testing.T, name, got string) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testenv.ReadFile(t, path)
 	if got != string(want) {
 		t.Errorf("%s: got\n%s\nwant\n%s", path, got, want)
 	}
@@ -135,10 +133,7 @@ func TestABackupRestoresEverything(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup.tar")
 	told(t, 0, "db", "backup", "--store", dir, backup)
 	toPipe, _ := told(t, 0, "db", "backup", "--store", dir, "-")
-	whole, err := os.ReadFile(backup)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := testenv.ReadFile(t, backup)
 	if len(toPipe) != len(whole) {
 		t.Errorf("%d bytes to standard output, %d to a file", len(toPipe), len(whole))
 	}
@@ -158,9 +153,7 @@ func TestABackupRestoresEverything(t *testing.T) {
 		"has no users, rules or operators") {
 		t.Errorf("into a cluster: %s", got)
 	}
-	if err := os.WriteFile(backup, whole[:len(whole)/2], 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, backup, whole[:len(whole)/2])
 	if _, got := told(t, 1, "db", "restore", "--store", to, "--force",
 		backup); !strings.Contains(got, backup+": the backup cannot be used: it is truncated") {
 		t.Errorf("half a backup: %s", got)

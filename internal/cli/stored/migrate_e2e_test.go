@@ -219,10 +219,7 @@ func (k *talker) take(messages []string) {
 
 func sum(t *testing.T, path string) [32]byte {
 	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testenv.ReadFile(t, path)
 	return sha256.Sum256(b)
 }
 

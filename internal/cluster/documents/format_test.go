@@ -2,19 +2,17 @@ package documents
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestRecordsKeepTheirFormat(t *testing.T) {
 	dir := t.TempDir()
 	golden.Document(t, "records", recordsVersion, func(text []byte) ([]byte, error) {
-		if err := os.WriteFile(filepath.Join(dir, recordsFile), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.WriteFile(t, filepath.Join(dir, recordsFile), text)
 		all, err := readRecords(dir)
 		if err != nil {
 			return nil, err

@@ -1,10 +1,11 @@
 package flowfile
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // TestFlowsWorkAsTheManualsOfOthersSay runs the files of testdata. They are examples for users,
@@ -16,10 +17,7 @@ func TestFlowsWorkAsTheManualsOfOthersSay(t *testing.T) {
 		t.Fatalf("%v, %v", names, err)
 	}
 	for _, name := range names {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testenv.ReadFile(t, name)
 		f, err := Parse(name, text, nil)
 		if err != nil {
 			t.Error(err)

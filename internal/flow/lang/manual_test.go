@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 var update = flag.Bool("update", false, "write the tables of docs/flows.md anew")
@@ -16,10 +17,7 @@ const manual = "../../../docs/flows.md"
 
 // TestTheManualHasEveryFunction checks the tables of the manual; -update writes them.
 func TestTheManualHasEveryFunction(t *testing.T) {
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, manual)
 	page := string(text)
 	for marker, table := range map[string]string{
 		"<!-- attributes -->\n": attributeTable(), "<!-- functions -->\n": functionTables(),

@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestAsHasTheRightsOfTheUser(t *testing.T) {
 	t.Parallel()
-	path := write(t, filepath.Join(t.TempDir(), "file"), "text")
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "file"), "text")
 	if !isRoot() {
 		return // only root can take the rights of another user
 	}

@@ -8,21 +8,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // stranger is the id of a user other than the one that runs the tests.
 const stranger = 65533
 
 func isRoot() bool { return os.Geteuid() == 0 }
-
-// write creates a file.
-func write(t *testing.T, path, text string) string {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 func has(t *testing.T, path, want string) {
 	t.Helper()
@@ -43,7 +36,7 @@ func link(t *testing.T, to string) string {
 
 func TestRootFollowsNoLinkToAFile(t *testing.T) {
 	t.Parallel()
-	target := write(t, filepath.Join(t.TempDir(), "target"), "precious")
+	target := testenv.WriteFile(t, filepath.Join(t.TempDir(), "target"), "precious")
 	missing := filepath.Join(t.TempDir(), "missing")
 	for _, path := range []string{link(t, target), link(t, missing), link(t, link(t, target))} {
 		_, _, appending := open(path, os.O_APPEND, 0o600, true)
@@ -164,7 +157,7 @@ func TestReplaceWorksWithoutRightsThatItDoesNotNeed(t *testing.T) {
 		{"write in the folder", fixed, "new\n"},
 		{"write at all", full, "a long line, longer than the new one\n"},
 	} {
-		path := write(t, filepath.Join(t.TempDir(), "file"),
+		path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "file"),
 			"a long line, longer than the new one\n")
 		if err := os.Chmod(path, 0o660); err != nil {
 			t.Fatal(err)
@@ -229,7 +222,7 @@ func receiver() Owner {
 func TestGiveFollowsNoLink(t *testing.T) {
 	t.Parallel()
 	to := receiver()
-	target := write(t, filepath.Join(t.TempDir(), "target"), "")
+	target := testenv.WriteFile(t, filepath.Join(t.TempDir(), "target"), "")
 	if err := Give(link(t, target), to); err == nil || !strings.Contains(err.Error(), "link") {
 		t.Errorf("got %v", err)
 	}
@@ -253,7 +246,7 @@ func TestGiveFollowsNoLink(t *testing.T) {
 
 func TestSetModeFollowsNoLink(t *testing.T) {
 	t.Parallel()
-	target := write(t, filepath.Join(t.TempDir(), "target"), "")
+	target := testenv.WriteFile(t, filepath.Join(t.TempDir(), "target"), "")
 	if err := SetMode(link(t, target), 0o666); err == nil {
 		t.Error("a link is followed")
 	}
@@ -295,9 +288,9 @@ func TestMissingFoldersAreCreatedAndGivenAway(t *testing.T) {
 func TestAFolderIsGivenAwayWithItsContent(t *testing.T) {
 	t.Parallel()
 	to := receiver()
-	outside := write(t, filepath.Join(t.TempDir(), "outside"), "")
+	outside := testenv.WriteFile(t, filepath.Join(t.TempDir(), "outside"), "")
 	dir := t.TempDir()
-	within := write(t, filepath.Join(dir, "within"), "")
+	within := testenv.WriteFile(t, filepath.Join(dir, "within"), "")
 	if err := os.Symlink(outside, filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
 	}

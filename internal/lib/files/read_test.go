@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestRootReadsNoFileThatAnotherUserHasChosen(t *testing.T) {
 	t.Parallel()
-	target := write(t, filepath.Join(t.TempDir(), "target"), "secret")
+	target := testenv.WriteFile(t, filepath.Join(t.TempDir(), "target"), "secret")
 	foreign, own := link(t, target), link(t, target)
 	if isRoot() {
 		if err := os.Lchown(foreign, stranger, stranger); err != nil {
@@ -51,7 +53,7 @@ func TestRootReadsNoFileThatAnotherUserHasChosen(t *testing.T) {
 
 func TestAdmissionTakesNoFileFromMosquitto(t *testing.T) {
 	t.Parallel()
-	path := write(t, filepath.Join(t.TempDir(), "key"), "")
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "key"), "")
 	o := Owner{UID: os.Getuid(), GID: stranger}
 	if got, want := o.Admission(path), "chgrp 65533 "+path+" && chmod g+r "+path; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // saved returns a file that had a text, after a history has opened it, got a row, and saved itself.
@@ -18,9 +19,7 @@ func saved(t *testing.T, text []byte, row []float32) (after []byte, opening erro
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "history")
 	if text != nil {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.WriteFile(t, path, text)
 	}
 	h := New([]string{"a", "b"}, []Level{{Step: time.Minute, Rows: 4, Stored: true}})
 	opening = h.Open(path)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/internal/metrics/history"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 var (
@@ -191,10 +192,7 @@ func TestADamagedFileIsReadUpToTheDamage(t *testing.T) {
 	h := open(t, path, "x", "y")
 	feed(h, 0, 30*time.Second)
 	save(t, h)
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := testenv.ReadFile(t, path)
 	flipped := []byte(string(whole))
 	flipped[len(flipped)-1] ^= 1
 	for name, data := range map[string][]byte{
@@ -203,9 +201,7 @@ func TestADamagedFileIsReadUpToTheDamage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "history")
-			if err := os.WriteFile(path, data, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testenv.WriteFile(t, path, data)
 			for _, want := range []string{"10s+10: 10 20 -", "10s+10: 10 20 -"} {
 				h := open(t, path, "x", "y")
 				expect(t, show(h, 0, 30*time.Second, 3), want)

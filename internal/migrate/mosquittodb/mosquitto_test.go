@@ -95,9 +95,7 @@ func throughMosquitto(t *testing.T, file []byte) *mosquittodb.DB {
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "mosquitto.db")
-	if err := os.WriteFile(path, file, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, path, file)
 	p := testenv.Mosquitto(t, mosquittoBroker, "listener 0 "+filepath.Join(dir, "socket"),
 		"persistence true", "persistence_location "+dir+"/")
 	endUntil(p.Ended(), p.Cmd.Process)

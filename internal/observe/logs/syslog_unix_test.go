@@ -5,7 +5,6 @@ package logs
 import (
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // deadline limits the time that a test waits.
@@ -21,11 +21,7 @@ const deadline = 10 * time.Second
 
 func TestSyslogGetsSeverityAndFacility(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "unio") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	server, err := net.ListenUnixgram("unixgram",
 		&net.UnixAddr{Name: filepath.Join(dir, "log"), Net: "unixgram"})
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -87,10 +87,7 @@ var ends = [broker.EndCauses]error{
 // section returns the text of docs/reasons.md below a heading, without line breaks.
 func section(t *testing.T, event reason.Event, cause string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/reasons.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testenv.ReadFile(t, "../../../docs/reasons.md")
 	_, text, ok := strings.Cut(string(page), "\n### "+string(event)+": "+cause+"\n")
 	if !ok {
 		t.Errorf("docs/reasons.md has no section %s: %s", event, cause)
@@ -156,10 +153,7 @@ func TestEachCauseIsLoggedAndExplained(t *testing.T) {
 
 func TestEachDenialIsExplained(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/reasons.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testenv.ReadFile(t, "../../../docs/reasons.md")
 	for action := broker.ActionPublish; int(action) < broker.Actions; action++ {
 		var out bytes.Buffer
 		o := NewObserver(slog.New(New(&out, config.Log{Types: config.LogAll})), finder, true)

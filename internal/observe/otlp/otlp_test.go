@@ -111,10 +111,7 @@ func serve(t *testing.T, lines ...string) (at net.Addr, end func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	served := make(chan error, 1)
 	go func() { served <- b.ServeListener(l, broker.ListenerOptions{}) }()
 	return l.Addr(), func() {

@@ -154,6 +154,15 @@ func ReadFile(t testing.TB, path string) []byte {
 	return data
 }
 
+// WriteFile writes a file that only its owner may read, and returns its path.
+func WriteFile[T string | []byte](t testing.TB, path string, content T) string {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // ShortDir is like t.TempDir, whose path may be too long for a Unix socket.
 func ShortDir(t testing.TB) string {
 	t.Helper()

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -21,6 +20,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 const domain = "mqtt.example.org"
@@ -208,10 +209,7 @@ func (a *acmeServer) finalize(w http.ResponseWriter, r *http.Request) {
 // serve answers handshakes with the configuration of s until the test ends.
 func serve(t *testing.T, s *Source) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {

@@ -10,13 +10,12 @@ import (
 	"encoding/pem"
 	"io"
 	"math/big"
-	"net"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/pki"
 )
 
@@ -118,9 +117,7 @@ func (a *issued) pair(above ...*issued) tls.Certificate {
 
 func write(t *testing.T, file string, content ...[]byte) string {
 	t.Helper()
-	if err := os.WriteFile(file, bytes.Join(content, nil), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, file, bytes.Join(content, nil))
 	return file
 }
 
@@ -165,15 +162,9 @@ func handshake(
 	t *testing.T, s *Source, client *tls.Config,
 ) (server, peer tls.ConnectionState, err error) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	defer l.Close()
-	b, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testenv.Dial(t, l.Addr().String())
 	defer b.Close()
 	a, err := l.Accept()
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	ws "github.com/coder/websocket"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/internal/transport/psk"
@@ -24,16 +25,6 @@ import (
 )
 
 const patience = 30 * time.Second
-
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	return l
-}
 
 // certificate returns a certificate for 127.0.0.1, and the authorities that trust it.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
@@ -76,7 +67,7 @@ func TestDialSpeaksEachLayer(t *testing.T) {
 		for _, path := range []string{"", "/mqtt"} {
 			t.Run(name+path, func(t *testing.T) {
 				t.Parallel()
-				l := c.wrap(listen(t))
+				l := c.wrap(testenv.Listen(t))
 				if path != "" {
 					var err error
 					if l, err = websocket.New(l, websocket.Options{}); err != nil {
@@ -143,7 +134,7 @@ func expectEcho(t *testing.T, conn net.Conn) {
 
 func TestDialReportsAWrongPreSharedKey(t *testing.T) {
 	t.Parallel()
-	l := psk.NewListener(listen(t), &psk.ServerConfig{
+	l := psk.NewListener(testenv.Listen(t), &psk.ServerConfig{
 		Lookup: func(string) ([]byte, bool) { return []byte("theirs"), true },
 	})
 	sendBack(t, l)
@@ -215,7 +206,7 @@ func TestDialEndsWithItsContext(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := listen(t)
+			l := testenv.Listen(t)
 			ctx, cancel := context.WithCancel(t.Context())
 			closed := make(chan error, 1)
 			go func() {

@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 )
 
 func TestDialSetsTheOptionsOfTCP(t *testing.T) {
 	t.Parallel()
-	l := listen(t)
+	l := testenv.Listen(t)
 	conn, err := (&client.Dialer{
 		Address: l.Addr().String(), Bind: "127.0.0.2", UserTimeout: 5 * time.Second,
 		KeepAlive: net.KeepAliveConfig{
@@ -52,7 +53,7 @@ func TestDialUsesMultipathTCPIfTheSystemHasIt(t *testing.T) {
 	enabled, _ := os.ReadFile("/proc/sys/net/mptcp/enabled")
 	has := strings.TrimSpace(string(enabled)) == "1"
 	for _, wanted := range []bool{false, true} {
-		l := listen(t)
+		l := testenv.Listen(t)
 		conn, err := (&client.Dialer{
 			Address: l.Addr().String(), Multipath: wanted,
 		}).Dial(t.Context())

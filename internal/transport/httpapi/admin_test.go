@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,16 +68,7 @@ func vouched(c *broker.Client) bool { return c.Auth == true }
 // serve starts a server and returns its address.
 func serve(t *testing.T, o httpapi.Options, endpoints ...httpapi.Endpoint) string {
 	t.Helper()
-	return serveOn(t, listen(t), o, endpoints...)
-}
-
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
+	return serveOn(t, testenv.Listen(t), o, endpoints...)
 }
 
 func serveOn(
@@ -122,10 +112,7 @@ func ask(t *testing.T, addr, request string, headers ...string) (reply, string) 
 	for _, h := range headers {
 		text += h + "\r\n"
 	}
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testenv.Dial(t, addr)
 	defer conn.Close()
 	if _, err := io.WriteString(conn, text+"\r\n"); err != nil {
 		t.Fatal(err)
@@ -226,8 +213,8 @@ func TestMosquittosEndpointsAnswerAsMosquitto(t *testing.T) {
 func TestLoginAndRulesDecideWhatAClientMayAsk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "index.html"), "front")
-	write(t, filepath.Join(dir, "a.txt"), "a")
+	testenv.WriteFile(t, filepath.Join(dir, "index.html"), "front")
+	testenv.WriteFile(t, filepath.Join(dir, "a.txt"), "a")
 	o := httpapi.Options{
 		HTTPDir: dir, Authenticator: people{"ann": "secret", "joe": "joe"}, Vouched: vouched,
 		Authorizer: grants{
@@ -291,10 +278,7 @@ func TestRefusedClientsAreDisconnected(t *testing.T) {
 		"GET /api/v1/version HTTP/1.1\r\nHost: x\r\n" + login: {200, false},
 		"GET /nothing HTTP/1.1\r\nHost: x\r\n" + login:        {404, false},
 	} {
-		nc, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		nc := testenv.Dial(t, addr)
 		for range 2 { // the second one gets an answer only if the connection stays open
 			if _, err := io.WriteString(nc, request+"\r\n"); err != nil {
 				t.Fatal(err)
@@ -377,7 +361,7 @@ func TestChangesForAnotherSiteAreRefused(t *testing.T) {
 func TestAnswersTellBrowsersWhatTheyMayDo(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "index.html"), "front")
+	testenv.WriteFile(t, filepath.Join(dir, "index.html"), "front")
 	addr := serve(t, httpapi.Options{HTTPDir: dir}, httpapi.Version("1"))
 	for path, want := range map[string]string{
 		"/api/v1/version": "no-store|default-src 'none'; frame-ancestors 'none'|nosniff|no-referrer|SAMEORIGIN",
@@ -444,10 +428,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	addr := serve(t, httpapi.Options{MaxConnections: 2}, httpapi.Version("1"))
 	var open []net.Conn
 	for range 2 {
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := testenv.Dial(t, addr)
 		defer conn.Close()
 		fmt.Fprintf(conn, "GET /api/v1/version HTTP/1.1\r\nHost: x\r\n\r\n")
 		if _, _, err := read(conn, nil); err != nil {
@@ -455,20 +436,13 @@ func TestConnectionsAreBounded(t *testing.T) {
 		}
 		open = append(open, conn)
 	}
-	third, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer third.Close()
+	third := testenv.Dial(t, addr)
 	if n, err := third.Read(make([]byte, 1)); err == nil {
 		t.Errorf("a third connection gets %d bytes", n)
 	}
 	_ = open[0].Close()
 	for { // until the server has noticed it
-		conn, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := testenv.Dial(t, addr)
 		fmt.Fprintf(conn, "GET /api/v1/version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 		a, _, err := read(conn, nil)
 		_ = conn.Close()
@@ -481,11 +455,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 func TestSilentConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, httpapi.Options{Timeout: 50 * time.Millisecond}, httpapi.Version("1"))
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := testenv.Dial(t, addr)
 	if text, err := io.ReadAll(conn); err != nil || len(text) > 0 {
 		t.Errorf("got %q, %v", text, err)
 	}
@@ -521,7 +491,7 @@ func (l shyListener) Accept() (net.Conn, error) {
 
 func TestTheHandshakeBelowComesFirst(t *testing.T) {
 	t.Parallel()
-	addr := serveOn(t, shyListener{listen(t)}, httpapi.Options{}, httpapi.Version("1"))
+	addr := serveOn(t, shyListener{testenv.Listen(t)}, httpapi.Options{}, httpapi.Version("1"))
 	statuses(t, addr, map[string]int{"GET /api/v1/version": 200})
 }
 
@@ -530,7 +500,7 @@ func TestOverTLSTheAPIAnswers(t *testing.T) {
 	certificate := httptest.NewUnstartedServer(nil)
 	certificate.StartTLS()
 	defer certificate.Close()
-	addr := serveOn(t, tls.NewListener(listen(t), certificate.TLS), httpapi.Options{},
+	addr := serveOn(t, tls.NewListener(testenv.Listen(t), certificate.TLS), httpapi.Options{},
 		httpapi.Version("1"))
 	a, err := certificate.Client().Get("https://" + addr + "/api/v1/version")
 	if err != nil {
@@ -551,11 +521,7 @@ func TestPanicsAndFailedLoginsAreLogged(t *testing.T) {
 	panics := httpapi.Endpoint{Public: true, Pattern: "GET /api/v1/x", Handler: http.HandlerFunc(
 		func(http.ResponseWriter, *http.Request) { panic("at the disco") })}
 	addr := serve(t, o, panics)
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := testenv.Dial(t, addr)
 	fmt.Fprintf(conn, "GET /api/v1/x HTTP/1.1\r\nHost: x\r\n\r\n")
 	if text, err := io.ReadAll(conn); err != nil || len(text) > 0 {
 		t.Errorf("got %q, %v", text, err)
@@ -629,12 +595,5 @@ func TestBansAreListedAndLifted(t *testing.T) {
 	statuses(t, addr, map[string]int{"DELETE /api/v1/bans/" + all[1].ID + " ann:secret": 404})
 	if left := list().Bans; len(left) != 2 || left[1].User != "a/b" || left[1].Address != "" {
 		t.Errorf("left %+v", left)
-	}
-}
-
-func write(t *testing.T, file, text string) {
-	t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -7,17 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 // open opens a connection, and sends a request if there is a path.
 func open(t *testing.T, addr, path string) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := testenv.Dial(t, addr)
 	if path == "" {
 		return c
 	}
@@ -43,10 +40,7 @@ func serve(t *testing.T, wrap func(net.Listener) net.Listener) (addr string) {
 			w.WriteHeader(http.StatusNoContent)
 		}),
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(wrap(l)) }()
 	t.Cleanup(func() {
@@ -144,16 +138,9 @@ func TestCloseWaitsForWhoHasTakenAConnection(t *testing.T) {
 			ended = true
 		}),
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	go func() { _ = s.Serve(l) }()
-	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := testenv.Dial(t, l.Addr().String())
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/pires/go-proxyproto"
 	"github.com/pires/go-proxyproto/tlvparse"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 const patience = 20 * time.Second
@@ -289,19 +291,13 @@ func FuzzHeader(f *testing.F) {
 
 func accept(t *testing.T, version int, send string) (*Conn, net.Conn) {
 	t.Helper()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testenv.Listen(t)
 	l, err := NewListener(inner, version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := testenv.Dial(t, l.Addr().String())
 	nc, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)

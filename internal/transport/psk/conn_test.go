@@ -331,16 +331,10 @@ func TestWriteGoesOnAfterADeadline(t *testing.T) {
 
 func TestListenerGivesConnectionsOverPSK(t *testing.T) {
 	t.Parallel()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testenv.Listen(t)
 	l := NewListener(inner, testServer())
 	defer l.Close()
-	a, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	a := testenv.Dial(t, l.Addr().String())
 	b, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)

@@ -61,11 +61,7 @@ func (p *program) say(text string) {
 // listen returns a TLS listener on loopback.
 func listen(t *testing.T, config *ServerConfig) net.Listener {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
+	l := testenv.Listen(t)
 	return NewListener(l, config)
 }
 
@@ -263,10 +259,7 @@ func TestClientConnectsToOpenSSLServer(t *testing.T) {
 
 func dial(t *testing.T, addr string, config *ClientConfig) (*Conn, error) {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testenv.Dial(t, addr)
 	_ = conn.SetDeadline(time.Now().Add(patience))
 	c := Client(conn, config)
 	t.Cleanup(func() { c.Close() })
@@ -329,17 +322,10 @@ func TestMosquittoClientsExchangeAMessage(t *testing.T) {
 func TestClientConnectsToMosquitto(t *testing.T) {
 	t.Parallel()
 	mosquitto := testenv.Program(t, "mosquitto", "mosquitto")
-	dir, err := os.MkdirTemp("", "psk")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := testenv.ShortDir(t)
 	port := testenv.FreePort(t)
 	keys := filepath.Join(dir, "keys")
-	if err := os.WriteFile(keys, []byte("device:"+hex.EncodeToString(testKey)+"\n"),
-		0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, keys, "device:"+hex.EncodeToString(testKey)+"\n")
 	testenv.Mosquitto(t, mosquitto, "allow_anonymous true",
 		fmt.Sprintf("listener %d 127.0.0.1", port), "psk_hint a hint", "psk_file "+keys)
 	addr := fmt.Sprintf("127.0.0.1:%d", port)

@@ -3,21 +3,19 @@ package psk
 import (
 	"encoding/hex"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestKeyFileIsReadWithCommentsAndSpaces(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "psk")
 	text := "\ufeff# comment\r\n\r\ndevice:00ff10\r\n  sensor 1 : ABCDEF \n# x:y\nüñ:01"
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, path, text)
 	k, err := LoadKeys(path)
 	if err != nil {
 		t.Fatal(err)

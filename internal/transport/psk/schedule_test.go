@@ -8,9 +8,10 @@ import (
 	"hash"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func unhex(t testing.TB, s string) []byte {
@@ -68,10 +69,7 @@ type session map[string]string
 
 func recordedSessions(t testing.TB) (all []session) {
 	t.Helper()
-	text, err := os.ReadFile("testdata/openssl-sessions.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "testdata/openssl-sessions.txt")
 	for line := range strings.Lines(string(text)) {
 		name, value, found := strings.Cut(strings.TrimSpace(line), " ")
 		switch {

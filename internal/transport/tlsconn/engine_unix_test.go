@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // socket reads from and writes to a file descriptor without waiting.
@@ -221,19 +223,13 @@ func idleBytes(
 	b *testing.B, n int, clientConfig *tls.Config, run func(nc net.Conn, ready func()),
 ) float64 {
 	b.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	l := testenv.Listen(b)
 	defer l.Close()
 	var wg sync.WaitGroup
 	var open []net.Conn
 	before := inUse()
 	for range n {
-		client, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			b.Fatal(err)
-		}
+		client := testenv.Dial(b, l.Addr().String())
 		server, err := l.Accept()
 		if err != nil {
 			b.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/proxyproto"
 )
 
@@ -80,10 +81,7 @@ func TestChallengeOfACMEIsNoConnection(t *testing.T) {
 func TestConnectionUnderneathHasItsHandshakeFirst(t *testing.T) {
 	t.Parallel()
 	serverConfig, clientConfig := config(t)
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	tcp := testenv.Listen(t)
 	inner, err := proxyproto.NewListener(tcp, 1)
 	if err != nil {
 		t.Fatal(err)

@@ -5,8 +5,6 @@ package tlsconn
 import (
 	"encoding/pem"
 	"io"
-	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -24,15 +22,8 @@ func opensslClient(t *testing.T, args ...string) (p *testenv.Process, ended <-ch
 	serverConfig, _ := config(t)
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	der := serverConfig.Certificates[0].Certificate[0]
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		0o600); err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
+	testenv.WriteFile(t, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	l := testenv.Listen(t)
 	cmd := exec.Command(path, append([]string{
 		"s_client", "-connect", l.Addr().String(), "-CAfile", ca, "-verify_return_error",
 		"-partial_chain",

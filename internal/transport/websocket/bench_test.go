@@ -2,12 +2,13 @@ package websocket
 
 import (
 	"io"
-	"net"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // BenchmarkDecode/64B measures one frame in a read, in place.
@@ -91,16 +92,10 @@ func settle(m *runtime.MemStats) {
 
 func idleSockets(b *testing.B, n int, hold func(io.Closer)) {
 	b.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	l := testenv.Listen(b)
 	defer l.Close()
 	for range n {
-		client, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			b.Fatal(err)
-		}
+		client := testenv.Dial(b, l.Addr().String())
 		hold(client)
 		ours, err := l.Accept()
 		if err != nil {
@@ -112,10 +107,7 @@ func idleSockets(b *testing.B, n int, hold func(io.Closer)) {
 
 func idleConns(b *testing.B, n int, hold func(io.Closer)) {
 	b.Helper()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	inner := testenv.Listen(b)
 	l, err := New(inner, Options{})
 	if err != nil {
 		b.Fatal(err)
@@ -126,10 +118,7 @@ func idleConns(b *testing.B, n int, hold func(io.Closer)) {
 	hello := clientFrame(fin|opBinary, "\x30\x05hello")
 	answer := make([]byte, 1000)
 	for range n {
-		client, err := net.Dial("tcp", inner.Addr().String())
-		if err != nil {
-			b.Fatal(err)
-		}
+		client := testenv.Dial(b, inner.Addr().String())
 		hold(client)
 		if _, err := io.WriteString(client, request()+hello); err != nil {
 			b.Fatal(err)

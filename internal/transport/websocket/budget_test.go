@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // shaking is a listener whose connections have a handshake. It ends with the first byte that
@@ -47,9 +48,7 @@ func (s *shaker) Read(p []byte) (int, error) {
 // of them together.
 func TestHandshakeUpgradeAndConnectHaveOneTime(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "index.html"), []byte("page"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.WriteFile(t, filepath.Join(dir, "index.html"), "page")
 	for name, pages := range map[string]int{"the first request": 0, "a later one": 2} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

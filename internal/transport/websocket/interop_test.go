@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // echo sends everything back that it reads, with Read and Write.
@@ -49,10 +50,7 @@ func interop(t *testing.T, test func(t *testing.T, dial func(t *testing.T) other
 	}{{"blocking", false, echo}, {"parked", false, echoParked}, {"TLS", true, echo}} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			inner, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			inner := testenv.Listen(t)
 			scheme := "ws"
 			if tc.tls {
 				inner, scheme = tls.NewListener(inner, testTLS(t)), "wss"

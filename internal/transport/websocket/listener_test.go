@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // patience is the longest time to wait for something that should happen at once.
@@ -31,10 +32,7 @@ type server struct {
 
 func listen(t *testing.T, o Options) *server {
 	t.Helper()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testenv.Listen(t)
 	return listenOn(t, inner, o)
 }
 
@@ -70,11 +68,7 @@ func (s *server) refusal(t *testing.T) string {
 
 func (s *server) dial(t *testing.T) net.Conn {
 	t.Helper()
-	nc, err := net.Dial("tcp", s.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
+	nc := testenv.Dial(t, s.Addr().String())
 	_ = nc.SetDeadline(time.Now().Add(patience))
 	return nc
 }
@@ -532,10 +526,7 @@ func TestCloseWaitsForGoroutines(t *testing.T) {
 
 func TestFailureOfTheListenerBelowIsReturned(t *testing.T) {
 	t.Parallel()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testenv.Listen(t)
 	broken := errors.New("broken")
 	s := listenOn(t, failing{inner, broken}, Options{})
 	if _, err := s.Accept(); !errors.Is(err, broken) {
@@ -563,10 +554,7 @@ func TestMissingFolderIsAnError(t *testing.T) {
 
 func TestFailedTLSHandshakeIsReported(t *testing.T) {
 	t.Parallel()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testenv.Listen(t)
 	s := listenOn(t, tls.NewListener(inner, testTLS(t)), Options{})
 	nc := s.dial(t)
 	_, _ = io.WriteString(nc, request())

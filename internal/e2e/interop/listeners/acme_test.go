@@ -78,7 +78,7 @@ func startACME(t *testing.T, lifetime time.Duration) *acme {
 		t.Fatal(err)
 	}
 	a.process = startWith(t, []string{"PEBBLE_VA_NOSLEEP=1"}, filepath.Join(folder, "pebble"),
-		"-config", writeFile(t, filepath.Join(dir, "pebble.json"), config), "-dnsserver",
+		"-config", testenv.WriteFile(t, filepath.Join(dir, "pebble.json"), config), "-dnsserver",
 		fmt.Sprintf("127.0.0.1:%d", names))
 	a.process.await("ACME directory available")
 	a.lines = []string{
@@ -108,7 +108,7 @@ func (a *acme) fetchRoot(p *certificates, management int) {
 		root, err = io.ReadAll(answer.Body)
 		return err
 	})
-	writeFile(a.t, a.root, root)
+	testenv.WriteFile(a.t, a.root, root)
 	a.pool = x509.NewCertPool()
 	if !a.pool.AppendCertsFromPEM(root) {
 		a.t.Fatalf("no certificate: %s", root)

@@ -156,7 +156,7 @@ func (b *broker) about(c *badClient) []string {
 func TestBadInputIsRefusedByEveryListener(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
-	keys := writeFile(t, filepath.Join(p.dir, "keys"), []byte("device:"+pskKey+"\n"))
+	keys := testenv.WriteFile(t, filepath.Join(p.dir, "keys"), "device:"+pskKey+"\n")
 	plain, overTLS, overPSK, web, secureWeb, proxied := testenv.FreePort(t), testenv.FreePort(t),
 		testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
 	b := startBroker(t, slices.Concat([]string{

@@ -61,7 +61,7 @@ func (b *broker) configure(lines ...string) {
 		b.t.Fatal(err)
 	}
 	all := append([]string{"user " + me.Username}, lines...)
-	writeFile(b.t, b.conf, []byte(strings.Join(all, "\n")+"\n"))
+	testenv.WriteFile(b.t, b.conf, []byte(strings.Join(all, "\n")+"\n"))
 }
 
 // stop ends the broker with a signal, as an operator does, and checks its exit status.
@@ -118,14 +118,6 @@ func (b *broker) reload() {
 
 // listen returns the configuration line for a listener.
 func listen(port int) string { return fmt.Sprintf("listener %d 127.0.0.1", port) }
-
-func writeFile(t *testing.T, path string, content []byte) string {
-	t.Helper()
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // dial connects to a port of this machine.
 func dial(t *testing.T, port int) net.Conn {

@@ -118,7 +118,7 @@ func TestUserNameComesFromTheCertificate(t *testing.T) {
 		c.Subject = pkix.Name{Organization: []string{"Plant"}}
 	})
 	subject := `CN=device 7,OU=Floor\+1,O=Plant\, Inc.,C=FI`
-	acl := writeFile(t, filepath.Join(p.dir, "acl"),
+	acl := testenv.WriteFile(t, filepath.Join(p.dir, "acl"),
 		[]byte("user device 7\ntopic readwrite by/name/#\n\nuser "+subject+
 			"\ntopic readwrite by/subject/#\n"))
 	byName, bySubject := testenv.FreePort(t), testenv.FreePort(t)
@@ -158,7 +158,7 @@ func TestNewAuthoritiesAreUsedWithoutAReload(t *testing.T) {
 	needMosquitto(t)
 	p := newPKI(t)
 	port, authorities := testenv.FreePort(t), filepath.Join(p.dir, "authorities")
-	writeFile(t, authorities, p.ca.text())
+	testenv.WriteFile(t, authorities, p.ca.text())
 	foreign := issue(t, p.dir, "foreign", p.stranger)
 	b := startBroker(t, listen(port), "allow_anonymous true", "certfile "+p.server.file,
 		"keyfile "+p.server.pem, "cafile "+authorities, "require_certificate true")
@@ -183,7 +183,7 @@ func TestNewAuthoritiesAreUsedWithoutAReload(t *testing.T) {
 // it.
 func replace(t *testing.T, path string, content []byte) {
 	t.Helper()
-	writeFile(t, path+".new", content)
+	testenv.WriteFile(t, path+".new", content)
 	if err := os.Rename(path+".new", path); err != nil {
 		t.Fatal(err)
 	}

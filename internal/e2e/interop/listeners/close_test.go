@@ -97,7 +97,7 @@ func TestRenegotiationEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "openssl", "openssl")
 	p := newPKI(t)
-	keys := writeFile(t, filepath.Join(p.dir, "keys"), []byte("device:"+pskKey+"\n"))
+	keys := testenv.WriteFile(t, filepath.Join(p.dir, "keys"), "device:"+pskKey+"\n")
 	port, overPSK := testenv.FreePort(t), testenv.FreePort(t)
 	b := startBroker(t, append(p.listen(port), listen(overPSK), "psk_hint x", "psk_file "+keys)...)
 	stop := bystanderTLS(t, p, port)

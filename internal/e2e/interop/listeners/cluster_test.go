@@ -76,7 +76,7 @@ func (e *example) startHAProxy() (port int) {
 	defer f.Close()
 	e.replace("bind :1883", "bind fd@3")
 	cmd := exec.Command(path, "-db", "-f",
-		writeFile(e.t, filepath.Join(e.t.TempDir(), "haproxy.cfg"), []byte(e.text)))
+		testenv.WriteFile(e.t, filepath.Join(e.t.TempDir(), "haproxy.cfg"), []byte(e.text)))
 	cmd.ExtraFiles = []*os.File{f}
 	p := testenv.Start(e.t, cmd)
 	e.t.Cleanup(func() { e.t.Logf("HAProxy says:\n%s", p.Text()) })

@@ -72,7 +72,7 @@ func TestAuthoritiesInCapathAreTrusted(t *testing.T) {
 	needMosquitto(t)
 	p := newPKI(t)
 	folder, port := t.TempDir(), testenv.FreePort(t)
-	writeFile(t, folder+"/some name.pem", p.ca.text())
+	testenv.WriteFile(t, folder+"/some name.pem", p.ca.text())
 	b := startBroker(t, listen(port), "allow_anonymous true", "certfile "+p.server.file,
 		"keyfile "+p.server.pem, "capath "+folder, "require_certificate true")
 	mosquitto(t, port, p.trust()...).with(p.client.flags()...).roundTrip()
@@ -83,7 +83,7 @@ func TestAuthoritiesInCapathAreTrusted(t *testing.T) {
 	}
 	mark := b.Mark()
 	// a name like those that openssl rehash gives
-	writeFile(t, folder+"/0a1b2c3d.0", p.stranger.text())
+	testenv.WriteFile(t, folder+"/0a1b2c3d.0", p.stranger.text())
 	b.awaitFrom(mark, "the new TLS files are active")
 	tools.roundTrip()
 }

@@ -28,9 +28,10 @@ func TestExamplesOfTheManualStart(t *testing.T) {
 		"/etc/unio/ca.crt", p.ca.file,
 		"/etc/unio/ca.crl", p.ca.revoke(filepath.Join(p.dir, "crl")),
 		"/etc/unio/acl",
-		writeFile(t, filepath.Join(p.dir, "acl"), []byte("user client\ntopic readwrite #\n")),
-		"/etc/unio/keys", writeFile(t, filepath.Join(p.dir, "keys"), []byte("device:"+pskKey+"\n")),
-		"/etc/unio/passwords", writeFile(t, filepath.Join(p.dir, "passwords"), nil),
+		testenv.WriteFile(t, filepath.Join(p.dir, "acl"), "user client\ntopic readwrite #\n"),
+		"/etc/unio/keys",
+		testenv.WriteFile(t, filepath.Join(p.dir, "keys"), "device:"+pskKey+"\n"),
+		"/etc/unio/passwords", testenv.WriteFile(t, filepath.Join(p.dir, "passwords"), ""),
 		"/var/lib/unio", p.dir, "/var/www/unio", filepath.Join(p.dir, "www"), "/run/unio", runDir,
 		"10.0.0.5", "127.0.0.1",
 	)

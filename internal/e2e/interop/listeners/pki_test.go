@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/pki"
 )
 
@@ -55,8 +56,8 @@ func issue(
 		t: t, x509: pair.Cert, key: pair.Key,
 		file: filepath.Join(dir, name+".crt"), pem: filepath.Join(dir, name+".key"),
 	}
-	writeFile(t, c.file, c.text())
-	writeFile(t, c.pem, c.keyText())
+	testenv.WriteFile(t, c.file, c.text())
+	testenv.WriteFile(t, c.pem, c.keyText())
 	return c
 }
 
@@ -84,7 +85,7 @@ func (c *certificate) chain(above ...*certificate) string {
 	for _, a := range above {
 		all = append(all, a.text())
 	}
-	return writeFile(c.t, c.file+".chain", bytes.Join(all, nil))
+	return testenv.WriteFile(c.t, c.file+".chain", bytes.Join(all, nil))
 }
 
 // flags returns the flags with which mosquitto_pub uses the certificate.
@@ -105,7 +106,7 @@ func (c *certificate) revoke(path string, revoked ...*certificate) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return writeFile(c.t, path, encode("X509 CRL", der))
+	return testenv.WriteFile(c.t, path, encode("X509 CRL", der))
 }
 
 func isAuthority(c *x509.Certificate) {

@@ -102,7 +102,7 @@ func (c tool) atMost(version string) tool {
 	conf := "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMaxProtocol = TLSv" +
 		strings.TrimPrefix(version, "tlsv") + "\n"
 	return tool{c.t, c.args, append(c.env,
-		"OPENSSL_CONF="+writeFile(c.t, filepath.Join(c.t.TempDir(), "openssl.cnf"), []byte(conf)))}
+		"OPENSSL_CONF="+testenv.WriteFile(c.t, filepath.Join(c.t.TempDir(), "openssl.cnf"), conf))}
 }
 
 // publish publishes one message with QoS 1.

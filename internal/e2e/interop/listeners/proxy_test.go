@@ -48,7 +48,7 @@ func haproxy(t *testing.T, frontends ...[]string) []int {
 			fmt.Sprintf("bind fd@%d %s", firstFile+i, lines[0]))
 		conf = append(conf, lines[1:]...)
 	}
-	writeFile(t, cmd.Args[3], []byte(strings.Join(conf, "\n")+"\n"))
+	testenv.WriteFile(t, cmd.Args[3], []byte(strings.Join(conf, "\n")+"\n"))
 	p := testenv.Start(t, cmd)
 	t.Cleanup(func() { t.Logf("HAProxy says:\n%s", p.Text()) })
 	return ports
@@ -61,11 +61,11 @@ func TestPROXYHeadersNameTheClient(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
 	p := newPKI(t)
-	both := writeFile(t, filepath.Join(p.dir, "both.pem"),
+	both := testenv.WriteFile(t, filepath.Join(p.dir, "both.pem"),
 		slices.Concat(p.server.text(), p.server.keyText()))
 	v1, v2, terminated, passed :=
 		testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
-	acl := writeFile(t, filepath.Join(p.dir, "acl"),
+	acl := testenv.WriteFile(t, filepath.Join(p.dir, "acl"),
 		[]byte("topic readwrite #\nuser client\ntopic readwrite #\n"))
 	b := startBroker(t, slices.Concat([]string{"acl_file " + acl},
 		[]string{listen(v1), "enable_proxy_protocol 1", "allow_anonymous true"},
@@ -258,7 +258,7 @@ func TestWebSocketClientsBehindHAProxyKeepTheirAddress(t *testing.T) {
 	t.Parallel()
 	testenv.NPM(t, "js")
 	p := newPKI(t)
-	both := writeFile(t, filepath.Join(p.dir, "both.pem"),
+	both := testenv.WriteFile(t, filepath.Join(p.dir, "both.pem"),
 		slices.Concat(p.server.text(), p.server.keyText()))
 	plain, proxied := testenv.FreePort(t), testenv.FreePort(t)
 	b := startBroker(t, listen(plain), "protocol websockets", "websockets_forwarded_for 127.0.0.1",

@@ -16,9 +16,9 @@ func TestPreSharedKeysAuthenticateClients(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
 	dir := t.TempDir()
-	keys := writeFile(t, filepath.Join(dir, "keys"),
+	keys := testenv.WriteFile(t, filepath.Join(dir, "keys"),
 		[]byte("# devices\ndevice:"+pskKey+"\nother:00ff\n"))
-	acl := writeFile(t, filepath.Join(dir, "acl"), []byte(
+	acl := testenv.WriteFile(t, filepath.Join(dir, "acl"), []byte(
 		"user device\ntopic readwrite of/device/#\nuser other\ntopic readwrite of/other/#\n"))
 	port, plain := testenv.FreePort(t), testenv.FreePort(t)
 	b := startBroker(t, "per_listener_settings true",
@@ -63,7 +63,7 @@ func TestPreSharedKeysAuthenticateClients(t *testing.T) {
 		}
 	}
 	// A reload reads new keys.
-	writeFile(t, keys, []byte("device:beef\n"))
+	testenv.WriteFile(t, keys, "device:beef\n")
 	b.reload()
 	if o := mosquitto(t, plain, "--psk", "beef", "--psk-identity",
 		"device").publish("t", "m"); o.status != 0 {

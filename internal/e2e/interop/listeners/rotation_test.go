@@ -196,7 +196,9 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 			return c.made.Load() >= made+4 && c.acked.Load() >= acked+100
 		})
 	}
-	overwrite := func(t *testing.T, path string, content []byte) { writeFile(t, path, content) }
+	overwrite := func(t *testing.T, path string, content []byte) {
+		testenv.WriteFile(t, path, content)
+	}
 	renew(replace)
 	renew(overwrite)
 	spoil := func(name, path string, content []byte, line string) {

@@ -88,7 +88,7 @@ func TestListenersUseTheSocketsOfSystemd(t *testing.T) {
 func TestASocketWithoutListenerIsAnError(t *testing.T) {
 	t.Parallel()
 	stray, at := socket(t, "tcp4", "127.0.0.1:0")
-	conf := writeFile(t, filepath.Join(t.TempDir(), "unio.conf"),
+	conf := testenv.WriteFile(t, filepath.Join(t.TempDir(), "unio.conf"),
 		[]byte(listen(testenv.FreePort(t))+"\n"))
 	cmd := clitest.Command(t, "", "-c", conf)
 	activate(stray)(cmd)

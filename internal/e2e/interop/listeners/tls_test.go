@@ -96,7 +96,7 @@ func TestIntermediateAuthorityIsSent(t *testing.T) {
 	p := newPKI(t)
 	between := issue(t, p.dir, "between", p.ca, isAuthority)
 	server := issue(t, p.dir, "leaf", between, forServer)
-	authorities := writeFile(t, filepath.Join(p.dir, "authorities"),
+	authorities := testenv.WriteFile(t, filepath.Join(p.dir, "authorities"),
 		slices.Concat(p.ca.text(), between.text()))
 	chained := server.chain(between)
 	files := [][]string{

@@ -104,7 +104,7 @@ func TestAPageInABrowserConnects(t *testing.T) {
 		"index.html": "js/page.html", "mqtt.min.js": "js/node_modules/mqtt/dist/mqtt.min.js",
 	} {
 		content := testenv.ReadFile(t, from)
-		writeFile(t, filepath.Join(web, file), content)
+		testenv.WriteFile(t, filepath.Join(web, file), content)
 	}
 	plain, secure, tcp := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
 	startBroker(t, append(p.listen(secure, "protocol websockets", "http_dir "+web,
@@ -149,7 +149,7 @@ func TestFilesOfTheFolderAreServedOverHTTPS(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
 	web, port := t.TempDir(), testenv.FreePort(t)
-	writeFile(t, filepath.Join(web, "index.html"), []byte("<p>hello"))
+	testenv.WriteFile(t, filepath.Join(web, "index.html"), "<p>hello")
 	startBroker(t, p.listen(port, "protocol websockets", "http_dir "+web)...)
 	for path, status := range map[string]int{
 		"/": 200, "/index.html": 200, "/none": 404, "/../server.key": 404,
