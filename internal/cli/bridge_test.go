@@ -38,5 +38,9 @@ func TestBridgeListAsksTheBrokerOfItsConfiguration(t *testing.T) {
 		if status != 0 || !regexp.MustCompile(`\n`+name+` .*\nafter `).MatchString(out) {
 			t.Errorf("%s: status %d\n%s%s", name, status, out, errs)
 		}
+		status, _, errs = clitest.Unio("ban", "x", "-c", conf)
+		if (status == 0) != (name == "first") {
+			t.Errorf("a ban for the %s broker: status %d\n%s", name, status, errs)
+		}
 	}
 }

@@ -117,7 +117,7 @@ func (h *Health) lacksCopies() string {
 func (h *Health) Tolerance() string {
 	switch h.Tolerates {
 	case 0:
-		return "no node can fail now"
+		return "no further node failure is tolerated"
 	case 1:
 		return "1 node can fail now"
 	}

@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"path/filepath"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -94,10 +94,10 @@ func (f *flags) list() *cobra.Command {
 // ask returns the bridges of the running broker.
 func (f *flags) ask(cmd *cobra.Command) ([]bridge.Status, error) {
 	file := ""
-	if !f.admin.Named() {
+	_, missing := os.Stat(f.configFile)
+	if !f.admin.Named() && (!errors.Is(missing, fs.ErrNotExist) || cmd.Flags().Changed("config")) {
 		cfg, err := f.read()
 		switch {
-		case errors.Is(err, fs.ErrNotExist) && !cmd.Flags().Changed("config"):
 		case err != nil:
 			return nil, err
 		case cfg.Persistence:
@@ -122,16 +122,10 @@ func (f *flags) askNode(ctx context.Context, cfg *config.Config) ([]bridge.Statu
 	defer cancel()
 	var list struct{ Items []bridge.Status }
 	err := f.admin.Ask(f.load, f.configFile, func(c *client.Client) error {
-		var active struct{ Text string } // each line ends with "# FILE:LINE"
 		var nodes struct{ Items []api.Node }
-		file, err := filepath.Abs(f.configFile)
-		if err := errors.Join(err, c.Do(ctx, http.MethodGet, "/config", nil, nil, &active),
-			c.Do(ctx, http.MethodGet, "/nodes", nil, nil, &nodes)); err != nil {
-			return err
-		}
-		// Of several brokers on a host, the first one has the default socket.
+		err := c.Do(ctx, http.MethodGet, "/nodes", nil, nil, &nodes)
 		here := slices.IndexFunc(nodes.Items, func(n api.Node) bool { return n.Here })
-		if here < 0 || !strings.Contains(active.Text, "# "+file+":") {
+		if err != nil || here < 0 {
 			return client.ErrNoBroker
 		}
 		query := url.Values{"node": {nodes.Items[here].ID}}
@@ -147,8 +141,7 @@ func (f *flags) askNode(ctx context.Context, cfg *config.Config) ([]bridge.Statu
 func (f *flags) askStore(cfg *config.Config) (all []bridge.Status, err error) {
 	answer, err := disk.Ask(cfg.StorePath(), bridge.Question)
 	if errors.Is(err, disk.ErrNoBackups) {
-		err = fmt.Errorf("no broker runs with %s, or this user may not ask it: %w",
-			f.configFile, err)
+		err = fmt.Errorf("no broker runs with %s, or this user may not ask it", f.configFile)
 	}
 	if err == nil {
 		err = json.Unmarshal(answer, &all)

@@ -73,14 +73,21 @@ func (t *target) connect() (*client.Client, error) {
 	if t.url != "" && o.Key == "" { // over the socket, the user may do more than a key
 		o.Key = os.Getenv("UNIO_KEY")
 	}
+	var cfg *config.Config
 	if t.configFile != "" && o.Socket == "" {
 		var err error
-		if o.Socket, err = t.configured(); err != nil {
+		if cfg, err = t.load(t.configFile); err != nil {
+			return nil, exit.With(exit.OfConfig(err), err)
+		}
+		if o.Socket, err = t.configured(cfg); err != nil {
 			return nil, err
 		}
 	}
 	c, err := client.New(o)
 	switch {
+	case err == nil && cfg != nil && o.Socket == "" && runsOther(c, cfg, t.configFile):
+		err = fmt.Errorf("the broker at the default admin socket does not run with %s. Give each "+
+			"broker its own socket with 'admin_listener 0 PATH', or leave out -c", t.configFile)
 	case errors.Is(err, client.ErrNoBroker) && runtime.GOOS == "windows":
 		err = errors.New("on Windows, use --url and an API key to reach the admin " +
 			"listener") // no sockets
@@ -95,11 +102,7 @@ func (t *target) connect() (*client.Client, error) {
 }
 
 // configured returns the socket that the configuration names; empty for the usual ones.
-func (t *target) configured() (string, error) {
-	cfg, err := t.load(t.configFile)
-	if err != nil {
-		return "", exit.With(exit.OfConfig(err), err)
-	}
+func (t *target) configured(cfg *config.Config) (string, error) {
 	for i := range cfg.Admin.Listeners {
 		if l := &cfg.Admin.Listeners[i]; l.Port == 0 {
 			return l.Path, nil
