@@ -12,17 +12,18 @@ import (
 //
 // Most filters have no wildcards. They are in hash maps, which are spread over shards
 // with one lock each. A topic name costs one look-up there. Filters with wildcards are in
-// one trie with one lock. Match does not take this lock while the trie is empty, or if it
+// one trie with a striped lock. Match does not take it while the trie is empty, or if it
 // knows from the name before that the trie has nothing: see miss.
 // The index holds a lock only for a look-up or a change, never while it calls a callback.
 type Index[K comparable] struct {
-	seed   maphash.Seed
-	exact  [shards]shard[K]
-	n      atomic.Int64  // subscriptions
-	nWild  atomic.Int64  // the subscriptions that are in wild
-	adds   atomic.Uint64 // how many subscriptions were ever added to wild
-	wildMu sync.RWMutex
-	wild   trie[K] // guarded by wildMu
+	seed    maphash.Seed
+	exact   [shards]shard[K]
+	n       atomic.Int64  // subscriptions
+	nWild   atomic.Int64  // the subscriptions that are in wild
+	adds    atomic.Uint64 // how many subscriptions were ever added to wild
+	readers atomic.Uint32 // numbers the Matches, which take turns in wildMu
+	wildMu  stripes
+	wild    trie[K] // guarded by wildMu
 }
 
 const shards = 64
@@ -42,8 +43,9 @@ type Matches[K comparable] struct {
 	// filter each Key is there once.
 	Filters int
 
-	stack []frame[K]
-	miss  miss[K]
+	stack  []frame[K]
+	miss   miss[K]
+	reader uint32 // see Index.readers; 0: it has no number yet
 }
 
 // miss describes names that no filter with wildcards matches. Messages that follow each other
@@ -75,7 +77,7 @@ func (m *Matches[K]) Reset() {
 
 // NewIndex returns an empty index.
 func NewIndex[K comparable]() *Index[K] {
-	return &Index[K]{seed: maphash.MakeSeed()}
+	return &Index[K]{seed: maphash.MakeSeed(), wildMu: newStripes()}
 }
 
 // Subscribe adds a subscription and reports whether it is new. It replaces a subscription
@@ -151,8 +153,8 @@ func (ix *Index[K]) Subscribers(filter string) (all []Subscription[K]) {
 func (ix *Index[K]) look(filter string, fn func(to target, e *entry[K])) {
 	to := splitTarget(filter)
 	if hasWildcard(to.rest) {
-		ix.wildMu.RLock()
-		defer ix.wildMu.RUnlock()
+		ix.wildMu[0].RLock()
+		defer ix.wildMu[0].RUnlock()
 		if e := ix.wild.find(to.rest); e != nil {
 			fn(to, e)
 		}
@@ -179,13 +181,17 @@ func (ix *Index[K]) Match(name []byte, m *Matches[K]) {
 		return
 	}
 	found := len(m.Subs) + len(m.Groups)
-	ix.wildMu.RLock()
+	if m.reader == 0 {
+		m.reader = ix.readers.Add(1)
+	}
+	mu := &ix.wildMu[m.reader%uint32(len(ix.wildMu))]
+	mu.RLock()
 	read := ix.wild.match(name, m)
 	if found == len(m.Subs)+len(m.Groups) && read <= maxMiss {
 		m.miss.in, m.miss.adds, m.miss.whole = ix, ix.adds.Load(), read > len(name)
 		m.miss.prefix = append(m.miss.prefix[:0], name[:min(read, len(name))]...)
 	}
-	ix.wildMu.RUnlock()
+	mu.RUnlock()
 }
 
 // Len returns the number of subscriptions. Each member of a group counts as one.

@@ -84,7 +84,7 @@ func walk[K comparable, V any](
 			return
 		}
 	}
-	ix.walkWild(look, func() bool { return pause(&ix.wildMu) })
+	ix.walkWild(look, func() bool { return pause(&ix.wildMu[0].RWMutex) })
 	emit()
 }
 
@@ -101,7 +101,7 @@ func (sh *shard[K]) walk(fn func(filter string, e *entry[K]), pause func() bool)
 }
 
 func (ix *Index[K]) walkWild(fn func(filter string, e *entry[K]), pause func() bool) {
-	ix.wildMu.RLock()
-	defer ix.wildMu.RUnlock()
+	ix.wildMu[0].RLock()
+	defer ix.wildMu[0].RUnlock()
 	ix.wild.walk(fn, pause)
 }
