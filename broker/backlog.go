@@ -131,6 +131,15 @@ func (c *conn) expect(
 	return cur
 }
 
+// retainsNothing reports whether a short search shows that no retained message matches a filter.
+// Most subscriptions then need no backlog.
+func (bt *batch) retainsNothing(filter string) bool {
+	cursor, steps := topic.NewCursor(filter), 4
+	found, more := bt.b.retained.Next(&cursor, bt.found[:0:1], &steps)
+	clear(found)
+	return len(found) == 0 && !more
+}
+
 // ending records that the client has unsubscribed from filter. It reports whether retained messages
 // for the subscription may be left. The broker still sends them until UNSUBACK. So a client that
 // sends SUBSCRIBE and UNSUBSCRIBE together gets the retained messages.

@@ -19,7 +19,9 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
-	c.reportReceived(&p)
+	if c.b.options.Load().watched {
+		c.reportReceived(new(p)) // a copy, so that p stays on the stack
+	}
 	var id uint32
 	if p.Properties.Has(mqtt.PropSubscriptionID) {
 		id = p.Properties.SubscriptionIDs[0]
@@ -163,6 +165,9 @@ func (c *conn) subscribe(
 	}
 	c.Lock()
 	defer c.Unlock()
+	if c.backlog() == nil && c.sub.ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
+		return mqtt.ReasonCode(qos), false
+	}
 	c.expect(filter, rest, o, id)
 	return mqtt.ReasonCode(qos), true
 }
