@@ -3,6 +3,7 @@ package bench
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -51,6 +52,13 @@ func newDialer(o *Options) (*dialer, error) {
 		if d.TLS == nil {
 			d.TLS = certs.ForHost(u.Hostname())
 		}
+	}
+	if o.Resume {
+		if d.TLS == nil || d.PSK != nil {
+			return nil, fmt.Errorf("broker %q: --resume needs TLS with certificates", o.Broker)
+		}
+		d.TLS = d.TLS.Clone()
+		d.TLS.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	}
 	if u.Scheme == "ws" || u.Scheme == "wss" {
 		d.WebSocket = u.RequestURI()

@@ -66,6 +66,8 @@ type Options struct {
 	Broker string
 	// for mqtts and wss; nil: trust the system's certificate authorities
 	TLS *tls.Config
+	// resume TLS sessions
+	Resume bool
 	// for mqtts and wss with a pre-shared key instead of certificates; nil: none
 	PSK                *psk.ClientConfig
 	Username, Password string

@@ -110,6 +110,7 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 	fs.StringVarP(&o.Password, "pw", "P", "", "`PASSWORD`")
 	fs.BoolVar(&b.json, "json", false, "report as JSON")
 	fs.BoolVar(&b.quiet, "quiet", false, "print no progress")
+	fs.BoolVar(&o.Resume, "resume", false, "resume TLS sessions")
 	b.tls.flags(fs)
 }
 
