@@ -4,6 +4,7 @@ package broker_test
 
 import (
 	"fmt"
+	"io"
 	"runtime"
 	"testing"
 
@@ -75,4 +76,31 @@ func TestALookAtAllSessionsMakesNoGarbageForEach(t *testing.T) {
 	if n := after.TotalAlloc - before.TotalAlloc; seen != clients*looks || n > 4*clients*looks {
 		t.Errorf("%d bytes were allocated to look at %d sessions", n, seen)
 	}
+}
+
+func TestLargePayloadsMakeNoGarbage(t *testing.T) {
+	onSockets(t, plainOptions, func(t *testing.T, _ *broker.Broker, dial func() *client) {
+		c := dial()
+		c.begin(clean("c"))
+		c.subscribe("t")
+		for _, size := range []int{20_000, 100_000, 1_000_000} {
+			frame := (&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, size)}).
+				Append(nil, mqtt.V5)
+			const n = 200
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			for range n {
+				if _, err := c.nc.Write(frame); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := io.ReadFull(c.nc, frame); err != nil {
+					t.Fatal(err)
+				}
+			}
+			runtime.ReadMemStats(&after)
+			if each := int(after.TotalAlloc-before.TotalAlloc) / n; each > size/2 {
+				t.Errorf("a message of %d bytes allocates %d", size, each)
+			}
+		}
+	})
 }

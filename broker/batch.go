@@ -52,6 +52,9 @@ type batch struct {
 	// no member of a shared subscription has room in its output, see conn.takesExtra
 	lastResort bool
 
+	source  *conn           // whose input is being handled; may be nil
+	buffers []*netio.Buffer // see shared
+
 	handling  []byte       // the packet that is being handled
 	publish   mqtt.Publish // the last PUBLISH that was decoded
 	ack       mqtt.Ack     // the last acknowledgement that was decoded, or one to encode
@@ -119,7 +122,8 @@ func (bt *batch) finish(c *conn) {
 	}
 	bt.message, bt.delivery, bt.handling, bt.why = message{}, store.Delivery{}, nil, ""
 	bt.matches.Reset()
-	bt.publish.Payload, bt.out.Payload, bt.out.Topic = nil, nil, nil
+	bt.releaseBuffers()
+	bt.publish.Payload, bt.publish.Topic, bt.out.Payload, bt.out.Topic = nil, nil, nil, nil
 	bt.b, bt.o, bt.round, bt.attributed = nil, nil, nil, nil
 	batches.Put(bt)
 }
@@ -206,12 +210,12 @@ func (bt *batch) append(c *conn, frame []byte) {
 	bt.touch(c, mqtt.PUBLISH, len(frame))
 }
 
-// share adds a PUBLISH to the output of c: a copy of its head, and the payload itself. Nothing may
-// change the payload later. The caller holds the lock of c.
+// share adds a PUBLISH to the output of c: a copy of its head, and the payload itself, see
+// refer. The caller holds the lock of c.
 func (bt *batch) share(c *conn, head, payload []byte) {
 	out := c.Output()
 	out.Add(head)
-	out.Share(payload)
+	bt.refer(out, payload)
 	bt.grown += waitingCost
 	bt.touch(c, mqtt.PUBLISH, len(head)+len(payload))
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -20,7 +21,7 @@ import (
 //   - Room (deliver.go) when there is room in the output again;
 //   - Closing and Gone (end.go) at the end.
 //
-// One goroutine at a time reads the connection. Only that goroutine uses the field in and the
+// One goroutine at a time reads the connection. Only that goroutine uses the input and the
 // Inbound half of sess.
 type conn struct {
 	netio.Conn
@@ -34,8 +35,6 @@ type conn struct {
 	keepAlive time.Duration // silence after which the connection is closed; 0: never
 	slot      wheelSlot
 	lastSeen  atomic.Int64 // time of the last read, see seen
-	// bytes that have arrived and are not handled yet: the beginning of a packet, or more
-	in []byte
 
 	maxPacket uint32       // the client's Maximum Packet Size
 	expiry    uint32       // Session Expiry Interval, seconds
@@ -121,8 +120,9 @@ func newConn(b *Broker, nc net.Conn, ns *namespace) *conn {
 	if known, ok := netio.Accepted(nc).(*newcomer); ok {
 		c.client = (*Client)(known)
 	} else {
-		c.client = &Client{RemoteAddr: nc.RemoteAddr(), LocalAddr: nc.LocalAddr()}
+		c.client = new(Client)
 	}
+	c.client.RemoteAddr, c.client.LocalAddr = nc.RemoteAddr(), nc.LocalAddr()
 	c.client.Listener = ns.Name
 	return c
 }
@@ -230,12 +230,9 @@ func (c *conn) unpause() {
 // handles them. In an event loop it stops at a packet that may have to wait, and returns deferred.
 func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	c.seen(bt.now)
-	received := len(p)
-	bt.count(bytesReceived, int64(received))
-	if len(c.in) > 0 {
-		c.in = append(c.in, p...)
-		p = c.in
-	}
+	bt.count(bytesReceived, int64(len(p)))
+	p, bt.source = c.Join(p), c
+	total, packets := len(p), 0
 	for len(p) > 0 && !deferred {
 		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
 		if err != nil {
@@ -271,10 +268,18 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			break
 		}
 		p = rest
+		// a read was large because large packets were expected
+		if packets++; packets >= roundPackets && total-len(p) > 2*netio.ReadSize {
+			deferred = bt.round != nil && len(p) > 0
+		}
 	}
-	c.keepUnhandled(p, deferred)
-	if len(c.in) > largePartial && !deferred {
-		bt.grown += int64(received)
+	if c.b.noRoom() {
+		c.Expect(0)
+	} else if packets > 0 {
+		c.Expect((total - len(p)) / packets)
+	}
+	if grown := c.Keep(p, announcedSize(p)); c.Held() > largePartial {
+		bt.grown += int64(grown)
 	}
 	return deferred, nil
 }
@@ -310,30 +315,20 @@ func mayWait(frame []byte) bool {
 	return (kind == mqtt.SUBSCRIBE || kind == mqtt.UNSUBSCRIBE) && len(frame) > mayWaitSize
 }
 
-// keepUnhandled stores in c.in what is not handled yet: an incomplete packet or, if deferred, also
-// complete packets. p is the end of c.in, unless c.in is empty.
-//
-// The memory grows with the bytes that arrive, not with the size that a packet announces. The bytes
-// are moved at most once for each packet, even if they arrive in many small pieces.
-func (c *conn) keepUnhandled(p []byte, deferred bool) {
-	switch {
-	case len(p) == 0:
-		c.in = nil
-	case len(p) == len(c.in): // c.in has exactly these bytes already
-	case deferred && len(c.in) > 0:
-		c.in = p // catchUp handles it at once
-	case cap(c.in) <= 2*netio.ReadSize:
-		c.in = append(c.in[:0], p...)
-	default:
-		// the copy releases the memory of the packets that were handled
-		c.in = append([]byte(nil), p...)
-	}
-	c.Bulk = len(c.in) >= bulkSize
-}
+// roundPackets is how many packets of a large read an event loop handles itself.
+const roundPackets = 256
 
-// bulkSize is a size in bytes. If at least so much of an incomplete packet has arrived, the next
-// reads use large buffers.
-const bulkSize = 4 << 10
+// announcedSize returns the size of the packet with which p begins, or 0 if p is too short.
+func announcedSize(p []byte) int {
+	if len(p) < 2 {
+		return 0
+	}
+	rest, n := binary.Uvarint(p[1:min(len(p), maxHeader)]) // the remaining length has this format
+	if n <= 0 {
+		return 0
+	}
+	return 1 + n + int(rest)
+}
 
 // contain turns a panic into an error, so that the panic closes only this connection. Call it with
 // defer. handling points to the packet that is being handled. It is nil during the handshake:

@@ -63,11 +63,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 	c.holdLogin()
 	judged := c.b.rechecks.Load()
 	timeout := c.b.options.Load().ConnectTimeout
-	start := c.seenAt()
-	if nc, ok := c.Net().(beginner); ok {
-		start = nc.Began()
-	}
-	deadline := start.Add(timeout)
+	deadline := c.seenAt().Add(timeout)
 	if err := c.Net().SetDeadline(deadline); err != nil {
 		return nil, err
 	}

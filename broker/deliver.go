@@ -39,7 +39,7 @@ func (bt *batch) frame(v mqtt.Version, d *store.Delivery) *frame {
 		bt.prepare(&bt.message, d)
 		f.p = bt.out.AppendHead(f.p[:0], v)
 		f.head, f.size = len(f.p), len(f.p)+len(bt.out.Payload)
-		if n := len(bt.out.Payload); n < netio.ShareSize || n < netio.ShareAlone && bt.alone() {
+		if len(bt.out.Payload) < netio.ShareSize {
 			f.p = append(f.p, bt.out.Payload...)
 		}
 		f.ok, f.id = true, 0
@@ -110,7 +110,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		c.version == mqtt.V5 && (d.SubscriptionID != 0 || c.sess.UsesAliases()) {
 		bt.prepare(&bt.message, d)
 		if c.Output().Shares(len(bt.out.Payload)) {
-			bt.out.Payload = bt.kept().Payload
+			bt.out.Payload = bt.shared()
 		}
 		return c.transmit(bt, d)
 	}
@@ -123,9 +123,8 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		binary.BigEndian.PutUint16(f.p[f.id:], d.PacketID)
 		c.sent(bt, d, len(bt.message.payload))
 	}
-	whole := len(f.p) == f.size
-	if out := c.Output(); !whole || out.Size() > 0 && out.Shares(len(bt.message.payload)) {
-		bt.share(c, f.p[:f.head], bt.kept().Payload)
+	if bt.shares(c) {
+		bt.share(c, f.p[:f.head], bt.shared())
 	} else {
 		bt.append(c, f.p)
 	}
@@ -181,7 +180,7 @@ func (c *conn) reportFrame(o *Options, bt *batch, d *store.Delivery, f *frame) {
 // transmit sends bt.out to c, after it has added what is only for c: the topic without the mount
 // point, the subscription identifier, and the topic alias. It returns delivered, or why it has sent
 // nothing: the packet is larger than c accepts, or a DeliveryFunc refuses it. If the payload is
-// large enough to be shared, nothing may change it later. The caller holds the lock of c.
+// large enough to be shared, it must be fit for refer. The caller holds the lock of c.
 // [MQTT-3.3.4-5]
 func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	p := &bt.out
@@ -233,7 +232,7 @@ func (bt *batch) publishTo(c *conn, p *mqtt.Publish) {
 	size := p.Size(c.version)
 	if n := len(p.Payload); out.Shares(n) {
 		out.End(p.AppendHead(out.Begin(size-n), c.version))
-		out.Share(p.Payload)
+		bt.refer(out, p.Payload)
 	} else {
 		out.End(p.Append(out.Begin(size), c.version))
 	}

@@ -33,9 +33,9 @@ package broker
 // Each connection has a goroutine of its own for the handshake, until CONNACK. If the connection
 // comes from a SocketListener on Linux, this goroutine starts when the first bytes have arrived.
 // After CONNACK there are two ways:
-//   - On Linux a few event loops read the plain sockets, which have no layer, such as TLS, between
-//     the socket and MQTT. The goroutine of the connection ends. Options.GoroutinePerConnection can
-//     turn this off, but not for the connections of a SocketListener.
+//   - On Linux a few event loops read the connections of a SocketListener, also through a layer
+//     such as TLS, and other plain sockets. The goroutine of the connection ends.
+//     Options.GoroutinePerConnection turns this off for the latter.
 //   - All other connections keep their goroutine. It waits for data and runs the protocol.
 //
 // A connection gets another goroutine only for a limited time:

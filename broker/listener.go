@@ -69,10 +69,15 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	if !ns.Proxied {
 		c.opened()
 	}
-	c.seen(time.Now())
+	now := time.Now()
+	began := now
+	if nc, ok := nc.(beginner); ok {
+		began = nc.Began()
+	}
+	c.seen(began)
 	c.keepAlive = b.options.Load().ConnectTimeout
 	// this limits the time until the first bytes arrive; then Begin sets a deadline
-	b.wheel.add(c, c.keepAlive)
+	b.wheel.add(c, c.keepAlive-now.Sub(began))
 	c.Start()
 	return c
 }
@@ -96,6 +101,8 @@ func (n *newcomer) Addrs() (local, remote net.Addr) { return n.LocalAddr, n.Remo
 // the poller after CONNECT. noDelay is called for each new connection: true turns Nagle's algorithm
 // off. TCP keep-alive is set as on the socket of l. On other systems SocketListener returns l, and
 // Go decides about both.
+//
+// The event loops also read a [LayeredConn] whose socket is from this listener.
 func SocketListener(l *net.TCPListener, noDelay func() bool) (net.Listener, error) {
 	return netio.Listen(l, noDelay, func(local, remote net.Addr) netio.Addressed {
 		return (*newcomer)(&Client{LocalAddr: local, RemoteAddr: remote})

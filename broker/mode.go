@@ -56,7 +56,7 @@ type routingMode interface {
 	// announce makes the batch's acknowledgements wait until its subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
-	// mayRetain is called before a PUBLISH with RETAIN is handled. Its results are those of throttle.
+	// mayRetain is called before a PUBLISH with RETAIN is handled. It returns as throttle does.
 	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
 	order(c *conn, bt *batch, p *mqtt.Publish)

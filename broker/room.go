@@ -40,7 +40,7 @@ func (b *Broker) SetRoom(bytes int64) {
 }
 
 // starved reports whether c holds the beginning of a large packet while there is no room.
-func (c *conn) starved() bool { return len(c.in) > largePartial && c.b.noRoom() }
+func (c *conn) starved() bool { return c.Held() > largePartial && c.b.noRoom() }
 
 // awaitRoom stops reading from a starved client until the next call of SetRoom.
 func (c *conn) awaitRoom() error {

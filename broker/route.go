@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"math"
 	"net/netip"
 	"slices"
@@ -40,8 +41,7 @@ type message struct {
 func (bt *batch) kept() *store.Message {
 	m := &bt.message
 	if m.stored == nil {
-		body := make([]byte, 0, len(m.payload)+len(m.forwarded))
-		body = append(append(body, m.payload...), m.forwarded...)
+		body := bytes.Join([][]byte{m.payload, m.forwarded}, nil) // does not clear it first
 		n := len(m.payload)
 		s := new(store.Message)
 		bt.lend(s)

@@ -16,8 +16,8 @@ import (
 type sparingListener struct {
 	net.Listener
 	log    *slog.Logger
-	broker *broker.Broker // counts the refusals; nil: the listener may use the reserve
-	spare  func() error   // see quota.Spare
+	broker *broker.Broker       // counts the refusals; nil: the listener may use the reserve
+	spare  func(net.Conn) error // see quota.SpareBeside
 	warned time.Time
 }
 
@@ -36,7 +36,7 @@ func (l *sparingListener) Accept() (net.Conn, error) {
 		if l.broker == nil {
 			return nc, nil
 		}
-		if err = l.spare(); err == nil {
+		if err = l.spare(nc); err == nil {
 			return nc, nil
 		}
 		l.warn(err)

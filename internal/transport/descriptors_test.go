@@ -34,7 +34,7 @@ func TestConnectionsThatNeedReservedDescriptorsAreRefused(t *testing.T) {
 	b, asked := broker.Make(), 0
 	l := &sparingListener{
 		Listener: busyListener{}, log: slog.New(slog.NewTextHandler(&log, nil)), broker: b,
-		spare: func() error {
+		spare: func(net.Conn) error {
 			if asked++; asked <= 100 {
 				return fmt.Errorf("%w (reserved)", syscall.EMFILE)
 			}

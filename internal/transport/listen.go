@@ -153,10 +153,10 @@ func (s *Listening) openAll(
 		}
 		for n, socket := range sockets {
 			ls := layers[i]
-			if tcp, ok := socket.(*net.TCPListener); ok && ls == nil && api == nil {
+			if tcp, ok := socket.(*net.TCPListener); ok && api == nil {
 				socket, err = broker.SocketListener(tcp, s.noDelay.Load)
 			}
-			sparing := &sparingListener{Listener: socket, log: log, spare: quota.Spare}
+			sparing := &sparingListener{Listener: socket, log: log, spare: quota.SpareBeside}
 			if l.Protocol != config.AdminAPI {
 				sparing.broker = s.o.Broker
 			}
@@ -164,7 +164,7 @@ func (s *Listening) openAll(
 				Listener: nagleListener{sparing, &s.noDelay}, config: l, layers: ls, api: api,
 				options: listenerOptions(cfg, l), served: make(chan struct{}),
 			}
-			if ls != nil {
+			if ls != nil && err == nil {
 				ls.describe(&opened.options)
 				opened.Listener, err = ls.wrap(opened.Listener, cfg, s.o.Broker, log)
 			}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"unsafe"
 )
@@ -28,6 +29,9 @@ func Listen(
 		return nil, err
 	}
 	s := &socketListener{TCPListener: l, file: f, raw: raw, noDelay: noDelay, owner: owner}
+	if s.inherited = noDelay(); s.inherited {
+		_ = raw.Control(func(fd uintptr) { sysNoDelay(int(fd), true) })
+	}
 	s.local, _ = l.Addr().(*net.TCPAddr)
 	return s, nil
 }
@@ -38,7 +42,10 @@ type socketListener struct {
 	raw     syscall.RawConn
 	local   *net.TCPAddr
 	noDelay func() bool
-	owner   func(local, remote net.Addr) Addressed
+	// the listening socket has TCP_NODELAY, which connections inherit unless they came before it
+	inherited bool
+	caughtUp  atomic.Bool // those are accepted
+	owner     func(local, remote net.Addr) Addressed
 }
 
 // Close closes the listener. An Accept that waits returns an error.
@@ -56,7 +63,9 @@ func (s *socketListener) Accept() (net.Conn, error) {
 		for {
 			fd, err = sysAccept(l, &from)
 			if !errors.Is(err, syscall.EINTR) && !errors.Is(err, syscall.ECONNABORTED) {
-				return !errors.Is(err, syscall.EAGAIN)
+				empty := errors.Is(err, syscall.EAGAIN)
+				s.caughtUp.CompareAndSwap(false, empty)
+				return !empty
 			}
 		}
 	})
@@ -71,8 +80,8 @@ func (s *socketListener) Accept() (net.Conn, error) {
 			Err: os.NewSyscallError("accept4", err),
 		}
 	}
-	if s.noDelay() {
-		sysNoDelay(fd)
+	if on := s.noDelay(); on != s.inherited || on && !s.caughtUp.Load() {
+		sysNoDelay(fd, on)
 	}
 	local := s.local
 	if at := (syscall.RawSockaddrInet6{}); local.IP.IsUnspecified() && sysLocal(fd, &at) == nil {

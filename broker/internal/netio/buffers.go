@@ -9,5 +9,5 @@ var Buffers = sync.Pool{New: func() any {
 	return &p
 }}
 
-// ReadSize is the largest number of bytes that one read returns.
+// ReadSize is the most bytes that one read returns, unless the packets are large.
 const ReadSize = 16 << 10

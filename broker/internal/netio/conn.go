@@ -61,19 +61,18 @@ type Conn struct {
 
 	engine *Engine
 	owner  Owner
-	// A connection has either a socket that an event loop can watch, or a link; the other field is
-	// nil. Settle may replace the link with a socket.
+	// socket is set if an event loop can watch the connection. link is set if none can, or if there
+	// is a layer above the socket. Settle may replace a link with a socket.
 	socket pollable
 	link   *link
 
+	in  *Buffer // see input; nil if there is none
 	out *Output // data that waits to be written; nil if there is none; the lock guards it
 
 	rest    atomic.Int32 // bytes that may still be read; 0: no limit, see ReadRest and linger
 	stopped atomic.Bool  // Close was called: the owner must not handle more data
 
-	// Bulk says that the owner waits for the rest of a large packet. Then a read takes as much as
-	// it can. The owner sets it in Begin and Received.
-	Bulk bool
+	sizeBits uint8 // see Expect
 	// event says what the next event of the loop means. It belongs to the goroutine that reads.
 	event meaning
 
@@ -84,7 +83,7 @@ type Conn struct {
 	wants   bool // Room must be called, see WantRoom
 	// the last packet says why the connection ends, and the client may not have read it yet
 	unread  bool
-	goodbye bool // Layer.Close was called
+	goodbye bool // Layered.TryClose was called
 }
 
 // stage says how far a connection has ended. It never goes back.
@@ -106,11 +105,13 @@ const (
 	leftover                  // the connection lingers: data is read and discarded
 )
 
-// link is a connection that no event loop can watch.
+// link is a connection that is more, or something else, than the socket of an event loop.
 type link struct {
 	net.Conn
-	raw   syscall.RawConn // the socket; nil if there is none, or before Settle
-	layer *Layer          // the protocol between the socket and the owner's; nil if there is none
+	// Settle sets the others.
+	raw   syscall.RawConn // the socket; nil if there is none
+	layer Layered         // the protocol between the socket and the owner's; nil if there is none
+	sock  io.Writer       // for layer
 }
 
 // ErrRestRead is the cause of the end after [Conn.ReadRest]: the data that had arrived was handled.
@@ -121,15 +122,16 @@ var ErrRestRead = errors.New("the connection was heard out")
 func (c *Conn) Init(e *Engine, nc net.Conn, o Owner) {
 	e.running.Add(1)
 	c.engine, c.owner = e, o
-	if c.socket = e.claim(nc, c); c.socket == nil {
+	if c.socket = e.claim(nc, c); c.socket == nil || net.Conn(c.socket) != nc {
 		c.link = &link{Conn: nc}
 	}
 }
 
-// Start starts to read. If an event loop can watch the socket, the owner's Begin runs when the
-// first bytes have arrived. Otherwise it runs at once.
+// Start starts to read. If an event loop can watch the socket, and no layer may have read from it,
+// the owner's Begin runs when the first bytes have arrived. Otherwise it runs at once.
 func (c *Conn) Start() {
-	if c.socket != nil {
+	if c.socket != nil && (c.link == nil || isDrained(c.link.Conn)) {
+		c.Settle(true)
 		c.event = firstBytes
 		if c.socket.await() == nil {
 			return
@@ -162,7 +164,7 @@ const stackRoom = 4 << 10
 // Net returns the connection as a net.Conn, for Begin. Settle may replace it, so call Net again
 // after that.
 func (c *Conn) Net() net.Conn {
-	if c.socket != nil {
+	if c.link == nil {
 		return c.socket
 	}
 	return c.link.Conn
@@ -177,7 +179,7 @@ func (c *Conn) raw() syscall.RawConn {
 }
 
 // layer returns the protocol between the socket and the owner's, or nil if there is none.
-func (c *Conn) layer() *Layer {
+func (c *Conn) layer() Layered {
 	if c.link == nil {
 		return nil
 	}
@@ -188,12 +190,18 @@ func (c *Conn) layer() *Layer {
 // layers, so that from now on the connection can be written without waiting. If there is no layer,
 // and poll is true, an event loop will read the socket, on systems that have event loops.
 func (c *Conn) Settle(poll bool) {
+	if c.socket != nil && c.link != nil && c.link.layer == nil {
+		c.Lock()
+		defer c.Unlock()
+		c.link.raw, c.link.layer, c.link.sock = c.raw(), c.link.Conn.(Layered), c.socket.writer()
+		return
+	}
 	sc, ok := c.Net().(syscall.Conn)
 	if !ok || !Raw || c.socket != nil {
 		return
 	}
 	raw, err := sc.SyscallConn()
-	if err != nil {
+	if err != nil || needsLoop(raw) {
 		return
 	}
 	c.Lock()
@@ -202,7 +210,7 @@ func (c *Conn) Settle(poll bool) {
 		return
 	}
 	if l, ok := c.link.Conn.(Layered); ok {
-		c.link.layer = NewLayer(l)
+		c.link.layer, c.link.sock = l, newRawWriter(raw)
 	}
 	c.link.raw = raw
 	if !poll || c.link.layer != nil {
@@ -357,7 +365,7 @@ func (c *Conn) sayGoodbye() {
 	}
 	c.goodbye, c.writing = true, true
 	c.Unlock()
-	layer.Close(c.link.raw)
+	layer.TryClose(c.link.sock)
 	c.Lock()
 	c.writing = false
 	c.Unlock()
@@ -367,15 +375,6 @@ func (c *Conn) sayGoodbye() {
 func (c *Conn) finish() {
 	_ = c.Net().Close()
 	c.engine.running.Done()
-}
-
-// Accepted returns the value that the owner function of [Listen] made for nc. It returns nil if nc
-// is from another listener.
-func Accepted(nc net.Conn) Addressed {
-	if a, ok := nc.(interface{ Accepted() Addressed }); ok {
-		return a.Accepted()
-	}
-	return nil
 }
 
 // Addrs implements Addressed.

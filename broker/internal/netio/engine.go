@@ -2,6 +2,7 @@ package netio
 
 import (
 	"cmp"
+	"io"
 	"maps"
 	"net"
 	"slices"
@@ -45,6 +46,8 @@ type pollable interface {
 	// tryRead makes one attempt to read, without waiting. Only the goroutine that reads the
 	// connection may call it.
 	tryRead(p []byte) (int, error)
+	// writer returns a writer that does not wait, but returns syscall.EAGAIN.
+	writer() io.Writer
 	// await makes the loop report the first event, and no later one.
 	await() error
 	// watch makes the loop report each event. From then on the loop's goroutine reads the

@@ -7,7 +7,7 @@ import (
 
 // gather collects several pieces of data for one system call.
 type gather struct {
-	pieces [8]syscall.Iovec
+	pieces [16]syscall.Iovec
 	n      int
 }
 

@@ -14,93 +14,83 @@ type Layered interface {
 	TryClose(sock io.Writer)
 }
 
-// Layer reads and writes a socket through a Layered. Only one goroutine at a time may read, and
-// only one may write.
-type Layer struct {
-	proto Layered
-	in    socketReader
-	out   socketWriter
+// isDrained reports whether a layer says that it holds no input.
+func isDrained(layer any) bool {
+	d, ok := layer.(interface{ Drained() bool })
+	return ok && d.Drained()
+}
 
-	// Only the goroutine that writes uses the fields below.
+// socketReader reads a descriptor, which must stay open meanwhile.
+type socketReader struct{ fd uintptr }
+
+func (s *socketReader) Read(p []byte) (int, error) { return readSome(s.fd, p) }
+
+// turnReader reads the socket of an event loop for one turn. After a short read, or when the budget
+// is spent, it returns syscall.EAGAIN without a system call: epoll reports what is left.
+type turnReader struct {
+	socket pollable
+	budget int  // bytes
+	empty  bool // the socket had no more
+}
+
+func (t *turnReader) Read(p []byte) (int, error) {
+	if t.empty || t.budget <= 0 {
+		return 0, syscall.EAGAIN
+	}
+	n, err := t.socket.tryRead(p)
+	t.budget, t.empty = t.budget-n, n < len(p)
+	return n, err
+}
+
+// rawWriter writes to a socket without waiting.
+type rawWriter struct {
+	raw   syscall.RawConn
+	write func(fd uintptr) bool // made once, so that a write does not allocate
 	p     []byte
-	n     int                   // bytes that TryWrite has taken
-	full  bool                  // TryWrite has returned an error
-	write func(fd uintptr) bool // writeOnce; it is made once, so that a write does not allocate
+	n     int
+	err   error
 }
 
-// NewLayer returns a Layer for l.
-func NewLayer(l Layered) *Layer {
-	layer := &Layer{proto: l}
-	layer.write = layer.writeOnce
-	return layer
-}
-
-// Read reads from the socket fd through the layer, without waiting. It returns syscall.EAGAIN if no
-// data has arrived.
-func (l *Layer) Read(fd uintptr, p []byte) (int, error) {
-	l.in.fd = fd
-	return l.proto.TryRead(&l.in, p)
-}
-
-// Write makes one attempt to write p, without waiting. It returns how many bytes of p the layer has
-// taken, and whether something is left to write.
-func (l *Layer) Write(raw syscall.RawConn, p []byte) (n int, more bool) {
-	l.p, l.n, l.full = p, 0, false
-	err := raw.Write(l.write)
-	l.p = nil
-	return l.n, err != nil || l.n < len(p) || l.full
-}
-
-func (l *Layer) writeOnce(fd uintptr) bool {
-	l.out.fd = fd
-	n, err := l.proto.TryWrite(&l.out, l.p)
-	// the socket is full or broken: drain tries again, and gets the error
-	l.n, l.full = n, err != nil
-	return true
-}
-
-// Close makes the layer announce the end of the connection to the client. It does not close the
-// socket.
-func (l *Layer) Close(raw syscall.RawConn) {
-	_ = raw.Write(func(fd uintptr) bool {
-		l.out.fd = fd
-		l.proto.TryClose(&l.out)
+func newRawWriter(raw syscall.RawConn) *rawWriter {
+	w := &rawWriter{raw: raw}
+	w.write = func(fd uintptr) bool {
+		w.n, w.err = writeAll(fd, w.p)
 		return true
-	})
+	}
+	return w
 }
 
-// socketReader and socketWriter read and write a descriptor, which must stay open meanwhile.
-type (
-	socketReader struct{ fd uintptr }
-	socketWriter struct{ fd uintptr }
-)
+func (w *rawWriter) Write(p []byte) (int, error) {
+	w.p = p
+	err := w.raw.Write(w.write)
+	if w.p = nil; err != nil {
+		return 0, err
+	}
+	return w.n, w.err
+}
 
-func (s *socketReader) Read(p []byte) (int, error) {
+// readSome is Read with the results of an io.Reader.
+func readSome(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := Read(s.fd, p)
-		switch {
-		case errors.Is(err, syscall.EINTR):
-			continue
-		case err != nil:
-			return 0, err
-		case n == 0 && len(p) > 0:
+		switch n, err := Read(fd, p); {
+		case err == nil && n == 0 && len(p) > 0:
 			return 0, io.EOF
+		case err == nil:
+			return n, nil
+		case !errors.Is(err, syscall.EINTR):
+			return 0, err
 		}
-		return n, nil
 	}
 }
 
-// Write writes until the socket takes no more.
-func (s *socketWriter) Write(p []byte) (n int, err error) {
+// writeAll writes until the socket takes no more.
+func writeAll(fd uintptr, p []byte) (n int, err error) {
 	for n < len(p) {
-		m, err := Write(s.fd, p[n:])
-		if errors.Is(err, syscall.EINTR) {
-			continue
-		}
-		if err != nil {
+		if m, err := Write(fd, p[n:]); err == nil {
+			n += m
+		} else if !errors.Is(err, syscall.EINTR) {
 			return n, err
 		}
-		n += m
 	}
 	return n, nil
 }

@@ -55,17 +55,37 @@ func (e *Engine) Close() {
 	}
 }
 
-// claim assigns an event loop to nc, if nc is a socket that Listen has accepted. It returns nil for
-// any other connection, or if there are no loops.
+// claim assigns an event loop to nc, if nc is a socket that Listen has accepted, or a layer above
+// one. It returns nil for any other connection, or if there are no loops.
 func (e *Engine) claim(nc net.Conn, c *Conn) pollable {
-	s, ok := nc.(*socket)
-	if !ok {
+	s := socketOf(nc)
+	if s == nil {
 		return nil
 	}
 	if s.owner, s.loop = c, e.pick(); s.loop == nil {
 		return nil
 	}
 	return s
+}
+
+// socketOf returns the socket of Listen that nc is, or is a layer above, or nil.
+func socketOf(nc net.Conn) *socket {
+	s, _ := nc.(*socket)
+	if l, ok := nc.(interface {
+		Layered
+		syscall.Conn
+	}); ok {
+		raw, _ := l.SyscallConn()
+		below, _ := raw.(*rawSocket)
+		s = (*socket)(below)
+	}
+	return s
+}
+
+// needsLoop reports whether only an event loop can read raw.
+func needsLoop(raw syscall.RawConn) bool {
+	_, ok := raw.(*rawSocket)
+	return ok
 }
 
 // adopt returns a second descriptor of the socket raw, for an event loop. The caller may then close
@@ -134,27 +154,32 @@ func (l *loop) run(r Round) {
 		return
 	}
 	events := make([]syscall.EpollEvent, eventBatch)
+	t := &turn{round: r, buffer: make([]byte, ReadSize)}
 	_ = raw.Read(func(fd uintptr) bool {
-		for {
-			n := epollWait(fd, events)
-			for i := range n {
-				if s := l.find(events[i].Fd); s != nil {
-					s.conn().ready(n, r)
-				}
-			}
-			for s := l.nextNotified(); s != nil; s = l.nextNotified() {
-				s.conn().ready(1, r)
-			}
-			r.Flush()
-			if n <= 0 {
-				return false
-			}
-			if n == len(events) {
-				// let other goroutines run; after smaller batches this costs more than it helps
-				runtime.Gosched()
-			}
+		// Go's poller wakes the loop for each new event, but not for what a round has left.
+		for l.serve(t, events[:epollWait(fd, events)]) {
+			runtime.Gosched()
 		}
+		return false
 	})
+}
+
+// serve runs one round, and reports whether it has left something to read.
+func (l *loop) serve(t *turn, events []syscall.EpollEvent) (more bool) {
+	t.among, more = max(len(events), 1), len(events) == eventBatch
+	for i := range events {
+		if s := l.find(events[i].Fd); s != nil {
+			// after the last data, the end of a connection is left
+			more = s.conn().ready(t) || more || events[i].Events != syscall.EPOLLIN
+		}
+	}
+	for _, s := range l.takeNotified() {
+		if l.watches(s) {
+			more = s.conn().ready(t) || more
+		}
+	}
+	t.round.Flush()
+	return more
 }
 
 // epollWait stores the events that are ready now in events, and returns their number. It does not
@@ -190,26 +215,22 @@ func (l *loop) notify(s *socket) {
 // addNotified adds s to notified, and wakes the loop. mu is held.
 func (l *loop) addNotified(s *socket) {
 	l.notified = append(l.notified, s)
-	if l.bell >= 0 {
+	if l.bell >= 0 && len(l.notified) == 1 {
 		sysRing(l.bell)
 	}
 }
 
-// nextNotified removes a socket from notified and returns it. It skips sockets that the loop does
-// not watch any more, and returns nil if none is left.
-func (l *loop) nextNotified() *socket {
+func (l *loop) takeNotified() (all []*socket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for len(l.notified) > 0 {
-		last := len(l.notified) - 1
-		s := l.notified[last]
-		l.notified[last] = nil
-		l.notified = l.notified[:last]
-		if s.watched {
-			return s
-		}
-	}
-	return nil
+	all, l.notified = l.notified, nil
+	return all
+}
+
+func (l *loop) watches(s *socket) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return s.watched
 }
 
 // register makes epoll report the events what of s. It adds the socket, or changes the events if
@@ -230,7 +251,8 @@ func (l *loop) register(s *socket, what uint32, watched bool) error {
 		return err
 	}
 	l.sockets[fd], s.watched = s, watched
-	if watched && s.conn().EndRequested() { // notify may have been called before, and did nothing
+	// notify may have been called before, and did nothing; and a layer may hold input
+	if c := s.conn(); watched && (c.EndRequested() || c.link != nil && !isDrained(c.link.Conn)) {
 		l.addNotified(s)
 	}
 	return nil

@@ -13,6 +13,7 @@ type loops struct{}
 
 func (*Engine) claim(net.Conn, *Conn) pollable        { return nil }
 func (*Engine) adopt(syscall.RawConn, *Conn) pollable { return nil }
+func needsLoop(syscall.RawConn) bool                  { return false }
 
 // Close does nothing: there are no event loops.
 func (*Engine) Close() {}
@@ -23,3 +24,6 @@ func Listen(
 ) (net.Listener, error) {
 	return l, nil
 }
+
+// Accepted returns nil, because Listen accepts nothing itself.
+func Accepted(net.Conn) Addressed { return nil }

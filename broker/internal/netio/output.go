@@ -34,9 +34,10 @@ type Output struct {
 type part struct {
 	p []byte
 	// the block that contains p; nil: p is shared, or a later part in the same block has it
-	block *block
-	ends  int   // number of packets whose last byte is in p
-	extra extra // those of them that are extra
+	block  *block
+	buffer *Buffer // the reference that keeps a shared p valid; nil: it needs none
+	ends   int     // number of packets whose last byte is in p
+	extra  extra   // those of them that are extra
 }
 
 // extra counts the packets that wait beyond the limit of an Output, see Output.Extra.
@@ -55,16 +56,13 @@ const (
 	// ShareSize is the smallest payload, in bytes, that is always shared. To copy a smaller one is
 	// cheaper than a write of several parts.
 	ShareSize = 16 << 10
-	// ShareAlone is the smallest payload, in bytes, that is shared if the message has only one
-	// receiver. No other client would use the shared copy.
-	ShareAlone = 96 << 10
 	// shareBehind is the smallest payload, in bytes, that is shared if a block or more waits
 	// already.
 	shareBehind = 512
 	// maxSpare is the size, in bytes, above which a block is not used again.
 	maxSpare = 128 << 10
 	// maxWrite is a size in bytes. No more parts are added to a write that has reached it.
-	maxWrite = 256 << 10
+	maxWrite = 512 << 10
 	// maxParts is the largest capacity for parts that an Output keeps when it goes back to the
 	// pool.
 	maxParts = 64
@@ -158,6 +156,12 @@ func (o *Output) Share(p []byte) {
 	o.size += len(p)
 }
 
+// Hold keeps a reference to b until the bytes that were shared last are written.
+func (o *Output) Hold(b *Buffer) {
+	b.refs.Add(1)
+	o.parts[len(o.parts)-1].buffer = b
+}
+
 // Ended says that a packet ends with the data that was added last.
 func (o *Output) Ended() { o.parts[len(o.parts)-1].ends++ }
 
@@ -241,6 +245,9 @@ func (o *Output) Advance(n int) {
 		n -= left
 		if first.block != nil {
 			o.giveBack(first.block)
+		}
+		if first.buffer != nil {
+			first.buffer.Release()
 		}
 		o.extra.add(-first.extra.packets, -first.extra.bytes)
 		*first = part{}

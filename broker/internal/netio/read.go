@@ -46,41 +46,82 @@ func (c *Conn) read() error {
 	return c.readLink()
 }
 
+// turn is what an event loop passes to its connections.
+type turn struct {
+	round  Round
+	among  int    // the number of connections that are ready
+	buffer []byte // of ReadSize bytes
+	turnReader
+}
+
 // ready is called by the event loop when data has arrived, when the client has closed the
-// connection, or after notify. among is the number of connections that are ready in this round.
-func (c *Conn) ready(among int, r Round) {
+// connection, or after notify. It reports whether the socket may have more.
+func (c *Conn) ready(t *turn) (more bool) {
 	switch {
 	case c.event == firstBytes:
 		c.event = received
 		go c.begin()
-		return
+		return false
 	case c.event == leftover:
 		c.discardOnce()
-		return
+		return true
 	case c.stopped.Load():
 		c.leaveLoop(nil, net.ErrClosed)
-		return
+		return false
 	}
-	buffer := Buffers.Get().(*[]byte)
-	n, err := c.socket.tryRead((*buffer)[:share(len(*buffer), among, c.Bulk)])
-	var work func() error
-	switch {
-	case err == nil && n == 0:
-		err = io.EOF
-	case err == nil:
-		work, err = c.receive((*buffer)[:n], r)
-	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.EINTR):
-		if err = nil; c.rest.Load() > 0 {
+	size, resting := share(t.among, c.expected()), c.rest.Load() > 0
+	if resting {
+		size = min(size, ReadSize)
+	}
+	budget := max(size, min(c.Held(), maxRead))
+	t.turnReader = turnReader{socket: c.socket, budget: budget}
+	work, err := c.readOnce(t, size)
+	if c.link != nil { // epoll does not know what a layer holds
+		for work == nil && err == nil {
+			work, err = c.readOnce(t, size)
+		}
+		c.pokeLayer()
+	}
+	if t.socket = nil; err != nil && errors.Is(err, syscall.EAGAIN) {
+		if err = nil; resting && t.budget == budget {
 			err = ErrRestRead
 		}
 	}
-	Buffers.Put(buffer)
 	switch {
 	case work != nil || err != nil:
 		c.leaveLoop(work, err)
-	case c.rest.Load() > 0:
+	case resting:
 		c.socket.notify() // read again, until no data is left
 	}
+	return !t.empty
+}
+
+// readOnce reads up to size bytes, or the rest of a large packet, and passes them to the owner.
+func (c *Conn) readOnce(t *turn, size int) (work func() error, err error) {
+	var large *Buffer
+	p := c.space()
+	switch {
+	case p != nil:
+	case size <= ReadSize:
+		p = t.buffer[:size]
+	default:
+		large = newBuffer(size)
+		p = large.p[:size]
+	}
+	var n int
+	if c.link == nil {
+		n, err = t.Read(p)
+	} else {
+		n, err = c.link.layer.TryRead(&t.turnReader, p)
+	}
+	if n > 0 { // the next read has the error again
+		work, err = c.receive(p[:n], t.round)
+	}
+	if large != nil {
+		large.p = p[:n]
+		large.Release()
+	}
+	return work, err
 }
 
 // leaveLoop takes the connection out of its event loop. A goroutine then runs work or, if err is
@@ -97,18 +138,22 @@ func (c *Conn) leaveLoop(work func() error, err error) {
 	}
 }
 
-// minShare is the smallest size, in bytes, of the buffer for one read.
-const minShare = 4 << 10
+// Limits of one read.
+const (
+	minShare      = 4 << 10
+	maxRead       = 256 << 10
+	maxDirectRead = 1 << 20 // into the input, see Conn.space
+	sharePackets  = 16
+)
 
-// share returns how many bytes of a buffer one connection may fill when several are ready. It is
-// cheaper to read many messages at once, but the other connections wait meanwhile. If bulk is true,
-// the connection waits for the rest of a large packet. It may fill the whole buffer, because a part
-// of a packet is of no use.
-func share(buffer, ready int, bulk bool) int {
-	if bulk {
-		return buffer
+// share returns how many bytes one connection may read when several are ready. It is cheaper to
+// read many packets at once, but the other connections wait meanwhile. The work goes by packets, so
+// a connection whose packets are expected to be larger gets more.
+func share(ready, expected int) int {
+	if expected >= maxRead {
+		return minShare // only the beginning, because it is copied
 	}
-	return max(buffer/ready, minShare)
+	return max(ReadSize/ready, minShare, min(sharePackets*expected, maxRead))
 }
 
 // receive passes data to the owner. After ReadRest it also counts the bytes. When the limit is
@@ -136,13 +181,14 @@ func thenEnd(work func() error) func() error {
 // arrive together.
 func (c *Conn) readSocket() error {
 	var err error
+	sock := new(socketReader)
 	parkErr := c.link.raw.Read(func(fd uintptr) bool {
-		err = c.readReady(fd)
+		err = c.readReady(sock, fd)
 		return err != nil
 	})
 	if err == nil && c.rest.Load() > 0 {
 		// ReadRest was called, and data may have arrived before that
-		_ = c.link.raw.Control(func(fd uintptr) { err = c.readReady(fd) })
+		_ = c.link.raw.Control(func(fd uintptr) { err = c.readReady(sock, fd) })
 	}
 	if err != nil {
 		return err
@@ -152,21 +198,21 @@ func (c *Conn) readSocket() error {
 
 // readReady reads and handles all data that has arrived. It returns nil if the caller should wait
 // for more.
-func (c *Conn) readReady(fd uintptr) error {
+func (c *Conn) readReady(sock *socketReader, fd uintptr) error {
+	sock.fd = fd
 	buffer := Buffers.Get().(*[]byte)
 	defer Buffers.Put(buffer)
 	if c.link.layer != nil {
 		defer c.pokeLayer()
 	}
 	for {
-		n, err := c.tryRead(fd, *buffer)
+		n, err := c.tryRead(sock, *buffer)
 		if n > 0 {
 			if _, err := c.receive((*buffer)[:n], nil); err != nil {
 				return err
 			}
 		}
 		switch {
-		case errors.Is(err, syscall.EINTR):
 		case errors.Is(err, syscall.EAGAIN):
 			return nil
 		case err != nil:
@@ -175,15 +221,11 @@ func (c *Conn) readReady(fd uintptr) error {
 	}
 }
 
-func (c *Conn) tryRead(fd uintptr, p []byte) (int, error) {
+func (c *Conn) tryRead(sock io.Reader, p []byte) (int, error) {
 	if layer := c.link.layer; layer != nil {
-		return layer.Read(fd, p)
+		return layer.TryRead(sock, p)
 	}
-	n, err := Read(fd, p)
-	if n == 0 && err == nil {
-		err = io.EOF
-	}
-	return n, err
+	return sock.Read(p)
 }
 
 // pokeLayer lets the layer write its own data, such as an answer to a ping.

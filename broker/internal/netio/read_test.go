@@ -4,20 +4,17 @@ import "testing"
 
 func TestReadyConnectionsShareABuffer(t *testing.T) {
 	t.Parallel()
-	const buffer = 16 << 10
-	for _, c := range []struct {
-		ready int
-		bulk  bool
-		want  int
-	}{
-		{1, false, buffer},
-		{2, false, buffer / 2},
-		{4, false, minShare},
-		{100, false, minShare},
-		{100, true, buffer}, // the rest of a large packet
+	for _, c := range []struct{ ready, expected, want int }{
+		{1, 64, ReadSize},
+		{2, 64, ReadSize / 2},
+		{4, 64, minShare},
+		{100, 64, minShare},
+		{100, 4 << 10, 64 << 10},
+		{100, 64 << 10, maxRead},
+		{1, 1 << 20, minShare},
 	} {
-		if got := share(buffer, c.ready, c.bulk); got != c.want {
-			t.Errorf("%d ready, bulk %t: %d; want %d", c.ready, c.bulk, got, c.want)
+		if got := share(c.ready, c.expected); got != c.want {
+			t.Errorf("%d ready, packets of %d: %d; want %d", c.ready, c.expected, got, c.want)
 		}
 	}
 }

@@ -66,9 +66,12 @@ func sysLocal(fd int, at *syscall.RawSockaddrInet6) error {
 	return nil
 }
 
-// sysNoDelay turns Nagle's algorithm off.
-func sysNoDelay(fd int) {
-	on := int32(1)
+// sysNoDelay sets TCP_NODELAY.
+func sysNoDelay(fd int, noDelay bool) {
+	var on int32
+	if noDelay {
+		on = 1
+	}
 	_, _, _ = syscall.RawSyscall6(sysSETSOCKOPT, uintptr(fd), syscall.IPPROTO_TCP,
 		syscall.TCP_NODELAY, uintptr(unsafe.Pointer(&on)), 4, 0)
 }

@@ -3,7 +3,6 @@ package netio
 import (
 	"errors"
 	"os"
-	"syscall"
 	"time"
 )
 
@@ -97,18 +96,20 @@ func (c *Conn) next() (out *Output, p []byte) {
 // attempt writes what next has returned, without waiting. It returns how many bytes were taken, and
 // whether data is left that has to wait for the socket.
 func (c *Conn) attempt(out *Output, p []byte) (n int, more bool) {
-	raw := c.raw()
-	switch {
-	case raw == nil:
+	switch l := c.link; {
+	case l == nil:
+	case l.raw == nil:
 		return 0, true
-	case c.layer() != nil:
-		return c.layer().Write(raw, p)
+	case l.layer != nil:
+		p = p[:min(len(p), maxWrite)]
+		n, err := l.layer.TryWrite(l.sock, p)
+		return n, err != nil || n < len(p) // drain tries again, and gets the error
 	}
-	return out.Write(raw)
+	return out.Write(c.raw())
 }
 
-// flushRounds is how often Flush writes before it leaves the rest to drain.
-const flushRounds = 8
+// After so many writes, or so many bytes, Flush leaves the rest to drain.
+const flushRounds, flushBytes = 16, 2 << 20
 
 // Flush writes the output without waiting. If the socket is full, drain writes the rest. If the
 // connection is closing and everything is written, Flush calls hangUp.
@@ -120,7 +121,7 @@ func (c *Conn) Flush() {
 		return
 	}
 	out, p := c.next()
-	for round := 1; out != nil; round++ {
+	for round, total := 1, 0; out != nil; round++ {
 		c.writing = true
 		c.Unlock()
 		n, more := c.attempt(out, p)
@@ -130,7 +131,8 @@ func (c *Conn) Flush() {
 		}
 		out.Advance(n)
 		// other goroutines keep adding data: this may be an event loop, which must not stay here
-		busy := round >= flushRounds && out.Size() > 0
+		total += n
+		busy := (round >= flushRounds || total >= flushBytes) && out.Size() > 0
 		if more || busy {
 			if c.layer() != nil {
 				out.Poke() // the layer may hold data that is not written yet
@@ -173,9 +175,7 @@ func (c *Conn) drain() {
 		out, wants := c.out, c.wants && c.stage == open
 		switch {
 		case out != nil:
-			p := out.Next()
-			c.Unlock()
-			n, err := c.writeOut(p)
+			n, err := c.writeSome(out)
 			if err != nil {
 				c.broken(err)
 				return
@@ -194,6 +194,21 @@ func (c *Conn) drain() {
 			c.owner.Room()
 		}
 	}
+}
+
+// writeSome writes at least a part of out, and waits if necessary. It releases the lock.
+func (c *Conn) writeSome(out *Output) (int, error) {
+	p := out.Next()
+	if c.link != nil || out.Size() <= len(p) && len(p) <= drainChunk {
+		c.Unlock()
+		return c.writeOut(p)
+	}
+	out.Prepare()
+	c.Unlock()
+	if n, _ := out.Write(c.raw()); n > 0 {
+		return n, nil
+	}
+	return c.writeOut(p)
 }
 
 // drained is called at the end of drain, when nothing is left to write. The lock is held, and
@@ -226,34 +241,12 @@ func (c *Conn) writeOut(p []byte) (int, error) {
 	p = p[:min(len(p), drainChunk)]
 	nc := c.Net()
 	deadline := time.Now().Add(time.Duration(c.engine.writeTimeout.Load()))
-	n, err := 0, nc.SetWriteDeadline(deadline)
-	if c.socket != nil && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) {
-		return c.poll(p, deadline)
-	}
-	n, err = nc.Write(p)
+	_ = nc.SetWriteDeadline(deadline) // Write fails, too
+	n, err := nc.Write(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = ErrWriteTimeout
 	}
 	return n, err
-}
-
-// pollInterval is how often poll tries to write.
-const pollInterval = 10 * time.Millisecond
-
-// poll writes a part of p to a socket of an event loop. It is for the time when the system has no
-// second descriptor, with which Write could wait.
-func (c *Conn) poll(p []byte, deadline time.Time) (n int, err error) {
-	for time.Now().Before(deadline) {
-		closed := c.raw().Control(func(fd uintptr) { n, err = Write(fd, p) })
-		if closed != nil {
-			return 0, closed
-		}
-		if !errors.Is(err, syscall.EAGAIN) && !errors.Is(err, syscall.EINTR) {
-			return n, err
-		}
-		time.Sleep(pollInterval)
-	}
-	return 0, ErrWriteTimeout
 }
 
 // broken is called at the end of drain, after a write has failed. The client may have got a part of

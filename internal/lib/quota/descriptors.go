@@ -3,6 +3,7 @@ package quota
 import (
 	"errors"
 	"fmt"
+	"net"
 	"runtime"
 	"syscall"
 )
@@ -42,6 +43,21 @@ func Spare() error {
 			"with the broker's own files)", syscall.EMFILE, d, d.Reserved())
 	}
 	return nil
+}
+
+// SpareBeside is Spare for a connection that was just accepted. Far from the limit its descriptor
+// tells enough, which saves two system calls.
+func SpareBeside(nc net.Conn) error {
+	far := false
+	if sc, ok := nc.(syscall.Conn); ok {
+		if raw, err := sc.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { far = OpenFiles().ForClients(fd + 64) })
+		}
+	}
+	if far {
+		return nil
+	}
+	return Spare()
 }
 
 // Connections returns about how many clients fit beside the descriptors that are open, and those

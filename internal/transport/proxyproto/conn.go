@@ -137,3 +137,6 @@ func (c *Conn) TryWrite(sock io.Writer, p []byte) (int, error) { return sock.Wri
 
 // TryClose does nothing: the PROXY protocol has no message for the end of a connection.
 func (c *Conn) TryClose(io.Writer) {}
+
+// Drained reports whether all further input is in the socket.
+func (c *Conn) Drained() bool { return c.header.Load() != nil }

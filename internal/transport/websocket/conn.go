@@ -33,10 +33,9 @@ const controlTimeout = time.Second
 type Conn struct {
 	inner net.Conn
 	// inner, if it implements layered; nil otherwise, for example if it is a socket
-	layer     layered
-	remote    net.Addr  // the client's address from X-Forwarded-For; nil: that of inner
-	began     time.Time // see Began
-	forwarded bool      // see Forwarded
+	layer  layered
+	remote net.Addr  // the client's address from X-Forwarded-For; nil: that of inner
+	began  time.Time // see Began
 	// data after the request that net/http had read already; only the reading goroutine uses it and
 	// in
 	early []byte
@@ -45,9 +44,11 @@ type Conn struct {
 	wmu sync.Mutex // held while writing to inner; guards out
 	out output
 
+	forwarded bool // see Forwarded
+
 	mu       sync.Mutex // guards the following fields; held only for a moment
-	answers  []byte     // control frames that wait to be written
 	closing  bool       // the last frame in answers is a close frame, or one was written
+	answers  []byte     // control frames that wait to be written
 	deadline time.Time  // the deadline for writing that the caller has set
 }
 
@@ -143,6 +144,9 @@ func (c *Conn) TryRead(sock io.Reader, p []byte) (int, error) {
 	}
 	return 0, c.in.err
 }
+
+// Drained reports whether all further input is in the socket. Only the reader may call it.
+func (c *Conn) Drained() bool { return c.early == nil && c.layer == nil && c.in.err == nil }
 
 // takeEarly copies data that net/http had read already into p.
 func (c *Conn) takeEarly(p []byte) (n int) {

@@ -20,7 +20,7 @@ func (a httpListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &httpConn{Conn: nc, timeout: a.l.o.HandshakeTimeout, started: time.Now()}, nil
+	return &httpConn{Conn: nc, l: a.l, timeout: a.l.o.HandshakeTimeout, started: time.Now()}, nil
 }
 
 func (a httpListener) Close() error   { return a.l.inner.Close() }
@@ -31,6 +31,8 @@ func (a httpListener) Addr() net.Addr { return a.l.inner.Addr() }
 // the connection's goroutine uses its fields. Later they are not used.
 type httpConn struct {
 	net.Conn
+	l             *Listener
+	direct        atomic.Pointer[directUpgrade]
 	timeout       time.Duration
 	handshakeDone bool // the handshake of the layers below is done, or there is none
 	// net/http has read a request; it may already be reading the data after it
@@ -46,6 +48,9 @@ type httpConn struct {
 // Read reads from the connection. The first call does the handshake of the layers below, if there
 // is one.
 func (c *httpConn) Read(p []byte) (int, error) {
+	if c.direct.Load() != nil {
+		return 0, io.EOF
+	}
 	if !c.handshakeDone {
 		if err := c.handshake(); err != nil {
 			c.err = err
@@ -63,6 +68,9 @@ func (c *httpConn) Read(p []byte) (int, error) {
 			if wrong := otherProtocol(p[0]); wrong != nil {
 				// without this check, net/http would wait for the end of a line
 				n, err = 0, wrong
+			} else if d := c.l.direct(c, p[:n]); d != nil {
+				c.direct.Store(d)
+				return 0, io.EOF
 			}
 		}
 		c.err = err
@@ -90,6 +98,14 @@ func (c *httpConn) handshake() error {
 	ctx, cancel := context.WithDeadline(context.Background(), c.started.Add(c.timeout))
 	defer cancel()
 	return hs.HandshakeContext(ctx)
+}
+
+// Close closes the connection, unless it is being upgraded.
+func (c *httpConn) Close() error {
+	if c.direct.Load() != nil {
+		return nil
+	}
+	return c.Conn.Close()
 }
 
 // CloseWrite closes the writing side, so that the client receives the answer before the connection

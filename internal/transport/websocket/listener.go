@@ -1,6 +1,7 @@
 package websocket
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -168,7 +169,9 @@ func (l *Listener) stateChanged(nc net.Conn, state http.ConnState) {
 	case http.StateClosed:
 		defer l.wg.Done()
 		hc := nc.(*httpConn)
-		if cause := hc.failure(); cause != nil {
+		if d := hc.direct.Load(); d != nil {
+			l.handOver(d.conn, d.request, d.protocol, new(bufio.Reader))
+		} else if cause := hc.failure(); cause != nil {
 			l.refused(hc.RemoteAddr(), cause)
 		}
 	default:

@@ -173,10 +173,18 @@ func (l *Listener) upgrade(
 		return
 	}
 	defer l.wg.Done()
-	started := nc.(*httpConn).started
-	c := newConn(nc.(*httpConn).Conn, l.o.MaxFrame)
-	c.began, c.remote = started, remote
-	if err := c.answer(r, protocol, buffered.Reader, l.o.HandshakeTimeout); err != nil {
+	l.handOver(l.newConn(nc.(*httpConn), remote), r, protocol, buffered.Reader)
+}
+
+func (l *Listener) newConn(hc *httpConn, remote net.Addr) *Conn {
+	c := newConn(hc.Conn, l.o.MaxFrame)
+	c.began, c.remote = hc.started, remote
+	return c
+}
+
+// handOver answers the request, and waits until Accept has returned c.
+func (l *Listener) handOver(c *Conn, r *http.Request, protocol string, buffered *bufio.Reader) {
+	if err := c.answer(r, protocol, buffered, l.o.HandshakeTimeout); err != nil {
 		l.refused(c.RemoteAddr(), fmt.Errorf("upgrade: %w", err))
 		return
 	}
@@ -206,7 +214,7 @@ func (c *Conn) answer(
 		_ = c.inner.Close()
 		return err
 	}
-	_ = c.inner.SetWriteDeadline(time.Time{})
+	_ = c.inner.SetDeadline(time.Time{})
 	return nil
 }
 
