@@ -211,7 +211,7 @@ func (l *lab) fairness(ctx context.Context) (string, error) {
 		{"alone", "", ""},
 		{
 			"with one flooding publisher",
-			"fan-out --subscribers 1 --for 1h --warmup 0", "publish",
+			flood, "publish",
 		},
 		{
 			"with 1 MB/s to one stalled subscriber",

@@ -99,8 +99,9 @@ func run(ctx context.Context, s settings) error {
 		return err
 	}
 	l.unio = filepath.Join(l.work, "unio")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", l.unio,
-		"./cmd/unio").CombinedOutput(); err != nil {
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", l.unio, "./cmd/unio")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
+	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build unio: %w\n%s", err, out)
 	}
 	if err := os.MkdirAll(s.out, 0o755); err != nil {

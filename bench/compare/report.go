@@ -167,7 +167,8 @@ const marker = "<!-- make compare writes the rest of this page -->\n"
 const methodText = "\n## Method\n\n`make compare` starts each broker anew for each run of [unio " +
 	"bench](../bench.md). Figures are\nmedians, and lower is better. The last column is the best " +
 	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), or one " +
-	"too short to measure.\n\n"
+	"too short to measure. Only Unio and Mosquitto run\nwith WebSocket and TLS. TLS is 1.3 with a " +
+	"P-256 key; the load generator offers X25519MLKEM768.\n\n"
 
 const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
 	"pair is a publisher and its subscriber.\n\n"

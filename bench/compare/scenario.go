@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,11 +25,18 @@ type metric struct {
 
 // scenario is a run of unio bench.
 type scenario struct {
-	name    string
-	args    []string
-	timed   bool // runs for a time, see lab.duration, and not for a number of messages
-	stored  bool // Unio stores the data on the disk, and syncs it
+	name  string
+	args  []string
+	timed bool // runs for a time, see lab.duration, and not for a number of messages
+	setup
 	metrics []metric
+}
+
+// setup is what a scenario needs beyond a plain listener.
+type setup struct {
+	stored bool   // Unio stores the data on the disk, and syncs it
+	scheme string // "ws" or "mqtts"; empty: plain TCP
+	beside string // another run of unio bench at the same time
 }
 
 // The charts.
@@ -80,10 +88,11 @@ func scenarios(quick bool) []scenario {
 	if quick {
 		many, idle = 5000, 1000
 	}
-	return []scenario{
+	fleet := []scenario{
 		{
 			"1000 pairs, 5 messages/s each, QoS 0",
-			args("one-to-one --pairs 1000 --rate 5000"), true, false,
+			args("one-to-one --pairs 1000 --rate 5000"), true,
+			setup{},
 			[]metric{
 				cpu("per message", "publish"),
 				latency("p99 latency", "publish"),
@@ -91,60 +100,71 @@ func scenarios(quick bool) []scenario {
 		},
 		{
 			"100 pairs, 10 messages/s each, QoS 1", args("one-to-one -q 1 --rate 1000"),
-			true, false,
+			true,
+			setup{},
 			[]metric{latency("p99 latency", "publish")},
 		},
 		{
 			"200 pairs, one message in flight each, QoS 0",
-			args("one-to-one --pairs 200 --window 1"), true, false,
+			args("one-to-one --pairs 200 --window 1"), true,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
 		{
 			"1000 publishers to a shared group of one, QoS 0", args("shared --subscribers 1"), true,
-			false,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
 		{
 			"1000 publishers to a shared group of one, QoS 1", args("shared --subscribers 1 -q 1"),
-			true, false,
+			true,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
 		{
 			grouped(idle) + " idle connections with a subscription each",
-			args("idle --for 12s --connections " + strconv.Itoa(idle)), false, false,
+			args("idle --for 12s --connections " + strconv.Itoa(idle)), false,
+			setup{},
 			[]metric{
 				memory("per connection, after 12 seconds", "hold"),
 				cpu("to connect and subscribe", "connect"),
 			},
 		},
 		{
-			"connect and disconnect", args("connect"), true, false,
+			"connect and disconnect", args("connect"), true,
+			setup{},
 			[]metric{
 				cpu("per connection", "connect"),
 				latency("p99 time to CONNACK", "connect"),
 			},
 		},
+	}
+	batched := []scenario{
 		{
-			firstBatched, args("one-to-one --size 16"), true, false,
+			firstBatched, args("one-to-one --size 16"), true,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
 		{
-			"one-to-one QoS 1, 64 bytes, windows of 20", args("one-to-one -q 1"), true, false,
+			"one-to-one QoS 1, 64 bytes, windows of 20", args("one-to-one -q 1"), true,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
 		{
-			"one-to-one QoS 2, 64 bytes, windows of 20", args("one-to-one -q 2"), true, false,
+			"one-to-one QoS 2, 64 bytes, windows of 20", args("one-to-one -q 2"), true,
+			setup{},
 			[]metric{cpu("per message", "publish")},
 		},
-		{"fan-out 1 to 1000, QoS 0", args("fan-out"), true, false, []metric{
+		{"fan-out 1 to 1000, QoS 0", args("fan-out"), true, setup{}, []metric{
 			cpu("per message", "publish"),
 		}},
-		{"fan-out 1 to 1000, QoS 1", args("fan-out -q 1"), true, false, []metric{
+		{"fan-out 1 to 1000, QoS 1", args("fan-out -q 1"), true, setup{}, []metric{
 			cpu("per message", "publish"),
 		}},
 		{
 			grouped(many) + " filters, exact and wildcard",
-			args("wildcards --settle 12s --filters " + strconv.Itoa(many)), true, false,
+			args("wildcards --settle 12s --filters " + strconv.Itoa(many)), true,
+			setup{},
 			[]metric{
 				cpu("per message", "publish"),
 				cpu("per subscription", "subscribe"),
@@ -153,7 +173,8 @@ func scenarios(quick bool) []scenario {
 		},
 		{
 			grouped(many) + " retained messages",
-			args("retained --settle 12s -n " + strconv.Itoa(many)), false, false,
+			args("retained --settle 12s -n " + strconv.Itoa(many)), false,
+			setup{},
 			[]metric{
 				cpu("to store", "store"), cpu("to send", "send"),
 				memory("per message, after 12 seconds", "store"),
@@ -161,15 +182,18 @@ func scenarios(quick bool) []scenario {
 		},
 		{
 			"offline queues, " + grouped(many) + " messages QoS 1",
-			args("offline -q 1 -n " + strconv.Itoa(many)), false, false,
+			args("offline -q 1 -n " + strconv.Itoa(many)), false,
+			setup{},
 			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
 		},
 		{
 			"offline queues, synced to disk by Unio only",
-			args("offline -q 1 -n " + strconv.Itoa(many)), false, true,
+			args("offline -q 1 -n " + strconv.Itoa(many)), false,
+			setup{stored: true},
 			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
 		},
 	}
+	return slices.Concat(fleet, latencyScenarios(), layerScenarios(idle), batched, sizeScenarios())
 }
 
 // grouped returns a number as text, with commas between groups of three digits.
@@ -192,12 +216,29 @@ func (l *lab) measure(ctx context.Context, p *peer, s *scenario) outcome {
 	if s.stored && p.name == "unio" {
 		p = persistent(p, "always")
 	}
+	if s.scheme != "" {
+		if p.name != "unio" && p.name != "mosquitto" {
+			return outcome{report: new(bench.Report)}
+		}
+		p = layered(p, s.scheme)
+	}
 	r, err := l.start(ctx, p)
 	if err != nil {
 		return outcome{err: err}
 	}
 	defer r.halt()
 	a := slices.Clone(s.args)
+	if s.scheme != "" {
+		r.addr = s.scheme + "://" + r.addr
+		a = append(a, "--cafile", filepath.Join(r.dir, pemFile))
+	}
+	if s.beside != "" {
+		end, err := l.background(ctx, r, s.beside, "publish")
+		if err != nil {
+			return outcome{err: err}
+		}
+		defer end()
+	}
 	if s.timed {
 		a = append(a, "--for", l.duration().String(), "--warmup", (l.duration() / 4).String())
 	}

@@ -3,22 +3,21 @@
 // sockets, because no system allows so many sockets for one address. So the command measures only
 // the broker's own work. It also measures how long an operator waits for a list of them.
 //
-//	go run ./bench/sessions [-max 1000000] [-messages 200000]
+//	go run ./bench/sessions [-max 1000000] [-messages 200000] [-tls]
 package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,14 +30,15 @@ func main() {
 		"measure with 1000 clients, 10,000, and so on up to this many")
 	messages := flag.Int("messages", 200_000,
 		"that are published at each step, each for one client")
+	secure := flag.Bool("tls", false, "use TLS; a connect then includes both sides of a handshake")
 	flag.Parse()
-	if err := run(*most, *messages); err != nil {
+	if err := run(*most, *messages, *secure); err != nil {
 		fmt.Fprintln(os.Stderr, "sessions:", err)
 		os.Exit(1)
 	}
 }
 
-func run(most, messages int) error {
+func run(most, messages int, secure bool) error {
 	b, err := broker.New(broker.Options{})
 	if err != nil {
 		return err
@@ -52,35 +52,18 @@ func run(most, messages int) error {
 	}
 	defer operator.stop()
 	var pages []string
-	before := heap()
-	var packets counter
-	fmt.Println("| clients | ns per message | bytes each, with a goroutine | us to connect and subscribe |\n|--:|--:|--:|--:|")
-	have, expected := 0, int64(0)
+	f := &fleet{listener: l, base: heap()}
+	if secure {
+		if f.tls, err = newTLS(); err != nil {
+			return err
+		}
+	}
+	fmt.Println("| clients | bytes each | connect and subscribe, us | message, us | ping, us | " +
+		"reconnect of all, us |\n|--:|--:|--:|--:|--:|--:|")
 	for n := 1000; n <= most; n *= 10 {
-		started := time.Now()
-		expected += 2 * int64(n-have) // CONNACK and SUBACK
-		for ; have < n; have++ {
-			l.conns <- &client{
-				in: hello(fmt.Sprint("c", have), fmt.Sprint("clients/", have)), sent: &packets,
-				ended: make(chan struct{}),
-			}
-		}
-		if err := packets.await(expected); err != nil {
+		if err := f.measure(n, messages); err != nil {
 			return err
 		}
-		connecting := time.Since(started)
-		used := heap() - before
-		expected += 1 + int64(messages) // the publisher gets a CONNACK, too
-		pub := publisher(n, messages, &packets)
-		started = time.Now()
-		l.conns <- pub
-		if err := packets.await(expected); err != nil {
-			return err
-		}
-		took := time.Since(started)
-		_ = pub.Close()
-		fmt.Printf("| %d | %d | %d | %.1f |\n", n, took.Nanoseconds()/int64(messages),
-			used/uint64(n), float64(connecting.Microseconds())/float64(n-n/10))
 		row, err := operator.measure(n)
 		if err != nil {
 			return err
@@ -99,9 +82,70 @@ func run(most, messages int) error {
 	return nil
 }
 
+// fleet is the clients.
+type fleet struct {
+	listener *listener
+	tls      *tls.Config // nil: none
+	base     uint64      // the memory without clients
+	clients  []*client
+	packets  counter
+	err      error // the first one
+}
+
+// measure lets the fleet grow to n clients, and prints a row.
+func (f *fleet) measure(n, messages int) error {
+	have := len(f.clients)
+	f.clients = append(f.clients, make([]*client, n-have)...)
+	connect := f.time(n-have, 2, func(i int) { f.connect(have + i) })
+	used := heap() - f.base
+	pub := publisher(n, messages)
+	message := f.time(1, 1+messages, func(int) { f.dial(pub) }) / float64(messages)
+	_ = pub.Close()
+	ping := f.time(n, 1, func(i int) { f.clients[i].wake <- true })
+	again := f.time(n, 2, f.connect) // each takes over its old connection
+	if f.err == nil {
+		fmt.Printf("| %d | %d | %.1f | %.2f | %.1f | %.1f |\n",
+			n, used/uint64(n), connect, message, ping, again)
+	}
+	return f.err
+}
+
+// maxBehind is how many steps may wait for their answers, like the backlog of a listener.
+const maxBehind = 4096
+
+// time runs n steps, each of which makes the broker send so many packets. It returns the
+// microseconds per step.
+func (f *fleet) time(n, packets int, step func(i int)) float64 {
+	started, before := time.Now(), f.packets.n.Load()
+	for i := 0; i < n && f.err == nil; i++ {
+		if f.err = f.packets.await(before + int64((i-maxBehind)*packets)); f.err == nil {
+			step(i)
+		}
+	}
+	if f.err == nil {
+		f.err = f.packets.await(before + int64(n*packets))
+	}
+	return float64(time.Since(started).Microseconds()) / float64(n)
+}
+
+func (f *fleet) connect(i int) {
+	f.clients[i] = newClient(hello(fmt.Sprint("c", i), fmt.Sprint("clients/", i)))
+	f.dial(f.clients[i])
+}
+
+func (f *fleet) dial(c *client) {
+	nc := net.Conn(c)
+	if f.tls != nil {
+		nc, f.err = c.secure(f.tls)
+	}
+	f.listener.conns <- counted{nc, &f.packets}
+}
+
 // hello returns the packets that a client sends: CONNECT and, if filter is not empty, SUBSCRIBE.
 func hello(id, filter string) []byte {
-	p := (&mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: id}).Append(nil, mqtt.V311)
+	p := (&mqtt.Connect{
+		Version: mqtt.V311, CleanStart: true, ClientID: id, KeepAlive: 3600,
+	}).Append(nil, mqtt.V311)
 	if filter == "" {
 		return p
 	}
@@ -112,7 +156,7 @@ func hello(id, filter string) []byte {
 
 // publisher returns a client that publishes messages. Each message goes to a randomly chosen
 // client.
-func publisher(clients, messages int, packets *counter) *client {
+func publisher(clients, messages int) *client {
 	all := hello("publisher", "")
 	payload := make([]byte, 64)
 	for range messages {
@@ -120,7 +164,7 @@ func publisher(clients, messages int, packets *counter) *client {
 			Topic: fmt.Append(nil, "clients/", rand.IntN(clients)), Payload: payload,
 		}).Append(all, mqtt.V311)
 	}
-	return &client{in: all, sent: packets, ended: make(chan struct{})}
+	return newClient(all)
 }
 
 // counter counts the packets that the broker writes. Each write has one or more whole packets.
@@ -141,73 +185,3 @@ func heap() uint64 {
 	runtime.ReadMemStats(&m)
 	return m.HeapInuse + m.StackInuse
 }
-
-// client is a connection in memory. All that its client sends is there from the beginning, and the
-// client reads everything immediately.
-type client struct {
-	in    []byte
-	sent  *counter
-	ended chan struct{}
-	once  sync.Once
-}
-
-func (c *client) Read(p []byte) (int, error) {
-	if n := copy(p, c.in); n > 0 {
-		c.in = c.in[n:]
-		return n, nil
-	}
-	c.in = nil
-	<-c.ended
-	return 0, io.EOF
-}
-
-func (c *client) Write(p []byte) (int, error) {
-	for rest := p; len(rest) > 0; {
-		frame, more, err := mqtt.Split(rest, mqtt.MaxPacketSize)
-		if err != nil || frame == nil {
-			return 0, fmt.Errorf("not a packet: %x, %w", rest, err)
-		}
-		c.sent.n.Add(1)
-		rest = more
-	}
-	return len(p), nil
-}
-
-func (c *client) Close() error {
-	c.once.Do(func() { close(c.ended) })
-	return nil
-}
-
-func (c *client) LocalAddr() net.Addr              { return address{} }
-func (c *client) RemoteAddr() net.Addr             { return address{} }
-func (c *client) SetDeadline(time.Time) error      { return nil }
-func (c *client) SetReadDeadline(time.Time) error  { return nil }
-func (c *client) SetWriteDeadline(time.Time) error { return nil }
-
-type address struct{}
-
-func (address) Network() string { return "memory" }
-func (address) String() string  { return "memory" }
-
-// listener returns these connections to the broker.
-type listener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *listener) Addr() net.Addr { return address{} }
