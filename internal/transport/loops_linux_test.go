@@ -77,8 +77,7 @@ func TestIdleClientsHaveOneDescriptorAndNoGoroutine(t *testing.T) {
 	const n = 30
 	used := func() (descriptors, goroutines int) {
 		open, _ := os.ReadDir("/proc/self/fd")
-		stacks := make([]byte, 1<<20)
-		return len(open), bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("netio.(*Conn)"))
+		return len(open), frames("netio.(*Conn)")
 	}
 	onLayers(t, func(t *testing.T, connect func(string) *servertest.Client) {
 		connect("first").Ping()
@@ -93,6 +92,30 @@ func TestIdleClientsHaveOneDescriptorAndNoGoroutine(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+func TestStalledReadersHaveOneDescriptor(t *testing.T) {
+	const n = 8
+	onLayers(t, func(t *testing.T, connect func(string) *servertest.Client) {
+		pub := connect("pub")
+		for i := range n {
+			connect(fmt.Sprint(i)).Subscribe("t", 0)
+		}
+		before, _ := os.ReadDir("/proc/self/fd")
+		for range 8 {
+			pub.Publish("t", string(make([]byte, 1<<20)), 1)
+		}
+		testenv.Until(t, "all writers wait", func() bool { return frames("netio.waitFor(") >= n })
+		if after, _ := os.ReadDir("/proc/self/fd"); len(after) > len(before) {
+			t.Errorf("%d descriptors have become %d", len(before), len(after))
+		}
+	})
+}
+
+// frames counts the calls of a function in the stacks of all goroutines.
+func frames(name string) int {
+	stacks := make([]byte, 1<<20)
+	return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte(name))
 }
 
 // The subscriber reads late, so its socket is full. The last packets stay in the layer while the

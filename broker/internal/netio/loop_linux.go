@@ -174,9 +174,17 @@ func (l *loop) serve(t *turn, events []syscall.EpollEvent) (more bool) {
 		}
 	}
 	for _, s := range l.takeNotified() {
-		if l.watches(s) {
-			more = s.conn().ready(t) || more
+		if !l.watches(s) {
+			continue
 		}
+		// a connection that lingers has ended already, and is not worth it
+		if c := s.conn(); c.event == received && s.hasWaited() {
+			if err := s.watch(); err != nil {
+				c.leaveLoop(nil, err)
+				continue
+			}
+		}
+		more = s.conn().ready(t) || more
 	}
 	t.round.Flush()
 	return more

@@ -64,3 +64,27 @@ func TestFullSocketWithoutASecondDescriptor(t *testing.T) {
 type noRound struct{}
 
 func (noRound) Flush() {}
+
+// The client takes more than drainChunk, but too little for Linux to wake a writer.
+func TestAWriteDoesNotTimeOutIfTheSocketHasRoom(t *testing.T) {
+	t.Parallel()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX,
+		syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	near, far := &socket{fd: int32(pair[0])}, &socket{fd: int32(pair[1])}
+	defer near.Close()
+	defer far.Close()
+	c := &Conn{engine: new(Engine), socket: near} // each write is late at once
+	p := make([]byte, 2*drainChunk)
+	for err == nil {
+		_, err = c.writeOut(p)
+	}
+	if n, _ := far.tryRead(p); n != len(p) || err != ErrWriteTimeout {
+		t.Fatalf("%d bytes came before %v", n, err)
+	}
+	if _, err := c.writeOut(p); err != nil {
+		t.Error(err)
+	}
+}

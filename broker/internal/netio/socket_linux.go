@@ -79,9 +79,7 @@ func (s *socket) Close() error {
 	}
 	s.closed = true
 	if w := s.wait; w != nil && w.file != nil {
-		if err := w.file.Close(); w.own {
-			return err
-		}
+		return w.file.Close()
 	}
 	return sysClose(int(s.fd))
 }

@@ -13,16 +13,17 @@ import (
 
 // waiter is what a socket needs while it has a deadline, or its Read or Write waits.
 //
-// They wait in Go's poller, which a descriptor leaves only by being closed. Read waits before an
-// event loop watches the socket, so it uses the socket's own descriptor, and watch replaces that.
-// Write uses a second descriptor. Without a free one the socket stays in both pollers, which costs
-// only wake-ups.
+// They wait in Go's poller, which a descriptor leaves only by being closed. So afterwards watch
+// replaces the descriptor with a duplicate. Without a free one the socket stays in both pollers,
+// which costs only wake-ups.
 type waiter struct {
 	deadlines [2]time.Time // by direction
-	file      *os.File     // in Go's poller; nil: nothing has waited
-	own       bool         // file has socket.fd
+	file      *os.File     // has socket.fd, in Go's poller; nil: nothing has waited
 	users     int          // goroutines that wait for file
+	done      bool         // the event loop should call watch again
 }
+
+func (w *waiter) idle() bool { return w.users == 0 && w.deadlines == [2]time.Time{} }
 
 type direction int
 
@@ -53,7 +54,7 @@ func (s *socket) transfer(d direction, try transferFunc, p []byte) (int, error) 
 	if !errors.Is(err, syscall.EAGAIN) {
 		return n, err
 	}
-	w := s.enterPoller(d)
+	w := s.enterPoller()
 	w.users++
 	s.mu.Unlock()
 	m, err := waitFor(w.file, d, try, p[n:])
@@ -83,59 +84,46 @@ func waitFor(f *os.File, d direction, try transferFunc, p []byte) (n int, err er
 }
 
 // enterPoller returns the waiter, with a file. mu is held.
-func (s *socket) enterPoller(d direction) *waiter {
+func (s *socket) enterPoller() *waiter {
 	if s.wait == nil {
 		s.wait = new(waiter)
 	}
 	w := s.wait
 	if w.file == nil {
-		fd := s.fd
-		if d == writing {
-			fd = s.duplicate()
-		}
-		w.file, w.own = os.NewFile(uintptr(fd), "client"), fd == s.fd
+		w.file = os.NewFile(uintptr(s.fd), "client")
 		w.apply()
 	}
 	return w
 }
 
-// leavePoller takes the socket's own descriptor out of Go's poller, if possible.
+// leavePoller takes the socket out of Go's poller, if possible.
 func (s *socket) leavePoller() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed { // by a layer
 		return net.ErrClosed
 	}
-	if w := s.wait; w != nil && w.own && w.users == 0 {
-		s.loop.remove(s)
-		fd := s.duplicate()
-		s.fd, w.own = fd, fd == s.fd
-		s.tidy()
+	if w := s.wait; w != nil && w.file != nil && w.idle() {
+		fd, err := sysDup(uintptr(s.fd))
+		if err == nil && quota.OpenFiles().ForClients(uintptr(fd)) {
+			s.loop.remove(s)
+			_ = w.file.Close()
+			s.fd, s.wait = int32(fd), nil
+		} else if err == nil {
+			_ = sysClose(fd)
+		}
 	}
 	return nil
 }
 
-// duplicate returns a second descriptor of the socket, or its own if clients may have no more.
-func (s *socket) duplicate() int32 {
-	fd, err := sysDup(uintptr(s.fd))
-	if err != nil {
-		return s.fd
+// hasWaited reports, once, that the socket needs Go's poller no more.
+func (s *socket) hasWaited() (done bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.wait != nil {
+		done, s.wait.done = s.wait.done, false
 	}
-	if !quota.OpenFiles().ForClients(uintptr(fd)) {
-		_ = sysClose(fd)
-		return s.fd
-	}
-	return int32(fd)
-}
-
-// tidy drops a waiter that nothing needs. mu is held.
-func (s *socket) tidy() {
-	if w := s.wait; !w.own && w.users == 0 && w.deadlines == [2]time.Time{} {
-		if w.file != nil {
-			_ = w.file.Close()
-		}
-		s.wait = nil
-	}
+	return done
 }
 
 // apply passes the deadlines to the file. If Go's poller has refused the file, waitFor fails.
@@ -156,10 +144,14 @@ func (s *socket) setDeadline(t time.Time, directions ...direction) error {
 	for _, d := range directions {
 		s.wait.deadlines[d] = t
 	}
-	if s.wait.file != nil {
-		s.wait.apply()
+	if w := s.wait; w.file != nil {
+		w.apply()
+		if w.done = w.idle(); w.done && s.loop != nil {
+			s.notify()
+		}
+	} else if w.idle() {
+		s.wait = nil
 	}
-	s.tidy()
 	return nil
 }
 

@@ -231,6 +231,9 @@ func (c *Conn) drained() {
 // write timeout.
 const drainChunk = 64 << 10
 
+// lastTry is the time for one more write after the write timeout.
+const lastTry = 100 * time.Millisecond
+
 // ErrWriteTimeout is the cause of the end if the client has not taken enough data within the write
 // timeout.
 var ErrWriteTimeout = errors.New("write timeout: it has not read any data for too long")
@@ -243,6 +246,12 @@ func (c *Conn) writeOut(p []byte) (int, error) {
 	deadline := time.Now().Add(time.Duration(c.engine.writeTimeout.Load()))
 	_ = nc.SetWriteDeadline(deadline) // Write fails, too
 	n, err := nc.Write(p)
+	if c.socket != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		// Linux wakes a writer when a third of the send buffer is free, which can be megabytes.
+		_ = nc.SetWriteDeadline(time.Now().Add(lastTry))
+		more, again := nc.Write(p[n:])
+		n, err = n+more, again
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = ErrWriteTimeout
 	}
