@@ -3,7 +3,7 @@ package admin
 import (
 	"embed"
 	"encoding/json"
-	"html/template"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/web"
 )
 
-//go:embed page
+//go:embed page/style.css
 var pageFiles embed.FS
 
 // addPages adds what is for browsers and no operation: the web console, and the description of the
@@ -58,11 +58,10 @@ func (a *API) addPages() {
 			_, _ = w.Write(body)
 		})
 	}
-	page := template.Must(template.ParseFS(pageFiles, "page/api.html"))
-	describe := sync.OnceValue(func() description { return describeAPI(api()) })
+	page := sync.OnceValue(func() string { return apiPage(describeAPI(api())) })
 	a.mux.HandleFunc("GET /api", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_ = page.Execute(w, describe()) // fails if the client has disconnected
+		_, _ = io.WriteString(w, page()) // fails if the client has disconnected
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"html/template"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -60,7 +60,6 @@ func (a *API) addProvider() {
 			}
 			return ItemsOf[LoginLink](nil), nil
 		})
-	page := template.Must(template.ParseFS(pageFiles, "page/login.html"))
 	type step = func(w http.ResponseWriter, r *http.Request, p *Provider) (status int, text string)
 	answer := func(f step) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
@@ -74,10 +73,8 @@ func (a *API) addProvider() {
 			w.WriteHeader(status)
 			// a proxy may have the broker below a path of its own, so links are relative
 			root := strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
-			_ = page.Execute(w, struct { // fails if the client has disconnected
-				Done       bool
-				Text, Root string
-			}{status == http.StatusOK, text, root})
+			page := loginPage(status == http.StatusOK, text, root)
+			_, _ = io.WriteString(w, page) // fails if the client has disconnected
 		}
 	}
 	a.mux.HandleFunc(providerPath, answer(a.beginLogin))

@@ -46,7 +46,6 @@ accepts all clients. The file has the syntax of mosquitto.conf(5).`,
 		SilenceErrors:         true, // also for all subcommands, like the flag errors below
 		SilenceUsage:          true,
 	}
-	root.SetVersionTemplate("unio version {{.Version}}\n")
 	root.SetFlagErrorFunc(exit.InvalidFlag)
 	fs := root.Flags()
 	fs.SortFlags = false
