@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -21,7 +22,9 @@ var (
 	// a number: 1.2.3.256 is a wrong IP address.
 	hostName = regexp.MustCompile(`^(\*\.)?([a-zA-Z0-9_-]+\.)*[0-9]*[a-zA-Z_-][a-zA-Z0-9_-]*$`)
 	// clientName is the form of a client's name, which is a user name and the name of a file.
-	clientName = regexp.MustCompile(`^[\pL\pN_]([\pL\pN ._@-]*[\pL\pN_-])?$`)
+	clientName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pN_]([\pL\pN ._@-]*[\pL\pN_-])?$`)
+	})
 )
 
 // fileName returns the name of a server's files. It replaces what Windows does not allow there.
@@ -87,7 +90,7 @@ func quoted(path string) string {
 // clients makes the certificates of clients.
 func (c *call) clients(names []string) error {
 	for _, name := range names {
-		if !clientName.MatchString(name) || len([]rune(name)) > maxName {
+		if !clientName().MatchString(name) || len([]rune(name)) > maxName {
 			return exit.With(exit.Invalid, fmt.Errorf("expected a name of at most %d letters, "+
 				"digits, spaces and characters . _ @ -, not %q", maxName, name))
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -20,7 +21,7 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 			return nil, v.refuse("in a comment, because it has two dashes in a row there")
 		}
 	case tag:
-		if !xmlName.MatchString(v.text) || v.follows("</ \t\r\n") && !xmlStart.MatchString(v.text) {
+		if !xmlName().MatchString(v.text) || v.follows("</ \t\r\n") && !xmlStart().MatchString(v.text) {
 			return nil, v.refuse("in a tag without quotation marks, because it is no name")
 		}
 	}
@@ -58,8 +59,12 @@ var entities = strings.NewReplacer(
 	"\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
 var (
-	xmlName  = regexp.MustCompile(`^[\pL\pM\pN_:.-]*$`)
-	xmlStart = regexp.MustCompile(`^[\pL_:]`)
+	xmlName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pM\pN_:.-]*$`)
+	})
+	xmlStart = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL_:]`)
+	})
 )
 
 // The beginnings of the parts of XML in which a value is not just text.

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -143,7 +144,9 @@ func (*action) Most() int { return 5000 }
 // idHeader has the id of the message, so that who reads the topic can leave out repetitions.
 const idHeader = "id"
 
-var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+var topicName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\w.-]{1,249}$`)
+})
 
 // Make implements sink.Action.
 func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
@@ -155,7 +158,7 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	if err == nil && a.key != nil {
 		r.Key, err = a.key.Append(nil, o)
 	}
-	if err == nil && !topicName.Match(name) {
+	if err == nil && !topicName().Match(name) {
 		err = fmt.Errorf("expected 1 to 249 letters, digits, dots, _ and - as the topic for "+
 			"Kafka, not %.300q", name)
 	}
