@@ -21,6 +21,7 @@ func (s *FS) OpenDB(
 	o.FileCache = pebble.NewFileCache(max(tables/32, 1), tables)
 	defer o.FileCache.Unref()
 	o.AddEventListener(s.listener())
+	o.Experimental.CompactionScheduler = new(scheduler)
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		s.Stop()
