@@ -107,20 +107,21 @@ func (w *keepAliveWheel) tick(now time.Time, late []*conn) []*conn {
 // failed.
 func (b *Broker) runKeepAlive() {
 	defer b.wg.Done()
-	t := time.NewTicker(time.Second)
+	t := time.NewTimer(clock.UntilSecond())
 	defer t.Stop()
 	var late []*conn
 	for {
 		if b.wheel.empty() {
 			select {
 			case <-b.wheel.kick:
-				t.Reset(time.Second)
+				t.Reset(clock.UntilSecond())
 			case <-b.ctx.Done():
 				return
 			}
 		}
 		select {
 		case now := <-t.C:
+			t.Reset(clock.UntilSecond())
 			late = b.wheel.tick(now, late[:0])
 			for _, c := range late {
 				c.silent()

@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // timers finds the offline sessions for which something is due: the session expires, or a delayed
@@ -83,7 +85,7 @@ func (t *timers) next(now time.Time) (*subscriber, time.Duration) {
 		return nil, never
 	}
 	if wait := t.heap[0].away.Load().at.Sub(now); wait > 0 {
-		return nil, min(wait, time.Second)
+		return nil, min(wait, clock.UntilBeat(now, time.Second))
 	}
 	return heap.Pop(&t.heap).(*subscriber), 0
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 
@@ -28,7 +29,7 @@ func (s *Bridges) WriteList(w io.Writer) error { return json.NewEncoder(w).Encod
 func (s *Bridges) report(ctx context.Context) {
 	published := make(map[string]string)
 	last := time.Now()
-	for sleep(ctx, time.Second) {
+	for sleep(ctx, clock.UntilSecond()) {
 		s.mu.Lock()
 		if s.changed {
 			s.reapply()
@@ -42,7 +43,7 @@ func (s *Bridges) report(ctx context.Context) {
 			}
 		}
 		all := s.List()
-		if interval == 0 || time.Since(last) < interval {
+		if interval == 0 || time.Since(last).Round(time.Second) < interval {
 			continue
 		}
 		last = time.Now()

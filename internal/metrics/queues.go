@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // queues adds up what waits for all clients. The engine has no counters for that, because they
@@ -24,7 +25,7 @@ type waiting struct {
 }
 
 const (
-	walkInterval = time.Second          // between two walks, at least
+	walkInterval = time.Second          // walks begin on this beat
 	walkSpell    = 2 * time.Millisecond // of work without a rest
 	restFactor   = 99                   // how much longer a rest takes than the work before it
 )
@@ -44,7 +45,8 @@ func (q *queues) run() {
 			}
 		}
 		q.latest.Store(&sum)
-		if !q.rest(max(walkInterval, restFactor*time.Since(began))) {
+		least := restFactor * time.Since(began)
+		if !q.rest(least + clock.UntilBeat(time.Now().Add(least), walkInterval)) {
 			return
 		}
 	}

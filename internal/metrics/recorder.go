@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 
@@ -57,7 +58,7 @@ func (r *recorder) run(stop <-chan struct{}) {
 		r.before = append(r.before, first)
 	}
 	r.numbers, r.saved = make([]float32, len(r.reader.tracks)), now
-	t := time.NewTimer(untilSecond(now))
+	t := time.NewTimer(clock.UntilBeat(now, time.Second))
 	defer t.Stop()
 	for {
 		select {
@@ -72,13 +73,8 @@ func (r *recorder) run(stop <-chan struct{}) {
 			r.saved = now
 			r.save()
 		}
-		t.Reset(untilSecond(time.Now()))
+		t.Reset(clock.UntilSecond())
 	}
-}
-
-// untilSecond returns the time until the next full second begins.
-func untilSecond(now time.Time) time.Duration {
-	return now.Truncate(time.Second).Add(time.Second).Sub(now)
 }
 
 // record adds a row to each level whose step is over.

@@ -193,6 +193,9 @@ func Open(dir string, o Options) (*Store, error) {
 		stop: make(chan struct{}), counted: make(chan struct{}),
 	}
 	s.fs = &syncFS{FS: o.FS, now: o.Sync == SyncAlways}
+	if o.Sync == SyncInterval && o.Interval > 0 {
+		s.fs.delayed = make(chan struct{}, 1)
+	}
 	s.windows.init()
 	s.work.Init()
 	s.reads.Init()

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // syncFS counts the syncs of the log. If the options say so, it delays them until the next
@@ -18,6 +20,8 @@ type syncFS struct {
 	vfs.FS
 	now   bool
 	syncs atomic.Int64
+	// delayed wakes Store.watch when late is no longer empty. It is nil without an interval.
+	delayed chan struct{}
 
 	mu   sync.Mutex
 	late map[*logFile]struct{} // files that were written after their last sync
@@ -73,6 +77,12 @@ func (f *logFile) sync(now func() error) error {
 	if f.fs.late == nil {
 		f.fs.late = make(map[*logFile]struct{})
 	}
+	if len(f.fs.late) == 0 {
+		select {
+		case f.fs.delayed <- struct{}{}:
+		default:
+		}
+	}
 	f.fs.late[f] = struct{}{}
 	return nil
 }
@@ -125,25 +135,27 @@ func (s *Store) Sync() error {
 
 // watch checks the free space on the disk and does the delayed syncs, at regular times.
 func (s *Store) watch() {
-	space := time.NewTicker(time.Second)
+	space := time.NewTimer(clock.UntilSecond())
 	defer space.Stop()
-	var late <-chan time.Time
-	if s.o.Sync == SyncInterval && s.o.Interval > 0 {
-		t := time.NewTicker(s.o.Interval)
-		defer t.Stop()
-		late = t.C
-	}
+	var late <-chan time.Time // nil while there is nothing to sync
+	began := time.Now()
 	var flushed uint64
 	for {
 		select {
 		case <-space.C:
+			space.Reset(clock.UntilSecond())
 			s.checkSpace()
 			flushed = s.reclaim(flushed)
 			if !s.spool.Behind() && s.lazy.Swap(false) && s.failed() == nil {
 				// so that unsynced data also reaches the disk soon
 				s.fail(s.db.LogData(nil, pebble.Sync))
 			}
+		case <-s.fs.delayed:
+			if late == nil {
+				late = time.After(s.o.Interval - time.Since(began)%s.o.Interval)
+			}
 		case <-late:
+			late = nil
 			if err := s.fs.syncLate(); err != nil {
 				s.fail(err)
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -114,7 +115,7 @@ func (m *Watch) Close(context.Context) error {
 
 // watch measures the heap, compares it with memory_limit, and collects garbage, until Close.
 func (m *Watch) watch() {
-	t := time.NewTicker(limitInterval)
+	t := time.NewTimer(limitInterval)
 	defer t.Stop()
 	sample := memorySamples()
 	var tidy idleCollector
@@ -136,12 +137,12 @@ func (m *Watch) watch() {
 			if m.ownsProcess() {
 				setMemoryLimit(limit)
 			}
-			if limit > 0 {
-				t.Reset(limitInterval)
-			} else {
-				t.Reset(memoryInterval)
-			}
 		}
+		interval := memoryInterval
+		if limit > 0 {
+			interval = limitInterval
+		}
+		t.Reset(clock.UntilBeat(time.Now(), interval))
 		m.broker.SetRoom(room(limit, int64(heap)))
 		if limit > 0 && int64(heap) > growthLimit(limit) && time.Now().After(collected) {
 			collected = collect()

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // The FS stalls when fewer than lowSpace bytes are free, until enoughSpace are. The headroom of the
@@ -18,11 +20,12 @@ const (
 
 // watch repeats what waits, and looks at the folder, once a second until Stop.
 func (s *FS) watch() {
-	t := time.NewTicker(time.Second)
+	t := time.NewTimer(clock.UntilSecond())
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
+			t.Reset(clock.UntilSecond())
 			s.replay()
 			s.measure()
 			s.fail(cmp.Or(s.vanished(), s.foreign()))
