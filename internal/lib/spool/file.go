@@ -17,9 +17,10 @@ type file struct {
 	below atomic.Pointer[vfs.File] // an empty file in memory, until the real one is open
 	// identity tells a log from a copy. It is nil if the files are not those of the system.
 	identity fs.FileInfo
-	// Only operations change these two. Those of a file never run at the same time.
+	// Only operations change these three. Those of a file never run at the same time.
 	written   atomic.Int64
 	allocated int64
+	padding   padding
 	// the copy of a table in FS.tables, and which of those that is; the lock of s guards them
 	copy   vfs.File
 	copyIn *vfs.MemFS
@@ -38,11 +39,12 @@ func (f *file) Write(p []byte) (int, error) {
 				}
 			}
 			n, err := f.disk().Write(rest)
-			rest = rest[n:]
 			f.written.Add(int64(n))
 			if err == nil && isLog(f.name) {
 				f.extend()
+				f.pad(rest)
 			}
+			rest = rest[n:]
 			return err
 		},
 		keep: func() error {
@@ -134,7 +136,10 @@ func (f *file) SyncTo(length int64) (full bool, _ error) {
 // Close implements vfs.File.
 func (f *file) Close() error {
 	f.s.run(operation{
-		do:      func() error { return once(f.disk().Close()) },
+		do: func() error {
+			f.unpad()
+			return once(f.disk().Close())
+		},
 		discard: func() { _ = f.disk().Close() }, // nothing in it counts any more
 	})
 	return nil

@@ -153,6 +153,9 @@ func (s *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	}
 	for told := false; ; told = true {
 		f, err := s.FS.Open(name, o...)
+		if err == nil && isLog(name) {
+			return s.upToNow(name, f), nil
+		}
 		if !quota.Exhausted(err) || !s.started() {
 			return f, err
 		}

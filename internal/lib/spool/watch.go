@@ -60,7 +60,7 @@ func (f *file) lost() (err error) {
 	if f.identity == nil {
 		_, err = f.s.FS.Stat(f.name)
 	} else if now, err = os.Stat(f.name); err == nil &&
-		(!os.SameFile(f.identity, now) || now.Size() < size) {
+		(!os.SameFile(f.identity, now) || now.Size() < size || f.rewound()) {
 		return fmt.Errorf("%s was replaced by another file while it was open", f.name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
