@@ -20,10 +20,10 @@ func TestLinkerDropsUnusedMethods(t *testing.T) {
 	}
 	edges := string(out) // a line "from -> to" for each symbol that is kept
 	const method = " -> github.com/spf13/cobra.(*Command)."
-	if !strings.Contains(edges, method+"ExecuteC") {
+	if !strings.Contains(edges, method+"ExecuteC\n") {
 		t.Fatal("the linker does not list a method that is used")
 	}
-	if !strings.Contains(edges, method+"DebugFlags") {
+	if !strings.Contains(edges, method+"DebugFlags\n") {
 		return
 	}
 	t.Error("the linker keeps a method that nothing calls; these find methods by reflection:")
