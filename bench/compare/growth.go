@@ -155,9 +155,9 @@ func (l *lab) step(ctx context.Context, p *peer, s *sweep, n int) outcome {
 func (l *lab) background(
 	ctx context.Context, r *running, text, phase string,
 ) (end func(), err error) {
-	a := append([]string{"-n", "19", "taskset", "-c", strconv.Itoa(l.loadCore), l.unio, "bench"},
+	a := append([]string{"-i", "0", "taskset", "-c", strconv.Itoa(l.loadCore), l.unio, "bench"},
 		args(text)...)
-	cmd := exec.CommandContext(ctx, "nice", append(a, "--broker", r.addr)...)
+	cmd := exec.CommandContext(ctx, "chrt", append(a, "--broker", r.addr)...)
 	progress, err := cmd.StderrPipe()
 	if err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (l *lab) background(
 const fairnessText = "\n## Fairness\n\nThe p99 latency, in microseconds, of 10 pairs that send " +
 	"500 messages/s in total at QoS 1, next to a\nnoisy neighbour. More than twice the first " +
 	"column is unfair. The neighbour's load generator shares a\ncore with theirs, at the lowest " +
-	"priority (`nice -n 19`), and causes a part of the delay.\n\n"
+	"priority (`chrt -i 0`), and causes a part of the delay.\n\n"
 
 // fairness measures the latency of a few clients, and returns the section about it. It measures
 // them alone, while another publisher sends as fast as it can, and while other subscribers do not

@@ -31,16 +31,20 @@ func (l *lab) compare(ctx context.Context) error {
 			if outcomes[i] == nil {
 				outcomes[i] = map[string][]outcome{}
 			}
+			s := all[i].in(round)
 			for _, p := range l.peers {
+				if len(s.metrics) == 0 {
+					break
+				}
 				if p.kept && round > 0 {
 					continue // a kept broker is slow in everything, so one round is enough
 				}
-				o := l.measure(ctx, p, &all[i])
+				o := l.measure(ctx, p, &s)
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
 				outcomes[i][p.name] = append(outcomes[i][p.name], o)
-				l.tell(round, &all[i], p, o)
+				l.tell(round, &s, p, o)
 			}
 		}
 	}
@@ -55,7 +59,11 @@ func (l *lab) compare(ctx context.Context) error {
 		for _, m := range all[i].metrics {
 			ln := line{all[i].name, m, map[string]float64{}}
 			for _, p := range l.peers {
-				if v, ok := median(outcomes[i][p.name], m); ok {
+				runs := outcomes[i][p.name]
+				if m.chart == chartMemory {
+					runs = runs[:1]
+				}
+				if v, ok := median(runs, m); ok {
 					ln.medians[p.name] = v
 				}
 			}
@@ -168,7 +176,8 @@ const methodText = "\n## Method\n\n`make compare` starts each broker anew for ea
 	"bench](../bench.md). Figures are\nmedians, and lower is better. The last column is the best " +
 	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), or one " +
 	"too short to measure. Only Unio and Mosquitto run\nwith WebSocket and TLS. TLS is 1.3 with a " +
-	"P-256 key; the load generator offers X25519MLKEM768.\n\n"
+	"P-256 key; the load generator offers X25519MLKEM768.\nMemory is from the first round. " +
+	"A flooding publisher shares the load's core, with `SCHED_IDLE`.\n\n"
 
 const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
 	"pair is a publisher and its subscriber.\n\n"

@@ -39,6 +39,17 @@ type setup struct {
 	beside string // another run of unio bench at the same time
 }
 
+// in returns the scenario as it runs in a round. Memory takes long to settle, and does not depend
+// on the machine's noise, so only the first round measures it.
+func (s scenario) in(round int) scenario {
+	if i := slices.Index(s.args, "12s"); round > 0 && i > 0 {
+		s.args = slices.Delete(slices.Clone(s.args), i-1, i+1)
+		s.metrics = slices.DeleteFunc(slices.Clone(s.metrics),
+			func(m metric) bool { return m.chart == chartMemory })
+	}
+	return s
+}
+
 // The charts.
 const (
 	chartCPU     = "cpu"
