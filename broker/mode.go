@@ -33,7 +33,7 @@ type sessionMode interface {
 	release(c *conn)
 	// endWill disposes of the will of a session that ends with c. w is nil if it is discarded.
 	endWill(c *conn, sub *subscriber, w *will)
-	// beginWill says that a will is about to be published. arrived, unless it is nil, must be called
+	// beginWill says that a will is about to be published. arrived, if not nil, must be called
 	// when it has left the outbox. anyQoS says that the outbox also takes a will at QoS 0.
 	beginWill(clientID string) (arrived func(), anyQoS bool)
 
@@ -53,7 +53,7 @@ type routingMode interface {
 	attendance(sub *subscriber)
 	// retained says whether a topic has a retained message now.
 	retained(name string, has bool)
-	// announce makes the batch's acknowledgements wait until its subscriptions are known everywhere.
+	// announce makes acknowledgements wait until the batch's subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
 	// mayRetain is called before a PUBLISH with RETAIN is handled. It returns as throttle does.

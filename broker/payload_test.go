@@ -48,7 +48,7 @@ func TestWaitingPayloadsSurviveTheReuseOfBuffers(t *testing.T) {
 		}
 		pub := join(clean("pub"), "none", 0)
 		for i := range n {
-			pub.PublishPacket(mqtt.Publish{
+			_ = pub.PublishPacket(mqtt.Publish{
 				QoS: 1, PacketID: 1, Retain: i == 10, Topic: fmt.Appendf(nil, "%d/%d", i%2, i),
 				Payload: noise(i),
 			})

@@ -21,7 +21,8 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 			return nil, v.refuse("in a comment, because it has two dashes in a row there")
 		}
 	case tag:
-		if !xmlName().MatchString(v.text) || v.follows("</ \t\r\n") && !xmlStart().MatchString(v.text) {
+		if !xmlName().MatchString(v.text) ||
+			v.follows("</ \t\r\n") && !xmlStart().MatchString(v.text) {
 			return nil, v.refuse("in a tag without quotation marks, because it is no name")
 		}
 	}
