@@ -62,7 +62,10 @@ func sizeScenarios() (all []scenario) {
 		name         string
 		size, window int
 	}{
-		{"4 KiB", 4 << 10, 20}, {"64 KiB", 64 << 10, 4}, {"256 KiB", 256 << 10, 4}, {"1 MB", 1e6, 4},
+		{"4 KiB", 4 << 10, 20},
+		{"64 KiB", 64 << 10, 4},
+		{"256 KiB", 256 << 10, 4},
+		{"1 MB", 1e6, 4},
 	} {
 		all = append(all, scenario{
 			name: fmt.Sprintf("10 pairs QoS 1, %s, windows of %d", s.name, s.window), timed: true,

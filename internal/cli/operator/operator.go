@@ -87,7 +87,7 @@ func (t *target) connect() (*client.Client, error) {
 	switch {
 	case err == nil && cfg != nil && o.Socket == "" && runsOther(c, cfg, t.configFile):
 		err = fmt.Errorf("the broker at the default admin socket does not run with %s. Give each "+
-			"broker its own socket with 'admin_listener 0 PATH', or leave out -c", t.configFile)
+			"broker its own socket with 'admin_listener 0 PATH'", t.configFile)
 	case errors.Is(err, client.ErrNoBroker) && runtime.GOOS == "windows":
 		err = errors.New("on Windows, use --url and an API key to reach the admin " +
 			"listener") // no sockets
