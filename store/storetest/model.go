@@ -60,12 +60,14 @@ func (m *model) clone() *model {
 	return c
 }
 
+// String has the Ref of each session, because nothing else tells an empty session from the one
+// that replaces it.
 func (m *model) String() string {
 	var b strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(m.sessions)) {
 		s := m.sessions[id]
-		fmt.Fprintf(&b, "%s will=%q subscriptions=%v received=%v\n",
-			id, s.will, s.subscriptions, slices.Sorted(maps.Keys(s.received)))
+		fmt.Fprintf(&b, "%s ref=%x will=%q subscriptions=%v received=%v\n",
+			id, s.ref, s.will, s.subscriptions, slices.Sorted(maps.Keys(s.received)))
 		for _, d := range s.queue {
 			fmt.Fprintf(&b, "  %d/%d/%d/%d:%s\n", d.ordinal, d.id, d.qos, d.state, d.payload)
 		}
@@ -122,7 +124,9 @@ func observe(f *fixture, r *recovered) (*model, error) {
 		if err != nil {
 			return nil, err
 		}
-		ms := &modelSession{subscriptions: make(map[string]byte), received: make(map[uint16]bool)}
+		ms := &modelSession{
+			ref: s.Ref, subscriptions: make(map[string]byte), received: make(map[uint16]bool),
+		}
 		if s.Will != nil {
 			ms.will = string(s.Will.Message.Payload)
 		}
