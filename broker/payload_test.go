@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // noise returns payload number i, of up to 1 MiB.
@@ -24,7 +25,7 @@ func noise(i int) []byte {
 func TestWaitingPayloadsSurviveTheReuseOfBuffers(t *testing.T) {
 	t.Parallel()
 	const n = 66
-	onSockets(t, plainOptions, func(t *testing.T, _ *broker.Broker, dial func() *client) {
+	onSockets(t, plainOptions, func(t *testing.T, b *broker.Broker, dial func() *client) {
 		join := func(p mqtt.Connect, filter string, qos mqtt.SubscribeOptions) *servertest.Client {
 			c := servertest.NewClient(t, dial().nc, mqtt.V5)
 			c.Connect(p)
@@ -46,6 +47,13 @@ func TestWaitingPayloadsSurviveTheReuseOfBuffers(t *testing.T) {
 			"queue": join(clean("queue"), "0/#", 1), "store": join(stored("store"), "0/#", 1),
 			"shared": join(clean("shared"), "$share/g/0/#", 1),
 		}
+		flow, err := b.Consume(t.Context(), broker.MailboxOptions{
+			ID: "$flow/f", Filters: []store.Subscription{{Filter: "#", Options: 1}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer flow.Close(true)
 		pub := join(clean("pub"), "none", 0)
 		for i := range n {
 			_ = pub.PublishPacket(mqtt.Publish{
@@ -62,5 +70,11 @@ func TestWaitingPayloadsSurviveTheReuseOfBuffers(t *testing.T) {
 			}
 		}
 		expect(join(clean("late"), "#", 0), "retained", 10)
+		for i := range n {
+			got := flow.Next(make([]store.Delivery, 0, 1))
+			if len(got) != 1 || !bytes.Equal(got[0].Message.Payload, noise(i)) {
+				t.Fatalf("flow: message %d is missing or damaged", i)
+			}
+		}
 	})
 }

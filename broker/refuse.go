@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -211,8 +210,7 @@ func explainSize(err error, p []byte, limit, most uint32) error {
 	if !errors.Is(err, mqtt.PacketTooLarge) {
 		return err
 	}
-	rest, n := binary.Uvarint(p[1:]) // the remaining length has the same format
-	size := 1 + n + int(rest)
+	size := announcedSize(p)
 	if limit == most {
 		return byOption("max_packet_size", most,
 			fmt.Errorf("a packet of %d bytes: %w", size, mqtt.PacketTooLarge))

@@ -198,16 +198,16 @@ func (c *Conn) drain() {
 
 // writeSome writes at least a part of out, and waits if necessary. It releases the lock.
 func (c *Conn) writeSome(out *Output) (int, error) {
-	p := out.Next()
-	if c.link != nil || out.Size() <= len(p) && len(p) <= drainChunk {
+	if c.link == nil && out.Size() > drainChunk {
+		out.Prepare()
 		c.Unlock()
-		return c.writeOut(p)
+		if n, _ := out.Write(c.raw()); n > 0 {
+			return n, nil
+		}
+		c.Lock()
 	}
-	out.Prepare()
+	p := out.Next()
 	c.Unlock()
-	if n, _ := out.Write(c.raw()); n > 0 {
-		return n, nil
-	}
 	return c.writeOut(p)
 }
 

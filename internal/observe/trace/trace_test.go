@@ -203,3 +203,21 @@ T Denied connect of a: the rule for
 T Sending CONNACK to a (not authorized (0x87))
 T a is refused: the rules do not let it connect`)
 }
+
+// Large payloads lie in pooled buffers, which are poisoned under the race detector.
+func TestRecordedPayloadsSurviveTheReuseOfBuffers(t *testing.T) {
+	traces, at := serve(t, broker.Options{})
+	c := connect(t, at, mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "c"})
+	c.Subscribe("t", 0)
+	id := begin(t, traces, trace.Request{Topic: "t", Payload: trace.WholePayload})
+	payloads := []string{strings.Repeat("a", 200_000), strings.Repeat("b", 200_000)}
+	for _, p := range payloads {
+		c.ask(&mqtt.Publish{Topic: []byte("t"), Payload: []byte(p)}, 1)
+	}
+	text := written(t, traces, id, trace.Text, trace.Reading{})
+	for i, p := range payloads {
+		if n := strings.Count(text, p); n != 2 {
+			t.Errorf("the trace has payload %d %d times, want it received and sent", i, n)
+		}
+	}
+}
