@@ -1,43 +1,22 @@
 package unio
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/metrics"
-	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/generated"
 )
-
-var update = flag.Bool("update", false, "write the tables of the manual")
 
 const manual = "docs/monitoring.md"
 
 // TestManualHasEveryMetric checks the tables of the manual; -update writes them.
 func TestManualHasEveryMetric(t *testing.T) {
-	text := testenv.ReadFile(t, manual)
-	page, features := string(text), featureMetrics(newFeatures(new(services)))
-	for name, table := range map[string]string{
-		"metrics": metricsTable(features), "clients": clientsTable(),
-		"history": historyTable(features),
-	} {
-		marker := "<!-- " + name + " -->\n"
-		before, rest, found := strings.Cut(page, marker)
-		_, after, ended := strings.Cut(rest, "<!-- end -->")
-		if !found || !ended {
-			t.Fatalf("%s has no part %q", manual, name)
-		}
-		page = before + marker + table + "<!-- end -->" + after
-	}
-	if *update {
-		if err := os.WriteFile(manual, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if page != string(text) {
-		t.Errorf("the tables of %s are old: run go test . -run Manual -update", manual)
-	}
+	features := featureMetrics(newFeatures(new(services)))
+	generated.Part(t, manual, "metrics", metricsTable(features))
+	generated.Part(t, manual, "clients", clientsTable())
+	generated.Part(t, manual, "history", historyTable(features))
 }
 
 func metricsTable(features []metrics.Metric) string {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -67,7 +68,7 @@ func TestBridgesGiveTheirGoldenConfiguration(t *testing.T) {
 					fmt.Fprintf(&text, "Warning: %s\n", w)
 				}
 			}
-			golden(t, path+".golden", withoutHost(t, text.String()))
+			generated.File(t, path+".golden", withoutHost(t, text.String()))
 			if err != nil && strings.Contains(err.Error(), "secret") {
 				t.Error("a message has a password or a key")
 			}
@@ -128,7 +129,7 @@ func TestSettingsOfBridgesHaveTheirOriginsAndNoSecrets(t *testing.T) {
 		t.Error("a password is shown")
 	}
 	_, of, _ := strings.Cut(out.String(), "\nconnection ")
-	golden(t, "testdata/bridges/several.settings", "connection "+of)
+	generated.File(t, "testdata/bridges/several.settings", "connection "+of)
 	for option, line := range map[string]int{
 		"topic": 33, "try_private": 32, "keepalive_interval": 31, "bridge_outgoing_retain": 35,
 	} {

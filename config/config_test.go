@@ -2,10 +2,8 @@ package config_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -13,10 +11,9 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
-
-var update = flag.Bool("update", false, "write the golden files and the tables of the manual")
 
 func TestFilesGiveTheirGoldenConfiguration(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.conf")
@@ -26,22 +23,8 @@ func TestFilesGiveTheirGoldenConfiguration(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			cfg, err := config.Load(file)
-			golden(t, strings.TrimSuffix(file, ".conf")+".golden", dump(cfg, err))
+			generated.File(t, strings.TrimSuffix(file, ".conf")+".golden", dump(cfg, err))
 		})
-	}
-}
-
-// golden compares a text with a file, or writes the file.
-func golden(t *testing.T, file, got string) {
-	t.Helper()
-	if *update {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := testenv.ReadFile(t, file)
-	if got != string(want) {
-		t.Errorf("%s\ngot:\n%s\nwant:\n%s", file, got, want)
 	}
 }
 
@@ -217,7 +200,7 @@ func TestSettingsHaveTheirOrigins(t *testing.T) {
 		if n, err := cfg.WriteTo(&out); err != nil || n != int64(out.Len()) {
 			t.Errorf("%d bytes, %v", n, err)
 		}
-		golden(t, "testdata/"+name+".settings", out.String())
+		generated.File(t, "testdata/"+name+".settings", out.String())
 	}
 }
 
@@ -282,5 +265,5 @@ func TestPluginsThatAreNotBuiltInHaveTheirCounterparts(t *testing.T) {
 		"auth_opt_pg_host db", "auth_opt_pg_password secret",
 		"auth_opt_files_password_path /etc/mosquitto/passwd", "auth_opt_cache true",
 	}, "\n")))
-	golden(t, "testdata/go-auth.errors", fmt.Sprintln(err))
+	generated.File(t, "testdata/go-auth.errors", fmt.Sprintln(err))
 }

@@ -2,7 +2,6 @@ package config_test
 
 import (
 	"fmt"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -47,24 +47,9 @@ func TestManualHasEveryOption(t *testing.T) {
 	for _, o := range left {
 		t.Errorf("%s: no comment before a table names the option %s", manual, o.Name)
 	}
-	for name, state := range map[string]config.State{
-		"refused": config.Refused, "no effect": config.NoEffect,
-	} {
-		marker := "<!-- " + name + " -->\n"
-		before, rest, found := strings.Cut(page, marker)
-		_, after, ended := strings.Cut(rest, "<!-- end -->")
-		if !found || !ended {
-			t.Fatalf("%s has no part %q", manual, name)
-		}
-		page = before + marker + others(state) + "<!-- end -->" + after
-	}
-	if *update {
-		if err := os.WriteFile(manual, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if page != string(text) {
-		t.Errorf("the tables of %s are old: run go test ./config -update", manual)
-	}
+	generated.File(t, manual, page)
+	generated.Part(t, manual, "refused", others(config.Refused))
+	generated.Part(t, manual, "no effect", others(config.NoEffect))
 }
 
 // available returns the table of options that work.

@@ -4,20 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/xml"
-	"flag"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/mqttscript"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestRunPassesInEveryVersion(t *testing.T) {
 	t.Parallel()
@@ -298,22 +295,9 @@ func TestFailureReportsMatchTheirGoldenFiles(t *testing.T) {
 				if r.Status != mqttscript.Failed {
 					t.Errorf("it did not fail: %v", r)
 				}
-				golden(t, strings.TrimSuffix(file, ".mqtt")+".golden", r.Transcript())
+				generated.File(t, strings.TrimSuffix(file, ".mqtt")+".golden", r.Transcript())
 			})
 		})
-	}
-}
-
-func golden(t *testing.T, file, got string) {
-	t.Helper()
-	if *update {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := testenv.ReadFile(t, file)
-	if got != string(want) {
-		t.Errorf("%s differs; got:\n%s", file, got)
 	}
 }
 

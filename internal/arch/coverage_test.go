@@ -1,17 +1,15 @@
 package arch
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-)
 
-var update = flag.Bool("update", false, "write docs/spec/COVERAGE.md anew")
+	"github.com/uniomq/unio/internal/testkit/generated"
+)
 
 const coverageFile = "docs/spec/COVERAGE.md"
 
@@ -20,17 +18,7 @@ const coverageFile = "docs/spec/COVERAGE.md"
 func TestSpecCoverageIsUpToDate(t *testing.T) {
 	t.Parallel()
 	v3, v5 := readSpec(t)
-	want := coverage(v3, v5)
-	if *update {
-		err := os.WriteFile(filepath.Join(loadTree(t).root, coverageFile), []byte(want), 0o644)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if loadTree(t).read(t, coverageFile) != want {
-		t.Errorf("%s is not up to date: go test ./internal/arch -run Spec -update", coverageFile)
-	}
+	generated.File(t, filepath.Join(loadTree(t).root, coverageFile), coverage(v3, v5))
 }
 
 // coverage returns the text of the report.

@@ -3,9 +3,7 @@ package migrate_test
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -13,12 +11,10 @@ import (
 
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/mosquittodb"
-	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
-
-var update = flag.Bool("update", false, "write the golden files")
 
 // now is the time of all plans in the tests.
 var now = time.Unix(1_800_000_000, 0)
@@ -364,29 +360,20 @@ func TestReportCountsWhatIsTakenOverAndWhatIsNot(t *testing.T) {
 			mosquittodb.Subscription{ClientID: fmt.Sprint("bridge", i), Filter: "t"})
 	}
 	_, r := planned(t, db, migrate.Options{})
-	golden(t, "report", r)
+	checkReport(t, "report", r)
 	db.Shutdown, db.Clients, db.Deliveries, db.Subscriptions, db.Retained, db.Messages =
 		true, nil, nil, nil, nil, nil
 	_, r = planned(t, db, migrate.Options{})
-	golden(t, "report-empty", r)
+	checkReport(t, "report-empty", r)
 }
 
-func golden(t *testing.T, name string, r *migrate.Report) {
+func checkReport(t *testing.T, name string, r *migrate.Report) {
 	t.Helper()
 	var got bytes.Buffer
 	if _, err := r.WriteTo(&got); err != nil {
 		t.Fatal(err)
 	}
-	file := "testdata/" + name + ".golden"
-	if *update {
-		if err := os.WriteFile(file, got.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := testenv.ReadFile(t, file)
-	if got.String() != string(want) {
-		t.Errorf("%s: got\n%s\nwant\n%s", file, &got, want)
-	}
+	generated.File(t, "testdata/"+name+".golden", got.String())
 }
 
 func TestAFileWithAClientTwiceIsRefused(t *testing.T) {

@@ -1,39 +1,20 @@
 package acl
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
-
-var update = flag.Bool("update", false, "write the table of docs/rules.md anew")
 
 const manual = "../../../docs/rules.md"
 
 // TestManualHasTheTableOfAllConditions compares the table between the markers "<!-- conditions -->"
 // and "<!-- end -->". With -update it writes the table.
 func TestManualHasTheTableOfAllConditions(t *testing.T) {
-	text := testenv.ReadFile(t, manual)
-	before, rest, found := strings.Cut(string(text), "<!-- conditions -->\n")
-	got, after, ended := strings.Cut(rest, "<!-- end -->")
-	if !found || !ended {
-		t.Fatalf("%s has no table", manual)
-	}
-	want := table()
-	if *update {
-		if err := os.WriteFile(manual,
-			[]byte(before+"<!-- conditions -->\n"+want+"<!-- end -->"+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if got != want {
-		t.Errorf("%s\ngot:\n%s\nwant:\n%s", manual, got, want)
-	}
+	generated.Part(t, manual, "conditions", table())
 }
 
 func table() string {

@@ -3,19 +3,17 @@ package api_test
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math"
 	"net/http"
-	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-)
 
-var update = flag.Bool("update", false, "write the description of the API for the web console")
+	"github.com/uniomq/unio/internal/testkit/generated"
+)
 
 // described is the description of the API, from which the web console gets its types.
 const described = "../../../web/src/api/openapi.json"
@@ -30,16 +28,7 @@ func TestTheConsoleKnowsThePresentAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	now.WriteByte('\n')
-	if *update {
-		if err := os.WriteFile(described, now.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	file, err := os.ReadFile(described)
-	if err != nil || !bytes.Equal(file, now.Bytes()) {
-		t.Errorf("%s is old: run go test ./internal/admin/api -update (%v)", described, err)
-	}
+	generated.File(t, described, now.String())
 }
 
 // checkAnswer fails if an answer is not as its description says.

@@ -3,7 +3,6 @@ package stored_test
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,26 +10,11 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
-
-var update = flag.Bool("update", false, "write the golden files")
-
-func compareGolden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *update {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := testenv.ReadFile(t, path)
-	if got != string(want) {
-		t.Errorf("%s: got\n%s\nwant\n%s", path, got, want)
-	}
-}
 
 // told runs a command of unio in the test's process, and checks its exit status.
 func told(t *testing.T, want int, args ...string) (stdout, stderr string) {
@@ -107,7 +91,8 @@ func TestListAndDumpShowEverythingThatIsStored(t *testing.T) {
 	dir := stored(t)
 	for _, args := range [][]string{{"list"}, {"list", "--json"}, {"dump"}, {"dump", "--json"}} {
 		out, _ := told(t, 0, append([]string{"db", "--store", dir}, args...)...)
-		compareGolden(t, "db-"+strings.ReplaceAll(strings.Join(args, ""), "--", "-")+".golden", out)
+		name := strings.ReplaceAll(strings.Join(args, ""), "--", "-")
+		generated.File(t, "testdata/db-"+name+".golden", out)
 		if args[len(args)-1] != "--json" {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/generated"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -44,7 +45,7 @@ func TestClientsGetFromUnioWhatMosquittoKeptForThem(t *testing.T) {
 		t.Errorf("the dry run says\n%s\nand the other\n%s", dry, report)
 	}
 	size := regexp.MustCompile(`and \d+ bytes`)
-	compareGolden(t, "migrate.golden",
+	generated.File(t, "testdata/migrate.golden",
 		size.ReplaceAllString(strings.ReplaceAll(report, dir, "DIR"), "and N bytes"))
 	if sum(t, source) != before {
 		t.Error("mosquitto.db was changed")
@@ -278,7 +279,7 @@ func TestAWholeInstallationIsTakenOver(t *testing.T) {
 		t.Errorf("the check says\n%s\nand the other\n%s", plan, report)
 	}
 	report = strings.ReplaceAll(strings.ReplaceAll(report, dir, "MOSQUITTO"), to, "UNIO")
-	compareGolden(t, "installation.golden",
+	generated.File(t, "testdata/installation.golden",
 		regexp.MustCompile(`and \d+ bytes`).ReplaceAllString(report, "and N bytes"))
 	if after := sums(t, dir); after != before {
 		t.Errorf("files of Mosquitto were changed:\n%s\nbefore:\n%s", after, before)

@@ -1,41 +1,20 @@
 package lang
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
-	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/generated"
 )
-
-var update = flag.Bool("update", false, "write the tables of docs/flows.md anew")
 
 const manual = "../../../docs/flows.md"
 
 // TestTheManualHasEveryFunction checks the tables of the manual; -update writes them.
 func TestTheManualHasEveryFunction(t *testing.T) {
-	text := testenv.ReadFile(t, manual)
-	page := string(text)
-	for marker, table := range map[string]string{
-		"<!-- attributes -->\n": attributeTable(), "<!-- functions -->\n": functionTables(),
-	} {
-		before, rest, found := strings.Cut(page, marker)
-		_, after, ended := strings.Cut(rest, "<!-- end -->")
-		if !found || !ended {
-			t.Fatalf("%s has no part %q", manual, marker)
-		}
-		page = before + marker + table + "<!-- end -->" + after
-	}
-	if *update {
-		if err := os.WriteFile(manual, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if page != string(text) {
-		t.Errorf("the tables of %s are old: run go test ./internal/flow/lang -update", manual)
-	}
+	generated.Part(t, manual, "attributes", attributeTable())
+	generated.Part(t, manual, "functions", functionTables())
 }
 
 func attributeTable() string {
