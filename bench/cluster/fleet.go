@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -27,14 +26,14 @@ import (
 type fleet struct {
 	dir   string
 	all   []*machine
-	door  string // where clients reach the first one
-	seed  string // and where other machines do
+	seed  string // where other machines reach the first one
 	ports testenv.Ports
 }
 
 type machine struct {
 	*testenv.Process
 	dir     string
+	door    string // of its listener
 	address string // of its cluster_listener
 }
 
@@ -99,9 +98,7 @@ func (fl *fleet) start(lines string) error {
 	if err != nil {
 		return err
 	}
-	if fl.all = append(fl.all, &machine{Process: p, dir: dir}); len(fl.all) == 1 {
-		fl.door = fmt.Sprint("127.0.0.1:", port)
-	}
+	fl.all = append(fl.all, &machine{Process: p, dir: dir, door: fmt.Sprint("127.0.0.1:", port)})
 	p.Timeout = 3 * time.Minute // a large store takes long to open
 	_, err = p.Find(" running$")
 	return err
@@ -173,19 +170,20 @@ func (fl *fleet) balance() error {
 	return err
 }
 
-// load runs unio bench. A rate of 0 is as fast as possible.
-func (fl *fleet) load(qos, rate int, d time.Duration) (*bench.Phase, error) {
-	out, err := run("bench", "one-to-one", "--stored", "--broker", fl.door, "--json", "--quiet",
-		"-q", strconv.Itoa(qos), "--rate", strconv.Itoa(rate), "--for", d.String(),
-		"--warmup", "1ms")
+// load runs a load against the first node, and returns its first phase.
+func (fl *fleet) load(o bench.Options) (*bench.Phase, error) {
+	o.Broker, o.Size, o.PID = fl.all[0].door, 64, fl.all[0].Cmd.Process.Pid
+	for _, m := range fl.all[1:] {
+		o.OtherPIDs = append(o.OtherPIDs, m.Cmd.Process.Pid)
+	}
+	r, err := bench.Run(context.Background(), o, nil)
 	if err != nil {
 		return nil, err
 	}
-	var r bench.Report
-	if err := json.Unmarshal(out, &r); err != nil {
-		return nil, err
+	if why := r.Failure(); why != "" {
+		return nil, errors.New(why)
 	}
-	return &r.Phases[len(r.Phases)-1], nil
+	return &r.Phases[0], nil
 }
 
 func run(args ...string) ([]byte, error) {

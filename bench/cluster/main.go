@@ -1,4 +1,4 @@
-// Command cluster measures a three-node cluster and a single broker, all on this machine. It
+// Command cluster measures clusters beside a single broker and NATS, all on this machine. It
 // prints a page in Markdown. It needs Linux, and 8 GB each of memory and of disk space.
 //
 //	make build && go run ./bench/cluster > docs/benchmarks/cluster.md
@@ -9,78 +9,61 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"time"
+
+	"github.com/uniomq/unio/internal/cli/bench"
 )
 
 var (
 	unio     = flag.String("unio", "bin/unio", "the command")
-	sessions = flag.Int("sessions", 1_000_000, "stored sessions, each with a filter and a message")
+	sessions = flag.Int("sessions", 1_000_000, "stored sessions; 0: measure only the first table")
 	length   = flag.Duration("for", 3*time.Second, "how long each load is measured")
+	rounds   = flag.Int("rounds", 3, "how often each load is measured")
+
+	onlyRows, onlyColumns regexp.Regexp
 )
 
 // figures are those from which the costs of a larger cluster follow.
 type figures struct {
-	micros             [3]float64 // CPU time of all machines for a message, by QoS
-	empty              float64    // bytes of a machine without sessions
-	route, copy, owned float64    // bytes for a session
+	micros             float64 // CPU time of six nodes for a stored message
+	empty              float64 // bytes of a machine without sessions
+	route, copy, owned float64 // bytes for a session
 }
 
 func main() {
+	all := regexp.MustCompile("")
+	flag.TextVar(&onlyRows, "rows", all, "measure only the rows that match this `REGEXP`")
+	flag.TextVar(&onlyColumns, "columns", all, "the same `REGEXP` for columns")
 	flag.Parse()
 	fmt.Printf("# What a cluster costs\n\nWritten by `go run ./bench/cluster` on %s. All nodes and "+
-		"the load share %d cores\nand one disk, so CPU times say more than rates. The links "+
-		"between nodes use TLS.\n", time.Now().Format("2 January 2006"), runtime.NumCPU())
+		"the load share %d cores\nand one disk, so CPU times say more than rates.\n",
+		time.Now().Format("2 January 2006"), runtime.NumCPU())
 	var f figures
-	if err := errors.Join(withFleet(f.messages), withFleet(f.growth)); err != nil {
+	err := f.table()
+	if err == nil && *sessions > 0 {
+		if err = errors.Join(withFleet(f.idle), withFleet(f.growth)); err == nil {
+			f.twenty()
+		}
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "cluster:", err)
 		os.Exit(1)
 	}
-	f.twenty()
 }
 
-// messages measures one broker, and then a cluster.
-func (f *figures) messages(fl *fleet) error {
-	fmt.Print("\n## Messages\n\n100 publishers with one subscriber each, persistent sessions, " +
-		"batches of 20. All connect to the\nfirst node, which owns a third of the sessions. CPU " +
-		"time is the sum over all nodes.\n\n" +
-		"| nodes | QoS | messages/s | CPU us per message | p99, ms | " +
-		"p99 at 1000 messages/s, ms |\n|--:|--:|--:|--:|--:|--:|\n")
-	if err := withFleet(func(one *fleet) error {
-		return errors.Join(one.start(""), f.loads(one))
-	}); err != nil {
-		return err
-	}
+// idle measures a cluster without clients.
+func (f *figures) idle(fl *fleet) error {
 	if err := errors.Join(fl.join(""), fl.join(""), fl.join(""), fl.balance()); err != nil {
 		return err
 	}
 	const idle = 10 * time.Second
 	before := fl.cpu()
 	time.Sleep(idle)
-	share := 100 * float64(fl.cpu()-before) / float64(idle)
 	f.empty = fl.all[1].resident()
-	err := f.loads(fl)
 	fmt.Printf("\nThree idle nodes need %.1f %% of a core together, and %.0f MB each.\n",
-		share, f.empty/1e6)
-	return err
-}
-
-func (f *figures) loads(fl *fleet) error {
-	for qos := range f.micros {
-		before := fl.cpu()
-		full, err := fl.load(qos, 0, *length)
-		if err != nil {
-			return err
-		}
-		f.micros[qos] = float64((fl.cpu() - before).Microseconds()) / float64(full.Count)
-		time.Sleep(2 * time.Second) // for the compactions of that load
-		calm, err := fl.load(qos, 1000, *length)
-		if err != nil {
-			return err
-		}
-		fmt.Printf("| %d | %d | %.0f | %.1f | %.1f | %.1f |\n", len(fl.all), qos, full.PerSecond,
-			f.micros[qos], full.Latency.P99/1000, calm.Latency.P99/1000)
-	}
+		100*float64(fl.cpu()-before)/float64(idle), f.empty/1e6)
 	return nil
 }
 
@@ -106,13 +89,15 @@ func (f *figures) growth(fl *fleet) error {
 	half := fl.all[2].live() / float64(*sessions) // all copies, half of the sessions and routes
 	f.owned = 2*(whole-half) + f.route
 	f.copy = whole - f.owned
-	before, err := fl.load(1, 1000, *length)
+	calm := bench.Options{Scenario: bench.OneToOne, QoS: 1, Stored: true, Rate: 1000, For: *length}
+	before, err := fl.load(calm)
 	if err != nil {
 		return err
 	}
 	joined := make(chan error, 1)
 	go func() { joined <- fl.join("") }()
-	during, err := fl.load(1, 1000, 8*time.Second) // sessions move after 10 seconds
+	calm.For = 8 * time.Second // sessions move after 10 seconds
+	during, err := fl.load(calm)
 	if err := errors.Join(err, <-joined); err != nil {
 		return err
 	}
@@ -138,10 +123,7 @@ func (f *figures) twenty() {
 		r, c, o := n*f.route/1e9, n*f.copy*copies/machines/1e9, n*f.owned/machines/1e9
 		fmt.Printf("| %.0f M | %.2f | %.2f | %.2f | %.2f |\n", n/1e6, r, c, o, r+c+o+f.empty/1e9)
 	}
-	fmt.Printf("\nBoth tables assume three replicas. With %d cores per node, half of them "+
-		"busy, and batches as large\nas above, throughput is at most:\n\n| QoS | messages/s |\n"+
-		"|--:|--:|\n", cores)
-	for qos, micros := range f.micros {
-		fmt.Printf("| %d | %.1f M |\n", qos, machines*cores/2/micros)
-	}
+	fmt.Printf("\nThis assumes three replicas. With %d cores per node, half of them busy, and the "+
+		"cost of six nodes,\nthe cluster carries at most %.1f million persistent QoS 1 messages a "+
+		"second.\n", cores, machines*cores/2/f.micros)
 }

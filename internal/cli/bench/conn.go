@@ -30,6 +30,8 @@ type client struct {
 	clean  bool // begin a new session
 	stored bool // the broker keeps the session after the connection has ended
 	buffer int  // initial size of the read buffer in bytes; it grows for a larger packet
+
+	subscriber bool
 }
 
 const (
@@ -43,7 +45,11 @@ const (
 // connect opens a connection, sends CONNECT, and waits for CONNACK. It returns an error if the
 // broker refuses the connection.
 func (r *runner) connect(ctx context.Context, who client) (*conn, error) {
-	nc, err := r.dialer.dial(ctx)
+	d := r.dialer
+	if who.subscriber {
+		d = r.far
+	}
+	nc, err := d.dial(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -95,7 +95,7 @@ func (r *runner) hasFailed() bool {
 // broker's memory. At the end it checks that the broker still answers on every connection.
 func (r *runner) idle() error {
 	conns := make([]*conn, r.o.Connections)
-	base, err := usageNow(r.o.PID)
+	base, err := usageNow(&r.o)
 	if err != nil {
 		return err
 	}
@@ -109,8 +109,9 @@ func (r *runner) idle() error {
 			if !r.sleepUntil(due) {
 				return r.ctx.Err()
 			}
-			c, err := r.connect(r.ctx,
-				client{id: fmt.Sprintf("%s-%d", r.id, i), clean: true, buffer: 64})
+			c, err := r.connect(r.ctx, client{
+				id: fmt.Sprintf("%s-%d", r.id, i), clean: true, stored: r.o.Stored, buffer: 64,
+			})
 			if err != nil {
 				return err
 			}
@@ -158,7 +159,7 @@ func (r *runner) hold(n int, base usage) error {
 	if err != nil || r.o.PID == 0 {
 		return err
 	}
-	now, err := usageNow(r.o.PID)
+	now, err := usageNow(&r.o)
 	p := r.report.last()
 	p.MemoryGrowth = now.memory - base.memory
 	p.MemoryEach = float64(p.MemoryGrowth) / float64(n)

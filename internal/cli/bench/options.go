@@ -64,6 +64,8 @@ type Options struct {
 	// Broker is HOST:PORT, or a URL with the scheme mqtt, mqtts, ws or wss. The default ports are
 	// 1883, 8883, 80 and 443.
 	Broker string
+	// SubscriberBroker is where subscribers connect, as Broker. Empty: to Broker
+	SubscriberBroker string
 	// for mqtts and wss; nil: trust the system's certificate authorities
 	TLS *tls.Config
 	// resume TLS sessions
@@ -99,6 +101,8 @@ type Options struct {
 	Mix         string
 
 	PID int // process id of the broker on this machine; 0: do not measure its CPU time and memory
+	// OtherPIDs are the other nodes of its cluster. Their CPU time and memory count too.
+	OtherPIDs []int
 }
 
 // OptionError is the error for wrong Options.

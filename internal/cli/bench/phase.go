@@ -25,14 +25,14 @@ const (
 
 // phase runs work, and adds its results to the report.
 func (r *runner) phase(name string, work func() (measured, error)) error {
-	before, err := usageNow(r.o.PID)
+	before, err := usageNow(&r.o)
 	if err != nil {
 		return err
 	}
 	stop := r.watch(name, before)
 	m, err := work()
 	stop()
-	after, usageErr := usageNow(r.o.PID)
+	after, usageErr := usageNow(&r.o)
 	if err == nil {
 		err = usageErr
 	}
@@ -56,7 +56,7 @@ func (r *runner) settled(name string, now int64) (int64, error) {
 	case <-time.After(r.o.Settle):
 	case <-r.ctx.Done(): // the run ends early
 	}
-	later, err := usageNow(r.o.PID)
+	later, err := usageNow(&r.o)
 	return later.memory, err
 }
 
@@ -65,7 +65,7 @@ func (r *runner) warmUp(work func() error) error {
 	if r.o.WarmUp <= 0 {
 		return nil
 	}
-	before, err := usageNow(r.o.PID)
+	before, err := usageNow(&r.o)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ type progress struct {
 func (r *runner) look() progress {
 	p := progress{at: time.Now(), operations: r.operations.Load()}
 	p.sent, p.received = r.counters()
-	p.usage, _ = usageNow(r.o.PID) // if the broker has ended, the connections report it
+	p.usage, _ = usageNow(&r.o) // if the broker has ended, the connections report it
 	return p
 }
 

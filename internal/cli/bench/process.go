@@ -103,16 +103,22 @@ type usage struct {
 }
 
 // usageNow measures the broker, if its process id is not 0, and the CPU time of this process.
-func usageNow(pid int) (usage, error) {
+func usageNow(o *Options) (usage, error) {
 	u := usage{at: time.Now()}
 	u.own, _ = CPUTime(os.Getpid()) // only Linux has it, and the report can do without it
-	if pid == 0 {
+	if o.PID == 0 {
 		return u, nil
 	}
-	var err error
-	if u.cpu, err = CPUTime(pid); err != nil {
-		return u, err
+	for _, pid := range append([]int{o.PID}, o.OtherPIDs...) {
+		cpu, err := CPUTime(pid)
+		if err != nil {
+			return u, err
+		}
+		memory, err := ResidentBytes(pid)
+		if err != nil {
+			return u, err
+		}
+		u.cpu, u.memory = u.cpu+cpu, u.memory+memory
 	}
-	u.memory, err = ResidentBytes(pid)
-	return u, err
+	return u, nil
 }

@@ -20,6 +20,7 @@ type runner struct {
 	o      Options
 	ctx    context.Context // when it ends, the measurement ends
 	dialer *dialer
+	far    *dialer // of subscribers
 	// client ids and topics begin with it, so that this run does not receive the messages of
 	// another run
 	id       string
@@ -67,12 +68,19 @@ func Run(ctx context.Context, o Options, progress io.Writer) (*Report, error) {
 	if err != nil {
 		return nil, &OptionError{err}
 	}
+	far := d
+	if other := o; o.SubscriberBroker != "" {
+		other.Broker = o.SubscriberBroker
+		if far, err = newDialer(&other); err != nil {
+			return nil, &OptionError{err}
+		}
+	}
 	r := &runner{
 		o: o, ctx: ctx, dialer: d, id: fmt.Sprintf("bench-%08x", rand.Uint32()), epoch: time.Now(),
-		progress: progress,
-		paced:    o.Rate > 0 && o.Scenario != Connect && o.Scenario != Idle,
-		failed:   make(chan struct{}),
-		report:   newReport(&o),
+		progress: progress, far: far,
+		paced:  o.Rate > 0 && o.Scenario != Connect && o.Scenario != Idle,
+		failed: make(chan struct{}),
+		report: newReport(&o),
 	}
 	err = map[string]func() error{
 		OneToOne: r.oneToOne, FanOut: r.fan, FanIn: r.fan, Shared: r.shared, Wildcards: r.wildcards,

@@ -50,7 +50,7 @@ func count(list []credit, publisher int) []credit {
 func (r *runner) newSubscriber(
 	number, first, publishers int, b book, who client,
 ) (*subscriber, error) {
-	who.id = fmt.Sprintf("%s-s%d", r.id, number)
+	who.id, who.subscriber = fmt.Sprintf("%s-s%d", r.id, number), true
 	who.buffer = min(max(publishers*r.o.Window*(r.o.Size+64), 2*smallBuffer), largeBuffer)
 	c, err := r.connect(r.ctx, who)
 	if err != nil {

@@ -78,6 +78,8 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 	fs.SortFlags = false
 	fs.StringVar(&o.Broker, "broker", "127.0.0.1:1883",
 		"the broker's `ADDRESS`: HOST:PORT, or a URL with mqtt:, mqtts:, ws: or wss:")
+	fs.StringVar(&o.SubscriberBroker, "subscriber-broker", "",
+		"subscribers connect to this `ADDRESS`, such as another node of a cluster")
 	fs.IntVar(&o.PID, "pid", 0,
 		"measure the CPU time and memory of the broker, whose process is `PID` (Linux)")
 	fs.IntVarP(&o.QoS, "qos", "q", 0, "QoS of publishers and subscribers")
@@ -103,7 +105,7 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 	fs.IntVar(&o.Filters, "filters", 0, "filters of wildcards (100000)")
 	fs.StringVar(&o.Mix, "mix", "", "which filters: exact, plus, hash or mixed (mixed)")
 	fs.BoolVar(&o.Stored, "stored", false,
-		"subscribers use persistent sessions")
+		"subscribers and idle connections use persistent sessions")
 	fs.StringVar(&b.bind, "bind", "",
 		"connect from local `ADDRESSES` in turn: a comma-separated list, or a range FIRST-LAST")
 	fs.StringVarP(&o.Username, "username", "u", "", "user `NAME`")

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/cli/bench"
+)
+
+// A row is a load whose CPU time is measured.
+type row struct {
+	name  string
+	load  bench.Options
+	apart bool // subscribers connect to the second node
+}
+
+func rows() []row {
+	pairs := func(qos int, stored bool, rate float64) bench.Options {
+		return bench.Options{
+			Scenario: bench.OneToOne, QoS: qos, Stored: stored, Rate: rate, For: *length,
+		}
+	}
+	idle := func(stored bool) bench.Options {
+		return bench.Options{Scenario: bench.Idle, QoS: 1, Stored: stored, Connections: 3000}
+	}
+	all := []row{
+		{name: storedRow, load: pairs(1, true, 0)},
+		{name: "persistent QoS 1, 1,000 a second", load: pairs(1, true, 1000)},
+		{name: "persistent QoS 2, full load", load: pairs(2, true, 0)},
+		{name: "retained QoS 1", load: bench.Options{
+			Scenario: bench.Retained, QoS: 1, Messages: 10_000,
+		}},
+		{name: "clean QoS 1, at different nodes", load: pairs(1, false, 0), apart: true},
+		{name: "clean QoS 0, at different nodes", load: pairs(0, false, 0), apart: true},
+		{name: "connect and subscribe, clean", load: idle(false)},
+		{name: "connect and subscribe, persistent", load: idle(true)},
+	}
+	return slices.DeleteFunc(all, func(r row) bool { return !onlyRows.MatchString(r.name) })
+}
+
+const (
+	storedRow = "persistent QoS 1, full load"
+	sixNodes  = "6 nodes"
+)
+
+// A column is a setup of brokers.
+type column struct {
+	name  string
+	start func(*fleet) error
+}
+
+func columns() []column {
+	nodes := func(n int) func(*fleet) error {
+		return func(fl *fleet) error {
+			for range n {
+				if err := fl.join("cluster_replicas 3\n"); err != nil {
+					return err
+				}
+			}
+			return fl.balance()
+		}
+	}
+	all := []column{
+		{"one broker", func(fl *fleet) error { return fl.start("") }},
+		{"1 node", nodes(1)},
+		{"3 nodes", nodes(3)},
+		{sixNodes, nodes(6)},
+		{"NATS, 3 nodes", (*fleet).startNATS},
+	}
+	return slices.DeleteFunc(all, func(c column) bool { return !onlyColumns.MatchString(c.name) })
+}
+
+// table prints the cost of each row in each column.
+func (f *figures) table() error {
+	fmt.Printf("\n## Messages and connections\n\nCPU microseconds per message or connection, "+
+		"summed over all nodes; medians of %d rounds. Clusters\nhave three replicas. Clients "+
+		"connect to the first node, which proxies the persistent sessions of\nthe others. Message "+
+		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher. "+
+		"Unio syncs before it acknowledges, and its links use TLS. NATS does neither.\n\n", *rounds)
+	lines := []string{"| |", "|---|"}
+	for _, r := range rows() {
+		lines = append(lines, "| "+r.name+" |")
+	}
+	for _, c := range columns() {
+		lines[0], lines[1] = lines[0]+" "+c.name+" |", lines[1]+"--:|"
+		err := withFleet(func(fl *fleet) error {
+			if err := c.start(fl); err != nil {
+				return err
+			}
+			for i, r := range rows() {
+				micros, err := fl.cost(&r)
+				if err != nil {
+					fmt.Fprintf(os.Stderr, "%s, %s: %v\n", c.name, r.name, err)
+					lines[2+i] += " failed |"
+					continue
+				}
+				lines[2+i] += fmt.Sprintf(" %.1f |", micros)
+				if c.name == sixNodes && r.name == storedRow {
+					f.micros = micros
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
+	fmt.Println(strings.Join(lines, "\n"))
+	return nil
+}
+
+// cost returns the median CPU time of a row, in microseconds.
+func (fl *fleet) cost(r *row) (float64, error) {
+	o := r.load
+	if r.apart {
+		o.SubscriberBroker = fl.all[1%len(fl.all)].door
+	}
+	all := make([]float64, *rounds)
+	for i := range all {
+		phase, err := fl.load(o)
+		if err != nil {
+			return 0, err
+		}
+		all[i] = phase.BrokerMicrosEach
+		time.Sleep(time.Second) // for the disconnects and compactions of that load
+	}
+	slices.Sort(all)
+	return all[len(all)/2], nil
+}
