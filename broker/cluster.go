@@ -109,100 +109,10 @@ type ParcelRouter interface {
 	Send(p *Parcel, done func(error))
 }
 
-// An Arrival is a Parcel as it comes to one of its places.
-type Arrival struct {
-	Message *store.Message
-	Shards  store.ShardSet // of this broker, whose stored sessions may get the message
-	Here    bool           // the other sessions may get it; at QoS 0 all sessions
-	Group   string         // as in Parcel
-	Retain  bool
-	// Superseded says that the topic has a newer retained message, which stays.
-	Superseded bool
-	// Source and Number prevent that a stored session gets the message twice: see [store.Tx.Once].
-	// With the Source 0 nothing prevents it.
-	Source, Number uint64
-}
-
-// Deliver gives a message to sessions of this broker. It calls done when everything is durable, or
-// with the error of the store. It does not wait, and done may be called before it returns.
-//
-// missing has the shards that this broker does not own, or not for sure: the caller must deliver
-// the message to their owners. taken says that a member of the Group has got the message, or that
-// the broker has counted it as dropped. It is always true without a Group.
-func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
-	bt := b.newBatch()
-	defer bt.finish(nil)
-	owned, version := b.cluster.shards.get()
-	a.Shards.All(func(shard byte) bool {
-		if !owned.Has(shard) {
-			a.Shards.Remove(shard)
-			missing.Add(shard)
-		}
-		return true
-	})
-	bt.use(a.Message)
-	bt.arrival, bt.numbered = a, store.ShardSet{}
-	defer func() { bt.arrival = nil }()
-	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
-		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
-			bt.stage().Retain(a.Message)
-		}
-	}
-	taken = true
-	if a.Group == "" {
-		b.spread(bt, "")
-	} else {
-		bt.resetRouting()
-		g := b.index.Group(a.Group)
-		taken = g != nil && b.share(bt, g)
-	}
-	bt.stage()
-	bt.commit.arrived(done)
-	if _, now := b.cluster.shards.get(); now != version {
-		// sessions may have gone while the message was matched
-		missing = a.Shards
-	}
-	return missing, taken
-}
-
-// number stages the number of the Arrival, once for each of its shards that gets something.
-func (bt *batch) number(shard byte) {
-	a := bt.arrival
-	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {
-		bt.numbered.Add(shard)
-		bt.stage().Once(shard, a.Source, a.Number)
-	}
-}
-
-// arrived makes the commit call done. Before that, what the store retains comes into the tree, in
-// the order of the store.
-func (cm *commit) arrived(done func(error)) {
-	cm.then = func(err error) {
-		for i := range cm.tx.Commands {
-			if c := &cm.tx.Commands[i]; err == nil && c.Op == store.Retain && !c.Void {
-				cm.b.setRetained(c.Delivery.Message)
-			}
-		}
-		if done != nil {
-			done(err)
-		}
-	}
-}
-
-// repeats reports whether the store has found that a command was applied before.
-func (cm *commit) repeats(c *store.Command) bool {
-	return slices.ContainsFunc(cm.tx.Commands, func(o store.Command) bool {
-		return o.Op == store.Once && o.Void && o.Shard() == c.Shard()
-	})
-}
-
-// excludes reports whether the Arrival of the batch is not for a session.
-func (bt *batch) excludes(sub *subscriber) bool {
-	a, ref := bt.arrival, sub.ref()
-	if ref != 0 && bt.message.qos > 0 {
-		return !a.Shards.Has(ref.Shard())
-	}
-	return !a.Here
+// batcher is a Cluster that carries several messages at the cost of one.
+type batcher interface {
+	// SendAll is Send for each Parcel, all at QoS 1 or 2. It does not keep the slice.
+	SendAll(all []*Parcel, done func(error))
 }
 
 // collects reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
@@ -289,9 +199,14 @@ func (b *Broker) countUnretained(p *Parcel) func(error) {
 func (bt *batch) sendParcels(cm *commit, c *conn) {
 	ready := cm.heard
 	cm.events.Add(int32(len(bt.parcels)))
+	isWill := func(p *Parcel) bool { return p.Message.Origin == store.OriginWill }
+	if all := bt.b.cluster.batcher; all != nil && !slices.ContainsFunc(bt.parcels, isWill) {
+		all.SendAll(bt.parcels, ready)
+		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
+	}
 	for i, p := range bt.parcels {
 		done := ready
-		if m := p.Message; m.Origin == store.OriginWill { // nobody sends it again
+		if m := p.Message; isWill(p) { // nobody sends it again
 			done = func(err error) {
 				if err != nil {
 					lose(cm.b, m.ClientID, DropStoreFull, m.Topic)

@@ -32,6 +32,7 @@ type commit struct {
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
 	then      func(error)      // called with err at the end; may be nil
+	arrival   func(error)      // the same for Broker.Deliver
 	queued    []*subscriber    // the session of each Enqueue in tx, in the same order
 	retained  []retaining      // the retained messages that tx sets or clears
 	staged    []stagedRetained // the retained messages that tx puts into queues
@@ -68,7 +69,8 @@ func (b *Broker) newCommit() *commit {
 // settleUp also sends the acknowledgements. Otherwise the store calls durable later, which sends
 // them. c is as for finish.
 func (bt *batch) settleUp(c *conn) {
-	if len(bt.parcels) > 0 || bt.announces {
+	routes := len(bt.parcels) > 0 || bt.announces
+	if routes {
 		bt.stage()
 		bt.sendParcels(bt.commit, c)
 	}
@@ -90,7 +92,7 @@ func (bt *batch) settleUp(c *conn) {
 		bt.storing(cm)
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
-	cm.tx.Wait = c == nil || len(bt.acks) > 0
+	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlySent()
 	if len(bt.acks) > 0 {
 		cm.c, cm.owed = c, bt.owed
 		cm.acks = append(cm.acks, bt.acks...)
@@ -105,10 +107,25 @@ func (bt *batch) settleUp(c *conn) {
 	if bt.timed {
 		cm.asked = time.Now()
 	}
-	cm.b.store.Commit(&cm.tx)
+	if len(cm.tx.Commands) == 0 && (routes || cm.arrival != nil) {
+		cm.asked = time.Time{}
+		cm.durable(nil)
+	} else {
+		cm.b.store.Commit(&cm.tx)
+	}
 	if cm.events.Add(-1) == 0 {
 		cm.release(bt)
 	}
+}
+
+// onlySent reports whether a commit does no more than note how far queues were sent.
+func (cm *commit) onlySent() bool {
+	for i := range cm.tx.Commands {
+		if cm.tx.Commands[i].Op != store.SetSent {
+			return false
+		}
+	}
+	return cm.then == nil && cm.arrival == nil
 }
 
 // release sends acknowledgements that do not depend on a transaction. They still wait for the
@@ -185,6 +202,9 @@ func (cm *commit) release(bt *batch) {
 	cm.reportDrops()
 	if cm.err == nil {
 		cm.b.reconcile(cm.retained)
+	}
+	if cm.arrival != nil {
+		cm.arrived()
 	}
 	if cm.then != nil {
 		cm.then(cm.err)
@@ -267,7 +287,7 @@ func (cm *commit) free() {
 	cm.queued = cm.queued[:0]
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
-	cm.staged = nil
+	cm.staged, cm.arrival = nil, nil
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
 	cm.failed.Store(nil)

@@ -66,6 +66,7 @@ type extra struct {
 	claim       uint64 // see Cluster.Claim
 	identifyErr error  // error of ListenerOptions.Identify; it refuses the CONNECT that follows
 	will        *will
+	proxy       *proxy
 	lease       *time.Timer // ends the connection at client.Expires; nil: never
 
 	authMethod string
@@ -139,6 +140,9 @@ func (c *conn) Addrs() (local, remote net.Addr) { return c.client.LocalAddr, c.c
 // An event loop passes its round. Then Received must not wait. If something has to wait, Received
 // returns catchUp, which netio.Conn runs in a goroutine. Without a round, Received itself may wait.
 func (c *conn) Received(p []byte, r netio.Round) (work func() error, err error) {
+	if proxy := c.proxy(); proxy != nil {
+		return proxy.toOwner(p, r)
+	}
 	shared, _ := r.(*round)
 	deferred, err := c.consume(p, shared)
 	switch {

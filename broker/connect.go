@@ -48,6 +48,9 @@ var (
 func (c *conn) Begin() error {
 	c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
 	rest, err := c.handshake()
+	if c.proxy() != nil {
+		return nil
+	}
 	if err == nil && len(rest) > 0 {
 		_, err = c.Received(rest, nil)
 	}

@@ -293,6 +293,10 @@ func (c *conn) pump(bt *batch) {
 // Room implements netio.Owner. It runs in a goroutine of its own when the output has room again. It
 // sends what waited for that, and continues a long search for retained messages.
 func (c *conn) Room() {
+	if p := c.proxy(); p != nil {
+		p.room()
+		return
+	}
 	if c.searching() {
 		c.b.searches <- struct{}{} // limits how many processors searches use
 		defer func() {

@@ -22,6 +22,9 @@ import (
 // [MQTT-3.14.0-1, MQTT-3.14.2-2, MQTT-4.8.0-1, MQTT-4.13.1-1, MQTT-4.13.2-1]
 func (c *conn) Closing(cause error) {
 	was := c.enterClosing(cause)
+	if p := c.proxy(); p != nil {
+		p.closing()
+	}
 	cause = c.cause
 	var code mqtt.ReasonCode
 	if was != session.Live || c.version != mqtt.V5 || !errors.As(cause, &code) || !code.Failed() {
@@ -57,7 +60,13 @@ func (c *conn) enterClosing(cause error) (was session.Phase) {
 // then releases the session, which may publish the will. If the connection never got a session,
 // Gone counts the refusal.
 // [MQTT-3.14.4-2]
-func (c *conn) Gone(cause error) { c.finish(cause, true) }
+func (c *conn) Gone(cause error) {
+	if p := c.proxy(); p != nil {
+		p.gone()
+		return
+	}
+	c.finish(cause, true)
+}
 
 // finish is Gone. report says that the end or the refusal is counted, and passed to the events.
 func (c *conn) finish(cause error, report bool) {

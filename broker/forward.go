@@ -1,17 +1,16 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -67,7 +66,8 @@ var errForwarded = errors.New("another node has served the client")
 const homeTime = 5 * time.Second
 
 // delegate passes on a client whose session another broker has. frame is CONNECT, and in has what
-// the client has sent after it. It returns nil at once if this broker serves the client.
+// the client has sent after it. It returns nil at once if this broker serves the client, and
+// errForwarded if c has become a proxy.
 func (c *conn) delegate(
 	ctx context.Context, p *mqtt.Connect, frame []byte, in *handshakeReader,
 ) error {
@@ -86,7 +86,11 @@ func (c *conn) delegate(
 			return err
 		}
 		number = c.b.relayed.number()
-		defer c.b.relayed.remove(number)
+		defer func() {
+			if c.proxy() == nil {
+				c.b.relayed.remove(number)
+			}
+		}()
 		if there, err = c.reach(ctx, node, number); err == nil {
 			c.b.relayed.add(number, there)
 		}
@@ -100,24 +104,11 @@ func (c *conn) delegate(
 	if err != nil {
 		return errors.Join(err, there.Close())
 	}
-	for _, part := range [][]byte{frame, in.p} {
-		if _, err := there.Write(part); err != nil {
-			return errors.Join(err, there.Close())
-		}
-	}
-	if err := nc.SetDeadline(time.Time{}); err != nil {
+	_, err = there.Write(slices.Concat(frame, in.p))
+	if err := cmp.Or(err, nc.SetDeadline(time.Time{})); err != nil {
 		return errors.Join(err, there.Close())
 	}
-	in.handshakeShare.over() // from now on the limits of the other broker apply
-	var back sync.WaitGroup
-	back.Go(func() {
-		relay(nc, there)
-		c.Close(errForwarded) // the client gets what was written, and the reading ends
-	})
-	relay(there, nc)
-	c.b.relayed.remove(number)
-	_ = there.Close()
-	back.Wait()
+	c.startProxy(there, number) // from now on the limits of the other broker apply
 	return errForwarded
 }
 
@@ -221,68 +212,44 @@ func (c *conn) remains(ctx context.Context) error {
 
 var errLeft = errors.New("the client has left before its session was found")
 
-// relay copies until one side ends. Most clients are idle most of the time, so it waits with a
-// small buffer. When data fills that one, relay continues with a large one.
-func relay(to io.Writer, from io.Reader) {
-	small := make([]byte, waitingRelay)
-	for {
-		full, err := pass(to, from, small)
-		for full && err == nil {
-			buffer := netio.Buffers.Get().(*[]byte)
-			full, err = pass(to, from, *buffer)
-			netio.Buffers.Put(buffer)
-		}
-		if err != nil {
-			return
-		}
-	}
-}
-
-// waitingRelay is the size, in bytes, of the buffer that relay keeps while it waits.
-const waitingRelay = 256
-
-// pass copies what one read brings, and reports whether it has filled p.
-func pass(to io.Writer, from io.Reader, p []byte) (full bool, err error) {
-	n, err := from.Read(p)
-	if n > 0 {
-		if _, err := to.Write(p[:n]); err != nil {
-			return false, err
-		}
-	}
-	return n == len(p), err
-}
-
 // forwardedConn is the connection of a client that another broker has accepted.
 type forwardedConn struct {
 	net.Conn
 	remote, local net.Addr
 	node, number  uint64 // see Forwarded
 	transport     *Transport
-	closed        chan struct{}
-	once          sync.Once
+	closed        func() // may be nil
 }
 
 func (c *forwardedConn) RemoteAddr() net.Addr { return c.remote }
 func (c *forwardedConn) LocalAddr() net.Addr  { return c.local }
 
 func (c *forwardedConn) Close() error {
-	c.once.Do(func() { close(c.closed) })
+	if c.closed != nil {
+		c.closed()
+	}
 	return c.Conn.Close()
 }
 
 // ServeForwarded serves a client that another broker has accepted. It returns when the connection
 // has ended.
 func (b *Broker) ServeForwarded(f *Forwarded, nc net.Conn) {
+	ended := make(chan struct{})
+	b.acceptForwarded(f, nc, sync.OnceFunc(func() { close(ended) }))
+	<-ended
+}
+
+// AcceptForwarded is ServeForwarded, but returns at once.
+func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) { b.acceptForwarded(f, nc, nil) }
+
+func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 	c := &forwardedConn{
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
-		node: f.Node, number: f.Number,
-		closed: make(chan struct{}),
+		node: f.Node, number: f.Number, closed: closed,
 	}
 	if at := b.sameListener(f); at == nil || b.accept(c, at) == nil {
-		_ = nc.Close()
-		return
+		_ = c.Close()
 	}
-	<-c.closed
 }
 
 // sameListener returns the listener that a client would have come to if it had connected to this

@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/broker/internal/netio"
 )
 
 // LayeredConn is a net.Conn with a protocol between the socket and MQTT, such as TLS or WebSocket,
@@ -82,6 +84,9 @@ func (c *conn) open(deadline time.Time, g *handshakeShare) error {
 	}
 	if f, ok := nc.(*forwardedConn); ok {
 		c.client.Transport = f.transport
+		if s, ok := f.Conn.(netio.Stream); ok {
+			c.UseStream(s)
+		}
 	} else if c.ns.Identify != nil {
 		t, err := c.ns.Identify(nc)
 		c.client.Transport = t

@@ -100,6 +100,7 @@ type member struct {
 	Cluster
 	orderly orderly    // the Cluster, if it has these methods
 	keeper  willKeeper // the same
+	batcher batcher    // the same
 
 	shards   shardsHere
 	names    namesByShard
@@ -113,6 +114,7 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
 	m.orderly, _ = c.(orderly)
+	m.batcher, _ = c.(batcher)
 	m.keeper, _ = c.(willKeeper)
 	r.RetainedOf, r.Parcel = b.loadRetained, b.feedParcel
 	r.Gained, r.Lost = b.gainShard, b.loseShard

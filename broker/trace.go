@@ -57,6 +57,7 @@ const (
 	markAccepted = 1 << iota // CONNACK was sent with success
 	markRetains              // in a cluster: the client has sent a retained message at QoS 0
 	markEnded                // in a cluster: endClean has counted the connection
+	markProxy                // in a cluster: extra.proxy is set
 	// the connection belongs to the first Tracer; the next bits are for the next ones
 	markTraced
 )

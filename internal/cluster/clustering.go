@@ -89,6 +89,7 @@ type Part struct {
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
+	trunks      sync.Map               // a *trunk for each way
 	estranged   sync.Map               // IDs of lost members that are in another cluster
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
@@ -338,6 +339,8 @@ type request struct {
 	About  bool              `json:"about,omitempty"`  // what the machine says of itself
 	// whether the machine runs the program with this client id
 	Program *string `json:"program,omitempty"`
+	// Clients makes the connection a mux.Session, with a stream for each client.
+	Clients bool `json:"clients,omitempty"`
 	// Balance makes it give away at once what others should have.
 	Balance bool `json:"balance,omitempty"`
 	// Operator is for the questions and orders of operators: see Handlers.Answer.
@@ -508,10 +511,8 @@ func (p *Part) announce() {
 // loop gives the node what it has sent to itself.
 func (p *Part) loop() {
 	for frames := p.self.Take(nil); len(frames) > 0; frames = p.self.Take(frames) {
-		for _, frame := range frames {
-			if err := p.node.Receive(p.node.Node(), frame); err != nil {
-				p.failed(err)
-			}
+		if err := p.node.Receive(p.node.Node(), frames...); err != nil {
+			p.failed(err)
 		}
 	}
 }
@@ -560,14 +561,6 @@ func (p *Part) Send(to uint64, frame []byte) {
 	p.self.Put(frame)
 }
 
-// Forward implements cluster.Mesh.
-func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (net.Conn, error) {
-	if err := quota.Spare(); err != nil {
-		return nil, err
-	}
-	return p.mesh.Open(ctx, p.mesh.Machine(node), request{Client: f})
-}
-
 func (p *Part) membersChanged(all []replica.Member) {
 	if len(all) == 0 { // the logs do not say it yet
 		all = p.id.Members
@@ -599,7 +592,9 @@ func (p *Part) Up(node uint64) { p.node.Up(node) }
 func (p *Part) Down(node uint64) { p.node.Down(node) }
 
 // Receive implements mesh.Handler.
-func (p *Part) Receive(node uint64, frame []byte) error { return p.node.Receive(node, frame) }
+func (p *Part) Receive(node uint64, frames ...[]byte) error {
+	return p.node.Receive(node, frames...)
+}
 
 // ReceiveLog implements mesh.Handler.
 func (p *Part) ReceiveLog(_ uint64, frame []byte) { p.replica.Receive(frame) }
@@ -630,6 +625,8 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		p.serveRecovery(r.Recover, conn)
 	case r.Balance:
 		p.replica.Balance()
+	case r.Clients:
+		p.serveClients(conn)
 	case r.Client != nil:
 		if err := quota.Spare(); err != nil {
 			p.b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)

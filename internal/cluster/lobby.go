@@ -69,7 +69,7 @@ func (l *lobby) Up(uint64) { l.called.Store(true) }
 func (*lobby) Down(uint64) {}
 
 // Receive implements mesh.Handler.
-func (*lobby) Receive(uint64, []byte) error { return nil }
+func (*lobby) Receive(uint64, ...[]byte) error { return nil }
 
 // ReceiveLog implements mesh.Handler.
 func (*lobby) ReceiveLog(uint64, []byte) {}

@@ -103,12 +103,17 @@ func (s *Store) commitAll() {
 			for shard := range s.owned {
 				s.lose(g, byte(shard), store.ErrClosed)
 			}
+			if s.o.Replicator != nil {
+				s.machine.changeAll()
+				s.fail(s.write(new(group)))
+			}
 			s.groups <- g
 			g = nil
 			return
 		}
 		g.err = s.write(g)
 		s.fail(g.err)
+		s.machine.cache.stored()
 		if unchecked += g.size; unchecked > int(s.o.Reserve/8) {
 			unchecked = 0
 			s.checkSpace()
@@ -177,12 +182,14 @@ func (s *Store) onCommitter(fn func(g *group) error) error { return <-s.between(
 func (s *Store) between(fn func(g *group) error) <-chan error {
 	done := make(chan error, 1)
 	w := work{done: done, apply: func(g *group) error {
+		s.machine.changeAll()
 		err := errors.Join(s.machine.writeStates(g.batch),
 			s.db.Apply(g.batch, &pebble.WriteOptions{Sync: g.sync && s.o.Replicator == nil}))
 		if err != nil {
 			return err
 		}
 		s.lazy.Store(true)
+		s.machine.cache.stored()
 		g.batch = s.db.NewBatch()
 		return fn(g)
 	}}

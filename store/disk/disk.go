@@ -128,6 +128,7 @@ type Store struct {
 
 	machine machine                  // only the committer uses it
 	owned   [store.Shards]*ownership // with a Replicator: of the committer
+	due     store.ShardSet           // whose units it proposes with this group
 
 	// held for each step of the cleaner, and while a shard is replaced
 	cleaning sync.Mutex
@@ -195,6 +196,9 @@ func Open(dir string, o Options) (*Store, error) {
 	s.fs = &syncFS{FS: o.FS, now: o.Sync == SyncAlways}
 	if o.Sync == SyncInterval && o.Interval > 0 {
 		s.fs.delayed = make(chan struct{}, 1)
+	}
+	if o.Replicator != nil {
+		s.machine.cache.limit = min(maxCached, int64(quota.Memory(o.MemoryLimit).MemTable()))
 	}
 	s.windows.init()
 	s.work.Init()

@@ -33,6 +33,9 @@ func wholeShard(n byte) *pebble.IterOptions {
 
 // Export writes everything of a shard as it is now. Commits go on meanwhile.
 func (s *Store) Export(w io.Writer, n byte) error {
+	if err := s.refresh(n); err != nil {
+		return err
+	}
 	if err := s.reading(); err != nil {
 		return err
 	}

@@ -28,6 +28,9 @@ func (s *Store) gather() ([]byte, error) {
 	if g, ok := s.o.Replicator.(Gatherer); ok {
 		return g.Gather()
 	}
+	if s.o.Replicator != nil {
+		return nil, s.Settle()
+	}
 	return nil, nil
 }
 

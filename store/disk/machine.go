@@ -19,12 +19,14 @@ import (
 // Two things may differ between processes with the same shard: how much the cleaner has already
 // deleted of sessions that have ended, and whether a body is deleted that no queue needs any more.
 type machine struct {
-	db      *pebble.DB
-	shards  [store.Shards]shard
-	changed []byte // the shards whose states the group has changed
-	bodies  bodies
-	spread  [store.Shards]spread // of the message that is being written
-	scratch [2][]byte
+	db       *pebble.DB
+	shards   [store.Shards]shard
+	changed  []byte // the shards whose states the group has changed
+	bodies   bodies
+	cache    cache
+	spread   [store.Shards]spread // of the message that is being written
+	scratch  [2][]byte
+	commands [24]store.Command // memory for those of other nodes
 }
 
 // session returns a session, or nil if it has ended.
@@ -50,7 +52,14 @@ func (m *machine) newID(n byte) store.Ref {
 
 // writeStates writes the states of the shards that a group has changed, once for each shard.
 func (m *machine) writeStates(b *pebble.Batch) error {
+	if m.cache.bytes > m.cache.limit {
+		m.changeAll()
+	}
+	m.cache.written = append(m.cache.written, m.changed...)
 	for _, n := range m.changed {
+		if err := m.writeBack(b, n); err != nil {
+			return err
+		}
 		sh := &m.shards[n]
 		sh.changed = false
 		m.scratch[1] = sh.state.append(m.scratch[1][:0])
@@ -221,8 +230,16 @@ func (m *machine) once(b *pebble.Batch, cs []store.Command) error {
 		sh.sources = make(map[uint64]uint64)
 	}
 	sh.sources[c.Source] = c.Ordinal
-	m.scratch[1] = binary.AppendUvarint(m.scratch[1][:0], c.Ordinal)
-	return b.Set(numberedKey(m.scratch[0], kindSource, c.Ref, c.Source), m.scratch[1], nil)
+	if m.cache.source(c.Ref.Shard(), c.Source) {
+		return nil
+	}
+	return m.writeSource(b, c.Ref.Shard(), c.Source)
+}
+
+func (m *machine) writeSource(b *pebble.Batch, n byte, source uint64) error {
+	m.scratch[1] = binary.AppendUvarint(m.scratch[1][:0], m.shards[n].sources[source])
+	key := numberedKey(m.scratch[0], kindSource, store.RefOf(n, 0), source)
+	return b.Set(key, m.scratch[1], nil)
 }
 
 func (m *machine) detach(g *group, sess *session, c *store.Command) error {
@@ -248,6 +265,9 @@ func (m *machine) detach(g *group, sess *session, c *store.Command) error {
 // remove ends a session and deletes its record. If the session may have other keys, the same batch
 // has a note for the cleaner, which deletes them.
 func (m *machine) remove(g *group, sess *session) error {
+	if err := m.writeQueue(g.batch, sess); err != nil { // before a Forget of its entries
+		return err
+	}
 	m.shards[sess.ref.Shard()].remove(sess)
 	g.detached(sess)
 	if sess.mayHaveKeys || sess.queue == nil || len(sess.received) > 0 {

@@ -90,7 +90,11 @@ func (m *machine) enqueue(g *group, cs []store.Command) (n int, err error) {
 			},
 		})
 	}
-	return n, m.writeEntries(g, g.effects[len(g.effects)-taken:], msg)
+	err = m.writeEntries(g, g.effects[len(g.effects)-taken:], msg)
+	if last := len(g.effects) - 1; taken == 1 && g.effects[last].window == nil {
+		g.effects = g.effects[:last] // as on a follower: nobody sees it
+	}
+	return n, err
 }
 
 // spread is how one message spreads over a shard.
@@ -121,14 +125,20 @@ func (m *machine) writeEntries(g *group, effects []effect, msg *store.Message) e
 				}
 			}
 			e.body = in.body
+		} else if m.cache.limit > 0 && m.cache.add(m.session(ref), e) {
+			continue
 		}
-		m.scratch[0] = entryKey(m.scratch[0], kindEntry, ref, e.ordinal)
-		m.scratch[1] = appendEntry(m.scratch[1][:0], e)
-		if err := g.batch.Set(m.scratch[0], m.scratch[1], nil); err != nil {
+		if err := m.writeEntry(g.batch, ref, e); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (m *machine) writeEntry(b *pebble.Batch, ref store.Ref, e *entry) error {
+	m.scratch[0] = entryKey(m.scratch[0], kindEntry, ref, e.ordinal)
+	m.scratch[1] = appendEntry(m.scratch[1][:0], e)
+	return b.Set(m.scratch[0], m.scratch[1], nil)
 }
 
 // setSent records that all deliveries up to that of the command were sent.
@@ -137,6 +147,14 @@ func (m *machine) setSent(b *pebble.Batch, sess *session, c *store.Command) erro
 		return err
 	}
 	sess.queue.sent = progress{ordinal: c.Ordinal, total: c.Total, id: c.PacketID}
+	if q := m.cache.of(sess); q != nil {
+		q.sent = true
+		return nil
+	}
+	return m.writeSent(b, sess)
+}
+
+func (m *machine) writeSent(b *pebble.Batch, sess *session) error {
 	m.scratch[1] = appendProgress(m.scratch[1][:0], sess.queue.sent)
 	return b.Set(refKey(m.scratch[0], kindProgress, sess.ref), m.scratch[1], nil)
 }
@@ -151,6 +169,12 @@ func (m *machine) settle(b *pebble.Batch, sess *session, c *store.Command) error
 
 // forget deletes an entry, also one of an ended session.
 func (m *machine) forget(b *pebble.Batch, c *store.Command) error {
+	if m.cache.limit > 0 && c.Body == 0 && m.cache.settle(m.session(c.Ref), c.Ordinal) {
+		if c.Delivery.State != store.Released {
+			return nil
+		}
+		return b.SingleDelete(entryKey(m.scratch[0], kindReleased, c.Ref, c.Ordinal), nil)
+	}
 	if err := deleteEntry(b, c.Ref, c.Ordinal, c.Delivery.State); err != nil {
 		return err
 	}

@@ -92,6 +92,9 @@ func waiting(sent, last progress) store.Waiting {
 func (s *Store) Peek(
 	ref store.Ref, after uint64, dst []store.Delivery,
 ) ([]store.Delivery, error) {
+	if err := s.refresh(ref.Shard()); err != nil {
+		return dst, err
+	}
 	if err := s.reading(); err != nil {
 		return dst, err
 	}
@@ -123,7 +126,9 @@ func (s *Store) readAll() {
 			return
 		}
 		owner, wake, err := s.fill(r.window)
-		s.fail(err)
+		if !errors.Is(err, store.ErrClosed) {
+			s.fail(err)
+		}
 		switch {
 		case r.attach != nil:
 			r.attach.done(r.attach.at, err)
@@ -141,6 +146,11 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 		w.generation, w.loaded, w.visible, windowMessages-w.held
 	w.mu.Unlock()
 	for {
+		if after < to {
+			if err := s.refresh(w.ref.Shard()); err != nil {
+				return nil, false, err
+			}
+		}
 		entries, end, err := s.readEntries(w.ref, after, to, room)
 		if err != nil {
 			return nil, false, err

@@ -1,8 +1,6 @@
 package disk
 
 import (
-	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,40 +45,6 @@ const (
 	unitAttach          // a request for a session
 )
 
-// repeatAfter is the time after which the store proposes again what has not come back.
-const repeatAfter = 100 * time.Millisecond
-
-// ownership is what the committer knows of a shard that this process owns.
-type ownership struct {
-	epoch    uint64
-	open     bool       // the broker has all sessions of the shard, so the shard can be used
-	last     uint64     // number of the last proposal
-	proposed []proposal // that have not come back, in order
-	units    []unit     // of the next proposal
-	stuck    bool       // nothing has come back since the last look: see repeat
-}
-
-type proposal struct {
-	number uint64
-	entry  []byte
-	units  []unit
-}
-
-// unit is the part of a transaction that belongs to one shard, or a request for a session.
-type unit struct {
-	part     *parted
-	commands []store.Command
-	at       []int // where the results of the commands go in the transaction
-	attach   *attach
-}
-
-// parted is a transaction that waits for its units.
-type parted struct {
-	tx   *store.Tx
-	left int
-	err  error
-}
-
 // Gain says that this process owns a shard from now on. Each owner has a higher epoch than all
 // before it. Sessions that were attached count as detached since the time at. The store gives the
 // sessions of the shard to the Recovery, and then calls Recovery.Gained.
@@ -93,6 +57,7 @@ func (s *Store) Gain(shard byte, epoch uint64, at time.Time) {
 			Op: store.Begin, Ref: store.RefOf(shard, 0), Ordinal: epoch, At: at,
 		}
 		own.units = []unit{{commands: []store.Command{begin}}}
+		s.due.Add(shard)
 		return nil
 	}})
 }
@@ -109,8 +74,12 @@ func (s *Store) Lose(shard byte) {
 // applied already. An empty entry only has an index.
 func (s *Store) Apply(shard byte, index uint64, entry []byte) {
 	s.work.Put(work{apply: func(g *group) error {
+		keys := g.batch.Count()
 		if err := s.applyEntry(g, shard, index, entry); err != nil {
 			return fmt.Errorf("entry %d in the log of shard %d: %w", index, shard, err)
+		}
+		if g.batch.Count() != keys {
+			s.machine.change(shard)
 		}
 		return nil
 	}})
@@ -127,131 +96,21 @@ func (s *Store) Epoch(shard byte) uint64 { return s.epochs[shard] }
 // it is the first one.
 func (s *Store) SetLevel(level int) { s.level.Store(int32(level)) }
 
-// Settle waits until everything that Apply has got before is in the database.
+// Settle waits until everything that Apply has got before is in the database, and everything that
+// was committed before is proposed.
 func (s *Store) Settle() error {
-	return s.onCommitter(func(*group) error { return nil })
-}
-
-// proposeTx adds the commands of a transaction to the next proposals of their shards.
-func (s *Store) proposeTx(g *group, tx *store.Tx) error {
-	p := &parted{tx: tx, left: 1} // this call
-	for i := range tx.Commands {
-		c := &tx.Commands[i]
-		own := s.owned[c.Shard()]
-		if own == nil || !own.open {
-			p.err = store.ErrNotOwner
-			continue
-		}
-		if resolves(c.Op) {
-			if changes, err := s.resolve(c); err != nil {
-				return err
-			} else if !changes {
-				continue
-			}
-		}
-		u := own.unit(p)
-		u.commands, u.at = append(u.commands, *c), append(u.at, i)
-	}
-	g.finish(p)
-	return nil
-}
-
-// unit returns the unit of a transaction in the next proposal.
-func (own *ownership) unit(p *parted) *unit {
-	if n := len(own.units); n > 0 && own.units[n-1].part == p {
-		return &own.units[n-1]
-	}
-	p.left++
-	own.units = append(own.units, unit{part: p})
-	return &own.units[len(own.units)-1]
-}
-
-// finish notes that a unit of a transaction is applied or has failed.
-func (g *group) finish(p *parted) {
-	if p == nil {
-		return
-	}
-	if p.left--; p.left == 0 {
-		g.works = append(g.works, work{tx: p.tx, err: p.err})
-	}
-}
-
-func (s *Store) proposeAttach(g *group, a *attach) {
-	own := s.owned[store.ShardOf(store.Key(a.ClientID, a.MountPoint))]
-	switch {
-	case a.ctx.Err() != nil:
-		a.late = context.Cause(a.ctx)
-	case own == nil || !own.open:
-		a.late = store.ErrNotOwner
-	default:
-		own.units = append(own.units, unit{attach: a})
-		return
-	}
-	g.works = append(g.works, work{attach: a})
-}
-
-// propose proposes what the group has added, in one entry for each shard.
-func (s *Store) propose() {
-	for shard, own := range s.owned {
-		if own == nil || len(own.units) == 0 {
-			continue
-		}
-		p := proposal{number: own.last, units: own.units}
-		own.last++
-		own.units = nil
-		b := binary.AppendUvarint([]byte{byte(max(1, s.level.Load()))}, own.epoch)
-		b = binary.AppendUvarint(b, p.number)
-		for i := range p.units {
-			if u := &p.units[i]; u.attach != nil {
-				b = wire.AppendAttach(append(b, unitAttach), &u.attach.Attach)
-			} else {
-				b = wire.AppendCommands(append(b, unitCommands), u.commands)
-			}
-		}
-		p.entry = b
-		own.proposed = append(own.proposed, p)
-		s.o.Replicator.Propose(byte(shard), b)
-	}
-}
-
-// repeat proposes again what has not come back for some time.
-func (s *Store) repeat() {
-	d, knows := s.o.Replicator.(Dropper)
-	for shard, own := range s.owned {
-		if own == nil || len(own.proposed) == 0 {
-			continue
-		}
-		if own.stuck && (!knows || d.Dropped(byte(shard))) {
-			for i := range own.proposed {
-				s.o.Replicator.Propose(byte(shard), own.proposed[i].entry)
-			}
-		}
-		own.stuck = true
-	}
-}
-
-// repeatAll calls repeat at regular times.
-func (s *Store) repeatAll() {
-	t := time.NewTicker(repeatAfter)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			s.work.Put(work{apply: func(*group) error {
-				s.repeat()
-				return nil
-			}})
-		case <-s.stop:
-			return
-		}
-	}
+	return s.onCommitter(func(*group) error {
+		s.due = store.AllShards
+		return nil
+	})
 }
 
 func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) error {
 	if index <= s.machine.shards[shard].state.index {
 		return nil
 	}
-	st := &s.machine.change(shard).state
+	s.machine.cache.shards[shard].stale.Store(true)
+	st := &s.machine.shards[shard].state
 	st.index = index
 	if len(entry) == 0 {
 		return nil
@@ -297,7 +156,9 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 	for i, at := range u.at {
 		from, to := &u.commands[i], &u.part.tx.Commands[at]
 		to.Dropped, to.Void, to.Ordinal = from.Dropped, from.Void, from.Ordinal
-		if from.Op == store.Send && !from.Void && s.recovery.Parcel != nil {
+	}
+	for i := range u.commands {
+		if from := &u.commands[i]; from.Op == store.Send && !from.Void && s.recovery.Parcel != nil {
 			shard, number, data := from.Ref.Shard(), from.Ordinal, from.Value.Data
 			g.then = append(g.then, func() { s.fail(s.recovery.Parcel(shard, number, data)) })
 		}
@@ -309,6 +170,8 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 // applyUnits applies what another process has proposed, or this one before it was started again.
 // size is that of the entry.
 func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
+	buffer := &s.machine.commands
+	defer clear(buffer[:])
 	for len(d.P) > 0 {
 		at := size - len(d.P)
 		switch kind := d.Byte(); kind {
@@ -321,7 +184,7 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 				return err
 			}
 		case unitCommands:
-			cs, err := d.Commands()
+			cs, err := d.CommandsInto(buffer[:0])
 			if err != nil {
 				return unreadable(at, err)
 			}

@@ -62,6 +62,7 @@ func complete(c *store.Command, e *entry) bool {
 		return e.state == store.Released
 	default:
 		c.Total, c.PacketID, c.Body, c.Delivery.State = e.total, e.id, e.body, e.state
+		c.Delivery.QoS = e.qos // for mayWait
 		return true
 	}
 }
@@ -88,6 +89,9 @@ func (w *window) take(c *store.Command, e *entry) bool {
 
 // lookup reads an unsettled delivery from the disk, without its message.
 func (s *Store) lookup(ref store.Ref, ordinal uint64, e *entry) (found bool, err error) {
+	if found, known := s.machine.cache.lookup(s.machine.session(ref), ordinal, e); known {
+		return found, nil
+	}
 	key := entryKey(nil, kindEntry, ref, ordinal)
 	v, err := get(s.db, key)
 	if err != nil || v == nil {

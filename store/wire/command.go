@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/uniomq/unio/store"
 )
@@ -115,13 +116,17 @@ func appendEnqueue(b []byte, c *store.Command, last *store.Message) []byte {
 }
 
 // Commands reads the commands of a transaction. The error may be an UnknownError.
-func (d *Decoder) Commands() ([]store.Command, error) {
+func (d *Decoder) Commands() ([]store.Command, error) { return d.CommandsInto([]store.Command{}) }
+
+// CommandsInto is Commands, but uses the memory of buffer if that is enough.
+func (d *Decoder) CommandsInto(buffer []store.Command) ([]store.Command, error) {
 	n := d.Uint()
 	if n > uint64(len(d.P)) { // each command has more than one byte
 		d.fail()
 		return nil, d.Err()
 	}
-	cs := make([]store.Command, n)
+	cs := slices.Grow(buffer[:0], int(n))[:n]
+	clear(cs)
 	var last *store.Message
 	for i := range cs {
 		if err := d.command(&cs[i], last); err != nil {

@@ -15,9 +15,10 @@ import (
 //
 //	1  that of the first release. Builds before it may differ from each other
 //	2  the connectors of the API are encrypted, and the nodes give each other the keys
+//	3  proxied clients share one connection between two nodes, and messages share a frame
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "2"
+var newest = "3"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

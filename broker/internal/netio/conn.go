@@ -112,6 +112,8 @@ type link struct {
 	raw   syscall.RawConn // the socket; nil if there is none
 	layer Layered         // the protocol between the socket and the owner's; nil if there is none
 	sock  io.Writer       // for layer
+
+	stream Stream // see UseStream
 }
 
 // ErrRestRead is the cause of the end after [Conn.ReadRest]: the data that had arrived was handled.

@@ -42,6 +42,8 @@ func (c *Conn) read() error {
 		return c.socket.watch()
 	case c.link.raw != nil:
 		return c.readSocket()
+	case c.link.stream != nil:
+		return c.readStream()
 	}
 	return c.readLink()
 }

@@ -98,6 +98,9 @@ func (c *Conn) next() (out *Output, p []byte) {
 func (c *Conn) attempt(out *Output, p []byte) (n int, more bool) {
 	switch l := c.link; {
 	case l == nil:
+	case l.stream != nil:
+		n := l.stream.Offer(p)
+		return n, n < len(p)
 	case l.raw == nil:
 		return 0, true
 	case l.layer != nil:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -77,11 +78,16 @@ func (m *Mesh) forget(p *peer, kind int, l *link) {
 
 func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint64) error {
 	var head [4]byte
+	var frames [][]byte // that have come together
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
-			return err
+		if len(frames) > 0 && !hasFrame(r) {
+			if err := m.o.Handler.Receive(node, frames...); err != nil {
+				m.o.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
+				return err
+			}
+			frames = slices.Delete(frames, 0, len(frames))
 		}
-		if _, err := io.ReadFull(r, head[:]); err != nil {
+		if err := m.readSlowly(conn, r, head[:]); err != nil {
 			return err
 		}
 		size := binary.BigEndian.Uint32(head[:])
@@ -95,20 +101,27 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 		if err := m.readSlowly(conn, r, frame); err != nil {
 			return err
 		}
-		if kind != forNodes {
+		if kind == forNodes {
+			frames = append(frames, frame)
+		} else {
 			m.o.Handler.ReceiveLog(p.ID, frame)
-		} else if err := m.o.Handler.Receive(node, frame); err != nil {
-			m.o.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
-			return err
 		}
 	}
+}
+
+// hasFrame reports whether a whole frame can be read without waiting.
+func hasFrame(r *bufio.Reader) bool {
+	p, _ := r.Peek(r.Buffered())
+	return len(p) >= 4 && binary.BigEndian.Uint32(p) <= uint32(len(p)-4)
 }
 
 // readSlowly reads a frame, which may take as long as something arrives.
 func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	for len(frame) > 0 {
-		if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
-			return err
+		if r.Buffered() == 0 {
+			if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
+				return err
+			}
 		}
 		n, err := r.Read(frame)
 		if frame = frame[n:]; err != nil {

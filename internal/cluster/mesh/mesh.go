@@ -30,12 +30,12 @@ type Peer struct {
 	Address string
 }
 
-// Handler gets what comes from other machines. The Mesh calls Up, then Receive for one frame after
-// the other, then Down.
+// Handler gets what comes from other machines. The Mesh calls Up, then Receive for the frames in
+// their order, then Down.
 type Handler interface {
 	Up(node uint64)
 	Down(node uint64)
-	Receive(node uint64, frame []byte) error
+	Receive(node uint64, frames ...[]byte) error
 	// ReceiveLog gets a frame of the logs, and Unreachable is called when the connection for them
 	// has ended.
 	ReceiveLog(machine uint64, frame []byte)

@@ -17,11 +17,11 @@ type witness struct {
 	up, said chan string
 }
 
-func (w *witness) Up(uint64)                    { w.up <- "up" }
-func (w *witness) Down(uint64)                  {}
-func (w *witness) Receive(uint64, []byte) error { return nil }
-func (w *witness) ReceiveLog(uint64, []byte)    {}
-func (w *witness) Unreachable(uint64)           {}
+func (w *witness) Up(uint64)                       { w.up <- "up" }
+func (w *witness) Down(uint64)                     {}
+func (w *witness) Receive(uint64, ...[]byte) error { return nil }
+func (w *witness) ReceiveLog(uint64, []byte)       {}
+func (w *witness) Unreachable(uint64)              {}
 
 // Serve answers with one byte, and then waits for data.
 func (w *witness) Serve(_ json.RawMessage, conn net.Conn) {

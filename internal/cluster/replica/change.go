@@ -306,7 +306,7 @@ func (r *Replica) balance(g *group, wanted []uint64) {
 	}
 	if g.patience += r.o.CareEvery; g.patience > balanceAfter || r.ticks < r.hurry {
 		g.patience = 0
-		g.node.TransferLeader(to)
+		r.transfer(g, to)
 	}
 }
 
@@ -391,7 +391,8 @@ func (r *Replica) step(frame []byte) {
 			continue
 		}
 		g := r.groups[group]
-		g.loads[m.GetFrom()] = loads
+		g.loads[m.GetFrom()], r.idle[g.number] = loads, false
+		g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
 		if m.GetType() != raftpb.MsgPreVote { // that is what a machine sends that hears nobody
 			r.heard[m.GetFrom()] = r.ticks
 		}

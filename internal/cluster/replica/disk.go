@@ -138,6 +138,7 @@ func (r *Replica) sitOut(ticks <-chan time.Time) bool {
 // stepDown makes this machine a follower without a leader. A leader goes to the next term, because
 // it cannot gain its shards twice in the same one.
 func (r *Replica) stepDown(g *group) {
+	r.idle[g.number] = false
 	if g.leads() {
 		_ = g.node.Step(&raftpb.Message{ // it fails only for a machine that has left the group
 			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),

@@ -96,6 +96,7 @@ type Replica struct {
 	frozen  atomic.Bool // see Positions
 	store   *disk.Store
 	groups  [Groups + 1]*group
+	idle    [Groups + 1]bool // they have had no input since they had nothing to do
 	members members
 	hosts   []uint64 // the members that should have data
 	places  places   // on them
@@ -316,10 +317,23 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 				}
 				for _, id := range g.log.conf.GetConfState().GetVoters() {
 					if id != r.o.ID && !g.behind(id) {
-						g.node.TransferLeader(id)
+						r.transfer(g, id)
 						break
 					}
 				}
+			}
+		})
+	})
+}
+
+// transfer makes another node the leader of a group. First the store proposes what it holds back,
+// or clients would get messages again that they have acknowledged.
+func (r *Replica) transfer(g *group, to uint64) {
+	r.tasks.Go(func() {
+		_ = r.store.Settle() // a store reports its own failure
+		r.call(func() {
+			if g.leads() {
+				g.node.TransferLeader(to)
 			}
 		})
 	})
@@ -356,6 +370,7 @@ func (r *Replica) run() {
 
 func (r *Replica) tick() {
 	r.ticks++
+	clear(r.idle[:])
 	for _, g := range r.groups {
 		if g.loading { // it must not lead without its data
 			continue
@@ -387,13 +402,15 @@ func (r *Replica) takeInbox() {
 	for _, frame := range in.frames {
 		r.step(frame)
 	}
-	for _, fn := range in.calls {
-		fn()
-	}
 	for _, p := range in.proposals {
-		if r.groups[p.group].node.Propose(p.data) != nil {
+		g := r.groups[p.group]
+		if r.idle[g.number] = false; g.node.Propose(p.data) != nil {
 			r.dropped[p.data[0]].Store(true)
 		}
+	}
+	for _, fn := range in.calls {
+		fn()
+		clear(r.idle[:])
 	}
 }
 
@@ -409,13 +426,13 @@ func (r *Replica) process() (more bool, err error) {
 	var all []ready
 	b, sync := r.db.NewBatch(), false
 	for _, g := range r.groups {
-		if !g.node.HasReady() {
+		if r.idle[g.number] = r.idle[g.number] || !g.node.HasReady(); r.idle[g.number] {
 			continue
 		}
 		rd := g.node.Ready()
 		all = append(all, ready{g, rd})
 		if g.leads() {
-			r.send(g, rd.Messages) // a leader may send before its own disk has the entries
+			r.send(g, g.needed(&rd)) // a leader may send before its own disk has the entries
 		}
 		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot)
 		if err := g.log.write(b, &rd); err != nil {
@@ -467,6 +484,7 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	default:
 	}
 	if g.number == meta {
+		clear(r.idle[:])
 		return r.applyMeta(e)
 	}
 	if !g.loading {
@@ -558,6 +576,7 @@ type group struct {
 	reigns   uint64 // the term in which this machine owns the shards; 0: it does not
 	loading  bool   // the shards come from another machine, and are not complete
 	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
+	probed   bool   // a follower has sent more than an acknowledgement of entries: see needed
 	trimming bool
 	checking bool
 	dropped  bool // see dropUnneeded

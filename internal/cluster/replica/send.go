@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -43,6 +44,23 @@ func (r *Replica) send(g *group, all []*raftpb.Message) {
 			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
 	}
+}
+
+// needed returns the messages of a leader, without those that only announce a commit of the store's
+// entries. Followers learn that from the next entry or heartbeat, which saves half of all messages.
+// An empty append that answers a follower is a probe, and must be sent.
+func (g *group) needed(rd *raft.Ready) []*raftpb.Message {
+	probed := g.probed
+	g.probed = false
+	if probed || g.number == meta || len(rd.CommittedEntries) == 0 ||
+		slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool {
+			return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0
+		}) {
+		return rd.Messages
+	}
+	return slices.DeleteFunc(slices.Clone(rd.Messages), func(m *raftpb.Message) bool {
+		return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0
+	})
 }
 
 // appended is the last MsgApp to a follower, if that was a large one.

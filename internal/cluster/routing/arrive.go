@@ -28,8 +28,7 @@ type arrival struct {
 }
 
 // arrive gives a message to the broker, and replies when that is durable.
-func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) error {
-	in := &arrival{n: n, from: from, paced: paced, stamp: stamp, left: 2, taken: true}
+func (in *arrival) arrive(d *wire.Decoder) error {
 	in.number, in.a.Source, in.a.Number = d.Uint(), d.Fixed(), d.Uint()
 	fresh := readShards(d)
 	if d.Bad {
@@ -39,7 +38,30 @@ func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) er
 	if err != nil {
 		return err
 	}
-	in.asked = p.Shards
+	for _, m := range in.a.More {
+		m.Origin = p.Message.Origin
+	}
+	in.deliver(p, &fresh)
+	return nil
+}
+
+// arriveOwn is arrive for a frame of this node, which needs no encoding.
+func (n *Node) arriveOwn(number uint64) {
+	n.mu.Lock()
+	s := n.sent[number]
+	n.mu.Unlock()
+	if s == nil { // the link has ended
+		return
+	}
+	p, in := s.parcel(), &arrival{n: n, from: n.id, number: number, paced: s.paced}
+	in.stamp, in.a.Source, in.a.Number = s.flight.stamp, s.flight.source, s.flight.number
+	in.a.More = s.flight.more
+	in.deliver(&p, &s.fresh)
+}
+
+func (in *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
+	n, stamp := in.n, in.stamp
+	in.asked, in.left, in.taken = p.Shards, 2, true
 	in.a.Message, in.a.Shards, in.a.Group, in.a.Retain = p.Message, p.Shards, p.Group, p.Retain
 	in.a.Here = slices.Contains(p.Nodes, n.id)
 	shard := store.ShardOf(p.Message.Topic)
@@ -48,7 +70,7 @@ func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) er
 		defer n.stamps.arriving[shard].Unlock()
 	}
 	n.do(func() {
-		if in.accept(&fresh); stamp != 0 && in.a.Shards.Has(shard) {
+		if in.accept(fresh); stamp != 0 && in.a.Shards.Has(shard) {
 			n.clock.observe(stamp)
 			in.topic = digest(p.Message.Topic)
 			in.a.Superseded = !n.stamps.note(in.topic, stamp)
@@ -57,7 +79,7 @@ func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) er
 	if !in.a.Here && in.a.Shards.Empty() {
 		in.left, in.paced = 1, false
 		in.event(nil)
-		return nil
+		return
 	}
 	missing, taken := n.b.Deliver(&in.a, in.event)
 	in.mu.Lock()
@@ -69,18 +91,17 @@ func (n *Node) arrive(from uint64, d *wire.Decoder, paced bool, stamp uint64) er
 	in.mu.Unlock()
 	in.refuse(&missing)
 	in.event(nil)
-	return nil
 }
 
 // arriveCast gives a message at QoS 0 to the broker.
-func (n *Node) arriveCast(d *wire.Decoder) error {
+func (n *Node) arriveCast(d *wire.Decoder, out *broker.Flusher) error {
 	p, err := broker.DecodeParcel(d.P)
 	if err != nil {
 		return err
 	}
 	a := &broker.Arrival{
 		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, n.id), Group: p.Group,
-		Retain: p.Retain,
+		Retain: p.Retain, Flusher: out,
 	}
 	n.b.Deliver(a, func(err error) {
 		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {

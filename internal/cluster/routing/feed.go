@@ -161,7 +161,8 @@ func (n *Node) Lost(shard byte) {
 		if v.owner == n.id {
 			// the next owner has the same sessions, and tells so later
 			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
-			v.owner, v.fed, v.unowned = 0, false, time.Now()
+			v.owner, v.unowned = 0, time.Now()
+			n.fed.Remove(shard)
 			n.tell(lostFrame(shard, v.epoch))
 			n.restart(&v.place)
 		}
@@ -177,7 +178,8 @@ func (n *Node) Lost(shard byte) {
 // replace replaces the filters of a shard in the routes.
 func (n *Node) replace(v *shardView, by []string) {
 	old := v.has
-	v.has, v.fed = make(filters, len(by)), true
+	v.has = make(filters, len(by))
+	n.fed.Add(v.place.shard)
 	for _, filter := range by {
 		v.has[filter] = 1
 		n.route(filter, &v.place, true)
@@ -208,7 +210,8 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 func (n *Node) learnLost(from uint64, shard byte, epoch uint64) {
 	if v := &n.shards[shard]; v.owner == from && v.epoch == epoch {
 		// the filters stay, because the next owner has the same sessions
-		v.owner, v.fed, v.unowned = 0, false, time.Now()
+		v.owner, v.unowned = 0, time.Now()
+		n.fed.Remove(shard)
 		n.restart(&v.place)
 	}
 }
@@ -261,7 +264,7 @@ func (n *Node) knowsAll() bool {
 	return true
 }
 
-func (n *Node) knows(shard byte) bool { return n.shards[shard].fed || n.ownerless.Has(shard) }
+func (n *Node) knows(shard byte) bool { return n.fed.Has(shard) || n.ownerless.Has(shard) }
 
 // Owner returns the node that owns a shard, as far as this node knows; 0: none.
 func (n *Node) Owner(shard byte) uint64 {

@@ -37,7 +37,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	}
 	var shards store.ShardSet
 	shards.Add(200)
-	sent := &sentFrame{places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
+	sent := &sentFrame{fresh: shards, places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,
 	}}
@@ -45,7 +45,8 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	for _, frame := range [][]byte{
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
 		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
-		parcelFrame(300, sent, &shards), replyFrame(300, &shards, true),
+		parcelFrame(300, sent), replyFrame(300, &shards, true),
+		batched([]*store.Message{m}, parcelFrame(300, sent)),
 		ownerlessFrame(7, filters{"a/#": 1}),
 		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
 		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),

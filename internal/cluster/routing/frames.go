@@ -21,6 +21,7 @@ const (
 	frameAskAll       = 'W' // number: the same for new subscriptions; see question
 	frameAnswer       = 'A' // number
 	frameParcel       = 'P' // see parcelFrame
+	frameOwn          = 'I' // number of a sentFrame: frameParcel from a node to itself
 	frameCast         = 'C' // a Parcel at QoS 0, which nobody answers
 	frameClaim        = 'c' // stored, number, key: the sender is about to accept a client
 	frameGrant        = 'g' // stored, number, key: the sender knows that
@@ -51,6 +52,9 @@ const (
 	frameRecent   = 'J' // digests and claims: see recent
 	frameReplaced = 'K' // claim, key: the sender has accepted a later connection
 	frameTime     = 'k' // the cluster's time at the sender: see order.go
+
+	// from level 3 on
+	frameBatch = 'm' // a count, messages, and then the frameParcel that they follow: see batch.go
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -122,27 +126,37 @@ func claimFrame(kind byte, key string, number uint64, stored bool) []byte {
 func retainedFrame(m *store.Message) []byte { return wire.AppendMessage([]byte{frameRetained}, m) }
 
 func numberFrame(kind byte, number uint64) []byte {
-	return binary.AppendUvarint([]byte{kind}, number)
+	return binary.AppendUvarint(append(make([]byte, 0, 8), kind), number)
 }
 
-// parcelFrame returns a message for places of one node. fresh are the shards for which it begins a
-// series: see stream.
-func parcelFrame(number uint64, to *sentFrame, fresh *store.ShardSet) []byte {
-	f := to.flight
-	p := broker.Parcel{Message: f.parcel.Message, Group: f.parcel.Group, Retain: f.parcel.Retain}
-	for _, at := range to.places {
+// messageFrame begins a frame that has room for a Parcel.
+func messageFrame(kind byte, m *store.Message) []byte {
+	return append(make([]byte, 0, 160+m.Size()), kind)
+}
+
+// parcelFrame returns a message for places of one node.
+func parcelFrame(number uint64, to *sentFrame) []byte {
+	f, p := to.flight, to.parcel()
+	b := binary.AppendUvarint(messageFrame(frameParcel, p.Message), number)
+	if to.paced {
+		b[0] = framePaced
+	}
+	b = binary.BigEndian.AppendUint64(b, f.source)
+	return p.Append(appendShards(binary.AppendUvarint(b, f.number), &to.fresh))
+}
+
+// parcel returns the Parcel with only the places of the frame.
+func (s *sentFrame) parcel() broker.Parcel {
+	p := *s.flight.parcel
+	p.Shards, p.Nodes = store.ShardSet{}, nil
+	for _, at := range s.places {
 		if at.node == 0 {
 			p.Shards.Add(at.shard)
 		} else {
 			p.Nodes = []uint64{at.node}
 		}
 	}
-	b := binary.AppendUvarint([]byte{frameParcel}, number)
-	if to.paced {
-		b[0] = framePaced
-	}
-	b = binary.BigEndian.AppendUint64(b, f.source)
-	return p.Append(appendShards(binary.AppendUvarint(b, f.number), fresh))
+	return p
 }
 
 func appendShards(b []byte, s *store.ShardSet) []byte {
@@ -160,26 +174,55 @@ func readShards(d *wire.Decoder) (s store.ShardSet) {
 }
 
 func replyFrame(number uint64, missing *store.ShardSet, taken bool) []byte {
-	b := appendShards(binary.AppendUvarint([]byte{frameReply}, number), missing)
+	b := append(make([]byte, 0, 48), frameReply)
+	b = appendShards(binary.AppendUvarint(b, number), missing)
 	if taken {
 		return append(b, 1)
 	}
 	return append(b, 0)
 }
 
-// Receive handles a frame from another node, or from this one. The Mesh calls it for one frame of a
-// node after the other. An error means that the frame is not what this version of Unio expects, and
+// Receive handles frames from another node, or from this one. The Mesh calls it for the frames of a
+// node in their order. An error means that a frame is not what this version of Unio expects, and
 // that the Mesh must end the link.
-func (n *Node) Receive(from uint64, frame []byte) error {
+func (n *Node) Receive(from uint64, frames ...[]byte) error {
+	var out broker.Flusher
+	defer out.Flush()
+	unflushed := 0
+	for _, frame := range frames {
+		if unflushed += len(frame); unflushed > flushBytes {
+			out.Flush()
+			unflushed = len(frame)
+		}
+		if err := n.receive(from, frame, &out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// flushBytes is the size of the frames whose messages are written to a client together.
+const flushBytes = 16 << 10
+
+func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
 	d := &wire.Decoder{P: frame}
 	var learn func()
 	kind, stamp := d.Byte(), uint64(0)
 	if kind == frameStamped {
 		stamp, kind = d.Uint(), d.Byte()
 	}
+	var more []*store.Message
+	if kind == frameBatch {
+		more, kind = readBatch(d), d.Byte()
+	}
 	switch kind {
 	case frameParcel, framePaced:
-		return n.arrive(from, d, kind == framePaced, stamp)
+		in := &arrival{n: n, from: from, paced: kind == framePaced, stamp: stamp}
+		in.a.More, in.a.Flusher = more, out
+		return in.arrive(d)
+	case frameOwn:
+		n.arriveOwn(d.Uint())
+		return d.Err()
 	case frameGap:
 		learn = n.endGaps
 	case frameOwnerless:
@@ -198,7 +241,7 @@ func (n *Node) Receive(from uint64, frame []byte) error {
 			n.count()
 		}
 	case frameCast:
-		return n.arriveCast(d)
+		return n.arriveCast(d, out)
 	case frameShard:
 		f := readShard(d)
 		learn = func() { n.learnShard(from, f) }

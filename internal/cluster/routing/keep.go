@@ -23,12 +23,13 @@ type keeping struct {
 func (n *Node) resumeRecords(self *link) {
 	for shard, all := range n.o.Kept {
 		v := &n.shards[shard]
-		if n.keeping.changed++; v.fed {
+		if n.keeping.changed++; n.fed.Has(shard) {
 			n.keeping.lifted = n.keeping.changed
 			continue
 		}
 		n.replace(v, all)
-		v.fed, v.unowned, self.records[shard] = false, time.Now(), nil
+		n.fed.Remove(shard)
+		v.unowned, self.records[shard] = time.Now(), nil
 		n.tell(ownerlessFrame(shard, v.has))
 	}
 	n.o.Kept = nil

@@ -63,6 +63,7 @@ type Node struct {
 	mu      sync.Mutex // guards the rest
 	after   []func()   // what do calls without the lock
 	shards  [store.Shards]shardView
+	fed     store.ShardSet        // of whose sessions the node knows all subscriptions
 	mine    [store.Shards]filters // of the stored sessions here, by shard
 	live    filters               // of the other sessions here
 	stirred map[string]struct{}   // shared subscriptions whose members have come or gone
@@ -139,7 +140,6 @@ type shardView struct {
 	place place
 	owner uint64 // 0: none
 	epoch uint64
-	fed   bool    // the node knows all subscriptions of the shard's sessions
 	has   filters // that are in routes
 
 	relayed uint64    // the last number that Relay has got
@@ -339,7 +339,8 @@ func (n *Node) Down(to uint64) {
 		}
 		for i := range n.shards {
 			if v := &n.shards[i]; v.owner == to {
-				v.fed, v.unowned = false, now
+				n.fed.Remove(byte(i))
+				v.unowned = now
 				n.restart(&v.place)
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -107,7 +106,7 @@ func (n *Node) count() {
 	}
 	for i := range n.shards {
 		switch shard := byte(i); {
-		case 2*records[i] <= n.voterCount() || n.shards[i].fed:
+		case 2*records[i] <= n.voterCount() || n.fed.Has(shard):
 			n.ownerless.Remove(shard)
 		case !n.ownerless.Has(shard):
 			n.bypass(shard)
@@ -124,7 +123,7 @@ func (n *Node) bypass(shard byte) {
 		all = append(all, l.records[shard]...)
 	}
 	n.replace(v, all)
-	v.fed = false
+	n.fed.Remove(shard)
 	n.sift(shard)
 }
 
@@ -133,20 +132,24 @@ func (n *Node) bypass(shard byte) {
 func (n *Node) sift(shard byte) {
 	to := &n.shards[shard].place
 	for _, f := range slices.Clone(to.stream.flights) {
-		if n.spares(shard, f.parcel) {
+		if n.spares(shard, f) {
 			n.landed(f, to)
 		}
 	}
 }
 
-// spares reports whether a shard, whose filters must be known, has no use for a Parcel.
-func (n *Node) spares(shard byte, p *broker.Parcel) bool {
+// spares reports whether a shard, whose filters must be known, has no use for a flight.
+func (n *Node) spares(shard byte, f *flight) bool {
+	p := f.parcel
 	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
 		return false
 	}
-	defer n.found.Reset()
-	n.routes.Match([]byte(p.Message.Topic), &n.found)
-	return !slices.ContainsFunc(n.found.Subs, func(s topic.Subscription[*place]) bool {
-		return s.Key == &n.shards[shard].place
-	})
+	matches := func(m *store.Message) bool {
+		defer n.found.Reset()
+		n.routes.Match([]byte(m.Topic), &n.found)
+		return slices.ContainsFunc(n.found.Subs, func(s topic.Subscription[*place]) bool {
+			return s.Key == &n.shards[shard].place
+		})
+	}
+	return !matches(p.Message) && !slices.ContainsFunc(f.more, matches)
 }

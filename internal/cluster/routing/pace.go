@@ -23,19 +23,24 @@ func (n *Node) resume(to *place) {
 	if st.paced.IsZero() || st.refused || n.links[node] == nil {
 		return
 	}
-	if to.node == 0 && !n.shards[to.shard].fed {
+	if to.node == 0 && !n.fed.Has(to.shard) {
 		return // the feed begins the stream again
 	}
 	over := time.Now().After(st.paced)
+	sent := 0 // messages
+	for _, f := range st.flights[:min(st.sent, paceWindow)] {
+		sent += f.messages()
+	}
 	for st.sent < len(st.flights) {
 		f := st.flights[st.sent]
-		if !over && (st.sent >= paceWindow || st.sent*len(f.parcel.Message.Payload) > paceBytes) {
+		sent += f.messages()
+		if !over && (sent > paceWindow || st.sent*len(f.parcel.Message.Payload) > paceBytes) {
 			return
 		}
 		paced := !over && n.level >= paceLevel
 		n.send(&sentFrame{to: node, flight: f, places: []*place{to}, paced: paced})
 	}
-	if over || st.sent < paceWindow/4 {
+	if over || sent < paceWindow/4 {
 		st.paced = time.Time{}
 	}
 }

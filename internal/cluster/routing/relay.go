@@ -14,8 +14,9 @@ import (
 // flight is a Parcel on its way. It is in the stream of each place that does not have it yet.
 type flight struct {
 	parcel         *broker.Parcel
-	source, number uint64 // as in broker.Arrival
-	left           int    // places
+	more           []*store.Message // that follow its message: see batch.go
+	source, number uint64           // as in broker.Arrival
+	left           int              // places
 	// the outbox that has the Parcel
 	relayed bool
 	shard   byte
@@ -43,6 +44,8 @@ type sentFrame struct {
 	to     uint64
 	flight *flight
 	places []*place
+	first  [1]*place      // memory for places
+	fresh  store.ShardSet // for which it begins a series: see stream
 	paced  bool
 }
 
@@ -62,10 +65,8 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	}
 	n.found.Reset()
 	if qos > 0 {
-		for i := range n.shards {
-			if !n.knows(byte(i)) {
-				p.Shards.Add(byte(i))
-			}
+		for i := range p.Shards {
+			p.Shards[i] |= ^(n.fed[i] | n.ownerless[i])
 		}
 		n.addUnknown(name, p)
 	}
@@ -147,7 +148,7 @@ func (n *Node) cast(p *broker.Parcel) {
 		}
 		return true
 	})
-	frame := p.Append([]byte{frameCast})
+	frame := p.Append(messageFrame(frameCast, p.Message))
 	for _, node := range nodes {
 		if n.links[node] != nil {
 			n.o.Mesh.Send(node, frame)
@@ -168,9 +169,9 @@ func (n *Node) launch(f *flight) {
 			n.retain(f)
 		}
 	}
-	var places []*place
+	places := make([]*place, 0, 4)
 	f.parcel.Shards.All(func(shard byte) bool {
-		if !n.ownerless.Has(shard) || !n.spares(shard, f.parcel) {
+		if !n.ownerless.Has(shard) || !n.spares(shard, f) {
 			places = append(places, &n.shards[shard].place)
 		}
 		return true
@@ -187,7 +188,7 @@ func (n *Node) launch(f *flight) {
 		n.finish(f)
 		return
 	}
-	frames := make(map[uint64]*sentFrame, 1)
+	frames := make([]*sentFrame, 0, 4)
 	for _, to := range places {
 		st := &to.stream
 		st.flights = append(st.flights, f)
@@ -202,10 +203,12 @@ func (n *Node) launch(f *flight) {
 		if n.links[node] == nil || st.refused || st.sent < len(st.flights)-1 {
 			continue // it has to wait
 		}
-		if frames[node] == nil {
-			frames[node] = &sentFrame{to: node, flight: f}
+		i := slices.IndexFunc(frames, func(s *sentFrame) bool { return s.to == node })
+		if i < 0 {
+			i, frames = len(frames), append(frames, &sentFrame{to: node, flight: f})
+			frames[i].places = frames[i].first[:0]
 		}
-		frames[node].places = append(frames[node].places, to)
+		frames[i].places = append(frames[i].places, to)
 	}
 	for _, frame := range frames {
 		n.send(frame)
@@ -223,18 +226,22 @@ func (n *Node) nodeOf(to *place) uint64 {
 // send sends a flight to places of one node. They must be next in the streams of all of them.
 func (n *Node) send(frame *sentFrame) {
 	n.frames++
-	var fresh store.ShardSet
 	for _, to := range frame.places {
 		if to.stream.since == 0 {
 			to.stream.since = n.frames
 			if to.node == 0 {
-				fresh.Add(to.shard)
+				frame.fresh.Add(to.shard)
 			}
 		}
 		to.stream.sent++
 	}
 	n.sent[n.frames] = frame
-	n.o.Mesh.Send(frame.to, stamped(frame.flight.stamp, parcelFrame(n.frames, frame, &fresh)))
+	if frame.to == n.id {
+		n.o.Mesh.Send(n.id, numberFrame(frameOwn, n.frames))
+	} else {
+		f := frame.flight
+		n.o.Mesh.Send(frame.to, stamped(f.stamp, batched(f.more, parcelFrame(n.frames, frame))))
+	}
 }
 
 // restart sends everything of a stream again, if its place has a node.
@@ -303,7 +310,11 @@ func (st *stream) remove(f *flight) bool {
 	if i < 0 {
 		return false
 	}
-	st.flights = slices.Delete(st.flights, i, i+1)
+	if i == 0 && len(st.flights) > 32 { // a short one is moved, and so keeps its memory
+		st.flights[0], st.flights = nil, st.flights[1:]
+	} else {
+		st.flights = slices.Delete(st.flights, i, i+1)
+	}
 	if i < st.sent {
 		st.sent--
 	}

@@ -152,7 +152,7 @@ func (m *machine) boot() {
 			return nil
 		},
 	})
-	p.node.SetLevel(2)
+	p.node.SetLevel(3)
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
 	err = p.b.Start(broker.Options{

@@ -1,0 +1,119 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/store"
+)
+
+// An Arrival is a Parcel as it comes to one of its places.
+type Arrival struct {
+	Message *store.Message
+	Shards  store.ShardSet // of this broker, whose stored sessions may get the message
+	Here    bool           // the other sessions may get it; at QoS 0 all sessions
+	Group   string         // as in Parcel
+	Retain  bool
+	// Superseded says that the topic has a newer retained message, which stays.
+	Superseded bool
+	// Source and Number prevent that a stored session gets the message twice: see [store.Tx.Once].
+	// With the Source 0 nothing prevents it.
+	Source, Number uint64
+	// More follow Message, in the same transaction. Only without Group and Retain.
+	More []*store.Message
+	// Flusher writes the message to connected clients; nil: Deliver does.
+	Flusher *Flusher
+}
+
+// A Flusher gives each client the messages of several Arrivals in one write. One goroutine uses it.
+type Flusher struct{ dirty []target }
+
+// Flush must follow [Broker.Deliver] soon: until then these clients get nothing.
+func (f *Flusher) Flush() { f.dirty = flushAll(f.dirty) }
+
+// Deliver gives a message to sessions of this broker. It calls done when everything is durable, or
+// with the error of the store. It does not wait, and done may be called before it returns.
+//
+// missing has the shards that this broker does not own, or not for sure: the caller must deliver
+// the message to their owners. taken says that a member of the Group has got the message, or that
+// the broker has counted it as dropped. It is always true without a Group.
+func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	owned, version := b.cluster.shards.get()
+	a.Shards.All(func(shard byte) bool {
+		if !owned.Has(shard) {
+			a.Shards.Remove(shard)
+			missing.Add(shard)
+		}
+		return true
+	})
+	bt.use(a.Message)
+	bt.arrival, bt.numbered = a, store.ShardSet{}
+	defer func() { bt.arrival = nil }()
+	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
+		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
+			bt.stage().Retain(a.Message)
+		}
+	}
+	taken = true
+	if a.Group == "" {
+		b.spread(bt, "")
+		for _, m := range a.More {
+			bt.use(m)
+			b.spread(bt, "")
+		}
+	} else {
+		bt.resetRouting()
+		g := b.index.Group(a.Group)
+		taken = g != nil && b.share(bt, g)
+	}
+	bt.stage()
+	if bt.commit.arrival = done; done == nil {
+		bt.commit.arrival = func(error) {}
+	}
+	if f := a.Flusher; f != nil {
+		f.dirty = append(f.dirty, bt.dirty...)
+		bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
+	}
+	if _, now := b.cluster.shards.get(); now != version {
+		// sessions may have gone while the message was matched
+		missing = a.Shards
+	}
+	return missing, taken
+}
+
+// number stages the number of the Arrival, once for each of its shards that gets something.
+func (bt *batch) number(shard byte) {
+	a := bt.arrival
+	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {
+		bt.numbered.Add(shard)
+		bt.stage().Once(shard, a.Source, a.Number)
+	}
+}
+
+// arrived ends Deliver. First, what the store retains comes into the tree, in the order of the
+// store.
+func (cm *commit) arrived() {
+	for i := range cm.tx.Commands {
+		if c := &cm.tx.Commands[i]; cm.err == nil && c.Op == store.Retain && !c.Void {
+			cm.b.setRetained(c.Delivery.Message)
+		}
+	}
+	cm.arrival(cm.err)
+}
+
+// repeats reports whether the store has found that a command was applied before.
+func (cm *commit) repeats(c *store.Command) bool {
+	return slices.ContainsFunc(cm.tx.Commands, func(o store.Command) bool {
+		return o.Op == store.Once && o.Void && o.Shard() == c.Shard()
+	})
+}
+
+// excludes reports whether the Arrival of the batch is not for a session.
+func (bt *batch) excludes(sub *subscriber) bool {
+	a, ref := bt.arrival, sub.ref()
+	if ref != 0 && bt.message.qos > 0 {
+		return !a.Shards.Has(ref.Shard())
+	}
+	return !a.Here
+}

@@ -1,0 +1,231 @@
+// Package mux carries the connections of many proxied clients over one connection between two
+// nodes. Each is a Stream with its own credit, so a slow client delays no other. An idle Stream
+// holds no buffer and needs no goroutine (ADR 95).
+//
+// A frame is its kind, the number of its stream and a size, both as uvarints, and for open and data
+// that many bytes. Only the side that has dialled opens streams.
+package mux
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// The kinds of frames.
+const (
+	frameOpen   = 'O' // with the request
+	frameData   = 'D'
+	frameCredit = 'C' // the sender has read size more bytes
+	frameClose  = 'X' // of both directions
+	frameBeat   = 'B'
+)
+
+// Sizes in bytes.
+const (
+	window     = 64 << 10 // that a stream may have sent, and the other side not read
+	maxRequest = 1 << 20
+	// While so much waits for the connection, writers take turns. Small writes, such as an
+	// acknowledgement, have a higher limit and so pass them.
+	maxQueued      = 256 << 10
+	maxQueuedSmall = 4 << 20
+	smallWrite     = 256
+)
+
+// The mesh notices a lost node sooner. These times end a connection that fails alone.
+const (
+	beat    = time.Second
+	silence = 10 * time.Second
+)
+
+// ErrBroken is the error of streams whose Session has ended.
+var ErrBroken = fmt.Errorf("the connection between the nodes has ended: %w", syscall.ECONNRESET)
+
+// A Session is one side of a connection.
+type Session struct {
+	conn       net.Conn
+	more, room chan struct{} // have a value after the queue has grown, and was taken
+	turn       chan struct{} // has a value while a writer waits for room
+	ended      chan struct{}
+
+	mu      sync.Mutex         // guards the rest; it is taken after that of a stream
+	streams map[uint64]*Stream // nil: the session has ended
+	last    uint64
+	queue   []byte
+}
+
+// New returns a Session. Run must follow.
+func New(conn net.Conn) *Session {
+	return &Session{
+		conn: conn, streams: make(map[uint64]*Stream), ended: make(chan struct{}),
+		more: make(chan struct{}, 1), room: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+	}
+}
+
+// Run serves the connection until it fails or is closed. accept gets the streams that the other
+// side opens, and must not wait. It is nil on the side that opens them.
+func (s *Session) Run(accept func(request []byte, st *Stream)) error {
+	var writer sync.WaitGroup
+	writer.Go(s.write)
+	err := s.read(accept)
+	s.mu.Lock()
+	all := s.streams
+	s.streams, s.queue = nil, nil
+	s.mu.Unlock()
+	close(s.ended)
+	for _, st := range all {
+		st.end(ErrBroken)
+	}
+	_ = s.conn.Close()
+	writer.Wait()
+	return err
+}
+
+// Open opens a stream. It does not wait for the other side.
+func (s *Session) Open(request []byte) (*Stream, error) {
+	if len(request) > maxRequest {
+		return nil, fmt.Errorf("a request of %d bytes, the limit is %d", len(request), maxRequest)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.streams == nil {
+		return nil, ErrBroken
+	}
+	st := s.add(s.last + 1)
+	s.put(frameOpen, st.id, len(request), request)
+	return st, nil
+}
+
+// add and put need the lock.
+func (s *Session) add(id uint64) *Stream {
+	s.last, s.streams[id] = id, &Stream{s: s, id: id, credit: window}
+	return s.streams[id]
+}
+
+func (s *Session) put(kind byte, id uint64, size int, p []byte) {
+	if s.streams == nil {
+		return
+	}
+	if len(s.queue) == 0 {
+		signal(s.more)
+	}
+	head := binary.AppendUvarint(binary.AppendUvarint(append(s.queue, kind), id), uint64(size))
+	s.queue = append(head, p...)
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// control sends a frame without data.
+func (s *Session) control(kind byte, id uint64, size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.put(kind, id, size, nil); kind == frameClose {
+		delete(s.streams, id)
+	}
+}
+
+// send reports whether there was room for data. first says that the caller has the turn.
+func (s *Session) send(id uint64, p []byte, first bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fits := len(s.queue) < maxQueued && (first || len(s.turn) == 0) ||
+		len(p) <= smallWrite && len(s.queue) < maxQueuedSmall
+	if fits {
+		s.put(frameData, id, len(p), p)
+	}
+	return fits
+}
+
+func (s *Session) write() {
+	alive := time.NewTicker(beat)
+	defer alive.Stop()
+	var out []byte
+	for {
+		select {
+		case <-s.more:
+		case <-alive.C:
+			s.control(frameBeat, 0, 0)
+			continue
+		case <-s.ended:
+			return
+		}
+		s.mu.Lock()
+		out, s.queue = s.queue, out[:0]
+		s.mu.Unlock()
+		signal(s.room)
+		if _, err := s.conn.Write(out); err != nil {
+			return // the reader takes what has arrived, and then fails too
+		}
+		if cap(out) > 4*maxQueued {
+			out = nil
+		}
+	}
+}
+
+// patient fails a read after silence.
+type patient struct{ net.Conn }
+
+func (c patient) Read(p []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(silence)) // if it is closed, Read says so
+	return c.Conn.Read(p)
+}
+
+func (s *Session) read(accept func([]byte, *Stream)) error {
+	r := bufio.NewReaderSize(patient{s.conn}, window)
+	for {
+		kind, id, size, err := readHead(r)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		st, last := s.streams[id], s.last
+		s.mu.Unlock()
+		switch {
+		case kind == frameOpen && accept != nil && id > last && size <= maxRequest:
+			request := make([]byte, size)
+			if _, err := io.ReadFull(r, request); err != nil {
+				return err
+			}
+			s.mu.Lock()
+			st = s.add(id)
+			s.mu.Unlock()
+			accept(request, st)
+		case kind == frameData && size <= window:
+			p, err := r.Peek(int(size))
+			if err == nil && st != nil {
+				err = st.receive(p)
+			}
+			if err != nil {
+				return err
+			}
+			_, _ = r.Discard(len(p)) // they are buffered
+		case kind != frameCredit && kind != frameClose && kind != frameBeat || size > window:
+			return fmt.Errorf("unexpected frame %q of size %d for stream %d", kind, size, id)
+		case st == nil: // this side has closed it
+		case kind == frameCredit:
+			st.grant(int(size))
+		case kind == frameClose:
+			st.end(io.EOF)
+		}
+	}
+}
+
+func readHead(r *bufio.Reader) (kind byte, id, size uint64, err error) {
+	if kind, err = r.ReadByte(); err == nil {
+		id, err = binary.ReadUvarint(r)
+	}
+	if err == nil {
+		size, err = binary.ReadUvarint(r)
+	}
+	return kind, id, size, err
+}

@@ -1,0 +1,232 @@
+package mux
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"time"
+)
+
+// A Stream is the connection of one client. One goroutine may read it, and one may write it.
+//
+// After the other side has ended, writes are discarded without an error. So the reader always gets
+// the last packets, such as DISCONNECT, and then reports the end.
+type Stream struct {
+	s  *Session
+	id uint64
+
+	mu          sync.Mutex // guards the rest
+	in          []byte
+	owed        int   // bytes that were read, and not credited yet
+	credit      int   // bytes that may be sent
+	err         error // of Read, after in
+	closed      bool
+	read, write waiter
+	parked      func() // see Park
+}
+
+// waiter is one direction of a Stream.
+type waiter struct {
+	deadline time.Time
+	changed  chan struct{} // nil: nobody waits
+}
+
+func (w *waiter) late() bool { return !w.deadline.IsZero() && time.Until(w.deadline) <= 0 }
+
+// wait releases the lock until the deadline, a change, a value in from or room in to, which may be
+// nil. It reports whether it has sent to the last one.
+func (st *Stream) wait(w *waiter, from, to chan struct{}) (sent bool) {
+	var late <-chan time.Time
+	if !w.deadline.IsZero() {
+		t := time.NewTimer(time.Until(w.deadline))
+		defer t.Stop()
+		late = t.C
+	}
+	changed := make(chan struct{}, 1)
+	w.changed = changed
+	st.mu.Unlock()
+	select {
+	case <-changed:
+	case <-late:
+	case <-from:
+	case to <- struct{}{}:
+		sent = true
+	}
+	st.mu.Lock()
+	w.changed = nil
+	return sent
+}
+
+// wakeReader needs the lock.
+func (st *Stream) wakeReader() {
+	if signal(st.read.changed); st.parked != nil {
+		go st.parked()
+		st.parked = nil
+	}
+}
+
+// Park reports whether Read would wait without a deadline. If so, resume is called in a new
+// goroutine when that may have changed.
+func (st *Stream) Park(resume func()) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if len(st.in) > 0 || st.err != nil || !st.read.deadline.IsZero() {
+		return false
+	}
+	st.parked = resume
+	return true
+}
+
+// Read implements net.Conn.
+func (st *Stream) Read(p []byte) (int, error) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for ; !st.read.late(); st.wait(&st.read, nil, nil) {
+		if len(st.in) > 0 {
+			return st.take(p), nil
+		}
+		if st.err != nil {
+			return 0, st.err
+		}
+	}
+	return 0, os.ErrDeadlineExceeded
+}
+
+func (st *Stream) take(p []byte) int {
+	n := copy(p, st.in)
+	if st.in = st.in[n:]; len(st.in) == 0 {
+		st.in = nil
+	}
+	if st.owed += n; st.owed >= window/4 {
+		st.s.control(frameCredit, st.id, st.owed)
+		st.owed = 0
+	}
+	return n
+}
+
+// Offer writes as much as it can without waiting.
+func (st *Stream) Offer(p []byte) int {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.offer(p, false)
+}
+
+func (st *Stream) offer(p []byte, first bool) int {
+	n := min(len(p), st.credit)
+	switch {
+	case st.closed:
+		return 0
+	case st.err != nil:
+		return len(p)
+	case n == 0 || !st.s.send(st.id, p[:n], first):
+		return 0
+	}
+	st.credit -= n
+	return n
+}
+
+// Write implements net.Conn.
+func (st *Stream) Write(p []byte) (n int, _ error) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	first := false
+	yield := func() {
+		if first {
+			<-st.s.turn
+			first = false
+		}
+	}
+	defer yield()
+	for !st.write.late() {
+		switch n += st.offer(p[n:], first); {
+		case st.closed:
+			return n, net.ErrClosed
+		case n == len(p):
+			return n, nil
+		case st.credit == 0:
+			yield()
+			st.wait(&st.write, nil, nil)
+		case first:
+			st.wait(&st.write, st.s.room, nil)
+		default:
+			first = st.wait(&st.write, nil, st.s.turn)
+		}
+	}
+	return n, os.ErrDeadlineExceeded
+}
+
+func (st *Stream) receive(p []byte) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if len(st.in)+st.owed+len(p) > window {
+		return fmt.Errorf("stream %d has exceeded its credit", st.id)
+	}
+	if st.err == nil {
+		st.in = append(st.in, p...)
+		st.wakeReader()
+	}
+	return nil
+}
+
+func (st *Stream) grant(n int) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.credit == 0 { // a writer that waits for its turn keeps its place
+		signal(st.write.changed)
+	}
+	st.credit += n
+}
+
+// end notes that nothing more arrives.
+func (st *Stream) end(err error) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.err = cmp.Or(st.err, err)
+	st.wakeReader()
+	signal(st.write.changed)
+}
+
+// Close implements net.Conn. The other side still gets what was written.
+func (st *Stream) Close() error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if !st.closed {
+		st.closed, st.in, st.err = true, nil, net.ErrClosed
+		st.s.control(frameClose, st.id, 0)
+		st.wakeReader()
+		signal(st.write.changed)
+	}
+	return nil
+}
+
+// SetDeadline implements net.Conn.
+func (st *Stream) SetDeadline(t time.Time) error {
+	return errors.Join(st.SetReadDeadline(t), st.SetWriteDeadline(t))
+}
+
+// SetReadDeadline implements net.Conn.
+func (st *Stream) SetReadDeadline(t time.Time) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.read.deadline = t
+	st.wakeReader()
+	return nil
+}
+
+// SetWriteDeadline implements net.Conn.
+func (st *Stream) SetWriteDeadline(t time.Time) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.write.deadline = t
+	signal(st.write.changed)
+	return nil
+}
+
+// LocalAddr implements net.Conn.
+func (st *Stream) LocalAddr() net.Addr { return st.s.conn.LocalAddr() }
+
+// RemoteAddr implements net.Conn.
+func (st *Stream) RemoteAddr() net.Addr { return st.s.conn.RemoteAddr() }

@@ -1,0 +1,103 @@
+package disk_test
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/store"
+)
+
+// owned is a replicated store with one attached session, on the clock of a bubble.
+type owned struct {
+	*onlyOwner
+	t   *testing.T
+	fs  *vfs.MemFS
+	ref store.Ref
+}
+
+func withOwned(t *testing.T, test func(*testing.T, owned)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		m := newReplicated().(replicated)
+		s := m.Open(t).(*onlyOwner)
+		startStore(t, s, store.Recovery{})
+		defer closed(t, s.Store)
+		o := owned{onlyOwner: s, t: t, fs: m.fs}
+		s.Attach(t.Context(), store.Attach{ClientID: "c", Keep: true, Expiry: 60},
+			func(at store.Attached, _ error) { o.ref = at.Ref })
+		synctest.Wait()
+		test(t, o)
+	})
+}
+
+func (o owned) enqueue(payload string, qos byte) {
+	committed(o.t, o, func(tx *store.Tx) {
+		m := &store.Message{Topic: "t", Payload: []byte(payload)}
+		tx.Enqueue(o.ref, store.Delivery{Message: m, QoS: qos}, store.Limit{})
+	})
+}
+
+func (o owned) settle(ordinal uint64) {
+	tx := &store.Tx{Done: func(error) {}}
+	tx.Settle(o.ref, ordinal)
+	o.Commit(tx)
+	synctest.Wait()
+}
+
+// onDisk reports whether any file has a text.
+func (o owned) onDisk(text string) bool {
+	names, err := o.fs.List("store")
+	if err := errors.Join(err, o.Sync()); err != nil {
+		o.t.Fatal(err)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		return bytes.Contains(read(o.fs, "store/"+name), []byte(text))
+	})
+}
+
+func TestADeliveryThatIsSettledSoonStaysOutOfTheDatabase(t *testing.T) {
+	withOwned(t, func(t *testing.T, o owned) {
+		o.enqueue("settled soon", 1)
+		o.settle(1)
+		o.enqueue("still waiting", 1)
+		time.Sleep(2 * time.Second)
+		settled, waiting := o.onDisk("settled soon"), o.onDisk("still waiting")
+		if settled || !waiting {
+			t.Errorf("on the disk: the settled message %v, the waiting one %v", settled, waiting)
+		}
+	})
+}
+
+func TestSettlesRideOnTheNextEntry(t *testing.T) {
+	withOwned(t, func(t *testing.T, o owned) {
+		last := len(o.log.entries[o.ref.Shard()])
+		expect := func(want int, after string) {
+			synctest.Wait()
+			now := len(o.log.entries[o.ref.Shard()])
+			if now-last != want {
+				t.Errorf("%d entries after %s, want %d", now-last, after, want)
+			}
+			last = now
+		}
+		for i := range uint64(10) {
+			o.enqueue("m", 1)
+			o.settle(1 + i)
+		}
+		expect(10, "ten messages")
+		time.Sleep(250 * time.Millisecond)
+		expect(1, "a pause")
+		o.enqueue("m", 0)
+		o.settle(11)
+		expect(2, "a message that must not be repeated")
+		o.enqueue("m", 1)
+		o.settle(12)
+		_ = o.Settle()
+		expect(2, "the step before a planned move")
+	})
+}
