@@ -87,6 +87,7 @@ type Part struct {
 	front       bool          // this machine gets no data
 	replicas    atomic.Int32  // cluster_replicas
 	copying     *rate.Limiter // of the bytes of shards that this machine fetches
+	copySlots   chan struct{}
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
 	trunks      sync.Map               // a *trunk for each way
@@ -123,7 +124,7 @@ type Handlers struct {
 func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = defaultTimeouts
-	p.copying = rate.NewLimiter(rate.Inf, copyBurst)
+	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
 	p.full = newFullness()
 	p.Files.NameOf = p.nameOf
 	p.stop, p.end = context.WithCancel(context.Background())
