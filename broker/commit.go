@@ -104,7 +104,12 @@ func (bt *batch) settleUp(c *conn) {
 		c.addPending(cm)
 		c.Unlock()
 	}
-	if bt.timed {
+	// A cluster holds back what nobody waits for, which is no latency.
+	holds := !cm.tx.Wait && bt.b.mode.sharesStore()
+	if holds && len(cm.journeys) > 0 {
+		cm.tx.Wait = true
+	}
+	if bt.timed && !holds {
 		cm.asked = time.Now()
 	}
 	if len(cm.tx.Commands) == 0 && (routes || cm.arrival != nil) {

@@ -47,9 +47,11 @@ func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 			}
 		})
 	}
-	for _, there := range b.relayed.list() {
-		ends = append(ends, func() { _ = there.Close() })
-	}
+	b.eachConn(func(c *conn) {
+		if c.proxy() != nil {
+			ends = append(ends, func() { c.Close(b.drained(c.ns.door())) })
+		}
+	})
 	began := time.Now()
 	for i, end := range ends {
 		late := time.NewTimer(

@@ -23,7 +23,9 @@ import (
 func (c *conn) Closing(cause error) {
 	was := c.enterClosing(cause)
 	if p := c.proxy(); p != nil {
-		p.closing()
+		if p.closing(); p.sent.open() {
+			was = session.Live
+		}
 	}
 	cause = c.cause
 	var code mqtt.ReasonCode

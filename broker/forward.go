@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -92,7 +91,7 @@ func (c *conn) delegate(
 			}
 		}()
 		if there, err = c.reach(ctx, node, number); err == nil {
-			c.b.relayed.add(number, there)
+			c.b.relayed.add(number)
 		}
 	}
 	if err == nil && (there != nil || time.Since(began) > longWait) {
@@ -157,7 +156,7 @@ func (c *conn) reach(ctx context.Context, node, number uint64) (net.Conn, error)
 type relayed struct {
 	mu    sync.Mutex
 	last  uint64
-	conns map[uint64]net.Conn
+	conns map[uint64]bool
 }
 
 func (r *relayed) number() uint64 {
@@ -167,13 +166,13 @@ func (r *relayed) number() uint64 {
 	return r.last
 }
 
-func (r *relayed) add(number uint64, there net.Conn) {
+func (r *relayed) add(number uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.conns == nil {
-		r.conns = make(map[uint64]net.Conn)
+		r.conns = make(map[uint64]bool)
 	}
-	r.conns[number] = there
+	r.conns[number] = true
 }
 
 func (r *relayed) remove(number uint64) {
@@ -182,17 +181,11 @@ func (r *relayed) remove(number uint64) {
 	delete(r.conns, number)
 }
 
-func (r *relayed) list() []net.Conn {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Collect(maps.Values(r.conns))
-}
-
 // Waits reports whether a client that this broker has passed on has not left yet.
 func (b *Broker) Waits(number uint64) bool {
 	b.relayed.mu.Lock()
 	defer b.relayed.mu.Unlock()
-	return b.relayed.conns[number] != nil
+	return b.relayed.conns[number]
 }
 
 // remains returns an error if another broker has passed on the client, and the client has left that

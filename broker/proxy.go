@@ -21,7 +21,33 @@ type proxy struct {
 	stream   netio.Stream // there, if it is one
 	number   uint64       // in Broker.relayed
 	answered bool         // the other broker has sent something
+	sent     framing      // of the output; the lock of c guards it
 }
+
+// framing follows the packets in a stream of bytes.
+type framing struct {
+	head    [maxHeader]byte
+	have    int // bytes of head
+	left    int // bytes of the packet after its head
+	connack bool
+	ended   bool // by DISCONNECT
+}
+
+func (f *framing) advance(p []byte) {
+	for len(p) > f.left && f.have < maxHeader {
+		f.head[f.have], p, f.left = p[f.left], p[f.left+1:], 0
+		f.have++
+		if size := announcedSize(f.head[:f.have]); size > 0 {
+			kind := mqtt.Type(f.head[0] >> 4)
+			f.connack, f.ended = f.connack || kind == mqtt.CONNACK, kind == mqtt.DISCONNECT
+			f.left, f.have = size-f.have, 0
+		}
+	}
+	f.left -= len(p)
+}
+
+// open reports whether a DISCONNECT may follow.
+func (f *framing) open() bool { return f.connack && !f.ended && f.have == 0 && f.left == 0 }
 
 func (c *conn) startProxy(there net.Conn, number uint64) {
 	p := &proxy{c: c, there: there, number: number}
@@ -93,6 +119,7 @@ func (p *proxy) pass(buffer []byte) (full bool, err error) {
 		p.c.Lock()
 		if p.c.phase < session.Closing {
 			p.c.Output().Add(buffer[:n])
+			p.sent.advance(buffer[:n])
 		}
 		p.c.Unlock()
 		p.c.Flush()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/iotest"
@@ -81,4 +82,26 @@ func proxied(t *testing.T, owner *sized) []byte {
 		t.Fatal(err)
 	}
 	return got
+}
+
+func TestAProxyAddsDisconnectOnlyBetweenPackets(t *testing.T) {
+	t.Parallel()
+	all, ends := new(mqtt.Auth).Append(nil, mqtt.V5), make(map[int]bool)
+	for _, p := range []mqtt.Packet{
+		new(mqtt.Connack), new(mqtt.Pingresp),
+		&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, 300)}, new(mqtt.Pingresp),
+	} {
+		all = p.Append(all, mqtt.V5)
+		ends[len(all)] = true
+	}
+	all = new(mqtt.Disconnect).Append(all, mqtt.V5)
+	for size := range len(all) {
+		f, at := framing{}, 0
+		for part := range slices.Chunk(all, size+1) {
+			at += len(part)
+			if f.advance(part); f.open() != ends[at] {
+				t.Fatalf("in parts of %d, after %d bytes: open is %v", size+1, at, f.open())
+			}
+		}
+	}
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // front returns a node that proxies all persistent sessions.
@@ -58,5 +60,16 @@ func TestAStalledProxiedClientDelaysNoOther(t *testing.T) {
 	}
 	for _, part := range parts {
 		expect(stalled, part)
+	}
+}
+
+func TestADrainRedirectsProxiedClients(t *testing.T) {
+	t.Parallel()
+	m := front(t)
+	c, _ := m.connect("c")
+	id := m.await(m, func(*api.Node) bool { return true })
+	m.do("POST", "/nodes/"+id+"/drain", map[string]any{"seconds": 0}, nil)
+	if d := servertest.Expect[*mqtt.Disconnect](c); d.Reason != mqtt.UseAnotherServer {
+		t.Errorf("disconnected with %v", d.Reason)
 	}
 }
