@@ -198,7 +198,7 @@ func Open(dir string, o Options) (*Store, error) {
 		s.fs.delayed = make(chan struct{}, 1)
 	}
 	if o.Replicator != nil {
-		s.machine.cache.limit = min(maxCached, int64(quota.Memory(o.MemoryLimit).MemTable()))
+		s.machine.cache.limit = min(maxCached, quota.Memory(o.MemoryLimit).MemTable())
 	}
 	s.windows.init()
 	s.work.Init()

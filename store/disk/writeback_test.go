@@ -50,6 +50,12 @@ func (o owned) settle(ordinal uint64) {
 	synctest.Wait()
 }
 
+func (o owned) entries() int {
+	o.log.mu.Lock()
+	defer o.log.mu.Unlock()
+	return len(o.log.entries[o.ref.Shard()])
+}
+
 // onDisk reports whether any file has a text.
 func (o owned) onDisk(text string) bool {
 	names, err := o.fs.List("store")
@@ -76,10 +82,10 @@ func TestADeliveryThatIsSettledSoonStaysOutOfTheDatabase(t *testing.T) {
 
 func TestSettlesRideOnTheNextEntry(t *testing.T) {
 	withOwned(t, func(t *testing.T, o owned) {
-		last := len(o.log.entries[o.ref.Shard()])
+		last := o.entries()
 		expect := func(want int, after string) {
 			synctest.Wait()
-			now := len(o.log.entries[o.ref.Shard()])
+			now := o.entries()
 			if now-last != want {
 				t.Errorf("%d entries after %s, want %d", now-last, after, want)
 			}
