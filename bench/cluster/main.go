@@ -19,7 +19,7 @@ import (
 var (
 	unio     = flag.String("unio", "bin/unio", "the command")
 	sessions = flag.Int("sessions", 1_000_000, "stored sessions; 0: measure only the first table")
-	length   = flag.Duration("for", 3*time.Second, "how long each load is measured")
+	length   = flag.Duration("for", 2*time.Second, "how long each load is measured")
 	rounds   = flag.Int("rounds", 3, "how often each load is measured")
 
 	onlyRows, onlyColumns regexp.Regexp

@@ -44,6 +44,7 @@ func rows() []row {
 const (
 	storedRow = "persistent QoS 1, full load"
 	sixNodes  = "6 nodes"
+	nats      = "NATS, 3 nodes"
 )
 
 // A column is a setup of brokers.
@@ -68,7 +69,7 @@ func columns() []column {
 		{"1 node", nodes(1)},
 		{"3 nodes", nodes(3)},
 		{sixNodes, nodes(6)},
-		{"NATS, 3 nodes", (*fleet).startNATS},
+		{nats, (*fleet).startNATS},
 	}
 	return slices.DeleteFunc(all, func(c column) bool { return !onlyColumns.MatchString(c.name) })
 }
@@ -79,7 +80,8 @@ func (f *figures) table() error {
 		"summed over all nodes; medians of %d rounds. Clusters\nhave three replicas. Clients "+
 		"connect to the first node, which proxies the persistent sessions of\nthe others. Message "+
 		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher. "+
-		"Unio syncs before it acknowledges, and its links use TLS. NATS does neither.\n\n", *rounds)
+		"Unio syncs before it acknowledges, and its links use TLS. NATS has its defaults, "+
+		"and no TLS.\n\n", *rounds)
 	lines := []string{"| |", "|---|"}
 	for _, r := range rows() {
 		lines = append(lines, "| "+r.name+" |")
@@ -91,6 +93,10 @@ func (f *figures) table() error {
 				return err
 			}
 			for i, r := range rows() {
+				if c.name == nats && r.load.Scenario == bench.Idle {
+					lines[2+i] += " |" // on a small host it refuses so many subscriptions at QoS 1
+					continue
+				}
 				micros, err := fl.cost(&r)
 				if err != nil {
 					fmt.Fprintf(os.Stderr, "%s, %s: %v\n", c.name, r.name, err)
