@@ -19,9 +19,17 @@ type Arrival struct {
 	// With the Source 0 nothing prevents it.
 	Source, Number uint64
 	// More follow Message, in the same transaction. Only without Group and Retain.
-	More []*store.Message
+	// It may be nil; the pointer keeps an Arrival comparable.
+	More *[]*store.Message
 	// Flusher writes the message to connected clients; nil: Deliver does.
 	Flusher *Flusher
+}
+
+func (a *Arrival) more() []*store.Message {
+	if a.More == nil {
+		return nil
+	}
+	return *a.More
 }
 
 // A Flusher gives each client the messages of several Arrivals in one write. One goroutine uses it.
@@ -58,7 +66,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	taken = true
 	if a.Group == "" {
 		b.spread(bt, "")
-		for _, m := range a.More {
+		for _, m := range a.more() {
 			bt.use(m)
 			b.spread(bt, "")
 		}

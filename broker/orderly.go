@@ -117,7 +117,7 @@ func (c *conn) supersede(name []byte) {
 // Crowded reports whether a client that an Arrival is for takes its messages, or is about to, and
 // still has half of its queue to take. A Cluster then holds back the rest of a backlog.
 func (b *Broker) Crowded(a *Arrival) bool {
-	return b.crowdedBy(a, a.Message) || slices.ContainsFunc(a.More, func(m *store.Message) bool {
+	return b.crowdedBy(a, a.Message) || slices.ContainsFunc(a.more(), func(m *store.Message) bool {
 		return m.Topic != a.Message.Topic && b.crowdedBy(a, m)
 	})
 }

@@ -15,10 +15,11 @@ type arrival struct {
 	from   uint64
 	number uint64 // of the frame
 	a      broker.Arrival
-	asked  store.ShardSet // all shards that the frame is for
-	paced  bool           // the message is of a backlog
-	stamp  uint64         // of a retained message; 0: it has none
-	topic  uint64         // digest, if stamps has the stamp
+	more   []*store.Message // of a
+	asked  store.ShardSet   // all shards that the frame is for
+	paced  bool             // the message is of a backlog
+	stamp  uint64           // of a retained message; 0: it has none
+	topic  uint64           // digest, if stamps has the stamp
 
 	mu      sync.Mutex
 	left    int // Deliver must return, and the store must have everything
@@ -38,7 +39,7 @@ func (in *arrival) arrive(d *wire.Decoder) error {
 	if err != nil {
 		return err
 	}
-	for _, m := range in.a.More {
+	for _, m := range in.more {
 		m.Origin = p.Message.Origin
 	}
 	in.deliver(p, &fresh)
@@ -55,12 +56,13 @@ func (n *Node) arriveOwn(number uint64) {
 	}
 	p, in := s.parcel(), &arrival{n: n, from: n.id, number: number, paced: s.paced}
 	in.stamp, in.a.Source, in.a.Number = s.flight.stamp, s.flight.source, s.flight.number
-	in.a.More = s.flight.more
+	in.more = s.flight.more
 	in.deliver(&p, &s.fresh)
 }
 
 func (in *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 	n, stamp := in.n, in.stamp
+	in.a.More = &in.more
 	in.asked, in.left, in.taken = p.Shards, 2, true
 	in.a.Message, in.a.Shards, in.a.Group, in.a.Retain = p.Message, p.Shards, p.Group, p.Retain
 	in.a.Here = slices.Contains(p.Nodes, n.id)

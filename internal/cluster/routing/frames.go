@@ -218,7 +218,7 @@ func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
 	switch kind {
 	case frameParcel, framePaced:
 		in := &arrival{n: n, from: from, paced: kind == framePaced, stamp: stamp}
-		in.a.More, in.a.Flusher = more, out
+		in.more, in.a.Flusher = more, out
 		return in.arrive(d)
 	case frameOwn:
 		n.arriveOwn(d.Uint())
