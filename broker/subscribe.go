@@ -183,11 +183,14 @@ var (
 // mayAdd returns an error if the session may not have one more subscription. A client may always
 // replace a subscription that it has, because many clients subscribe again after each connect.
 func (c *conn) mayAdd(bt *batch, filter string, shared bool) error {
-	f := &c.sub.filters
-	if f.has(filter) {
-		return nil
+	if err := c.roomForFilter(bt, shared); err != nil && !c.sub.filters.has(filter) {
+		return err
 	}
-	all, groups := f.count()
+	return nil
+}
+
+func (c *conn) roomForFilter(bt *batch, shared bool) error {
+	all, groups := c.sub.filters.count()
 	switch limit, groupLimit := bt.o.MaxSubscriptions, bt.o.MaxSharedSubscriptions; {
 	case limit > 0 && all >= limit:
 		return byOption("max_subscriptions", limit, errMaxSubscriptions)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/stack"
 )
 
 // Owner runs a protocol on a [Conn]. The Conn calls Begin first, then Received whenever bytes
@@ -144,24 +146,9 @@ func (c *Conn) Start() {
 }
 
 func (c *Conn) begin() {
-	growStack()
+	stack.Grow()
 	c.runThenRead(c.owner.Begin)
 }
-
-// growStack gives a new goroutine the stack that it needs to begin or end a connection. Otherwise
-// the stack grows in several steps, deep in the calls, and the runtime moves all their frames.
-//
-//go:noinline
-func growStack() {
-	var frame [stackRoom]byte
-	keep(frame[:])
-}
-
-//go:noinline
-func keep([]byte) {}
-
-// stackRoom makes a stack of 8 KiB.
-const stackRoom = 4 << 10
 
 // Net returns the connection as a net.Conn, for Begin. Settle may replace it, so call Net again
 // after that.

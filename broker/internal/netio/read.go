@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/stack"
 )
 
 // runThenRead runs work, which may wait, and then reads again. If the connection has an event loop,
@@ -132,7 +134,7 @@ func (c *Conn) leaveLoop(work func() error, err error) {
 	c.socket.unwatch()
 	if err != nil {
 		go func() {
-			growStack()
+			stack.Grow()
 			c.end(err)
 		}()
 	} else {

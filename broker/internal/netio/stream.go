@@ -3,6 +3,8 @@ package netio
 import (
 	"errors"
 	"os"
+
+	"github.com/uniomq/unio/internal/lib/stack"
 )
 
 // A Stream is a connection without a socket that needs no goroutine while it is idle.
@@ -40,7 +42,7 @@ func (c *Conn) readStream() error {
 }
 
 func (c *Conn) resume() {
-	growStack()
+	stack.Grow()
 	if err := c.read(); err != nil {
 		c.leave(err)
 	}

@@ -3,43 +3,74 @@ package websocket
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 
+	"github.com/uniomq/unio/internal/lib/stack"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
-// Most clients send a valid upgrade request in one piece. httpConn takes such a request for itself,
-// and tells net/http that the connection has ended. That saves the goroutine, the buffers and the
-// system calls of a hijacked request. net/http answers everything else.
+// Most clients send a valid upgrade request in one piece. greet answers it without http.Server,
+// which saves the buffers, contexts and system calls of a hijacked request. http.Server gets all
+// other connections, with the bytes that greet has read.
 
-// directUpgrade is a request that was taken so.
-type directUpgrade struct {
-	request  *http.Request
-	protocol string
-	conn     *Conn
+// firstRead is the buffer for the first read of a connection.
+type firstRead [4 << 10]byte
+
+var firstReads = sync.Pool{New: func() any { return new(firstRead) }}
+
+// greet reads the beginning of a new connection, and upgrades it or passes it to http.Server.
+func (l *Listener) greet(hc *httpConn) {
+	stack.Grow()
+	defer func() {
+		if v := recover(); v != nil {
+			l.refused(hc.RemoteAddr(), fmt.Errorf("panic: %v", v))
+			_ = hc.Close()
+		}
+	}()
+	buf := firstReads.Get().(*firstRead)
+	defer firstReads.Put(buf)
+	stop := context.AfterFunc(l.ctx, func() { _ = hc.Close() })
+	p := hc.begin(buf[:])
+	stop()
+	switch {
+	case hc.err != nil:
+		_ = hc.Close()
+		l.report(hc)
+	case !l.direct(hc, p):
+		hc.early = bytes.Clone(p)
+		select {
+		case l.requests <- accepted{conn: hc}:
+		case <-l.ctx.Done():
+			_ = hc.Close()
+		}
+	}
 }
 
-// direct returns nil unless p is a complete upgrade request that is accepted.
-func (l *Listener) direct(hc *httpConn, p []byte) *directUpgrade {
+// direct upgrades a connection if p is a complete upgrade request that is accepted.
+func (l *Listener) direct(hc *httpConn, p []byte) bool {
 	in := bufio.NewReaderSize(bytes.NewReader(p), len(p))
 	r, err := http.ReadRequest(in)
 	if err != nil || in.Buffered() > 0 || !bytes.HasSuffix(p, []byte("\r\n\r\n")) ||
 		r.ProtoMajor != 1 || r.Host == "" || !wantsUpgrade(r) {
-		return nil
+		return false
 	}
 	for name := range r.Header {
 		if name == "Expect" || strings.Contains(name, " ") { // only http.Server checks these
-			return nil
+			return false
 		}
 	}
 	protocol, refused := l.check(r)
 	if refused != nil {
-		return nil
+		return false
 	}
 	remote, refused := l.forwardedFor(r.Header[httpserver.ForwardedFor], hc.RemoteAddr())
 	if refused != nil {
-		return nil
+		return false
 	}
-	return &directUpgrade{r, protocol, l.newConn(hc, remote)}
+	l.handOver(l.newConn(hc, remote), r, protocol, in)
+	return true
 }

@@ -45,7 +45,6 @@
 //
 // # Goroutines
 //
-// New starts one goroutine, in which net/http accepts connections. net/http starts one goroutine
-// for each connection. It ends when Accept has returned the upgraded connection. [Listener.Close]
-// waits for all of them. A Conn has no goroutine.
+// New starts two goroutines that accept connections. Each connection has a goroutine until Accept
+// has returned it. [Listener.Close] waits for all of them. A Conn has no goroutine.
 package websocket

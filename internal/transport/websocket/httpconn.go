@@ -11,16 +11,36 @@ import (
 	"time"
 )
 
-// httpListener is the listener that net/http accepts from. It wraps the connections of the
-// underlying listener.
+// accepted is a connection for http.Server, or an error of the underlying listener.
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+// accept greets the connections of the underlying listener. http.Server gets the errors: it backs
+// off after a temporary one, and ends after any other.
+func (l *Listener) accept() {
+	for {
+		nc, err := l.inner.Accept()
+		if err == nil {
+			hc := &httpConn{Conn: nc, timeout: l.o.HandshakeTimeout, started: time.Now()}
+			l.wg.Go(func() { l.greet(hc) })
+			continue
+		}
+		select {
+		case l.requests <- accepted{err: err}:
+		case <-l.ended:
+			return
+		}
+	}
+}
+
+// httpListener is the listener that net/http accepts from.
 type httpListener struct{ l *Listener }
 
 func (a httpListener) Accept() (net.Conn, error) {
-	nc, err := a.l.inner.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &httpConn{Conn: nc, l: a.l, timeout: a.l.o.HandshakeTimeout, started: time.Now()}, nil
+	next := <-a.l.requests
+	return next.conn, next.err
 }
 
 func (a httpListener) Close() error   { return a.l.inner.Close() }
@@ -31,10 +51,8 @@ func (a httpListener) Addr() net.Addr { return a.l.inner.Addr() }
 // the connection's goroutine uses its fields. Later they are not used.
 type httpConn struct {
 	net.Conn
-	l             *Listener
-	direct        atomic.Pointer[directUpgrade]
-	timeout       time.Duration
-	handshakeDone bool // the handshake of the layers below is done, or there is none
+	timeout time.Duration
+	early   []byte // what greet has read
 	// net/http has read a request; it may already be reading the data after it
 	handled atomic.Bool
 	begun   bool // the client has sent something
@@ -45,34 +63,33 @@ type httpConn struct {
 	idle    bool // a request was answered, and the next one has not begun
 }
 
-// Read reads from the connection. The first call does the handshake of the layers below, if there
-// is one.
-func (c *httpConn) Read(p []byte) (int, error) {
-	if c.direct.Load() != nil {
-		return 0, io.EOF
+// begin does the handshake of the layers below, and returns the first bytes. It may set c.err.
+func (c *httpConn) begin(buf []byte) []byte {
+	_ = c.SetReadDeadline(c.started.Add(c.timeout))
+	if c.err = c.handshake(); c.err != nil {
+		return nil
 	}
-	if !c.handshakeDone {
-		if err := c.handshake(); err != nil {
-			c.err = err
-			return 0, err
-		}
-		c.handshakeDone = true
+	var n int
+	if n, c.err = io.ReadAtLeast(c.Conn, buf, 1); n > 0 {
+		// without this check, net/http would wait for the end of a line
+		c.begun, c.err = true, otherProtocol(buf[0])
+	}
+	return buf[:n]
+}
+
+// Read implements net.Conn.
+func (c *httpConn) Read(p []byte) (int, error) {
+	if n := copy(p, c.early); n > 0 {
+		c.early = c.early[n:]
+		// net/http has restarted the timeout
+		_ = c.SetReadDeadline(c.started.Add(c.timeout))
+		return n, nil
 	}
 	n, err := c.Conn.Read(p)
 	if n > 0 && c.idle {
 		c.idle, c.started = false, time.Now()
 	}
 	if !c.handled.Load() {
-		if n > 0 && !c.begun {
-			c.begun = true
-			if wrong := otherProtocol(p[0]); wrong != nil {
-				// without this check, net/http would wait for the end of a line
-				n, err = 0, wrong
-			} else if d := c.l.direct(c, p[:n]); d != nil {
-				c.direct.Store(d)
-				return 0, io.EOF
-			}
-		}
 		c.err = err
 	}
 	return n, err
@@ -98,14 +115,6 @@ func (c *httpConn) handshake() error {
 	ctx, cancel := context.WithDeadline(context.Background(), c.started.Add(c.timeout))
 	defer cancel()
 	return hs.HandshakeContext(ctx)
-}
-
-// Close closes the connection, unless it is being upgraded.
-func (c *httpConn) Close() error {
-	if c.direct.Load() != nil {
-		return nil
-	}
-	return c.Conn.Close()
 }
 
 // CloseWrite closes the writing side, so that the client receives the answer before the connection

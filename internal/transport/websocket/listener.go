@@ -1,7 +1,6 @@
 package websocket
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -63,11 +62,13 @@ type Listener struct {
 	server        http.Server
 	upgraded      chan *Conn
 	close         sync.Once
-	untrustedOnce sync.Once     // calls UntrustedProxy
-	closing       chan struct{} // closed by Close
+	untrustedOnce sync.Once       // calls UntrustedProxy
+	requests      chan accepted   // for server
+	ctx           context.Context // ended by Close
+	cancel        context.CancelFunc
 	ended         chan struct{} // closed when net/http has stopped accepting; err is set before
 	err           error         // why net/http has stopped accepting
-	// the accepting goroutine, and net/http's goroutines for connections
+	// the accepting goroutines, and those of connections
 	wg sync.WaitGroup
 }
 
@@ -92,8 +93,9 @@ func New(inner net.Listener, o Options) (*Listener, error) {
 	}
 	l := &Listener{
 		inner: inner, o: o,
-		upgraded: make(chan *Conn), closing: make(chan struct{}), ended: make(chan struct{}),
+		upgraded: make(chan *Conn), requests: make(chan accepted), ended: make(chan struct{}),
 	}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true) // RFC 8441, WebSocket over HTTP/2, is not offered
 	l.server = http.Server{
@@ -111,6 +113,7 @@ func New(inner net.Listener, o Options) (*Listener, error) {
 		// Refused reports the errors that matter
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
 	}
+	l.wg.Go(l.accept)
 	l.wg.Go(func() {
 		l.err = l.server.Serve(httpListener{l})
 		if errors.Is(l.err, http.ErrServerClosed) {
@@ -130,7 +133,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.upgraded:
 		return c, nil
-	case <-l.closing:
+	case <-l.ctx.Done():
 		return nil, &net.OpError{
 			Op: "accept", Net: l.Addr().Network(), Addr: l.Addr(), Err: net.ErrClosed,
 		}
@@ -149,7 +152,7 @@ func (l *Listener) Close() error {
 		Op: "close", Net: l.Addr().Network(), Addr: l.Addr(), Err: net.ErrClosed,
 	})
 	l.close.Do(func() {
-		close(l.closing)
+		l.cancel()
 		err = l.inner.Close()
 		_ = l.server.Close() // closes inner again
 	})
@@ -168,22 +171,24 @@ func (l *Listener) stateChanged(nc net.Conn, state http.ConnState) {
 		nc.(*httpConn).idle = true
 	case http.StateClosed:
 		defer l.wg.Done()
-		hc := nc.(*httpConn)
-		if d := hc.direct.Load(); d != nil {
-			l.handOver(d.conn, d.request, d.protocol, new(bufio.Reader))
-		} else if cause := hc.failure(); cause != nil {
-			l.refused(hc.RemoteAddr(), cause)
-		}
+		l.report(nc.(*httpConn))
 	default:
 	}
 }
 
 func (l *Listener) refused(client net.Addr, cause error) {
 	select {
-	case <-l.closing: // the connection ended because the listener closes, not because of the client
+	case <-l.ctx.Done(): // the listener has ended the connection, not the client
 	default:
 		if l.o.Refused != nil {
 			l.o.Refused(client, cause)
 		}
+	}
+}
+
+// report reports a connection that has ended without a request.
+func (l *Listener) report(hc *httpConn) {
+	if cause := hc.failure(); cause != nil {
+		l.refused(hc.RemoteAddr(), cause)
 	}
 }

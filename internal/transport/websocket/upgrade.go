@@ -190,7 +190,7 @@ func (l *Listener) handOver(c *Conn, r *http.Request, protocol string, buffered 
 	}
 	select {
 	case l.upgraded <- c:
-	case <-l.closing:
+	case <-l.ctx.Done():
 		_ = c.Close()
 	}
 }
