@@ -21,6 +21,9 @@ func (b *Broker) attach(
 	if c.needsStalledStore() {
 		return errStoreFull
 	}
+	if err := in.ticket.check(c); err != nil {
+		return err
+	}
 	if err := b.mode.claim(ctx, c, in); err != nil {
 		return err
 	}
@@ -30,7 +33,10 @@ func (b *Broker) attach(
 		return err
 	}
 	defer b.registry.release(sub)
-	at, err := b.attachStore(c, sub, fresh, replaced)
+	at, err := store.Attached{}, errStaleTicket
+	if in.ticket == nil || in.ticket.fits(c, sub) {
+		at, err = b.attachStore(c, sub, fresh, replaced)
+	}
 	if err == nil && !fresh && at.Ref != sub.ref() {
 		err = errSessionLost
 	}
@@ -60,7 +66,12 @@ func (b *Broker) attach(
 	}
 	c.Lock()
 	c.join()
-	if c.phase == session.Authenticating && bt.packet(c, connack) {
+	if in.ticket != nil {
+		err = in.ticket.redeem(c, bt)
+	}
+	if err != nil {
+		bt.closeAfter(c, mqtt.ImplementationSpecificError)
+	} else if c.phase == session.Authenticating && bt.packet(c, connack) {
 		// [MQTT-3.2.0-1] CONNACK is the first packet
 		c.phase.Enter(session.Live)
 	}
@@ -238,7 +249,13 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	c.b.mode.release(c)
 	c.leavePlace()
 	retained := c.takeBacklog()
-	w := c.will()
+	w, expiry := c.will(), c.expiry
+	if c.handedOver() {
+		if expiry = max(expiry, moveGrace); w != nil {
+			w = &will{client: w.client, Will: w.Will}
+			w.Delay = max(w.Delay, moveGrace)
+		}
+	}
 	if errors.Is(c.closeCause(), errDisconnect) {
 		w = nil // [MQTT-3.1.2-10]
 	}
@@ -260,8 +277,8 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 		left.counted = countedOf(t)
 		c.Unlock()
 	}
-	if c.expiry != store.ExpiryNever {
-		left.due = now.Add(time.Duration(c.expiry) * time.Second)
+	if expiry != store.ExpiryNever {
+		left.due = now.Add(seconds(expiry))
 	}
 	if w != nil {
 		w = &will{client: w.client, Will: w.Will} // a copy: the store has the original
@@ -273,7 +290,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	defer bt.finish(nil)
 	c.keepRest(bt, retained)
 	c.markSent(bt)
-	left.stageDetach(bt, sub, c.expiry)
+	left.stageDetach(bt, sub, expiry)
 	b.timers.set(sub, left.next())
 }
 
@@ -398,6 +415,9 @@ func (b *Broker) feedSession(s store.Session) error {
 	if s.Will != nil {
 		left.will = storedWill(s.Will)
 		left.will.client.ID = s.ClientID
+		if b.mode.sharesStore() && s.Will.At.After(clock.Now()) { // its connection may be moving
+			left.will.Delay = max(left.will.Delay, moveGrace)
+		}
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)

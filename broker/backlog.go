@@ -44,6 +44,9 @@ type backlog struct {
 	newer map[string]int
 	begun int // number of searches
 
+	forgotten int  // how often newer was emptied
+	fetching  bool // see askForPage
+
 	spent  int           // names that Room has examined since the last survey
 	survey *topic.Survey // that Room is making; nil: none
 }
@@ -59,6 +62,7 @@ type retainedCursor struct {
 	ending  bool   // the client has unsubscribed; the cursor stays until UNSUBACK
 	// only messages at QoS 0 are missing, because the session has got the others through its queue
 	unqueued bool
+	page     *fetchedPage // may be nil
 }
 
 // stagedRetained describes the retained messages that one transaction puts into a queue for one
@@ -213,7 +217,11 @@ func (c *conn) sendRetained(bt *batch) {
 			}
 			return
 		}
-		found, more := c.b.retained.Next(&cur.Cursor, bt.found[:0], &bt.steps)
+		found, more, ok := bt.nextRetained(cur, &bt.steps)
+		if !ok {
+			c.askForPage(bl, cur)
+			return
+		}
 		from := bt.commands()
 		room := c.sendFound(bt, cur, found, chunk)
 		clear(found)
@@ -240,6 +248,13 @@ func (c *conn) sendRetained(bt *batch) {
 // surveys continues or begins a survey for the backlog of c, and reports whether it has. Room then
 // does nothing else for the backlog, and is called again. The caller holds the lock of c.
 func (c *conn) surveys(bt *batch, bl *backlog) bool {
+	remote := &c.b.cluster.remote
+	remote.RLock()
+	defer remote.RUnlock()
+	if !remote.shards.Empty() { // the tree lacks names
+		bl.survey = nil
+		return false
+	}
 	if bl.survey == nil {
 		if len(bl.cursors) < surveyCursors || bl.spent <= surveyCost*c.b.retained.Len() {
 			return false
@@ -388,9 +403,10 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 		limit = restSteps
 	}
 	for _, cur := range left {
-		for more := true; more; {
-			var found []*retainedMessage
-			found, more = c.b.retained.Next(&cur.Cursor, bt.found[:0], &steps)
+		cur.dropPage() // the queue may have newer messages
+		for more := cur.options.QoS() > 0; more; {
+			found, goesOn, ok := bt.nextRetained(cur, &steps)
+			more = goesOn && (ok || c.fetchRest(cur, bt.now.Add(restLookup)))
 			for _, r := range found {
 				if qos, ok := c.wants(bt, cur, r); ok && qos > 0 {
 					bt.enqueue(c.sub, cur.delivery(r.message, qos), 0)

@@ -200,7 +200,8 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 	ready := cm.heard
 	cm.events.Add(int32(len(bt.parcels)))
 	isWill := func(p *Parcel) bool { return p.Message.Origin == store.OriginWill }
-	if all := bt.b.cluster.batcher; all != nil && !slices.ContainsFunc(bt.parcels, isWill) {
+	if all := bt.b.cluster.batcher; all != nil && len(bt.parcels) > 0 &&
+		!slices.ContainsFunc(bt.parcels, isWill) {
 		all.SendAll(bt.parcels, ready)
 		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
 	}

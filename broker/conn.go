@@ -67,6 +67,7 @@ type extra struct {
 	identifyErr error  // error of ListenerOptions.Identify; it refuses the CONNECT that follows
 	will        *will
 	proxy       *proxy
+	move        *movable
 	lease       *time.Timer // ends the connection at client.Expires; nil: never
 
 	authMethod string
@@ -143,6 +144,14 @@ func (c *conn) Received(p []byte, r netio.Round) (work func() error, err error) 
 	if proxy := c.proxy(); proxy != nil {
 		return proxy.toOwner(p, r)
 	}
+	if m := c.movable(); m != nil {
+		return m.received(c, p, r)
+	}
+	return c.handleInput(p, r)
+}
+
+// handleInput is Received for a client of this broker.
+func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err error) {
 	shared, _ := r.(*round)
 	deferred, err := c.consume(p, shared)
 	switch {
@@ -210,9 +219,15 @@ func (c *conn) isOverloaded() bool {
 func (c *conn) pause(while func() bool) {
 	c.Lock()
 	defer c.Unlock()
+	c.pauseLocked(while)
+}
+
+func (c *conn) pauseLocked(while func() bool) {
 	for c.phase < session.Closing && while() {
-		resumed := make(chan struct{})
-		c.withWaits().resumed = resumed
+		if c.withWaits().resumed == nil { // both directions of a proxy may wait
+			c.waits.resumed = make(chan struct{})
+		}
+		resumed := c.waits.resumed
 		if c.Buffered() > 0 {
 			c.WantRoom() // Room calls unpause
 		}
@@ -238,6 +253,10 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	p, bt.source = c.Join(p), c
 	total, packets := len(p), 0
 	for len(p) > 0 && !deferred {
+		if p[0] == moveMarker && c.proxyPaused() {
+			p = nil
+			break
+		}
 		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
 		if err != nil {
 			if rest, err = c.ns.role.unframed(c, bt, p, err); err != nil {

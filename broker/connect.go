@@ -48,7 +48,7 @@ var (
 func (c *conn) Begin() error {
 	c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
 	rest, err := c.handshake()
-	if c.proxy() != nil {
+	if errors.Is(err, errForwarded) {
 		return nil
 	}
 	if err == nil && len(rest) > 0 {
@@ -93,6 +93,9 @@ func (c *conn) connect(
 ) (rest []byte, err error) {
 	in := handshakeReader{
 		c: c, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
+	}
+	if err := in.takeTicket(); err != nil {
+		return nil, err
 	}
 	var p mqtt.Connect
 	frame, err := in.first()
@@ -165,6 +168,9 @@ func (c *conn) connect(
 	if c.keepAlive > 0 {
 		c.b.wheel.add(c, c.keepAlive)
 	}
+	if c.claim() != 0 {
+		c.keepConnect(p)
+	}
 	return in.p, nil
 }
 
@@ -221,6 +227,7 @@ func (c *conn) refuse(err error) {
 type handshakeReader struct {
 	c              *conn
 	handshakeShare *handshakeShare
+	ticket         *ticket   // of a connection that has moved here, or nil
 	limit          uint32    // how many bytes of MaxConnectSize are left
 	deadline       time.Time // of the socket
 	p              []byte    // bytes that have arrived, and that next has not returned yet

@@ -38,17 +38,12 @@ func (b *Broker) Drain(ctx context.Context, over time.Duration) {
 // true.
 func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 	var ends []func()
-	for _, client := range b.Clients() {
-		ends = append(ends, func() {
-			for _, c := range b.connsOf(client.ID) {
-				if c.client == client && (stored || c.sub.ref() == 0) {
-					c.Close(b.drained(c.ns.door()))
-				}
-			}
-		})
-	}
+	moves := b.cluster.calls()
 	b.eachConn(func(c *conn) {
-		if c.proxy() != nil {
+		if m := c.movable(); moves && m != nil && m.forwarded {
+			return // it follows its session
+		}
+		if c.proxy() != nil || c.accepted() && c.ns.hasClients() && (stored || c.sub.ref() == 0) {
 			ends = append(ends, func() { c.Close(b.drained(c.ns.door())) })
 		}
 	})

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -118,7 +119,7 @@ func lost(err error) bool {
 // reportEnd counts the end of an accepted connection, and passes it to the event Disconnected. If
 // the event panics, the session is still released.
 func (c *conn) reportEnd() {
-	c.b.counters.endedBy[endOf(c.closeCause())].Add(1)
+	c.b.counters.endedBy[endOf(cmp.Or(c.endCause(), c.closeCause()))].Add(1)
 	event := c.b.options.Load().Events.Disconnected
 	if event == nil {
 		return
@@ -130,6 +131,9 @@ func (c *conn) reportEnd() {
 
 // endCause returns why an accepted connection has ended. It is nil after DISCONNECT.
 func (c *conn) endCause() error {
+	if c.handedOver() {
+		return errHandedOver
+	}
 	cause := c.closeCause()
 	if errors.Is(cause, errDisconnect) || errors.Is(cause, errDisconnectWithWill) {
 		return nil

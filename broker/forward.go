@@ -30,6 +30,8 @@ type Forwarded struct {
 	Remote    Endpoint
 	Local     Endpoint
 	Transport *Transport // what ListenerOptions.Identify has found out; nil: nothing
+	// Moved says that the connection comes from the last owner, and begins with its ticket.
+	Moved bool `json:",omitempty"`
 }
 
 // Endpoint is a network address as text. It implements net.Addr.
@@ -90,7 +92,7 @@ func (c *conn) delegate(
 				c.b.relayed.remove(number)
 			}
 		}()
-		if there, err = c.reach(ctx, node, number); err == nil {
+		if there, err = c.reach(ctx, node, number, false); err == nil {
 			c.b.relayed.add(number)
 		}
 	}
@@ -107,7 +109,7 @@ func (c *conn) delegate(
 	if err := cmp.Or(err, nc.SetDeadline(time.Time{})); err != nil {
 		return errors.Join(err, there.Close())
 	}
-	c.startProxy(there, number) // from now on the limits of the other broker apply
+	c.startProxy(there, node, number, in.p) // from now on the limits of the other broker apply
 	return errForwarded
 }
 
@@ -133,7 +135,7 @@ func (c *conn) home(ctx context.Context, stored bool) (uint64, error) {
 }
 
 // reach connects to the broker that has the session.
-func (c *conn) reach(ctx context.Context, node, number uint64) (net.Conn, error) {
+func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
 	there, err := c.b.cluster.Forward(ctx, node, &Forwarded{
@@ -144,6 +146,7 @@ func (c *conn) reach(ctx context.Context, node, number uint64) (net.Conn, error)
 		Remote:    endpoint(c.client.RemoteAddr),
 		Local:     endpoint(c.client.LocalAddr),
 		Transport: c.client.Transport,
+		Moved:     moved,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node that owns the session: %w: "+
@@ -210,6 +213,7 @@ type forwardedConn struct {
 	net.Conn
 	remote, local net.Addr
 	node, number  uint64 // see Forwarded
+	moved         bool
 	transport     *Transport
 	closed        func() // may be nil
 }
@@ -238,7 +242,7 @@ func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) { b.acceptForwarded(
 func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 	c := &forwardedConn{
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
-		node: f.Node, number: f.Number, closed: closed,
+		node: f.Node, number: f.Number, moved: f.Moved, closed: closed,
 	}
 	if at := b.sameListener(f); at == nil || b.accept(c, at) == nil {
 		_ = c.Close()

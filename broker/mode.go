@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -51,8 +52,8 @@ type routingMode interface {
 	unsubscribed(sub *subscriber, filter string)
 	// attendance says that the owner of a session has come or gone.
 	attendance(sub *subscriber)
-	// retained says whether a topic has a retained message now.
-	retained(name string, has bool)
+	// retained says that the retained message of a topic has changed.
+	retained(b *Broker, name string)
 	// announce makes acknowledgements wait until the batch's subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
@@ -84,7 +85,7 @@ func (alone) reference(Door) string                                { return "" }
 func (alone) subscribed(*subscriber, string)                       {}
 func (alone) unsubscribed(*subscriber, string)                     {}
 func (alone) attendance(*subscriber)                               {}
-func (alone) retained(string, bool)                                {}
+func (alone) retained(*Broker, string)                             {}
 func (alone) sharesStore() bool                                    { return false }
 func (alone) endWill(c *conn, sub *subscriber, w *will)            { c.b.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                      { return nil, false }
@@ -101,10 +102,13 @@ type member struct {
 	orderly orderly    // the Cluster, if it has these methods
 	keeper  willKeeper // the same
 	batcher batcher    // the same
+	caller  caller     // the same
+	lookup  *lookup.Client
 
 	shards   shardsHere
 	names    namesByShard
 	loading  loading
+	remote   remoteShards
 	obsolete refs                      // sessions in a shard that is being gained, which must end
 	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
 }
@@ -115,6 +119,8 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	b.mode, m.Cluster = m, c
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
+	m.caller, _ = c.(caller)
+	m.lookup = lookup.New(m.caller)
 	m.keeper, _ = c.(willKeeper)
 	r.RetainedOf, r.Parcel = b.loadRetained, b.feedParcel
 	r.Gained, r.Lost = b.gainShard, b.loseShard
@@ -190,9 +196,9 @@ func (m *member) attendance(sub *subscriber) {
 	}
 }
 
-func (m *member) retained(name string, has bool) {
+func (m *member) retained(b *Broker, name string) {
 	if !isSys([]byte(name)) {
-		m.names.note(name, has)
+		m.names.note(b, name)
 	}
 }
 

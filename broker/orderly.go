@@ -108,7 +108,11 @@ func (c *conn) supersede(name []byte) {
 	if bl == nil {
 		return
 	}
-	if bl.newer == nil || len(bl.newer) == maxNewer {
+	// A page that is on its way has more time, or a flood could outdate each one.
+	if n := len(bl.newer); n >= maxNewer && (!bl.fetching || n >= 16*maxNewer) {
+		bl.forgetNewer()
+	}
+	if bl.newer == nil {
 		bl.newer = make(map[string]int)
 	}
 	bl.newer[string(name)] = bl.begun

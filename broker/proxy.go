@@ -17,41 +17,24 @@ import (
 // and written like any other, so it stays in its event loop.
 type proxy struct {
 	c        *conn
-	there    net.Conn
+	number   uint64 // in Broker.relayed
+	answered bool   // the other broker has sent something
+
+	// The lock of c guards the rest. toClient reads the first three without it.
+	node     uint64
+	there    net.Conn     // nil until a client of this broker has moved
 	stream   netio.Stream // there, if it is one
-	number   uint64       // in Broker.relayed
-	answered bool         // the other broker has sent something
-	sent     framing      // of the output; the lock of c guards it
+	sent     framing      // of the output
+	received framing      // of what there has got
+	state    proxyState
+	writing  bool // to there
 }
 
-// framing follows the packets in a stream of bytes.
-type framing struct {
-	head    [maxHeader]byte
-	have    int // bytes of head
-	left    int // bytes of the packet after its head
-	connack bool
-	ended   bool // by DISCONNECT
-}
-
-func (f *framing) advance(p []byte) {
-	for len(p) > f.left && f.have < maxHeader {
-		f.head[f.have], p, f.left = p[f.left], p[f.left+1:], 0
-		f.have++
-		if size := announcedSize(f.head[:f.have]); size > 0 {
-			kind := mqtt.Type(f.head[0] >> 4)
-			f.connack, f.ended = f.connack || kind == mqtt.CONNACK, kind == mqtt.DISCONNECT
-			f.left, f.have = size-f.have, 0
-		}
-	}
-	f.left -= len(p)
-}
-
-// open reports whether a DISCONNECT may follow.
-func (f *framing) open() bool { return f.connack && !f.ended && f.have == 0 && f.left == 0 }
-
-func (c *conn) startProxy(there net.Conn, number uint64) {
-	p := &proxy{c: c, there: there, number: number}
-	p.stream, _ = there.(netio.Stream)
+// startProxy makes c a proxy. early is what there has got after CONNECT.
+func (c *conn) startProxy(there net.Conn, node, number uint64, early []byte) {
+	p := &proxy{c: c, number: number}
+	p.use(there, node)
+	p.received.advance(early)
 	c.withExtra().proxy = p
 	c.Lock()
 	c.marks.Or(markProxy)
@@ -59,6 +42,11 @@ func (c *conn) startProxy(there net.Conn, number uint64) {
 	if !p.parks() {
 		go p.toClient()
 	}
+}
+
+func (p *proxy) use(there net.Conn, node uint64) {
+	p.there, p.node, p.state = there, node, passing
+	p.stream, _ = there.(netio.Stream)
 }
 
 // proxy returns nil if this broker serves the client.
@@ -73,20 +61,44 @@ func (p *proxy) parks() bool { return p.stream != nil && p.stream.Park(p.toClien
 
 // toOwner is conn.Received.
 func (p *proxy) toOwner(data []byte, r netio.Round) (work func() error, err error) {
-	if p.stream != nil {
-		if data = data[p.stream.Offer(data):]; len(data) == 0 {
-			return nil, nil
-		}
+	data = p.c.Join(data) // a client that has moved may have left a part of a packet
+	defer p.c.Keep(nil, 0)
+	p.c.Lock()
+	if p.stream != nil && p.state == passing {
+		n := p.stream.Offer(data)
+		p.received.advance(data[:n])
+		data = data[n:]
+	}
+	p.c.Unlock()
+	if len(data) == 0 {
+		return nil, nil
 	}
 	rest := bytes.Clone(data)
-	work = func() error {
-		_, err := p.there.Write(rest)
-		return err
+	return outsideLoop(r, func() error { return p.write(rest) })
+}
+
+// write waits until the owner has data, which may be the next owner.
+func (p *proxy) write(data []byte) (err error) {
+	c := p.c
+	c.Lock()
+	defer c.Unlock()
+	for len(data) > 0 && err == nil {
+		if c.pauseLocked(func() bool { return p.state == paused }); p.state == paused {
+			return net.ErrClosed
+		}
+		n, there := len(data), p.there
+		if p.state == pausing {
+			n = min(n, max(p.received.left, 1))
+		}
+		p.received.advance(data[:n])
+		p.writing = true
+		c.Unlock()
+		_, err = there.Write(data[:n])
+		c.Lock()
+		p.writing, data = false, data[n:]
+		p.pauseIfAble()
 	}
-	if r == nil {
-		return nil, work()
-	}
-	return work, nil
+	return err
 }
 
 // waitingRelay is the size, in bytes, of the buffer with which toClient waits if it cannot park.
@@ -114,15 +126,28 @@ func (p *proxy) toClient() {
 // pass copies what one read brings, and reports whether it has filled the buffer.
 func (p *proxy) pass(buffer []byte) (full bool, err error) {
 	n, err := p.there.Read(buffer)
-	if n > 0 {
-		p.answered = true
-		p.c.Lock()
-		if p.c.phase < session.Closing {
-			p.c.Output().Add(buffer[:n])
-			p.sent.advance(buffer[:n])
+	if n == 0 {
+		return false, err
+	}
+	p.answered = true
+	defer p.c.Flush()
+	p.c.Lock()
+	defer p.c.Unlock()
+	for data := buffer[:n]; len(data) > 0 && p.c.phase < session.Closing; data = data[1:] {
+		packets := p.sent.advance(data)
+		p.c.Output().Add(data[:packets])
+		if data = data[packets:]; len(data) == 0 {
+			break
 		}
-		p.c.Unlock()
-		p.c.Flush()
+		if p.state == paused {
+			go p.follow(bytes.Clone(data[1:]))
+			return false, errHandedOver
+		}
+		if p.state == pausing { // the client has sent a marker itself
+			return false, mqtt.MalformedPacket
+		}
+		p.state = pausing
+		p.pauseIfAble()
 	}
 	return n == len(buffer), err
 }
@@ -137,6 +162,9 @@ func (p *proxy) room() {
 
 // ended closes the client, which still gets what was written.
 func (p *proxy) ended(err error) {
+	if errors.Is(err, errHandedOver) {
+		return
+	}
 	if !p.answered && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		p.c.refuse(errOwnerLost)
 		p.c.Close(errOwnerLost)
@@ -154,15 +182,21 @@ var errOwnerLost = fmt.Errorf("the node that owns the session does not respond: 
 	mqtt.ServerUnavailable)
 
 // closing limits how long the client's last bytes may wait for the other broker.
-func (p *proxy) closing() { _ = p.there.SetWriteDeadline(time.Now().Add(time.Second)) }
+func (p *proxy) closing() {
+	if p.there != nil {
+		_ = p.there.SetWriteDeadline(time.Now().Add(time.Second))
+	}
+}
 
 // gone is conn.Gone.
 func (p *proxy) gone() {
 	p.c.b.relayed.remove(p.number)
-	_ = p.there.Close()
+	if p.there != nil {
+		_ = p.there.Close()
+	}
 	cause := p.c.closeCause()
 	if !errors.Is(cause, errOwnerLost) {
 		cause = errForwarded
 	}
-	p.c.finish(cause, true)
+	p.c.finish(cause, !p.c.handedOver())
 }

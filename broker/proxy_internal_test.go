@@ -59,7 +59,7 @@ type proxying struct {
 func (m proxying) delegate(
 	_ context.Context, c *conn, _ *mqtt.Connect, _ []byte, _ *handshakeReader,
 ) error {
-	c.startProxy(m.there, 1)
+	c.startProxy(m.there, 1, 1, nil)
 	return errForwarded
 }
 
@@ -103,5 +103,13 @@ func TestAProxyAddsDisconnectOnlyBetweenPackets(t *testing.T) {
 				t.Fatalf("in parts of %d, after %d bytes: open is %v", size+1, at, f.open())
 			}
 		}
+	}
+}
+
+func TestAProxyAddsNoDisconnectToARefusal(t *testing.T) {
+	t.Parallel()
+	var f framing
+	if f.advance((&mqtt.Connack{Reason: mqtt.NotAuthorized}).Append(nil, mqtt.V5)); f.open() {
+		t.Error("DISCONNECT may follow")
 	}
 }

@@ -46,7 +46,7 @@ func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed 
 		b.counters.retainedBytes.Add(-int64(len(old.message.Payload)))
 	}
 	b.counters.retainedBytes.Add(int64(len(m.Payload)))
-	b.mode.retained(m.Topic, fresh != nil)
+	b.mode.retained(b, m.Topic)
 	return fresh, true
 }
 
@@ -105,6 +105,7 @@ func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
 	}
 	old.stale.Store(true)
 	b.counters.retainedBytes.Add(-int64(len(m.Payload)))
+	b.mode.retained(b, m.Topic)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(&store.Message{Topic: m.Topic}, nil)
 	}
@@ -120,6 +121,7 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 	}
 	b.sweep.note(m)
 	b.counters.retainedBytes.Add(int64(len(m.Payload)))
+	b.mode.retained(b, m.Topic)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(m, fresh)
 	}

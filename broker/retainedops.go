@@ -1,8 +1,13 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"iter"
+	"slices"
+	"sync"
 
+	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -13,13 +18,69 @@ import (
 //
 // No method takes a snapshot: messages that come or go meanwhile may be there or not. Messages must
 // not be changed, but may be kept.
-type Retained struct{ b *Broker }
+//
+// In a cluster the methods may have to ask other brokers. If one does not answer, they find less:
+// see Reporting.
+type Retained struct {
+	b     *Broker
+	local bool
+	err   *error
+}
+
+// ErrRetainedUnavailable says that a broker with some of the retained messages does not answer.
+var ErrRetainedUnavailable = lookup.ErrUnavailable
 
 // Retained returns the retained messages of the broker.
-func (b *Broker) Retained() Retained { return Retained{b} }
+func (b *Broker) Retained() Retained { return Retained{b: b} }
+
+// Reporting makes Get, Match and Branches set *err if their result is incomplete.
+func (r Retained) Reporting(err *error) Retained {
+	r.err = err
+	return r
+}
+
+// Local makes Get, Delete and Restore ask no other broker. It is for a Cluster.
+func (r Retained) Local() Retained {
+	r.local = true
+	return r
+}
+
+// patiently repeats a lookup while a shard may be getting its next owner.
+func (r Retained) patiently(try func(context.Context) (lookup.Page, error)) (lookup.Page, error) {
+	ctx, cancel := context.WithTimeout(r.b.ctx, homeTime)
+	defer cancel()
+	for {
+		if p, err := try(ctx); err == nil || !sleep(ctx, lookupRetry) {
+			return p, err
+		}
+	}
+}
+
+// find returns a page, without the messages that have expired.
+func (r Retained) find(q lookup.Request) lookup.Page {
+	p, err := r.patiently(func(ctx context.Context) (lookup.Page, error) {
+		return r.b.findRetained(ctx, q)
+	})
+	if err != nil && r.err != nil {
+		*r.err = err
+	}
+	_, now := r.b.now()
+	for i, e := range p.Entries {
+		if e.Message != nil && r.b.expired(e.Message, now) {
+			p.Entries[i].Message = nil
+		}
+	}
+	return p
+}
 
 // Get returns the retained message of a topic, or nil if the topic has none.
 func (r Retained) Get(name string) *store.Message {
+	if !r.local && r.b.mode.sharesStore() && topic.ValidName(name) == nil {
+		for m := range r.Match(name, "") {
+			return m
+		}
+		return nil
+	}
 	_, now := r.b.now()
 	if there, ok := r.b.retained.Get(name); ok && !r.b.expired(there.message, now) {
 		return there.message
@@ -46,17 +107,14 @@ func (r Retained) Source(m *store.Message) (s Session, ok bool) {
 // tenths of a second.
 func (r Retained) Match(filter, after string) iter.Seq[*store.Message] {
 	return func(yield func(*store.Message) bool) {
-		cursor := topic.NewCursor(filter)
+		p := lookup.Page{More: true}
 		if after != "" {
-			cursor.After(after)
+			p.Next = after + "/" // no name is between them
 		}
-		found := make([]*retainedMessage, 0, retainedChunk)
-		for more := true; more; {
-			steps := searchSteps
-			found, more = r.b.retained.Next(&cursor, found[:0], &steps)
-			_, now := r.b.now()
-			for _, there := range found {
-				if !r.b.expired(there.message, now) && !yield(there.message) {
+		for p.More {
+			p = r.find(lookup.Request{Op: lookup.Match, Name: filter, From: p.Next})
+			for _, e := range p.Entries {
+				if e.Message != nil && !yield(e.Message) {
 					return
 				}
 			}
@@ -81,24 +139,17 @@ type Branch struct {
 // one.
 func (r Retained) Branches(prefix, after string, limit int) []Branch {
 	var all []Branch
-	_, now := r.b.now()
-	chunk := make([]topic.Branch[*retainedMessage], 0, branchChunk)
 	for len(all) < limit {
-		chunk = chunk[:0:min(branchChunk, limit-len(all))]
-		chunk = r.b.retained.Branches(prefix, after, chunk)
-		for _, found := range chunk {
-			branch := Branch{Topic: found.Topic, Below: found.Below}
-			if found.Named && !r.b.expired(found.Value.message, now) {
-				branch.Message = found.Value.message
-			}
-			if branch.Message != nil || branch.Below > 0 {
-				all = append(all, branch)
+		n := min(branchChunk, limit-len(all))
+		p := r.find(lookup.Request{Op: lookup.Branches, Name: prefix, From: after, Limit: n})
+		for _, e := range p.Entries[:min(n, len(p.Entries))] { // later ones may be incomplete
+			if after = e.Topic + "/"; e.Message != nil || e.Below > 0 {
+				all = append(all, Branch{e.Topic, e.Message, e.Below})
 			}
 		}
-		if len(chunk) < cap(chunk) {
+		if len(p.Entries) < n {
 			break
 		}
-		after = chunk[len(chunk)-1].Topic + "/"
 	}
 	return all
 }
@@ -111,6 +162,9 @@ const branchChunk = 64
 // returns how many messages it has deleted. A few hundred messages at a time are best. If the store
 // fails, the messages are gone until the next start.
 func (r Retained) Delete(messages []*store.Message) (n int, err error) {
+	if !r.local && r.b.cluster.calls() {
+		return r.atOwners(lookup.Delete, messages, r.Local().Delete)
+	}
 	return r.change(func(bt *batch) (n int) {
 		for _, m := range messages {
 			if r.b.dropRetained(bt, m) {
@@ -129,6 +183,9 @@ func (r Retained) Delete(messages []*store.Message) (n int, err error) {
 func (r Retained) Restore(messages []*store.Message) (n int, err error) {
 	if r.b.full() || r.b.noRoom() {
 		return 0, errNoRoomForMessage
+	}
+	if !r.local && r.b.cluster.calls() {
+		return r.atOwners(lookup.Restore, messages, r.Local().Restore)
 	}
 	return r.change(func(bt *batch) (n int) {
 		for _, m := range messages {
@@ -154,4 +211,41 @@ func (r Retained) change(fn func(bt *batch) int) (n int, err error) {
 		bt.commit.then = func(err error) { done <- err }
 	}()
 	return n, <-done
+}
+
+// changesAtOnce is how many requests of atOwners are on their way.
+const changesAtOnce = 16
+
+// atOwners has the owner of each topic make a change, in a transaction of its own. here gets the
+// messages below $SYS.
+func (r Retained) atOwners(
+	op lookup.Op, messages []*store.Message, here func([]*store.Message) (int, error),
+) (n int, err error) {
+	change := func(m *store.Message) (int, error) {
+		if isSys([]byte(m.Topic)) {
+			return here([]*store.Message{m})
+		}
+		q := lookup.Request{Op: op, Message: m}
+		q.Shards.Add(store.ShardOf(m.Topic))
+		p, err := r.patiently(func(ctx context.Context) (lookup.Page, error) {
+			return r.b.cluster.lookup.Ask(ctx, q, lookup.Page{})
+		})
+		return len(p.Entries), err
+	}
+	for some := range slices.Chunk(messages, changesAtOnce) {
+		var mu sync.Mutex
+		var all sync.WaitGroup
+		for _, m := range some {
+			all.Go(func() {
+				changed, failed := change(m)
+				mu.Lock()
+				defer mu.Unlock()
+				n, err = n+changed, cmp.Or(err, failed)
+			})
+		}
+		if all.Wait(); err != nil {
+			break
+		}
+	}
+	return n, err
 }

@@ -58,6 +58,7 @@ const (
 	markRetains              // in a cluster: the client has sent a retained message at QoS 0
 	markEnded                // in a cluster: endClean has counted the connection
 	markProxy                // in a cluster: extra.proxy is set
+	markMovable              // in a cluster: extra.move is set
 	// the connection belongs to the first Tracer; the next bits are for the next ones
 	markTraced
 )

@@ -29,6 +29,8 @@ type Cluster struct {
 	Replicas int
 	// CopyRate is how many bytes of shards this machine fetches in a second at most; 0: no limit.
 	CopyRate int64
+	// RetainedCache is how many bytes of retained messages every node may hold.
+	RetainedCache int64
 	// ShareAccess makes all machines have the same files that say who may do what.
 	ShareAccess bool
 }
@@ -77,6 +79,11 @@ var clusterOptions = []Option{
 			"offline for long; 0 for no limit. A lower rate leaves more network and disk "+
 			"bandwidth for clients.",
 		func(c *Config) *int64 { return &c.Cluster.CopyRate }),
+	brokerNumber("cluster_retained_cache", 0, 1<<40, "bytes", "64000000",
+		"Every node holds all retained messages while they fit in this much memory. Beyond that "+
+			"they are partitioned, and a subscription fetches them from their owners. Use the "+
+			"same value on all nodes.",
+		func(c *Config) *int64 { return &c.Cluster.RetainedCache }),
 	brokerBool(
 		"cluster_data",
 		"true",

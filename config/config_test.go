@@ -102,8 +102,10 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 			},
 		},
 		PersistenceFile: "mosquitto.db", User: "mosquitto", SysInterval: 10 * time.Second,
-		OTLP:    config.OTLP{SampleRatio: 1},
-		Cluster: config.Cluster{Data: true, ShareAccess: true, CopyRate: 100_000_000},
+		OTLP: config.OTLP{SampleRatio: 1},
+		Cluster: config.Cluster{
+			Data: true, ShareAccess: true, CopyRate: 100_000_000, RetainedCache: 64_000_000,
+		},
 		Log: config.Log{
 			Facility: config.NoFacility,
 			Types: config.LogError | config.LogWarning | config.LogNotice |

@@ -43,3 +43,6 @@ func rank(c byte) int {
 
 // afterSlash is the byte that directly follows '/' in the order of compare.
 const afterSlash = 0
+
+// Compare orders names, and the keys of Cursor.Position, as a Cursor finds them.
+func Compare(a, b string) int { return compare(a, b) }

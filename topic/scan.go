@@ -73,6 +73,15 @@ func (c *Cursor) After(name string) {
 	c.scanAfter(name)
 }
 
+// Position returns a key from which Back continues the search, also in other Names. more is false
+// if the search has ended.
+func (c *Cursor) Position() (key string, more bool) {
+	if k := c.known; k != nil && k.next < len(k.names) {
+		return k.names[k.next], true
+	}
+	return string(c.from), !c.ended
+}
+
 // scanAfter moves the scan behind a name. No name is between "a" and "a/".
 func (c *Cursor) scanAfter(name string) {
 	c.from, c.ended = append(append(c.from[:0], name...), '/'), false

@@ -121,6 +121,19 @@ func (m *machine) live() float64 {
 	return mb * (1 << 20)
 }
 
+// live returns the mean of machine.live, once the nodes have loaded and dropped their shards.
+func (fl *fleet) live() (mean float64) {
+	time.Sleep(10 * time.Second)
+	each := make(chan float64)
+	for _, m := range fl.all {
+		go func() { each <- m.live() }()
+	}
+	for range fl.all {
+		mean += <-each / float64(len(fl.all))
+	}
+	return mean
+}
+
 func (m *machine) resident() float64 {
 	n, _ := bench.ResidentBytes(m.Cmd.Process.Pid) // if it has ended, the next load fails
 	return float64(n)
@@ -204,7 +217,11 @@ func fill(dir string, sessions int) (size int, err error) {
 		_, _ = rand.Read(m.Payload) // so that nothing compresses it; Read never fails
 		s.Subscriptions = []store.Subscription{{Filter: m.Topic, Options: 1}}
 		s.Queue = []store.Delivery{{QoS: 1, Message: m}}
-		size += len(s.ClientID) + 2*len(m.Topic) + len(m.Payload)
+		state := &store.Message{
+			Topic: "fleet/" + s.ClientID + "/state", Payload: m.Payload[:64], QoS: 1, Retain: true,
+		}
+		c.Retained = append(c.Retained, state)
+		size += len(s.ClientID) + 2*len(m.Topic) + len(m.Payload) + int(state.Size())
 	}
 	// in the order of the keys, Pebble has less to rewrite
 	slices.SortFunc(c.Sessions, func(a, b disk.Session) int {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"runtime"
@@ -27,10 +28,11 @@ var (
 
 // figures are those from which the costs of a larger cluster follow.
 type figures struct {
-	micros             float64 // CPU time of six nodes for a stored message
-	empty              float64 // bytes of a machine without sessions
-	route, copy, owned float64 // bytes for a session
+	micros     map[cell]float64
+	three, six float64 // bytes of a node for each device
 }
+
+type cell struct{ row, column string }
 
 func main() {
 	all := regexp.MustCompile("")
@@ -40,10 +42,10 @@ func main() {
 	fmt.Printf("# What a cluster costs\n\nWritten by `go run ./bench/cluster` on %s. All nodes and "+
 		"the load share %d cores\nand one disk, so CPU times say more than rates.\n",
 		time.Now().Format("2 January 2006"), runtime.NumCPU())
-	var f figures
+	f := figures{micros: make(map[cell]float64)}
 	err := f.table()
 	if err == nil && *sessions > 0 {
-		if err = errors.Join(withFleet(f.idle), withFleet(f.growth)); err == nil {
+		if err = errors.Join(withFleet(idle), withFleet(f.growth)); err == nil {
 			f.twenty()
 		}
 	}
@@ -54,16 +56,15 @@ func main() {
 }
 
 // idle measures a cluster without clients.
-func (f *figures) idle(fl *fleet) error {
+func idle(fl *fleet) error {
 	if err := errors.Join(fl.join(""), fl.join(""), fl.join(""), fl.balance()); err != nil {
 		return err
 	}
 	const idle = 10 * time.Second
 	before := fl.cpu()
 	time.Sleep(idle)
-	f.empty = fl.all[1].resident()
 	fmt.Printf("\nThree idle nodes need %.1f %% of a core together, and %.0f MB each.\n",
-		100*float64(fl.cpu()-before)/float64(idle), f.empty/1e6)
+		100*float64(fl.cpu()-before)/float64(idle), fl.all[1].resident()/1e6)
 	return nil
 }
 
@@ -73,57 +74,71 @@ func (f *figures) growth(fl *fleet) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(fl.join(""), fl.join("cluster_data false\n")); err != nil {
+	join := func() error { return fl.join("cluster_replicas 3\n") }
+	if err := join(); err != nil {
 		return err
 	}
-	routes := make(chan float64)
-	go func() { routes <- fl.all[1].live() }()
-	whole := fl.all[0].live() / float64(*sessions)
-	f.route = <-routes / float64(*sessions)
-	began := time.Now()
-	if err := errors.Join(fl.join(""), fl.complete(2)); err != nil {
+	one, began := fl.live(), time.Now()
+	if err := errors.Join(join(), fl.complete(1)); err != nil {
 		return err
 	}
 	took := time.Since(began)
-	time.Sleep(25 * time.Second)                  // until it has its sessions
-	half := fl.all[2].live() / float64(*sessions) // all copies, half of the sessions and routes
-	f.owned = 2*(whole-half) + f.route
-	f.copy = whole - f.owned
+	if err := fl.balance(); err != nil {
+		return err
+	}
+	two := fl.live()
 	calm := bench.Options{Scenario: bench.OneToOne, QoS: 1, Stored: true, Rate: 1000, For: *length}
 	before, err := fl.load(calm)
 	if err != nil {
 		return err
 	}
 	joined := make(chan error, 1)
-	go func() { joined <- fl.join("") }()
+	go func() { joined <- join() }()
 	calm.For = 8 * time.Second // sessions move after 10 seconds
 	during, err := fl.load(calm)
-	if err := errors.Join(err, <-joined); err != nil {
+	if err := errors.Join(err, <-joined, fl.balance()); err != nil {
 		return err
 	}
-	fmt.Printf("\n## %d sessions\n\nEach has its own filter and one message, %.2f GB in total.\n\n"+
+	three := fl.live()
+	for range 3 {
+		if err := errors.Join(join(), fl.balance()); err != nil {
+			return err
+		}
+	}
+	six := fl.live()
+	f.three, f.six = three/float64(*sessions), six/float64(*sessions)
+	fmt.Printf("\n## %d devices\n\nEach has a session with its own filter and a queued message, "+
+		"and a retained message of 64 bytes:\n%.2f GB in total. None is connected.\n\n"+
 		"| | |\n|---|--:|\n| time for a new node to copy all data | %.1f s |\n"+
 		"| p99 at QoS 1, 1000 messages/s | %.1f ms |\n| the same during the copy | %.1f ms |\n"+
-		"| live heap per route, on every node | %.0f bytes |\n"+
-		"| per replica of a session | %.0f bytes |\n"+
-		"| per session, on the node that owns it | %.0f bytes |\n",
+		"| mean live heap with 1, 2, 3 and 6 nodes | %.0f, %.0f, %.0f and %.0f MB |\n",
 		*sessions, float64(size)/1e9, took.Seconds(), before.Latency.P99/1000,
-		during.Latency.P99/1000, f.route, f.copy, f.owned)
+		during.Latency.P99/1000, one/1e6, two/1e6, three/1e6, six/1e6)
 	return nil
 }
 
 // twenty computes what a large cluster would need.
 func (f *figures) twenty() {
-	const machines, cores, copies = 20, 4, 3
-	fmt.Printf("\n## %d nodes, extrapolated\n\nThese are not measurements. Each session has its "+
-		"own filter. Every node holds all routes, so\nthey are the first limit. Go may need twice "+
-		"the live heap.\n\n| sessions | routes, GB | replicas, GB | own sessions, GB | "+
-		"per node, GB |\n|--:|--:|--:|--:|--:|\n", machines)
-	for _, n := range []float64{1e6, 10e6} {
-		r, c, o := n*f.route/1e9, n*f.copy*copies/machines/1e9, n*f.owned/machines/1e9
-		fmt.Printf("| %.0f M | %.2f | %.2f | %.2f | %.2f |\n", n/1e6, r, c, o, r+c+o+f.empty/1e9)
+	const nodes, busyCores, devices = 20, 2, 10e6
+	extrapolate := func(three, six float64) float64 { return six + max(six-three, 0)/3*(nodes-6) }
+	fmt.Printf("\n## %d nodes, extrapolated\n\nThese are not measurements. They assume three "+
+		"replicas, %d busy cores per node, and that each further\nnode adds to the cluster's "+
+		"total cost what the fourth to the sixth did. That is pessimistic: six nodes\non one "+
+		"host make smaller batches.\n\n| | |\n|---|--:|\n| live heap per node for 10 million "+
+		"such devices; Go may need twice that | %.1f GB |\n", nodes, busyCores,
+		extrapolate(3*f.three, 6*f.six)*devices/nodes/1e9)
+	first, least := "", math.Inf(1)
+	for _, name := range []string{storedRow, retainedRow, connectRow} {
+		three, six := f.micros[cell{name, threeNodes}], f.micros[cell{name, sixNodes}]
+		if three == 0 || six == 0 {
+			return // they were not measured
+		}
+		rate := nodes * busyCores * 1e6 / extrapolate(three, six)
+		if fmt.Printf("| %s | %.0f,000 a second |\n", name, rate/1000); rate < least {
+			first, least = name, rate
+		}
 	}
-	fmt.Printf("\nThis assumes three replicas. With %d cores per node, half of them busy, and the "+
-		"cost of six nodes,\nthe cluster carries at most %.1f million persistent QoS 1 messages a "+
-		"second.\n", cores, machines*cores/2/f.micros)
+	fmt.Printf("\nThe first limit is the row %q: once for each device takes %.0f minutes.\n"+
+		"Subscriptions and retained messages are announced to every node.\n",
+		first, devices/least/60)
 }

@@ -30,21 +30,24 @@ func rows() []row {
 		{name: storedRow, load: pairs(1, true, 0)},
 		{name: "persistent QoS 1, 1,000 a second", load: pairs(1, true, 1000)},
 		{name: "persistent QoS 2, full load", load: pairs(2, true, 0)},
-		{name: "retained QoS 1", load: bench.Options{
+		{name: retainedRow, load: bench.Options{
 			Scenario: bench.Retained, QoS: 1, Messages: 10_000,
 		}},
 		{name: "clean QoS 1, at different nodes", load: pairs(1, false, 0), apart: true},
 		{name: "clean QoS 0, at different nodes", load: pairs(0, false, 0), apart: true},
 		{name: "connect and subscribe, clean", load: idle(false)},
-		{name: "connect and subscribe, persistent", load: idle(true)},
+		{name: connectRow, load: idle(true)},
 	}
 	return slices.DeleteFunc(all, func(r row) bool { return !onlyRows.MatchString(r.name) })
 }
 
 const (
-	storedRow = "persistent QoS 1, full load"
-	sixNodes  = "6 nodes"
-	nats      = "NATS, 3 nodes"
+	storedRow   = "persistent QoS 1, full load"
+	retainedRow = "retained QoS 1"
+	connectRow  = "connect and subscribe, persistent"
+	threeNodes  = "3 nodes"
+	sixNodes    = "6 nodes"
+	nats        = "NATS, 3 nodes"
 )
 
 // A column is a setup of brokers.
@@ -67,7 +70,7 @@ func columns() []column {
 	all := []column{
 		{"one broker", func(fl *fleet) error { return fl.start("") }},
 		{"1 node", nodes(1)},
-		{"3 nodes", nodes(3)},
+		{threeNodes, nodes(3)},
 		{sixNodes, nodes(6)},
 		{nats, (*fleet).startNATS},
 	}
@@ -98,15 +101,16 @@ func (f *figures) table() error {
 					continue
 				}
 				micros, err := fl.cost(&r)
+				if err != nil && c.name != nats {
+					return fmt.Errorf("%s: %w", r.name, err)
+				}
 				if err != nil {
 					fmt.Fprintf(os.Stderr, "%s, %s: %v\n", c.name, r.name, err)
 					lines[2+i] += " failed |"
 					continue
 				}
 				lines[2+i] += fmt.Sprintf(" %.1f |", micros)
-				if c.name == sixNodes && r.name == storedRow {
-					f.micros = micros
-				}
+				f.micros[cell{r.name, c.name}] = micros
 			}
 			return nil
 		})

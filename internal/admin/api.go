@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -222,6 +223,9 @@ func (a *API) explain(operation string, err error) error {
 	}
 	if status, ok := err.(huma.StatusError); ok { //nolint:errorlint // huma looks at it as it is
 		return status
+	}
+	if errors.Is(err, broker.ErrRetainedUnavailable) {
+		return NewProblem(http.StatusServiceUnavailable, "retained_unavailable", err.Error())
 	}
 	a.o.Log.Error("The operation " + operation + " of the admin listener has failed: " +
 		err.Error())

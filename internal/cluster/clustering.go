@@ -90,7 +90,8 @@ type Part struct {
 	copySlots   chan struct{}
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
-	trunks      sync.Map               // a *trunk for each way
+	trunks      sync.Map // a *trunk for each way
+	stopping    atomic.Bool
 	estranged   sync.Map               // IDs of lost members that are in another cluster
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
@@ -143,6 +144,9 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			p.cfg = cfg
 		}
 		p.Files.Follow(cfg)
+		if p.node != nil {
+			p.node.SetRetainedCache(c.RetainedCache)
+		}
 		p.replicas.Store(int32(c.Replicas))
 		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
 	}}
@@ -281,6 +285,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
 		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
+		Leaving: func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
@@ -308,6 +313,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless,
 	})
+	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
 	p.meshOptions = o
 	return nil
@@ -534,6 +540,7 @@ func (p *Part) Close(ctx context.Context) error {
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.node.EndWills(wills)
 	cancel()
+	p.stopping.Store(true)
 	p.replica.HandOver(func(byte) bool { return true })
 	until := time.Now().Add(p.Timeouts.Leave)
 	for len(p.replica.Members()) > 1 && p.replica.Leads() > 0 &&

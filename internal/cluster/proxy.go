@@ -61,7 +61,7 @@ func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (n
 
 func (p *Part) runTrunk(t *trunk, w way, machine uint64) {
 	defer p.trunks.CompareAndDelete(w, t)
-	conn, err := p.mesh.Open(p.stop, machine, request{Clients: true})
+	conn, err := p.dialTrunk(w.node, machine)
 	if t.err = err; err == nil {
 		t.session = mux.New(conn)
 	}
@@ -69,6 +69,15 @@ func (p *Part) runTrunk(t *trunk, w way, machine uint64) {
 		defer context.AfterFunc(p.stop, func() { _ = conn.Close() })()
 		p.trunkEnded(conn, t.session.Run(nil))
 	}
+}
+
+func (p *Part) dialTrunk(node, machine uint64) (net.Conn, error) {
+	if node != p.node.Node() {
+		return p.mesh.Open(p.stop, machine, request{Clients: true})
+	}
+	here, there := net.Pipe() // a session has moved to the node that proxies its client
+	go p.serveClients(there)
+	return here, nil
 }
 
 // serveClients serves the other end of a trunk.
@@ -86,7 +95,8 @@ func (p *Part) serveClients(conn net.Conn) {
 }
 
 func (p *Part) trunkEnded(conn net.Conn, err error) {
-	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) &&
+		!errors.Is(err, io.ErrClosedPipe) {
 		p.log.Info(fmt.Sprintf("cluster: the connection for proxied clients with %s has ended: %v",
 			conn.RemoteAddr(), err))
 	}

@@ -154,6 +154,9 @@ func (s *Listening) openAll(
 		for n, socket := range sockets {
 			ls := layers[i]
 			if tcp, ok := socket.(*net.TCPListener); ok && api == nil {
+				if l.Protocol == config.WebSockets {
+					deferAccept(tcp)
+				}
 				socket, err = broker.SocketListener(tcp, s.noDelay.Load)
 			}
 			sparing := &sparingListener{Listener: socket, log: log, spare: quota.SpareBeside}

@@ -16,9 +16,10 @@ import (
 //	1  that of the first release. Builds before it may differ from each other
 //	2  the connectors of the API are encrypted, and the nodes give each other the keys
 //	3  proxied clients share one connection between two nodes, and messages share a frame
+//	4  routes are hashed, retained messages are partitioned, and connections follow their sessions
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "3"
+var newest = "4"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

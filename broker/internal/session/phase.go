@@ -8,6 +8,7 @@ const (
 	Opening        Phase = iota // the handshakes below MQTT run, or the broker waits for CONNECT
 	Authenticating              // CONNECT has arrived, and is not answered yet
 	Live                        // CONNACK with success was sent: messages may follow
+	Moved                       // another broker has taken over, and this one is a proxy
 	// the cause of the end is known; only output that waits already is still sent
 	Closing
 	// the broker reads nothing more: another connection may use the session

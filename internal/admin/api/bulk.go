@@ -272,8 +272,12 @@ func (b *bulkOps) retained(ctx context.Context, r RetainedSelection) (bulk.Work,
 	if err := checkFilter("body.filter", r.Filter); err != nil {
 		return nil, err
 	}
-	return b.undo.Delete(bulk.Order{What: r.Filter, By: admin.CallerOf(ctx).Name},
-		func() iter.Seq[*store.Message] { return b.Broker.Retained().Match(r.Filter, "") }), nil
+	var err error
+	all := b.Broker.Retained().Reporting(&err)
+	work := b.undo.Delete(bulk.Order{What: r.Filter, By: admin.CallerOf(ctx).Name},
+		func() iter.Seq[*store.Message] { return all.Match(r.Filter, "") })
+	work.Err = func() error { return err }
+	return work, nil
 }
 
 // jobProblem says why a job does not begin.

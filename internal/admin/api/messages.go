@@ -98,7 +98,8 @@ func (m *messages) retained(
 	}
 	var all []RetainedMessage
 	var from []publisher
-	for r := range m.Broker.Retained().Match(q.Filter, q.After) {
+	var err error
+	for r := range m.Broker.Retained().Reporting(&err).Match(q.Filter, q.After) {
 		from = append(from, publisher{r.ClientID, r.Listener, r.Topic})
 		if all = append(all, retainedOf(ctx, r, false)); len(all) == q.Limit {
 			break
@@ -107,7 +108,10 @@ func (m *messages) retained(
 			return nil, ctx.Err()
 		}
 	}
-	err := m.findSources(ctx, all, from)
+	if err != nil {
+		return nil, err
+	}
+	err = m.findSources(ctx, all, from)
 	return admin.ItemsOf(all), err
 }
 
@@ -129,7 +133,11 @@ func (m *messages) message(
 	ctx context.Context, q *topicName,
 ) (*struct{ Body RetainedMessage }, error) {
 	admin.Note(ctx, slog.String("topic", q.Topic))
-	r := m.Broker.Retained().Get(q.Topic)
+	var err error
+	r := m.Broker.Retained().Reporting(&err).Get(q.Topic)
+	if err != nil {
+		return nil, err
+	}
 	if r == nil {
 		return nil, admin.NotFound("not_retained", "the topic has no retained message").
 			WithField("query.topic")

@@ -24,6 +24,7 @@ type Work interface {
 	undo() string
 	// names returns the names of all things in the selection.
 	names() iter.Seq[string]
+	err() error
 	// run does the work, until ctx ends or a Stop comes. It does no more than most things. It calls
 	// report after each step.
 	run(ctx context.Context, perSecond, most int, report func(step)) error
@@ -42,7 +43,9 @@ type Bulk[T any] struct {
 	// Items returns the selection. It is called for the preview, and again for the job. The loop
 	// may take as long as the job.
 	Items func() iter.Seq[T]
-	Name  func(T) string // as operators know the thing
+	// Err returns why the last loop over Items has ended early, or nil. It may be nil.
+	Err  func() error
+	Name func(T) string // as operators know the thing
 	// Do does the action for one or more things. It returns how many of them needed no action any
 	// more. If it returns an error, all of them count as failed. The job goes on, unless the error
 	// is a Stop.
@@ -65,6 +68,13 @@ func (s Stop) Error() string { return s.Err.Error() }
 func (s Stop) Unwrap() error { return s.Err }
 
 func (b Bulk[T]) undo() string { return b.Undo }
+
+func (b Bulk[T]) err() error {
+	if b.Err == nil {
+		return nil
+	}
+	return b.Err()
+}
 
 func (b Bulk[T]) names() iter.Seq[string] {
 	return func(yield func(string) bool) {
@@ -112,7 +122,7 @@ func (b Bulk[T]) run(
 			}
 		}
 	}
-	return do()
+	return cmp.Or(do(), b.err())
 }
 
 // errLeft ends a job whose selection has grown while it ran.
@@ -153,5 +163,5 @@ func look(ctx context.Context, w Work, most int) (n int, examples []string, err 
 			return 0, nil, ctx.Err()
 		}
 	}
-	return n, examples, nil
+	return n, examples, w.err()
 }

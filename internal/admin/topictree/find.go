@@ -20,7 +20,7 @@ func (t *Tree) Find(text string, limit int) ([]Topic, error) {
 		return nil, err
 	}
 	looked := 0
-	for m := range t.b.Retained().Match("#", "") {
+	for m := range t.b.Retained().Reporting(&err).Match("#", "") {
 		if looked++; looked > maxLooked || len(names) == limit {
 			break
 		}
@@ -36,7 +36,7 @@ func (t *Tree) Find(text string, limit int) ([]Topic, error) {
 		}
 		found = append(found, topic)
 	}
-	return found, nil
+	return found, err
 }
 
 // findLive returns the names of topics with messages, the newest first.

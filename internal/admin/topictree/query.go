@@ -58,8 +58,10 @@ type Value struct {
 func (t *Tree) Children(q Query) (Page, error) {
 	q.Limit = min(max(q.Limit, 1), MaxLimit)
 	var kept []broker.Branch
+	var missing error
+	retained := t.b.Retained().Reporting(&missing)
 	if q.Since == 0 { // what is retained later comes through the tap
-		kept = t.b.Retained().Branches(q.Prefix, q.After, q.Limit+1)
+		kept = retained.Branches(q.Prefix, q.After, q.Limit+1)
 	}
 	p, err := t.live(&q, time.Now())
 	if err != nil {
@@ -69,11 +71,11 @@ func (t *Tree) Children(q Query) (Page, error) {
 	if len(p.Topics) > q.Limit {
 		p.Topics, p.More = p.Topics[:q.Limit], true
 	}
-	for i := range p.Topics {
+	for i := 0; i < len(p.Topics) && missing == nil; i++ {
 		row := &p.Topics[i]
-		row.Retained = t.b.Retained().Get(row.Topic) != nil
+		row.Retained = retained.Get(row.Topic) != nil
 	}
-	return p, nil
+	return p, missing
 }
 
 // live returns what messages have come to.
@@ -91,7 +93,8 @@ func (t *Tree) live(q *Query, now time.Time) (Page, error) {
 // Topic returns one topic, with all below it.
 func (t *Tree) Topic(name string) (Topic, error) {
 	now := time.Now()
-	m := t.b.Retained().Get(name)
+	var missing error
+	m := t.b.Retained().Reporting(&missing).Get(name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.ask(now); err != nil {
@@ -105,7 +108,7 @@ func (t *Tree) Topic(name string) (Topic, error) {
 	if row.Last == nil && m != nil {
 		row.Last = valueOf(m)
 	}
-	return row, nil
+	return row, missing
 }
 
 // rows returns the levels that messages have come to, one more than the page has.

@@ -296,8 +296,8 @@ func (g *group) behind(id uint64) (behind bool) {
 }
 
 // balance gives a group to the machine that should lead it, so that each leads about as many. It
-// does that only when the other machine has been there for some time, because clients must connect
-// again.
+// does that only when the other machine has been there for some time, because a move delays
+// clients.
 func (r *Replica) balance(g *group, wanted []uint64) {
 	to := wanted[0]
 	if to == r.o.ID || g.behind(to) {

@@ -68,6 +68,8 @@ type Options struct {
 	Fetch func(ctx context.Context, from uint64, shard byte, latest bool) (io.ReadCloser, error)
 	// Linked reports whether another machine is connected. It must not wait. nil: all are.
 	Linked func(id uint64) bool
+	// Leaving is called before this machine gives shards to another one. It may wait, or be nil.
+	Leaving func(shards []byte)
 	// Changed is called when the members of the cluster have changed. It must not wait.
 	Changed func([]Member)
 	// Document is called when a document has changed, in the order of the changes, and for all of
@@ -123,6 +125,7 @@ type Replica struct {
 	// the number of the last reading; the first one is random
 	readings    uint64
 	fetches     chan struct{} // has a value for each group that is being fetched
+	transfers   chan struct{} // the same for those that are being handed over
 	differences atomic.Int64
 	dropped     [store.Shards]atomic.Bool // see Dropped
 
@@ -168,6 +171,9 @@ func Open(o Options) (*Replica, error) {
 	if o.CareEvery == 0 {
 		o.CareEvery = 10
 	}
+	if o.Leaving == nil {
+		o.Leaving = func([]byte) {}
+	}
 	if o.Linked == nil {
 		o.Linked = func(uint64) bool { return true }
 	}
@@ -178,6 +184,7 @@ func Open(o Options) (*Replica, error) {
 		o: o, wake: make(chan struct{}, 1), out: make(map[lane][]byte),
 		readings: rand.Uint64(), settled: make(chan struct{}, 1),
 		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
+		transfers: make(chan struct{}, maxTransfers),
 	}
 	r.frozen.Store(o.Frozen)
 	if err := r.openDisk(); err != nil {
@@ -326,13 +333,23 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 	})
 }
 
+// maxTransfers is how many groups are handed over at once. Their clients all log in again.
+const maxTransfers = 4
+
 // transfer makes another node the leader of a group. First the store proposes what it holds back,
 // or clients would get messages again that they have acknowledged.
 func (r *Replica) transfer(g *group, to uint64) {
+	if g.leaving {
+		return
+	}
+	g.leaving = true
 	r.tasks.Go(func() {
+		r.transfers <- struct{}{}
+		defer func() { <-r.transfers }()
+		r.o.Leaving(g.shards())
 		_ = r.store.Settle() // a store reports its own failure
 		r.call(func() {
-			if g.leads() {
+			if g.leaving = false; g.leads() {
 				g.node.TransferLeader(to)
 			}
 		})
@@ -577,6 +594,7 @@ type group struct {
 	loading  bool   // the shards come from another machine, and are not complete
 	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
 	probed   bool   // a follower has sent more than an acknowledgement of entries: see needed
+	leaving  bool   // see transfer
 	trimming bool
 	checking bool
 	dropped  bool // see dropUnneeded

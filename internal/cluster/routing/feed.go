@@ -2,7 +2,6 @@ package routing
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -11,8 +10,8 @@ import (
 
 // Each node tells the others which filters its sessions have, and the retained messages of its
 // shards: everything when a link or an ownership begins, and then each change. So a node knows
-// where the messages go that it accepts. It also has the retained messages of all shards. For a
-// shard that it does not know completely, it sends all messages to the owner, who looks.
+// where the messages go that it accepts. For a shard that it does not know completely, it sends all
+// messages to the owner, who looks. Of many retained messages it tells only the size: partition.go.
 
 // Subscribed implements broker.Cluster.
 func (n *Node) Subscribed(filter string, stored bool, shard byte) {
@@ -63,7 +62,7 @@ func (n *Node) Unsubscribed(filter string, stored bool, shard byte) {
 func (n *Node) self() *nodeView {
 	v := n.nodes[n.id]
 	if v == nil {
-		v = &nodeView{place: place{node: n.id}, has: make(filters)}
+		v = &nodeView{place: place{node: n.id}}
 		n.nodes[n.id] = v
 	}
 	return v
@@ -75,14 +74,6 @@ func (n *Node) self() *nodeView {
 func (n *Node) shared(filter string, where *place, there bool) {
 	if _, _, shared := topic.SplitShare(filter); shared {
 		n.route(filter, where, there)
-	}
-}
-
-func (n *Node) route(filter string, where *place, there bool) {
-	if there {
-		n.routes.Subscribe(filter, topic.Subscription[*place]{Key: where})
-	} else {
-		n.routes.Unsubscribe(filter, where)
 	}
 }
 
@@ -106,7 +97,7 @@ func (n *Node) Gained(shard byte, epoch uint64) {
 		v.owner, v.epoch = n.id, epoch
 		n.lift(shard)
 		if len(v.place.stream.flights) > 0 {
-			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
+			n.replace(v, n.mine[shard].list())
 			n.sift(shard)
 		}
 		n.replace(v, nil)
@@ -114,16 +105,22 @@ func (n *Node) Gained(shard byte, epoch uint64) {
 			n.shared(filter, &v.place, true)
 		}
 		n.quiet = time.Now().Add(n.o.Grace)
-		for to, l := range n.links {
-			if to != n.id {
-				l.unfed.Add(shard)
-				n.feed(l)
-			}
-		}
+		v.partitioned = n.partitionOf(shard)
+		n.feedAll(shard)
 		n.restart(&v.place)
 		n.repeatClaims(shard, n.id)
 		n.checkReady()
 	})
+}
+
+// feedAll sends the feed of a shard to all other nodes.
+func (n *Node) feedAll(shard byte) {
+	for to, l := range n.links {
+		if to != n.id {
+			l.unfed.Add(shard)
+			n.feed(l)
+		}
+	}
 }
 
 // feedWindow is how many bytes of feeds may be on their way to a node, and one feed more.
@@ -160,14 +157,14 @@ func (n *Node) Lost(shard byte) {
 		n.noteOutdated(shard) // the store may have replaced them for a gain that has failed
 		if v.owner == n.id {
 			// the next owner has the same sessions, and tells so later
-			n.replace(v, slices.Collect(maps.Keys(n.mine[shard])))
+			n.replace(v, n.mine[shard].list())
 			v.owner, v.unowned = 0, time.Now()
 			n.fed.Remove(shard)
 			n.tell(lostFrame(shard, v.epoch))
 			n.restart(&v.place)
 		}
 		for filter := range n.mine[shard] {
-			if v.has[filter] == 0 { // the next owner has told already that it is not there any more
+			if v.place.named[filter] == 0 { // the next owner has told already that it is gone
 				n.shared(filter, &v.place, false)
 			}
 		}
@@ -177,18 +174,8 @@ func (n *Node) Lost(shard byte) {
 
 // replace replaces the filters of a shard in the routes.
 func (n *Node) replace(v *shardView, by []string) {
-	old := v.has
-	v.has = make(filters, len(by))
 	n.fed.Add(v.place.shard)
-	for _, filter := range by {
-		v.has[filter] = 1
-		n.route(filter, &v.place, true)
-	}
-	for filter := range old {
-		if v.has[filter] == 0 {
-			n.route(filter, &v.place, false)
-		}
-	}
+	n.setRoutes(&v.place, by)
 }
 
 // learnShard takes what the owner of a shard says about it.
@@ -200,7 +187,12 @@ func (n *Node) learnShard(from uint64, f *shardFeed) {
 	v.owner, v.epoch = from, f.epoch
 	n.lift(f.shard)
 	n.replace(v, f.filters)
-	n.b.ReplaceRetained(f.shard, f.retained) // with the lock, or it could follow Gained
+	// with the lock, or it could follow Gained
+	if v.partitioned = f.partitioned; v.isPartitioned() {
+		n.b.PartitionRetained(f.shard, v.partitioned)
+	} else {
+		n.b.ReplaceRetained(f.shard, f.retained)
+	}
 	n.sift(f.shard)
 	n.restart(&v.place)
 	n.repeatClaims(f.shard, from)
@@ -218,32 +210,24 @@ func (n *Node) learnLost(from uint64, shard byte, epoch uint64) {
 
 func (n *Node) learnLive(from uint64, all []string) {
 	v := n.nodes[from]
-	for filter := range v.has {
-		n.route(filter, &v.place, false)
-	}
-	clear(v.has)
-	for _, filter := range all {
-		v.has[filter] = 1
-		n.route(filter, &v.place, true)
-	}
+	n.setRoutes(&v.place, all)
 	v.fed = true
 }
 
 func (n *Node) learnFilter(from uint64, stored bool, shard byte, filter string, there bool) {
-	has, where := n.nodes[from].has, &n.nodes[from].place
+	where := &n.nodes[from].place
 	if stored {
 		v := &n.shards[shard]
 		if v.owner != from {
 			return
 		}
-		has, where = v.has, &v.place
+		where = &v.place
 	}
 	if there {
-		has[filter] = 1
+		n.addRoute(filter, where)
 	} else {
-		delete(has, filter)
+		n.removeRoute(filter, where)
 	}
-	n.route(filter, where, there)
 }
 
 // checkReady closes n.ready if the node knows all shards, and the other nodes have had the time to

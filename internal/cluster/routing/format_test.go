@@ -41,13 +41,18 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,
 	}}
+	hashed, size := sender(partitionLevel), broker.RetainedSize{Messages: 1, Payloads: 2, Topics: 3}
+	hashed.addRoute("a/b", &hashed.shards[7].place)
+	hashed.shards[7].partitioned = size
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
 		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
 		parcelFrame(300, sent), replyFrame(300, &shards, true),
 		batched([]*store.Message{m}, parcelFrame(300, sent)),
-		ownerlessFrame(7, filters{"a/#": 1}),
+		ownerlessFrame(7, []string{"a/#"}),
+		ownerlessFrame(7, hashed.routesTo(&hashed.shards[7].place)),
+		sizeFrame(7, size), digestFrame("a/b"), hashed.shardFrame(7),
 		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
 		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
 	} {

@@ -55,28 +55,40 @@ const (
 
 	// from level 3 on
 	frameBatch = 'm' // a count, messages, and then the frameParcel that they follow: see batch.go
+
+	// from level 4 on
+	framePartition = 's' // frameShard with the size of the retained messages in their place
+	frameSize      = 'z' // shard, the size of its retained messages: see partition.go
+	frameDigest    = 'd' // frameRetained for such a shard: shard, the digest of the topic
+	frameCall      = 'q' // number, a request for the broker: see calls.go
+	frameReturn    = 'u' // number, its answer
 )
 
 // shardFeed is what the owner of a shard tells all others.
 type shardFeed struct {
-	shard    byte
-	epoch    uint64
-	filters  []string
-	retained []*store.Message
+	shard       byte
+	epoch       uint64
+	filters     []string
+	retained    []*store.Message
+	partitioned broker.RetainedSize // as in shardView
 }
 
 func (n *Node) shardFrame(shard byte) []byte {
 	b := binary.AppendUvarint([]byte{frameShard, shard}, n.shards[shard].epoch)
-	b = appendFilters(b, n.mine[shard])
+	b = appendFilters(b, n.mine[shard].list())
+	if v := &n.shards[shard]; v.isPartitioned() {
+		b[0] = framePartition
+		return appendSize(b, v.partitioned)
+	}
 	for _, m := range n.b.RetainedIn(shard) {
 		b = wire.AppendSized(b, m)
 	}
 	return b
 }
 
-func appendFilters(b []byte, all filters) []byte {
+func appendFilters(b []byte, all []string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(all)))
-	for filter := range all {
+	for _, filter := range all {
 		b = wire.AppendText(b, filter)
 	}
 	return b
@@ -89,21 +101,24 @@ func readFilters(d *wire.Decoder) (all []string) {
 	return all
 }
 
-func readShard(d *wire.Decoder) *shardFeed {
+func readShard(kind byte, d *wire.Decoder) *shardFeed {
 	f := &shardFeed{shard: d.Byte(), epoch: d.Uint(), filters: readFilters(d)}
+	if kind == framePartition {
+		f.partitioned = readSize(d)
+	}
 	for len(d.P) > 0 {
 		f.retained = append(f.retained, d.Sized())
 	}
 	return f
 }
 
-func (n *Node) liveFrame() []byte { return appendFilters([]byte{frameLive}, n.live) }
+func (n *Node) liveFrame() []byte { return appendFilters([]byte{frameLive}, n.live.list()) }
 
 func lostFrame(shard byte, epoch uint64) []byte {
 	return binary.AppendUvarint([]byte{frameLost, shard}, epoch)
 }
 
-func ownerlessFrame(shard byte, last filters) []byte {
+func ownerlessFrame(shard byte, last []string) []byte {
 	return appendFilters([]byte{frameOwnerless, shard}, last)
 }
 
@@ -242,8 +257,10 @@ func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
 		}
 	case frameCast:
 		return n.arriveCast(d, out)
-	case frameShard:
-		f := readShard(d)
+	case frameSize, frameDigest, frameCall, frameReturn:
+		learn = n.readPartitionFrame(from, kind, stamp, d)
+	case frameShard, framePartition:
+		f := readShard(kind, d)
 		learn = func() { n.learnShard(from, f) }
 	case frameLost:
 		shard, epoch := d.Byte(), d.Uint()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -19,6 +20,7 @@ import (
 
 // gaps is what a node knows about that.
 type gaps struct {
+	routing   sync.Mutex           // guards last among the readers of Node.mu
 	last      time.Time            // when a message has left out a node
 	forgotten map[uint64]time.Time // when nodes were forgotten that had got all until then
 	present   time.Time            // when this node has run among most others
@@ -51,7 +53,9 @@ func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
 		return
 	}
 	if len(n.links) < n.members {
+		n.gaps.routing.Lock()
 		n.gaps.last = time.Now()
+		n.gaps.routing.Unlock()
 	}
 	for id, v := range n.nodes {
 		if id == n.id || v.fed || slices.Contains(p.Nodes, id) {

@@ -1,10 +1,6 @@
 package routing
 
-import (
-	"maps"
-	"slices"
-	"time"
-)
+import "time"
 
 // A node keeps its records of ownerless shards across a restart. Otherwise most records would be
 // gone after the restart of a few nodes, and these shards would hold up all messages again.
@@ -30,7 +26,7 @@ func (n *Node) resumeRecords(self *link) {
 		n.replace(v, all)
 		n.fed.Remove(shard)
 		v.unowned, self.records[shard] = time.Now(), nil
-		n.tell(ownerlessFrame(shard, v.has))
+		n.tell(ownerlessFrame(shard, all))
 	}
 	n.o.Kept = nil
 }
@@ -46,7 +42,7 @@ func (n *Node) keep() {
 	}
 	all, changed := make(Records), k.changed
 	for shard := range self.records {
-		all[shard] = slices.Sorted(maps.Keys(n.shards[shard].has))
+		all[shard] = n.routesTo(&n.shards[shard].place)
 	}
 	k.busy = true
 	n.stopped.Go(func() {

@@ -10,6 +10,7 @@ package routing
 import (
 	"context"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -60,8 +61,8 @@ type Node struct {
 	stopped   sync.WaitGroup
 	readyOnce sync.Once
 
-	mu      sync.Mutex // guards the rest
-	after   []func()   // what do calls without the lock
+	mu      sync.RWMutex // guards the rest
+	after   []func()     // what do calls without the lock
 	shards  [store.Shards]shardView
 	fed     store.ShardSet        // of whose sessions the node knows all subscriptions
 	mine    [store.Shards]filters // of the stored sessions here, by shard
@@ -76,7 +77,9 @@ type Node struct {
 	gaps    gaps
 	nodes   map[uint64]*nodeView // with links, or that had one until lately
 	routes  *topic.Index[*place]
-	found   topic.Matches[*place]
+	exact   exactRoutes
+	calls   calls
+	cache   int64 // see SetRetainedCache
 
 	claims  map[string]*claimed // of the clients that are connected here, by store.Key
 	clock   clock
@@ -133,6 +136,10 @@ type place struct {
 	shard  byte
 	node   uint64 // 0: a shard
 	stream stream
+
+	named  filters // its routes in Node.routes
+	hashed int     // how many it has in Node.exact
+	slot   uint64  // there, while it has any
 }
 
 // shardView is what a node knows of a shard.
@@ -140,7 +147,8 @@ type shardView struct {
 	place place
 	owner uint64 // 0: none
 	epoch uint64
-	has   filters // that are in routes
+	// what the owner has told last of its retained messages; zero: all nodes have them
+	partitioned broker.RetainedSize
 
 	relayed uint64    // the last number that Relay has got
 	unowned time.Time // since when it is not fed; zero: it is, or it never was
@@ -150,7 +158,6 @@ type shardView struct {
 type nodeView struct {
 	place place
 	fed   bool
-	has   filters
 	doors []broker.Door
 	// by shared subscription: the shards of the node in which all members are away
 	absent map[string]store.ShardSet
@@ -159,6 +166,8 @@ type nodeView struct {
 
 // filters counts the subscriptions to each filter.
 type filters map[string]int
+
+func (f filters) list() []string { return slices.Collect(maps.Keys(f)) }
 
 // New returns a Node for a broker that Make has returned, and that is not started. Broker.Start
 // must get the Node in its options. Close ends the Node; call it after the broker's Shutdown.
@@ -182,7 +191,7 @@ func New(b *broker.Broker, o Options) *Node {
 		claims:    make(map[string]*claimed), holders: make(map[string]holder),
 		inquiries: make(map[uint64]chan bool), ticked: time.Now(),
 		live: make(filters), doors: doorsFrame(nil), stirred: make(map[string]struct{}),
-		quiet: time.Now().Add(o.Grace),
+		cache: math.MaxInt64, quiet: time.Now().Add(o.Grace),
 	}
 	for i := range n.shards {
 		n.shards[i].place.shard = byte(i)
@@ -223,7 +232,14 @@ func (n *Node) SetMembers(count int) {
 }
 
 // SetLevel tells the level of the format that all nodes know: see wire.Newest.
-func (n *Node) SetLevel(level int) { n.do(func() { n.level = level }) }
+func (n *Node) SetLevel(level int) {
+	n.do(func() {
+		was := n.level
+		if n.level = level; was < partitionLevel && level >= partitionLevel {
+			n.eachPlace(func(to *place) { n.setRoutes(to, n.routesTo(to)) })
+		}
+	})
+}
 
 // Counts returns how many machines the cluster has, how many of them are linked with this one,
 // itself included, and how many shards this one owns.
@@ -271,6 +287,7 @@ func (n *Node) tick() {
 				n.giveUp(now)
 				n.expireStamps(now)
 				n.askForFeeds()
+				n.repartition()
 				n.tickWills(now)
 				n.answer()
 				n.repeatPolls(now)
@@ -294,7 +311,7 @@ func (n *Node) Up(to uint64) {
 		l := &link{to: to, broken: store.AllShards, records: make(map[byte][]string)}
 		n.links[to], n.pause.rounds = l, -1
 		if n.nodes[to] == nil {
-			n.nodes[to] = &nodeView{place: place{node: to}, has: make(filters)}
+			n.nodes[to] = &nodeView{place: place{node: to}}
 			n.tellGap(to)
 		}
 		n.nodes[to].gone = time.Time{}
@@ -327,6 +344,7 @@ func (n *Node) Down(to uint64) {
 		delete(n.links, to)
 		n.pause.rounds = -1
 		n.willsDown(to, now)
+		n.calls.fail(to)
 		n.nodes[to].gone, n.nodes[to].fed = now, false
 		maps.DeleteFunc(n.holders, func(_ string, h holder) bool { return h.node == to })
 		n.asked = slices.DeleteFunc(n.asked, func(q question) bool { return q.from == to })
@@ -362,9 +380,7 @@ func (n *Node) forget(now time.Time) {
 		if v.gone.IsZero() || now.Sub(v.gone) < n.o.Grace {
 			continue
 		}
-		for filter := range v.has {
-			n.routes.Unsubscribe(filter, &v.place)
-		}
+		n.setRoutes(&v.place, nil)
 		n.noteGap(id, v, now)
 		for _, f := range slices.Clone(v.place.stream.flights) {
 			if f.parcel.Group != "" && f.parcel.Message.QoS == 1 {

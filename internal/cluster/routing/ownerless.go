@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -61,7 +60,7 @@ func (n *Node) record(now time.Time) {
 		if !v.unowned.IsZero() && now.Sub(v.unowned) >= 2*n.o.Grace && !self.recorded(shard) {
 			self.records[shard] = nil
 			n.keeping.changed++
-			n.tell(ownerlessFrame(shard, v.has))
+			n.tell(ownerlessFrame(shard, n.routesTo(&v.place)))
 		}
 	}
 	n.count()
@@ -76,7 +75,7 @@ func (l *link) recorded(shard byte) bool {
 func (n *Node) repeatRecords(to uint64) {
 	if self := n.links[n.id]; self != nil {
 		for shard := range self.records {
-			n.o.Mesh.Send(to, ownerlessFrame(shard, n.shards[shard].has))
+			n.o.Mesh.Send(to, ownerlessFrame(shard, n.routesTo(&n.shards[shard].place)))
 		}
 	}
 }
@@ -118,11 +117,12 @@ func (n *Node) count() {
 func (n *Node) bypass(shard byte) {
 	v := &n.shards[shard]
 	n.ownerless.Add(shard)
-	all := slices.Collect(maps.Keys(v.has))
+	all := n.routesTo(&v.place)
 	for _, l := range n.links {
 		all = append(all, l.records[shard]...)
 	}
-	n.replace(v, all)
+	slices.Sort(all)
+	n.replace(v, slices.Compact(all))
 	n.fed.Remove(shard)
 	n.sift(shard)
 }
@@ -144,12 +144,10 @@ func (n *Node) spares(shard byte, f *flight) bool {
 	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
 		return false
 	}
-	matches := func(m *store.Message) bool {
-		defer n.found.Reset()
-		n.routes.Match([]byte(m.Topic), &n.found)
-		return slices.ContainsFunc(n.found.Subs, func(s topic.Subscription[*place]) bool {
-			return s.Key == &n.shards[shard].place
-		})
+	wants := func(m *store.Message) (found bool) {
+		n.match([]byte(m.Topic), func(to *place) { found = found || to == &n.shards[shard].place },
+			func(*topic.Group[*place]) {})
+		return found
 	}
-	return !matches(p.Message) && !slices.ContainsFunc(f.more, matches)
+	return !wants(p.Message) && !slices.ContainsFunc(f.more, wants)
 }

@@ -56,8 +56,8 @@ func (n *Node) catchUp(now time.Time) {
 
 // WasPaused implements an optional method of broker.Cluster.
 func (n *Node) WasPaused() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.mu.RLock()
+	defer n.mu.RUnlock()
 	return n.wasPaused(time.Now())
 }
 

@@ -1,6 +1,7 @@
 package routing_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -506,7 +507,9 @@ func TestRecordsOfOwnerlessShardsOutliveARestart(t *testing.T) {
 		owner.s.Lose(shard)
 		pause(3 * grace)
 		kept := w.nodes[0].kept.Load()
-		if kept == nil || !slices.Equal((*kept)[shard], []string{"wanted"}) {
+		hash := sha256.Sum256([]byte("wanted"))
+		want := []string{fmt.Sprintf("#/%x0000", hash[:6])}
+		if kept == nil || !slices.Equal((*kept)[shard], want) {
 			t.Fatalf("a node has kept %v", kept)
 		}
 

@@ -21,7 +21,7 @@ type recent struct {
 const maxRecent = 1 << 15
 
 // digest stands for the key of a session.
-func digest(key string) uint64 {
+func digest[S string | []byte](key S) uint64 {
 	sum := sha256.Sum256([]byte(key))
 	return binary.BigEndian.Uint64(sum[:])
 }

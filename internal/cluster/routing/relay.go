@@ -8,7 +8,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // flight is a Parcel on its way. It is in the stream of each place that does not have it yet.
@@ -49,79 +48,20 @@ type sentFrame struct {
 	paced  bool
 }
 
-// Route implements broker.Cluster.
-func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.found.Reset()
-	n.routes.Match(name, &n.found)
-	for _, s := range n.found.Subs {
-		n.add(p, s.Key, qos)
-	}
-	for _, g := range n.found.Groups {
-		if p := n.member(g, qos); p != nil {
-			groups = append(groups, p)
-		}
-	}
-	n.found.Reset()
-	if qos > 0 {
-		for i := range p.Shards {
-			p.Shards[i] |= ^(n.fed[i] | n.ownerless[i])
-		}
-		n.addUnknown(name, p)
-	}
-	return groups
-}
-
-// add adds a place to a Parcel.
-func (n *Node) add(p *broker.Parcel, where *place, qos byte) {
-	node := where.node
-	switch {
-	case node == 0 && qos > 0:
-		p.Shards.Add(where.shard)
-		return
-	case node == 0:
-		node = n.shards[where.shard].owner
-	}
-	if node != 0 && !slices.Contains(p.Nodes, node) {
-		p.Nodes = append(p.Nodes, node)
-	}
-}
-
-// Member implements broker.Cluster.
-func (n *Node) Member(group string) *broker.Parcel {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if g := n.routes.Group(group); g != nil {
-		return n.member(g, 1)
-	}
-	return nil
-}
-
-// member chooses the place of the member that gets a message.
-func (n *Node) member(g *topic.Group[*place], qos byte) *broker.Parcel {
-	s, ok := g.Pick(func(s topic.Subscription[*place]) bool {
-		return n.attended(g.Shared(), s.Key)
-	})
-	if !ok {
-		s, ok = g.Pick(func(topic.Subscription[*place]) bool { return true })
-	}
-	if !ok {
-		return nil
-	}
-	p := &broker.Parcel{Group: g.Shared()}
-	n.add(p, s.Key, qos)
-	return p
-}
-
 // Send implements broker.Cluster.
 func (n *Node) Send(p *broker.Parcel, done func(error)) {
+	if p.Message.QoS == 0 && !p.Retain {
+		n.mu.RLock()
+		defer n.mu.RUnlock()
+		n.cast(p)
+		return
+	}
 	n.do(func() {
 		if p.Message.QoS > 0 {
 			n.dispatch(&flight{parcel: p, source: n.id}, done)
 			return
 		}
-		if p.Retain && n.retainUnacked(p.Message, done) {
+		if n.retainUnacked(p.Message, done) {
 			p.Shards = store.ShardSet{}
 		}
 		n.cast(p)
@@ -373,19 +313,13 @@ func (n *Node) passOn(f *flight, to *place) {
 
 // removeAll removes flights from all streams.
 func (n *Node) removeAll(which func(*flight) bool) {
-	remove := func(to *place) {
+	n.eachPlace(func(to *place) {
 		for _, f := range slices.Clone(to.stream.flights) {
 			if which(f) {
 				to.stream.remove(f)
 			}
 		}
-	}
-	for i := range n.shards {
-		remove(&n.shards[i].place)
-	}
-	for _, v := range n.nodes {
-		remove(&v.place)
-	}
+	})
 }
 
 // errTimeout is the error if the owner of a shard does not answer.

@@ -81,7 +81,11 @@ func (n *Node) stamp(m *store.Message) uint64 {
 // that has just arrived: it may be a repetition, which the store has left out.
 func (n *Node) tellRetained(topic string, stamp uint64) {
 	n.do(func() {
-		m := cmp.Or(n.b.Retained().Get(topic), &store.Message{Topic: topic})
+		if n.shards[store.ShardOf(topic)].isPartitioned() {
+			n.tell(stamped(stamp, digestFrame(topic)))
+			return
+		}
+		m := cmp.Or(n.b.Retained().Local().Get(topic), &store.Message{Topic: topic})
 		n.tell(stamped(stamp, retainedFrame(m)))
 	})
 }
@@ -105,14 +109,26 @@ func (n *Node) askForFeeds() {
 }
 
 func (n *Node) learnRetained(from uint64, m *store.Message, stamp uint64) {
-	if n.shards[store.ShardOf(m.Topic)].owner != from {
-		return
+	if n.learnStamp(from, store.ShardOf(m.Topic), digest(m.Topic), stamp) {
+		n.b.SetRetained(m) // with the lock, or it could follow Gained
 	}
-	if stamp != 0 {
+}
+
+// learnStamp reports whether the stamp is from the owner of the shard.
+func (n *Node) learnStamp(from uint64, shard byte, topic, stamp uint64) bool {
+	owns := n.shards[shard].owner == from
+	if owns && stamp != 0 {
 		n.clock.observe(stamp)
-		n.stamps.note(digest(m.Topic), stamp)
+		n.stamps.note(topic, stamp)
 	}
-	n.b.SetRetained(m) // with the lock, or it could follow Gained
+	return owns
+}
+
+// RetainedChanged implements an optional method of broker.Cluster.
+func (n *Node) RetainedChanged(topic string, done func()) {
+	n.do(func() { n.noteOutdated(store.ShardOf(topic)) })
+	n.tellRetained(topic, 0)
+	n.announce(frameAsk, func(int) { done() })
 }
 
 // unacked has the retained messages at QoS 0 that are on their way to the owners of their topics.

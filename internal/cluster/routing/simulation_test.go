@@ -75,6 +75,7 @@ type world struct {
 	ended  chan struct{} // closed when publishers must come to an end
 	dark   time.Time     // when all machines were down for the last time
 
+	partitions bool // its retained messages
 	*account
 }
 
@@ -152,7 +153,10 @@ func (m *machine) boot() {
 			return nil
 		},
 	})
-	p.node.SetLevel(3)
+	p.node.SetLevel(4)
+	if w.partitions {
+		p.node.SetRetainedCache(0)
+	}
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
 	err = p.b.Start(broker.Options{
@@ -193,6 +197,7 @@ func (m *machine) openReplica(at *port) *replica.Replica {
 		ID: m.number, Founders: founders, Dir: "logs", FS: m.fs, Document: m.keep,
 		Send: at.sendReplica, Fetch: m.w.fetch, Changed: func([]replica.Member) {},
 		Failed: func(err error) { m.w.t.Error(err) }, MaxLog: 1 << 10, CheckEvery: 10,
+		Leaving: func(shards []byte) { at.b.HandOver(shards, false) },
 	})
 	if err != nil {
 		m.w.t.Fatal(err)
@@ -309,6 +314,8 @@ func newWorld(t *testing.T, seed uint64, byRaft bool) *world {
 		net:     &net{chance: c, t: t, ports: make(map[uint64]*port)},
 		ended:   make(chan struct{}),
 		account: new(account),
+
+		partitions: seed%2 == 0,
 	}
 	if !byRaft {
 		w.orders = &orders{chance: c, members: make(map[*member]bool)}

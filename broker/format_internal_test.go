@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
+	t.Parallel()
+	s := session.New(session.Config{AliasMaximum: 2})
+	s.Sent(&store.Delivery{Ordinal: 3, PacketID: 4, QoS: 2}, 5, store.Released)
+	p := &mqtt.Publish{Topic: []byte("aliased")}
+	if p.Properties.SetTopicAlias(2); s.Resolve(p) != nil {
+		t.Fatal("no alias")
+	}
+	moved := ticket{7, 8, []byte("connect"), []search{{"a/#", "a/b"}}, s.Export(nil)}
+	lines := []string{fmt.Sprintf("ticket %x %x", moveMarker, moved.encode())}
+	m := &store.Message{Topic: "a/b", Payload: []byte("payload"), QoS: 1}
+	page := lookup.Page{
+		More: true, Next: "c",
+		Entries: []lookup.Entry{{Topic: "a", Below: 2, Serial: 3, Message: m}},
+	}
+	for _, op := range []lookup.Op{
+		lookup.Match, lookup.Get, lookup.Branches, lookup.Delete, lookup.Restore,
+	} {
+		r := lookup.Request{Op: op, Name: "a/#", From: "a/a", Limit: 9, Message: m}
+		r.Shards.Add(200)
+		lines = append(lines, fmt.Sprintf("lookup %x %x", r.Append(nil), page.Append(nil, op)))
+	}
+	golden.Level(t, "calls", lines)
+}

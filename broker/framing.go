@@ -1,0 +1,50 @@
+package broker
+
+import "github.com/uniomq/unio/mqtt"
+
+// framing follows the packets in a stream of bytes.
+type framing struct {
+	left    int // bytes of the packet after its head
+	head    [maxHeader]byte
+	have    uint8 // bytes of head
+	toCode  uint8 // bytes up to and with the reason code of CONNACK
+	connack bool  // with success
+	ended   bool  // by DISCONNECT
+}
+
+// advance returns how many bytes of p come before a moveMarker.
+func (f *framing) advance(p []byte) int {
+	for i := 0; i < len(p) && f.have < maxHeader; i++ {
+		switch {
+		case f.left > 0 && f.toCode > 0:
+			f.left, f.toCode = f.left-1, f.toCode-1
+			f.connack = f.toCode == 0 && p[i] == 0
+		case f.left > 0:
+			n := min(f.left, len(p)-i)
+			f.left, i = f.left-n, i+n-1
+		case f.have == 0 && p[i] == moveMarker:
+			return i
+		default:
+			f.addHead(p[i])
+		}
+	}
+	return len(p)
+}
+
+func (f *framing) addHead(b byte) {
+	f.head[f.have] = b
+	f.have++
+	if size := announcedSize(f.head[:f.have]); size > 0 {
+		kind := mqtt.Type(f.head[0] >> 4)
+		if f.ended = kind == mqtt.DISCONNECT; kind == mqtt.CONNACK {
+			f.toCode = 2
+		}
+		f.left, f.have = size-int(f.have), 0
+	}
+}
+
+// between reports whether the last packet is complete.
+func (f *framing) between() bool { return f.have == 0 && f.left == 0 }
+
+// open reports whether a DISCONNECT may follow.
+func (f *framing) open() bool { return f.connack && !f.ended && f.between() }

@@ -1,0 +1,119 @@
+package broker
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// A ticket has what the next owner of a session needs to continue its connection.
+type ticket struct {
+	ref      store.Ref
+	cursor   uint64 // as in conn
+	connect  []byte
+	searches []search
+	state    []byte // see session.Session.Export
+}
+
+// search is the position of a subscription in its retained messages.
+type search struct{ filter, from string }
+
+// encode returns the ticket after its length.
+func (t *ticket) encode() []byte {
+	b := binary.AppendUvarint(binary.AppendUvarint(make([]byte, 4), uint64(t.ref)), t.cursor)
+	b = binary.AppendUvarint(wire.AppendText(b, t.connect), uint64(len(t.searches)))
+	for _, s := range t.searches {
+		b = wire.AppendText(wire.AppendText(b, s.filter), s.from)
+	}
+	b = append(b, t.state...)
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	return b
+}
+
+// readTicket reads an encoded ticket, and nothing after it.
+func readTicket(r io.Reader) ([]byte, error) {
+	var b bytes.Buffer
+	_, err := io.CopyN(&b, r, 4)
+	if err == nil {
+		_, err = io.CopyN(&b, r, int64(binary.BigEndian.Uint32(b.Bytes())))
+	}
+	return b.Bytes(), err
+}
+
+func decodeTicket(p []byte) (*ticket, error) {
+	d := wire.Decoder{P: p[4:]}
+	t := &ticket{ref: store.Ref(d.Uint()), cursor: d.Uint(), connect: d.Bytes(d.Uint())}
+	for n := d.Uint(); n > 0 && !d.Bad; n-- {
+		t.searches = append(t.searches, search{d.Text(), d.Text()})
+	}
+	t.state = d.P
+	return t, d.Err()
+}
+
+func (bl *backlog) positions() (all []search) {
+	for _, cur := range bl.cursors {
+		cur.dropPage()
+		if from, more := cur.Position(); more && cur.page == nil {
+			all = append(all, search{cur.filter, from})
+		}
+	}
+	return all
+}
+
+// takeTicket reads the ticket of a connection that has moved here. Its CONNECT becomes the input.
+func (r *handshakeReader) takeTicket() error {
+	if f, ok := r.c.Net().(*forwardedConn); !ok || !f.moved {
+		return nil
+	}
+	data, err := readTicket(r.c.Net())
+	if err == nil {
+		r.ticket, err = decodeTicket(data)
+	}
+	if err == nil {
+		r.p = slices.Clip(r.ticket.connect)
+	}
+	return err
+}
+
+var errStaleTicket = fmt.Errorf("the session has ended or has a newer connection: %w",
+	mqtt.ClientIdentifierNotValid)
+
+// check returns an error unless the session waits for the ticket, if there is one.
+func (t *ticket) check(c *conn) error {
+	if t == nil {
+		return nil
+	}
+	switch sub := c.b.registry.find(c.sessionKey()); {
+	case !c.b.cluster.shards.has(t.ref.Shard()):
+		return errMoved
+	case sub == nil || sub.ref() != t.ref || sub.conn.Load() != nil:
+		return errStaleTicket
+	}
+	return nil
+}
+
+// fits is check for a session that the caller holds. A client whose will was published must notice
+// that it has been away.
+func (t *ticket) fits(c *conn, sub *subscriber) bool {
+	away := sub.away.Load()
+	return sub.ref() == t.ref && (c.will() == nil || away != nil && away.will != nil)
+}
+
+// redeem continues where the last owner has stopped. The caller holds the lock of c.
+func (t *ticket) redeem(c *conn, bt *batch) error {
+	err := c.sess.Import(t.state)
+	bt.count(inFlight, int64(c.sess.InFlight()))
+	c.cursor = t.cursor
+	for _, s := range t.searches {
+		if has, ok := c.b.index.Get(s.filter, c.sub); ok {
+			c.expect(s.filter, s.filter, mqtt.SubscribeOptions(has.Options), has.ID).Back(s.from)
+		}
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package routing
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+)
+
+func TestRoutesAgreeWithAModel(t *testing.T) {
+	n, r := sender(partitionLevel-1), rand.New(rand.NewPCG(1, 2))
+	var model [4][8]bool // by shard and topic
+	for step := range 2000 {
+		if step == 100 {
+			n.SetLevel(partitionLevel)
+		}
+		shard, topic := r.IntN(4), r.IntN(8)
+		switch to, has := &n.shards[shard].place, &model[shard]; {
+		case r.IntN(20) == 0:
+			n.setRoutes(to, nil)
+			*has = [8]bool{}
+		case r.IntN(20) == 0:
+			n.setRoutes(to, n.routesTo(to))
+		case has[topic]:
+			n.removeRoute(strconv.Itoa(topic), to)
+			has[topic] = false
+		default:
+			n.addRoute(strconv.Itoa(topic), to)
+			has[topic] = true
+		}
+		var p broker.Parcel
+		topic = r.IntN(8)
+		n.Route([]byte(strconv.Itoa(topic)), 1, &p)
+		for shard, has := range model {
+			if p.Shards.Has(byte(shard)) != has[topic] {
+				t.Fatalf("step %d: shard %d wants %d: %v", step, shard, topic, has[topic])
+			}
+		}
+	}
+	if n.routes.Len() != 0 {
+		t.Errorf("%d exact filters have kept their names", n.routes.Len())
+	}
+}
+
+func TestARouteOutlivesAnotherWithItsHash(t *testing.T) {
+	x, to := new(exactRoutes), new(place)
+	x.add(routeHash("a"), to)
+	x.add(routeHash("a"), to)
+	for _, want := range []int{1, 0} {
+		if x.remove(routeHash("a"), to); len(slices.Collect(x.match([]byte("a")))) != want {
+			t.Errorf("want %d routes", want)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package routing_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/transport/client"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// handOver moves the session of a client as planned.
+func (w *world) handOver(id string, to *process) {
+	shard := store.ShardOf(id)
+	w.ownerOf(shard).b.HandOver([]byte{shard}, false)
+	w.orders.give(shard, to.member)
+	pause(2 * time.Second)
+}
+
+func TestAConnectionFollowsItsSession(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for qos := byte(1); qos <= 2; qos++ {
+			topic := fmt.Sprint("t", qos)
+			to, from := w.device(w.nodes[0].p, "to", true), w.device(w.nodes[0].p, "from", true)
+			to.slow = 20 * time.Millisecond // so that messages are in flight
+			to.subscribe(topic, 2)
+			var moves sync.WaitGroup
+			moves.Go(func() {
+				for _, node := range []int{1, 2, 0, 1} {
+					w.handOver(to.ClientID(), w.nodes[node].p)
+					w.handOver(from.ClientID(), w.nodes[node].p)
+				}
+			})
+			for i := range 400 {
+				from.publish(topic, i, qos, false)
+				pause(w.within(80 * time.Millisecond))
+			}
+			moves.Wait()
+			if pause(time.Minute); !slices.Equal(to.messages(), upTo(400)) {
+				t.Errorf("QoS %d: got %v", qos, to.messages())
+			}
+			for _, m := range w.nodes {
+				if s := m.p.b.Stats(); s.InFlight != 0 {
+					t.Errorf("%d messages are in flight", s.InFlight)
+				}
+			}
+		}
+	})
+}
+
+func TestRetainedMessagesAndTopicAliasesSurviveAMove(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.retainUpTo(300)
+		d, other := w.device(w.nodes[0].p, "d", true), w.device(w.nodes[0].p, "other", false)
+		other.subscribe("aliased", 0)
+		d.slow = 10 * time.Millisecond
+		d.subscribe("t/#", 1)
+		for i, topic := range []string{"aliased", "", ""} {
+			p := &mqtt.Publish{Topic: []byte(topic), Payload: []byte(strconv.Itoa(i))}
+			p.Properties.SetTopicAlias(2)
+			if _, err := d.Publish(t.Context(), p); err != nil {
+				t.Fatal(err)
+			}
+			w.handOver(d.ClientID(), w.nodes[(i+1)%3].p)
+		}
+		pause(10 * time.Second)
+		if !slices.Equal(d.messages(), upTo(300)) || !slices.Equal(other.messages(), upTo(3)) {
+			t.Errorf("got %v and %v", d.messages(), other.messages())
+		}
+	})
+}
+
+type noLogin struct{ broker.Authenticator }
+
+func (noLogin) Authenticate(context.Context, *broker.Client, []byte) error { return mqtt.Banned }
+
+func TestOnlyAMoveThatFailsPublishesTheWill(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here := w.nodes[0].p
+		watcher, id := w.device(here, "watcher", false).subscribe("will", 1), w.nameAt(here, "d")
+		o := client.Options{Connect: mqtt.Connect{
+			Version: mqtt.V5, ClientID: id, Will: &mqtt.Will{Topic: "will", QoS: 1},
+		}}
+		o.Connect.Properties.SetSessionExpiry(1)
+		nc, _ := here.l.Dial()
+		c, err := client.Connect(t.Context(), nc, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		w.nodes[2].p.b.Reconfigure(broker.Options{Authenticator: noLogin{}})
+		for node, wills := range []int{0, 0, 1} { // the first shard stays where it is
+			w.handOver(id, w.nodes[node].p)
+			pause(15 * time.Second)
+			ended := within(time.Second, c.Done())
+			if got := len(watcher.messages()); got != wills || ended != (wills > 0) {
+				t.Fatalf("to node %d: %d wills, disconnected: %v", node, got, ended)
+			}
+		}
+	})
+}
+
+func TestAMovingConnectionGivesWayToANewerOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.nodes[0].p
+		old := w.device(p, "d", true)
+		pause(time.Second)
+		p.b.HandOver([]byte{store.ShardOf(old.ClientID())}, false)
+		newer := w.device(p, "d", true)
+		if !within(5*time.Second, old.Done()) || within(15*time.Second, newer.Done()) {
+			t.Error("the newer connection has not won")
+		}
+	})
+}
