@@ -68,7 +68,8 @@ type extra struct {
 	will        *will
 	proxy       *proxy
 	move        *movable
-	lease       *time.Timer // ends the connection at client.Expires; nil: never
+	proof       atomic.Pointer[[32]byte] // see Prove
+	lease       *time.Timer              // ends the connection at client.Expires; nil: never
 
 	authMethod string
 	stepping   atomic.Bool // a step of the re-authentication runs; only that step uses reauth

@@ -19,7 +19,7 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 	if p.Properties.SetTopicAlias(2); s.Resolve(p) != nil {
 		t.Fatal("no alias")
 	}
-	moved := ticket{7, 8, []byte("connect"), []search{{"a/#", "a/b"}}, s.Export(nil)}
+	moved := ticket{7, 8, []byte("connect"), [32]byte{9}, []search{{"a/#", "a/b"}}, s.Export(nil)}
 	lines := []string{fmt.Sprintf("ticket %x %x", moveMarker, moved.encode())}
 	m := &store.Message{Topic: "a/b", Payload: []byte("payload"), QoS: 1}
 	page := lookup.Page{

@@ -219,6 +219,9 @@ func (c *conn) issueTicket() []byte {
 	m.moved.Store(true)
 	c.b.counters.count(inFlight, -int64(c.sess.InFlight()))
 	t := ticket{ref: c.sub.ref(), cursor: c.cursor, connect: m.connect, state: c.sess.Export(nil)}
+	if proof := c.extra.proof.Load(); proof != nil {
+		t.proof = *proof
+	}
 	if m.connect = nil; bl != nil {
 		t.searches = bl.positions()
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ type ticket struct {
 	ref      store.Ref
 	cursor   uint64 // as in conn
 	connect  []byte
+	proof    [32]byte // see Prove
 	searches []search
 	state    []byte // see session.Session.Export
 }
@@ -27,7 +29,8 @@ type search struct{ filter, from string }
 // encode returns the ticket after its length.
 func (t *ticket) encode() []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(make([]byte, 4), uint64(t.ref)), t.cursor)
-	b = binary.AppendUvarint(wire.AppendText(b, t.connect), uint64(len(t.searches)))
+	b = append(wire.AppendText(b, t.connect), t.proof[:]...)
+	b = binary.AppendUvarint(b, uint64(len(t.searches)))
 	for _, s := range t.searches {
 		b = wire.AppendText(wire.AppendText(b, s.filter), s.from)
 	}
@@ -49,6 +52,7 @@ func readTicket(r io.Reader) ([]byte, error) {
 func decodeTicket(p []byte) (*ticket, error) {
 	d := wire.Decoder{P: p[4:]}
 	t := &ticket{ref: store.Ref(d.Uint()), cursor: d.Uint(), connect: d.Bytes(d.Uint())}
+	copy(t.proof[:], d.Bytes(uint64(len(t.proof))))
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		t.searches = append(t.searches, search{d.Text(), d.Text()})
 	}
@@ -68,6 +72,9 @@ func (bl *backlog) positions() (all []search) {
 
 // takeTicket reads the ticket of a connection that has moved here. Its CONNECT becomes the input.
 func (r *handshakeReader) takeTicket() error {
+	if r.c.b.mode.sharesStore() {
+		r.c.withExtra() // for Prove
+	}
 	if f, ok := r.c.Net().(*forwardedConn); !ok || !f.moved {
 		return nil
 	}
@@ -77,11 +84,32 @@ func (r *handshakeReader) takeTicket() error {
 	}
 	if err == nil {
 		r.p = slices.Clip(r.ticket.connect)
+		r.c.extra.proof.Store(new(r.ticket.proof))
 	}
 	return err
 }
 
-var errStaleTicket = fmt.Errorf("the session has ended or has a newer connection: %w",
+// Prove records that an expensive check of a login has succeeded. digest must cover all that the
+// result depends on, such as the password and its stored hash. If the connection moves to another
+// broker of a cluster, [Proven] there reports the last digest. ctx is as for [Gone].
+func Prove(ctx context.Context, digest [32]byte) {
+	if c, _ := ctx.Value(loginKey{}).(*conn); c != nil && c.b.mode.sharesStore() {
+		c.extra.proof.Store(new(digest))
+	}
+}
+
+// Proven reports whether [Prove] was called with this digest for the connection.
+func Proven(ctx context.Context, digest [32]byte) bool {
+	c, _ := ctx.Value(loginKey{}).(*conn)
+	if c == nil || !c.b.mode.sharesStore() {
+		return false
+	}
+	proof := c.extra.proof.Load()
+	return proof != nil && *proof == digest
+}
+
+var errStaleTicket = fmt.Errorf(
+	"the session has ended, has a newer connection, or its will was published: %w",
 	mqtt.ClientIdentifierNotValid)
 
 // check returns an error unless the session waits for the ticket, if there is one.

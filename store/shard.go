@@ -1,6 +1,9 @@
 package store
 
-import "math/bits"
+import (
+	"math/bits"
+	"strconv"
+)
 
 // Shards is the number of parts that a store has. A client is always in the same shard, on every
 // process and every machine. So one machine of a cluster can have a shard, and another machine the
@@ -62,6 +65,15 @@ func (s *ShardSet) All(fn func(shard byte) bool) {
 			if !fn(byte(i*64 + bits.TrailingZeros64(word))) {
 				return
 			}
+		}
+	}
+}
+
+// KeyIn returns a key in a shard: the prefix, and the lowest number that leads there.
+func KeyIn(shard byte, prefix string) string {
+	for n := 0; ; n++ {
+		if key := prefix + strconv.Itoa(n); ShardOf(key) == shard {
+			return key
 		}
 	}
 }

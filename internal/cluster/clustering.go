@@ -540,13 +540,7 @@ func (p *Part) Close(ctx context.Context) error {
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.node.EndWills(wills)
 	cancel()
-	p.stopping.Store(true)
-	p.replica.HandOver(func(byte) bool { return true })
-	until := time.Now().Add(p.Timeouts.Leave)
-	for len(p.replica.Members()) > 1 && p.replica.Leads() > 0 &&
-		time.Now().Before(until) && ctx.Err() == nil {
-		time.Sleep(20 * time.Millisecond)
-	}
+	p.handOver(ctx)
 	err := p.replica.Close()
 	p.Files.Close()
 	for shard := range store.Shards {
@@ -558,6 +552,23 @@ func (p *Part) Close(ctx context.Context) error {
 	p.self.Close()
 	p.wg.Wait()
 	return err
+}
+
+// handOver gives all sessions to other nodes. While that makes progress, it may take twice as long
+// as Timeouts.Leave.
+func (p *Part) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
+	defer cancel()
+	p.stopping.Store(true)
+	p.replica.HandOver(func(byte) bool { return true })
+	leads, progress := p.replica.Leads(), time.Now()
+	for len(p.replica.Members()) > 1 && leads > 0 &&
+		time.Since(progress) < p.Timeouts.Leave && ctx.Err() == nil {
+		time.Sleep(20 * time.Millisecond)
+		if now := p.replica.Leads(); now < leads {
+			leads, progress = now, time.Now()
+		}
+	}
 }
 
 // Send implements cluster.Mesh.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
@@ -95,11 +94,7 @@ func birthRange(id string) store.Range {
 // key returns the key for a topic. A number at its end moves it to the shard of the mailbox.
 func (b *births) key(name string) string {
 	start := fmt.Sprintf("%s%.16x-", birthRange(b.id).Prefix, sha256.Sum256([]byte(name)))
-	for n, shard := 0, store.ShardOf(b.id); ; n++ {
-		if key := start + strconv.Itoa(n); store.ShardOf(key) == shard {
-			return key
-		}
-	}
+	return store.KeyIn(store.ShardOf(b.id), start)
 }
 
 // edit calls change for the births with a topic. change reports whether they must be stored again.

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"math"
 	"runtime"
@@ -86,6 +87,11 @@ func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
 	if g.wasRefused(pair) {
 		return false, nil
 	}
+	// The clients of a node that leaves its cluster all log in at once.
+	proof := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s", h.String(), r.Password))
+	if broker.Proven(ctx, proof) {
+		return true, nil
+	}
 	leave, err := g.enter(ctx, r.Client, h.memory)
 	if err != nil {
 		return false, err
@@ -98,8 +104,10 @@ func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
 	ok := h.Matches(r.Password)
 	if g.matched.Store(ok); !ok {
 		g.refused.put(pair, Answer{}, time.Now())
+		return false, nil
 	}
-	return ok, nil
+	broker.Prove(ctx, proof)
+	return true, nil
 }
 
 // NewHash waits for the client's turn and then calls the function NewHash with the default number

@@ -176,34 +176,6 @@ type Deletion struct {
 	Bytes    int64     `json:"bytes"`
 }
 
-func (b *bulkOps) mountUndo(a *admin.API) {
-	const tag = "Bulk actions"
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained/deletions",
-		"list-deletions", tag, "List deletions of retained messages that can be undone"),
-		func(context.Context, *struct{}) (*admin.Items[Deletion], error) {
-			var all []Deletion
-			records, err := b.undo.Records()
-			for _, r := range records {
-				all = append(all, Deletion{
-					r.ID, r.What, r.By, r.At.UTC(), r.Expires.UTC(), r.Messages, r.Bytes,
-				})
-			}
-			return admin.ItemsOf(all), err
-		})
-	admin.Add(a, accounts.WriteRetained, admin.Describe(http.MethodPost,
-		"/retained/deletions/{id}/undo", "undo-deletion", tag,
-		"Restore deleted messages, except on topics that have a newer one"),
-		func(ctx context.Context, in *textID) (*jobAnswer, error) {
-			admin.Note(ctx, slog.String("deletion", in.ID))
-			work, err := b.undo.Restore(in.ID, admin.CallerOf(ctx).Name)
-			if err != nil {
-				return nil, jobProblem(err)
-			}
-			s, err := b.runner.Run(ctx, work, 0)
-			return &jobAnswer{jobOf(s)}, jobProblem(err)
-		})
-}
-
 func (b *bulkOps) preview(ctx context.Context, w bulk.Work, err error) (*Preview, error) {
 	if err != nil {
 		return nil, err
@@ -292,7 +264,7 @@ func jobProblem(err error) error {
 		return admin.NewProblem(http.StatusTooManyRequests, "too_many_jobs", err.Error()).
 			WithHeader("Retry-After", "10")
 	case errors.Is(err, bulk.ErrNoRecord):
-		return admin.NotFound("unknown_deletion", err.Error())
+		return admin.NotFound(unknownDeletion, err.Error())
 	case errors.Is(err, bulk.ErrClosed):
 		return admin.NewProblem(http.StatusServiceUnavailable, "closing", err.Error())
 	}

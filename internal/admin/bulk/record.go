@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +11,32 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-func partKey(id string, i int) string { return fmt.Sprintf("%s/%06d", id, i) }
+// In a cluster a record is in one shard, whose owner keeps it. Such a record has a longer ID.
+const idLength, shardedIDLength = 12, 13
+
+func (u *Undo) newID() string {
+	owned, _ := u.b.Shards()
+	for !owned.Empty() {
+		if id := rand.Text()[:shardedIDLength]; owned.Has(store.ShardOf(id)) {
+			return id
+		}
+	}
+	return rand.Text()[:idLength]
+}
+
+func partKey(id string, i int) string {
+	key := fmt.Sprintf("%s/%06d", id, i)
+	if len(id) == shardedIDLength {
+		return store.KeyIn(store.ShardOf(id), key+"/")
+	}
+	return key
+}
+
+// owns reports whether this broker may change a value.
+func (u *Undo) owns(key string) bool {
+	owned, changes := u.b.Shards()
+	return changes == 0 || owned.Has(store.ShardOf(key))
+}
 
 // keep adds messages to a record, and returns when the store has them.
 func (u *Undo) keep(r *Record, all []*store.Message) error {
@@ -101,7 +127,9 @@ func (u *Undo) drop(i int) error {
 	var tx store.Tx
 	tx.Delete(recordTable, r.ID)
 	for part := range r.Parts {
-		tx.Delete(partTable, partKey(r.ID, part))
+		if key := partKey(r.ID, part); u.owns(key) { // a record may be from before the cluster
+			tx.Delete(partTable, key)
+		}
 	}
 	if err := u.commit(&tx); err != nil {
 		return err
@@ -115,12 +143,18 @@ func (u *Undo) commit(tx *store.Tx) error {
 	done := make(chan error, 1)
 	tx.Wait, tx.Done = true, func(err error) { done <- err }
 	u.b.Store().Commit(tx)
-	return <-done
+	err := <-done
+	if errors.Is(err, store.ErrNotOwner) {
+		return errors.New("jobs: this node does not own the shard that keeps the undo; " +
+			"repeat the deletion, on a node with sessions")
+	}
+	return err
 }
 
-// load reads the records of an earlier process, once. The caller holds u.
+// load reads the records of an earlier process, or of an earlier owner. The caller holds u.
 func (u *Undo) load() error {
-	if u.read {
+	_, changes := u.b.Shards()
+	if u.read && u.changes == changes {
 		return nil
 	}
 	var all []*Record
@@ -132,14 +166,19 @@ func (u *Undo) load() error {
 		} else if err != nil {
 			*r = Record{ID: key} // it has expired, so that it is removed
 		}
-		all = append(all, r)
+		if i := slices.IndexFunc(u.records, func(o *Record) bool { return o.ID == key }); i >= 0 {
+			r = u.records[i] // a job may be adding to it
+		}
+		if u.owns(key) {
+			all = append(all, r)
+		}
 		return newer == nil
 	})
 	if err = errors.Join(err, newer); err != nil {
 		return err
 	}
 	slices.SortFunc(all, func(a, b *Record) int { return a.At.Compare(b.At) })
-	u.records, u.read = all, true
+	u.records, u.read, u.changes = all, true, changes
 	return nil
 }
 
@@ -159,7 +198,11 @@ func (u *Undo) sweep() {
 
 // schedule starts the timer for the next record that expires. The caller holds u.
 func (u *Undo) schedule() {
-	if len(u.records) > 0 && !u.closed {
-		u.timer.Reset(max(time.Until(u.records[0].Expires), time.Minute))
+	next := time.Hour // a shard with records may come
+	if len(u.records) > 0 {
+		next = min(next, max(time.Until(u.records[0].Expires), time.Minute))
+	}
+	if !u.closed {
+		u.timer.Reset(next)
 	}
 }

@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"iter"
@@ -48,6 +47,7 @@ type Undo struct {
 	held    chan struct{}
 	records []*Record // the oldest first
 	read    bool      // the records of the store are in records
+	changes uint64    // of the broker's shards, by then
 	closed  bool
 	timer   *time.Timer // for the record that expires next
 }
@@ -88,7 +88,7 @@ func (u *Undo) Close() {
 // sets o.Kind. Status.Undo is the ID of the Record.
 func (u *Undo) Delete(o Order, all func() iter.Seq[*store.Message]) Bulk[*store.Message] {
 	w := Delete(u.b, o, all)
-	r := &Record{ID: rand.Text()[:12], Order: w.Order}
+	r := &Record{ID: u.newID(), Order: w.Order}
 	w.Undo = r.ID
 	remove := w.Do
 	w.Do = func(ctx context.Context, some []*store.Message) (skipped int, err error) {

@@ -250,7 +250,8 @@ func (r *Replica) changeMembers(g *group) {
 		})
 	} else {
 		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-			if !slices.Contains(wanted, id) && !slices.Contains(watching, id) {
+			stays := id == r.o.ID && g.number != meta // it hands over its clients first
+			if !stays && !slices.Contains(wanted, id) && !slices.Contains(watching, id) {
 				add(raftpb.ConfChangeRemoveNode, id)
 			}
 		}
@@ -259,7 +260,16 @@ func (r *Replica) changeMembers(g *group) {
 		_ = g.node.ProposeConfChange(change) // care tries again
 		return
 	}
-	r.balance(g, wanted)
+	if !ready || slices.Contains(wanted, r.o.ID) {
+		r.balance(g, wanted)
+		return
+	}
+	for _, id := range wanted { // the next leader removes this machine
+		if r.hears(id) && !g.behind(id) {
+			r.transfer(g, id)
+			return
+		}
+	}
 }
 
 // silentTicks is after how many ticks without a message a leader does not count on a machine.

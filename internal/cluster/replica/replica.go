@@ -346,6 +346,9 @@ func (r *Replica) transfer(g *group, to uint64) {
 	r.tasks.Go(func() {
 		r.transfers <- struct{}{}
 		defer func() { <-r.transfers }()
+		if r.Closed() {
+			return
+		}
 		r.o.Leaving(g.shards())
 		_ = r.store.Settle() // a store reports its own failure
 		r.call(func() {

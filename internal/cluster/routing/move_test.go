@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -115,6 +116,37 @@ func TestAMovingConnectionGivesWayToANewerOne(t *testing.T) {
 		newer := w.device(p, "d", true)
 		if !within(5*time.Second, old.Done()) || within(15*time.Second, newer.Done()) {
 			t.Error("the newer connection has not won")
+		}
+	})
+}
+
+// costlyLogin counts how often it has to check a client.
+type costlyLogin struct {
+	broker.Authenticator
+	hash   byte
+	checks *atomic.Int32
+}
+
+func (l costlyLogin) Authenticate(ctx context.Context, _ *broker.Client, _ []byte) error {
+	if digest := [32]byte{1, l.hash}; !broker.Proven(ctx, digest) {
+		l.checks.Add(1)
+		broker.Prove(ctx, digest)
+	}
+	return nil
+}
+
+func TestAMoveRepeatsOnlyACheckThatHasChanged(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var checks atomic.Int32
+		for i, m := range w.nodes {
+			m.p.b.Reconfigure(broker.Options{Authenticator: costlyLogin{nil, byte(i / 2), &checks}})
+		}
+		d := w.device(w.nodes[0].p, "d", true)
+		pause(time.Second)
+		for _, step := range []struct{ node, checks int32 }{{1, 1}, {0, 1}, {2, 2}} {
+			if w.handOver(d.ClientID(), w.nodes[step.node].p); checks.Load() != step.checks {
+				t.Errorf("%v: %d checks", step, checks.Load())
+			}
 		}
 	})
 }
