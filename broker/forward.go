@@ -191,6 +191,13 @@ func (b *Broker) Waits(number uint64) bool {
 	return b.relayed.conns[number]
 }
 
+// Proxied returns how many clients this broker passes on.
+func (b *Broker) Proxied() int {
+	b.relayed.mu.Lock()
+	defer b.relayed.mu.Unlock()
+	return len(b.relayed.conns)
+}
+
 // remains returns an error if another broker has passed on the client, and the client has left that
 // one. Its CONNECT has come late, and must not take the session from the client's next connection.
 func (c *conn) remains(ctx context.Context) error {

@@ -117,6 +117,7 @@ type member struct {
 func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
+	m.shards.lose(0) // so that its version is not that of a broker alone
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
 	m.caller, _ = c.(caller)

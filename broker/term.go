@@ -23,7 +23,7 @@ type term struct {
 }
 
 // Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
-// grows with each change of them.
+// grows with each change of them. Without a cluster it is 0.
 func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.cluster.shards.get() }
 
 func (h *shardsHere) get() (store.ShardSet, uint64) {

@@ -3,12 +3,9 @@
 package cluster_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/mqtt"
 )
 
 // After a machine has come, each one gets as many sessions. This takes some time, or begins at
@@ -31,20 +28,15 @@ func balance(a, b, c *machine) {
 	}
 }
 
-func TestADrainKeepsTheClientsOfOtherNodesConnected(t *testing.T) {
-	a, b, c := trio(t, "") // not in parallel: a move that takes a second disconnects
-	balance(a, b, c)
-	conns := make([]*servertest.Client, 12)
-	for i := range conns {
-		conns[i], _ = a.connect(fmt.Sprint("device", i))
-	}
-	a.do("POST", "/nodes/"+a.await(c, hasAll)+"/drain", map[string]any{"seconds": 0}, nil)
-	a.await(c, func(n *api.Node) bool { return n.State == "drained" })
-	c.stop()
-	for i, conn := range conns {
-		conn.Send(new(mqtt.Pingreq))
-		if _, ok := conn.Receive().(*mqtt.Pingresp); !ok {
-			t.Errorf("client %d is disconnected", i)
-		}
-	}
+func TestANodeIsNotDrainedWhileItProxiesClients(t *testing.T) {
+	a := newMachine(t, "", "")
+	b := newMachine(t, a.address(), "")
+	b.more = []string{"cluster_data false"}
+	a.start()
+	b.start()
+	b.connect("first") // a drain begins with one of them
+	b.connect("second")
+	id := a.await(b, func(n *api.Node) bool { return n.State == "running" })
+	a.do("POST", "/nodes/"+id+"/drain", map[string]any{"seconds": 3600}, nil)
+	a.await(b, func(n *api.Node) bool { return n.State == "draining" && n.Clients == 1 })
 }

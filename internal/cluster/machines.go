@@ -177,10 +177,14 @@ func (p *Part) about() *About {
 	if err != nil {
 		description = []byte("{}")
 	}
+	clients := int(p.b.Stats().Connections)
+	if p.b.Draining() { // it is not drained while it has their sockets
+		clients += p.b.Proxied()
+	}
 	return &About{
 		Self:  p.id.Machine,
 		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
+		Clients: clients, Description: description, Relayed: p.relayed(),
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 )
 
 func TestADeletionOfRetainedMessagesIsUndoneFromAnotherNode(t *testing.T) {
-	t.Parallel()
 	a, b, c := three(t, "cluster_retained_cache 0")
 	balance(a, b, c)
 	conn := c.guest("publisher")

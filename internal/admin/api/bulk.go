@@ -244,6 +244,10 @@ func (b *bulkOps) retained(ctx context.Context, r RetainedSelection) (bulk.Work,
 	if err := checkFilter("body.filter", r.Filter); err != nil {
 		return nil, err
 	}
+	if owned, changes := b.Broker.Shards(); changes > 0 && owned.Empty() {
+		return nil, admin.NewProblem(http.StatusServiceUnavailable, "no_shards",
+			"this node owns no shard in which to keep the undo; use a node that has sessions")
+	}
 	var err error
 	all := b.Broker.Retained().Reporting(&err)
 	work := b.undo.Delete(bulk.Order{What: r.Filter, By: admin.CallerOf(ctx).Name},

@@ -196,9 +196,15 @@ func (t *target) listAll(
 	cmd *cobra.Command, c *client.Client, path string, names []string,
 	row func(item json.RawMessage) ([]cell, error),
 ) error {
-	var all struct{ Items []json.RawMessage }
+	var all struct {
+		Items   []json.RawMessage
+		Missing []string
+	}
 	if err := c.Do(cmd.Context(), http.MethodGet, path, nil, nil, &all); err != nil {
 		return err
+	}
+	if len(all.Missing) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), silent(all.Missing))
 	}
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all.Items...)

@@ -170,3 +170,17 @@ func TestTheFramesKeepTheirFormat(t *testing.T) {
 	s.control(frameBeat, 0, 0)
 	golden.Level(t, "streams", []string{fmt.Sprintf("%q", s.queue)})
 }
+
+func TestAConnectionCarriesMoreStreamsThanThereArePorts(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		from, to := p.open()
+		for range 1 << 16 {
+			p.open()
+		}
+		got := make([]byte, 1)
+		from.Offer([]byte("x"))
+		if _, err := to.Read(got); err != nil || got[0] != 'x' {
+			t.Errorf("the first stream brings %q, %v", got, err)
+		}
+	})
+}

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -147,6 +149,23 @@ func TestAMoveRepeatsOnlyACheckThatHasChanged(t *testing.T) {
 			if w.handOver(d.ClientID(), w.nodes[step.node].p); checks.Load() != step.checks {
 				t.Errorf("%v: %d checks", step, checks.Load())
 			}
+		}
+	})
+}
+
+func TestALeaderHandsOverItsClientsBeforeItLeavesAGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, true)
+		defer w.end()
+		pause(30 * time.Second) // until the groups are balanced
+		p := w.nodes[2].p
+		d := w.device(p, "d", true)
+		if err := p.replica.Set(replica.Member{ID: 3, Leaving: true}); err != nil {
+			t.Fatal(err)
+		}
+		if within(15*time.Second, d.Done()) || p.replica.Copies() != 0 {
+			t.Errorf("the node has %d groups, and its client: %v", p.replica.Copies(), d.Err())
 		}
 	})
 }
