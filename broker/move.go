@@ -148,7 +148,7 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	late := time.After(quiesceTime)
 	for _, done := range stored { // or the next owner would publish the wills
 		select {
-		case <-done:
+		case <-done: //nolint:errcheck // the next owner refuses a ticket whose will was published
 		case <-late:
 			return
 		}

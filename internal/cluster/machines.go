@@ -34,6 +34,7 @@ type About struct {
 	Copies  int `json:"copies"` // groups of shards that are on its disk
 	Moving  int `json:"moving"` // groups that it leads, and that move to other machines
 	Clients int `json:"clients"`
+	Proxied int `json:"proxied,omitempty"` // clients whose sockets it has for an owner
 	// Relayed are the nodes to which its direct link is broken.
 	Relayed []uint64 `json:"relayed,omitempty"`
 	// Description is what Handlers.Describe has returned.
@@ -177,14 +178,11 @@ func (p *Part) about() *About {
 	if err != nil {
 		description = []byte("{}")
 	}
-	clients := int(p.b.Stats().Connections)
-	if p.b.Draining() { // it is not drained while it has their sockets
-		clients += p.b.Proxied()
-	}
 	return &About{
 		Self:  p.id.Machine,
 		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Clients: clients, Description: description, Relayed: p.relayed(),
+		Proxied: p.b.Proxied(),
+		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }
 

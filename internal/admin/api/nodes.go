@@ -155,10 +155,10 @@ func (n nodes) list(ctx context.Context) []Node {
 		}
 		switch {
 		case !m.Leaving || m.About == nil:
-		case m.Copies == 0 && m.Clients == 0:
+		case m.Copies == 0 && m.Clients+m.Proxied == 0:
 			node.State = "drained"
 		default:
-			node.State = "draining"
+			node.State, node.Clients = "draining", m.Clients+m.Proxied
 		}
 		all = append(all, node)
 	}
