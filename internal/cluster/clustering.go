@@ -560,7 +560,7 @@ func (p *Part) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()
 	p.stopping.Store(true)
-	p.replica.HandOver(func(byte) bool { return true })
+	p.replica.Retire()
 	leads, progress := p.replica.Leads(), time.Now()
 	for len(p.replica.Members()) > 1 && leads > 0 &&
 		time.Since(progress) < p.Timeouts.Leave && ctx.Err() == nil {

@@ -376,7 +376,7 @@ const senderLoads = 0x80
 // appendPart appends a message of a group to a frame.
 func (g *group) appendPart(frame, data []byte) []byte {
 	head := g.number
-	if g.loading {
+	if g.loading || g.retired { // either way it must not be given the group
 		head |= senderLoads
 	}
 	return append(binary.AppendUvarint(append(frame, head), uint64(len(data))), data...)

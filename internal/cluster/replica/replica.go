@@ -333,6 +333,18 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 	})
 }
 
+// Retire is HandOver for all groups of a machine that is about to stop. The others give none back.
+func (r *Replica) Retire() {
+	r.post(func(in *inbox) {
+		in.calls = append(in.calls, func() {
+			for _, g := range r.groups {
+				g.retired = true
+			}
+		})
+	})
+	r.HandOver(func(byte) bool { return true })
+}
+
 // maxTransfers is how many groups are handed over at once. Their clients all log in again.
 const maxTransfers = 4
 
@@ -598,6 +610,7 @@ type group struct {
 	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
 	probed   bool   // a follower has sent more than an acknowledgement of entries: see needed
 	leaving  bool   // see transfer
+	retired  bool   // see Retire
 	trimming bool
 	checking bool
 	dropped  bool // see dropUnneeded

@@ -169,3 +169,21 @@ func TestALeaderHandsOverItsClientsBeforeItLeavesAGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoppingNodeGetsNoGroupBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, true)
+		defer w.end()
+		pause(30 * time.Second)
+		for _, m := range w.nodes {
+			m.p.replica.Balance()
+		}
+		r := w.nodes[2].p.replica
+		had := r.Leads()
+		r.Retire()
+		if pause(5 * time.Second); had == 0 || r.Leads() > 0 {
+			t.Errorf("it led %d groups, and leads %d", had, r.Leads())
+		}
+	})
+}
