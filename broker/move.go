@@ -37,6 +37,7 @@ var errHandedOver = fmt.Errorf("the session moves to another node, and the conne
 type movable struct {
 	connect   []byte // the CONNECT that resumes the session
 	forwarded bool
+	foreign   bool // another broker has the socket; a broker may also be its own proxy
 
 	asked   atomic.Bool // HandOver has begun
 	frozen  atomic.Bool // no more packets are handled here
@@ -47,13 +48,16 @@ type movable struct {
 // keepConnect makes an accepted connection movable, unless its login cannot be repeated, or the
 // client should be redirected.
 func (c *conn) keepConnect(p mqtt.Connect) {
-	_, forwarded := c.Net().(*forwardedConn)
+	f, forwarded := c.Net().(*forwardedConn)
 	redirects := c.version == mqtt.V5 && c.ns.Reference != "" && !forwarded
 	if c.expiry == 0 || c.extra.authMethod != "" || redirects {
 		return
 	}
 	p.ClientID, p.CleanStart = c.client.ID, false
-	c.extra.move = &movable{connect: p.Append(nil, c.version), forwarded: forwarded}
+	c.extra.move = &movable{
+		connect: p.Append(nil, c.version), forwarded: forwarded,
+		foreign: forwarded && f.node != c.b.cluster.Node(),
+	}
 	c.marks.Or(markMovable)
 }
 
@@ -157,7 +161,7 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 
 func (c *conn) beginMove(stopping bool) bool {
 	m := c.movable()
-	if m == nil || stopping && !m.forwarded {
+	if m == nil || stopping && !m.foreign {
 		return false
 	}
 	defer c.Flush()

@@ -187,3 +187,19 @@ func TestAStoppingNodeGetsNoGroupBack(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoppingNodeMovesOnlyTheClientsOfOthers(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		id := w.device(w.nodes[0].p, "d", true).ClientID()
+		pause(time.Second)
+		for _, step := range []struct{ node, left int }{{1, 0}, {0, 1}} {
+			p := w.nodes[step.node].p
+			w.handOver(id, p)
+			p.b.HandOver([]byte{store.ShardOf(id)}, true)
+			if pause(time.Second); len(p.b.Clients()) != step.left {
+				t.Errorf("%v: %d clients", step, len(p.b.Clients()))
+			}
+			pause(5 * time.Second) // it returns, because the shard has stayed
+		}
+	})
+}
