@@ -5,9 +5,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/internal/lib/stack"
 	"github.com/uniomq/unio/internal/transport/httpserver"
@@ -21,6 +23,8 @@ import (
 type firstRead [4 << 10]byte
 
 var firstReads = sync.Pool{New: func() any { return new(firstRead) }}
+
+const badRequest = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"
 
 // greet reads the beginning of a new connection, and upgrades it or passes it to http.Server.
 func (l *Listener) greet(hc *httpConn) {
@@ -38,6 +42,10 @@ func (l *Listener) greet(hc *httpConn) {
 	stop()
 	switch {
 	case hc.err != nil:
+		if hc.begun { // with another protocol
+			_ = hc.SetWriteDeadline(time.Now().Add(controlTimeout))
+			_, _ = io.WriteString(hc, badRequest)
+		}
 		_ = hc.Close()
 		l.report(hc)
 	case !l.direct(hc, p):
