@@ -34,6 +34,9 @@ func (b *Broker) attach(
 	}
 	defer b.registry.release(sub)
 	at, err := store.Attached{}, errStaleTicket
+	if in.ticket == nil {
+		b.publishHeld(sub)
+	}
 	if in.ticket == nil || in.ticket.fits(c, sub) {
 		at, err = b.attachStore(c, sub, fresh, replaced)
 	}
@@ -249,13 +252,11 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	c.b.mode.release(c)
 	c.leavePlace()
 	retained := c.takeBacklog()
-	w, expiry := c.will(), c.expiry
+	var grace uint32
 	if c.handedOver() {
-		if expiry = max(expiry, moveGrace); w != nil {
-			w = &will{client: w.client, Will: w.Will}
-			w.Delay = max(w.Delay, moveGrace)
-		}
+		grace = moveGrace
 	}
+	w, expiry := c.will(), max(c.expiry, grace)
 	if errors.Is(c.closeCause(), errDisconnect) {
 		w = nil // [MQTT-3.1.2-10]
 	}
@@ -266,11 +267,12 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 		b.passOnLater(0, c.orphans(), func() {})
 		return
 	}
-	if w != nil && w.Delay == 0 {
+	if w != nil && max(w.Delay, grace) == 0 {
 		b.publishWill(w, sub)
 		w = nil
 	}
 	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
+	left.moving.Store(c.handedOver())
 	if t := c.sess.Tally(); t != nil {
 		left.tally.Store(t)
 		c.Lock()
@@ -282,7 +284,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	}
 	if w != nil {
 		w = &will{client: w.client, Will: w.Will} // a copy: the store has the original
-		w.At = now.Add(seconds(w.Delay))
+		w.At = now.Add(seconds(max(w.Delay, grace)))
 		left.will = w
 	}
 	sub.away.Store(left)
@@ -407,6 +409,7 @@ func (b *Broker) feedSession(s store.Session) error {
 	b.counters.sessions.Add(1)
 	sub.placed = true
 	left := new(away)
+	left.moving.Store(b.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
 	for _, f := range s.Subscriptions {
@@ -415,9 +418,6 @@ func (b *Broker) feedSession(s store.Session) error {
 	if s.Will != nil {
 		left.will = storedWill(s.Will)
 		left.will.client.ID = s.ClientID
-		if b.mode.sharesStore() && s.Will.At.After(clock.Now()) { // its connection may be moving
-			left.will.Delay = max(left.will.Delay, moveGrace)
-		}
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)

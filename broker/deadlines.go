@@ -29,9 +29,13 @@ func (a *away) resumeExpiry(date time.Time, interval time.Duration) {
 func (a *away) resumeWill(date time.Time) {
 	w, now := a.will, time.Now()
 	w.At = clock.Instant(date)
+	longest := w.Delay
+	if a.moving.Load() {
+		longest = max(longest, moveGrace)
+	}
 	if w.Delay > 0 && now.Sub(w.At) > unbelievable {
 		w.At, a.unsaved = now.Add(seconds(w.Delay)), true
-	} else if latest := now.Add(seconds(w.Delay)); w.At.After(latest) {
+	} else if latest := now.Add(seconds(longest)); w.At.After(latest) {
 		w.At = latest // the clock is behind
 	}
 }
@@ -123,6 +127,7 @@ func (a *away) clone() *away {
 		will: a.will, unsaved: a.unsaved, recorded: a.recorded, due: a.due, since: a.since,
 		cause: a.cause, username: a.username, counted: a.counted,
 	}
+	c.moving.Store(a.moving.Load())
 	c.tally.Store(a.tally.Load())
 	return c
 }

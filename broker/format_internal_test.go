@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
@@ -19,7 +20,13 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 	if p.Properties.SetTopicAlias(2); s.Resolve(p) != nil {
 		t.Fatal("no alias")
 	}
-	moved := ticket{7, 8, []byte("connect"), [32]byte{9}, []search{{"a/#", "a/b"}}, s.Export(nil)}
+	moved := ticket{
+		ref: 7, cursor: 8, connect: []byte("connect"), proof: [32]byte{9}, state: s.Export(nil),
+		searches: []search{{"a/#", "a/b", 1}}, newer: map[string]int{"a/c": 2}, begun: 3,
+	}
+	if got, err := decodeTicket(moved.encode()); err != nil || !reflect.DeepEqual(*got, moved) {
+		t.Errorf("got %v, %v", got, err)
+	}
 	lines := []string{fmt.Sprintf("ticket %x %x", moveMarker, moved.encode())}
 	m := &store.Message{Topic: "a/b", Payload: []byte("payload"), QoS: 1}
 	page := lookup.Page{

@@ -111,13 +111,14 @@ type member struct {
 	remote   remoteShards
 	obsolete refs                      // sessions in a shard that is being gained, which must end
 	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
+	stopping atomic.Bool               // see HandOver
 }
 
 // join makes the broker a member of a cluster, and r tell it of its shards.
 func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
-	m.shards.lose(0) // so that its version is not that of a broker alone
+	m.shards.join()
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
 	m.caller, _ = c.(caller)

@@ -123,6 +123,9 @@ func (c *conn) proxyPaused() bool {
 // the broker is stopping, only the clients of other brokers follow. HandOver waits for up to two
 // seconds. It is for a Cluster.
 func (b *Broker) HandOver(shards []byte, stopping bool) {
+	if stopping {
+		b.cluster.stopping.Store(true)
+	}
 	if !b.cluster.calls() {
 		return
 	}
@@ -227,7 +230,7 @@ func (c *conn) issueTicket() []byte {
 		t.proof = *proof
 	}
 	if m.connect = nil; bl != nil {
-		t.searches = bl.positions()
+		t.searches, t.newer, t.begun = bl.positions(), bl.newer, bl.begun
 	}
 	data := t.encode()
 	if m.forwarded {

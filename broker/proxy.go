@@ -175,6 +175,10 @@ func (p *proxy) ended(err error) {
 		p.c.LetRead() // the last packet may be a DISCONNECT
 	}
 	p.c.Unlock()
+	if p.c.b.cluster.stopping.Load() { // the links close before the broker does
+		p.c.Close(mqtt.ServerShuttingDown)
+		return
+	}
 	p.c.Close(errForwarded)
 }
 

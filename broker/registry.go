@@ -50,6 +50,8 @@ func (s *subscriber) setRef(ref store.Ref) { s.stored.Store(uint64(ref)) }
 type away struct {
 	will    *will // the delayed will; nil: none
 	unsaved bool  // the store must get the deadlines again
+	// the last connection may come with a ticket; any goroutine may clear it
+	moving atomic.Bool
 	// due in the store, in nanoseconds since 1970, if it is from another run or broker; otherwise 0
 	recorded int64
 

@@ -37,6 +37,13 @@ func (h *shardsHere) has(shard byte) bool {
 	return set.Has(shard)
 }
 
+// join tells a broker without shards from one without a cluster: see Broker.Shards.
+func (h *shardsHere) join() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.version++
+}
+
 func (h *shardsHere) gain(shard byte) {
 	var t term
 	t.ctx, t.end = context.WithCancelCause(context.Background())

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -20,11 +21,16 @@ type ticket struct {
 	connect  []byte
 	proof    [32]byte // see Prove
 	searches []search
-	state    []byte // see session.Session.Export
+	newer    map[string]int // as in backlog
+	begun    int            // as in backlog
+	state    []byte         // see session.Session.Export
 }
 
 // search is the position of a subscription in its retained messages.
-type search struct{ filter, from string }
+type search struct {
+	filter, from string
+	number       int // as in retainedCursor
+}
 
 // encode returns the ticket after its length.
 func (t *ticket) encode() []byte {
@@ -33,6 +39,11 @@ func (t *ticket) encode() []byte {
 	b = binary.AppendUvarint(b, uint64(len(t.searches)))
 	for _, s := range t.searches {
 		b = wire.AppendText(wire.AppendText(b, s.filter), s.from)
+		b = binary.AppendUvarint(b, uint64(s.number))
+	}
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.begun)), uint64(len(t.newer)))
+	for name, begun := range t.newer {
+		b = binary.AppendUvarint(wire.AppendText(b, name), uint64(begun))
 	}
 	b = append(b, t.state...)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
@@ -54,7 +65,12 @@ func decodeTicket(p []byte) (*ticket, error) {
 	t := &ticket{ref: store.Ref(d.Uint()), cursor: d.Uint(), connect: d.Bytes(d.Uint())}
 	copy(t.proof[:], d.Bytes(uint64(len(t.proof))))
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
-		t.searches = append(t.searches, search{d.Text(), d.Text()})
+		t.searches = append(t.searches, search{d.Text(), d.Text(), int(d.Uint())})
+	}
+	t.begun, t.newer = int(d.Uint()), make(map[string]int)
+	for n := d.Uint(); n > 0 && !d.Bad; n-- {
+		name := d.Text()
+		t.newer[name] = int(d.Uint())
 	}
 	t.state = d.P
 	return t, d.Err()
@@ -64,7 +80,7 @@ func (bl *backlog) positions() (all []search) {
 	for _, cur := range bl.cursors {
 		cur.dropPage()
 		if from, more := cur.Position(); more && cur.page == nil {
-			all = append(all, search{cur.filter, from})
+			all = append(all, search{cur.filter, from, cur.number})
 		}
 	}
 	return all
@@ -112,25 +128,49 @@ var errStaleTicket = fmt.Errorf(
 	"the session has ended, has a newer connection, or its will was published: %w",
 	mqtt.ClientIdentifierNotValid)
 
-// check returns an error unless the session waits for the ticket, if there is one.
+// check returns an error unless the session waits for the ticket. A connection without a ticket is
+// newer than one that is moving, and ends that wait.
 func (t *ticket) check(c *conn) error {
-	if t == nil {
+	if !c.b.mode.sharesStore() {
 		return nil
 	}
 	switch sub := c.b.registry.find(c.sessionKey()); {
+	case t == nil:
+		if away := sub.awaitedMove(); away != nil {
+			away.moving.Store(false)
+		}
 	case !c.b.cluster.shards.has(t.ref.Shard()):
 		return errMoved
-	case sub == nil || sub.ref() != t.ref || sub.conn.Load() != nil:
+	case sub.awaitedMove() == nil || sub.ref() != t.ref:
 		return errStaleTicket
 	}
 	return nil
 }
 
+// awaitedMove returns nil unless the session, which may be nil, accepts a ticket.
+func (s *subscriber) awaitedMove() *away {
+	if s != nil {
+		if away := s.away.Load(); away != nil && away.moving.Load() {
+			return away
+		}
+	}
+	return nil
+}
+
+// publishHeld publishes a will that only a move has delayed: a new connection must not discard it.
+// The caller holds sub.
+func (b *Broker) publishHeld(sub *subscriber) {
+	if away := sub.away.Load(); away != nil && away.will != nil && away.will.Delay == 0 {
+		away.will.At = time.Time{}
+		b.publishDue(sub)
+	}
+}
+
 // fits is check for a session that the caller holds. A client whose will was published must notice
 // that it has been away.
 func (t *ticket) fits(c *conn, sub *subscriber) bool {
-	away := sub.away.Load()
-	return sub.ref() == t.ref && (c.will() == nil || away != nil && away.will != nil)
+	away := sub.awaitedMove()
+	return away != nil && sub.ref() == t.ref && (c.will() == nil || away.will != nil)
 }
 
 // redeem continues where the last owner has stopped. The caller holds the lock of c.
@@ -140,8 +180,13 @@ func (t *ticket) redeem(c *conn, bt *batch) error {
 	c.cursor = t.cursor
 	for _, s := range t.searches {
 		if has, ok := c.b.index.Get(s.filter, c.sub); ok {
-			c.expect(s.filter, s.filter, mqtt.SubscribeOptions(has.Options), has.ID).Back(s.from)
+			cur := c.expect(s.filter, s.filter, mqtt.SubscribeOptions(has.Options), has.ID)
+			cur.Back(s.from)
+			cur.number = s.number
 		}
+	}
+	if bl := c.backlog(); bl != nil {
+		bl.newer, bl.begun = t.newer, max(bl.begun, t.begun)
 	}
 	return err
 }

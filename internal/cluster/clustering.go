@@ -560,6 +560,7 @@ func (p *Part) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()
 	p.stopping.Store(true)
+	p.b.HandOver(nil, true) // it may lead no group
 	p.replica.Retire()
 	leads, progress := p.replica.Leads(), time.Now()
 	for len(p.replica.Members()) > 1 && leads > 0 &&

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	stdnet "net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,7 @@ type wire struct {
 	bytes    int // of frames
 	most     int // that bytes has been
 	ended    chan struct{}
+	streams  []stdnet.Conn // of proxied clients; net.mu guards it
 }
 
 // frame is for a Node, or for a Replica.
@@ -72,13 +74,14 @@ func (p *port) Forward(
 	_ context.Context, node uint64, f *broker.Forwarded,
 ) (stdnet.Conn, error) {
 	p.net.mu.Lock()
-	to := p.net.ports[node]
-	p.net.mu.Unlock()
-	if to == nil {
+	defer p.net.mu.Unlock()
+	w := p.out[node]
+	if w == nil || p.net.ports[node] == nil {
 		return nil, errors.New("it is down")
 	}
 	here, there := memnet.Pipe()
-	go to.b.ServeForwarded(f, there)
+	w.streams = append(w.streams, here)
+	go w.to.b.ServeForwarded(f, there)
 	return here, nil
 }
 
@@ -185,6 +188,9 @@ func (n *net) cut(a, b *port) {
 	noticed.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	for _, s := range slices.Concat(there.streams, back.streams) {
+		_ = s.Close()
+	}
 	delete(a.out, b.id)
 	delete(b.out, a.id)
 }

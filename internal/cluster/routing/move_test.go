@@ -2,6 +2,7 @@ package routing_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -87,15 +88,7 @@ func TestOnlyAMoveThatFailsPublishesTheWill(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		here := w.nodes[0].p
 		watcher, id := w.device(here, "watcher", false).subscribe("will", 1), w.nameAt(here, "d")
-		o := client.Options{Connect: mqtt.Connect{
-			Version: mqtt.V5, ClientID: id, Will: &mqtt.Will{Topic: "will", QoS: 1},
-		}}
-		o.Connect.Properties.SetSessionExpiry(1)
-		nc, _ := here.l.Dial()
-		c, err := client.Connect(t.Context(), nc, o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := w.mortalAt(here, id, 0)
 		defer c.Close()
 		w.nodes[2].p.b.Reconfigure(broker.Options{Authenticator: noLogin{}})
 		for node, wills := range []int{0, 0, 1} { // the first shard stays where it is
@@ -115,7 +108,8 @@ func TestAMovingConnectionGivesWayToANewerOne(t *testing.T) {
 		old := w.device(p, "d", true)
 		pause(time.Second)
 		p.b.HandOver([]byte{store.ShardOf(old.ClientID())}, false)
-		newer := w.device(p, "d", true)
+		newer := w.mortalAt(p, old.ClientID(), 60)
+		defer newer.Close()
 		if !within(5*time.Second, old.Done()) || within(15*time.Second, newer.Done()) {
 			t.Error("the newer connection has not won")
 		}
@@ -200,6 +194,71 @@ func TestAStoppingNodeMovesOnlyTheClientsOfOthers(t *testing.T) {
 				t.Errorf("%v: %d clients", step, len(p.b.Clients()))
 			}
 			pause(5 * time.Second) // it returns, because the shard has stayed
+		}
+	})
+}
+
+// mortalAt connects a client with a stored session, and a will on the topic "will".
+func (w *world) mortalAt(p *process, id string, delay uint32) *client.Client {
+	will := &mqtt.Will{Topic: "will", QoS: 1}
+	will.Properties.SetWillDelay(delay)
+	o := client.Options{Connect: mqtt.Connect{Version: mqtt.V5, ClientID: id, Will: will}}
+	o.Connect.Properties.SetSessionExpiry(1 + delay)
+	nc, _ := p.l.Dial()
+	c, err := client.Connect(w.t.Context(), nc, o)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return c
+}
+
+func TestAReconnectDuringAMoveDiscardsOnlyADelayedWill(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, wills := w.nodes[0].p, 0
+		watcher := w.device(here, "watcher", false).subscribe("will", 1)
+		for i, delay := range []uint32{0, 0, 30, 30} {
+			id, next := w.nameAt(here, fmt.Sprint("d", i)), w.nodes[i%2].p
+			old := w.mortalAt(here, id, delay)
+			pause(time.Second)
+			here.b.HandOver([]byte{store.ShardOf(id)}, false)
+			_ = old.Close()
+			next.b.Reconfigure(broker.Options{Authenticator: noLogin{}}) // for the ticket
+			w.orders.give(store.ShardOf(id), next.member)
+			pause(2 * time.Second)
+			next.b.Reconfigure(broker.Options{})
+			_ = w.mortalAt(next, id, delay).Disconnect(t.Context(), nil)
+			if delay == 0 {
+				wills++
+			}
+			if pause(time.Minute); len(watcher.messages()) != wills {
+				t.Fatalf("case %d: %d wills, want %d", i, len(watcher.messages()), wills)
+			}
+		}
+	})
+}
+
+func TestAMovingConnectionGivesWayToANewerOneThatHasLeft(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.nodes[0].p
+		old := w.device(p, "d", true)
+		pause(time.Second)
+		p.b.HandOver([]byte{store.ShardOf(old.ClientID())}, false)
+		_ = w.mortalAt(p, old.ClientID(), 60).Disconnect(t.Context(), nil)
+		if !within(5*time.Second, old.Done()) {
+			t.Error("the older connection has got the session back")
+		}
+	})
+}
+
+func TestAStoppingNodeTellsItsProxiedClients(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, owner := w.nodes[0].p, w.nodes[1].p
+		c := w.mortalAt(here, w.nameAt(owner, "d"), 0)
+		defer c.Close()
+		here.b.HandOver(nil, true)
+		w.net.cut(here.port, owner.port)
+		if !within(time.Second, c.Done()) || !errors.Is(c.Err(), mqtt.ServerShuttingDown) {
+			t.Errorf("got %v", c.Err())
 		}
 	})
 }

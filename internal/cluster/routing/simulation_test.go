@@ -426,11 +426,25 @@ func (w *world) disturb() {
 			w.count(&w.moves)
 			return
 		}
-		for range n {
-			if w.orders != nil {
-				w.orders.move(byte(w.intN(store.Shards)))
-			}
+		if w.orders != nil {
+			w.move(n)
 		}
+	}
+}
+
+// move gives n shards to any process. Some owners hand over their clients first.
+func (w *world) move(n int) {
+	shards := make([]byte, n)
+	for i := range shards {
+		shards[i] = byte(w.intN(store.Shards))
+	}
+	for _, m := range w.nodes {
+		if w.intN(2) == 0 {
+			m.process().b.HandOver(shards, false)
+		}
+	}
+	for _, shard := range shards {
+		w.orders.move(shard)
 	}
 }
 
