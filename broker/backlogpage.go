@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // A backlog gets the retained messages of partitioned shards page by page.
@@ -103,7 +104,7 @@ func (c *conn) askForPage(bl *backlog, cur *retainedCursor) {
 					bl.cursors = append(slices.Delete(bl.cursors, i, i+1), cur)
 				}
 			})
-			sleep(c.b.ctx, lookupRetry)
+			clock.Sleep(c.b.ctx, lookupRetry)
 		}
 		c.pumpAfter(func() {
 			if bl.fetching = false; err != nil || c.backlog() != bl {
@@ -115,16 +116,6 @@ func (c *conn) askForPage(bl *backlog, cur *retainedCursor) {
 			}
 		})
 	})
-}
-
-// sleep reports whether ctx has lasted for d.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func (c *conn) pumpAfter(change func()) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -140,7 +141,7 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	ctx, cancel := context.WithTimeout(b.ctx, quiesceTime)
 	defer cancel()
 	var stored []<-chan error
-	for len(moving) > 0 && sleep(ctx, quiescePoll) {
+	for len(moving) > 0 && clock.Sleep(ctx, quiescePoll) {
 		moving = slices.DeleteFunc(moving, func(c *conn) bool {
 			done := c.tryMove()
 			if done != nil {

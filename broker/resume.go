@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -61,7 +62,8 @@ func (p *proxy) resume(ticket []byte) {
 				return
 			}
 		}
-		again = !errors.Is(err, errTicketRefused) && sleep(ctx, resumeRetry+time.Since(began)/8)
+		again = !errors.Is(err, errTicketRefused) &&
+			clock.Sleep(ctx, resumeRetry+time.Since(began)/8)
 	}
 	c.Close(errMoved)
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -20,7 +21,7 @@ import (
 // not be changed, but may be kept.
 //
 // In a cluster the methods may have to ask other brokers. If one does not answer, they find less:
-// see Reporting.
+// see Reporting. There, Delete and Restore take one transaction per message.
 type Retained struct {
 	b     *Broker
 	local bool
@@ -50,7 +51,7 @@ func (r Retained) patiently(try func(context.Context) (lookup.Page, error)) (loo
 	ctx, cancel := context.WithTimeout(r.b.ctx, homeTime)
 	defer cancel()
 	for {
-		if p, err := try(ctx); err == nil || !sleep(ctx, lookupRetry) {
+		if p, err := try(ctx); err == nil || !clock.Sleep(ctx, lookupRetry) {
 			return p, err
 		}
 	}

@@ -123,8 +123,8 @@ func (f *figures) twenty() {
 	extrapolate := func(three, six float64) float64 { return six + max(six-three, 0)/3*(nodes-6) }
 	fmt.Printf("\n## %d nodes, extrapolated\n\nThese are not measurements. They assume three "+
 		"replicas, %d busy cores per node, and that each further\nnode adds to the cluster's "+
-		"total cost what the fourth to the sixth did. That is pessimistic: six nodes\non one "+
-		"host make smaller batches.\n\n| | |\n|---|--:|\n| live heap per node for 10 million "+
+		"total cost what the fourth to the sixth did."+
+		"\n\n| | |\n|---|--:|\n| live heap per node for 10 million "+
 		"such devices; Go may need twice that | %.1f GB |\n", nodes, busyCores,
 		extrapolate(3*f.three, 6*f.six)*devices/nodes/1e9)
 	first, least := "", math.Inf(1)

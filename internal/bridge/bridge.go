@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -102,7 +103,7 @@ func (b *bridge) host(ctx context.Context) {
 				return
 			}
 			b.failed(err)
-			sleep(ctx, openRetry)
+			clock.Sleep(ctx, openRetry)
 		}
 	}
 	b.status.enter(Waiting, nil)
@@ -192,7 +193,7 @@ func (b *bridge) run(ctx context.Context) {
 			return
 		}
 		b.address = (b.address + 1) % len(b.cfg.Addresses)
-		if !sleep(ctx, pause.next(connected, time.Since(began))) {
+		if !clock.Sleep(ctx, pause.next(connected, time.Since(began))) {
 			return
 		}
 	}
@@ -220,7 +221,7 @@ func (b *bridge) due(ctx context.Context, first bool) bool {
 		b.status.enter(Idle, nil)
 	}
 	for b.waiting() < max(b.cfg.Threshold, 1) {
-		if !sleep(ctx, lazyCheck) {
+		if !clock.Sleep(ctx, lazyCheck) {
 			return false
 		}
 	}
@@ -232,18 +233,6 @@ func (b *bridge) waiting() int { return b.link.Load().Waiting() }
 
 // lazyCheck is how often a lazy bridge looks whether enough messages wait, or none.
 const lazyCheck = time.Second
-
-// sleep waits for d. It returns false if ctx ends before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // pause chooses how long a bridge waits before it connects again: a random time, whose limit
 // doubles with each attempt that fails.
@@ -275,7 +264,7 @@ var errIdle = errors.New("nothing to send")
 func (b *bridge) watch(ctx context.Context, end context.CancelCauseFunc) {
 	last, quiet := b.status.messages(), time.Now()
 	tried := time.Now()
-	for sleep(ctx, lazyCheck) {
+	for clock.Sleep(ctx, lazyCheck) {
 		now := b.status.messages()
 		if now != last || b.waiting() > 0 {
 			last, quiet = now, time.Now()

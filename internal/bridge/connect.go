@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -49,7 +50,7 @@ func (b *bridge) attempt(ctx context.Context) error {
 	if b.wasClosed(err) {
 		for i, m := range experiment {
 			// services limit CONNECTs
-			if i > 0 && !sleep(ctx, min(b.cfg.Restart.Base, time.Second)) {
+			if i > 0 && !clock.Sleep(ctx, min(b.cfg.Restart.Base, time.Second)) {
 				return ctx.Err()
 			}
 			err = b.connect(ctx, m)

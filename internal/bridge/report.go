@@ -29,7 +29,7 @@ func (s *Bridges) WriteList(w io.Writer) error { return json.NewEncoder(w).Encod
 func (s *Bridges) report(ctx context.Context) {
 	published := make(map[string]string)
 	last := time.Now()
-	for sleep(ctx, clock.UntilSecond()) {
+	for clock.Sleep(ctx, clock.UntilSecond()) {
 		s.mu.Lock()
 		if s.changed {
 			s.reapply()

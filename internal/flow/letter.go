@@ -112,7 +112,7 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 			w.fail(err)
 		} else if err != nil {
 			w.failing("waits", err)
-			sleep(w.ctx, openRetry)
+			clock.Sleep(w.ctx, openRetry)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (w *worker) tellErrorAction(about *job, letter *store.Message) {
 			break
 		}
 		w.retryLater(j.err)
-		sleep(w.ctx, min(sink.RetryAfter(j.err), maxPause))
+		clock.Sleep(w.ctx, min(sink.RetryAfter(j.err), maxPause))
 	}
 	about.done = j.done
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
@@ -49,7 +50,7 @@ func (s *Flows) host(
 			for here.Err() == nil {
 				if err := once(here); here.Err() == nil {
 					failed(err)
-					sleep(here, openRetry)
+					clock.Sleep(here, openRetry)
 				}
 			}
 			if ctx.Err() == nil { // another node goes on

@@ -278,21 +278,6 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 	return in.workers[maphash.String(in.seed, key)%uint64(len(in.workers))]
 }
 
-// sleep waits for d. It returns false if ctx ends before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // backoff returns how long to wait after a number of attempts that have failed: a random time whose
 // limit doubles with each attempt.
 func backoff(failures int) time.Duration {

@@ -11,13 +11,14 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
 // attempt is try for the action of the worker, with its counters.
 func (w *worker) attempt(all []*job) {
-	if len(all) == 0 || !sleep(w.ctx, w.r.status.pause()) {
+	if len(all) == 0 || !clock.Sleep(w.ctx, w.r.status.pause()) {
 		return
 	}
 	began := time.Now()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -50,7 +51,7 @@ func (r *runner) standBy() (stop func()) {
 		}
 		defer c.Close(true)
 		for !r.hasRun(ctx) {
-			if !sleep(ctx, standbyCheck) {
+			if !clock.Sleep(ctx, standbyCheck) {
 				return
 			}
 		}

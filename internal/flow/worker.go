@@ -60,7 +60,7 @@ func (w *worker) run() {
 	for w.take(); w.ctx.Err() == nil; w.take() {
 		if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
 			w.failing("waits", err)
-			sleep(w.ctx, openRetry)
+			clock.Sleep(w.ctx, openRetry)
 			continue
 		}
 		if w.refused.waiting {
@@ -155,7 +155,7 @@ func (w *worker) retryLater(err error) {
 	}
 	w.r.status.retries.Add(1)
 	w.failing("is retrying", err)
-	sleep(w.ctx, backoff(w.failures))
+	clock.Sleep(w.ctx, backoff(w.failures))
 	w.failures++
 }
 

@@ -48,9 +48,7 @@ type Entry struct {
 // Append encodes the request.
 func (r *Request) Append(b []byte) []byte {
 	b = append(b, byte(r.Op))
-	for _, word := range r.Shards {
-		b = binary.BigEndian.AppendUint64(b, word)
-	}
+	b = wire.AppendShards(b, &r.Shards)
 	b = wire.AppendText(wire.AppendText(b, r.Name), r.From)
 	return appendOptional(binary.AppendUvarint(b, uint64(r.Limit)), r.Message)
 }
@@ -59,9 +57,7 @@ func (r *Request) Append(b []byte) []byte {
 func DecodeRequest(p []byte) (r Request, err error) {
 	d := &wire.Decoder{P: p}
 	r.Op = Op(d.Byte())
-	for i := range r.Shards {
-		r.Shards[i] = d.Fixed()
-	}
+	r.Shards = d.Shards()
 	r.Name, r.From = d.Text(), d.Text()
 	r.Limit, r.Message = int(min(d.Uint(), PageEntries)), readOptional(d)
 	return r, d.Err()

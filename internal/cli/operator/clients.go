@@ -184,6 +184,10 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 
 // silent says which machines of a cluster have not answered.
 func silent(missing []string) string {
+	if len(missing) > 1 {
+		return fmt.Sprintf("%s are not responding. Data that only these nodes have is missing.",
+			strings.Join(missing, " and "))
+	}
 	return fmt.Sprintf("%s is not responding. Data that only this node has is missing.",
 		strings.Join(missing, " and "))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -41,7 +42,7 @@ func (n *Node) tellAbsent() {
 }
 
 func absentFrame(group string, absent store.ShardSet) []byte {
-	return append(appendShards([]byte{frameAbsent}, &absent), group...)
+	return append(wire.AppendShards([]byte{frameAbsent}, &absent), group...)
 }
 
 func (v *nodeView) learnAbsent(group string, absent store.ShardSet) {

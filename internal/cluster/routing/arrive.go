@@ -31,7 +31,7 @@ type arrival struct {
 // arrive gives a message to the broker, and replies when that is durable.
 func (in *arrival) arrive(d *wire.Decoder) error {
 	in.number, in.a.Source, in.a.Number = d.Uint(), d.Fixed(), d.Uint()
-	fresh := readShards(d)
+	fresh := d.Shards()
 	if d.Bad {
 		return d.Err()
 	}

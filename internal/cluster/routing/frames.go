@@ -157,7 +157,7 @@ func parcelFrame(number uint64, to *sentFrame) []byte {
 		b[0] = framePaced
 	}
 	b = binary.BigEndian.AppendUint64(b, f.source)
-	return p.Append(appendShards(binary.AppendUvarint(b, f.number), &to.fresh))
+	return p.Append(wire.AppendShards(binary.AppendUvarint(b, f.number), &to.fresh))
 }
 
 // parcel returns the Parcel with only the places of the frame.
@@ -174,23 +174,9 @@ func (s *sentFrame) parcel() broker.Parcel {
 	return p
 }
 
-func appendShards(b []byte, s *store.ShardSet) []byte {
-	for _, word := range s {
-		b = binary.BigEndian.AppendUint64(b, word)
-	}
-	return b
-}
-
-func readShards(d *wire.Decoder) (s store.ShardSet) {
-	for i := range s {
-		s[i] = d.Fixed()
-	}
-	return s
-}
-
 func replyFrame(number uint64, missing *store.ShardSet, taken bool) []byte {
 	b := append(make([]byte, 0, 48), frameReply)
-	b = appendShards(binary.AppendUvarint(b, number), missing)
+	b = wire.AppendShards(binary.AppendUvarint(b, number), missing)
 	if taken {
 		return append(b, 1)
 	}
@@ -281,7 +267,7 @@ func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
 		question, there := d.Uint(), d.Byte() != 0
 		learn = func() { n.learnWaiting(question, there) }
 	case frameAbsent:
-		absent := readShards(d)
+		absent := d.Shards()
 		group := string(d.P)
 		learn = func() { n.nodes[from].learnAbsent(group, absent) }
 	case frameDoors:
@@ -300,7 +286,7 @@ func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
 		number := d.Uint()
 		learn = func() { n.answered(from, number) }
 	case frameReply:
-		number, missing, taken := d.Uint(), readShards(d), d.Byte() != 0
+		number, missing, taken := d.Uint(), d.Shards(), d.Byte() != 0
 		learn = func() { n.reply(number, &missing, taken) }
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry,
 		frameRecent, frameReplaced, frameTime:
