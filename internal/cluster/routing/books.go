@@ -184,19 +184,22 @@ func (n *Node) discard(w *will) {
 	}
 }
 
-// awaitCopies waits until most nodes have a will. A node that is cut off waits until claimTime
-// after the claim has begun.
+// awaitCopies waits until most nodes have a will, and the owner that grants the next claim. For
+// that one, and if it is cut off, a node waits until claimTime after the claim has begun.
 func (n *Node) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	id, _ := store.SplitKey(w.key)
 	t := time.AfterFunc(claimTime-time.Since(began), func() { n.do(func() { n.wills.wake(id) }) })
 	defer t.Stop()
 	defer n.do(func() { delete(n.wills.uncopied, w.number) })
 	n.await(ctx, id, func() bool {
-		if n.level < willsLevel || w.book == nil || n.copied(w) {
+		late := time.Since(began) >= claimTime
+		owner := n.wills.readers[n.shards[store.ShardOf(w.key)].owner]
+		if n.level < willsLevel || w.book == nil ||
+			n.copied(w) && (late || owner == nil || owner.has >= w.number) {
 			return true
 		}
 		n.wills.uncopied[w.number] = w
-		return !n.inTouch() && time.Since(began) >= claimTime
+		return !n.inTouch() && late
 	})
 }
 

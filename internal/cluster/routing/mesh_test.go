@@ -46,8 +46,9 @@ type wire struct {
 	more     sync.Cond
 	frames   []frame
 	cut      bool
-	bytes    int // of frames
-	most     int // that bytes has been
+	bytes    int          // of frames
+	delay    atomic.Int64 // as in port
+	most     int          // that bytes has been
 	ended    chan struct{}
 	streams  []stdnet.Conn // of proxied clients; net.mu guards it
 }
@@ -126,7 +127,7 @@ func (w *wire) carry() {
 			return
 		}
 		if w.from != w.to {
-			pause(n.within(2*time.Millisecond) + time.Duration(w.from.delay.Load()))
+			pause(n.within(2*time.Millisecond) + time.Duration(w.from.delay.Load()+w.delay.Load()))
 		}
 		for _, f := range frames {
 			if f.forReplica {

@@ -283,3 +283,20 @@ func TestWillsThatCannotWaitAreCounted(t *testing.T) {
 		}
 	})
 }
+
+func TestAReconnectDoesNotOvertakeTheCopyOfAWill(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		first, owner := w.nodes[0].p, w.nodes[1].p
+		heir := w.device(owner, "heir", false).subscribe("status/#", 1)
+		first.port.out[owner.port.id].delay.Store(int64(100 * time.Millisecond))
+		for i, next := range []*process{owner, w.nodes[2].p} {
+			d := sensor{id: w.nameAt(owner, fmt.Sprint("d", i)), qos: 1}
+			_ = d.connect(t, first).Close()
+			c := d.connect(t, next)
+			if pause(10 * time.Second); len(heir.messages()) != i+1 {
+				t.Errorf("%d wills after %d connections", len(heir.messages()), i+1)
+			}
+			_ = c.Disconnect(t.Context(), nil)
+		}
+	})
+}
