@@ -56,7 +56,8 @@ var clusterOptions = []Option{
 		Kind:  Text,
 		Fixed: true,
 		Doc: "The host and port at which the other nodes reach this one, such as " +
-			"node1.example:7883. Default: the host name and the port of cluster_listener.",
+			"node1.example:7883. %h stands for the host name. Default: the host name and the " +
+			"port of cluster_listener.",
 		set: func(t *target, v value) error {
 			if _, _, err := net.SplitHostPort(v.text); err != nil {
 				return expected("a host and a port, such as node1.example:7883, not %q", v.text)

@@ -1,4 +1,5 @@
 # A cluster of three nodes, each with a disk of its own. docs/cluster.md describes clusters.
+# It needs Kubernetes 1.30 or later, for the sleep action of preStop.
 #
 #   kubectl create secret generic unio --from-literal=cluster="$(head -c 32 /dev/urandom | base64)"
 #   kubectl apply -f kubernetes.yaml
@@ -18,6 +19,7 @@ data:
     persistence_location /data/
 
     cluster_name home
+    cluster_address %h.unio-machines:7883
     cluster_seed unio-0.unio-machines unio-1.unio-machines unio-2.unio-machines
     cluster_secret_file /secret/cluster
 ---
@@ -74,8 +76,6 @@ spec:
       labels:
         app: unio
     spec:
-      # other nodes know this one by its full name
-      setHostnameAsFQDN: true
       # the broker begins as root, and becomes this user
       securityContext:
         fsGroup: 1883

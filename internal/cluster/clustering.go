@@ -252,7 +252,8 @@ func places(cfg *config.Config, secret bool) (listen, advertised string) {
 // Advertised returns the address under which other machines reach the one with a configuration.
 func Advertised(cfg *config.Config) string {
 	if cfg.Cluster.Advertised != "" {
-		return cfg.Cluster.Advertised
+		name, _ := os.Hostname()
+		return strings.ReplaceAll(cfg.Cluster.Advertised, "%h", name)
 	}
 	host := cfg.Cluster.Address
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
