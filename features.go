@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
@@ -56,6 +57,9 @@ func newFeatures(v *services) (all part.List) {
 type (
 	withRoutes interface {
 		Routes(*admin.API, *fanout.Machines)
+	}
+	withProblems interface {
+		Problems(*admin.Caller) []api.Finding
 	}
 	withMetrics   interface{ Metrics() []metrics.Metric }
 	withDocuments interface{ Documents() []documents.Kind }
@@ -120,4 +124,11 @@ func (s *Server) redact(line string) string {
 		line = f.Redact(line)
 	}
 	return line
+}
+
+func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
+	for _, f := range having[withProblems](s.features) {
+		all = append(all, f.Problems(c)...)
+	}
+	return all
 }

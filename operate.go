@@ -118,6 +118,9 @@ func (s *Server) Folders() []string {
 // hour. It is empty if there are operators already, or if no admin listener has a loopback address.
 func (s *Server) SetupLink() string { return s.admin.SetupLink() }
 
+// ConsoleURL returns the URL of the web console. It is empty if no admin listener has a port.
+func (s *Server) ConsoleURL() string { return s.admin.ConsoleURL() }
+
 // clientOf returns a client of a user, and its mount point. Without a user it is anonymous. It has
 // logged in at the first listener that may accept it, or else at the first one.
 func (s *Server) clientOf(id, user string) (_ *broker.Client, mountPoint string) {

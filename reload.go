@@ -67,9 +67,12 @@ func (s *Server) reload(cfg *config.Config) error {
 	for _, w := range slices.Concat(cfg.Warnings, next.Warnings) {
 		s.log.Warn(w.String())
 	}
-	for _, w := range slices.Concat(next.Restart, unchangeable(s.inForce.Load(), cfg)) {
-		s.log.Warn(w + "; this needs a restart")
+	pending := slices.Concat(next.Restart, unchangeable(s.inForce.Load(), cfg))
+	for i := range pending {
+		pending[i] += "; this needs a restart"
+		s.log.Warn(pending[i])
 	}
+	s.pending.Store(&pending)
 	s.inForce.Store(cfg)
 	next.Use()
 	return nil

@@ -33,6 +33,8 @@ func (s *Server) sources() api.Sources {
 		ChangeUsers: s.changeUsers, Visit: s.listening.Visit,
 		Config: s.inForce.Load, CheckFiles: CheckFiles,
 		Read: s.readConfig, Reload: s.reloadConfig,
+		Pending:  func() []string { return *s.pending.Load() },
+		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
 	}
 }
 

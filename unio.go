@@ -38,12 +38,14 @@ import (
 	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
+	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpapi"
@@ -91,6 +93,8 @@ type Server struct {
 	broker   *broker.Broker
 	control  *control.Endpoints
 	timeline *timeline.Timeline
+	lastSeen *lastseen.Log
+	unserved unserved.Uses
 	reasons  *reason.Finder
 	program  []Hooks
 
@@ -118,6 +122,7 @@ type Server struct {
 	changing chan struct{}                 // holds a value while change or Shutdown runs
 	stopping chan struct{}                 // closed by Shutdown
 	inForce  atomic.Pointer[config.Config] // the configuration that is in use; Reload replaces it
+	pending  atomic.Pointer[[]string]      // what the last reload could not change
 }
 
 // New returns a server for a configuration. The server does not listen yet. New reads the password
@@ -140,6 +145,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		broker: broker.Make(), timeline: timeline.New(), failed: make(chan error, 1),
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
 	}
+	s.pending.Store(new([]string))
 	s.make()
 	s.cluster.Recall(cfg, s.documents())
 	p, err := s.parts.Prepare(cfg)
@@ -157,7 +163,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 // make makes the parts.
 func (s *Server) make() {
 	log, b := s.log, s.broker
-	s.control = control.New(b)
+	s.control, s.lastSeen = control.New(b), lastseen.New(log, s.timeline)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
 		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
@@ -213,6 +219,7 @@ func (s *Server) make() {
 		f.Routes(s.admin.API, s.machines)
 	}
 	s.parts = part.List{
+		s.lastSeen, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.features, operations,
 	}
@@ -248,9 +255,13 @@ func (s *Server) observe(cfg *config.Config) {
 func (s *Server) hooks(cfg *config.Config) broker.Options {
 	o := broker.Options{
 		Authenticator: s.access.Authenticator, Authorizer: s.access.Judge(), HoldLogin: s.HoldLogin,
-		Interceptors: []broker.Interceptor{s.control}, Follower: s.spans.Follower(),
+		Interceptors: []broker.Interceptor{s.unserved.Beside(s.control)},
+		Follower:     s.spans.Follower(),
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
-			broker.Events{Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet},
+			broker.Events{
+				Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet,
+				Subscribed: s.unserved.Subscribed,
+			},
 			s.timeline.Observe(s.reasons, s.access.Why)),
 	}
 	for _, f := range having[withFirstHooks](s.features) {

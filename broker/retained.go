@@ -43,9 +43,9 @@ func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed 
 	}
 	if old != nil {
 		old.stale.Store(true)
-		b.counters.retainedBytes.Add(-int64(len(old.message.Payload)))
+		b.counters.countRetained(old.message, -1)
 	}
-	b.counters.retainedBytes.Add(int64(len(m.Payload)))
+	b.counters.countRetained(m, 1)
 	b.mode.retained(b, m.Topic)
 	return fresh, true
 }
@@ -104,7 +104,7 @@ func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
 		return false
 	}
 	old.stale.Store(true)
-	b.counters.retainedBytes.Add(-int64(len(m.Payload)))
+	b.counters.countRetained(m, -1)
 	b.mode.retained(b, m.Topic)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(&store.Message{Topic: m.Topic}, nil)
@@ -120,7 +120,7 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 		return false
 	}
 	b.sweep.note(m)
-	b.counters.retainedBytes.Add(int64(len(m.Payload)))
+	b.counters.countRetained(m, 1)
 	b.mode.retained(b, m.Topic)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(m, fresh)

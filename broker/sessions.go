@@ -131,6 +131,17 @@ func (s Session) Client() *Client {
 	return nil
 }
 
+// Expiry returns the Session Expiry Interval of the connected client, in seconds, or 0.
+func (s Session) Expiry() uint32 {
+	c := s.sub.conn.Load()
+	if c == nil {
+		return 0
+	}
+	c.Lock()
+	defer c.Unlock()
+	return c.expiry
+}
+
 // Absence describes a session whose client is not connected.
 type Absence struct {
 	Since    time.Time // zero: before the start of the broker

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // DropCause says why a message did not reach a subscriber or was not accepted from a publisher.
@@ -51,6 +52,7 @@ type Stats struct {
 	SharedSubscriptions int64
 	Retained            int64 // messages
 	RetainedBytes       int64 // their payloads
+	RetainedSys         int64 // those of them below $SYS
 	RetainedPending     int64 // subscriptions whose retained messages have not all been sent
 	Unaccepted          int64 // connections whose CONNECT is not accepted yet
 	InFlight            int64 // messages that were sent to clients, and are not acknowledged yet
@@ -101,6 +103,7 @@ type counters struct {
 	waiting                                           atomic.Int64 // see Broker.AddWaiting
 	accepted, connects, refused, probes               atomic.Int64
 	expired, panics, tapLost                          atomic.Int64
+	retainedSys                                       atomic.Int64
 	shared, retainedBytes, retainedPending            atomic.Int64
 	dropped                                           [dropCauses]atomic.Int64
 	refusedBy                                         [refuseCauses]atomic.Int64
@@ -108,6 +111,14 @@ type counters struct {
 	authenticated                                     [authenticationOutcomes]atomic.Int64
 	latencies                                         [latencies]histogram
 	traffic                                           [stripes]stripe
+}
+
+// countRetained counts a retained message that comes (1) or goes (-1).
+func (n *counters) countRetained(m *store.Message, sign int64) {
+	n.retainedBytes.Add(sign * int64(len(m.Payload)))
+	if len(m.Payload) > 0 && isSys([]byte(m.Topic)) {
+		n.retainedSys.Add(sign)
+	}
 }
 
 // peak updates connectionsMax from the current number of clients.
@@ -131,6 +142,7 @@ func (b *Broker) Stats() Stats {
 		SharedSubscriptions: n.shared.Load(),
 		Retained:            int64(b.retained.Len()) + b.cluster.names.elsewhere().Messages,
 		RetainedBytes:       n.retainedBytes.Load() + b.cluster.names.elsewhere().Payloads,
+		RetainedSys:         n.retainedSys.Load(),
 		RetainedPending:     n.retainedPending.Load(),
 		Unaccepted:          n.unaccepted.Load(),
 		ConnectionsMax:      n.connectionsMax.Load(),

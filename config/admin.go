@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -25,8 +26,28 @@ type Admin struct {
 	FrameAncestors []string
 	// OIDC is the identity provider through which operators can log in.
 	OIDC OIDC
+	// Proxy is the reverse proxy that authenticates operators.
+	Proxy AuthProxy
 
 	sectionOf []int // for each listener the section of its lines
+}
+
+// AuthProxy is a reverse proxy that logs users in, and names them in a header.
+type AuthProxy struct {
+	Address netip.Addr // zero: there is none
+	Header  string
+	Admins  []string // all other users are viewers
+}
+
+func setAuthProxy(t *target, v value) error {
+	words := strings.Fields(v.text)
+	if len(words) == 2 {
+		if address, err := netip.ParseAddr(words[0]); err == nil {
+			t.cfg.Admin.Proxy.Address = address.Unmap()
+			return setOnce(&t.cfg.Admin.Proxy.Header, words[1])
+		}
+	}
+	return expected("an IP address and a header, such as 10.0.0.2 X-Remote-User, not %q", v.text)
 }
 
 // AccountsFile returns the file with the users and the API keys of admin listeners. It is empty if

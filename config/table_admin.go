@@ -23,6 +23,20 @@ var adminOptions = []Option{
 			"DNS rebinding.",
 		set: setWords(func(c *Config) *[]string { return &c.Admin.Hosts }),
 	},
+	{
+		Name: "admin_proxy_admin", Kind: Text, Repeated: true,
+		Doc: "A user of admin_proxy_auth who has the role admin. All others are viewers.",
+		set: func(t *target, v value) error {
+			t.cfg.Admin.Proxy.Admins = append(t.cfg.Admin.Proxy.Admins, v.text)
+			return nil
+		},
+	},
+	{
+		Name: "admin_proxy_auth", Kind: Text, Syntax: "ADDRESS HEADER",
+		Doc: "The IP address of a reverse proxy that authenticates operators, and the header " +
+			"with the user name. Whoever can connect from this address can be any operator.",
+		set: setAuthProxy,
+	},
 	brokerBool("admin_settings_locked", "false", "Refuses API changes to settings, users and "+
 		"access rules, for brokers whose configuration is managed elsewhere. Disconnecting "+
 		"clients, publishing and the like still work.",

@@ -44,8 +44,20 @@ say "systemd finds no fault in the units"
 [ -z "$(systemd-analyze verify unio.service unio.socket 2>&1)" ]
 systemd-analyze security unio.service --threshold=25 --no-pager >security.log || { cat security.log; false; }
 
+say "unio init sets up the service, which can then add users itself"
+echo secret | unio init --user ann
+systemctl restart unio.service
+[ "$(kept -u ann -P secret -p 8883 --cafile /etc/unio/certs/ca.crt)" = "before the upgrade" ]
+curl -fsS --unix-socket /run/unio/admin.sock -X PUT -H 'Content-Type: application/json' \
+	-d '{"file": "/var/lib/unio/passwd", "name": "joe", "password": "other"}' http://unio/api/v1/users
+[ "$(kept -u joe -P other)" = "before the upgrade" ]
+owned /etc/unio/certs/ca.key root:unio 600
+unio reload
+unio status
+rm -r /etc/unio/conf.d/init.conf /etc/unio/certs /var/lib/unio/passwd
+
 say "a user with a password, from other machines, after a reload"
-unio passwd -b -c /etc/unio/passwd ann secret
+unio passwd -b -c /var/lib/unio/passwd ann secret
 sed -i 's/^#\(listener\|password_file\)/\1/' /etc/unio/unio.conf
 unio -c /etc/unio/unio.conf --test-config
 systemctl restart unio.service

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -45,6 +46,9 @@ type Access struct {
 	program program
 	shared  files.Shared
 
+	loaded   atomic.Pointer[loadedFiles]
+	watching part.Periodic
+
 	outcomes outcomes
 	users    map[string]*auth.Passwords // in force, by the path of the password file
 
@@ -63,6 +67,7 @@ func New(
 		faults: map[string]time.Time{}, Imposed: guard.NewList(shared), shared: shared, Gate: gate,
 		logins: guard.New(guard.Options{}),
 	}
+	a.loaded.Store(new(loadedFiles))
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
 	a.Authenticator = auth.New(auth.Options{
 		Listener: auth.Listener{RefuseAnonymous: true}, Gate: gate,
@@ -85,7 +90,7 @@ func Check(shared files.Shared) *Access {
 
 // Prepare implements part.Part.
 func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
-	build := a.maker.Begin(cfg)
+	build, loaded := a.maker.Begin(cfg), stampFiles(cfg)
 	s, err := loadSecurity(cfg, build, a.dynamic.opener())
 	if err != nil {
 		return part.Prepared{}, err
@@ -97,6 +102,7 @@ func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
 	use := func() {
 		a.Gate.SetMemory(cfg.HashMemory, cfg.MemoryLimit)
 		a.use(s, build)
+		a.loaded.Store(loaded)
 	}
 	warnings := append(s.warnings, largeHashes(s.users, cfg.MemoryLimit)...)
 	return part.Prepared{Warnings: warnings, Use: use, Discard: discard}, nil
@@ -115,10 +121,14 @@ func largeHashes(users map[string]*auth.Passwords, limit int64) (warnings []conf
 }
 
 // Start implements part.Part.
-func (*Access) Start() error { return nil }
+func (a *Access) Start() error {
+	a.watching.Start(time.Second, func() { a.StaleFiles() })
+	return nil
+}
 
 // Close implements part.Part. No clients may log in any more.
 func (a *Access) Close(context.Context) error {
+	a.watching.Stop()
 	a.Authenticator.Close()
 	a.Operators.Close()
 	return nil
@@ -196,6 +206,7 @@ func (a *Access) decided(c *broker.Client, d *auth.Decision) {
 	if d.Allowed {
 		return
 	}
+	a.hintAtStaleFile(c, d)
 	event := "login_failed"
 	switch {
 	case d.Banned:

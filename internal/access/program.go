@@ -65,5 +65,8 @@ func (a *Access) Why(q broker.Access) *reason.Reason {
 		return reason.OfDenial(q.Action, "the program denies it", "", "")
 	}
 	text, option, file := a.Authorizer.Denial(q)
+	if f := a.loaded.Load().byPath[file]; f != nil && f.stale.Load() {
+		text += staleHint
+	}
 	return reason.OfDenial(q.Action, text, option, file)
 }

@@ -36,5 +36,6 @@ func (a *Access) ChangeUsers(path string, change func(*auth.Editor) error) error
 	}
 	a.Authenticator.ReplacePasswords(old, next)
 	a.users[path] = next
+	a.loaded.Load().byPath[path].use(stampOf(path))
 	return nil
 }

@@ -41,6 +41,8 @@ type Settings struct {
 	Locked         bool // settings cannot be changed over the API
 	FrameAncestors []string
 	Provider       *Provider // nil for none
+	Proxy          config.AuthProxy
+	Volatile       bool // the accounts are only in memory
 }
 
 // API has the operations of all admin listeners.
@@ -90,6 +92,7 @@ func New(o Options) *API {
 	a.huma = humago.New(a.mux, c)
 	a.addPages()
 	a.addLogin()
+	a.addLoginLinks()
 	a.addProvider()
 	a.addAccounts()
 	a.addKeys()
@@ -235,3 +238,8 @@ func (a *API) explain(operation string, err error) error {
 
 // Server returns the server for one admin listener.
 func (a *API) Server(l config.Listener) *Server { return newServer(a, l) }
+
+// LosesAccounts reports whether there are operators or keys that a restart would delete.
+func (a *API) LosesAccounts() bool {
+	return a.settings.Load().Volatile && len(a.o.Accounts.Users())+len(a.o.Accounts.Keys()) > 0
+}

@@ -17,7 +17,7 @@ import (
 // Caller is who has sent a request.
 type Caller struct {
 	Name    string // of a user, of a key, or of the operating system's user
-	Via     string // "session", "key" or "socket"
+	Via     string // "session", "key", "socket" or "proxy"
 	Address string
 	Scopes  []accounts.Scope
 
@@ -125,6 +125,9 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 	}
 	if s.unix {
 		return s.peer(conn, c)
+	}
+	if s.vouchedByProxy(r, c) {
+		return c, nil
 	}
 	u, value := s.session(r)
 	if u == nil {

@@ -4,6 +4,8 @@ import (
 	_ "embed"
 	"fmt"
 	"html"
+	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -14,6 +16,8 @@ var (
 	apiHTML string
 	//go:embed page/login.html
 	loginHTML string
+	//go:embed page/host.html
+	hostHTML string
 )
 
 // markup formats HTML. It escapes the texts, for use in elements and in quoted attributes.
@@ -72,4 +76,10 @@ func writeOperation(b *strings.Builder, op described) {
 		b.WriteString("</td></tr>\n")
 	}
 	b.WriteString("</table>\n")
+}
+
+func writeUnknownHost(w http.ResponseWriter, hostPort string) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(http.StatusMisdirectedRequest)
+	fmt.Fprint(w, markup(hostHTML, (&url.URL{Host: hostPort}).Hostname()))
 }

@@ -15,7 +15,7 @@ import (
 // Me is who has asked.
 type Me struct {
 	Name   string           `json:"name"`
-	Via    string           `json:"via" enum:"session,key,socket"`
+	Via    string           `json:"via" enum:"session,key,socket,proxy"`
 	Scopes []accounts.Scope `json:"scopes"`
 }
 

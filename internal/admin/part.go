@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/host"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/transport"
 )
@@ -72,6 +73,9 @@ func (p *Part) prepare(cfg *config.Config) (use func(), warnings []config.Warnin
 	}
 	c.checkRights("admin_file", cfg.AccountsFile())
 	c.checkListeners()
+	if proxy := cfg.Admin.Proxy; len(proxy.Admins) > 0 && proxy.Header == "" {
+		c.warn("admin_proxy_admin", "has no effect without admin_proxy_auth")
+	}
 	old := p.settings.Load().Provider
 	provider := c.provider(old)
 	if len(c.mistakes) > 0 {
@@ -80,8 +84,9 @@ func (p *Part) prepare(cfg *config.Config) (use func(), warnings []config.Warnin
 	return func() {
 		useAccounts()
 		p.Use(Settings{
-			Hosts: cfg.Admin.Hosts, Locked: cfg.Admin.SettingsLocked,
+			Hosts: append(host.Names(), cfg.Admin.Hosts...), Locked: cfg.Admin.SettingsLocked,
 			FrameAncestors: cfg.Admin.FrameAncestors, Provider: provider,
+			Proxy: cfg.Admin.Proxy, Volatile: cfg.AccountsFile() == "",
 		})
 		if old != nil && (provider == nil || provider.Provider != old.Provider) {
 			p.accounts.EndGuests() // the new provider or its roles may not let them in
@@ -134,6 +139,9 @@ func (p *Part) SetupLink() string {
 	}
 	return setupLink(at, p.accounts.Setup("", nobody))
 }
+
+// ConsoleURL returns where browsers reach the console, or "".
+func (p *Part) ConsoleURL() string { return p.API.site() }
 
 // setupLink returns the link to the page of the console that makes the first operator. Browsers do
 // not send the part after #, so the token is in no log of a proxy.

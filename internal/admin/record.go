@@ -13,9 +13,10 @@ import (
 
 // record is what a request has changed.
 type record struct {
-	operation string
-	attrs     []slog.Attr
-	proved    bool // somebody has logged in with the request
+	unrecorded bool
+	operation  string
+	attrs      []slog.Attr
+	proved     bool // somebody has logged in with the request
 }
 
 // recordKey is the context key of the *record.
@@ -114,4 +115,11 @@ func (a *API) Records(limit int) []AuditRecord {
 	last := slices.Clone(a.records.all[max(len(a.records.all)-limit, 0):])
 	slices.Reverse(last)
 	return last
+}
+
+// Unrecorded keeps a POST request that changes and reveals nothing out of the audit log.
+func Unrecorded(ctx context.Context) {
+	if r := recordOf(ctx); r != nil {
+		r.unrecorded = true
+	}
 }

@@ -71,6 +71,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	s.setHeaders(w.Header())
 	if p := s.checkOrigin(r); p != nil {
 		w.Header().Set("Connection", "close")
+		if p.Status == http.StatusMisdirectedRequest &&
+			strings.Contains(r.Header.Get("Accept"), "text/html") {
+			writeUnknownHost(w, r.Host)
+			return
+		}
 		p.Write(w)
 		return
 	}
@@ -104,7 +109,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	record := &record{}
 	s.api.mux.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), recordKey{}, record)))
-	s.api.report(r, caller, record, cmp.Or(out.status, http.StatusOK))
+	if !record.unrecorded {
+		s.api.report(r, caller, record, cmp.Or(out.status, http.StatusOK))
+	}
 }
 
 // serverKey is the context key of the *Server.
@@ -136,7 +143,7 @@ func (s *Server) setHeaders(h http.Header) {
 
 // checkOrigin refuses requests that a browser has sent for somebody else's page.
 func (s *Server) checkOrigin(r *http.Request) *Problem {
-	if !s.unix && !s.leadsHere(r) {
+	if !s.unix && !s.leadsHere(r) && !s.proxyChecksHost(r) {
 		return NewProblem(http.StatusMisdirectedRequest, "unknown_host", fmt.Sprintf(
 			"%q is not a host name of this broker; 'admin_host NAME' in its configuration adds one",
 			r.Host))
@@ -153,8 +160,8 @@ func (s *Server) checkOrigin(r *http.Request) *Problem {
 }
 
 // leadsHere reports whether the host of a request is a name of this broker: localhost, an address,
-// or one of admin_host. An attacker can make a name lead here, but not an address. It need not be
-// that of the connection: a container does not know the address of its machine.
+// or one of Settings.Hosts. An attacker can make a name lead here, but not an address. It need not
+// be that of the connection: a container does not know the address of its machine.
 func (s *Server) leadsHere(r *http.Request) bool {
 	host := r.Host
 	if h, port, err := net.SplitHostPort(host); err == nil {

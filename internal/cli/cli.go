@@ -9,16 +9,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/bridges"
 	"github.com/uniomq/unio/internal/cli/cert"
 	"github.com/uniomq/unio/internal/cli/clients"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/flows"
+	"github.com/uniomq/unio/internal/cli/homeassistant"
 	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/cli/passwd"
+	"github.com/uniomq/unio/internal/cli/setup"
 	"github.com/uniomq/unio/internal/cli/stored"
 )
 
@@ -32,8 +36,12 @@ func Command(version string) *cobra.Command {
 	root.AddCommand(versionCommand(version), healthCommand())
 	root.AddCommand(clients.Commands(version)...)
 	root.AddCommand(stored.Commands(load)...)
-	root.AddCommand(bridges.Command(load), flows.Command())
+	root.AddCommand(bridges.Command(load), flows.Command(), setup.Command())
 	root.AddCommand(operator.Commands(load)...)
+	root.AddCommand(homeassistant.Command(func(c *cobra.Command, file string, ready func()) error {
+		f := &flags{configFile: file, adminSocket: sync.OnceValues(client.DefaultSocket)}
+		return serve(c.Context(), c, version, f, ready)
+	}))
 	group(root)
 	return root
 }

@@ -30,7 +30,7 @@ type explanation struct {
 func explainCommand() *cobra.Command {
 	var e explanation
 	cmd := &cobra.Command{
-		Use:   "explain {-c FILE | --url URL} --client ID [--user NAME] [FLAGS] ACTION [TOPIC]",
+		Use:   "explain [-c FILE | --url URL] --client ID [--user NAME] [FLAGS] ACTION [TOPIC]",
 		Short: "Say what a client may do, and by which rule",
 		Long: `Explain says whether a client may connect, publish, receive, subscribe or unsubscribe,
 or leave a will, by the acl_file and the rules_file of a configuration. It names the
@@ -43,6 +43,7 @@ not asked for.
 With --url it asks a running broker, with the rules that it uses now, through a
 listener with protocol http_api. The login for it must be one that may read the topic
 /api/v1/explain. With --socket, or with --url and --key, it asks the admin listener.
+Without any of these flags it asks the broker that runs on this host.
 
 The exit status is 0 if it is allowed, 1 if it is denied, and 3 for wrong usage or a
 broker that gives no answer.`,
@@ -119,7 +120,7 @@ func (e *explanation) run(cmd *cobra.Command, args []string) error {
 
 // ask returns the answer of the running broker, or that of the configuration file.
 func (e *explanation) ask(ctx context.Context) (*unio.Answer, error) {
-	if e.remote.named() {
+	if e.file == "" {
 		answer := &unio.Answer{}
 		return answer, e.remote.get(ctx, "/explain", e.Query(), answer)
 	}
@@ -132,7 +133,7 @@ func (e *explanation) ask(ctx context.Context) (*unio.Answer, error) {
 
 // complete checks the flags and adds them to the question.
 func (e *explanation) complete() error {
-	if (e.file != "") == e.remote.named() {
+	if e.file != "" && e.remote.named() {
 		return fmt.Errorf(
 			"expected either -c FILE, the configuration of the broker, or --url URL, where it runs")
 	}

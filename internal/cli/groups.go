@@ -11,9 +11,10 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
+	{"Get started:", []string{"init", "console", "home-assistant"}},
 	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
-		"cluster", "signal", "health",
+		"cluster", "signal", "health", "status", "reload",
 	}},
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Passwords, certificates, rules and stored data:", []string{

@@ -62,7 +62,7 @@ func (a *remoteAPI) get(ctx context.Context, path string, query url.Values, v an
 	case errors.Is(err, client.ErrURL):
 		return errors.New(
 			"expected --url to be http://HOST:PORT or https://HOST:PORT, without a login")
-	case err != nil && a.socket == "":
+	case err != nil && a.socket == "" && a.url != "":
 		return fmt.Errorf("--cafile: %w", err)
 	case err != nil:
 		return err

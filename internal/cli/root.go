@@ -37,7 +37,10 @@ func newRoot(version string) *cobra.Command {
 		Long: `unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.
 
 Without a configuration file it listens on port 1883 on localhost only and
-accepts all clients. The file has the syntax of mosquitto.conf(5).`,
+accepts all clients. The file has the syntax of mosquitto.conf(5).
+
+'unio init' writes a configuration with LAN access, a user, TLS and persistence.
+The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
 		Version: version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serve(context.Background(), cmd, version, &f, func() {})

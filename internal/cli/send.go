@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -48,7 +50,7 @@ broker rejected it. For the other signals, see the broker's log.`,
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVarP(&s.configFile, "config", "c", "",
-		"the broker whose id is in the pid_file of the configuration `FILE`")
+		"the broker that runs with the configuration `FILE`")
 	fs.IntVarP(&s.pid, "pid", "p", 0, "the broker with this process `ID`")
 	fs.BoolVarP(&s.all, "all", "a", false, "all brokers running on this host")
 	cmd.MarkFlagsMutuallyExclusive("config", "pid", "all")
@@ -101,14 +103,20 @@ func (s *sending) find() ([]int, error) {
 	return pids, nil
 }
 
-// configuredPID returns the process id in the pid_file of a configuration.
+// configuredPID returns the process id of the broker of a configuration.
 func configuredPID(configFile string) (int, error) {
 	cfg, err := load(configFile)
 	if err != nil {
 		return 0, exit.With(exit.OfConfig(err), err)
 	}
 	if cfg.PIDFile == "" {
-		return 0, fmt.Errorf("%s has no pid_file; select the broker with -p PID", configFile)
+		pid, err := operator.PID(context.Background(), load, configFile)
+		// the id of a broker in a container means another process here
+		if here, _ := brokers(); err == nil && slices.Contains(here, pid) {
+			return pid, nil
+		}
+		return 0, fmt.Errorf("%s has no pid_file, and no admin socket leads to its broker; "+
+			"select the broker with -p PID", configFile)
 	}
 	text, err := files.Read(cfg.PIDFile, files.MaxSecret)
 	if errors.Is(err, fs.ErrNotExist) {

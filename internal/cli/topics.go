@@ -15,12 +15,12 @@ func topics() []*cobra.Command {
   unio -c FILE --test-config         check it, and the files that it names
   unio -c FILE --test-config -v      show each value, and its source
 
-A minimal file for a broker that other hosts can reach:
+'unio init' writes one. A minimal file for a broker that other hosts can reach:
 
   listener 1883
-  password_file /etc/unio/passwords
+  password_file passwords
 
-The command 'unio passwd -c /etc/unio/passwords NAME' creates the password file.
+The command 'unio passwd -c passwords NAME' creates the password file.
 
 Without a file the broker listens on port 1883 on localhost only, and accepts all
 clients.`,

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cli/ask"
 )
 
 // welcome says how clients connect. The lines are for people, so they go to terminals and to the
@@ -18,11 +19,19 @@ func (p *process) welcome() {
 	for _, line := range welcomeLines(p.cfg, os.Args[0]) {
 		log.Info(line)
 	}
-	// The link is a secret, and others may read the journal. There 'unio admin setup' makes one.
-	if link := p.server.SetupLink(); link != "" {
-		p.log.OnTerminals.Info("The admin listener has no accounts yet. To create the first one, " +
-			"open " + link + " within an hour.")
+	at := p.server.ConsoleURL()
+	if at == "" {
+		return
 	}
+	next := "run '" + os.Args[0] + " console' for a login link."
+	if p.flags.configFile != "" {
+		next = "run '" + os.Args[0] + " console -c " + p.flags.configFile + "' for a login link."
+	}
+	// The link is a secret, and others may read the journal.
+	if link := p.server.SetupLink(); link != "" && ask.IsTerminal(os.Stderr) {
+		log, next = p.log.OnTerminals, "create its first admin within an hour, at "+link
+	}
+	log.Info("The web console is at " + at + ". Next, " + next)
 }
 
 // welcomeLines returns the addresses of the broker, and a command that connects to one of them.
@@ -44,7 +53,7 @@ func welcomeLines(cfg *config.Config, program string) []string {
 	lines := []string{"Clients can connect to " + strings.Join(places, ", ") + "."}
 	if cfg.LocalOnly {
 		lines = append(lines, "Only clients on this host can connect, because no configuration "+
-			"file names a listener. See '"+program+" help configuration'.")
+			"file names a listener. '"+program+" init' writes one.")
 	}
 	if try != "" {
 		lines = append(lines, "To see all messages, run this in another terminal: "+try)

@@ -182,7 +182,8 @@ func selected(t *testing.T, topic string, numbers map[string]float64) (sum float
 
 // moves reports whether a number can change at any time, because it is the process's.
 func moves(name string) bool {
-	return strings.HasPrefix(name, "unio_heap_") || name == "unio_cpu_seconds_total"
+	return strings.HasPrefix(name, "unio_heap_") || name == "unio_cpu_seconds_total" ||
+		name == "unio_resident_bytes"
 }
 
 func TestTopicsMetricsAndStatsHaveTheSameNumbers(t *testing.T) {

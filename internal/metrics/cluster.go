@@ -47,7 +47,7 @@ var (
 	larger = []string{
 		"unio_build_info", "unio_uptime_seconds", "unio_retained_messages", "unio_retained_bytes",
 		"unio_store_full", "unio_cluster_machines", "unio_cluster_connected_machines",
-		"unio_cluster_replicas", "unio_cluster_broken_links",
+		"unio_cluster_replicas", "unio_cluster_broken_links", "unio_retained_user_messages",
 		"unio_cluster_shards_without_quorum", "unio_cluster_shards_underreplicated",
 	}
 	smaller = []string{
@@ -201,7 +201,7 @@ func (t *Track) join(by Join, a, b float32) float32 {
 // ofEach are the series that a Chart has of each machine.
 var ofEach = []string{
 	"connections", "offline_sessions", "messages_received", "messages_sent", "queue_messages",
-	"cpu", "heap_bytes",
+	"cpu", "heap_bytes", "resident_bytes", "offline_clients",
 }
 
 // newest returns the last numbers of all machines together and of each one. However many operators

@@ -22,6 +22,7 @@ type queues struct {
 type waiting struct {
 	messages, bytes int64
 	nearlyFull      int64 // queues
+	internal        int64 // sessions
 }
 
 const (
@@ -66,6 +67,7 @@ func (q *queues) rest(d time.Duration) bool {
 
 func (w *waiting) add(s broker.Session) {
 	if s.Internal() {
+		w.internal++
 		return
 	}
 	queue, err := s.Queue()

@@ -92,3 +92,11 @@ func (s *sample) storeFull() int64 {
 // plainSubscriptions returns the number of subscriptions without the shared ones, as Mosquitto's
 // topic has it.
 func (s *sample) plainSubscriptions() int64 { return max(s.Subscriptions-s.SharedSubscriptions, 0) }
+
+// offlineClients is disconnected without the sessions of bridges and flows.
+func (s *sample) offlineClients() int64 {
+	if s.queues == nil {
+		return s.disconnected()
+	}
+	return max(s.disconnected()-s.queues.internal, 0)
+}

@@ -50,6 +50,11 @@ func processMetrics() []Metric {
 			topics: []topic{{names: []string{"heap/current", "heap/current size"}}},
 		},
 		{
+			Name: "unio_resident_bytes", Kind: Gauge, Unit: "bytes",
+			Help:   "Resident memory of the process. Except on Linux, only that of Go's runtime.",
+			series: one(resident),
+		},
+		{
 			Name: "unio_heap_peak_bytes", Kind: Gauge, Unit: "bytes",
 			Help:   "The highest value of unio_heap_bytes seen since startup.",
 			series: one(func(s *sample) int64 { return s.heapMax }),
@@ -284,6 +289,11 @@ func queueMetrics() []Metric {
 			list: sum(func(w *waiting) int64 { return w.bytes }),
 		},
 		{
+			Name: "unio_offline_clients", Kind: Gauge,
+			Help:   "Sessions of offline clients, without those of bridges and flows.",
+			series: one((*sample).offlineClients),
+		},
+		{
 			Name: "unio_queues_nearly_full", Kind: Gauge,
 			Help: "Clients whose queue is at 80 % or more of max_queued_messages or " +
 				"max_queued_bytes.",
@@ -309,6 +319,11 @@ func keptMetrics() []Metric {
 				{names: []string{"store/messages/count", "messages/stored"}},
 				{names: []string{"retained messages/count"}},
 			},
+		},
+		{
+			Name: "unio_retained_user_messages", Kind: Gauge,
+			Help:   "Retained messages outside $SYS.",
+			series: one(func(s *sample) int64 { return max(s.Retained-s.RetainedSys, 0) }),
 		},
 		{
 			Name: "unio_retained_bytes", Kind: Gauge, Unit: "bytes",

@@ -36,15 +36,10 @@ export class Broker {
 
   // start starts a broker. options are further lines of its configuration, and files its files.
   static async start(options = '', files = {}) {
-    const b = new Broker()
-    b.folder = await mkdtemp(join(tmpdir(), 'unio-walk-'))
-    b.port = await freePort()
-    b.adminPort = await freePort()
-    b.url = `http://127.0.0.1:${b.adminPort}/`
+    const b = await Broker.blank()
     for (const [name, text] of Object.entries(files)) {
       await writeFile(join(b.folder, name), text)
     }
-    b.configuration = join(b.folder, 'unio.conf')
     await writeFile(b.configuration, `
 listener ${b.port} 127.0.0.1
 allow_anonymous true
@@ -58,8 +53,20 @@ ${options.replaceAll('FOLDER', b.folder)}
     return b
   }
 
-  async run() {
-    this.process = spawn(program, ['-c', this.configuration])
+  // blank returns a broker that has only a folder and ports.
+  static async blank() {
+    const b = new Broker()
+    b.folder = await mkdtemp(join(tmpdir(), 'unio-walk-'))
+    b.port = await freePort()
+    b.adminPort = await freePort()
+    b.url = `http://127.0.0.1:${b.adminPort}/`
+    b.configuration = join(b.folder, 'unio.conf')
+    return b
+  }
+
+  /** @param {string[]} args @param {Record<string, string>} env */
+  async run(args = ['-c', this.configuration], env = {}) {
+    this.process = spawn(program, args, { env: { ...process.env, RUNTIME_DIRECTORY: this.folder, ...env } })
     for (const from of [this.process.stdout, this.process.stderr]) {
       from.on('data', (part) => {
         this.output = (this.output + part).slice(-100_000)

@@ -43,3 +43,16 @@ export async function login(page, broker) {
   await page.getByRole('button', { name: 'Log in' }).click()
   await page.getByRole('link', { name: 'Overview' }).waitFor()
 }
+
+/**
+ * With SHOTS=FOLDER, shoot keeps pictures of a page: light on a desk, and dark on a phone.
+ * @param {import('playwright-core').Page} page @param {string} name
+ */
+export async function shoot(page, name) {
+  for (const [colorScheme, width] of process.env.SHOTS ? [['dark', 390], ['light', 1360]] : []) {
+    await page.emulateMedia({ colorScheme })
+    await page.setViewportSize({ width, height: 800 })
+    await page.waitForTimeout(500)
+    await page.screenshot({ path: join(process.env.SHOTS, `${name}-${colorScheme}.png`) })
+  }
+}

@@ -80,6 +80,7 @@ type Accounts struct {
 	data     content
 	sessions map[tokenHash]*session
 	setup    setupLink
+	login    loginLink
 }
 
 // New returns accounts without any user. changed gets the users of each later change, for package

@@ -422,7 +422,7 @@ func (l *clients) rowOf(c *candidate) Client {
 		return out
 	}
 	out.Expires = c.away.Expires.UTC()
-	if !c.away.Since.IsZero() {
+	if !c.away.Since.IsZero() && !c.Internal() {
 		why := l.Reasons.OfEnd(c.away.Cause)
 		out.Cause, out.By, out.Reason = why.Cause, why.By, why.Text
 	}

@@ -137,6 +137,8 @@ type ClientDetail struct {
 	HasWill    bool                `json:"has_will"`
 	CleanStart bool                `json:"clean_start"`
 	Bridge     bool                `json:"bridge" doc:"the client is the bridge of another broker"`
+	Internal   bool                `json:"internal,omitempty" doc:"the session is the queue of a bridge or a flow of this broker"`
+	Expiry     int64               `json:"session_expiry,omitempty" doc:"of a connected client, in seconds; 4294967295: never"`
 }
 
 // Transport is what TLS or a proxy says about a client, as in broker.Transport.
@@ -176,6 +178,7 @@ func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
 	}
 	c := newCandidate(s, time.Now())
 	out := &ClientDetail{Client: l.rowOf(c), Filters: []Subscription{}}
+	out.Internal, out.Expiry = s.Internal(), int64(s.Expiry())
 	for _, sub := range s.Subscriptions() {
 		out.Filters = append(out.Filters, subscriptionOf(sub))
 	}

@@ -27,10 +27,12 @@ import (
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/topictree"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
+	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/transport"
 )
@@ -40,6 +42,8 @@ type Sources struct {
 	Broker   *broker.Broker
 	Reasons  *reason.Finder
 	Timeline *timeline.Timeline
+	LastSeen *lastseen.Log
+	Unserved *unserved.Uses
 	Traces   *trace.Traces
 	Access   *access.Access
 	Cluster  *cluster.Part
@@ -75,6 +79,10 @@ type Sources struct {
 	// Read reads the configuration again, and Reload also uses it. See ErrFixed.
 	Read   func() (*config.Config, error)
 	Reload func() error
+	// Pending returns the changes of the last reload that need a restart.
+	Pending func() []string
+	// Problems returns those of the features, as far as the caller may see them.
+	Problems func(*admin.Caller) []Finding
 
 	// Ready returns why the broker does not serve clients now, or nil.
 	Ready func() error
@@ -114,6 +122,7 @@ func Mount(a *admin.API, s Sources) *Operations {
 	(&subscriptions{Operations: o}).mount(a)
 	(&events{Operations: o}).mount(a)
 	o.mountProblems(a)
+	o.mountLastSeen(a)
 	o.mountAccess(a)
 	o.mountUsers(a)
 	o.mountOptions(a)

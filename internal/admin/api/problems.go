@@ -8,48 +8,44 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/cluster"
-	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 // Finding is something that an operator should look at.
 type Finding struct {
-	Kind   string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine"`
-	Client string    `json:"client,omitempty"`
-	Cause  string    `json:"cause,omitempty" doc:"as in the timeline"`
-	Text   string    `json:"text"`
-	Count  int       `json:"count" doc:"how often, or how many messages are queued"`
-	Last   time.Time `json:"last,omitzero"`
-	Node   string    `json:"node,omitempty" doc:"the cluster node that reports it"`
+	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported"`
+	Severity string    `json:"severity" enum:"error,warning,info"`
+	Name     string    `json:"name,omitempty" doc:"of the bridge or the flow"`
+	Client   string    `json:"client,omitempty"`
+	Cause    string    `json:"cause,omitempty" doc:"as in the timeline"`
+	Text     string    `json:"text"`
+	Count    int       `json:"count" doc:"how often, or how many messages are queued"`
+	Last     time.Time `json:"last,omitzero"`
+	Node     string    `json:"node,omitempty" doc:"the cluster node that reports it"`
 }
 
-// What counts as a problem.
+// The severities of findings.
 const (
-	lately         = 10 * time.Minute
-	flapping       = 5                   // connections of one client in that time
-	certificateEnd = 30 * 24 * time.Hour // before a certificate expires
-	slowAt         = 0.8                 // of max_queued_messages
-	mostOfAKind    = 20
-	eventsToSee    = 5000
+	SeverityError   = "error" // something is down, or messages are lost
+	SeverityWarning = "warning"
+	SeverityInfo    = "info" // the broker is healthy nevertheless
 )
 
-// deniedDrop is the cause of drops that are there as denials already.
-var deniedDrop = reason.Word(broker.DropUnauthorized)
+// certificateEnd is how long before it expires a certificate is a problem.
+const certificateEnd = 30 * 24 * time.Hour
 
 func (o *Operations) mountProblems(a *admin.API) {
 	q := fanout.Add(o.Machines, "problems",
 		func(ctx context.Context, _ struct{}) ([]Finding, error) {
 			slow, err := o.slowClients(ctx)
-			return slices.Concat(o.endings(), slow, o.unrest()), err
+			return slices.Concat(o.endings(), o.Problems(admin.CallerOf(ctx)), o.ofSettings(a),
+				slow, o.unrest(), o.unsupported()), err
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
-		"Why", "List problems: slow consumers, flapping clients, denials, dropped messages and "+
-			"expiring certificates"),
+		"Why", "List problems of the broker, its bridges, flows and clients, the worst first"),
 		func(ctx context.Context, in *fanout.Where) (*admin.Items[Finding], error) {
 			found, err := q.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
@@ -62,19 +58,47 @@ func (o *Operations) mountProblems(a *admin.API) {
 				})
 			}
 			all.Body.Items = append(all.Body.Items, o.ofCluster(ctx)...)
-			if len(found.All)+len(found.Missing) > 1 {
-				slices.SortStableFunc(all.Body.Items, func(a, b Finding) int {
-					return slices.Index(kinds[:], a.Kind) - slices.Index(kinds[:], b.Kind)
-				})
-			}
+			rank(all.Body.Items)
 			return all, nil
 		})
 }
 
 // kinds are the kinds of findings in the order of a list.
-var kinds = [...]string{
-	"machine", "store", "certificate", "slow", "flapping", "dropped", "denied", "limited",
-	"refused",
+var kinds = []string{
+	"machine", "store", "broker", "bridge", "flow", "certificate", "settings", "slow", "flapping",
+	"dropped", "denied", "limited", "refused", "unsupported",
+}
+
+// rank sorts findings. Those without a severity, as older nodes send them, get that of their kind.
+func rank(all []Finding) {
+	for i := range all {
+		usual := SeverityWarning
+		if slices.Contains([]string{"machine", "store", "broker"}, all[i].Kind) {
+			usual = SeverityError
+		}
+		all[i].Severity = cmp.Or(all[i].Severity, usual)
+	}
+	order := []string{SeverityError, SeverityWarning, SeverityInfo}
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Or(slices.Index(order, a.Severity)-slices.Index(order, b.Severity),
+			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
+	})
+}
+
+// ofSettings returns what is not in force yet, or will not survive a restart.
+func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
+	texts := slices.Clone(o.Pending())
+	for _, path := range o.Access.StaleFiles() {
+		texts = append(texts, path+" is newer than the last reload: run 'unio reload'")
+	}
+	if a.LosesAccounts() {
+		texts = append(texts, "operators and API keys are lost at the next restart: set "+
+			"'persistence true' or admin_file")
+	}
+	for _, text := range texts {
+		all = append(all, Finding{Kind: "settings", Text: text, Count: 1})
+	}
+	return all
 }
 
 // ofCluster returns the problems of the cluster, but for lost nodes, which the question finds.
@@ -101,79 +125,22 @@ func (o *Operations) endings() (all []Finding) {
 	if err := o.Damaged(); err != nil {
 		all = append(all, Finding{Kind: "store", Text: err.Error()})
 	}
+	if err := o.Fault(); err != nil && len(all) == 0 {
+		all = append(all, Finding{Kind: "broker", Text: err.Error(), Count: 1})
+	}
 	o.CertificateEnds(func(listener string, end time.Time) {
 		if left := time.Until(end); left < certificateEnd {
+			severity, verb := SeverityWarning, "expires"
+			if left <= 0 {
+				severity, verb = SeverityError, "expired"
+			}
 			all = append(all, Finding{
 				Kind: "certificate", Count: max(int(left.Hours()/24), 0), Last: end.UTC(),
-				Text: fmt.Sprintf("a certificate of listener %s expires on %s", listener,
+				Text: fmt.Sprintf("a certificate of listener %s %s on %s", listener, verb,
 					end.UTC().Format(time.DateOnly)),
+				Severity: severity,
 			})
 		}
 	})
-	return all
-}
-
-// slowClients returns those whose queue is nearly full, the longest first.
-func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
-	most := o.Config().MaxQueuedMessages
-	if most <= 0 {
-		return nil, nil
-	}
-	q := clientQuery{
-		Paging: Paging{Limit: mostOfAKind}, Sort: "-queued", QueuedGt: int(slowAt * float64(most)),
-	}
-	page, err := o.list.here(ctx, &q)
-	if err != nil {
-		return nil, err
-	}
-	var all []Finding
-	for _, c := range page.Body.Items {
-		all = append(all, Finding{
-			Kind: "slow", Client: c.ID, Count: c.Queued,
-			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
-		})
-	}
-	return all, nil
-}
-
-// unrest returns what the timeline has too much of, for each client and cause.
-func (o *Operations) unrest() []Finding {
-	type which struct{ kind, client, cause string }
-	found := map[which]*Finding{}
-	since := time.Now().Add(-lately)
-	for _, e := range o.Timeline.Events(timeline.Filter{Events: []reason.Event{
-		reason.Connected, reason.Denied, reason.Dropped, reason.Refused, reason.Limited,
-	}}, eventsToSee) {
-		if e.Time.Before(since) || e.Cause == deniedDrop {
-			continue
-		}
-		w := which{string(e.Event), e.Client, e.Cause}
-		p := found[w]
-		if p == nil {
-			p = &Finding{
-				Kind: w.kind, Client: e.Client, Cause: e.Cause, Text: e.Reason, Last: e.Time,
-			}
-			found[w] = p
-		}
-		p.Count += int(e.Count)
-	}
-	ofKind := map[string][]Finding{}
-	for w, p := range found {
-		if w.kind == string(reason.Connected) {
-			if p.Count < flapping {
-				continue
-			}
-			p.Kind, p.Text = "flapping", fmt.Sprintf("%d connections in %v", p.Count, lately)
-		}
-		ofKind[p.Kind] = append(ofKind[p.Kind], *p)
-	}
-	var all []Finding
-	for _, kind := range kinds {
-		some := ofKind[kind]
-		slices.SortFunc(some, func(a, b Finding) int {
-			return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client))
-		})
-		all = append(all, some[:min(len(some), mostOfAKind)]...)
-	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -112,23 +113,41 @@ func (s settings) diff(context.Context, *struct{}) (*configDiff, error) {
 	if err != nil {
 		return nil, admin.NewProblem(http.StatusConflict, "mistakes", err.Error())
 	}
-	lines := func(cfg *config.Config) []string { return strings.Split(written(cfg), "\n") }
-	old, fresh := lines(s.Config()), lines(next)
+	old, fresh := linesOf(s.Config()), linesOf(next)
 	out := &configDiff{}
 	out.Body.Removed, out.Body.Added = without(old, fresh), without(fresh, old)
 	return out, nil
 }
 
+// configLine is a line as Config.WriteTo has it. Its key lacks the origin: a line that has only
+// moved is no change.
+type configLine struct {
+	key  [4]string
+	text string
+}
+
+func linesOf(cfg *config.Config) (all []configLine) {
+	for _, section := range cfg.Sections() {
+		for _, s := range section.Settings {
+			all = append(all, configLine{
+				[4]string{section.Begins, section.Name, s.Option, s.Value},
+				fmt.Sprintf("%-40s # %s", s.Option+" "+s.Value, s.Origin),
+			})
+		}
+	}
+	return all
+}
+
 // without returns the lines that others does not have.
-func without(lines, others []string) []string {
-	known := map[string]bool{"": true}
+func without(lines, others []configLine) []string {
+	known := map[[4]string]bool{}
 	for _, l := range others {
-		known[l] = true
+		known[l.key] = true
 	}
 	left := []string{}
 	for _, l := range lines {
-		if !known[l] {
-			left = append(left, l)
+		if !known[l.key] {
+			left = append(left, l.text)
 		}
 	}
 	return left
@@ -141,6 +160,9 @@ func (s settings) reload(context.Context, *struct{}) (*configCheck, error) {
 	}
 	out := &configCheck{}
 	out.Body.OK, out.Body.Mistakes, out.Body.Warnings = err == nil, mistakesOf(err), []string{}
+	if err == nil {
+		out.Body.Warnings = append(out.Body.Warnings, s.Pending()...)
+	}
 	return out, nil
 }
 

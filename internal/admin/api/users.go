@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"syscall"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
@@ -118,10 +119,10 @@ func userProblem(err error) error {
 		return admin.NotFound("unknown_file", err.Error())
 	case wrong:
 		return conflict("mistakes", mistakes.Error())
-	case errors.Is(err, fs.ErrPermission):
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
-			". Change its owner to the user that the broker runs as, or use 'unio passwd' and "+
-			"reload")
+			". Move it to the broker's data directory, such as /var/lib/unio, and give it to the "+
+			"broker's user. Or use 'unio passwd' and 'unio reload'")
 	case errors.Is(err, fs.ErrNotExist):
 		return conflict("no_file", err.Error())
 	}

@@ -22,7 +22,7 @@ const MaxPassword = 65535
 // show what the user types. Otherwise each answer is one line, and the function returns it with the
 // end of the line.
 func Reader(in io.Reader) func() ([]byte, error) {
-	if isTerminal(in) {
+	if IsTerminal(in) {
 		return func() ([]byte, error) { return readHidden(int(in.(*os.File).Fd())) }
 	}
 	return lineReader(in)
@@ -52,7 +52,7 @@ func Twice(in io.Reader, prompts io.Writer) ([]byte, error) {
 // Password returns a new password. It asks for it twice on a terminal, and otherwise reads one
 // line, because a program does not mistype.
 func Password(in io.Reader, prompts io.Writer) ([]byte, error) {
-	if isTerminal(in) {
+	if IsTerminal(in) {
 		return Twice(in, prompts)
 	}
 	return complete(Reader(in)())
@@ -69,7 +69,8 @@ func complete(answer []byte, err error) ([]byte, error) {
 	return answer, nil
 }
 
-func isTerminal(in io.Reader) bool {
+// IsTerminal reports whether a person can answer.
+func IsTerminal(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
@@ -121,14 +122,29 @@ var ErrNoTerminal = errors.New("cannot prompt: standard input is not a terminal"
 
 // Confirm asks a question that "y" or "yes" accepts. in must be a terminal.
 func Confirm(in io.Reader, prompts io.Writer, question string) (bool, error) {
-	if !isTerminal(in) {
+	if !IsTerminal(in) {
 		return false, ErrNoTerminal
 	}
-	fmt.Fprint(prompts, question+" [y/N] ")
-	answer, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return false, err
+	return YesNo(in, prompts, question, false)
+}
+
+// YesNo asks a question on a terminal. An empty answer stands for preset.
+func YesNo(in io.Reader, prompts io.Writer, question string, preset bool) (bool, error) {
+	choices := " [y/N] "
+	if preset {
+		choices = " [Y/n] "
 	}
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return answer == "y" || answer == "yes", nil
+	answer, err := Line(in, prompts, question+choices)
+	answer = strings.ToLower(answer)
+	return answer == "y" || answer == "yes" || answer == "" && preset, err
+}
+
+// Line asks for a line on a terminal, and returns it without surrounding space.
+func Line(in io.Reader, prompts io.Writer, prompt string) (string, error) {
+	fmt.Fprint(prompts, prompt)
+	answer, err := bufio.NewReader(in).ReadString('\n')
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return strings.TrimSpace(answer), err
 }

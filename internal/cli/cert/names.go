@@ -4,14 +4,17 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // maxName is the largest length of a common name, in characters [RFC 5280, appendix A.1].
@@ -32,8 +35,7 @@ func fileName(server string) string {
 	return strings.NewReplacer("*", "_", ":", "_").Replace(server)
 }
 
-// server makes the certificate of a server.
-func (c *call) server(names []string) error {
+func serverTemplate(names []string) (*x509.Certificate, error) {
 	t := &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
@@ -41,12 +43,34 @@ func (c *call) server(names []string) error {
 		} else if hostName.MatchString(name) {
 			t.DNSNames = append(t.DNSNames, name)
 		} else {
-			return exit.With(exit.Invalid, fmt.Errorf("expected a host name or an IP address, "+
-				"such as broker.lan or 192.168.1.10, not %q", name))
+			return nil, exit.With(exit.Invalid, fmt.Errorf("expected a host name or an IP "+
+				"address, such as broker.lan or 192.168.1.10, not %q", name))
 		}
 	}
 	if len(names[0]) <= maxName {
 		t.Subject = pkix.Name{CommonName: names[0]}
+	}
+	return t, nil
+}
+
+// IsHostName reports whether a certificate can have a name.
+func IsHostName(name string) bool { return hostName.MatchString(name) }
+
+// IssueServer writes NAME.crt and NAME.key for a server, and the CA if dir has none.
+func IssueServer(dir, name string, hosts []string) error {
+	t, err := serverTemplate(hosts)
+	if err == nil {
+		c := call{dir: folder(dir), out: io.Discard, now: time.Now()}
+		_, err = c.issue(name, t, serverLife)
+	}
+	return err
+}
+
+// server makes the certificate of a server.
+func (c *call) server(names []string) error {
+	t, err := serverTemplate(names)
+	if err != nil {
+		return err
 	}
 	file := fileName(names[0])
 	added, err := c.issue(file, t, serverLife)
@@ -75,16 +99,8 @@ Then a client connects like this:
 
   unio pub -h %s -p 8883 --cafile %s -t greetings -m hello
 `, folder(abs).crt(file), folder(abs).key(file),
-		strings.Replace(names[0], "*", "broker", 1), quoted(folder(abs).crt(authority)))
+		strings.Replace(names[0], "*", "broker", 1), terminal.Quote(folder(abs).crt(authority)))
 	return nil
-}
-
-// quoted returns a path as a shell needs it.
-func quoted(path string) string {
-	if strings.ContainsAny(path, " \t'\"\\$&;()<>|*?[#~`!") {
-		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return path
 }
 
 // clients makes the certificates of clients.
@@ -118,6 +134,6 @@ To require client certificates, also add these lines to the listener:
   cafile %s
   require_certificate true
   use_identity_as_username true
-`, quoted(names[0]), quoted(names[0]), folder(abs).crt(authority))
+`, terminal.Quote(names[0]), terminal.Quote(names[0]), folder(abs).crt(authority))
 	return nil
 }

@@ -80,20 +80,12 @@ password, and becomes an admin. It works once.`,
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), link.URL); err != nil {
 				return err
 			}
-			return guideBrowser(cmd, link.URL)
+			if os.Getenv("SSH_CONNECTION") != "" {
+				suggestTunnel(cmd, link.URL)
+			}
+			return nil
 		}),
 	}
-}
-
-// guideBrowser says how a browser on another machine gets to a link, if the user has come by ssh.
-func guideBrowser(cmd *cobra.Command, link string) error {
-	u, err := url.Parse(link)
-	if err != nil || os.Getenv("SSH_CONNECTION") == "" {
-		return err
-	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "For a browser on your own machine, first run there: "+
-		"ssh -L %s:%s HOST\n", u.Port(), u.Host)
-	return err
 }
 
 func addRole(cmd *cobra.Command, role *string, preset, usage string) {

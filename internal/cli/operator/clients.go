@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -179,7 +180,11 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
-	return s.print(cmd, all, total)
+	gone, err := lastSeen(cmd, c, s)
+	if err == nil && (len(all) > 0 || len(gone) == 0) {
+		err = s.print(cmd, all, total)
+	}
+	return cmp.Or(err, printLastSeen(cmd, gone))
 }
 
 // silent says which machines of a cluster have not answered.

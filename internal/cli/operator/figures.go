@@ -45,6 +45,13 @@ func (r *reading) sum(name, label string) (n float64) {
 	return n
 }
 
+func (r *reading) offline() float64 {
+	if _, known := r.stats["unio_offline_clients"]; !known { // an older broker
+		return r.sum("unio_sessions", "disconnected")
+	}
+	return r.sum("unio_offline_clients", "")
+}
+
 // figures are what the top of the screen says about the broker. Rates are per second.
 type figures struct {
 	Version       string   `json:"version"`
@@ -76,7 +83,7 @@ func between(was, is *reading) *figures {
 	f := &figures{
 		Uptime:        is.sum("unio_uptime_seconds", ""),
 		Connected:     is.sum("unio_sessions", "connected"),
-		Offline:       is.sum("unio_sessions", "disconnected"),
+		Offline:       is.offline(),
 		Refused:       rate("unio_connections_refused_total"),
 		Received:      rate("unio_messages_received_total"),
 		Sent:          rate("unio_messages_sent_total"),

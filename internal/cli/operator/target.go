@@ -1,11 +1,14 @@
 package operator
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
@@ -45,4 +48,18 @@ func Ready(ctx context.Context, load func(file string) (*config.Config, error), 
 		return err
 	}
 	return exit.Failed(c.Ready(ctx))
+}
+
+// PID returns the process id of the broker that runs with the configuration in file.
+func PID(ctx context.Context, load func(string) (*config.Config, error), file string) (int, error) {
+	var nodes struct{ Items []api.Node }
+	err := new(Target).Ask(load, file, func(c *client.Client) error {
+		return c.Do(ctx, http.MethodGet, "/nodes", nil, nil, &nodes)
+	})
+	for _, n := range nodes.Items {
+		if n.Here {
+			return n.PID, nil
+		}
+	}
+	return 0, cmp.Or(err, client.ErrNoBroker)
 }

@@ -47,7 +47,7 @@ func Command() *cobra.Command {
 		Short: "Edit a password file",
 		Long: `Passwd sets a user's password in a password file, and adds the user if needed. It
 prompts for the password twice. The file - is standard output, with -c only. A running
-broker reloads the file on SIGHUP.
+broker uses the file after 'unio reload'.
 
 Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 -H sha512-pbkdf2.`,

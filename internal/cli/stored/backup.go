@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,9 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth/guard"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
@@ -29,32 +32,46 @@ import (
 
 func backupCommand(f *storeFlags) *cobra.Command {
 	return &cobra.Command{
-		Use:   "backup {-c FILE | --store FOLDER} BACKUP",
+		Use:   "backup [-c FILE | --store FOLDER] BACKUP",
 		Short: "Write a consistent backup of the store to one file",
 		Long: `Backup writes the whole store to the file BACKUP, or - for standard output. A running
 broker keeps running, and everything it acknowledged beforehand is in the backup. BACKUP is a tar
 file with checksums, and appears under its name only when complete. In a cluster, any node backs up
-the whole cluster, including its users, rules, operators, bans and flows.`,
+the whole cluster, including its users, rules, operators, bans and flows. Without a flag, it backs
+up the broker that runs on this host.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg, dir, err := f.resolve()
-			if err != nil {
-				return err
-			}
-			write := func(w io.Writer) error {
-				runs, err := backUp(w, cfg, dir)
-				if err == nil && !runs && cfg != nil && cfg.Cluster.Name != "" {
-					fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker is not running, so the "+
-						"backup contains only this node's part of the cluster.")
-				}
-				return err
-			}
+			write := func(w io.Writer) error { return f.backUp(cmd, w) }
 			if args[0] == "-" {
 				return exit.Failed(write(cmd.OutOrStdout()))
 			}
 			return exit.Failed(writeWhole(args[0], write))
 		},
 	}
+}
+
+// backUp writes a backup of the store that the flags name, or else of the running broker.
+func (f *storeFlags) backUp(cmd *cobra.Command, w io.Writer) error {
+	if f.configFile == "" && f.folder == "" {
+		return new(operator.Target).Ask(f.load, "", func(c *client.Client) error {
+			r, err := c.Open(cmd.Context(), http.MethodGet, "/backup", nil, nil)
+			if err != nil {
+				return err
+			}
+			_, err = io.Copy(w, r)
+			return errors.Join(err, r.Close())
+		})
+	}
+	cfg, dir, err := f.resolve()
+	if err != nil {
+		return err
+	}
+	runs, err := backUp(w, cfg, dir)
+	if err == nil && !runs && cfg != nil && cfg.Cluster.Name != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker is not running, so the "+
+			"backup contains only this node's part of the cluster.")
+	}
+	return err
 }
 
 // backUp writes a backup of a store to w. If a broker has the store open, backUp asks that broker

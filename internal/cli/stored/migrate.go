@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,8 @@ type migration struct {
 	to      string // the folder for a whole installation
 	dryRun  bool
 	replace bool
+	filters []string
+	caFile  string
 }
 
 // migrateCommand returns the command "unio migrate", which takes over an installed Mosquitto, or
@@ -35,7 +38,8 @@ func migrateCommand(load Load) *cobra.Command {
 	m := migration{storeFlags: storeFlags{load: load}}
 	cmd := &cobra.Command{
 		Use: `migrate [--check] [--to FOLDER] [--db FILE] [--replace] [FILE]
-  unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]`,
+  unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]
+  unio migrate --from mqtt://[USER@]HOST [--to URL] [-t FILTER] [--check] [--replace]`,
 		Short: "Migrate from an installed Mosquitto",
 		Long: `Migrate creates a Unio configuration from Mosquitto's configuration FILE, by default
 ` + mosquittoConf + `, with copies of its password, ACL and other files, and
@@ -45,11 +49,23 @@ the way, nothing is written, unless --replace is given to rename it.
 Start with --check: it reports what will differ and writes nothing.
 
 With --from, the command imports only the stored data, for a broker that keeps using
-Mosquitto's configuration.`,
+Mosquitto's configuration.
+
+With a URL, it copies the retained messages of any running broker to the one at --to, by
+default mqtt://localhost. Topics that have one there are kept, unless --replace is given. It
+asks for the password of a USER.`,
 		Args:                  exit.AtMost(1),
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if m.configFile != "" || m.folder != "" {
+			switch live := strings.Contains(m.configFile, "://"); {
+			case live && (m.source != "" || m.folder != "" || len(args) > 0):
+				return exit.Usage(exit.Invalid, errors.New("a URL takes no --db, --store or FILE"))
+			case live:
+				return exit.Failed(m.copyRetained(cmd))
+			case len(m.filters) > 0 || m.caFile != "",
+				m.configFile != "" && (m.to != "" || m.replace):
+				return exit.Usage(exit.Invalid, errors.New("these flags need --from with a URL"))
+			case m.configFile != "" || m.folder != "":
 				return m.run(cmd, args)
 			}
 			return m.installation(cmd, append(args, mosquittoConf)[0])
@@ -68,8 +84,8 @@ Mosquitto's configuration.`,
 	flags.StringVar(&m.folder, "store", "",
 		"with --from: the store to create, if it is another `FOLDER`")
 	flags.BoolVar(&m.dryRun, "dry-run", false, "the same as --check")
-	cmd.MarkFlagsMutuallyExclusive("from", "to")
-	cmd.MarkFlagsMutuallyExclusive("from", "replace")
+	flags.StringArrayVarP(&m.filters, "topic", "t", nil, "with a URL: copy only this `FILTER`")
+	flags.StringVar(&m.caFile, "cafile", "", "with a URL: a `FILE` with CAs for mqtts://")
 	return cmd
 }
 

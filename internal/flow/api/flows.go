@@ -81,6 +81,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		fanout.ListOfAll(s.Machines, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
+	s.mountSchemas(a)
 	s.mountTrials(a)
 }
 

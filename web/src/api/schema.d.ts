@@ -628,6 +628,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/last-seen": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Find clients that were refused or have left, unless the list of clients has the reason, newest first */
+        get: operations["list-last-seen"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/listeners": {
         parameters: {
             query?: never;
@@ -657,6 +674,40 @@ export interface paths {
         put?: never;
         /** Log in */
         post: operations["login"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/login-link": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Create a login link. Only root and the broker's user may, over the socket */
+        post: operations["make-login-link"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/login/link": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Log in with the token of a login link */
+        post: operations["login-by-link"];
         delete?: never;
         options?: never;
         head?: never;
@@ -806,7 +857,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** List problems: slow consumers, flapping clients, denials, dropped messages and expiring certificates */
+        /** List problems of the broker, its bridges, flows and clients, the worst first */
         get: operations["list-problems"];
         put?: never;
         post?: never;
@@ -963,6 +1014,40 @@ export interface paths {
         get: operations["list-rules"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/schemas": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the names of the schemas */
+        get: operations["list-schemas"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/schemas/decode": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Decode a payload with a schema */
+        post: operations["decode-payload"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1488,6 +1573,8 @@ export interface components {
              * @description messages that the client has not acknowledged
              */
             in_flight: number;
+            /** @description the session is the queue of a bridge or a flow of this broker */
+            internal?: boolean;
             /**
              * Format: int32
              * @description in seconds
@@ -1506,6 +1593,11 @@ export interface components {
             queued_bytes: number;
             /** @description why it disconnected, in detail */
             reason?: string;
+            /**
+             * Format: int64
+             * @description of a connected client, in seconds; 4294967295: never
+             */
+            session_expiry?: number;
             /** Format: int64 */
             shared_subscriptions: number;
             /**
@@ -1665,6 +1757,10 @@ export interface components {
             /** Format: int64 */
             last: number;
         };
+        DecodedPayload: {
+            /** @description indented; a text, so that 64-bit numbers stay exact */
+            json: string;
+        };
         Deletion: {
             /** Format: date-time */
             at: string;
@@ -1702,6 +1798,12 @@ export interface components {
             profile?: "emqx" | "aws";
             sql: string;
             topic?: string;
+        };
+        EncodedPayload: {
+            /** @description in Base64 */
+            payload: string;
+            /** @description a name from /schemas */
+            schema: string;
         };
         ErrorDetail: {
             /** @description Where the error occurred, e.g. 'body.items[3].tags' or 'path.thing-id' */
@@ -1754,11 +1856,15 @@ export interface components {
              */
             count: number;
             /** @enum {string} */
-            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine";
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported";
             /** Format: date-time */
             last?: string;
+            /** @description of the bridge or the flow */
+            name?: string;
             /** @description the cluster node that reports it */
             node?: string;
+            /** @enum {string} */
+            severity: "error" | "warning" | "info";
             text: string;
         };
         FindingList: {
@@ -2027,6 +2133,43 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        LastSeen: {
+            address?: string;
+            /** @description what to do about a refusal */
+            advice?: string;
+            by?: string;
+            cause?: string;
+            client: string;
+            /** Format: int32 */
+            code?: number;
+            /** Format: int32 */
+            count: number;
+            event: string;
+            /** Format: date-time */
+            first: string;
+            /** Format: int64 */
+            id: number;
+            limit?: string;
+            listener?: string;
+            node?: string;
+            option?: string;
+            reason?: string;
+            /** Format: int64 */
+            seq: number;
+            several?: boolean;
+            /** Format: date-time */
+            time: string;
+            topic?: string;
+            user?: string;
+        };
+        LastSeenList: {
+            items: components["schemas"]["LastSeen"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+        };
+        LinkToken: {
+            token: string;
+        };
         Listener: {
             allow_anonymous: boolean;
             /** Format: date-time */
@@ -2074,7 +2217,7 @@ export interface components {
             name: string;
             scopes: string[];
             /** @enum {string} */
-            via: "session" | "key" | "socket";
+            via: "session" | "key" | "socket" | "proxy";
         };
         NewAccount: {
             name: string;
@@ -2166,6 +2309,15 @@ export interface components {
             items: components["schemas"]["Node"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
+        };
+        OneTimeLink: {
+            /** Format: date-time */
+            expires: string;
+            /** @description of the operator */
+            name: string;
+            token: string;
+            /** @description for a browser on the broker's host; absent if no port is open for browsers */
+            url?: string;
         };
         OutgoingMessage: {
             content_type?: string;
@@ -2373,6 +2525,11 @@ export interface components {
             sum?: number;
             /** Format: double */
             value: number;
+        };
+        StringList: {
+            items: string[];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
         };
         SubscribedFilter: {
             filter: string;
@@ -5437,6 +5594,66 @@ export interface operations {
             };
         };
     };
+    "list-last-seen": {
+        parameters: {
+            query?: {
+                limit?: number;
+                /** @description a part of the client id, the user name or the IP address */
+                q?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LastSeenList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-listeners": {
         parameters: {
             query?: {
@@ -5535,6 +5752,99 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Credentials"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    "Set-Cookie"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Me"];
+                };
+            };
+            /** @description Error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "make-login-link": {
+        parameters: {
+            query?: {
+                /** @description of the operator; by default the first admin */
+                name?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OneTimeLink"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "login-by-link": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LinkToken"];
             };
         };
         responses: {
@@ -6489,6 +6799,113 @@ export interface operations {
             };
             /** @description Forbidden */
             403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-schemas": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StringList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "decode-payload": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EncodedPayload"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DecodedPayload"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -46,7 +46,7 @@ export function Login() {
         <a className="button" key={way.path} href={'.' + way.path}>{way.label}</a>
       ))}
       <p className="muted">
-        First time here? The broker prints a setup link when it starts. <code>unio admin setup</code> creates a new one.
+        No password? Run <code>unio console</code> on the broker's host for a login link.
       </p>
     </Door>
   )

@@ -17,7 +17,7 @@ function useCounts(now: Now): (p: PageInfo) => number | undefined {
   return (p) => {
     switch (p.to) {
       case '/clients':
-        return now.connections === undefined ? undefined : now.connections + (now.offline_sessions ?? 0)
+        return now.connections === undefined ? undefined : now.connections + (now.offline_clients ?? 0)
       case '/problems':
         return problems.data?.items.length
     }

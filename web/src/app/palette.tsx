@@ -19,14 +19,19 @@ async function find(text: string): Promise<Item[]> {
   if (text === '') {
     return []
   }
-  const [clients, topics] = await Promise.all([
+  const [clients, gone, topics] = await Promise.all([
     body(api.GET('/api/v1/clients', { params: { query: { q: text, limit: most } } })),
+    body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
     body(api.GET('/api/v1/topics/find', { params: { query: { text, limit: most } } })),
   ])
   return [
     ...clients.items.map((c) => ({
       id: 'client ' + c.id, label: c.id, note: `client, ${c.state}`,
       go: { to: '/clients/client', search: { id: c.id } },
+    })),
+    ...gone.items.map((e, i) => ({
+      id: `gone ${i}`, label: e.client || (e.user ?? e.address ?? ''), note: `client, ${e.event}`,
+      go: { to: '/clients', search: { q: e.client || text } },
     })),
     ...topics.items.map((t) => ({
       id: 'topic ' + t.topic, label: t.topic, note: 'topic', go: { to: '/topics', search: { topic: t.topic } },

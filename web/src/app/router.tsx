@@ -21,6 +21,7 @@ import { Topics } from '../pages/topics/topics'
 import { Traces } from '../pages/traces/traces'
 import { Failed } from '../ui/failed'
 import { Empty } from '../ui/empty'
+import { LoginLink } from './loginlink'
 import { Session } from './session'
 import { Setup } from './setup'
 import { Shell } from './shell'
@@ -46,6 +47,7 @@ const page = <Path extends string>(path: Path, component: RouteComponent) =>
 
 const tree = root.addChildren([
   createRoute({ getParentRoute: () => root, path: '/setup/$token', component: Setup }),
+  createRoute({ getParentRoute: () => root, path: '/login/$token', component: LoginLink }),
   shell.addChildren([
     page('/', Overview),
     page('/clients', Clients),

@@ -52,6 +52,9 @@ function options(p: Props, width: number, onHover: (index: number | undefined) =
     scales: {
       y: {
         range: (_, min, max) => {
+          if (!p.free && p.format(max / 4).startsWith('<')) {
+            return [0, 0.2] // smaller rates have no label of their own
+          }
           const room = 0.1 * Math.max(max - (p.free ? min : 0), 1e-9)
           return [p.free ? min - room : 0, max + room]
         },
@@ -65,7 +68,7 @@ function options(p: Props, width: number, onHover: (index: number | undefined) =
       },
       {
         stroke: text, font, grid, ticks: { show: false }, size: 52, gap: 6, space: 44,
-        values: (_, splits) => splits.map(p.format),
+        values: (_, splits) => splits.map(p.format).map((label, i, all) => (label === all[i - 1] ? '' : label)),
       },
     ],
     series: [

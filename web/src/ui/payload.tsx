@@ -36,7 +36,7 @@ export function Payload({ data, size = data.length }: Props) {
       </div>
       {size === 0
         ? <p className="faint">The payload is empty.</p>
-        : form === 'image' ? <Picture data={data} /> : <pre tabIndex={0}>{text}</pre>}
+        : form === 'image' ? <Picture data={data} /> : <pre className={form} tabIndex={0}>{text}</pre>}
       {part.length < data.length && <Button onClick={() => setWhole(true)}>Show all</Button>}
       {data.length < size && <p className="faint">The first {bytes(data.length)} of {bytes(size)}</p>}
     </div>

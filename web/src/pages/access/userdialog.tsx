@@ -5,9 +5,11 @@ import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
 import type { User } from './users'
 
-export function UserDialog({ of: old, files, close }: { of?: User; files: readonly string[]; close: () => void }) {
+type Props = { of?: User; suggested?: string; files: readonly string[]; close: () => void }
+
+export function UserDialog({ of: old, suggested = '', files, close }: Props) {
   const client = useQueryClient()
-  const [name, setName] = useState(old?.name ?? '')
+  const [name, setName] = useState(old?.name ?? suggested)
   const [password, setPassword] = useState('')
   const [file, setFile] = useState(old?.file ?? files[0] ?? '')
   const save = useMutation({

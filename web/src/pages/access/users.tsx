@@ -35,9 +35,9 @@ export function Users() {
               <Empty title={files.length > 0 ? 'The password file has no users' : 'No password file'}>
                 {files.length === 0 && (
                   <>
-                    <p>Create one with a first user, then add it to unio.conf:</p>
-                    <code>unio passwd -c /etc/unio/passwd sensor</code>
-                    <code>password_file /etc/unio/passwd</code>
+                    <p>Run <code>unio init</code>. Or create one where the broker can write, and add it to unio.conf:</p>
+                    <code>unio passwd -c /var/lib/unio/passwd sensor</code>
+                    <code>password_file /var/lib/unio/passwd</code>
                   </>
                 )}
               </Empty>

@@ -12,6 +12,7 @@ import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { useClientActs } from '../clients/acts'
 import { ClientState } from '../clients/columns'
+import { LastSeen } from '../clients/lastseen'
 import { Queue } from './queue'
 import { Left } from './left'
 import { Subscriptions } from './subscriptions'
@@ -41,8 +42,21 @@ export function ClientPage() {
   if (Problem.is(found.error, 'unknown_client')) {
     return (
       <Page title={id}>
+        <LastSeen text={id} exactly />
         <Panel><Empty title="No session">Its recent events are below.</Empty></Panel>
         <Panel title="Timeline"><Events filter={{ client: id }} /></Panel>
+      </Page>
+    )
+  }
+  if (found.data?.internal) {
+    return (
+      <Page title={id}>
+        <Panel>
+          <Empty title="Not a client">
+            <p>This is the queue of a <Link to="/bridges">bridge</Link> or a <Link to="/flows">flow</Link>.</p>
+          </Empty>
+        </Panel>
+        <Queue of={found.data} />
       </Page>
     )
   }
@@ -69,6 +83,7 @@ export function ClientPage() {
         {(c) => (
           <>
             {c.state === 'offline' && <Left of={c} />}
+            {c.state === 'offline' && <LastSeen text={id} exactly />}
             <Traffic id={id} on={c.state === 'connected'} />
             <div className="columns">
               <div className="stack">

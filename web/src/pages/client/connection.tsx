@@ -1,7 +1,19 @@
-import { dateAndTime } from '../../format/number'
+import { dateAndTime, span } from '../../format/number'
 import { Facts } from '../../ui/facts'
 import { Panel } from '../../ui/panel'
 import type { Detail } from './client'
+
+const never = 0xffff_ffff
+
+function expiryOf(c: Detail): string {
+  if (c.state === 'offline') {
+    return c.expires ? dateAndTime(c.expires) : 'never'
+  }
+  if (!c.session_expiry) {
+    return 'on disconnect'
+  }
+  return c.session_expiry === never ? 'never' : `${span(c.session_expiry)} after disconnect`
+}
 
 export function Connection({ of: c }: { of: Detail }) {
   const t = c.transport
@@ -16,7 +28,7 @@ export function Connection({ of: c }: { of: Detail }) {
           ['MQTT', c.version],
           ['Keep alive', c.keep_alive !== undefined && `${c.keep_alive} s`],
           [c.state === 'connected' ? 'Connected since' : 'Offline since', c.since && dateAndTime(c.since)],
-          ['Session expires', c.stored ? (c.expires ? dateAndTime(c.expires) : 'some time after disconnect') : 'on disconnect'],
+          ['Session expires', expiryOf(c)],
           ['Will', c.has_will && 'yes'],
           ['Mount point', c.mount_point],
           ['TLS', t?.tls && `${t.tls}, ${t.cipher}`],

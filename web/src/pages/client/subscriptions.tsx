@@ -56,6 +56,11 @@ export function Subscriptions({ of: c }: { of: Schemas['ClientDetail'] }) {
               ))}
             </Table>
           )}
+      {c.filters.length > 0 && c.state === 'connected' && c.traffic.sent + c.traffic.dropped + c.queued === 0 && (
+        <p className="panel-body muted">
+          No message has matched yet. Filters are case-sensitive, and a leading or trailing slash is a level of its own.
+        </p>
+      )}
       {adding && (
         <Modal
           title={`Add subscription for ${c.id}`} action="Add" busy={add.isPending} error={add.error}

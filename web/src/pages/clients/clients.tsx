@@ -18,6 +18,7 @@ import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
 import { clientColumns, idOf, keyOf, type Client } from './columns'
 import { parseFilter } from './filter'
+import { LastSeen } from './lastseen'
 import { useQueueLimit } from './limit'
 import { Why } from './why'
 import { Traffic } from './traffic'
@@ -96,6 +97,7 @@ export function Clients() {
       {(phone ? state === 'offline' || cause : state !== 'connected') && facets?.cause && (
         <Why counts={facets.cause} chosen={cause} choose={(c) => setSearch({ cause: c })} />
       )}
+      {filter.q && filter.state !== 'connected' && <LastSeen text={filter.q} />}
       <Listed
         label="Clients" unit="sessions" of={list} columns={columns} rowKey={keyOf} open={open} actions={actions}
         sort={sort} onSort={(order) => setSearch({ sort: order })}
@@ -105,7 +107,7 @@ export function Clients() {
           ? <Empty title="No matching clients"><Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button></Empty>
           : (
               <Empty title="No client has connected yet">
-                <p>Point a device at this broker, or try it from a terminal on the broker's host:</p>
+                <p>Try it from a terminal on the broker's host:</p>
                 <code>unio sub -t '#' -v</code>
               </Empty>
             )}

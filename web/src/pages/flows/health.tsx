@@ -33,7 +33,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
             <td><State kind={kinds[a.state]}>{states[a.state]}</State><div className="faint">{a.cause}</div></td>
             <td>{exact(a.matched)}</td>
             <td>{exact(a.passed)}</td>
-            <td>{exact(a.sent)}</td>
+            <td>{exact(a.sent)}{a.sent > a.passed && <div className="faint">with earlier or retried messages</div>}</td>
             <td>{exact(a.queue)}{a.lag > 2 && <div className="warn">lag {span(a.lag)}</div>}</td>
             <td title={a.last_failure}>{byCause(a.failed)}</td>
             <td>{byCause(a.dropped)}</td>

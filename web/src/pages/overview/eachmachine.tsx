@@ -24,12 +24,12 @@ export function EachMachine() {
             <tr key={name}>
               <td><State kind="on">{name}</State></td>
               <td><Link to="/clients" search={{ node: name, state: 'connected' }}>{exact(n.connections ?? 0)}</Link></td>
-              <td><Link to="/clients" search={{ node: name, state: 'offline' }}>{exact(n.offline_sessions ?? 0)}</Link></td>
+              <td><Link to="/clients" search={{ node: name, state: 'offline' }}>{exact(n.offline_clients ?? n.offline_sessions ?? 0)}</Link></td>
               <td>{rate(n.messages_received ?? 0)}</td>
               <td>{rate(n.messages_sent ?? 0)}</td>
               <td>{short(n.queue_messages ?? 0)}</td>
               <td>{(100 * (n.cpu ?? 0)).toFixed(1)} %</td>
-              <td>{bytes(n.heap_bytes ?? 0)}</td>
+              <td>{bytes(n.resident_bytes ?? n.heap_bytes ?? 0)}</td>
             </tr>
           )
         })}

@@ -8,29 +8,35 @@ import { Command } from './command'
 // portOf returns the port of a listener's name, such as 0.0.0.0:1883.
 const portOf = (name: string) => /:(\d+)$/.exec(name)?.[1]
 
+const isLocal = (name: string): boolean => !portOf(name) || /^(127\.|\[::1]|localhost:)/.test(name)
+
 // FirstSteps leads somebody who has just started the broker to the first message. It leaves when
 // there is a client.
 export function FirstSteps({ now }: { now: Now }) {
-  const fresh = now.connections === 0 && !now.offline_sessions
+  const fresh = now.connections === 0 && !now.offline_clients
   const listeners = useQuery({
     queryKey: ['listeners'], queryFn: () => body(api.GET('/api/v1/listeners')), enabled: fresh,
   })
-  if (!fresh) {
+  if (!fresh || !listeners.data) {
     return null
   }
-  const mqtt = listeners.data?.items.find((l) => l.protocol === 'mqtt' && !l.tls)
+  const mqtt = listeners.data.items.find((l) => l.protocol === 'mqtt' && !l.tls)
   const port = mqtt && portOf(mqtt.name)
   const option = port && port !== '1883' ? ` -p ${port}` : ''
+  const login = mqtt && !mqtt.allow_anonymous ? ' -u NAME -P PASSWORD' : ''
+  const remote = listeners.data.items.find((l) => l.protocol !== 'http_api' && !isLocal(l.name))
   return (
     <Panel className="steps">
       <h2>No devices connected</h2>
       <ol>
         <li>
-          Point a device at this host{port && <>, port <b>{port}</b></>}. It appears here as soon as it connects.
+          {remote
+            ? <>Point a device at this host, port <b>{portOf(remote.name)}</b>. It appears here as soon as it connects.</>
+            : <>Only programs on this host can connect. To accept devices from the network, run <code>unio init</code>.</>}
         </li>
         <li>
           Or publish a message from a terminal on this host, and see it in <Link to="/topics">Topics</Link>:
-          <Command text={`unio pub${option} -t home/kitchen/temperature -m 21.5 -r`} />
+          <Command text={`unio pub${option}${login} -t home/kitchen/temperature -m 21.5 -r`} />
         </li>
       </ol>
       {mqtt && !mqtt.allow_anonymous && (

@@ -12,6 +12,7 @@ import { FirstSteps } from './first'
 import { Losses } from './losses'
 import './overview.css'
 import { Tiles } from './tiles'
+import { Verdict } from './verdict'
 
 const times = [
   ['15 min', recent],
@@ -33,6 +34,7 @@ export function Overview() {
         <Chip key={name} on={length === seconds} onClick={() => setSeconds(length)}>{name}</Chip>
       ))}
     >
+      <Verdict />
       <FirstSteps now={now} />
       <Panel>
         <Chart

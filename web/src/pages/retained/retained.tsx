@@ -109,7 +109,7 @@ export function RetainedPage() {
                   foot={(
                     <>
                       <span>{exact(rows.length)}{hasNextPage && ' and more'} shown</span>
-                      {now.retained_messages !== undefined && <span>{exact(now.retained_messages)} in total, {bytes(now.retained_bytes ?? 0)}</span>}
+                      {now.retained_user_messages !== undefined && <span>{exact(now.retained_user_messages)} in total, {bytes(now.retained_bytes ?? 0)} with $SYS</span>}
                     </>
                   )}
                 />

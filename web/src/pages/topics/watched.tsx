@@ -8,6 +8,7 @@ import { fromBase64, pretty, preview, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Payload } from '../../ui/payload'
+import { Decoded } from './decoded'
 import { Diff } from './diff'
 import { csvOf, useMessages, type Came } from './messages'
 import { Publish } from './publish'
@@ -69,6 +70,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
                       : <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>}
                     {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show latest</Button>}
                   </p>
+                  {mayRead && <Decoded topic={shown?.topic ?? filter} data={data} size={shown?.size ?? retained?.size ?? 0} />}
                   {mayRead
                     ? <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
                     : <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>}

@@ -45,7 +45,7 @@ export function Traces() {
       <Panel title="Traces">
         <Loaded of={found}>
           {({ items }) => items.length === 0
-            ? <Empty title="No traces">A trace stops automatically and is deleted an hour later.</Empty>
+            ? <Empty title="No traces">A trace stops automatically and is deleted a day later.</Empty>
             : (
                 <Table label="Traces" head={['Target', 'State', 'Packets', 'Size', 'Files', '']}>
                   {items.map((t) => (

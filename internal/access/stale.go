@@ -1,0 +1,101 @@
+package access
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// staleHint is added to a refusal by a file that is not in force as it is on the disk.
+const staleHint = " (the file is newer than the last reload: run 'unio reload')"
+
+// A stamp tells the versions of a file apart. It is zero for a file that cannot be found.
+type stamp struct{ modified, size int64 }
+
+func stampOf(path string) stamp {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return stamp{}
+	}
+	return stamp{info.ModTime().UnixNano(), info.Size()}
+}
+
+// loadedFile is a password, ACL or rules file that is in force.
+type loadedFile struct {
+	path   string
+	loaded atomic.Pointer[stamp]
+	stale  atomic.Bool // the last result of check, for event loops
+}
+
+func (f *loadedFile) use(s stamp) {
+	f.loaded.Store(&s)
+	f.stale.Store(false)
+}
+
+func (f *loadedFile) check() bool {
+	now := stampOf(f.path)
+	stale := now != stamp{} && now != *f.loaded.Load()
+	f.stale.Store(stale)
+	return stale
+}
+
+// follow accepts a change that the cluster has written, and has put in force itself.
+func (f *loadedFile) follow(shared files.Shared) {
+	inForce, ok := shared.Read(f.path)
+	if !ok {
+		return
+	}
+	if now := stampOf(f.path); now != *f.loaded.Load() && now.size == int64(len(inForce)) {
+		if text, _ := files.Read(f.path, files.MaxUsers); bytes.Equal(text, inForce) {
+			f.use(now)
+		}
+	}
+}
+
+// loadedFiles are those of one configuration.
+type loadedFiles struct {
+	byPath    map[string]*loadedFile
+	passwords map[string]*loadedFile // by listener
+}
+
+// stampFiles is called before the files are read, so that a change in between counts.
+func stampFiles(cfg *config.Config) *loadedFiles {
+	all := &loadedFiles{map[string]*loadedFile{}, map[string]*loadedFile{}}
+	for _, l := range cfg.Listeners {
+		for _, path := range []string{l.PasswordFile, l.ACLFile, l.RulesFile} {
+			if path != "" && all.byPath[path] == nil {
+				all.byPath[path] = &loadedFile{path: path}
+				all.byPath[path].use(stampOf(path))
+			}
+		}
+		all.passwords[l.Name()] = all.byPath[l.PasswordFile]
+	}
+	return all
+}
+
+// StaleFiles returns the password, ACL and rules files that have changed since they were loaded.
+func (a *Access) StaleFiles() (paths []string) {
+	for path, f := range a.loaded.Load().byPath {
+		if f.follow(a.shared); f.check() {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// hintAtStaleFile adds staleHint to what the password file has said about a refused client.
+func (a *Access) hintAtStaleFile(c *broker.Client, d *auth.Decision) {
+	f := a.loaded.Load().passwords[c.Listener]
+	for i, s := range d.Said {
+		if s.Backend == auth.PasswordFileName && c.HasUsername && f != nil && f.check() {
+			d.Said[i].Answer.Reason += staleHint
+		}
+	}
+}

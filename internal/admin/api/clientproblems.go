@@ -1,0 +1,149 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/observe/lastseen"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/store"
+)
+
+// What counts as a problem.
+const (
+	lately      = 10 * time.Minute
+	flapping    = 5   // connections of one client in that time
+	takeovers   = 3   // of one client id in that time
+	slowAt      = 0.8 // of max_queued_messages
+	mostOfAKind = 20
+	eventsToSee = 5000
+)
+
+// deniedDrop is the cause of drops that are there as denials already.
+var deniedDrop = reason.Word(broker.DropUnauthorized)
+
+// slowClients returns those whose queue is nearly full, the longest first.
+func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
+	most := o.Config().MaxQueuedMessages
+	if most <= 0 {
+		return nil, nil
+	}
+	q := clientQuery{
+		Paging: Paging{Limit: mostOfAKind}, Sort: "-queued", QueuedGt: int(slowAt * float64(most)),
+	}
+	page, err := o.list.here(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	var all []Finding
+	for _, c := range page.Body.Items {
+		all = append(all, Finding{
+			Kind: "slow", Client: c.ID, Count: c.Queued,
+			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
+		})
+	}
+	return all, nil
+}
+
+// unrest returns what the timeline has too much of, for each client and cause.
+func (o *Operations) unrest() []Finding {
+	return slices.Concat(o.flapping(), o.repeated(reason.Dropped), o.repeated(reason.Denied),
+		o.repeated(reason.Limited), o.repeated(reason.Refused))
+}
+
+// recent returns the events of the last minutes, newest first, grouped by client and cause.
+func (o *Operations) recent(event reason.Event, cause string) map[[2]string][]timeline.Event {
+	groups := map[[2]string][]timeline.Event{}
+	f := timeline.Filter{Events: []reason.Event{event}, Cause: cause}
+	for _, e := range o.Timeline.Events(f, eventsToSee) {
+		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
+			key := [2]string{e.Client, e.Cause}
+			groups[key] = append(groups[key], e)
+		}
+	}
+	return groups
+}
+
+func (o *Operations) repeated(event reason.Event) (all []Finding) {
+	for _, events := range o.recent(event, "") {
+		e := &events[0]
+		f := Finding{
+			Kind: string(event), Severity: o.severityOf(e), Client: e.Client, Cause: e.Cause,
+			Text: e.Reason, Last: e.Time,
+		}
+		for i := range events {
+			f.Count += int(events[i].Count)
+		}
+		all = append(all, f)
+	}
+	return worst(all)
+}
+
+func (o *Operations) severityOf(e *timeline.Event) string {
+	switch {
+	case e.Cause == reason.Word(broker.DropQueueFull), e.Cause == reason.Word(broker.DropStoreFull):
+		return SeverityError
+	case e.Event == reason.Refused && (lastseen.IsProbe(e) || o.LastSeen.Returned(e)):
+		return SeverityInfo
+	}
+	return SeverityWarning
+}
+
+func (o *Operations) flapping() []Finding {
+	byClient := map[string]Finding{}
+	add := func(events []timeline.Event, text string) {
+		e := &events[0]
+		byClient[e.Client] = Finding{
+			Kind: "flapping", Client: e.Client, Cause: e.Cause, Text: text, Count: len(events),
+			Last: e.Time,
+		}
+	}
+	for _, events := range o.recent(reason.Connected, "") {
+		if len(events) >= flapping && !o.isInternal(events[0].Client) {
+			add(events, fmt.Sprintf("%d connections in %v", len(events), lately))
+		}
+	}
+	for _, events := range o.recent(reason.Disconnected, reason.Word(broker.EndTakenOver)) {
+		if len(events) >= takeovers {
+			add(events, fmt.Sprintf("two devices seem to share this client id, and disconnect "+
+				"each other (%s, %s): give each its own", events[0].Address, events[1].Address))
+		}
+	}
+	return worst(slices.Collect(maps.Values(byClient)))
+}
+
+func (o *Operations) isInternal(id string) bool {
+	s, ok := o.Broker.Session(id, "")
+	return ok && s.Internal()
+}
+
+// unsupported returns the clients that expect a feature of another broker.
+func (o *Operations) unsupported() (all []Finding) {
+	for _, u := range o.Unserved.List() {
+		s, there := o.Broker.Session(u.Client, "")
+		if time.Since(u.Last) < lately || there && slices.ContainsFunc(s.Subscriptions(),
+			func(sub store.Subscription) bool { return strings.HasPrefix(sub.Filter, u.Prefix) }) {
+			all = append(all, Finding{
+				Kind: "unsupported", Client: u.Client, Text: u.Advice(), Count: u.Count,
+				Last: u.Last,
+			})
+		}
+	}
+	return worst(all)
+}
+
+// worst returns the findings of one kind that are listed.
+func worst(all []Finding) []Finding {
+	slices.SortFunc(all, func(a, b Finding) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client), cmp.Compare(a.Text, b.Text))
+	})
+	rank(all)
+	return all[:min(len(all), mostOfAKind)]
+}

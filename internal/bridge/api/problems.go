@@ -1,0 +1,28 @@
+package api
+
+import (
+	"github.com/uniomq/unio/internal/admin"
+	adminapi "github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/bridge"
+)
+
+// Problems returns the bridges of this node that pass no messages on, or have given up some.
+func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
+	for _, b := range f.List() {
+		found := adminapi.Finding{Kind: "bridge", Name: b.Name}
+		switch {
+		case b.Cause != "" && b.State != bridge.Connected && b.State != bridge.Idle:
+			found.Severity, found.Count = adminapi.SeverityError, b.Queue
+			if found.Text = "not connected: " + b.Cause; b.State == bridge.Blocked {
+				found.Text = "blocked: " + b.Cause
+			}
+		case b.Rejected > 0:
+			found.Count = int(b.Rejected)
+			found.Text = b.Address + " has rejected messages since startup"
+		default:
+			continue
+		}
+		all = append(all, found)
+	}
+	return all
+}

@@ -1,0 +1,83 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/user"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/host"
+)
+
+// console returns the command "unio console".
+func (t *target) console() *cobra.Command {
+	return &cobra.Command{
+		Use:   "console [NAME]",
+		Short: "Print a link that logs you in to the web console",
+		Long: `Console prints a link that logs a browser in as the operator NAME, by default the
+first admin. It works once, within 10 minutes. If there is no admin yet, the link creates one.
+Run it on the broker's host, as root or as the broker's user.`,
+		Args: exit.AtMost(1),
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			link, err := loginLink(cmd.Context(), c, args)
+			switch {
+			case err != nil:
+				return err
+			case link.URL == "":
+				return errors.New("the broker has no port for browsers: add 'admin_listener " +
+					"PORT' with a free port to its configuration, and restart it")
+			case t.asJSON:
+				return writeJSON(cmd.OutOrStdout(), link)
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), link.URL)
+			if !hasDisplay() {
+				suggestTunnel(cmd, link.URL)
+			}
+			return err
+		}),
+	}
+}
+
+func loginLink(ctx context.Context, c *client.Client, name []string) (*admin.OneTimeLink, error) {
+	link := new(admin.OneTimeLink)
+	err := c.Do(ctx, http.MethodPost, "/login-link", url.Values{"name": name}, nil, link)
+	p, ok := errors.AsType[*client.Problem](err)
+	if ok && p.Code == "unknown_account" && len(name) == 0 {
+		err = c.Do(ctx, http.MethodPost, "/setup-link", nil, nil, link)
+	}
+	return link, err
+}
+
+func hasDisplay() bool {
+	desktop := runtime.GOOS == "darwin" || os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
+	return desktop && os.Getenv("SSH_CONNECTION") == ""
+}
+
+// suggestTunnel says how a browser on another machine gets to a link.
+func suggestTunnel(cmd *cobra.Command, link string) {
+	u, err := url.Parse(link)
+	if err != nil || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+		return
+	}
+	to := append(host.Names(), "HOST")[0]
+	if ends := strings.Fields(os.Getenv("SSH_CONNECTION")); len(ends) == 4 {
+		to = ends[2] // the address by which the user has come
+	}
+	if me, err := user.Current(); err == nil {
+		to = cmp.Or(os.Getenv("SUDO_USER"), me.Username) + "@" + to
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "For a browser on your own machine, first run there: "+
+		"ssh -L %s:%s %s\n", u.Port(), u.Host, to)
+}

@@ -1,0 +1,67 @@
+package operator
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/exit"
+)
+
+// reloaded is the result of a reload.
+type reloaded struct {
+	Mistakes []struct {
+		File, Option, Text string
+		Line               int
+	}
+	Warnings []string
+}
+
+// reload returns the command "unio reload".
+func (t *target) reload() *cobra.Command {
+	return &cobra.Command{
+		Use:   "reload",
+		Short: "Reload the configuration, the password files and the rules",
+		Long: `Reload returns once the new configuration is active, and lists the changes that
+need a restart. If a file has errors, it prints them, and the old configuration stays active.`,
+		Args: exit.NoArguments,
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			var answer json.RawMessage
+			err := c.Do(cmd.Context(), http.MethodPost, "/config/reload", nil, nil, &answer)
+			if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "settings_locked" {
+				return fmt.Errorf("%w. Use 'unio signal config-reload'", err)
+			}
+			var r reloaded
+			if err = cmp.Or(err, json.Unmarshal(answer, &r)); err != nil {
+				return err
+			}
+			if err = r.err(); t.asJSON {
+				return errors.Join(err, writeJSON(cmd.OutOrStdout(), answer))
+			}
+			for _, w := range r.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)
+			}
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), "Reloaded.")
+			}
+			return err
+		}),
+	}
+}
+
+func (r *reloaded) err() error {
+	if len(r.Mistakes) == 0 {
+		return nil
+	}
+	var all config.Errors
+	for _, m := range r.Mistakes {
+		all = append(all, &config.Error{File: m.File, Line: m.Line, Option: m.Option, Msg: m.Text})
+	}
+	return fmt.Errorf("the previous configuration stays active:\n%w", all)
+}

@@ -1,0 +1,107 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/exit"
+)
+
+// summary is what "unio status" prints.
+type summary struct {
+	Verdict   string         `json:"verdict"`
+	Version   string         `json:"version"`
+	Uptime    float64        `json:"uptime_seconds"`
+	Connected float64        `json:"connected"`
+	Offline   float64        `json:"offline"`
+	Listeners []api.Listener `json:"listeners"`
+	Problems  []api.Finding  `json:"problems"`
+}
+
+const unhealthy = "unhealthy"
+
+// status returns the command "unio status".
+func (t *target) status() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Say whether a running broker is healthy, and list its problems",
+		Long: `Status prints a verdict, the listeners, and the problems of the broker, its cluster,
+bridges, flows and clients. The exit status is 1 if no broker responds or a problem is an error,
+such as a bridge that is down or a full queue. Warnings leave it at 0.`,
+		Args: exit.NoArguments,
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			s, err := summarize(cmd.Context(), c)
+			switch {
+			case err != nil:
+			case t.asJSON:
+				err = writeJSON(cmd.OutOrStdout(), s)
+			default:
+				err = s.print(cmd)
+			}
+			if err == nil && s.Verdict == unhealthy {
+				return exit.Reported(exit.Failure)
+			}
+			return err
+		}),
+	}
+}
+
+func summarize(ctx context.Context, c *client.Client) (*summary, error) {
+	var listeners struct{ Items []api.Listener }
+	var problems struct{ Items []api.Finding }
+	r, err := read(ctx, c)
+	if err == nil {
+		err = cmp.Or(c.Do(ctx, http.MethodGet, "/listeners", nil, nil, &listeners),
+			c.Do(ctx, http.MethodGet, "/problems", nil, nil, &problems))
+	}
+	if err != nil {
+		return nil, err
+	}
+	f, verdict := between(r, r), "healthy"
+	if all := problems.Items; len(all) > 0 && all[0].Severity != api.SeverityInfo {
+		if verdict = "needs attention"; all[0].Severity == api.SeverityError {
+			verdict = unhealthy
+		}
+	}
+	return &summary{
+		verdict, f.Version, f.Uptime, f.Connected, f.Offline, listeners.Items, problems.Items,
+	}, nil
+}
+
+func (s *summary) print(cmd *cobra.Command) error {
+	var places []string
+	for _, l := range s.Listeners {
+		if l.TLS {
+			l.Protocol += ", TLS"
+		}
+		places = append(places, l.Name+" ("+l.Protocol+")")
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(),
+		"Status:    %s\nVersion:   %s, up %s\nListeners: %s\nClients:   %s connected, %s offline\n",
+		s.Verdict, s.Version, long(time.Duration(s.Uptime)*time.Second),
+		strings.Join(places, ", "), count(s.Connected), count(s.Offline))
+	if err != nil || len(s.Problems) == 0 {
+		return err
+	}
+	tab := table{names: []string{"SEVERITY", "KIND", "OF", "COUNT", "PROBLEM"}}
+	for _, p := range s.Problems {
+		if p.Node != "" {
+			p.Text += " (on " + p.Node + ")"
+		}
+		if p.Kind == "machine" {
+			p.Kind = "cluster"
+		}
+		tab.add(text(p.Severity), text(p.Kind), text(cmp.Or(p.Name, p.Client)),
+			number(count(p.Count)), text(p.Text))
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	return tab.print(cmd)
+}

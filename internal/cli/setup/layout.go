@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/cli/account"
+	"github.com/uniomq/unio/internal/cli/ask"
+	"github.com/uniomq/unio/internal/cli/cert"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/host"
+)
+
+const packageConfig = "/etc/unio/unio.conf"
+
+// layout has the paths of an installation.
+type layout struct {
+	conf, certs, data string
+	service           bool // conf adds to packageConfig
+}
+
+// passwords is with the data, because the service cannot write anywhere else.
+func (l *layout) passwords() string { return filepath.Join(l.data, "passwd") }
+
+func (l *layout) cert(file string) string { return filepath.Join(l.certs, file) }
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func layoutOf(dir string) (*layout, error) {
+	if dir == "" && exists("/usr/lib/systemd/system/unio.service") {
+		return serviceLayout()
+	}
+	dir, err := filepath.Abs(dir)
+	if strings.ContainsAny(dir, "\r\n") {
+		err = errors.New("expected a directory without a line break in its name")
+	}
+	return &layout{
+		conf: filepath.Join(dir, "unio.conf"), certs: filepath.Join(dir, "certs"),
+		data: filepath.Join(dir, "data"),
+	}, err
+}
+
+func serviceLayout() (*layout, error) {
+	if os.Geteuid() != 0 {
+		return nil, errors.New("this host has Unio's package: 'sudo unio init' sets up the " +
+			"service, and 'unio init --dir FOLDER' a broker of your own")
+	}
+	l := &layout{"/etc/unio/conf.d/init.conf", "/etc/unio/certs", "/var/lib/unio", true}
+	cfg, err := config.Load(packageConfig)
+	if err == nil && !cfg.LocalOnly && cfg.Origin("listener", 0).File != l.conf {
+		err = fmt.Errorf("%s has listeners already: edit it, or use --dir for a separate broker",
+			packageConfig)
+	}
+	return l, err
+}
+
+// existing returns the files that write may change.
+func (l *layout) existing() []string {
+	return slices.DeleteFunc([]string{l.conf, l.passwords(), l.cert("server.crt")},
+		func(path string) bool { return !exists(path) })
+}
+
+// write keeps other users, the CA and the server's key.
+func (l *layout) write(a *answers, warnings io.Writer) error {
+	users, err := l.usersWith(a)
+	if err != nil {
+		return err
+	}
+	forBroker := []string{l.conf, l.passwords()}
+	if a.tls {
+		forBroker = append(forBroker, l.cert("server.crt"), l.cert("server.key"))
+		err = l.issue(a)
+	}
+	if err == nil {
+		err = os.MkdirAll(l.data, 0o750)
+	}
+	if err == nil {
+		err = errors.Join(users.Save(), files.Replace(l.conf, []byte(l.configuration(a))))
+	}
+	for _, path := range forBroker {
+		if err == nil && l.service {
+			err = account.Share(path, warnings)
+		}
+	}
+	return err
+}
+
+func (l *layout) usersWith(a *answers) (*auth.Editor, error) {
+	if len(a.password) > ask.MaxPassword {
+		return nil, fmt.Errorf("expected a password of at most %d bytes", ask.MaxPassword)
+	}
+	users, err := auth.OpenEditor(l.passwords())
+	if errors.Is(err, os.ErrNotExist) {
+		users = auth.NewEditor(l.passwords())
+	} else if err != nil {
+		return nil, err
+	}
+	h, err := auth.NewHash(auth.Argon2id, 0, a.password)
+	if err == nil {
+		_, err = users.Set(a.user, h)
+	}
+	return users, err
+}
+
+func (l *layout) issue(a *answers) error {
+	addresses, err := host.Addresses()
+	if err != nil {
+		return err
+	}
+	own := slices.DeleteFunc(host.Names(), func(name string) bool { return !cert.IsHostName(name) })
+	return cert.IssueServer(l.certs, "server",
+		slices.Concat(a.names, own, addresses, []string{"localhost", "127.0.0.1", "::1"}))
+}

@@ -1,0 +1,73 @@
+package setup
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/uniomq/unio/internal/lib/terminal"
+)
+
+func (l *layout) configuration(a *answers) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	withTLS := func() {
+		line("certfile %s\nkeyfile %s", l.cert("server.crt"), l.cert("server.key"))
+	}
+	line("# Written by 'unio init'. The manual is unio.conf(5). After a change: unio reload\n")
+	if !l.service {
+		line("persistence true\npersistence_location %s", l.data)
+	}
+	line("password_file %s", l.passwords())
+	if l.staysRoot() {
+		line("\n# Root owns these files. To drop root, give them to a user, and name it here.")
+		line("user root")
+	}
+	address := " 127.0.0.1"
+	if a.lan {
+		address = ""
+	}
+	line("\nlistener %d%s", a.port, address)
+	if a.tls {
+		line("\nlistener %d%s", a.tlsPort, address)
+		withTLS()
+	}
+	line("\n# The web console and the admin API")
+	for _, name := range a.names {
+		line("admin_host %s", name)
+	}
+	if a.lanConsole {
+		line("admin_listener %d 0.0.0.0", a.consolePort)
+		withTLS()
+	} else {
+		line("admin_listener %d", a.consolePort)
+	}
+	return b.String()
+}
+
+func (l *layout) staysRoot() bool { return !l.service && os.Geteuid() == 0 }
+
+func (l *layout) nextSteps(a *answers) string {
+	program := terminal.Quote(os.Args[0])
+	start := program + " -c " + terminal.Quote(l.conf)
+	if l.service {
+		start, program = "sudo systemctl restart unio", "sudo unio"
+	}
+	notes, to := "", fmt.Sprint("-p ", a.port)
+	if a.tls {
+		notes = "Devices that use TLS need " + l.cert("ca.crt") + ".\n"
+		to = fmt.Sprintf("-p %d --cafile %s", a.tlsPort, terminal.Quote(l.cert("ca.crt")))
+	}
+	if l.staysRoot() {
+		notes += "The broker will run as root: see the option user in the configuration.\n"
+	}
+	return fmt.Sprintf(`Wrote %s.
+%s
+Start the broker:
+  %s
+Log in to the web console:
+  %s console
+Publish a message:
+  %[4]s pub %s -u %s -P PASSWORD -t greetings -m hello
+`, l.conf, notes, start, program, to, terminal.Quote(a.user))
+}

@@ -1,0 +1,41 @@
+package api
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	adminapi "github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/flow"
+)
+
+// Problems returns the flows of this node that do not run, fail, or have lost messages.
+func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
+	for _, s := range f.List() {
+		if !c.May(accounts.ReadPayloads) {
+			hideQuotes(&s)
+		}
+		add := func(severity string, count int, text string) {
+			all = append(all, adminapi.Finding{
+				Kind: "flow", Name: s.Name, Severity: severity, Count: count, Text: text,
+			})
+		}
+		if s.Problem != "" {
+			add(adminapi.SeverityError, 1, s.Problem)
+		}
+		if s.Letters > 0 {
+			add(adminapi.SeverityWarning, s.Letters, "it has dead letters")
+		}
+		for _, a := range s.Actions {
+			if a.State == flow.Failing {
+				add(adminapi.SeverityError, a.Queue, "action "+a.Name+" is failing: "+a.Cause)
+			}
+			for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
+				add(adminapi.SeverityWarning, int(a.Dropped[cause]),
+					"action "+a.Name+" has dropped messages since it started: "+cause)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,47 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+)
+
+type encodedPayload struct {
+	Body struct {
+		Schema  string `json:"schema" doc:"a name from /schemas"`
+		Payload []byte `json:"payload" doc:"in Base64"`
+	}
+}
+
+type decodedPayload struct {
+	Body struct {
+		JSON string `json:"json" doc:"indented; a text, so that 64-bit numbers stay exact"`
+	}
+}
+
+func (s *routes) mountSchemas(a *admin.API) {
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/schemas", "list-schemas",
+		flowsTag, "List the names of the schemas"),
+		func(context.Context, *struct{}) (*admin.Items[string], error) {
+			return admin.ItemsOf(s.Flows.Schemas()), nil
+		})
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/schemas/decode",
+		"decode-payload", flowsTag, "Decode a payload with a schema"), s.decode)
+}
+
+func (s *routes) decode(ctx context.Context, in *encodedPayload) (*decodedPayload, error) {
+	admin.Unrecorded(ctx)
+	text, err := s.Flows.Decode(in.Body.Schema, in.Body.Payload)
+	var indented bytes.Buffer
+	if err = cmp.Or(err, json.Indent(&indented, text, "", "  ")); err != nil {
+		return nil, admin.Invalid("body.payload", err.Error())
+	}
+	out := new(decodedPayload)
+	out.Body.JSON = indented.String()
+	return out, nil
+}

@@ -1,0 +1,28 @@
+import { useQuery } from '@tanstack/react-query'
+import { api, body, type Schemas } from '../../api/client'
+
+export type Finding = Schemas['Finding']
+
+const kinds: Record<Finding['kind'], string> = {
+  machine: 'Cluster', store: 'Disk', broker: 'Broker', bridge: 'Bridge', flow: 'Flow', certificate: 'Certificate expiry',
+  settings: 'Settings', slow: 'Slow consumer', flapping: 'Flapping client', denied: 'Denied', dropped: 'Dropped messages',
+  refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic',
+}
+
+export const titleOf = (p: Finding): string => (p.cause === 'taken_over' ? 'Duplicate client id' : kinds[p.kind])
+
+export const marks = { error: 'bad', warning: 'waits', info: 'off' } as const
+
+// useProblems returns the problems, the worst first. The broker looks at all sessions for them, so
+// a slow answer is repeated less often.
+export function useProblems() {
+  return useQuery({
+    queryKey: ['problems'],
+    queryFn: async () => {
+      const began = performance.now()
+      const { items } = await body(api.GET('/api/v1/problems'))
+      return { items, took: performance.now() - began }
+    },
+    refetchInterval: (q) => Math.min(30_000, Math.max(5000, 30 * (q.state.data?.took ?? 0))),
+  })
+}
