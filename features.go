@@ -30,6 +30,7 @@ type services struct {
 	cluster    *cluster.Part
 	shared     files.Shared
 	authorizer broker.Authorizer
+	mayReceive func(c *broker.Client, filter string) bool
 	client     func(id, user string) (c *broker.Client, mountPoint string)
 	alone      func(func() error) error // calls a function while no reload runs
 	refresh    func()                   // asks for the hooks again
@@ -42,6 +43,7 @@ var features = []func(*services) part.Part{
 		return flows.New(flow.Options{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
+			MayReceive: v.mayReceive,
 		})
 	},
 }

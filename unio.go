@@ -178,7 +178,7 @@ func (s *Server) make() {
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
-		refresh: func() { s.engine.Refresh() },
+		refresh: func() { s.engine.Refresh() }, mayReceive: s.access.Authorizer.MayReceiveAny,
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),

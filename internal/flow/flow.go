@@ -113,9 +113,11 @@ func (f *running) keeps(id string) bool {
 
 // tell returns an error as operators may see it: short, and without secrets. A target may repeat
 // them in its answer.
-func (f *running) tell(err error) error {
+func (f *running) tell(err error) error { return f.source.tell(err) }
+
+func (s *source) tell(err error) error {
 	text := err.Error()
-	for _, secret := range f.source.Secrets {
+	for _, secret := range s.Secrets {
 		text = strings.ReplaceAll(text, secret, "***")
 	}
 	return errors.New(strings.Join(strings.Fields(fmt.Sprintf("%.500s", text)), " "))

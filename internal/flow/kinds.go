@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"slices"
+
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/flow/sink/amqp"
@@ -27,4 +29,14 @@ var Kinds = map[string]sink.Kind{
 	"nats":           nats.New,
 	"redis":          redis.New,
 	"sql":            sql.New,
+}
+
+// Products returns the forms of the connectors that the API can make.
+func Products() []sink.Product {
+	all := slices.Concat(http.Products(), sql.Products(), kafka.Products(), redis.Products(),
+		nats.Products(), amqp.Products(), aws.Products())
+	for i := range all {
+		all[i].Connector = append(all[i].Connector, sink.ProxyKey)
+	}
+	return all
 }

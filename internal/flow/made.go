@@ -45,6 +45,7 @@ type made struct {
 	Flows      map[string]Definition `json:"flows"`
 	Connectors map[string]Keys       `json:"connectors"`
 	Sealed     map[string]sealed     `json:"sealed,omitempty"`
+	Paused     map[string]bool       `json:"paused,omitempty"` // also flows of the file
 }
 
 // The errors of changes.
@@ -59,7 +60,7 @@ type Mistake struct{ error }
 func (m Mistake) Unwrap() error { return m.error }
 
 func parseMade(text []byte) (*made, error) {
-	m := &made{make(map[string]Definition), make(map[string]Keys), make(map[string]sealed)}
+	m := &made{map[string]Definition{}, map[string]Keys{}, map[string]sealed{}, map[string]bool{}}
 	if len(text) == 0 {
 		return m, nil
 	}
@@ -112,7 +113,7 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 			return err
 		}
 		defer from.Close()
-		if err := s.newRunning(name, from, &d).checkRights(); err != nil {
+		if err := s.newRunning(name, from, &d).checkUser(); err != nil {
 			return Mistake{err}
 		}
 		return nil
@@ -122,7 +123,21 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 // DeleteFlow removes a flow, with the messages that wait for it and its dead letters.
 func (s *Flows) DeleteFlow(name string) error {
 	return s.edit(func(m *made, file *source) error {
+		delete(m.Paused, name)
 		return remove(m.Flows, name, file.Flows[name] != nil)
+	})
+}
+
+// SetPaused makes a flow queue its messages instead of sending them, or ends that.
+func (s *Flows) SetPaused(name string, paused bool) error {
+	return s.edit(func(m *made, file *source) error {
+		if _, known := m.Flows[name]; !known && file.Flows[name] == nil {
+			return ErrUnknown
+		}
+		if m.Paused[name] = true; !paused {
+			delete(m.Paused, name)
+		}
+		return nil
 	})
 }
 

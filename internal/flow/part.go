@@ -47,6 +47,8 @@ type Options struct {
 	// is asked about the client.
 	Client     func(id, user string) (c *broker.Client, mountPoint string)
 	Authorizer broker.Authorizer
+	// MayReceive reports false if the Authorizer denies every topic of a filter.
+	MayReceive func(c *broker.Client, filter string) bool
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error
 	// Changed is called when AddHooks would add other hooks than before.

@@ -97,19 +97,33 @@ func (f *running) checkRights() error {
 	}
 	for _, filter := range f.Statement.Topics() {
 		if !f.may(broker.ActionSubscribe, &store.Message{Topic: filter}) {
-			return f.denied("subscribe", filter)
+			return f.denied("subscribe to", filter)
 		}
 	}
 	for _, texts := range f.Topics() {
 		if len(texts) == 1 && !f.may(broker.ActionPublish, &store.Message{Topic: texts[0]}) {
-			return f.denied("publish", texts[0])
+			return f.denied("publish to", texts[0])
+		}
+	}
+	return nil
+}
+
+// checkUser is checkRights, and also finds a filter whose messages would all be dropped. That does
+// not hold up the messages of other filters.
+func (f *running) checkUser() error {
+	if err := f.checkRights(); err != nil || f.definition == nil {
+		return err
+	}
+	for _, filter := range f.Statement.Topics() {
+		if !f.s.o.MayReceive(f.user.Load().client, filter) {
+			return f.denied("read any topic of", filter)
 		}
 	}
 	return nil
 }
 
 func (f *running) denied(action, name string) error {
-	err := fmt.Errorf("the user %s may not %s to %s",
+	err := fmt.Errorf("the user %s may not %s %s",
 		cmp.Or(f.definition.User, "without a name"), action, name)
 	if u := f.user.Load(); !u.reaches(name) {
 		return fmt.Errorf("%w: expected a topic that begins with its mount_point, %s", err, u.mount)

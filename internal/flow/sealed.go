@@ -90,7 +90,7 @@ func (m *made) seal(key string) error {
 
 // opened returns a copy with the connectors that one of some keys decrypts.
 func (m *made) opened(keys []string) *made {
-	next := &made{m.Flows, maps.Clone(m.Connectors), m.Sealed}
+	next := &made{m.Flows, maps.Clone(m.Connectors), m.Sealed, m.Paused}
 	for _, key := range keys {
 		c, err := cipherOf(key)
 		if err != nil {
@@ -116,7 +116,7 @@ func (m *made) encode() ([]byte, error) {
 	for _, name := range m.plain() {
 		plain[name] = m.Connectors[name]
 	}
-	return madeVersion.Marshal(made{m.Flows, plain, m.Sealed})
+	return madeVersion.Marshal(made{m.Flows, plain, m.Sealed, m.Paused})
 }
 
 // Locked returns the names of the connectors in a Document that no key in a file decrypts.

@@ -28,6 +28,7 @@ const (
 type Status struct {
 	Name    string         `json:"name"`
 	InFile  bool           `json:"in_file" doc:"defined in flow_file, so the API cannot change it"`
+	Paused  bool           `json:"paused,omitempty" doc:"it queues messages, and sends none"`
 	Topics  []string       `json:"topics"`
 	Problem string         `json:"problem,omitempty" doc:"why it is not running, the permission that its user lacks, or that its dead letters are full"`
 	Letters int            `json:"dead_letters"`
@@ -223,10 +224,11 @@ func (s *Flows) List() (all []Status) {
 		f, problem := now.flows[name], now.flows[name].problem
 		one := Status{
 			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
+			Paused: now.made.Paused[name],
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
-			if problem = f.checkRights(); problem == nil && !one.InFile {
+			if problem = f.checkUser(); problem == nil && !one.InFile {
 				problem = now.made.checkKeys(name)
 			}
 			if problem == nil && f.dead.full() {
@@ -262,11 +264,11 @@ func (s *Flows) Definition(name string, whole bool) (Definition, error) {
 	return d, nil
 }
 
-// Connector describes a connector. Its other keys cannot be read, because a URL or a header may be
-// a secret, too.
+// Connector describes a connector. ConnectorForm has more of its keys.
 type Connector struct {
 	Name    string `json:"name"`
 	Type    string `json:"type"`
+	Product string `json:"product,omitempty" doc:"its name in /connector-products, if known"`
 	Host    string `json:"host,omitempty"`
 	InFile  bool   `json:"in_file"`
 	Problem string `json:"problem,omitempty" doc:"it needs its secret again, or its secrets cannot be encrypted"`
@@ -280,7 +282,7 @@ func (s *Flows) Connectors() (all []Connector) {
 	}
 	for name, keys := range now.made.Connectors {
 		c := describe(keys)
-		one := Connector{Name: name, Type: c.Type, Host: c.Host}
+		one := Connector{Name: name, Type: c.Type, Host: c.Host, Product: productOf(keys).Name}
 		if _, sealed := now.made.Sealed[name]; !sealed {
 			one.Problem, _ = s.secrets.unsealed.Load().(string)
 		}

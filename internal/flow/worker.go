@@ -58,6 +58,10 @@ type worker struct {
 
 func (w *worker) run() {
 	for w.take(); w.ctx.Err() == nil; w.take() {
+		if w.r.f.s.current.Load().made.Paused[w.r.f.name] {
+			clock.Sleep(w.ctx, openRetry)
+			continue
+		}
 		if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
 			w.failing("waits", err)
 			clock.Sleep(w.ctx, openRetry)
@@ -200,7 +204,7 @@ func (w *worker) make(j *job, s *lang.Statement, a *flowfile.Action) error {
 	return s.Run(&w.message, func(o lang.Output) error {
 		r, err := a.Make(&w.message, o)
 		if m, ok := r.(*store.Message); ok && !w.r.f.may(broker.ActionPublish, m) {
-			return w.r.f.denied("publish", m.Topic)
+			return w.r.f.denied("publish to", m.Topic)
 		}
 		if len(j.records) == maxResults || w.message.Written() > maxBytes {
 			return errResults

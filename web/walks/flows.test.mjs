@@ -32,7 +32,7 @@ test('an operator makes a flow, tries it, and sends its dead letter again', asyn
   await page.getByRole('link', { name: 'Flows' }).first().click()
   await click('New connector')
   await field('Name').fill('web')
-  await field('url').fill(`http://127.0.0.1:${target.address().port}`)
+  await field('URL').fill(`http://127.0.0.1:${target.address().port}`)
   await click('Add')
 
   await page.getByRole('link', { name: 'New flow' }).click()
@@ -52,6 +52,7 @@ test('an operator makes a flow, tries it, and sends its dead letter again', asyn
 
   await device.publishAsync('plant/1', '{"temp": 35}', { qos: 1 })
   await page.getByRole('region', { name: 'Dead letters' }).getByText('no such column').waitFor()
+  await page.getByRole('region', { name: 'Causes' }).getByText('no such column').waitFor()
   await shot('flow-letters')
   status = 200
   await click('Retry all')

@@ -82,6 +82,16 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
 	s.mountSchemas(a)
+	s.mountProducts(a)
+	for verb, about := range map[string]string{
+		"pause": "Pause a flow. Its messages are queued", "resume": "Resume a paused flow",
+	} {
+		admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPost, path+"/"+verb,
+			verb+"-flow", flowsTag, about),
+			func(ctx context.Context, in *Named) (*struct{}, error) {
+				return changed(ctx, in.Name, s.Flows.SetPaused(in.Name, verb == "pause"))
+			})
+	}
 	s.mountTrials(a)
 }
 

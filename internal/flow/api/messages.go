@@ -62,6 +62,13 @@ func (s *routes) mountLetters(a *admin.API) {
 			out.Body.Items, out.Body.Last = append([]flow.Letter{}, all...), last
 			return err
 		}))
+	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path+"/causes",
+		"list-dead-letter-causes", flowsTag, "Group a flow's oldest 1,000 dead letters by cause"),
+		atLetters(s, "letter-causes",
+			func(ctx context.Context, in *Named, out *admin.Items[flow.LetterCause]) (err error) {
+				out.Body.Items, err = s.Flows.LetterCauses(ctx, in.Name)
+				return err
+			}))
 	take := func(method, path, name, about string, do func(context.Context, string) (int, error)) {
 		admin.Add(a, accounts.ActOnClients, admin.Describe(method, path, name, flowsTag, about),
 			atLetters(s, name, func(ctx context.Context, in *Named, out *takenLetters) (err error) {

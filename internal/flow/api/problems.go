@@ -24,6 +24,9 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		if s.Problem != "" {
 			add(adminapi.SeverityError, 1, s.Problem)
 		}
+		if s.Paused {
+			add(adminapi.SeverityWarning, 0, "it is paused, so its queues grow")
+		}
 		if s.Letters > 0 {
 			add(adminapi.SeverityWarning, s.Letters, "it has dead letters")
 		}

@@ -1,11 +1,13 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -109,6 +111,19 @@ func NewClient(t Table, o *TLS) Client {
 
 // Close ends the connections that no request uses.
 func (c Client) Close() { c.transport.CloseIdleConnections() }
+
+// Connect opens and closes a connection, and sends no request: a webhook may act on any.
+func (c Client) Connect(ctx context.Context, u *url.URL) error {
+	dial, port := Dialer(c.transport.DialContext), "80"
+	if u.Scheme == "https" {
+		dial, port = dial.WithTLS(c.transport.TLSClientConfig), "443"
+	}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err
+}
 
 // maxAnswer is how much of an answer is read, in bytes.
 const maxAnswer = 4 << 20

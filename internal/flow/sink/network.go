@@ -42,6 +42,13 @@ func (r Reach) check(host string, ip netip.Addr) error {
 	return r.judge(host, ip, own)
 }
 
+// Forbids reports whether a host has addresses, and none may be reached. It does not connect.
+func (r Reach) Forbids(ctx context.Context, host string) bool {
+	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // perhaps only a proxy can
+	return len(all) > 0 &&
+		!slices.ContainsFunc(all, func(ip netip.Addr) bool { return r.check(host, ip) == nil })
+}
+
 // judge is check for a machine whose interfaces have the addresses own.
 func (r Reach) judge(host string, ip netip.Addr, own []net.Addr) error {
 	ip = ip.Unmap().WithZone("")

@@ -1,36 +1,67 @@
 import { useMutation } from '@tanstack/react-query'
 import { useState } from 'react'
-import { api } from '../../api/client'
+import { api, body, type Schemas } from '../../api/client'
+import { Button } from '../../ui/button'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
 import { KeyFields } from './keyfields'
-import { kinds, type Keys } from './kinds'
-import { named, useConnectors } from './queries'
+import { mistakeOf, type Keys } from './kinds'
+import { named, productOf, useConnectors, useProducts } from './queries'
 
-export function ConnectorDialog({ old, close }: { old: { name: string; type: string }; close: () => void }) {
+export type Edited = Partial<Schemas['FlowConnector'] & Schemas['FlowConnectorForm']>
+
+export function ConnectorDialog({ old, close }: { old: Edited; close: () => void }) {
   const all = useConnectors()
-  const [name, setName] = useState(old.name)
-  const [keys, setKeys] = useState<Keys>({ type: old.type })
-  const type = String(keys.type)
+  const products = useProducts()
+  const [name, setName] = useState(old.name ?? '')
+  const [chosen, setChosen] = useState(old)
+  const [keys, setKeys] = useState<Keys>(old.keys ?? {})
+  const product = productOf(products, chosen)
+  const form = product?.connector ?? []
   const replaces = all.data?.items.some((c) => c.name === name)
-  const save = useMutation({
-    mutationFn: () => api.PUT('/api/v1/connectors/{id}', { ...named(name), body: keys }),
-    onSuccess: () => all.refetch().then(close),
+  const send = useMutation({
+    mutationFn: async (save: boolean) => {
+      const connector = { ...keys, type: product?.type, format: product?.format }
+      const tested = await body(api.POST('/api/v1/connector-test', { params: { query: { offline: save } }, body: connector }))
+      if (save) {
+        await api.PUT('/api/v1/connectors/{id}', { ...named(name), body: connector })
+        await all.refetch().then(close)
+      }
+      return tested
+    },
   })
+  const change = (to: Keys) => {
+    setKeys(to)
+    send.reset()
+  }
+  const again = chosen.withheld?.filter((key) => keys[key] === undefined) ?? []
   return (
-    <Modal wide title="Connector" action={replaces ? 'Replace' : 'Add'} busy={save.isPending} error={save.error} onClose={close} onSubmit={() => save.mutate()}>
+    <Modal
+      wide title="Connector" action={replaces ? 'Replace' : 'Add'} busy={send.isPending} onClose={close} onSubmit={() => send.mutate(true)}
+      error={!form.some((k) => mistakeOf(send.error, k.key)) && send.error}
+    >
       <div className="form">
-        <Field label="Name"><input required value={name} onChange={(e) => setName(e.target.value)} /></Field>
-        <Field label="Type">
-          <select value={type} onChange={(e) => setKeys({ type: e.target.value })}>
-            {Object.keys(kinds).map((k) => <option key={k}>{k}</option>)}
+        <Field label="Name">
+          <input required pattern="[\w\-]+" title="Letters, digits, _ and -" value={name} onChange={(e) => setName(e.target.value)} />
+        </Field>
+        <Field label="Product">
+          <select
+            value={product?.name ?? ''}
+            onChange={(e) => {
+              setChosen({ product: e.target.value })
+              change({})
+            }}
+          >
+            {products.map((p) => <option key={p.name}>{p.name}</option>)}
           </select>
         </Field>
-        <KeyFields key={type} examples={{ ...kinds[type]?.connector, proxy: '' }} keys={keys} onChange={setKeys} />
+        <KeyFields key={product?.name} form={form} keys={keys} error={send.error} onChange={change} />
       </div>
-      <p className="faint">
-        These fields cannot be read back, so fill in all of them when you replace a connector. A host on a private network must be listed in <code>flow_allow_hosts</code>.
-      </p>
+      {again.length > 0 && <p className="warn">These cannot be read back, and are removed unless you enter them again: {again.join(', ')}.</p>}
+      <div className="tools">
+        <Button busy={send.isPending} onClick={() => send.mutate(false)}>Test</Button>
+        <span role="status">{send.data && (send.data.logged_in ? 'Connected and logged in.' : 'Connected. The credentials were not tried.')}</span>
+      </div>
     </Modal>
   )
 }

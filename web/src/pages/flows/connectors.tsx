@@ -1,18 +1,21 @@
 import { useState } from 'react'
-import { api } from '../../api/client'
+import { api, body, type Schemas } from '../../api/client'
 import { useMay } from '../../app/session'
 import { Button } from '../../ui/button'
 import { Loaded } from '../../ui/loaded'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
-import { ConnectorDialog } from './connectordialog'
+import { ConnectorDialog, type Edited } from './connectordialog'
 import { named, useConnectors } from './queries'
 import { Remove } from './remove'
 
 export function Connectors() {
   const found = useConnectors()
   const may = useMay('flows:write')
-  const [open, setOpen] = useState<{ name: string; type: string }>()
+  const [open, setOpen] = useState<Edited>()
+  // without its key, nothing of a connector can be read
+  const replace = (c: Schemas['FlowConnector']) =>
+    body(api.GET('/api/v1/connectors/{id}', named(c.name))).then((form) => setOpen({ ...c, ...form }), () => setOpen(c))
   return (
     <Panel title="Connectors" aside={may && <Button onClick={() => setOpen({ name: '', type: 'http' })}>New connector</Button>}>
       <Loaded of={found}>
@@ -23,12 +26,12 @@ export function Connectors() {
                 {items.map((c) => (
                   <tr key={c.name}>
                     <td>{c.name}{c.problem && <p className="bad">{c.problem}</p>}</td>
-                    <td>{c.type}</td>
+                    <td>{c.product ?? c.type}</td>
                     <td className="mono">{c.in_file ? <span className="muted">defined in flow_file</span> : c.host}</td>
                     <td className="acts">
                       {may && !c.in_file && (
                         <>
-                          <Button kind="quiet" onClick={() => setOpen(c)}>Replace</Button>
+                          <Button kind="quiet" onClick={() => void replace(c)}>Replace</Button>
                           <Remove
                             label="Delete" title={`Delete ${c.name}?`}
                             remove={() => api.DELETE('/api/v1/connectors/{id}', named(c.name)).then(() => found.refetch())}

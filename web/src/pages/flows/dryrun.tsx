@@ -4,11 +4,12 @@ import { api, body } from '../../api/client'
 import { Button } from '../../ui/button'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
+import type { Draft } from './draft'
 import { Steps } from './steps'
 
-export function DryRun({ sql, profile }: { sql: string; profile: 'emqx' | 'aws' }) {
-  const [topic, setTopic] = useState('plant/1')
-  const [payload, setPayload] = useState('{"temp": 31.5}')
+export function DryRun({ sql, profile, draft }: { sql: string; profile: 'emqx' | 'aws'; draft?: Draft }) {
+  const [topic, setTopic] = useState(draft?.topic ?? 'plant/1')
+  const [payload, setPayload] = useState(draft?.payload ?? '{"temp": 31.5}')
   const run = useMutation({
     mutationFn: (live: number) =>
       body(api.POST('/api/v1/flow-sql/try', { body: { sql, profile, topic, payload, clientid: 'example', live } })),

@@ -1,30 +1,39 @@
 import { useMutation } from '@tanstack/react-query'
-import { useState } from 'react'
+import { useBlocker } from '@tanstack/react-router'
+import { useRef, useState } from 'react'
 import { api, told, type Schemas } from '../../api/client'
 import { useAddress } from '../../app/where'
 import { Button } from '../../ui/button'
+import { Confirm } from '../../ui/confirm'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
 import { say } from '../../ui/toast'
 import { ActionFields } from './actionfields'
+import type { Draft } from './draft'
 import { DryRun } from './dryrun'
 import { named, useFlows } from './queries'
 import { Statement } from './statement'
 
-type Props = { old: string; saved: Schemas['FlowDefinition']; fixed: boolean }
+type Props = { old: string; saved: Schemas['FlowDefinition']; fixed: boolean; draft?: Draft }
 
 // Editor changes a flow. The statement of a fixed one can be changed and tried, but not saved.
-export function Editor({ old, saved, fixed }: Props) {
+export function Editor({ old, saved, fixed, draft }: Props) {
   const [, go] = useAddress()
   const [name, setName] = useState(old)
   const [flow, setFlow] = useState(saved)
-  const change = (to: Partial<typeof flow>) => setFlow({ ...flow, ...to })
+  const unsaved = useRef(false)
+  const leaving = useBlocker({ shouldBlockFn: () => unsaved.current, enableBeforeUnload: () => unsaved.current, withResolver: true })
+  const change = (to: Partial<typeof flow>) => {
+    unsaved.current = !fixed
+    setFlow({ ...flow, ...to })
+  }
   const { actions, profile = 'emqx' } = flow
   const taken = useFlows().data?.items.some((f) => !old && f.name === name)
   const save = useMutation({
     mutationFn: () => api.PUT('/api/v1/flows/{id}', { ...named(name), body: flow }),
     onSuccess: () => {
-      say(`${name} is active`)
+      unsaved.current = false
+      say(`${name} is saved`)
       go({ name })
     },
   })
@@ -61,7 +70,7 @@ export function Editor({ old, saved, fixed }: Props) {
             <>
               {actions.map((keys, i) => (
                 <ActionFields
-                  key={`${i} of ${actions.length}`} label={`Action ${i + 1}`} keys={keys}
+                  key={`${i} of ${actions.length}`} label={`Action ${i + 1}`} keys={keys} draft={draft}
                   onChange={(to) => change({ actions: actions.map((a, j) => (j === i ? to : a)).filter((a) => a !== undefined) })}
                 />
               ))}
@@ -77,7 +86,12 @@ export function Editor({ old, saved, fixed }: Props) {
           )}
         </form>
       </Panel>
-      <DryRun sql={flow.sql} profile={profile} />
+      <DryRun sql={flow.sql} profile={profile} draft={draft} />
+      {leaving.status === 'blocked' && (
+        <Confirm title="Discard your changes?" action="Discard" onConfirm={leaving.proceed} onClose={leaving.reset}>
+          <p>The flow is not saved.</p>
+        </Confirm>
+      )}
     </div>
   )
 }

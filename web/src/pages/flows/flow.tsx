@@ -1,10 +1,12 @@
-import { useQuery } from '@tanstack/react-query'
+import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useNavigate } from '@tanstack/react-router'
+import { useState } from 'react'
 import { api, body } from '../../api/client'
 import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Loaded } from '../../ui/loaded'
 import { Page } from '../../ui/page'
+import { draftKey, type Draft } from './draft'
 import { Editor } from './editor'
 import { Health } from './health'
 import { Letters } from './letters'
@@ -16,13 +18,15 @@ const example = { sql: 'SELECT clientid, payload.temp AS temp\nFROM "plant/#"\nW
 
 // FlowPage shows one flow, or makes a new one if the address has no name.
 export function FlowPage() {
-  const [{ name = '' }] = useAddress()
+  const [{ name = '', part }] = useAddress()
+  const client = useQueryClient()
+  const [draft] = useState(() => (part === 'draft' ? client.getQueryData<Draft>(draftKey) : undefined))
   const navigate = useNavigate()
   const flow = useFlows().data?.items.find((f) => f.name === name)
   const fixed = !useMay('flows:write') || flow?.in_file === true
   const found = useQuery({
     queryKey: ['flow', name], gcTime: 0,
-    queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : example),
+    queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { ...example, sql: draft?.sql ?? example.sql }),
   })
   return (
     <Page
@@ -30,7 +34,7 @@ export function FlowPage() {
       actions={flow && !fixed && (
         <Remove
           label="Delete flow" title={`Delete ${name}?`}
-          remove={() => api.DELETE('/api/v1/flows/{id}', named(name)).then(() => navigate({ to: '/flows' }))}
+          remove={() => api.DELETE('/api/v1/flows/{id}', named(name)).then(() => navigate({ to: '/flows', ignoreBlocker: true }))}
         >
           Its queued messages and dead letters are also deleted.
         </Remove>
@@ -38,7 +42,7 @@ export function FlowPage() {
     >
       {flow && <Health flow={flow} title="Status" />}
       {flow && flow.dead_letters > 0 && <Letters name={name} />}
-      <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} />}</Loaded>
+      <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} draft={draft} />}</Loaded>
       {flow && <Trace name={name} />}
     </Page>
   )

@@ -4,6 +4,7 @@ import { exact, span } from '../../format/number'
 import { Panel } from '../../ui/panel'
 import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
+import { Pause } from './pause'
 
 const kinds = { running: 'on', failing: 'bad', elsewhere: 'off' } as const
 const states = { running: 'running', failing: 'retrying', elsewhere: 'not running on any node' }
@@ -22,6 +23,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
         <span className="tools">
           {flow.dead_letters > 0 && <span className="bad">Dead letters: {exact(flow.dead_letters)}</span>}
           <span className="mono muted break">{flow.topics.join(', ')}</span>
+          <Pause flow={flow} />
         </span>
       )}
     >
@@ -30,7 +32,10 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
         {flow.actions.map((a) => (
           <tr key={a.name}>
             <td>{a.name}<div className="faint">{a.node}</div></td>
-            <td><State kind={kinds[a.state]}>{states[a.state]}</State><div className="faint">{a.cause}</div></td>
+            <td>
+              {flow.paused ? <State kind="waits">paused</State> : <State kind={flow.problem ? 'bad' : kinds[a.state]}>{states[a.state]}</State>}
+              <div className="faint">{a.cause}</div>
+            </td>
             <td>{exact(a.matched)}</td>
             <td>{exact(a.passed)}</td>
             <td>{exact(a.sent)}{a.sent > a.passed && <div className="faint">with earlier or retried messages</div>}</td>

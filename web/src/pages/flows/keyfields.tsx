@@ -1,5 +1,5 @@
 import { Field } from '../../ui/field'
-import type { Keys } from './kinds'
+import { mistakeOf, type Key, type Keys } from './kinds'
 
 const textOf = (v: unknown) => (v === undefined ? '' : typeof v === 'string' ? v : JSON.stringify(v))
 
@@ -7,21 +7,37 @@ function valueOf(text: string, example: unknown): unknown {
   try {
     return text === '' ? undefined : typeof example === 'string' ? text : JSON.parse(text)
   } catch {
-    return text // the broker says what it expects
+    // a list may lack its brackets; otherwise the broker says what it expects
+    return Array.isArray(example) && !text.startsWith('[') ? text.trim().split(/[\s,]+/) : text
   }
 }
 
-// KeyFields has a field for each key that has an example. Other keys stay as they are.
-export function KeyFields({ examples, keys, onChange }: { examples: Keys; keys: Keys; onChange: (k: Keys) => void }) {
-  return Object.entries(examples).map(([name, example]) => (
-    <div key={name} className={textOf(example).length > 20 ? 'wide' : ''}>
-      <Field label={name}>
-        <input
-          className="mono" type={/password|token|secret/.test(name) ? 'password' : 'text'} autoComplete="off"
-          defaultValue={textOf(keys[name])} placeholder={textOf(example)}
-          onChange={(e) => onChange({ ...keys, [name]: valueOf(e.target.value, example) })}
-        />
-      </Field>
-    </div>
-  ))
+type Props = { form: readonly Key[]; keys: Keys; error?: Error | null; onChange: (k: Keys) => void }
+
+// KeyFields has a field for each key of a form. Other keys stay as they are.
+export function KeyFields({ form, keys, error, onChange }: Props) {
+  return form.map(({ key, label, example, required, secret }) => {
+    const set = (text: string) => onChange({ ...keys, [key]: valueOf(text, example) })
+    const long = textOf(example).length > 15
+    return (
+      <div key={key} className={long || label.length > 25 ? 'wide' : ''}>
+        <Field label={label} error={mistakeOf(error, key)}>
+          {typeof example === 'boolean'
+            ? (
+                <select value={textOf(keys[key])} onChange={(e) => set(e.target.value)}>
+                  <option value="">default</option>
+                  <option value="true">yes</option>
+                  <option value="false">no</option>
+                </select>
+              )
+            : (
+                <input
+                  className="mono" type={secret && !long ? 'password' : 'text'} autoComplete="off" required={required}
+                  defaultValue={textOf(keys[key])} placeholder={textOf(example)} onChange={(e) => set(e.target.value)}
+                />
+              )}
+        </Field>
+      </div>
+    )
+  })
 }

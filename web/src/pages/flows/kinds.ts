@@ -1,35 +1,29 @@
+import type { Schemas } from '../../api/client'
+
 export type Keys = Record<string, unknown>
+export type Key = Schemas['ProductKey']
 
-// Each key has an example. If that is no text, the key takes JSON. docs/flows.md says what they mean.
-const login = { username: '', password: '' }
-const aws = { region: 'eu-west-1', access_key_id: '', secret_access_key: '', url: '' }
-const json = 'the result as JSON'
+// The broker describes the keys of connectors and their actions. These are the others.
 
-export const kinds: Record<string, { connector: Keys; action: Keys }> = {
-  http: {
-    connector: { url: 'https://example.com/hook', format: 'influxdb, loki, …', ...login, token: '', headers: {} },
-    action: { method: 'POST', path: '', body: json, batch: 1, headers: {}, labels: {} },
-  },
-  sql: {
-    connector: { url: 'postgres://user@host/database', password: '', tls: false },
-    action: { statement: 'INSERT INTO t VALUES (${id}, ${temp}) ON CONFLICT DO NOTHING' },
-  },
-  kafka: {
-    connector: { servers: ['kafka:9092'], tls: false, sasl: 'scram-sha-256', ...login },
-    action: { topic: 'plant', key: '${clientid}', value: json },
-  },
-  redis: { connector: { url: 'redis://host', password: '' }, action: { command: ['XADD', 'hot', '*', 'temp', '${temp}'] } },
-  nats: { connector: { url: 'nats://host', ...login, token: '' }, action: { subject: 'plant', data: json, jetstream: false } },
-  amqp: { connector: { url: 'amqp://user@host', password: '' }, action: { exchange: '', routing_key: 'plant', body: json } },
-  kinesis: { connector: aws, action: { stream: '', key: '${clientid}', body: json } },
-  dynamodb: { connector: aws, action: { table: '' } },
-  sqs: { connector: aws, action: { queue_url: '', body: json } },
-  s3: { connector: aws, action: { bucket: '', key: '${id}', body: json } },
-}
+export const publishing: Key[] = [
+  { key: 'topic', label: 'Topic', example: 'alarms/${clientid}', required: true },
+  { key: 'payload', label: 'Payload (default: the result as JSON)', example: '' },
+  { key: 'qos', label: 'QoS', example: 1 },
+  { key: 'retain', label: 'Retain', example: false },
+]
 
-export const publishing: Keys = { topic: 'alarms/${clientid}', payload: json, qos: 1, retain: false }
+export const queueing: Key[] = [
+  { key: 'name', label: 'Action name', example: '' },
+  { key: 'workers', label: 'Workers', example: 8 },
+  { key: 'order_by', label: 'Order by', example: 'clientid' },
+  { key: 'timeout', label: 'Timeout', example: '30s' },
+  { key: 'max_age', label: 'Maximum age', example: '' },
+  { key: 'max_queued_messages', label: 'Queue limit', example: 1000000 },
+  { key: 'queue_full', label: 'When the queue is full', example: 'drop' },
+  { key: 'store_qos0', label: 'Store QoS 0', example: false },
+]
 
-export const queueing: Keys = {
-  name: '', workers: 8, order_by: 'clientid', timeout: '30s', max_age: '', max_queued_messages: 1000000,
-  queue_full: 'drop', store_qos0: false,
+// mistakeOf finds the part of the broker's error that is about a key.
+export function mistakeOf(error: Error | null | undefined, key: string): string | undefined {
+  return error?.message.split(/; (?=\w+: )/).find((part) => part.startsWith(key + ': '))?.slice(key.length + 2)
 }

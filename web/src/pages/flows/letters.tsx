@@ -24,6 +24,10 @@ export function Letters({ name }: { name: string }) {
     queryKey: ['letters', name, after], refetchInterval: 5000,
     queryFn: () => body(api.GET('/api/v1/flows/{id}/dead-letters', { params: { path: { id: name }, query: { after } } })),
   })
+  const causes = useQuery({
+    queryKey: ['letter-causes', name], refetchInterval: 15_000,
+    queryFn: () => body(api.GET('/api/v1/flows/{id}/dead-letters/causes', named(name))),
+  })
   const retry = useMutation({
     mutationFn: () => body(api.POST('/api/v1/flows/{id}/dead-letters/retry', named(name))),
     onSuccess: ({ count }) => say(`Retried: ${exact(count)}`),
@@ -43,6 +47,11 @@ export function Letters({ name }: { name: string }) {
         </div>
       )}
     >
+      <Table label="Causes" head={['Cause, among the oldest 1,000', 'Action', 'Count']}>
+        {causes.data?.items.slice(0, pageSize).map((c, i) => (
+          <tr key={i}><td className="break">{c.example}</td><td>{c.action}</td><td>{exact(c.count)}</td></tr>
+        ))}
+      </Table>
       <Loaded of={found}>
         {({ items }) => (
           <Table label="Dead letters" head={['Time', 'Message', 'Action', 'Reason']}>

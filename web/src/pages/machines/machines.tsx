@@ -11,6 +11,7 @@ import { Page } from '../../ui/page'
 import { Panel } from '../../ui/panel'
 import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
+import { AddNode } from './addnode'
 
 type Machine = Schemas['Node']
 type Step = 'drain' | 'resume' | 'remove'
@@ -118,6 +119,7 @@ export function Machines() {
           {asked.step === 'drain' && asked.machine.drain_risk && <b className="warn"> Warning: {asked.machine.drain_risk}.</b>}
         </Confirm>
       )}
+      {may && found.data && <AddNode inCluster={health !== undefined} />}
     </Page>
   )
 }

@@ -1,4 +1,5 @@
 import { useState } from 'react'
+import { useNow } from '../../api/history'
 import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Button } from '../../ui/button'
@@ -14,10 +15,16 @@ export function Settings() {
   const [{ part }] = useAddress()
   const may = useMay('config:write')
   const [reloading, setReloading] = useState(false)
+  const stores = useNow().store_size_bytes !== undefined
   return (
     <Page
       title="Settings" note="the active configuration and its sources"
-      actions={may && <Button onClick={() => setReloading(true)}>Reload</Button>}
+      actions={may && (
+        <>
+          {stores && <a className="button" href="./api/v1/backup" download>Download backup</a>}
+          <Button onClick={() => setReloading(true)}>Reload</Button>
+        </>
+      )}
     >
       <Tabs
         label="Parts of this page"

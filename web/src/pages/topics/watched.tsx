@@ -8,6 +8,7 @@ import { fromBase64, pretty, preview, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Payload } from '../../ui/payload'
+import { CreateFlow } from './createflow'
 import { Decoded } from './decoded'
 import { Diff } from './diff'
 import { csvOf, useMessages, type Came } from './messages'
@@ -55,6 +56,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
         title={<span className="mono break">{shown?.topic ?? filter}</span>}
         aside={(
           <span>
+            <CreateFlow topic={shown?.topic ?? filter} data={data} />
             <Link className="button quiet" to="/retained" search={{ filter: wild ? filter : filter + '/#' }}>Retained</Link>
             <Button kind="quiet" onClick={close}>Close</Button>
           </span>

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/sink"
+)
+
+type connectorTest struct {
+	Offline bool `query:"offline" doc:"only check the keys and flow_allow_hosts"`
+	Body    flow.Keys
+}
+
+type testedConnector struct {
+	Body struct {
+		LoggedIn bool `json:"logged_in" doc:"false: the credentials were not tried"`
+	}
+}
+
+type connectorForm struct{ Body flow.ConnectorForm }
+
+func (s *routes) mountProducts(a *admin.API) {
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connector-products",
+		"list-connector-products", flowsTag, "List the keys of connectors and actions by product"),
+		func(context.Context, *struct{}) (*admin.Items[sink.Product], error) {
+			return admin.ItemsOf(flow.Products()), nil
+		})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodGet, "/connectors/{id}",
+		"get-connector", flowsTag, "Get a connector without its secrets"),
+		func(_ context.Context, in *Named) (*connectorForm, error) {
+			form, err := s.Flows.ConnectorForm(in.Name)
+			return &connectorForm{form}, flowProblem(err)
+		})
+	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connector-test",
+		"test-connector", flowsTag, "Try a connector from this node, without saving it"),
+		func(ctx context.Context, in *connectorTest) (out *testedConnector, err error) {
+			out = new(testedConnector)
+			out.Body.LoggedIn, err = s.Flows.TestConnector(ctx, in.Body, !in.Offline)
+			return out, flowProblem(err)
+		})
+}

@@ -1,0 +1,119 @@
+package flow
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/sink"
+)
+
+func textOf(keys Keys, key string) string {
+	text, _ := keys[key].(string)
+	return text
+}
+
+// productOf returns the zero Product for a connector that has no form.
+func productOf(keys Keys) sink.Product {
+	scheme, _, _ := strings.Cut(textOf(keys, "url"), ":")
+	for _, p := range Products() {
+		if p.Type == textOf(keys, "type") && p.Format == textOf(keys, "format") &&
+			(p.Schemes == nil || slices.Contains(p.Schemes, scheme)) {
+			return p
+		}
+	}
+	return sink.Product{}
+}
+
+// ConnectorForm is a connector without its secrets.
+type ConnectorForm struct {
+	Keys     Keys     `json:"keys"`
+	Withheld []string `json:"withheld" doc:"its other keys, which a replacement must have again"`
+}
+
+// ConnectorForm returns the keys of a connector of the API that are known to be no secret.
+func (s *Flows) ConnectorForm(name string) (ConnectorForm, error) {
+	keys, known := s.current.Load().made.Connectors[name]
+	if !known {
+		return ConnectorForm{}, ErrUnknown
+	}
+	public := map[string]bool{"type": true, "format": true}
+	for _, k := range productOf(keys).Connector {
+		public[k.Key] = !k.Secret
+	}
+	public["url"] = public["url"] && hasPlainQuery(textOf(keys, "url"))
+	form := ConnectorForm{Keys{}, []string{}}
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		if public[key] {
+			form.Keys[key] = keys[key]
+		} else {
+			form.Withheld = append(form.Withheld, key)
+		}
+	}
+	return form, nil
+}
+
+// hasPlainQuery reports whether no parameter of a URL could be a password.
+func hasPlainQuery(address string) bool {
+	_, text, _ := strings.Cut(address, "?")
+	query, err := url.ParseQuery(text)
+	for name := range strings.FieldsSeq("db rp org bucket precision query sslmode tls") {
+		query.Del(name)
+	}
+	return err == nil && len(query) == 0
+}
+
+// TestConnector checks the keys of a connector, and that it may reach its hosts. With connect, it
+// also tries the target. loggedIn is as in sink.Pinger.
+func (s *Flows) TestConnector(
+	ctx context.Context, keys Keys, connect bool,
+) (loggedIn bool, _ error) {
+	const name = "test"
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	allowed := s.current.Load().hosts
+	empty := &source{File: new(flowfile.File)}
+	from, err := empty.extend(Keys{"connector": Keys{name: keys}}, allowed)
+	if err != nil {
+		return false, err
+	}
+	defer from.Close()
+	if err := checkHosts(ctx, keys, allowed); err != nil {
+		return false, Mistake{err}
+	}
+	if p, ok := from.Connectors[name].(sink.Pinger); ok && connect {
+		if loggedIn, err = p.Ping(ctx); err != nil {
+			return false, Mistake{from.tell(err)}
+		}
+	}
+	return loggedIn, nil
+}
+
+// testTimeout ends a test before the admin listener gives up on its answer.
+const testTimeout = 8 * time.Second
+
+// checkHosts tells early what the dialer would refuse.
+func checkHosts(ctx context.Context, keys Keys, allowed []string) error {
+	keyOf := map[string]string{textOf(keys, "url"): "url", textOf(keys, "proxy"): "proxy"}
+	servers, _ := keys["servers"].([]any)
+	for _, server := range servers {
+		keyOf[fmt.Sprint("//", server)] = "servers"
+	}
+	for address, key := range keyOf {
+		u, err := url.Parse(address)
+		switch {
+		case err != nil || u.Host == "":
+		case sink.Reach{}.Forbids(ctx, u.Hostname()):
+			return fmt.Errorf("%s: flows never connect to %s", key, u.Hostname())
+		case sink.Reach{Confined: true, Hosts: allowed}.Forbids(ctx, u.Hostname()):
+			return fmt.Errorf("%s: %s is a private host. Add 'flow_allow_hosts %[2]s' to the "+
+				"broker's configuration, and reload", key, u.Hostname())
+		}
+	}
+	return nil
+}

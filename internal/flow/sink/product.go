@@ -1,0 +1,58 @@
+package sink
+
+import "context"
+
+// Product describes the connectors and actions for one kind of server, for forms.
+type Product struct {
+	Name      string       `json:"name"`
+	Type      string       `json:"type" doc:"the connector's key type"`
+	Format    string       `json:"format,omitempty" doc:"the connector's key format"`
+	Schemes   []string     `json:"-"` // of its URLs, if they tell it from others of the type
+	Connector []ProductKey `json:"connector"`
+	Action    []ProductKey `json:"action"`
+}
+
+// ProductKey is a key of a connector or an action.
+type ProductKey struct {
+	Key      string `json:"key"`
+	Label    string `json:"label"`
+	Example  any    `json:"example" doc:"has the type of the key"`
+	Required bool   `json:"required,omitempty"`
+	Secret   bool   `json:"secret,omitempty" doc:"it cannot be read back"`
+}
+
+// Required describes a key that must have a value.
+func Required(key, label string, example any) ProductKey {
+	return ProductKey{Key: key, Label: label, Example: example, Required: true}
+}
+
+// Optional describes a key that may be left out.
+func Optional(key, label string, example any) ProductKey {
+	return ProductKey{Key: key, Label: label, Example: example}
+}
+
+// Hidden marks a key as a secret.
+func (k ProductKey) Hidden() ProductKey {
+	k.Secret = true
+	return k
+}
+
+// Keys that many products have.
+var (
+	UsernameKey = Optional("username", "User name", "")
+	PasswordKey = Optional("password", "Password", "").Hidden()
+	TokenKey    = Optional("token", "Token", "").Hidden()
+	TLSKey      = Optional("tls", "Require TLS", false)
+	ProxyKey    = Optional("proxy", "Proxy", "socks5://proxy:1080")
+)
+
+// BodyKey describes a key for [Body].
+func BodyKey(key string) ProductKey {
+	return Optional(key, "Body (default: the result as JSON)", "")
+}
+
+// A Pinger is a Connector that can try its target without writing to it.
+type Pinger interface {
+	// Ping reports whether it has also tried the credentials.
+	Ping(ctx context.Context) (loggedIn bool, err error)
+}
