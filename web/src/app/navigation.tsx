@@ -1,6 +1,5 @@
-import { useQuery } from '@tanstack/react-query'
-import { api, body } from '../api/client'
 import type { Now } from '../api/history'
+import { useProblems } from '../pages/problems/query'
 import { useNarrow } from '../ui/narrow'
 import { groups, type PageGroup, type PageInfo } from './pages'
 import { useMe } from './session'
@@ -11,15 +10,13 @@ const slow = 30_000 // ms between two looks at the problems
 
 // useCounts returns a function that tells the number beside the name of a page.
 function useCounts(now: Now): (p: PageInfo) => number | undefined {
-  const problems = useQuery({
-    queryKey: ['problems'], queryFn: () => body(api.GET('/api/v1/problems')), refetchInterval: slow,
-  })
+  const problems = useProblems(slow)
   return (p) => {
     switch (p.to) {
       case '/clients':
         return now.connections === undefined ? undefined : now.connections + (now.offline_clients ?? 0)
       case '/problems':
-        return problems.data?.items.length
+        return problems.data?.items.filter((found) => found.severity !== 'info').length
     }
     return p.count ? now[p.count] : undefined
   }

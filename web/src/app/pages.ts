@@ -19,7 +19,7 @@ export const groups: readonly PageGroup[] = [
     pages: [
       { name: 'Clients', to: '/clients', about: 'connections, sessions and disconnect reasons', quick: true },
       { name: 'Topics', to: '/topics', about: 'live messages by topic', quick: true },
-      { name: 'Retained', to: '/retained', about: 'the last retained message of each topic', count: 'retained_messages' },
+      { name: 'Retained', to: '/retained', about: 'the last retained message of each topic', count: 'retained_user_messages' },
       { name: 'Subscriptions', to: '/subscriptions', about: 'topic filters and their subscribers', count: 'subscriptions' },
       { name: 'Problems', to: '/problems', about: 'what needs attention', quick: true },
     ],

@@ -52,7 +52,7 @@ function options(p: Props, width: number, onHover: (index: number | undefined) =
     scales: {
       y: {
         range: (_, min, max) => {
-          if (!p.free && p.format(max / 4).startsWith('<')) {
+          if (!p.free && p.format(Math.max(max / 4, 1e-9)).startsWith('<')) {
             return [0, 0.2] // smaller rates have no label of their own
           }
           const room = 0.1 * Math.max(max - (p.free ? min : 0), 1e-9)

@@ -15,7 +15,7 @@ export const marks = { error: 'bad', warning: 'waits', info: 'off' } as const
 
 // useProblems returns the problems, the worst first. The broker looks at all sessions for them, so
 // a slow answer is repeated less often.
-export function useProblems() {
+export function useProblems(interval = 5000) {
   return useQuery({
     queryKey: ['problems'],
     queryFn: async () => {
@@ -23,6 +23,6 @@ export function useProblems() {
       const { items } = await body(api.GET('/api/v1/problems'))
       return { items, took: performance.now() - began }
     },
-    refetchInterval: (q) => Math.min(30_000, Math.max(5000, 30 * (q.state.data?.took ?? 0))),
+    refetchInterval: (q) => Math.min(30_000, Math.max(interval, 30 * (q.state.data?.took ?? 0))),
   })
 }
