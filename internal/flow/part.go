@@ -47,7 +47,7 @@ type Options struct {
 	// is asked about the client.
 	Client     func(id, user string) (c *broker.Client, mountPoint string)
 	Authorizer broker.Authorizer
-	// MayReceive reports false if the Authorizer denies every topic of a filter.
+	// MayReceive reports false if the Authorizer denies every topic of a filter. It may be nil.
 	MayReceive func(c *broker.Client, filter string) bool
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error

@@ -115,7 +115,7 @@ func (f *running) checkUser() error {
 		return err
 	}
 	for _, filter := range f.Statement.Topics() {
-		if !f.s.o.MayReceive(f.user.Load().client, filter) {
+		if may := f.s.o.MayReceive; may != nil && !may(f.user.Load().client, filter) {
 			return f.denied("read any topic of", filter)
 		}
 	}
