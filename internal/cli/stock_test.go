@@ -266,6 +266,8 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return "0660"
 	case "cluster_replicas":
 		return "3"
+	case "admin_proxy_auth":
+		return "127.0.0.2 X-Remote-User"
 	case "cluster_address":
 		return "127.0.0.1:7883"
 	case "listener", "admin_listener", "cluster_listener":
