@@ -252,6 +252,10 @@ func (s *source) extend(tables Keys, hosts []string) (*source, error) {
 	if all, ok := errors.AsType[config.Errors](err); ok {
 		var texts []string
 		for _, m := range all { // without the lines, which nobody has written
+			if text, ok := strings.CutSuffix(m.Msg, "password_file"); ok &&
+				strings.HasPrefix(text, "expected no password in the URL") {
+				m.Msg = text + "password" // the API has it in the key itself
+			}
 			texts = append(texts, strings.TrimPrefix(m.Option+": "+m.Msg, ": "))
 		}
 		err = Mistake{errors.New(strings.Join(texts, "; "))}

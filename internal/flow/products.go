@@ -87,7 +87,9 @@ func (s *Flows) TestConnector(
 		return false, Mistake{err}
 	}
 	if p, ok := from.Connectors[name].(sink.Pinger); ok && connect {
-		if loggedIn, err = p.Ping(ctx); err != nil {
+		if loggedIn, err = p.Ping(ctx); err != nil && ctx.Err() != nil {
+			return false, Mistake{fmt.Errorf("the server did not respond within %v", testTimeout)}
+		} else if err != nil {
 			return false, Mistake{from.tell(err)}
 		}
 	}

@@ -125,18 +125,27 @@ func Confirm(in io.Reader, prompts io.Writer, question string) (bool, error) {
 	if !IsTerminal(in) {
 		return false, ErrNoTerminal
 	}
-	return YesNo(in, prompts, question, false)
+	answer, err := Line(in, prompts, question+" [y/N] ")
+	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"), err
 }
 
-// YesNo asks a question on a terminal. An empty answer stands for preset.
+// YesNo repeats a question until the answer is one of them. An empty answer stands for preset.
 func YesNo(in io.Reader, prompts io.Writer, question string, preset bool) (bool, error) {
 	choices := " [y/N] "
 	if preset {
 		choices = " [Y/n] "
 	}
-	answer, err := Line(in, prompts, question+choices)
-	answer = strings.ToLower(answer)
-	return answer == "y" || answer == "yes" || answer == "" && preset, err
+	for {
+		answer, err := Line(in, prompts, question+choices)
+		switch strings.ToLower(answer) {
+		case "":
+			return preset, err
+		case "y", "yes":
+			return true, err
+		case "n", "no":
+			return false, err
+		}
+	}
 }
 
 // Line asks for a line on a terminal, and returns it without surrounding space.

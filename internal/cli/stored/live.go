@@ -42,9 +42,10 @@ func (m *migration) copyRetained(cmd *cobra.Command) error {
 		return err
 	}
 	fmt.Fprintf(out, "Read %d retained messages from %s.\n", len(all), from)
+	var incomplete error
 	if unseen > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: its $SYS topics count %d more. Its ACL may hide "+
-			"them, or it has dropped them: raise its max_queued_messages, or use -t.\n", unseen)
+		incomplete = fmt.Errorf("the $SYS topics of %s count %d more. Its ACL may hide them, or "+
+			"it has dropped them: raise its max_queued_messages, or use -t", from, unseen)
 	}
 	if !m.replace {
 		there, _, err := to.Read(ctx)
@@ -53,14 +54,14 @@ func (m *migration) copyRetained(cmd *cobra.Command) error {
 		}
 		before := len(all)
 		maps.DeleteFunc(all, func(name string, _ *mqtt.Publish) bool { return there[name] != nil })
-		fmt.Fprintf(out, "%s has %d of these topics, and keeps them.\n", to, before-len(all))
+		fmt.Fprintf(out, "Skipped %d that %s has already.\n", before-len(all), to)
 	}
 	if m.dryRun {
 		fmt.Fprintln(out, "Nothing was written.")
-		return nil
+		return incomplete
 	}
 	if err = to.Write(ctx, all); err == nil {
 		fmt.Fprintf(out, "Copied %d, and read them back.\n", len(all))
 	}
-	return err
+	return errors.Join(err, incomplete)
 }

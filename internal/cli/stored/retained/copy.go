@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -59,10 +60,7 @@ func (b *Broker) Read(ctx context.Context) (all Messages, unseen int, err error)
 			return nil, 0, fmt.Errorf("%s: subscribe to %s: %w", b, f, err)
 		}
 	}
-	for more := true; more; {
-		more = clock.Sleep(ctx, quietTime) && arrived.Swap(false)
-	}
-	if err := cmp.Or(ctx.Err(), c.Err(), c.Disconnect(ctx, nil)); err != nil {
+	if err := cmp.Or(awaitQuiet(ctx, c, &arrived), c.Disconnect(ctx, nil)); err != nil {
 		return nil, 0, fmt.Errorf("%s: %w", b, err)
 	}
 	mu.Lock()
@@ -115,7 +113,23 @@ func (b *Broker) publish(ctx context.Context, all Messages) error {
 			return c.Err()
 		}
 	}
-	// its answer follows the messages at QoS 0
-	_, err = c.Unsubscribe(ctx, &mqtt.Unsubscribe{Filters: []string{"#"}})
-	return cmp.Or(err, c.Disconnect(ctx, nil))
+	return cmp.Or(roundTrip(ctx, c), c.Disconnect(ctx, nil))
+}
+
+// awaitQuiet returns when nothing has arrived for quietTime from a broker that responds promptly.
+func awaitQuiet(ctx context.Context, c *client.Client, arrived *atomic.Bool) error {
+	for clock.Sleep(ctx, quietTime) {
+		asked := time.Now()
+		err := roundTrip(ctx, c)
+		if err != nil || !arrived.Swap(false) && time.Since(asked) < quietTime {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// roundTrip returns when the broker has read all earlier packets.
+func roundTrip(ctx context.Context, c *client.Client) error {
+	_, err := c.Unsubscribe(ctx, &mqtt.Unsubscribe{Filters: []string{"unio/no-such-filter"}})
+	return err
 }
