@@ -61,6 +61,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
 		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
 			bt.stage().Retain(a.Message)
+			bt.commit.tx.Applied = bt.commit.retainApplied
 		}
 	}
 	taken = true
@@ -99,14 +100,23 @@ func (bt *batch) number(shard byte) {
 	}
 }
 
-// arrived ends Deliver. First, what the store retains comes into the tree, in the order of the
-// store.
-func (cm *commit) arrived() {
-	for i := range cm.tx.Commands {
-		if c := &cm.tx.Commands[i]; cm.err == nil && c.Op == store.Retain && !c.Void {
+// retainApplied puts what the store retains into the tree, in the order of the store. It does so
+// even if the transaction fails in another shard, because the retry is then void.
+func (cm *commit) retainApplied(all []store.Command) {
+	for i := range all {
+		if c := &all[i]; c.Op == store.Retain && !c.Void {
 			cm.b.setRetained(c.Delivery.Message)
 		}
 	}
+	cm.applied = true
+}
+
+// arrived ends Deliver.
+func (cm *commit) arrived() {
+	if cm.err == nil && !cm.applied { // a store that is not replicated
+		cm.retainApplied(cm.tx.Commands)
+	}
+	cm.applied = false
 	cm.arrival(cm.err)
 }
 

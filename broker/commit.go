@@ -33,6 +33,7 @@ type commit struct {
 	mailboxes bool             // some of these sessions have a mailbox
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver
+	applied   bool             // the store has called tx.Applied
 	queued    []*subscriber    // the session of each Enqueue in tx, in the same order
 	retained  []retaining      // the retained messages that tx sets or clears
 	staged    []stagedRetained // the retained messages that tx puts into queues
@@ -275,7 +276,7 @@ func (cm *commit) reportDrops() {
 			drop(cm.b, sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && cmd.Delivery.Group != "" && !cm.repeats(cmd):
 			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
-		case cm.mailboxes && cm.err == nil:
+		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {
 				box.arrived(cmd.Ordinal)
 			}

@@ -105,14 +105,18 @@ type Tx struct {
 	Wait bool
 	// Done is called once for each Commit, without locks held.
 	Done func(error)
+	// Applied may be nil. A replicated store calls it before Done with the commands of each shard
+	// that took effect, in the order of that shard's log. Done waits for the slowest shard, and
+	// fails if one does.
+	Applied func([]Command)
 	// Owners is memory that the store uses during Commit.
 	Owners []any
 }
 
-// Reset removes the commands and all references in them, and sets Wait to false.
+// Reset removes the commands and all references in them, and clears Wait and Applied.
 func (tx *Tx) Reset() {
 	clear(tx.Commands)
-	tx.Commands, tx.Wait = tx.Commands[:0], false
+	tx.Commands, tx.Wait, tx.Applied = tx.Commands[:0], false, nil
 	clear(tx.Owners)
 	tx.Owners = tx.Owners[:0]
 }

@@ -39,6 +39,8 @@ type group struct {
 	sync    bool // a caller waits until the group is durable
 	garbage bool // an ended session has left keys
 	err     error
+
+	applied []*unit // for Tx.Applied
 }
 
 // effect is a change that becomes visible when its group is durable.
@@ -278,6 +280,11 @@ func (s *Store) completeAll() {
 		if len(owners) > 0 {
 			s.wake(owners)
 			clear(owners)
+		}
+		for _, u := range g.applied {
+			if g.err == nil {
+				u.part.tx.Applied(u.commands)
+			}
 		}
 		for i := range g.works {
 			switch w := &g.works[i]; {

@@ -163,6 +163,9 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 			g.then = append(g.then, func() { s.fail(s.recovery.Parcel(shard, number, data)) })
 		}
 	}
+	if u.part != nil && u.part.tx.Applied != nil {
+		g.applied = append(g.applied, u)
+	}
 	g.finish(u.part)
 	return nil
 }

@@ -180,6 +180,9 @@ func (in *arrival) event(err error) {
 		in.n.announce(frameAsk, func(int) { in.reply() })
 		return
 	}
+	if in.a.Retain && in.a.Shards.Has(topic) { // the store may have it, and the sender may be gone
+		in.n.tellRetained(in.a.Message.Topic, 0)
+	}
 	in.reply()
 }
 

@@ -159,6 +159,13 @@ func (o *orders) move(shard byte) {
 	}
 }
 
+// hear makes the log of a shard take only the proposals of m, and tells nobody.
+func (o *orders) hear(shard byte, m *member) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.owner[shard] = m
+}
+
 // give is move for a certain process.
 func (o *orders) give(shard byte, m *member) {
 	o.mu.Lock()

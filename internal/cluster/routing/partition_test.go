@@ -171,3 +171,42 @@ func TestAnOperatorChangesRetainedMessagesOnAllNodes(t *testing.T) {
 		}
 	})
 }
+
+// The transaction fails as a whole, but has taken effect in the shard of the topic.
+func TestAMessageIsRetainedAlthoughItsSubscriberMoves(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.nodes[0].p
+		name, from := w.nameAt(p, "t"), w.device(p, "from", false)
+		shard := store.ShardOf(w.device(p, "to", true).subscribe(name, 1).ClientID())
+		w.orders.hear(shard, nil)
+		time.AfterFunc(100*time.Millisecond, func() {
+			p.s.Lose(shard)
+			w.orders.give(shard, w.nodes[1].p.member)
+		})
+		from.publish(name, 1, 1, true)
+		pause(10 * time.Second)
+		for i, m := range w.nodes {
+			if m.p.b.Retained().Get(name) == nil {
+				t.Errorf("node %d lacks it", i)
+			}
+		}
+	})
+}
+
+func TestASlowSubscriberShardDoesNotReorderRetainedMessages(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.nodes[0].p
+		name, first, second := w.nameAt(p, "t"), w.device(p, "a", false), w.device(p, "b", false)
+		shard := store.ShardOf(w.device(p, "to", true).subscribe(name, 1).ClientID())
+		w.orders.hear(shard, nil)
+		first.publish(name, 1, 1, true)
+		pause(300 * time.Millisecond)
+		second.publish(name, 2, 0, true) // at QoS 0 it needs only the shard of the topic
+		pause(300 * time.Millisecond)
+		w.orders.hear(shard, p.member)
+		pause(10 * time.Second)
+		if got := p.b.Retained().Get(name); got == nil || string(got.Payload) != "2" {
+			t.Errorf("got %v", got)
+		}
+	})
+}
