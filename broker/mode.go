@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -152,8 +153,14 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 	if !c.holdsClaim() {
 		return errSuperseded
 	}
+	if c.will() != nil && c.expiry == 0 && m.stopping.Load() { // its wills are published already
+		m.release(c)
+		return errStopping
+	}
 	return nil
 }
+
+var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 
 func (m *member) attached(c *conn, sub *subscriber) {
 	switch {

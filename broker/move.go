@@ -121,8 +121,8 @@ func (c *conn) proxyPaused() bool {
 
 // HandOver prepares the clients of shards that are about to get another owner, so that they stay
 // connected. Those that cannot follow are disconnected when the shard is lost, at the latest. If
-// the broker is stopping, only the clients of other brokers follow. HandOver waits for up to two
-// seconds. It is for a Cluster.
+// the broker is stopping, only the clients of other brokers follow, and clean sessions with a will
+// are refused from then on. HandOver waits for up to two seconds. It is for a Cluster.
 func (b *Broker) HandOver(shards []byte, stopping bool) {
 	if stopping {
 		b.cluster.stopping.Store(true)

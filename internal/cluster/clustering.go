@@ -538,6 +538,7 @@ func (p *Part) Close(ctx context.Context) error {
 		p.node.Close()
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
+	p.b.HandOver(nil, true) // so that no further wills come
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.node.EndWills(wills)
 	cancel()
@@ -561,7 +562,6 @@ func (p *Part) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()
 	p.stopping.Store(true)
-	p.b.HandOver(nil, true) // it may lead no group
 	p.replica.Retire()
 	leads, progress := p.replica.Leads(), time.Now()
 	for len(p.replica.Members()) > 1 && leads > 0 &&

@@ -300,3 +300,18 @@ func TestAReconnectDoesNotOvertakeTheCopyOfAWill(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoppingNodeAcceptsNoWillThatItCannotPublish(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.nodes[0].p
+		p.b.HandOver(nil, true)
+		p.node.EndWills(t.Context())
+		nc, _ := p.l.Dial()
+		_, err := client.Connect(t.Context(), nc, client.Options{Connect: mqtt.Connect{
+			Version: mqtt.V5, ClientID: "late", CleanStart: true, Will: &mqtt.Will{Topic: "will"},
+		}})
+		if !errors.Is(err, mqtt.ServerUnavailable) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
