@@ -1,6 +1,7 @@
 package routing_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -75,7 +76,8 @@ type world struct {
 	ended  chan struct{} // closed when publishers must come to an end
 	dark   time.Time     // when all machines were down for the last time
 
-	partitions bool // its retained messages
+	grace      time.Duration // of the nodes that boot; 0: the constant
+	partitions bool          // its retained messages
 	*account
 }
 
@@ -147,7 +149,8 @@ func (m *machine) boot() {
 	p.b = broker.Make()
 	m.kept.CompareAndSwap(nil, new(routing.Records))
 	p.node = routing.New(p.b, routing.Options{
-		Mesh: p.port, Grace: grace, Timeout: 5 * time.Second, Kept: *m.kept.Load(),
+		Mesh: p.port, Grace: cmp.Or(w.grace, grace), Timeout: 5 * time.Second,
+		Kept: *m.kept.Load(),
 		Keep: func(all routing.Records) error {
 			m.kept.Store(&all)
 			return nil

@@ -285,13 +285,15 @@ const willTime = 2 * time.Second
 func (n *Node) awaitWills(key string, node, claim uint64) bool {
 	id, _ := store.SplitKey(key)
 	late := false
-	t := time.AfterFunc(willTime, func() {
+	giveUp := func(anyway bool) {
 		n.do(func() {
-			late = true
+			// While another node is missing, a healthy one delays its wills: see followMessages.
+			late = anyway || len(n.links) >= n.members
 			n.wills.wake(id)
 		})
-	})
-	defer t.Stop()
+	}
+	defer time.AfterFunc(willTime, func() { giveUp(false) }).Stop()
+	defer time.AfterFunc(willTime+n.lostTime(), func() { giveUp(true) }).Stop()
 	holds := true
 	return n.await(context.Background(), id, func() bool {
 		h := n.holders[key]

@@ -315,3 +315,29 @@ func TestAStoppingNodeAcceptsNoWillThatItCannotPublish(t *testing.T) {
 		}
 	})
 }
+
+func TestAWillSurvivesAReconnectDuringARollingRestart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.grace = 1500 * time.Millisecond // as in production
+		w.nodes[0].kill(false)
+		w.nodes[0].boot()
+		owner := w.nodes[0].p
+		for shard := range store.Shards {
+			w.orders.give(byte(shard), owner.member)
+		}
+		pause(5 * time.Second)
+		heir := w.device(owner, "heir", false).subscribe("status/#", 1)
+		w.nodes[1].kill(false)
+		w.nodes[1].boot()
+		<-w.nodes[1].p.node.Ready()
+		d := sensor{id: "d", qos: 1}
+		first := d.connect(t, w.nodes[1].p)
+		w.nodes[2].kill(false)
+		defer w.nodes[2].boot()
+		_ = first.Close()
+		_ = d.connect(t, owner).Disconnect(t.Context(), nil)
+		if pause(20 * time.Second); len(heir.messages()) != 1 {
+			t.Errorf("%d wills", len(heir.messages()))
+		}
+	})
+}
