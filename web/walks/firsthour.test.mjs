@@ -50,7 +50,7 @@ test('a refused device is found after a restart, and let in', async () => {
   await broker.run()
   await page.goto(broker.command(['console']).trim())
   await page.getByRole('button', { name: 'Open the console' }).click()
-  await page.getByRole('link', { name: 'Clients', exact: true }).click()
+  await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Clients' }).click()
   await page.getByLabel('Search clients').fill('door')
   await page.getByText('unknown user').waitFor()
   await shoot(page, 'refused')
