@@ -52,7 +52,11 @@ func (b *Broker) attach(
 		sub.setRef(at.Ref)
 	}
 	b.timers.set(sub, time.Time{})
-	b.mode.accept(ctx, c, sub)
+	if err := b.mode.accept(ctx, c, sub); err != nil {
+		b.mode.release(c)
+		b.giveBackSession(c, sub, fresh)
+		return err
+	}
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
 	c.take(sub, session.New(c.sessionConfig(at))) // [MQTT-3.1.3-9] also discards a delayed will

@@ -1,9 +1,12 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -51,14 +54,21 @@ func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
 	return m.keeper.Publishing(clientID), m.keeper.SharesWills()
 }
 
-func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) {
+var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
+
+func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	switch w := c.will(); {
 	case m.keeper == nil:
 	case w != nil && sub.ref() == 0:
 		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
+		if m.stopping.Load() { // the last wills may have been published without this one
+			_, err := m.keeper.EndWill(sub.key, c.claim(), nil)
+			return cmp.Or(err, errStopping)
+		}
 	default:
 		m.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)
 	}
+	return nil
 }
 
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {

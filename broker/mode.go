@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +28,7 @@ type sessionMode interface {
 	// claim gives c its client id. It may wait long, so the session is not held yet.
 	claim(ctx context.Context, c *conn, in *handshakeReader) error
 	// accept is the last step before CONNACK, and attached the first one after it.
-	accept(ctx context.Context, c *conn, sub *subscriber)
+	accept(ctx context.Context, c *conn, sub *subscriber) error
 	attached(c *conn, sub *subscriber)
 	// release says that c needs its client id no more.
 	release(c *conn)
@@ -77,7 +76,7 @@ func (alone) delegate(context.Context, *conn, *mqtt.Connect, []byte, *handshakeR
 	return nil
 }
 func (alone) claim(context.Context, *conn, *handshakeReader) error { return nil }
-func (alone) accept(context.Context, *conn, *subscriber)           {}
+func (alone) accept(context.Context, *conn, *subscriber) error     { return nil }
 func (alone) attached(*conn, *subscriber)                          {}
 func (alone) release(*conn)                                        {}
 func (alone) owns(*subscriber) bool                                { return true }
@@ -153,14 +152,8 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 	if !c.holdsClaim() {
 		return errSuperseded
 	}
-	if c.will() != nil && c.expiry == 0 && m.stopping.Load() { // its wills are published already
-		m.release(c)
-		return errStopping
-	}
 	return nil
 }
-
-var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 
 func (m *member) attached(c *conn, sub *subscriber) {
 	switch {

@@ -304,8 +304,12 @@ func TestAReconnectDoesNotOvertakeTheCopyOfAWill(t *testing.T) {
 func TestAStoppingNodeAcceptsNoWillThatItCannotPublish(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.nodes[0].p
-		p.b.HandOver(nil, true)
-		p.node.EndWills(t.Context())
+		published := p.node.Publishing("late") // the login waits for an earlier will
+		time.AfterFunc(time.Second, func() {
+			p.b.HandOver(nil, true)
+			p.node.EndWills(t.Context())
+			published()
+		})
 		nc, _ := p.l.Dial()
 		_, err := client.Connect(t.Context(), nc, client.Options{Connect: mqtt.Connect{
 			Version: mqtt.V5, ClientID: "late", CleanStart: true, Will: &mqtt.Will{Topic: "will"},
