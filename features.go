@@ -11,12 +11,14 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/bridge"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
 	flows "github.com/uniomq/unio/internal/flow/api"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -29,6 +31,7 @@ type services struct {
 	reasons    *reason.Finder
 	cluster    *cluster.Part
 	shared     files.Shared
+	keys       *keyring.Ring
 	authorizer broker.Authorizer
 	mayReceive func(c *broker.Client, filter string) bool
 	client     func(id, user string) (c *broker.Client, mountPoint string)
@@ -38,12 +41,17 @@ type services struct {
 
 // features lists the features, in the order in which they start. Tests add one.
 var features = []func(*services) part.Part{
-	func(v *services) part.Part { return bridges.New(v.log, v.broker, v.cluster) },
+	func(v *services) part.Part {
+		return bridges.New(bridge.Options{
+			Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
+			Alone: v.alone, Changed: v.refresh,
+		})
+	},
 	func(v *services) part.Part {
 		return flows.New(flow.Options{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
-			MayReceive: v.mayReceive,
+			MayReceive: v.mayReceive, Keys: v.keys,
 		})
 	},
 }
@@ -77,6 +85,10 @@ type (
 	// Answers are what other processes may ask by way of the store: see disk.Options.
 	withAnswers interface {
 		Answers() map[string]func(io.Writer) error
+	}
+	// Export returns what operators have made as configuration files, by name.
+	withExport interface {
+		Export() (map[string]string, error)
 	}
 	// Reserves reports whether operators must not publish to a topic.
 	withTopics interface{ Reserves(topic string) bool }
@@ -132,5 +144,17 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	for _, f := range having[withProblems](s.features) {
 		all = append(all, f.Problems(c)...)
 	}
-	return all
+	return append(all, new(s.sources()).ConsoleProblems()...)
+}
+
+func (s *Server) export() (map[string]string, error) {
+	all := make(map[string]string)
+	for _, f := range append(having[withExport](s.features), s.console) {
+		some, err := f.Export()
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, some)
+	}
+	return all, nil
 }

@@ -67,7 +67,7 @@ func (s *Server) reload(cfg *config.Config) error {
 	for _, w := range slices.Concat(cfg.Warnings, next.Warnings) {
 		s.log.Warn(w.String())
 	}
-	pending := slices.Concat(next.Restart, unchangeable(s.inForce.Load(), cfg))
+	pending := slices.Concat(next.Restart, unchangeable(s.first, cfg))
 	for i := range pending {
 		pending[i] += "; this needs a restart"
 		s.log.Warn(pending[i])

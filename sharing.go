@@ -44,6 +44,10 @@ func (s *Server) documents() []documents.Kind {
 			},
 		},
 		{Name: guard.Document, Use: s.useBans},
+		{
+			Name: access.Document,
+			Use:  func(_ *documents.File, text []byte, _ bool) error { return s.console.Use(text) },
+		},
 	}
 	for _, f := range having[withDocuments](s.features) {
 		all = append(all, f.Documents()...)

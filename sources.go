@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin/api"
@@ -35,6 +36,7 @@ func (s *Server) sources() api.Sources {
 		Read: s.readConfig, Reload: s.reloadConfig,
 		Pending:  func() []string { return *s.pending.Load() },
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
+		Console: s.console, Export: s.export,
 	}
 }
 
@@ -55,6 +57,9 @@ func (s *Server) askEndpoint(c *broker.Client, topic string, payload []byte) ([]
 
 // changeUsers changes a password file, and disconnects clients whose login is not valid any more.
 func (s *Server) changeUsers(file string, change func(*auth.Editor) error) error {
+	if file == access.ConsoleFile {
+		return s.console.ChangeUsers(change)
+	}
 	if slices.ContainsFunc(s.inForce.Load().Listeners, func(l config.Listener) bool {
 		return l.PasswordFile == file
 	}) {

@@ -37,6 +37,7 @@ import (
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
@@ -103,6 +104,7 @@ type Server struct {
 	parts     part.List
 	access    *access.Access
 	review    *access.Review
+	console   *access.Console
 	engine    *engine.Engine
 	cluster   *cluster.Part
 	memory    *memlimit.Watch
@@ -122,6 +124,7 @@ type Server struct {
 	changing chan struct{}                 // holds a value while change or Shutdown runs
 	stopping chan struct{}                 // closed by Shutdown
 	inForce  atomic.Pointer[config.Config] // the configuration that is in use; Reload replaces it
+	first    *config.Config                // that of the start
 	pending  atomic.Pointer[[]string]      // what the last reload could not change
 }
 
@@ -144,6 +147,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		log: log, reasons: find, observer: mosqlog.NewObserver(log, find, cfg.ConnectionMessages),
 		broker: broker.Make(), timeline: timeline.New(), failed: make(chan error, 1),
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
+		first: cfg,
 	}
 	s.pending.Store(new([]string))
 	s.make()
@@ -173,12 +177,14 @@ func (s *Server) make() {
 		s.access.Embed(s.program[i].Authenticator, s.program[i].Authorizer)
 	}
 	s.review = access.NewReview(log, b, s.access)
+	s.console = access.NewConsole(s.review, s.alone, s.cluster.Upgraded)
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, mayReceive: s.access.Authorizer.MayReceiveAny,
+		keys: &keyring.Ring{Cluster: s.cluster},
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
@@ -221,7 +227,8 @@ func (s *Server) make() {
 	s.parts = part.List{
 		s.lastSeen, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
-		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.features, operations,
+		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.features,
+		operations,
 	}
 }
 

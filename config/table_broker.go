@@ -70,8 +70,8 @@ var globalOptions = []Option{
 	{
 		Name: "flow_allow_hosts", Kind: Fields, Repeated: true,
 		Syntax: "names, addresses, networks",
-		Doc: "The local and private hosts that connectors created in the console or through the " +
-			"API may reach, such as db.plant or 10.1.0.0/16.",
+		Doc: "The local and private hosts that connectors and bridges created in the console or " +
+			"through the API may reach, such as db.plant or 10.1.0.0/16.",
 		set: setWords(func(c *Config) *[]string { return &c.FlowAllowHosts }),
 	},
 	brokerText(
@@ -82,9 +82,9 @@ var globalOptions = []Option{
 	),
 	brokerText(
 		"flow_key_file",
-		"The file with the keys that encrypt connectors created in the console or through the "+
-			"API. Default: flow.key in persistence_location. The broker creates it when needed. "+
-			"Backups do not include it.",
+		"The file with the keys that encrypt the secrets of connectors and bridges created in the "+
+			"console or through the API. Default: flow.key in persistence_location. The broker "+
+			"creates it when needed. Backups do not include it.",
 		func(c *Config) *string { return &c.FlowKeyFile },
 	),
 	brokerNumber("global_max_clients", NoLimit, 1<<31-1, "clients", "-1",

@@ -49,8 +49,10 @@ type Access struct {
 	loaded   atomic.Pointer[loadedFiles]
 	watching part.Periodic
 
-	outcomes outcomes
-	users    map[string]*auth.Passwords // in force, by the path of the password file
+	outcomes   outcomes
+	extra      *auth.Passwords            // the users of the Console; nil: none
+	takesExtra atomic.Bool                // some listener does
+	users      map[string]*auth.Passwords // in force, by the path of the password file
 
 	mu     sync.Mutex           // guards faults
 	faults map[string]time.Time // by backend: the time of the last logged error
@@ -139,6 +141,8 @@ func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
 	a.program.ask(&s.auth)
+	s.auth.Extra = a.extra
+	a.takesExtra.Store(s.offerExtra())
 	for _, g := range a.guards() {
 		s.bans.Banned = func(b guard.Ban) { a.banned(g, b) }
 		g.Set(s.bans)

@@ -34,8 +34,9 @@ type dynamicSecurity struct {
 	// listeners holds a map that is never changed after it was stored.
 	listeners atomic.Pointer[map[string]*dynsec.Security]
 
-	mu      sync.Mutex // guards current; also held while rules are combined
+	mu      sync.Mutex // guards the rest; also held while rules are combined
 	current *security
+	extra   *acl.Rules // of the Console; nil: none
 }
 
 func newDynamicSecurity(
@@ -70,7 +71,7 @@ func (d *dynamicSecurity) use(s *security) {
 	d.current = s
 	listeners := maps.Clone(s.dynsec)
 	d.listeners.Store(&listeners)
-	d.acl.Set(s.rules())
+	d.acl.Set(s.rules(d.extra))
 }
 
 // changed applies the rules after a command has changed them.
@@ -78,7 +79,7 @@ func (d *dynamicSecurity) changed() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.current != nil {
-		d.acl.Set(d.current.rules())
+		d.acl.Set(d.current.rules(d.extra))
 	}
 	d.broker.RecheckLogins()
 }
@@ -204,15 +205,18 @@ func (s *security) discard() {
 }
 
 // rules returns the current rules of all listeners, from the files and from dynamic security. All
-// rules of a listener must allow an action.
-func (s *security) rules() acl.Options {
+// rules of a listener must allow an action, and so must extra, which may be nil.
+func (s *security) rules(extra *acl.Rules) acl.Options {
 	o := s.acl
+	if extra != nil {
+		o.Rules = []*acl.Rules{extra}
+	}
 	o.Listeners = make(map[string][]*acl.Rules, len(s.acl.Listeners))
 	for listener, rules := range s.acl.Listeners {
 		if d := s.dynsec[listener]; d != nil {
 			rules = append(slices.Clip(rules), d.Rules())
 		}
-		o.Listeners[listener] = rules
+		o.Listeners[listener] = slices.Concat(rules, o.Rules)
 	}
 	return shared(o)
 }

@@ -65,7 +65,7 @@ func (d *dynamicSecurity) replace(file ruleFile, next *acl.Rules) {
 			d.current.acl.Listeners[listener] = rules
 		}
 	}
-	d.acl.Set(d.current.rules())
+	d.acl.Set(d.current.rules(d.extra))
 }
 
 // ShareUsers is ChangeUsers for all machines of a cluster. shared is false if they do not share the

@@ -112,7 +112,8 @@ func (p *Problem) Write(w http.ResponseWriter) {
 // Disagreement returns the problem for a change that a cluster has not agreed on, and nil for all
 // other errors.
 func Disagreement(err error) error {
-	if errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain) {
+	if errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain) ||
+		errors.Is(err, files.ErrOlder) {
 		return NewProblem(http.StatusServiceUnavailable, "no_agreement", err.Error())
 	}
 	return nil

@@ -30,9 +30,8 @@ import (
 type bridge struct {
 	log     *slog.Logger
 	broker  *broker.Broker
-	cfg     *config.Bridge
+	cfg     *settings
 	topics  topics
-	room    room
 	cluster Cluster // nil: the broker is alone
 
 	stop context.CancelFunc
@@ -137,7 +136,7 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 	o := broker.MailboxOptions{
 		ID: b.cfg.LocalClientID, Stored: !b.cfg.LocalCleanSession, Refuse: b.cfg.RefuseWhenFull,
 	}
-	o.MaxMessages, o.MaxBytes = b.room.messages, b.room.bytes
+	o.MaxMessages, o.MaxBytes = b.cfg.room.messages, b.cfg.room.bytes
 	for _, l := range b.cfg.Topics {
 		if l.Out {
 			options := mqtt.SubscribeOptions(l.QoS).Bridged()

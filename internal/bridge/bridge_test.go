@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -33,7 +34,10 @@ type site struct {
 func begin(t *testing.T) *site {
 	t.Helper()
 	s := &site{t: t, broker: broker.Make(), got: make(chan string, 1000)}
-	s.bridges = bridge.New(slog.New(slog.NewTextHandler(&s.log, nil)), s.broker, nil)
+	s.bridges = bridge.New(bridge.Options{
+		Log: slog.New(slog.NewTextHandler(&s.log, nil)), Broker: s.broker, Keys: new(keyring.Ring),
+		Alone: func(f func() error) error { return f() },
+	})
 	err := s.broker.Start(broker.Options{
 		Interceptors: []broker.Interceptor{s.bridges.Loops},
 		Events:       broker.Events{Dropped: s.bridges.Dropped},

@@ -28,7 +28,7 @@ func TestCipherSuitesOfBridgesAreChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := bridge.New(nil, nil, nil).Prepare(cfg)
+		p, err := bridge.New(bridge.Options{}).Prepare(cfg)
 		if got := fmt.Sprint(p.Warnings, " ", err); !strings.Contains(got, want) {
 			t.Errorf("%s\ngot  %s\nwant %s", lines, got, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 
 	"github.com/uniomq/unio/config"
@@ -15,7 +16,7 @@ import (
 
 // dial connects to an address of a bridge, with TLS if the bridge has it. It reads certificates and
 // keys each time, so new ones need no reload.
-func dial(ctx context.Context, cfg *config.Bridge, a config.BridgeAddress) (net.Conn, error) {
+func dial(ctx context.Context, cfg *settings, a config.BridgeAddress) (net.Conn, error) {
 	d, err := newDialer(ctx, cfg, a)
 	if err != nil {
 		return nil, err
@@ -24,11 +25,17 @@ func dial(ctx context.Context, cfg *config.Bridge, a config.BridgeAddress) (net.
 }
 
 func newDialer(
-	ctx context.Context, cfg *config.Bridge, a config.BridgeAddress,
+	ctx context.Context, cfg *settings, a config.BridgeAddress,
 ) (*client.Dialer, error) {
+	if cfg.locked {
+		return nil, errLocked
+	}
 	d := &client.Dialer{
 		Address: net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))), Bind: cfg.BindAddress,
 		Multipath: cfg.MPTCP, UserTimeout: cfg.TCPUserTimeout,
+	}
+	if cfg.reach.Confined {
+		d.Allow = func(ip netip.Addr) error { return cfg.reach.Check(a.Host, ip) }
 	}
 	if k := cfg.TCPKeepAlive; k != (config.TCPKeepAlive{}) {
 		d.KeepAlive = net.KeepAliveConfig{
@@ -62,6 +69,7 @@ func newDialer(
 				ALPN: protocols,
 			},
 			SystemAuthorities: t.UseOSCerts, AnyName: t.Insecure, RequireOCSP: t.RequireOCSP,
+			Texts: cfg.files,
 		})
 		if err != nil {
 			return nil, err

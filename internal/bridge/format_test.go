@@ -2,8 +2,10 @@ package bridge
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -24,4 +26,19 @@ func TestMailboxesKeepTheirFormat(t *testing.T) {
 	if err != nil || string(was) != now {
 		t.Errorf("got %q, %v; want %q", now, err, was)
 	}
+}
+
+func TestBridgesOfTheAPIKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "bridges", format.Console, func(text []byte) ([]byte, error) {
+		m, err := parseMade(text)
+		if err != nil {
+			return nil, err
+		}
+		d, _ := m.Bridges["cloud"].open("cloud", []string{strings.Repeat("k", 32)})
+		if b, err := d.compile("cloud", nil); err != nil || b.RemotePassword != "secret" ||
+			b.LocalClientID != "local.console.cloud" {
+			t.Errorf("got %+v, %v", b, err)
+		}
+		return format.Console.Marshal(m)
+	})
 }

@@ -15,7 +15,7 @@ import (
 // line asks for the message. The other broker may still have subscriptions from an earlier time.
 func (b *bridge) incoming(p *mqtt.Publish) bool {
 	name, ok := b.topics.in(string(p.Topic))
-	if !ok {
+	if !ok || b.cfg.reach.Confined && broker.IsControl([]byte(name)) {
 		b.status.ignored.add(string(p.Topic))
 		return false
 	}

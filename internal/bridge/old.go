@@ -44,10 +44,7 @@ func remember(s store.Store, id, name string, has bool) error {
 // forgetOld removes the mailboxes of bridges that are not in the configuration any more. In a
 // cluster, other machines may still have these bridges, so forgetOld only warns.
 func (s *Bridges) forgetOld() error {
-	wanted := make(map[string]bool, len(s.wanted))
-	for i := range s.wanted {
-		wanted[s.wanted[i].LocalClientID] = !s.wanted[i].LocalCleanSession
-	}
+	wanted := s.sessions()
 	old := make(map[string]string)
 	err := s.broker.Store().Scan(store.Range{Table: table}, func(id string, name []byte) bool {
 		if !wanted[id] {
@@ -71,4 +68,30 @@ func (s *Bridges) forgetOld() error {
 		errs = append(errs, remember(s.broker.Store(), id, name, false))
 	}
 	return errors.Join(errs...)
+}
+
+// sessions returns the local client ids of all bridges, and whether their sessions are stored. An
+// inactive bridge keeps its queue. mu is held.
+func (s *Bridges) sessions() map[string]bool {
+	all := make(map[string]bool)
+	for name := range s.inactive {
+		all[sessionOf(name)] = true
+	}
+	for _, b := range s.wanted {
+		all[b.LocalClientID] = !b.LocalCleanSession
+	}
+	return all
+}
+
+// forgetInactive removes the queues of bridges that were inactive, if no bridge needs them now.
+func (s *Bridges) forgetInactive(before map[string]error) {
+	s.mu.Lock()
+	needed := s.sessions()
+	s.mu.Unlock()
+	for name := range before {
+		if _, keep := needed[sessionOf(name)]; !keep {
+			part.RemoveMailbox(s.log, s.broker, sessionOf(name), "Bridge "+name)
+			_ = remember(s.broker.Store(), sessionOf(name), name, false) // another node may own it
+		}
+	}
 }

@@ -9,21 +9,51 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/reach"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
+
+// Options are what bridges need of a server. A caller that only calls Prepare may leave them empty.
+type Options struct {
+	Log     *slog.Logger
+	Broker  *broker.Broker
+	Cluster Cluster      // nil: there are no other nodes
+	Shared  files.Shared // nil: the store has the Document
+	Keys    *keyring.Ring
+	// Alone calls a function while no reload runs.
+	Alone func(func() error) error
+	// Changed is called when the result of HasMade has changed.
+	Changed func()
+}
+
+// settings are all that a bridge runs with.
+type settings struct {
+	config.Bridge
+	room room
+
+	// These are for a bridge that an operator has made.
+	reach  reach.Policy
+	files  map[string]string
+	locked bool // its secrets are stand-ins
+}
 
 // Bridges is the part of a server that consists of all its bridges.
 type Bridges struct {
 	// Loops must be one of the broker's Interceptors.
 	Loops *Loops
 
-	cluster   Cluster // nil: there are no other nodes
+	o         Options
+	document  *state.Document
+	hasMade   atomic.Bool
 	log       *slog.Logger
 	broker    *broker.Broker
 	started   bool
@@ -34,40 +64,51 @@ type Bridges struct {
 	// the running bridges by their local client ids; never changed, but replaced
 	byID atomic.Pointer[map[string]*bridge]
 
-	mu      sync.Mutex
-	wanted  []config.Bridge // of the configuration in force
-	rooms   map[string]room // of these bridges, by name
-	running map[string]*bridge
-	changed bool          // a connected bridge will get another configuration after its connection
-	refresh time.Duration // sys_interval
+	mu       sync.Mutex
+	cfg      *config.Config
+	made     map[string]stored
+	inactive map[string]error // of made
+	wanted   []*settings      // of cfg and made
+	running  map[string]*bridge
+	changed  bool // a connected bridge will get another configuration after its connection
 }
 
 // New returns the bridges of a server.
-func New(log *slog.Logger, b *broker.Broker, c Cluster) *Bridges {
-	return &Bridges{
-		Loops: NewLoops(), cluster: c, log: log, broker: b, running: make(map[string]*bridge),
+func New(o Options) *Bridges {
+	s := &Bridges{
+		Loops: NewLoops(), o: o, log: o.Log, broker: o.Broker, running: make(map[string]*bridge),
 	}
+	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
+	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	return s
 }
 
 // Prepare implements part.Part.
 func (s *Bridges) Prepare(cfg *config.Config) (part.Prepared, error) {
 	warnings, err := check(cfg)
-	return part.Prepared{Warnings: warnings, Use: func() { s.use(cfg) }}, err
+	use := func() {
+		if s.cfg == nil { // later it cannot change
+			s.clustered = cfg.Cluster.Name != ""
+		}
+		s.cfg = cfg
+	}
+	return part.Prepared{Warnings: warnings, Use: func() { s.change(use) }}, err
 }
 
-// use starts, ends and changes bridges, as the new configuration asks. Bridges that have not
-// changed go on.
-func (s *Bridges) use(cfg *config.Config) {
+// HasMade reports whether operators have made bridges.
+func (s *Bridges) HasMade() bool { return s.hasMade.Load() }
+
+// change calls edit, and then starts, ends and changes bridges. Those that have not changed go on.
+func (s *Bridges) change(edit func()) {
+	keys := s.o.Keys.All()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wanted, s.refresh = cfg.Bridges, cfg.SysInterval
-	s.rooms = make(map[string]room, len(cfg.Bridges))
-	for i := range cfg.Bridges {
-		s.rooms[cfg.Bridges[i].Name] = roomOf(&cfg.Bridges[i], cfg)
+	edit()
+	s.wanted = nil
+	for _, b := range s.cfg.Bridges {
+		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}
-	if !s.started { // later it cannot change
-		s.clustered = cfg.Cluster.Name != ""
-	}
+	s.planMade(keys)
 	s.watch()
 	if s.started {
 		s.reapply()
@@ -104,6 +145,9 @@ func (s *Bridges) watch() {
 
 // Start implements part.Part.
 func (s *Bridges) Start() error {
+	if err := s.recall(); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.started = true
@@ -130,6 +174,7 @@ func (s *Bridges) Close(context.Context) error {
 	}
 	all.Wait()
 	clear(s.running)
+	s.started = false
 	return nil
 }
 
@@ -137,18 +182,19 @@ func (s *Bridges) Close(context.Context) error {
 func (s *Bridges) apply() error {
 	var errs []error
 	s.changed = false
-	next := make(map[string]*config.Bridge, len(s.wanted))
-	for i := range s.wanted {
-		next[s.wanted[i].Name] = &s.wanted[i]
+	if has := len(s.made) > 0; s.hasMade.Swap(has) != has {
+		s.o.Changed()
+	}
+	next, needed := make(map[string]*settings, len(s.wanted)), s.sessions()
+	for _, b := range s.wanted {
+		next[b.Name] = b
 	}
 	for name, b := range s.running {
+		_, keep := needed[b.cfg.LocalClientID]
 		switch cfg := next[name]; {
-		case cfg == nil:
-			errs = append(errs, b.end(true))
-			delete(s.running, name)
-		case reflect.DeepEqual(cfg, b.cfg) && s.rooms[name] == b.room:
-		case cfg.ReloadNow || b.status.now() != Connected:
-			errs = append(errs, b.end(cfg.LocalClientID != b.cfg.LocalClientID))
+		case reflect.DeepEqual(cfg, b.cfg):
+		case cfg == nil || cfg.ReloadNow || b.cfg.reach.Confined || b.status.now() != Connected:
+			errs = append(errs, b.end(!keep))
 			delete(s.running, name)
 		default:
 			s.changed = true // report applies it when the connection has ended
@@ -158,12 +204,9 @@ func (s *Bridges) apply() error {
 		if s.running[name] != nil {
 			continue
 		}
-		b := &bridge{
-			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
-			room: s.rooms[name],
-		}
+		b := &bridge{log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics)}
 		if s.clustered {
-			b.cluster = s.cluster
+			b.cluster = s.o.Cluster
 		}
 		if err := b.start(); err != nil {
 			errs = append(errs, fmt.Errorf("bridge %s: %w", name, err))
@@ -195,7 +238,9 @@ func (s *Bridges) List() []Status {
 	all := make([]Status, 0, len(s.wanted))
 	for _, cfg := range s.wanted {
 		if b := s.running[cfg.Name]; b != nil {
-			all = append(all, b.report())
+			status := b.report()
+			status.Session = b.cfg.LocalClientID
+			all = append(all, status)
 		}
 	}
 	return all

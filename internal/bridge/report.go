@@ -34,8 +34,9 @@ func (s *Bridges) report(ctx context.Context) {
 		if s.changed {
 			s.reapply()
 		}
-		interval := s.refresh
+		interval := s.cfg.SysInterval
 		s.mu.Unlock()
+		s.unlock(ctx)
 		s.findAll(ctx)
 		if all := s.byID.Load(); all != nil {
 			for _, b := range *all {

@@ -19,6 +19,8 @@ type Cluster interface {
 	// Filled.
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	// Upgraded returns an error while a node would ignore the Document.
+	Upgraded() error
 }
 
 // search is what this machine knows about a bridge that another one should run. Only the goroutine
@@ -34,7 +36,7 @@ const askAfter = 10 * time.Second
 
 // findAll notes which machines run the bridges.
 func (s *Bridges) findAll(ctx context.Context) {
-	if !s.clustered || s.cluster == nil {
+	if !s.clustered || s.o.Cluster == nil {
 		return
 	}
 	s.mu.Lock()
@@ -44,7 +46,7 @@ func (s *Bridges) findAll(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	for _, b := range all {
-		b.find(ctx, s.cluster, time.Now())
+		b.find(ctx, s.o.Cluster, time.Now())
 	}
 }
 

@@ -29,6 +29,8 @@ type Status struct {
 	Address string    `json:"address"` // of the other broker: the current one, or the last one
 	State   State     `json:"state"`
 	Since   time.Time `json:"since"` // of the state
+	// Session is the client id of its queue.
+	Session string `json:"session,omitempty"`
 	// Node is the machine of the cluster that runs the bridge. It is empty if the broker is alone,
 	// and while no machine runs it.
 	Node string `json:"node,omitempty"`

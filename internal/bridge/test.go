@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/config"
@@ -21,9 +23,43 @@ const testSuffix = "-test"
 // Test connects to each address of a bridge, and writes each step and its result to w. It returns
 // an error if a step has failed. It publishes nothing, and leaves no session at the other broker.
 func Test(ctx context.Context, cfg *config.Bridge, w io.Writer) error {
+	return (&settings{Bridge: *cfg}).test(ctx, w)
+}
+
+// Report is the result of a test.
+type Report struct {
+	OK    bool   `json:"ok"`
+	Steps string `json:"steps" doc:"a line for each"`
+}
+
+// Test is the function [Test] for a bridge in force or, with a draft, for one that is not saved.
+func (s *Bridges) Test(ctx context.Context, name string, draft *Definition) (_ Report, err error) {
+	s.mu.Lock()
+	wanted := s.wanted
+	s.mu.Unlock()
+	var b *settings
+	switch i := slices.IndexFunc(wanted, func(b *settings) bool { return b.Name == name }); {
+	case draft != nil:
+		if _, b, err = s.accept(ctx, name, *draft); err != nil {
+			return Report{}, err
+		}
+	case i < 0:
+		return Report{}, ErrUnknown
+	default:
+		b = wanted[i]
+	}
+	var steps strings.Builder
+	r := Report{OK: b.test(ctx, &steps) == nil}
+	if r.Steps = steps.String(); b.reach.Confined {
+		r.Steps = inPEM.Replace(r.Steps)
+	}
+	return r, nil
+}
+
+func (b *settings) test(ctx context.Context, w io.Writer) error {
 	var errs []error
-	for _, a := range cfg.Addresses {
-		t := &test{cfg: cfg, out: w}
+	for _, a := range b.Addresses {
+		t := &test{cfg: b, out: w}
 		if err := t.run(ctx, a); err != nil {
 			t.say("FAILED", "%v", explain(err))
 			errs = append(errs, fmt.Errorf("%s: %w", a.Host, err))
@@ -34,7 +70,7 @@ func Test(ctx context.Context, cfg *config.Bridge, w io.Writer) error {
 
 // test is a test of one address.
 type test struct {
-	cfg   *config.Bridge
+	cfg   *settings
 	out   io.Writer
 	state *tls.ConnectionState // nil: no handshake with certificates yet
 }

@@ -23,6 +23,18 @@ func (p *Part) Level() (level int) {
 	return level
 }
 
+// consoleLevel is the level from which all nodes know the bridges, users, rules, schemas and
+// validations of the API.
+const consoleLevel = 4
+
+// Upgraded returns files.ErrOlder while a node would ignore those.
+func (p *Part) Upgraded() error {
+	if len(p.Members()) > 0 && p.Level() < consoleLevel {
+		return files.ErrOlder
+	}
+	return nil
+}
+
 // otherNodes returns all members but this one.
 func (p *Part) otherNodes() []replica.Member {
 	return slices.DeleteFunc(slices.Clone(p.Members()),

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"sync"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -36,6 +37,8 @@ type Options struct {
 
 // Engine is the part of a server that is the broker itself, with its store.
 type Engine struct {
+	refreshing sync.Mutex // so that older hooks do not replace newer ones
+
 	// OpenStore opens the store of a configuration, nil for one in memory. It may be replaced
 	// before Start.
 	OpenStore func(*config.Config) (store.Store, error)
@@ -80,6 +83,8 @@ func (e *Engine) Prepare(cfg *config.Config) (part.Prepared, error) {
 
 // Refresh asks for the hooks again. It must not run at the same time as a reload.
 func (e *Engine) Refresh() {
+	e.refreshing.Lock()
+	defer e.refreshing.Unlock()
 	if e.started {
 		e.o.Broker.Reconfigure(e.options())
 	}

@@ -14,7 +14,7 @@ const sparkplugSchema = "Sparkplug B"
 
 // Schemas returns the names that Decode knows.
 func (s *Flows) Schemas() []string {
-	return append(slices.Sorted(maps.Keys(s.current.Load().file.Schemas)), sparkplugSchema)
+	return append(slices.Sorted(maps.Keys(s.current.Load().base.Schemas)), sparkplugSchema)
 }
 
 // Decode returns a payload as JSON, within the budget of one message.
@@ -22,7 +22,7 @@ func (s *Flows) Decode(name string, payload []byte) (_ []byte, err error) {
 	defer value.Contain(&err)
 	var v value.Value
 	budget := new(value.Budget)
-	switch own := s.current.Load().file.Schemas[name]; {
+	switch own := s.current.Load().base.Schemas[name]; {
 	case own != nil:
 		v, err = own.Decode(budget, string(payload), "")
 	case name == sparkplugSchema:

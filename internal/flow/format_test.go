@@ -1,12 +1,14 @@
 package flow
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
 )
@@ -22,7 +24,7 @@ func TestFlowsOfTheAPIKeepTheirFormat(t *testing.T) {
 }
 
 func goldenKeys(t *testing.T) []string {
-	_, keys, err := readKeys("testdata/flows-2.key")
+	keys, err := keyring.Read("testdata/flows-2.key")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,5 +65,16 @@ func TestMailboxesKeepTheirFormat(t *testing.T) {
 	}
 	if err := checkName("id", []byte(`{"version":2}`)); !errors.Is(err, format.ErrNewer) {
 		t.Errorf("a later version: %v", err)
+	}
+}
+
+func TestSchemasAndValidationsStayReadable(t *testing.T) {
+	was := golden.Read(t, "flows-2-schemas.json", nil)
+	m, err := parseMade(was)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if now, err := m.encode(); err != nil || !bytes.Equal(now, bytes.TrimSpace(was)) {
+		t.Errorf("it is written as %s: %v", now, err)
 	}
 }

@@ -46,6 +46,13 @@ type made struct {
 	Connectors map[string]Keys       `json:"connectors"`
 	Sealed     map[string]sealed     `json:"sealed,omitempty"`
 	Paused     map[string]bool       `json:"paused,omitempty"` // also flows of the file
+
+	Schemas     map[string]SchemaDefinition     `json:"schemas,omitempty"`
+	Validations map[string]ValidationDefinition `json:"validations,omitempty"`
+}
+
+func (m *made) isEmpty() bool {
+	return len(m.Flows)+len(m.Connectors)+len(m.Sealed)+len(m.Schemas)+len(m.Validations) == 0
 }
 
 // The errors of changes.
@@ -60,7 +67,14 @@ type Mistake struct{ error }
 func (m Mistake) Unwrap() error { return m.error }
 
 func parseMade(text []byte) (*made, error) {
-	m := &made{map[string]Definition{}, map[string]Keys{}, map[string]sealed{}, map[string]bool{}}
+	m := &made{
+		map[string]Definition{},
+		map[string]Keys{},
+		map[string]sealed{},
+		map[string]bool{},
+		map[string]SchemaDefinition{},
+		map[string]ValidationDefinition{},
+	}
 	if len(text) == 0 {
 		return m, nil
 	}
@@ -92,7 +106,7 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 	return s.document.Change(func(text []byte) ([]byte, error) {
 		m, err := s.secrets.open(parseMade(text))
 		if err == nil {
-			err = change(m, s.current.Load().file)
+			err = change(m, s.current.Load().base)
 		}
 		if err != nil {
 			return nil, err
@@ -143,7 +157,7 @@ func (s *Flows) SetPaused(name string, paused bool) error {
 
 // SetConnector adds a connector, or replaces all its keys.
 func (s *Flows) SetConnector(name string, keys Keys) error {
-	key, err := s.secrets.key(context.Background())
+	key, err := s.secrets.keys.Key(context.Background())
 	if errors.Is(err, files.ErrTooFew) {
 		return err
 	} else if err != nil {
@@ -195,6 +209,15 @@ func remove[T any](from map[string]T, name string, inFile bool) error {
 	return ErrUnknown
 }
 
+// table returns the flow as flow_file would have it.
+func (d Definition) table() Keys {
+	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": d.Actions}
+	if len(d.ErrorAction) > 0 {
+		f["error_action"] = d.ErrorAction
+	}
+	return f
+}
+
 // uses reports whether an action of the flow names a connector.
 func (d Definition) uses(connector string) bool {
 	names := func(a Keys) bool { return a["connector"] == connector }
@@ -223,13 +246,10 @@ func (m *made) compile(name string, file *source, hosts []string) (*source, erro
 			connectors[id] = keys
 		}
 	}
-	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": d.Actions}
-	if len(d.ErrorAction) > 0 {
-		f["error_action"] = d.ErrorAction
-	}
-	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{name: f}}, hosts)
+	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{name: d.table()}}, hosts)
 	if err == nil {
-		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, hosts, d.User))
+		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, hosts, d.User,
+			m.schemasIn(d)))
 	}
 	return from, err
 }

@@ -16,6 +16,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -29,6 +30,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -43,6 +45,8 @@ type Options struct {
 	Shared files.Shared
 	// Cluster is needed if the configuration has one.
 	Cluster Cluster
+	// Keys are shared with other features. The flows configure them. They may be nil.
+	Keys *keyring.Ring
 	// Client returns a client of a user, as if it had logged in, and its mount point. Authorizer
 	// is asked about the client.
 	Client     func(id, user string) (c *broker.Client, mountPoint string)
@@ -76,6 +80,8 @@ type Flows struct {
 // inForce is everything that runs. It is never changed, but replaced.
 type inForce struct {
 	file       *source
+	base       *source  // the file, with the schemas of the API
+	broken     []error  // about schemas and validations of the API
 	hosts      []string // of flow_allow_hosts
 	made       *made
 	flows      map[string]*running
@@ -96,10 +102,10 @@ func New(o Options) *Flows {
 	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
 	s.events = newEvents(s)
-	s.secrets = &secrets{s: s, wake: make(chan struct{}, 1)}
-	s.current.Store(&inForce{
-		file: &source{File: new(flowfile.File)}, made: new(made), wanted: new(wanted),
-	})
+	keys := cmp.Or(o.Keys, new(keyring.Ring))
+	s.secrets = &secrets{s: s, keys: keys, wake: make(chan struct{}, 1)}
+	empty := &source{File: new(flowfile.File)}
+	s.current.Store(&inForce{file: empty, base: empty, made: new(made), wanted: new(wanted)})
 	return s
 }
 
@@ -113,16 +119,11 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	if err != nil {
 		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
 	}
-	for name, f := range now.flows {
-		if f.definition == nil || f.problem != nil || file.sum == now.file.sum {
-			continue
-		}
-		if err := now.made.check(name, file); err != nil {
+	if file.sum != now.file.sum {
+		if err := now.breaks(now.made, file); err != nil {
 			file.Close()
-			return p, config.Errors{{
-				File: at.File, Line: at.Line, Option: "flow_file",
-				Msg: fmt.Sprintf("first change the flow %s in the console: %v", name, err),
-			}}
+			return p, config.Errors{}.Add(fmt.Errorf("first change in the console %w", err),
+				at.File, at.Line, "flow_file")
 		}
 	}
 	for _, m := range file.Warnings {
@@ -138,16 +139,17 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	}
 	p.Discard, p.Use = file.Close, func() {
 		s.seats.fit(cfg.MemoryLimit)
-		s.secrets.keys.use(cfg.FlowKey())
+		s.secrets.keys.Use(cfg.FlowKey())
 		defer s.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered = cfg.Cluster.Name != ""
+				s.secrets.keys.Clustered.Store(s.clustered)
 			}
 			if next.hosts = cfg.FlowAllowHosts; file.sum == next.file.sum {
 				file.Close()
 			} else {
-				next.file, next.validators = file, s.validators(file)
+				next.file = file
 			}
 		})
 	}
@@ -179,7 +181,7 @@ func load(name string) (*source, error) {
 func (s *Flows) Start() (err error) {
 	s.events.start()
 	if m, err := s.recall(); err == nil && len(m.locked()) > 0 { // the node is new, or was away
-		_, _, _ = s.secrets.exchange(context.Background()) // its goroutine tries again
+		_, _, _ = s.secrets.keys.Exchange(context.Background()) // its goroutine retries
 	}
 	s.change(func(next *inForce) {
 		var m *made
@@ -191,9 +193,9 @@ func (s *Flows) Start() (err error) {
 		return fmt.Errorf("the flows that operators created: %w", err)
 	}
 	if s.clustered && !s.document.Shared() {
-		if m := s.current.Load().made; len(m.Flows)+len(m.Connectors)+len(m.Sealed) > 0 {
+		if m := s.current.Load().made; !m.isEmpty() {
 			// the broker was alone before, and the others need them, too
-			key, _ := s.secrets.key(context.Background()) // without one they are sealed later
+			key, _ := s.secrets.keys.Key(context.Background()) // without one they are sealed later
 			if err := s.edit(func(m *made, _ *source) error { return m.seal(key) }); err != nil {
 				s.o.Log.Warn("Other nodes do not have the flows from the console: " + err.Error())
 			}
@@ -233,6 +235,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 	if next.file != old.file {
 		defer old.file.Close()
 	}
+	s.planValidations(&next, old)
 	if !s.started {
 		s.current.Store(&next)
 		return
@@ -273,7 +276,7 @@ func (s *Flows) plan(next *inForce) {
 			continue
 		}
 		f := before[name]
-		switch from, err := next.made.compile(name, next.file, next.hosts); {
+		switch from, err := next.made.compile(name, next.base, next.hosts); {
 		case err != nil:
 			s.o.Log.Error("Flow " + name + " is not running: " + err.Error() + ".")
 			f = &running{s: s, name: name, definition: &d, problem: err}

@@ -42,6 +42,10 @@ func (s *Flows) ConnectorForm(name string) (ConnectorForm, error) {
 	if !known {
 		return ConnectorForm{}, ErrUnknown
 	}
+	return formOf(keys), nil
+}
+
+func formOf(keys Keys) ConnectorForm {
 	public := map[string]bool{"type": true, "format": true}
 	for _, k := range productOf(keys).Connector {
 		public[k.Key] = !k.Secret
@@ -55,7 +59,7 @@ func (s *Flows) ConnectorForm(name string) (ConnectorForm, error) {
 			form.Withheld = append(form.Withheld, key)
 		}
 	}
-	return form, nil
+	return form
 }
 
 // hasPlainQuery reports whether no parameter of a URL could be a password.
@@ -108,13 +112,12 @@ func checkHosts(ctx context.Context, keys Keys, allowed []string) error {
 	}
 	for address, key := range keyOf {
 		u, err := url.Parse(address)
-		switch {
-		case err != nil || u.Host == "":
-		case sink.Reach{}.Forbids(ctx, u.Hostname()):
-			return fmt.Errorf("%s: flows never connect to %s", key, u.Hostname())
-		case sink.Reach{Confined: true, Hosts: allowed}.Forbids(ctx, u.Hostname()):
-			return fmt.Errorf("%s: %s is a private host. Add 'flow_allow_hosts %[2]s' to the "+
-				"broker's configuration, and reload", key, u.Hostname())
+		if err != nil || u.Host == "" {
+			continue
+		}
+		reach := sink.Reach{Confined: true, Hosts: allowed}
+		if err := reach.Foresee(ctx, u.Hostname()); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return nil

@@ -1,17 +1,13 @@
 package flow
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/keyring"
 )
 
 // sealed is a connector as the Document has it from version 2 on. Only what the API tells is plain.
@@ -32,23 +28,10 @@ func lockedError(name string) error {
 		"it was encrypted with. Put that file back, or save the connector again", name)
 }
 
-func cipherOf(key string) (cipher.AEAD, error) {
-	secret, err := hkdf.Key(sha256.New, []byte(key), nil, "unio connectors", 32)
-	if err != nil {
-		return nil, err
-	}
-	block, err := aes.NewCipher(secret)
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCMWithRandomNonce(block)
-}
-
 // describe returns what operators may know of a connector.
 func describe(keys Keys) (s sealed) {
-	s.Type, _ = keys["type"].(string)
-	text, _ := keys["url"].(string)
-	if u, err := url.Parse(text); err == nil {
+	s.Type = textOf(keys, "type")
+	if u, err := url.Parse(textOf(keys, "url")); err == nil {
 		s.Host = u.Host
 	}
 	return s
@@ -68,21 +51,15 @@ func without[A, B any](all map[string]A, others map[string]B) []string {
 }
 
 // seal encrypts the plain connectors. Without a key it does nothing.
-func (m *made) seal(key string) error {
+func (m *made) seal(key string) (err error) {
 	if key == "" {
 		return nil
 	}
-	c, err := cipherOf(key)
-	if err != nil {
-		return err
-	}
 	for _, name := range m.plain() {
-		text, err := json.Marshal(m.Connectors[name])
-		if err != nil {
+		s := describe(m.Connectors[name])
+		if s.Keys, err = keyring.Seal(key, name, m.Connectors[name]); err != nil {
 			return err
 		}
-		s := describe(m.Connectors[name])
-		s.Keys = c.Seal(nil, nil, text, []byte(name))
 		m.Sealed[name] = s
 	}
 	return nil
@@ -90,33 +67,27 @@ func (m *made) seal(key string) error {
 
 // opened returns a copy with the connectors that one of some keys decrypts.
 func (m *made) opened(keys []string) *made {
-	next := &made{m.Flows, maps.Clone(m.Connectors), m.Sealed, m.Paused}
-	for _, key := range keys {
-		c, err := cipherOf(key)
-		if err != nil {
-			continue // it opens nothing, and the connectors are reported
-		}
-		for _, name := range next.locked() {
-			var all Keys
-			text, err := c.Open(nil, nil, m.Sealed[name].Keys, []byte(name))
-			if err == nil && json.Unmarshal(text, &all) == nil {
-				next.Connectors[name] = all
-			}
+	next := *m
+	next.Connectors = maps.Clone(m.Connectors)
+	for _, name := range m.locked() {
+		if all := (Keys{}); keyring.Open(keys, name, m.Sealed[name].Keys, &all) {
+			next.Connectors[name] = all
 		}
 	}
-	return next
+	return &next
 }
 
 // encode returns the Document, in the earliest version that can hold it.
 func (m *made) encode() ([]byte, error) {
-	if len(m.Sealed) == 0 {
+	if len(m.Sealed)+len(m.Schemas)+len(m.Validations) == 0 {
 		return plainVersion.Marshal(m)
 	}
-	plain := make(map[string]Keys)
+	stored := *m
+	stored.Connectors = make(map[string]Keys)
 	for _, name := range m.plain() {
-		plain[name] = m.Connectors[name]
+		stored.Connectors[name] = m.Connectors[name]
 	}
-	return madeVersion.Marshal(made{m.Flows, plain, m.Sealed, m.Paused})
+	return madeVersion.Marshal(stored)
 }
 
 // Locked returns the names of the connectors in a Document that no key in a file decrypts.
@@ -125,6 +96,6 @@ func Locked(document []byte, keyFile string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, keys, err := readKeys(keyFile)
+	keys, err := keyring.Read(keyFile)
 	return m.opened(keys).locked(), err
 }

@@ -2,7 +2,6 @@ package flow
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
@@ -21,9 +20,8 @@ import (
 type Cluster interface {
 	// Level returns the level of the format that all nodes know.
 	Level() int
-	// ShareKeys calls TakeKeys on all other nodes. It returns an answer for each of them; nil if
-	// it has given none.
-	ShareKeys(ctx context.Context, keys []string) [][]string
+	// Upgraded returns an error while a node would ignore schemas and validations of the API.
+	Upgraded() error
 	// Runs reports whether some node has opened the mailbox with an id.
 	Runs(ctx context.Context, id string) (bool, error)
 	// ShareFull makes all nodes know when a mailbox is full. full is asked after Filled.
@@ -34,14 +32,11 @@ type Cluster interface {
 	PurgeLogs(ctx context.Context) error
 }
 
-// sealedLevel is the level of a cluster from which all nodes read sealed connectors.
-const sealedLevel = 2
-
 // secrets keeps the connectors of the API encrypted. Its goroutine converts plain ones, and looks
 // for missing keys. It runs from Start to Close.
 type secrets struct {
 	s       *Flows
-	keys    keyring
+	keys    *keyring.Ring
 	wake    chan struct{}
 	stop    context.CancelFunc // nil before start
 	running sync.WaitGroup
@@ -53,8 +48,9 @@ type secrets struct {
 
 // TakeKeys adds the keys of another node to flow_key_file, and returns all that the file has.
 func (s *Flows) TakeKeys(keys []string) []string {
-	stored, err := s.secrets.keys.add(keys...)
-	if err != nil && len(lacking(stored, keys)) > 0 {
+	stored, err := s.secrets.keys.Add(keys...)
+	if err != nil &&
+		slices.ContainsFunc(keys, func(k string) bool { return !slices.Contains(stored, k) }) {
 		s.secrets.look()
 	}
 	return stored
@@ -68,54 +64,6 @@ func (c *secrets) look() {
 	}
 }
 
-// isTime reports whether connectors are to be sealed.
-func (c *secrets) isTime() bool {
-	return c.keys.file() != "" && (!c.s.clustered || c.s.o.Cluster.Level() >= sealedLevel)
-}
-
-// exchange gives the keys to the other nodes, and takes theirs. It returns those in the file, and
-// whether most nodes have the first one.
-func (c *secrets) exchange(ctx context.Context) (stored []string, safe bool, err error) {
-	stored, err = c.keys.add()
-	if !c.s.clustered || !c.isTime() {
-		return stored, true, err
-	}
-	answers := c.s.o.Cluster.ShareKeys(ctx, stored)
-	stored, err = c.keys.add(slices.Concat(answers...)...)
-	have := 1
-	for _, theirs := range answers {
-		if len(stored) > 0 && slices.Contains(theirs, stored[0]) {
-			have++
-		}
-	}
-	return stored, 2*have > len(answers)+1, err
-}
-
-// key returns the key to seal with, or "" if it is not the time for that. It makes the first one.
-// The key is on the disks of most nodes, as the Document will be.
-func (c *secrets) key(ctx context.Context) (string, error) {
-	if !c.isTime() {
-		return "", nil
-	}
-	stored, safe, err := c.exchange(ctx)
-	if len(stored) == 0 && err == nil {
-		stored, err = c.keys.add(rand.Text() + rand.Text())
-		safe = false
-	}
-	if len(stored) > 0 && !safe {
-		stored, safe, err = c.exchange(ctx)
-	}
-	switch {
-	case len(stored) == 0:
-		return "", err
-	case !safe:
-		return "", fmt.Errorf("a majority of the nodes must be able to write the key to "+
-			"flow_key_file: %w",
-			files.ErrTooFew)
-	}
-	return stored[0], nil
-}
-
 // open decrypts the connectors of a Document.
 func (c *secrets) open(m *made, err error) (*made, error) {
 	if err == nil && len(m.Connectors) > 0 {
@@ -124,7 +72,7 @@ func (c *secrets) open(m *made, err error) (*made, error) {
 	if err != nil || len(m.Sealed) == 0 {
 		return m, err
 	}
-	return m.opened(c.keys.all()), nil
+	return m.opened(c.keys.All()), nil
 }
 
 func (c *secrets) start() {
@@ -167,11 +115,11 @@ var errLater = errors.New("the conversion waits for other nodes")
 func (c *secrets) unlock(ctx context.Context) error {
 	m := c.s.current.Load().made
 	if len(m.locked()) == 0 {
-		_, err := c.keys.add()
+		_, err := c.keys.Add()
 		return err
 	}
-	_, _, err := c.exchange(ctx)
-	keys := c.keys.all()
+	_, _, err := c.keys.Exchange(ctx)
+	keys := c.keys.All()
 	if len(m.opened(keys).locked()) < len(m.locked()) {
 		err = errors.Join(err, c.s.o.Alone(func() error {
 			c.s.change(func(next *inForce) { next.made = next.made.opened(keys) })
@@ -191,11 +139,11 @@ type purger interface {
 
 // convert seals what an earlier release has stored.
 func (c *secrets) convert(ctx context.Context) error {
-	if c.keys.file() == "" {
+	if c.keys.File() == "" {
 		return nil
 	}
 	if plain := c.s.current.Load().made.plain(); len(plain) > 0 {
-		key, err := c.key(ctx)
+		key, err := c.keys.Key(ctx)
 		if key == "" && err == nil {
 			c.unsealed.Store("")
 			return errLater
@@ -209,14 +157,14 @@ func (c *secrets) convert(ctx context.Context) error {
 		}
 		c.unsealed.Store("")
 		c.s.o.Log.Info("The connectors of the API are encrypted now. Keep a copy of " +
-			c.keys.file() + " apart from the backups.")
+			c.keys.File() + " apart from the backups.")
 	}
 	return c.purge(ctx)
 }
 
 // purge removes the plain text of earlier Documents from the logs of a cluster and from the store.
 func (c *secrets) purge(ctx context.Context) error {
-	if c.s.clustered && c.isTime() && c.sawPlain.Swap(false) {
+	if c.s.clustered && c.keys.Seals() && c.sawPlain.Swap(false) {
 		if err := c.s.o.Cluster.PurgeLogs(ctx); err != nil {
 			c.sawPlain.Store(true)
 			return fmt.Errorf("their plain text may still be in the logs of the cluster: %w", err)
@@ -247,7 +195,7 @@ func (c *secrets) purge(ctx context.Context) error {
 
 // sealStored seals the Document in the store of a cluster. Only the owner of its shard succeeds.
 func (c *secrets) sealStored(ctx context.Context, m *made) bool {
-	key, _ := c.key(ctx) // then there is none
+	key, _ := c.keys.Key(ctx) // then there is none
 	if !c.s.clustered || key == "" || m.seal(key) != nil {
 		return false
 	}

@@ -67,7 +67,7 @@ func (s *Flows) Try(
 	if err := errors.Join(wrong, err); err != nil {
 		return nil, Mistake{err}
 	}
-	file := s.current.Load().file
+	file := s.current.Load().base
 	if m != nil {
 		return []Step{s.explain(ctx, file, statement, m, "0", nil)}, nil
 	}

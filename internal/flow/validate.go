@@ -30,13 +30,6 @@ type validator struct {
 
 var _ broker.Blocking = (*validator)(nil)
 
-func (s *Flows) validators(file *source) (all []*validator) {
-	for _, v := range file.Validations {
-		all = append(all, &validator{Validation: v, file: file, events: s.events, seats: s.seats})
-	}
-	return all
-}
-
 // Concerns implements broker.Selective.
 func (v *validator) Concerns(name []byte) bool {
 	return slices.ContainsFunc(v.Statement.Topics(),

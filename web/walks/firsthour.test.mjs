@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { appendFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -71,11 +72,33 @@ test('Sparkplug is decoded', async () => {
   await shoot(page, 'sparkplug')
 })
 
-test('a bridge that breaks is the verdict, and counts as no client', async () => {
+test('a bridge is made and tested; when it breaks it is the verdict, and counts as no client', async () => {
   const remote = await Broker.start()
   try {
-    await appendFile(broker.configuration, `connection cloud\naddress 127.0.0.1:${remote.port}\ntopic up/# out 1\nnotifications false\n`)
+    await page.goto(broker.url + '#/bridges')
+    await page.getByRole('button', { name: 'New bridge' }).click()
+    const form = page.getByRole('dialog')
+    await form.getByLabel('Name', { exact: true }).fill('cloud')
+    await form.getByLabel('Address').fill(`127.0.0.1:${remote.port}`)
+    await form.getByLabel('Topics').fill('up/# out 1')
+    await form.getByLabel('More options').fill('notifications false')
+    await form.getByRole('button', { name: 'Save' }).click()
+    await form.getByText("Add 'flow_allow_hosts 127.0.0.1'").waitFor()
+    await shoot(page, 'bridge-refused')
+    await appendFile(broker.configuration, 'flow_allow_hosts 127.0.0.1\n')
     broker.command(['reload'])
+    await form.getByRole('button', { name: 'Test' }).click()
+    await form.getByText('The test passed.').waitFor()
+    await shoot(page, 'bridge-tested')
+    await form.getByRole('button', { name: 'Save' }).click()
+    await page.getByText(/^connected for/).waitFor()
+    const far = await remote.connect('far')
+    await far.subscribeAsync('up/#')
+    const arrived = once(far, 'message', { signal: AbortSignal.timeout(60_000) })
+    await broker.clients.at(-1).publishAsync('up/1', 'hello', { qos: 1 })
+    assert.equal(String((await arrived)[1]), 'hello')
+    assert.match(broker.command(['bridge', 'test', 'cloud']), /is accepted/)
+    await shoot(page, 'bridge')
   } finally {
     await remote.stop()
   }

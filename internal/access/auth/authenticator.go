@@ -23,12 +23,17 @@ type Listener struct {
 	// that no backend accepts. It also refuses clients with a user name if no backend checks user
 	// names, as Mosquitto does: such a name proves nothing.
 	RefuseAnonymous bool
+	// TakesExtra says that the users of Options.Extra may log in.
+	TakesExtra bool
 }
 
 // Options configures an Authenticator.
 type Options struct {
 	Listener                      // for the listeners that are not in Listeners
 	Listeners map[string]Listener // by broker.ListenerOptions.Name, for per_listener_settings
+
+	// Extra are users who count as if the password file had them last. nil: none.
+	Extra *Passwords
 
 	// Gate limits how many hashes of password files are computed at the same time. If it is nil,
 	// New makes one.

@@ -135,10 +135,11 @@ const PasswordFileName = "password_file"
 
 // PasswordFile returns the backend that checks users against a password file. g limits how many
 // hashes are computed at the same time.
-func PasswordFile(p *Passwords, g *Gate) Backend { return &passwordFile{p, g} }
+func PasswordFile(p *Passwords, g *Gate) Backend { return &passwordFile{users: p, gate: g} }
 
 type passwordFile struct {
-	users *Passwords
+	users *Passwords // nil if there are only extra ones
+	extra *Passwords
 	gate  *Gate
 }
 
@@ -149,7 +150,7 @@ func (f *passwordFile) Check(ctx context.Context, r *Request) (Answer, error) {
 	if !r.Client.HasUsername {
 		return Unknown("no user name"), nil
 	}
-	h, known := f.users.candidate(r.Client.Username)
+	h, known := f.of(r.Client.Username).candidate(r.Client.Username)
 	if h == nil {
 		return Unknown("unknown user"), nil
 	}
@@ -169,7 +170,7 @@ func (f *passwordFile) Check(ctx context.Context, r *Request) (Answer, error) {
 
 // Valid reports whether the user still exists with the hash that the password matched.
 func (f *passwordFile) Valid(c *broker.Client, proof any) bool {
-	h, known := f.users.users[c.Username]
+	h, known := f.of(c.Username).users[c.Username]
 	return known && proof == h.String()
 }
 

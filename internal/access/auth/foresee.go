@@ -45,7 +45,7 @@ func (f *passwordFile) Foresee(c *broker.Client) (Answer, bool) {
 	if !c.HasUsername {
 		return Unknown("no user name"), true
 	}
-	_, known := f.users.users[c.Username]
+	_, known := f.of(c.Username).users[c.Username]
 	return Unknown("unknown user"), !known
 }
 

@@ -20,6 +20,7 @@ func newGeneration(o Options, gate *Gate) *generation {
 	g.Listeners = make(map[string]Listener, len(o.Listeners))
 	for name, l := range o.Listeners {
 		l.complete(gate)
+		l.addExtra(o.Extra, gate)
 		g.Listeners[name] = l
 	}
 	return g

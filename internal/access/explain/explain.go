@@ -79,6 +79,13 @@ func Explain(cfg *config.Config, q Question) (*Answer, error) {
 // By is like Explain, but uses the rules and the users that the caller has already loaded. If the
 // client is connected to b, the rights that came with its login count, too. b may be nil.
 func By(cfg *config.Config, by *access.Access, b *broker.Broker, q Question) (*Answer, error) {
+	return WithRules(cfg, by, by.Authorizer, b, q)
+}
+
+// WithRules is like By, but with rules that are not in force.
+func WithRules(
+	cfg *config.Config, by *access.Access, rules *acl.Authorizer, b *broker.Broker, q Question,
+) (*Answer, error) {
 	a, l, err := q.access(cfg)
 	if err != nil {
 		return nil, err
@@ -107,7 +114,7 @@ func By(cfg *config.Config, by *access.Access, b *broker.Broker, q Question) (*A
 	if b != nil {
 		takeLogin(a.Client, b, l)
 	}
-	answer.judge(by.Authorizer, a)
+	answer.judge(rules, a)
 	return answer, nil
 }
 

@@ -46,6 +46,7 @@ type Sources struct {
 	Unserved *unserved.Uses
 	Traces   *trace.Traces
 	Access   *access.Access
+	Console  *access.Console
 	Cluster  *cluster.Part
 	Machines *fanout.Machines // nil: there is only this one
 	// Recent returns the numbers of the last seconds, as GET /history does.
@@ -79,6 +80,8 @@ type Sources struct {
 	// Read reads the configuration again, and Reload also uses it. See ErrFixed.
 	Read   func() (*config.Config, error)
 	Reload func() error
+	// Export returns what operators have made as configuration files, by name.
+	Export func() (map[string]string, error)
 	// Pending returns the changes of the last reload that need a restart.
 	Pending func() []string
 	// Problems returns those of the features, as far as the caller may see them.
@@ -125,6 +128,8 @@ func Mount(a *admin.API, s Sources) *Operations {
 	o.mountLastSeen(a)
 	o.mountAccess(a)
 	o.mountUsers(a)
+	o.mountRules(a)
+	o.mountExport(a)
 	o.mountOptions(a)
 	bans{o}.mount(a)
 	o.mountPublish(a)

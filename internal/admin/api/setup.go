@@ -102,9 +102,10 @@ type logQuery struct {
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }
 
-// explainQuery describes what a client wants to do. The names are those of the flags of unio
+// ExplainQuery describes what a client wants to do. The names are those of the flags of unio
 // explain.
-type explainQuery struct {
+// ExplainQuery is a request of a client. It is exported so that other inputs can embed it.
+type ExplainQuery struct {
 	Action      string   `query:"action" required:"true" enum:"connect,publish,will,receive,subscribe,unsubscribe"`
 	Topic       string   `query:"topic" doc:"or a filter"`
 	QoS         int      `query:"qos" minimum:"0" maximum:"2"`
@@ -121,9 +122,7 @@ type explainQuery struct {
 	MQTTVersion string   `query:"mqtt-version" enum:"3.1,3.1.1,5"`
 }
 
-func (s *Sources) explain(
-	_ context.Context, q *explainQuery,
-) (*struct{ Body explain.Answer }, error) {
+func (q *ExplainQuery) values() url.Values {
 	v := url.Values{"action": {q.Action}, "group": q.Groups, "role": q.Roles}
 	for name, text := range map[string]string{
 		"topic": q.Topic, "client": q.Client, "user": q.User, "address": q.Address,
@@ -145,7 +144,13 @@ func (s *Sources) explain(
 			v.Del(name)
 		}
 	}
-	answer, err := s.Explain(v)
+	return v
+}
+
+func (s *Sources) explain(
+	_ context.Context, q *ExplainQuery,
+) (*struct{ Body explain.Answer }, error) {
+	answer, err := s.Explain(q.values())
 	if err != nil {
 		return nil, admin.Invalid("query", err.Error())
 	}

@@ -23,14 +23,15 @@ type FileUser struct {
 
 type fileUsers struct {
 	Body struct {
-		Items []FileUser `json:"items"`
-		Files []string   `json:"files" doc:"all password files, also those without users"`
+		Items   []FileUser `json:"items"`
+		Files   []string   `json:"files" doc:"all password files, also those without users"`
+		Console string     `json:"console,omitempty" doc:"the file name for users that the broker stores itself, if a listener takes them"`
 	}
 }
 
 type newFileUser struct {
 	Body struct {
-		File     string `json:"file" doc:"a password_file of the configuration"`
+		File     string `json:"file" doc:"a password_file of the configuration, or (console)"`
 		Name     string `json:"name" minLength:"1" maxLength:"65535"`
 		Password string `json:"password" minLength:"1" maxLength:"65535"`
 	}
@@ -59,7 +60,10 @@ func (s *Sources) mountUsers(a *admin.API) {
 func (s *Sources) users(context.Context, *struct{}) (*fileUsers, error) {
 	out := &fileUsers{}
 	out.Body.Items, out.Body.Files = []FileUser{}, append([]string{}, s.files("password_file")...)
-	for _, file := range out.Body.Files {
+	if s.Console.TakesUsers() {
+		out.Body.Console = access.ConsoleFile
+	}
+	for _, file := range append(s.files("password_file"), access.ConsoleFile) {
 		p, err := s.passwords(file)
 		if err != nil {
 			return nil, userProblem(err)
@@ -73,6 +77,9 @@ func (s *Sources) users(context.Context, *struct{}) (*fileUsers, error) {
 
 // passwords returns the users of a file.
 func (s *Sources) passwords(file string) (*auth.Passwords, error) {
+	if file == access.ConsoleFile {
+		return auth.ParsePasswords(file, []byte(s.Console.Users()))
+	}
 	if text, shared := s.Cluster.Files.Read(file); shared {
 		return auth.ParsePasswords(file, text)
 	}
@@ -85,6 +92,11 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	if err := auth.CheckName(b.Name); err != nil {
 		return admin.Invalid("body.name", err.Error())
 	}
+	if b.File == access.ConsoleFile {
+		if err := s.checkConsoleUser(b.Name); err != nil {
+			return err
+		}
+	}
 	h, err := a.NewHash(ctx, b.Password)
 	if err != nil {
 		return err
@@ -94,6 +106,19 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 		admin.Note(ctx, slog.Bool("added", added))
 		return err
 	}))
+}
+
+// checkConsoleUser refuses a user who could not log in.
+func (s *Sources) checkConsoleUser(name string) error {
+	if !s.Console.TakesUsers() {
+		return admin.NewProblem(http.StatusConflict, "no_listener", access.ErrNoListener.Error())
+	}
+	for _, file := range s.files("password_file") {
+		if p, err := s.passwords(file); err == nil && p.Has(name) {
+			return admin.Invalid("body.name", file+" has this user: change it there")
+		}
+	}
+	return nil
 }
 
 func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"log/slog"
 	"net/http"
 	"slices"
 
@@ -15,20 +14,27 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/cluster/documents"
 )
 
 // Feature is the bridges as a part of a server.
 type Feature struct{ *bridge.Bridges }
 
 // New returns the bridges of a server.
-func New(log *slog.Logger, b *broker.Broker, c bridge.Cluster) Feature {
-	return Feature{bridge.New(log, b, c)}
+func New(o bridge.Options) Feature { return Feature{bridge.New(o)} }
+
+// Documents returns the document with the bridges of the API.
+func (f Feature) Documents() []documents.Kind {
+	return []documents.Kind{{
+		Name: bridge.Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
+	}}
 }
 
 // AddFirstHooks counts what the bridges drop, and stops messages that have come around in a loop.
 func (f Feature) AddFirstHooks(cfg *config.Config, o *broker.Options) {
 	o.Events = broker.Tee(o.Events, broker.Events{Dropped: f.Dropped})
-	if len(cfg.Bridges) > 0 {
+	if len(cfg.Bridges) > 0 || f.HasMade() {
 		o.Interceptors = append(o.Interceptors, f.Loops)
 	}
 }
@@ -41,10 +47,11 @@ func (f Feature) Answers() map[string]func(io.Writer) error {
 	return map[string]func(io.Writer) error{bridge.Question: f.WriteList}
 }
 
-// Routes adds the list of bridges.
+// Routes adds the operations on bridges.
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
 		"The broker", "List bridges"), f.list(m))
+	f.mountChanges(a)
 }
 
 // list returns the handler for the list of bridges. It has each of them once, as the machine

@@ -1,6 +1,9 @@
 package api
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/bridge"
@@ -8,6 +11,13 @@ import (
 
 // Problems returns the bridges of this node that pass no messages on, or have given up some.
 func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
+	inactive := f.Inactive()
+	for _, name := range slices.Sorted(maps.Keys(inactive)) {
+		all = append(all, adminapi.Finding{
+			Kind: "bridge", Name: name, Severity: adminapi.SeverityWarning,
+			Text: "the bridge from the console is not active: " + inactive[name].Error(),
+		})
+	}
 	for _, b := range f.List() {
 		found := adminapi.Finding{Kind: "bridge", Name: b.Name}
 		switch {

@@ -66,11 +66,27 @@ func (f *flags) read() (*config.Config, error) {
 	if err != nil {
 		return nil, exit.With(exit.OfConfig(err), err)
 	}
+	return cfg, nil
+}
+
+// hasFile reports whether the command goes by a configuration file.
+func (f *flags) hasFile(cmd *cobra.Command) bool {
+	_, err := os.Stat(f.configFile)
+	return !f.admin.Named() && (!errors.Is(err, fs.ErrNotExist) || cmd.Flags().Changed("config"))
+}
+
+// lacks returns the error for a configuration without a bridge.
+func (f *flags) lacks(cfg *config.Config, name string) error {
 	if len(cfg.Bridges) == 0 {
-		return nil, exit.With(exit.Invalid, fmt.Errorf("%s has no bridge; one begins with a line "+
+		return exit.With(exit.Invalid, fmt.Errorf("%s has no bridge; one begins with a line "+
 			"'connection NAME'", f.configFile))
 	}
-	return cfg, nil
+	var names []string
+	for _, b := range cfg.Bridges {
+		names = append(names, b.Name)
+	}
+	return exit.With(exit.Invalid, fmt.Errorf("there is no bridge %s in %s; it has %s",
+		name, f.configFile, strings.Join(names, ", ")))
 }
 
 func (f *flags) list() *cobra.Command {
@@ -94,12 +110,16 @@ func (f *flags) list() *cobra.Command {
 // ask returns the bridges of the running broker.
 func (f *flags) ask(cmd *cobra.Command) ([]bridge.Status, error) {
 	file := ""
-	_, missing := os.Stat(f.configFile)
-	if !f.admin.Named() && (!errors.Is(missing, fs.ErrNotExist) || cmd.Flags().Changed("config")) {
+	if f.hasFile(cmd) {
 		cfg, err := f.read()
 		switch {
 		case err != nil:
 			return nil, err
+		case len(cfg.Bridges) == 0: // the console may have made some
+			if all, _ := f.askNode(cmd.Context(), cfg); len(all) > 0 {
+				return all, nil
+			}
+			return nil, f.lacks(cfg, "")
 		case cfg.Persistence:
 			if all, err := f.askNode(cmd.Context(), cfg); err == nil {
 				return all, nil
@@ -179,31 +199,52 @@ func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
 }
 
 func (f *flags) test() *cobra.Command {
-	return &cobra.Command{
-		Use:   "test NAME [-c FILE]",
+	cmd := &cobra.Command{
+		Use:   "test NAME [-c FILE | --socket PATH | --url URL]",
 		Short: "Connect as a bridge would, and say step by step what works",
 		Long: `Test connects to each address of the bridge: DNS, TCP, TLS, MQTT, and a subscription for
 each topic that comes in. It adds "-test" to the client id, so a bridge that runs goes on. It
-publishes nothing.`,
+publishes nothing. If the configuration file lacks the bridge, the running broker tests it.`,
 		Args: exit.Arguments("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !f.hasFile(cmd) {
+				return f.testThere(cmd, "", args[0])
+			}
 			cfg, err := f.read()
 			if err != nil {
 				return err
 			}
 			i := index(cfg, args[0])
-			if i < 0 {
-				var names []string
-				for _, b := range cfg.Bridges {
-					names = append(names, b.Name)
-				}
-				return exit.With(exit.Invalid, fmt.Errorf("there is no bridge %s in %s; it has %s",
-					args[0], f.configFile, strings.Join(names, ", ")))
-			}
-			if bridge.Test(cmd.Context(), &cfg.Bridges[i], cmd.OutOrStdout()) != nil {
+			switch {
+			case i < 0 && f.runs(cmd.Context(), cfg, args[0]):
+				return f.testThere(cmd, f.configFile, args[0])
+			case i < 0:
+				return f.lacks(cfg, args[0])
+			case bridge.Test(cmd.Context(), &cfg.Bridges[i], cmd.OutOrStdout()) != nil:
 				return exit.Reported(exit.Failure)
 			}
 			return nil
 		},
 	}
+	f.admin.AddFlags(cmd)
+	return cmd
+}
+
+// runs reports whether the broker of cfg runs, and has a bridge.
+func (f *flags) runs(ctx context.Context, cfg *config.Config, name string) bool {
+	all, _ := f.askNode(ctx, cfg) // then it has none
+	return slices.ContainsFunc(all, func(b bridge.Status) bool { return b.Name == name })
+}
+
+// testThere has the running broker test a bridge.
+func (f *flags) testThere(cmd *cobra.Command, file, name string) error {
+	var r bridge.Report
+	err := f.admin.Ask(f.load, file, func(c *client.Client) error {
+		path := "/bridges/" + url.PathEscape(name) + "/test"
+		return c.Do(cmd.Context(), http.MethodPost, path, nil, nil, &r)
+	})
+	if fmt.Fprint(cmd.OutOrStdout(), r.Steps); err == nil && !r.OK {
+		return exit.Reported(exit.Failure)
+	}
+	return err
 }

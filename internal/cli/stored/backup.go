@@ -16,8 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth/guard"
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/cluster"
@@ -212,13 +214,21 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	return nil
 }
 
-// storeDocuments gives a single broker the bans and flows of a cluster, and removes them from
-// shared. The store has those from before the cluster was created.
+// storeDocuments gives a single broker the documents of a cluster that are in no file, and removes
+// them from shared. The store has those from before the cluster was created.
 func storeDocuments(folder string, shared map[string][]byte) error {
-	bans, flows := shared[guard.Document], shared[flow.Document]
-	delete(shared, guard.Document)
-	delete(shared, flow.Document)
-	if len(bans)+len(flows) == 0 {
+	tables := map[string]string{
+		guard.Document: format.BanTable, flow.Document: format.FlowTable,
+		bridge.Document: format.ConsoleTable, access.Document: format.ConsoleTable,
+	}
+	texts := make(map[string][]byte)
+	for name := range tables {
+		if len(shared[name]) > 0 {
+			texts[name] = shared[name]
+		}
+		delete(shared, name)
+	}
+	if len(texts) == 0 {
 		return nil
 	}
 	s, err := disk.Open(folder, disk.Options{})
@@ -228,13 +238,16 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 	// What ended sessions have left stays for the broker.
 	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
 	err = s.Start(func([]any) {}, r)
-	if err == nil && len(bans) > 0 {
-		err = guard.Import(s, bans)
-	}
-	if err == nil && len(flows) > 0 {
-		err = state.Commit(s, func(tx *store.Tx) error {
-			return tx.Put(format.FlowTable, flow.Document, flows)
-		})
+	for name, text := range texts {
+		switch {
+		case err != nil:
+		case name == guard.Document:
+			err = guard.Import(s, text)
+		default:
+			err = state.Commit(s, func(tx *store.Tx) error {
+				return tx.Put(tables[name], name, text)
+			})
+		}
 	}
 	return errors.Join(err, s.Close())
 }

@@ -12,6 +12,12 @@ import (
 
 // Problems returns the flows of this node that do not run, fail, or have lost messages.
 func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
+	for _, err := range f.Inactive() {
+		all = append(all, adminapi.Finding{
+			Kind: "settings", Severity: adminapi.SeverityError, Count: 1,
+			Text: "not active, from the console: " + err.Error(),
+		})
+	}
 	for _, s := range f.List() {
 		if !c.May(accounts.ReadPayloads) {
 			hideQuotes(&s)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/flow"
 )
 
 type encodedPayload struct {
@@ -32,6 +33,34 @@ func (s *routes) mountSchemas(a *admin.API) {
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/schemas/decode",
 		"decode-payload", flowsTag, "Decode a payload with a schema"), s.decode)
+	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/validation-definitions",
+		"list-validation-definitions", flowsTag, "Get the schemas and validations of the API"),
+		func(context.Context, *struct{}) (*struct{ Body flow.Definitions }, error) {
+			return &struct{ Body flow.Definitions }{s.Flows.Definitions()}, nil
+		})
+	mountChanges(a, "schema", s.Flows.SetSchema, s.Flows.DeleteSchema)
+	mountChanges(a, "validation", s.Flows.SetValidation, s.Flows.DeleteValidation)
+}
+
+type newDefinition[T any] struct {
+	NewName
+	Body T
+}
+
+func mountChanges[T any](
+	a *admin.API, noun string, set func(string, T) error, remove func(string) error,
+) {
+	path := "/" + noun + "s/{id}"
+	admin.Add(a, accounts.WriteFlows,
+		admin.Describe(http.MethodPut, path, "set-"+noun, flowsTag, "Create or replace a "+noun),
+		func(ctx context.Context, in *newDefinition[T]) (*struct{}, error) {
+			return changed(ctx, in.Name, set(in.Name, in.Body))
+		})
+	admin.Add(a, accounts.WriteFlows,
+		admin.Describe(http.MethodDelete, path, "delete-"+noun, flowsTag, "Delete a "+noun),
+		func(ctx context.Context, in *Named) (*struct{}, error) {
+			return changed(ctx, in.Name, remove(in.Name))
+		})
 }
 
 func (s *routes) decode(ctx context.Context, in *encodedPayload) (*decodedPayload, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/BurntSushi/toml"
 
@@ -101,6 +102,8 @@ func (r *reader) validation(id string, options toml.Primitive) *Validation {
 	}
 	if err := topic.ValidName(v.Prefix); err != nil {
 		t.Wrong("redirect_prefix", "%v", err)
+	} else if r.reach.Confined && v.Prefix[0] == '$' && !strings.HasPrefix(v.Prefix, "$invalid/") {
+		t.Wrong("redirect_prefix", "expected $invalid/, or a prefix without $")
 	}
 	return v
 }
@@ -108,7 +111,9 @@ func (r *reader) validation(id string, options toml.Primitive) *Validation {
 // findSchema returns the schema that a key names, or reports that there is none.
 func (r *reader) findSchema(key, name string) *schema.Schema {
 	s := r.file.Schemas[name]
-	if s == nil {
+	if s == nil && r.reach.Confined {
+		r.wrong(0, key[strings.LastIndexByte(key, '.')+1:], "there is no schema %s", name)
+	} else if s == nil {
 		r.wrong(r.lines.of(key), "", "there is no [schema.%s] in flow_file", name)
 	}
 	return s

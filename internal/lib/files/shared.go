@@ -20,6 +20,8 @@ type Shared interface {
 var (
 	// ErrTooFew says that nothing has changed, and that nothing will.
 	ErrTooFew = errors.New("the cluster has no quorum, so nothing can be changed")
+	// ErrOlder says that a node would ignore the change.
+	ErrOlder = errors.New("a node of the cluster has an earlier release: upgrade all nodes first")
 	// ErrUncertain says that the change may be done, or may still come.
 	ErrUncertain = errors.New("the nodes did not agree in time: check whether the change was " +
 		"applied")

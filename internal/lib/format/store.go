@@ -8,6 +8,10 @@ const (
 	ClockTable = "clock"
 	Clock      = Version(1)
 
+	// The keys are the names of the documents "bridges" and "access".
+	ConsoleTable = "console"
+	Console      = Version(1)
+
 	FlowTable = "flow/made"
 	Flows     = Version(2)
 
@@ -27,7 +31,7 @@ func Tables() map[string]func(data []byte) error {
 	return map[string]func([]byte) error{
 		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
-		FlowBirthTable: FlowBirth.checkJSON,
+		FlowBirthTable: FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 	}
 }
 

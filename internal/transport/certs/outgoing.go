@@ -17,6 +17,8 @@ type ClientOptions struct {
 	// client, and CAFile and CAPath have the authorities that sign certificates of servers. All may
 	// be empty.
 	Options
+	// Texts has the contents of files that are on no disk, by their names.
+	Texts map[string]string
 	// SystemAuthorities adds the authorities of the operating system. They also count if there are
 	// no others.
 	SystemAuthorities bool
@@ -30,6 +32,7 @@ type ClientOptions struct {
 // ClientConfig returns the configuration of TLS for a client. It reads the files once.
 func ClientConfig(ctx context.Context, o ClientOptions) (*tls.Config, []Warning, error) {
 	l := &loader{reader: newReader(ctx), now: o.now()}
+	l.texts = o.Texts
 	config := &tls.Config{KeyLogWriter: o.KeyLog, Time: o.Now, NextProtos: o.ALPN}
 	if err := l.versions(&o.Options, config); err != nil {
 		return nil, nil, err

@@ -24,6 +24,7 @@ type reader struct {
 	sum     hash.Hash
 	files   []string // the files that were read, including those that do not exist
 	folders []string
+	texts   map[string]string // see ClientOptions
 }
 
 func newReader(ctx context.Context) *reader { return &reader{ctx: ctx, sum: sha256.New()} }
@@ -34,6 +35,9 @@ func (r *reader) digest() [sha256.Size]byte { return [sha256.Size]byte(r.sum.Sum
 func (r *reader) read(option, file string) ([]byte, error) {
 	if err := r.ctx.Err(); err != nil {
 		return nil, err
+	}
+	if text, ok := r.texts[file]; ok {
+		return []byte(text), nil
 	}
 	r.files = append(r.files, file)
 	content, err := readFile(file)

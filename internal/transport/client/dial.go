@@ -6,7 +6,9 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/uniomq/unio/internal/transport/psk"
@@ -31,6 +33,8 @@ type Dialer struct {
 
 	// The other fields are for TCP.
 
+	// Allow is asked about each address before it is dialed. It may be nil.
+	Allow func(netip.Addr) error
 	// Bind is the local host name or address to connect from. If it is "", the system chooses the
 	// address.
 	Bind string
@@ -83,13 +87,23 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 		}
 		dialer.LocalAddr = &net.TCPAddr{IP: local[0].IP, Zone: local[0].Zone}
 	}
-	if d.Bind != "" || d.UserTimeout > 0 {
-		dialer.Control = d.setOptions
+	if d.Bind != "" || d.UserTimeout > 0 || d.Allow != nil {
+		dialer.Control = d.control
 	}
 	if d.Multipath {
 		dialer.SetMultipathTCP(true)
 	}
 	return dialer.DialContext(ctx, cmp.Or(d.Network, "tcp"), d.Address)
+}
+
+func (d *Dialer) control(network, address string, c syscall.RawConn) error {
+	if d.Allow != nil {
+		to, _ := netip.ParseAddrPort(address) // Allow then gets an invalid one
+		if err := d.Allow(to.Addr()); err != nil {
+			return err
+		}
+	}
+	return d.setOptions(network, address, c)
 }
 
 // handshakes puts the layers of TLS and WebSocket above a connection.

@@ -1,41 +1,45 @@
 import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
 import { api, body } from '../../api/client'
-import { useAddress } from '../../app/where'
+import { useMay } from '../../app/session'
+import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
+import { RulesEditor } from './ruleseditor'
+import { RulesText } from './rulestext'
 
-// Rules shows the files with access rules. They are changed with an editor, and used after a reload.
+// Rules shows the console's own access rules, and those of the files.
 export function Rules() {
-  const [search] = useAddress()
-  const found = useQuery({ queryKey: ['rules'], queryFn: () => body(api.GET('/api/v1/rules')) })
+  const may = useMay('access:write')
+  const [editing, setEditing] = useState(false)
+  const found = useQuery({
+    queryKey: ['rules'], queryFn: () => Promise.all([body(api.GET('/api/v1/rules')), body(api.GET('/api/v1/rules/console'))]),
+  })
   return (
     <Loaded of={found}>
-      {({ items }) => items.length === 0
-        ? (
-            <Panel>
-              <Empty title="No ACL or rule files">
-                <p>Without rules, any connected client may publish and subscribe to any topic. To use an ACL file, add this line to unio.conf:</p>
-                <code>acl_file /etc/unio/acl</code>
-              </Empty>
-            </Panel>
-          )
-        : items.map((f) => (
-            <Panel key={f.file} className="rules" title={<span className="mono">{f.file}</span>} aside={<span className="faint">{f.option}</span>}>
-              <div className="panel-body">
-                <pre tabIndex={0}>
-                  {f.text.replace(/\n$/, '').split('\n').map((line, i) => (
-                    <span
-                      key={i} data-line={i + 1}
-                      className={search.file === f.file && search.line === String(i + 1) ? 'decides' : undefined}
-                    >
-                      {line || ' '}
-                    </span>
-                  ))}
-                </pre>
-              </div>
+      {([{ items }, { text }]) => (
+        <>
+          {editing
+            ? <RulesEditor saved={text} close={() => setEditing(false)} />
+            : (
+                <Panel title="Console rules" aside={may && <Button onClick={() => setEditing(true)}>Edit rules</Button>}>
+                  {text.trim()
+                    ? <RulesText file="(console)" text={text} />
+                    : (
+                        <Empty title="No console rules">
+                          {items.length === 0 && <p>Without rules or dynamic security, any connected client may use any topic.</p>}
+                        </Empty>
+                      )}
+                </Panel>
+              )}
+          {items.map((f) => (
+            <Panel key={f.file} title={<span className="mono">{f.file}</span>} aside={<span className="faint">{f.option}</span>}>
+              <RulesText file={f.file} text={f.text} />
             </Panel>
           ))}
+        </>
+      )}
     </Loaded>
   )
 }

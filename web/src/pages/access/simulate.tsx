@@ -10,9 +10,12 @@ import { Explained } from './explained'
 
 const actions = ['connect', 'publish', 'subscribe', 'receive'] as const
 
-// Simulate asks the broker what a client may do, and which rule decides. Nothing happens.
-export function Simulate() {
-  const [search, setSearch] = useAddress()
+// Simulate asks the broker what a client may do, and which rule decides. Nothing happens. draft
+// takes the place of the console's rules.
+export function Simulate({ draft }: { draft?: string }) {
+  const address = useAddress()
+  const own = useState<Search>({})
+  const [search, setSearch] = draft === undefined ? address : own
   const [form, setForm] = useState<Search>({ action: 'publish', ...search })
   const action = actions.find((a) => a === search.action)
   const listeners = useQuery({ queryKey: ['listeners'], queryFn: () => body(api.GET('/api/v1/listeners')) })
@@ -21,8 +24,10 @@ export function Simulate() {
     address: search.address, topic: action === 'connect' ? undefined : search.topic,
   }
   const answer = useQuery({
-    queryKey: ['explain', query],
-    queryFn: () => body(api.GET('/api/v1/explain', { params: { query } })),
+    queryKey: ['explain', query, draft],
+    queryFn: () => body(draft === undefined
+      ? api.GET('/api/v1/explain', { params: { query } })
+      : api.POST('/api/v1/rules/console/explain', { params: { query }, body: { text: draft } })),
     enabled: action !== undefined && (action === 'connect' || Boolean(search.topic)),
     staleTime: 0,
   })
@@ -33,7 +38,7 @@ export function Simulate() {
   )
   return (
     <div className="columns">
-      <Panel title="Simulate a request">
+      <Panel title={draft === undefined ? 'Simulate a request' : 'Simulate with these rules'}>
         <form
           className="panel-body form"
           onSubmit={(e) => {

@@ -8,11 +8,12 @@ import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
+import { placesOf } from './places'
 import { UserDialog } from './userdialog'
 
 export type User = Schemas['FileUser']
 
-// Users are the users of the password files, as unio passwd changes them.
+// Users are the users of the password files, and those that the broker stores itself.
 export function Users() {
   const may = useMay('access:write')
   const client = useQueryClient()
@@ -26,20 +27,14 @@ export function Users() {
       setDeleting(undefined)
     },
   })
-  const files = found.data?.files ?? []
+  const places = placesOf(found.data)
   return (
-    <Panel title="Users" aside={may && files.length > 0 && <Button onClick={() => setEditing('new')}>New user</Button>}>
+    <Panel title="Users" aside={may && places.length > 0 && <Button onClick={() => setEditing('new')}>New user</Button>}>
       <Loaded of={found}>
         {({ items }) => items.length === 0
           ? (
-              <Empty title={files.length > 0 ? 'The password file has no users' : 'No password file'}>
-                {files.length === 0 && (
-                  <>
-                    <p>Run <code>unio init</code>. Or create one where the broker can write, and add it to unio.conf:</p>
-                    <code>unio passwd -c /var/lib/unio/passwd sensor</code>
-                    <code>password_file /var/lib/unio/passwd</code>
-                  </>
-                )}
+              <Empty title="No users">
+                {places.length === 0 && <p>The listeners use other authentication. To have users here, set <code>password_file</code>.</p>}
               </Empty>
             )
           : (
@@ -61,7 +56,7 @@ export function Users() {
               </Table>
             )}
       </Loaded>
-      {editing && <UserDialog of={editing === 'new' ? undefined : editing} files={files} close={() => setEditing(undefined)} />}
+      {editing && <UserDialog of={editing === 'new' ? undefined : editing} all={found.data} close={() => setEditing(undefined)} />}
       {deleting && (
         <Confirm
           title={`Delete ${deleting.name}?`} action="Delete" busy={remove.isPending} error={remove.error}

@@ -1,6 +1,8 @@
 import { useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
+import { useState } from 'react'
 import { api, body } from '../../api/client'
+import { useMay } from '../../app/session'
 import { bytes, exact, secondsSince, span } from '../../format/number'
 import { State } from '../../ui/state'
 import { Page } from '../../ui/page'
@@ -8,11 +10,9 @@ import { Facts } from '../../ui/facts'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
-
-const example = `connection cloud
-address mqtt.example.com:8883
-bridge_cafile /etc/ssl/certs/ca-certificates.crt
-topic sensors/# out 1`
+import { Button } from '../../ui/button'
+import { Acts } from './acts'
+import { BridgeDialog } from './bridgedialog'
 
 // kindOf shows a bridge that another machine runs as one that is not here, and not as trouble.
 function kindOf(b: { state: string; cause?: string }) {
@@ -24,15 +24,21 @@ export function Bridges() {
   const found = useQuery({
     queryKey: ['bridges'], queryFn: () => body(api.GET('/api/v1/bridges')), refetchInterval: 2000,
   })
+  const may = useMay('config:write')
+  const [adding, setAdding] = useState(false)
+  const made = useQuery({
+    queryKey: ['bridges', 'definitions'], queryFn: () => body(api.GET('/api/v1/bridge-definitions')), enabled: may,
+    refetchInterval: 2000, select: (all) => new Map(Object.entries(all)),
+  }).data
+  const names = found.data?.items.map((b) => b.name)
   return (
-    <Page title="Bridges" note="links to other brokers">
+    <Page title="Bridges" note="links to other brokers" actions={may && <Button kind="main" onClick={() => setAdding(true)}>New bridge</Button>}>
       <Loaded of={found}>
         {({ items }) => items.length === 0
           ? (
               <Panel>
                 <Empty title="No bridges">
-                  <p>A bridge forwards messages between two brokers. To create one, add lines like these to unio.conf:</p>
-                  <pre className="mono" tabIndex={0}>{example}</pre>
+                  <p>A bridge forwards messages between two brokers. It queues them while the other one is down.</p>
                 </Empty>
               </Panel>
             )
@@ -64,13 +70,20 @@ export function Bridges() {
                       ['Dropped', dropped.length > 0 && dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', ')],
                       ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
                       ['Resent after session loss', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
-                      ['Session', <Link key="s" to="/clients/client" search={{ id: b.name }}>Queue and timeline</Link>],
+                      ['Session', <Link key="s" to="/clients/client" search={{ id: b.session ?? b.name }}>Queue and timeline</Link>],
                     ]}
                   />
+                  {made && <Acts name={b.name} made={made.get(b.name)} />}
                 </Panel>
               )
             })}
       </Loaded>
+      {[...made ?? []].filter(([name]) => names?.includes(name) === false).map(([name, d]) => (
+        <Panel key={name} title={<State kind="bad">{name}</State>} aside={<Link to="/problems">not active</Link>}>
+          <Acts name={name} made={d} />
+        </Panel>
+      ))}
+      {adding && <BridgeDialog taken={names} close={() => setAdding(false)} />}
     </Page>
   )
 }

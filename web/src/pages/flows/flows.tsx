@@ -7,6 +7,7 @@ import { Panel } from '../../ui/panel'
 import { Connectors } from './connectors'
 import { Health } from './health'
 import { useFlows } from './queries'
+import { SchemaList } from './schemas'
 import { Validations } from './validations'
 
 export function Flows() {
@@ -32,6 +33,7 @@ export function Flows() {
             ))}
       </Loaded>
       {reads && <Connectors />}
+      {reads && <SchemaList />}
       {reads && <Validations />}
     </Page>
   )

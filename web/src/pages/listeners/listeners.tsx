@@ -1,14 +1,18 @@
 import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
 import { api, body, type Schemas } from '../../api/client'
+import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { exact } from '../../format/number'
 import { MachineChoice } from '../../machines/choice'
+import { Button } from '../../ui/button'
 import { Page } from '../../ui/page'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
 import { CertificateEnd } from './certificateend'
+import { ListenerDialog } from './listenerdialog'
 
 const protocols: Record<Schemas['Listener']['protocol'], string> = {
   mqtt: 'MQTT', websockets: 'MQTT over WebSocket', http_api: 'HTTP API',
@@ -16,6 +20,8 @@ const protocols: Record<Schemas['Listener']['protocol'], string> = {
 
 export function Listeners() {
   const [{ node }, setSearch] = useAddress()
+  const may = useMay('config:write')
+  const [adding, setAdding] = useState(false)
   const params = { query: { node } }
   const listeners = useQuery({
     queryKey: ['listeners', node], queryFn: () => body(api.GET('/api/v1/listeners', { params })), refetchInterval: 5000,
@@ -26,7 +32,12 @@ export function Listeners() {
   return (
     <Page
       title="Listeners" note="ports and certificates"
-      actions={<MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="This node" />}
+      actions={(
+        <>
+          <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="This node" />
+          {may && <Button onClick={() => setAdding(true)}>New listener</Button>}
+        </>
+      )}
     >
       <Panel>
         <Loaded of={listeners}>
@@ -70,6 +81,7 @@ export function Listeners() {
               )}
         </Loaded>
       </Panel>
+      {adding && <ListenerDialog close={() => setAdding(false)} />}
     </Page>
   )
 }

@@ -1,11 +1,15 @@
 import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
 import { api, body, type Schemas } from '../../api/client'
+import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
+import { Button } from '../../ui/button'
 import { Chip } from '../../ui/chip'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
+import { ChangeDialog } from './changedialog'
 import { Origin } from './origin'
 
 export type Option = Schemas['ConfigOption']
@@ -18,6 +22,8 @@ const sections: Record<Option['section'], string> = {
 export function Options() {
   const [search, setSearch] = useAddress()
   const found = useQuery({ queryKey: ['config', 'options'], queryFn: () => body(api.GET('/api/v1/config/options')) })
+  const may = useMay('config:write')
+  const [changing, setChanging] = useState<Option>()
   const all = search.show === 'all'
   const text = (search.q ?? '').toLowerCase()
   const shown = found.data?.items.filter((o) =>
@@ -38,19 +44,21 @@ export function Options() {
           ? <Panel><Empty title={text ? 'No matching options' : 'All options have their default values'} /></Panel>
           : [...groups].map(([name, options]) => (
               <Panel key={name} title={<span className="break">{name}</span>}>
-                <Table label={name} head={['Option', 'Value', 'Source', 'Description']}>
+                <Table label={name} head={['Option', 'Value', 'Source', 'Description', '']}>
                   {options.map((o, i) => (
                     <tr key={o.name + String(i)}>
                       <td className="mono">{o.name}</td>
                       <td className="mono break">{o.value}</td>
                       <td className="muted break"><Origin of={o} /></td>
                       <td className="muted">{o.summary}{o.restart && ' Changing it requires a restart.'}</td>
+                      <td className="acts">{may && <Button kind="quiet" onClick={() => setChanging(o)}>Change</Button>}</td>
                     </tr>
                   ))}
                 </Table>
               </Panel>
             ))}
       </Loaded>
+      {changing && <ChangeDialog of={changing} all={found.data?.items ?? []} close={() => setChanging(undefined)} />}
     </>
   )
 }

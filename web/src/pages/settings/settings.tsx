@@ -6,6 +6,7 @@ import { Button } from '../../ui/button'
 import { Page } from '../../ui/page'
 import { Tabs } from '../../ui/tabs'
 import { CheckText } from './check'
+import { Export } from './export'
 import { Options } from './options'
 import { Reload } from './reload'
 
@@ -29,11 +30,12 @@ export function Settings() {
       <Tabs
         label="Parts of this page"
         of={[
-          { name: 'Active', to: '/settings', current: part !== 'check' },
+          { name: 'Active', to: '/settings', current: part !== 'check' && part !== 'export' },
           { name: 'Check a configuration', to: '/settings', search: { part: 'check' }, current: part === 'check' },
+          ...may ? [{ name: 'Export', to: '/settings', search: { part: 'export' }, current: part === 'export' }] : [],
         ]}
       />
-      {part === 'check' ? <CheckText /> : <Options />}
+      {part === 'check' ? <CheckText /> : part === 'export' ? <Export /> : <Options />}
       {reloading && <Reload close={() => setReloading(false)} />}
     </Page>
   )

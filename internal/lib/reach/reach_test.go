@@ -1,4 +1,4 @@
-package sink
+package reach
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 
 func TestWhichAddressesFlowsReach(t *testing.T) {
 	t.Parallel()
-	confined := Reach{Confined: true, Hosts: []string{"10.1.0.0/16", "db", "169.254.169.254"}}
+	confined := Policy{Confined: true, Hosts: []string{"10.1.0.0/16", "db", "169.254.169.254"}}
 	own := []net.Addr{
 		&net.IPNet{IP: net.ParseIP("192.0.2.7"), Mask: net.CIDRMask(24, 32)},
 		&net.IPNet{IP: net.ParseIP("2001:db8::7"), Mask: net.CIDRMask(64, 128)},
@@ -33,7 +33,7 @@ func TestWhichAddressesFlowsReach(t *testing.T) {
 	} {
 		for _, address := range c.all {
 			ip := netip.MustParseAddr(address)
-			file, api := Reach{}.judge("x", ip, own), confined.judge("x", ip, own)
+			file, api := Policy{}.judge("x", ip, own), confined.judge("x", ip, own)
 			if named := confined.judge("DB", ip, own); file == nil != c.file ||
 				api == nil != c.api || named == nil != c.file {
 				t.Errorf("%s: file %v; API %v; by an allowed name %v", ip, file, api, named)
@@ -41,10 +41,10 @@ func TestWhichAddressesFlowsReach(t *testing.T) {
 		}
 	}
 	for network, address := range map[string]string{"unix": "/run/none", "tcp": "localhost:1"} {
-		if _, err := confined.dial(t.Context(), network, address); !errors.Is(err, errForbidden) {
+		if _, err := confined.Dial(t.Context(), network, address); !errors.Is(err, errForbidden) {
 			t.Errorf("API, %s: %v", address, err)
 		}
-		if _, err := (Reach{}).dial(t.Context(), network, address); errors.Is(err, errForbidden) {
+		if _, err := (Policy{}).Dial(t.Context(), network, address); errors.Is(err, errForbidden) {
 			t.Errorf("file, %s: %v", address, err)
 		}
 	}

@@ -1,23 +1,24 @@
-package flow
+// Package keyring has the keys that encrypt the secrets of what operators create.
+package keyring
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
-	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// keyring is flow_key_file. Each line is a key. The first one encrypts, and all of them decrypt. So
+// Ring is flow_key_file. Each line is a key. The first one encrypts, and all of them decrypt. So
 // keys are only added, and the nodes of a cluster need not agree on one.
-type keyring struct {
+type Ring struct {
+	Cluster   Cluster // needed once Clustered is set
+	Clustered atomic.Bool
+
 	mu    sync.Mutex
 	path  string   // empty: nothing is stored, so nothing is encrypted
 	known []string // all that were read or added, also if the file has lost them
@@ -43,36 +44,8 @@ func readKeys(path string) (text string, keys []string, err error) {
 	return string(data), keys, err
 }
 
-// checkKeyFile returns what is wrong with flow_key_file. Only its place is a mistake: without the
-// keys the broker can do all else.
-func checkKeyFile(cfg *config.Config) ([]config.Warning, error) {
-	const option = "flow_key_file"
-	at, path := cfg.Origin(option, -1), cfg.FlowKey()
-	if path == "" {
-		return nil, nil
-	}
-	full, _ := filepath.Abs(path) // without a working folder the store does not open either
-	folder, _ := filepath.Abs(cfg.StorePath())
-	if strings.HasPrefix(full, folder+string(filepath.Separator)) {
-		return nil, config.Errors{}.Add(
-			errors.New("expected a file outside the folder of the store, which backups copy"),
-			at.File, at.Line, option)
-	}
-	_, _, err := readKeys(path)
-	info, missing := os.Stat(path)
-	if err == nil && missing == nil && files.ReadableByAll(info) {
-		err = fmt.Errorf("every user on this host can read %s: use chmod o-r", path)
-	}
-	if err != nil {
-		file := cmp.Or(at.File, path) // no line names the default
-		w := config.Warning{File: file, Line: at.Line, Option: option, Msg: err.Error()}
-		return []config.Warning{w}, nil
-	}
-	return nil, nil
-}
-
-// use names the file. A broker that has had one keeps it, because it keeps its store.
-func (k *keyring) use(path string) {
+// Use names the file. A broker that has had one keeps it, because it keeps its store.
+func (k *Ring) Use(path string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if path != "" {
@@ -80,23 +53,24 @@ func (k *keyring) use(path string) {
 	}
 }
 
-func (k *keyring) file() string {
+// File returns the path of the file. It is empty if nothing is stored.
+func (k *Ring) File() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.path
 }
 
-// all returns the keys to decrypt with.
-func (k *keyring) all() []string {
+// All returns the keys to decrypt with.
+func (k *Ring) All() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	_, keys, _ := readKeys(k.path) // add reports it
+	_, keys, _ := readKeys(k.path) // Add reports it
 	k.known = append(k.known, lacking(k.known, keys)...)
 	return slices.Clone(k.known)
 }
 
-// add adds keys to the file, and returns those that the file has, also after an error.
-func (k *keyring) add(more ...string) (stored []string, err error) {
+// Add adds keys to the file, and returns those that the file has, also after an error.
+func (k *Ring) Add(more ...string) (stored []string, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	text, stored, err := readKeys(k.path)
@@ -122,4 +96,10 @@ func lacking(have, all []string) (more []string) {
 		}
 	}
 	return more
+}
+
+// Read returns the keys of a file. A missing file has none.
+func Read(path string) ([]string, error) {
+	_, keys, err := readKeys(path)
+	return keys, err
 }

@@ -1,0 +1,45 @@
+package flow
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+)
+
+// Export returns what operators have made as a flow_file, by its name. Comments say what it lacks.
+func (s *Flows) Export() (map[string]string, error) {
+	m := s.current.Load().made
+	if m.isEmpty() {
+		return nil, nil
+	}
+	var text strings.Builder
+	connectors, flows := Keys{}, Keys{}
+	for _, name := range m.locked() {
+		fmt.Fprintf(&text, "# Add the connector %s: flow_key_file lacks its key.\n", name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Connectors)) {
+		form := formOf(m.Connectors[name])
+		if connectors[name] = form.Keys; len(form.Withheld) > 0 {
+			fmt.Fprintf(&text, "# Add to the connector %s, secrets as KEY_file or KEY_env: %s\n",
+				name, strings.Join(form.Withheld, ", "))
+		}
+	}
+	for name, d := range m.Flows {
+		flows[name] = d.table()
+	}
+	if len(flows) > 0 {
+		text.WriteString("# Flows of a file have no user: they may use all topics.\n")
+	}
+	e := toml.NewEncoder(&text)
+	e.Indent = ""
+	err := e.Encode(struct {
+		Connectors  Keys                            `toml:"connector,omitempty"`
+		Schemas     map[string]SchemaDefinition     `toml:"schema,omitempty"`
+		Validations map[string]ValidationDefinition `toml:"validation,omitempty"`
+		Flows       Keys                            `toml:"flow,omitempty"`
+	}{withIntegers(connectors).(Keys), m.Schemas, m.Validations, withIntegers(flows).(Keys)})
+	return map[string]string{"flows.toml": text.String()}, err
+}
