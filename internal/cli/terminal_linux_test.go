@@ -52,7 +52,7 @@ func TestTheJournalSaysHowToConnect(t *testing.T) {
 	p.Terminate()
 }
 
-// Programs parse the log in files and pipes, so it has nothing that Mosquitto's does not have.
+// Programs parse the log in files and pipes, so its lines have Mosquitto's format.
 func TestTheLogInAPipeIsForPrograms(t *testing.T) {
 	t.Parallel()
 	p := clitest.Run(t, "-p", fmt.Sprint(testenv.FreePort(t)))
@@ -64,4 +64,14 @@ func TestTheLogInAPipeIsForPrograms(t *testing.T) {
 			t.Errorf("the log has %q", text)
 		}
 	}
+}
+
+func TestTheLogInAPipeNamesTheConsoleWithoutASecret(t *testing.T) {
+	t.Parallel()
+	p := clitest.Run(t, "-c", clitest.File(t,
+		fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
+		fmt.Sprintf("admin_listener %d 127.0.0.1", testenv.FreePort(t))))
+	p.Await(`^\d+: The web console is at http://127\.0\.0\.1:\d+/?\. ` +
+		`Next, run '\S+ console -c \S+' for a login link\.$`)
+	p.Terminate()
 }

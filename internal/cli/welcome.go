@@ -10,7 +10,8 @@ import (
 )
 
 // welcome says how clients connect. The lines are for people, so they go to terminals and to the
-// journal of systemd, but not to a file or a pipe, which programs may read.
+// journal of systemd, but not to a file or a pipe, which programs may read. Only the last line,
+// with the console and the next step, goes to every destination: a container's log is a pipe.
 func (p *process) welcome() {
 	log := p.log.OnTerminals
 	if os.Getenv("JOURNAL_STREAM") != "" && p.cfg.Log.File == "" {
@@ -27,7 +28,8 @@ func (p *process) welcome() {
 	if p.flags.configFile != "" {
 		next = "run '" + os.Args[0] + " console -c " + p.flags.configFile + "' for a login link."
 	}
-	// The link is a secret, and others may read the journal.
+	log = p.log.Logger
+	// The link is a secret, and others may read the log.
 	if link := p.server.SetupLink(); link != "" && ask.IsTerminal(os.Stderr) {
 		log, next = p.log.OnTerminals, "create its first admin within an hour, at "+link
 	}
