@@ -29,6 +29,9 @@ func (p *process) become(user *account.Account) error {
 		p.warnFixed()
 	}
 	if os.Geteuid() == 0 {
+		if user == nil && p.cfg.User == account.UsualUser {
+			p.log.Warn("The default user is not mapped in this user namespace; staying root.")
+		}
 		p.log.Warn("Unio should not be run as root.")
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
@@ -34,5 +35,29 @@ func TestPUIDAloneGivesUpRootsGroups(t *testing.T) {
 			}
 		}
 		p.Terminate()
+	}
+}
+
+func TestMappedRootStaysRootUnlessAUserIsAskedFor(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	start := func(line string, env ...string) *clitest.Process {
+		cmd := exec.Command(clitest.Binary, "-c",
+			clitest.File(t, line, fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t))))
+		cmd.Env = append(os.Environ(), env...)
+		root := []syscall.SysProcIDMap{{Size: 1}}
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags: syscall.CLONE_NEWUSER, UidMappings: root, GidMappings: root,
+		}
+		return clitest.Launch(t, cmd)
+	}
+	p := start("")
+	p.Await("Warning: .* not mapped in this user namespace")
+	p.Await("running$")
+	p.Terminate()
+	for _, p := range []*clitest.Process{start("user mosquitto"), start("", "PUID=1883")} {
+		if p.Status() == 0 || !strings.Contains(p.Text(), "change ") {
+			t.Errorf("expected a failure to change the user:\n%s", p.Text())
+		}
 	}
 }

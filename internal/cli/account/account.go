@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/user"
 	"strconv"
+	"strings"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -36,17 +37,39 @@ const (
 )
 
 // Of returns the user that the process must change to. It returns nil if the process keeps its
-// user: because it does not run as root, or because the configuration says "user root".
+// user: because it does not run as root, because the configuration says "user root", or because
+// nobody has asked for a user and the user namespace does not map the default one.
 func Of(cfg *config.Config) (*Account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
 	}
-	account, err := named(cfg.User, os.Getenv("PUID"), os.Getenv("PGID"))
+	at, puid, pgid := cfg.Origin("user", -1), os.Getenv("PUID"), os.Getenv("PGID")
+	account, err := named(cfg.User, puid, pgid)
 	if err != nil {
-		at := cfg.Origin("user", -1)
 		return nil, config.Errors{{File: at.String(), Option: "user", Msg: err.Error()}}
 	}
+	asked := at != config.Origin{} || cfg.User != UsualUser || puid != "" || pgid != ""
+	if !asked && unmapped(account.UID) {
+		return nil, nil
+	}
 	return account, nil
+}
+
+// unmapped reports whether the process's user namespace is known to lack a user id. The initial
+// namespace has all of them: see user_namespaces(7).
+func unmapped(uid int) bool {
+	text, err := files.Read("/proc/self/uid_map", files.MaxSecret)
+	if err != nil || len(text) == 0 {
+		return false
+	}
+	for line := range strings.Lines(string(text)) {
+		var first, outside, count int64
+		_, err := fmt.Sscan(line, &first, &outside, &count)
+		if err != nil || first <= int64(uid) && int64(uid) < first+count {
+			return false
+		}
+	}
+	return true
 }
 
 // named returns the user that the configuration or the environment names. The environment overrides
