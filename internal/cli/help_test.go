@@ -67,3 +67,9 @@ func TestTheShellCompletesTheFlagsOfMosquittosTools(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterTokenAsksForTheConfiguration(t *testing.T) {
+	t.Parallel()
+	clitest.ExpectRun(t, 1, "", "Error: expected -c with the broker's configuration file\n",
+		"cluster", "token")
+}

@@ -44,9 +44,9 @@ func (t *target) clients() *cobra.Command {
 		Long: `Clients lists the clients of a running broker: the connected ones, and the offline
 ones that have a persistent session, with their disconnect reason. With an ID it shows the
 details of that client.`,
-		Example: `  unio clients --sort -rate_in --limit 10   the top publishers
-  unio clients --state offline -q kitchen   which of these are offline, and why
-  unio clients sensor-7                     the details of one client`,
+		Example: `  unio clients --sort -rate_in --limit 10  # the top publishers
+  unio clients --state offline -q kitchen  # which of these are offline, and why
+  unio clients sensor-7                    # the details of one client`,
 		Args:    exit.AtMost(1),
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {

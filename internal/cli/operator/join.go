@@ -66,6 +66,8 @@ func (m *machine) command(use, short, long string) *cobra.Command {
 	return cmd
 }
 
+var errNoFile = errors.New("expected -c with the broker's configuration file")
+
 const aboutFile = `
 The cluster options are added to the configuration FILE. If the file does not exist, it is
 created for a local trial, with a data directory next to it.`
@@ -102,6 +104,9 @@ must be running.`,
 			}
 			secrets, err := cluster.ReadSecrets(cfg.ClusterSecret())
 			if err == nil && (len(secrets) == 0 || cfg.Cluster.Name == "") {
+				if t.configFile == "" {
+					return exit.Failed(errNoFile)
+				}
 				err = fmt.Errorf("%s is not in a cluster, or has no secret: 'unio cluster init' "+
 					"creates a cluster",
 					t.configFile)
@@ -181,7 +186,7 @@ func readToken(in io.Reader, file string, args []string) (string, error) {
 // machine is the first one.
 func (m *machine) setUp(cmd *cobra.Command, i invitation) error {
 	if m.file = m.t.configFile; m.file == "" {
-		return exit.Usage(exit.Invalid, errors.New("expected -c with the broker's configuration file"))
+		return exit.Usage(exit.Invalid, errNoFile)
 	}
 	cfg, forgets, err := m.writeConfig(cmd, i)
 	if err == nil && forgets { // only now, when all has worked that can be taken back

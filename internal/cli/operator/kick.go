@@ -25,7 +25,7 @@ messages.
 Name clients by ID, or select them with the options. With options, it shows a sample and
 asks for confirmation. The exit status is 1 if it failed for any client.`,
 		Example: `  unio kick sensor-7
-  unio kick --user guest --per-second 50   all clients of this user, slowly`,
+  unio kick --user guest --per-second 50  # all clients of this user, slowly`,
 		PreRunE: func(cmd *cobra.Command, args []string) error {
 			m.selection = map[string]any{}
 			chosen(cmd, func(parameter, value string) { m.selection[parameter] = value })

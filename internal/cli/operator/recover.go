@@ -28,7 +28,7 @@ nodes. Without --force, the command changes nothing: it shows what data they hav
 lost.
 
 With --force, this node takes each shard from the best replica and becomes the only node of a new
-cluster. Start it, then rejoin the others with 'unio cluster join --force'.`,
+cluster. Start it, then rejoin the others with 'unio cluster join --force -c FILE TOKEN'.`,
 		Args: exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if t.configFile == "" {
@@ -82,7 +82,7 @@ will not be used. If the rest are lost for good, run:
 	if !t.asJSON {
 		_, err = fmt.Fprint(out, `
 This node is now the only node of a new cluster. Start the broker, then rejoin the others
-with 'unio cluster join --force'.
+with 'unio cluster join --force -c FILE TOKEN'.
 `)
 	}
 	return err

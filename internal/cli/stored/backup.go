@@ -139,7 +139,7 @@ is complete, and then moves it into place. The broker must be stopped. A store t
 is replaced only with --force. A backup in an earlier format is converted.
 
 If the configuration has cluster_name, this node starts a new cluster from the backup, and other
-nodes join it with 'unio cluster join --force'.`,
+nodes join it with 'unio cluster join --force -c FILE TOKEN'.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return exit.Failed(f.restore(cmd, args[0], force))
@@ -209,7 +209,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	if begins {
 		fmt.Fprintln(cmd.OutOrStdout(), "This node starts a new cluster from it. Others join "+
-			"with 'unio cluster join --force'.")
+			"with 'unio cluster join --force -c FILE TOKEN'.")
 	}
 	return nil
 }

@@ -1,0 +1,95 @@
+//go:build unix
+
+package cli_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/cli"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// onlyParsed says why the examples that contain a text are not run.
+var onlyParsed = map[string]string{
+	"unio bench":   "loads the default port for a long time",
+	"unio trace":   "runs until it is interrupted",
+	"unio init\n":  "asks on a terminal",
+	"/etc/unio":    "needs the package",
+	"https://":     "needs another host",
+	"aws iot":      "needs an account at AWS",
+	"unio kick se": "needs a connected client",
+}
+
+func TestTheExamplesOfTheHelpWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	shell, port := shellWithBroker(t)
+	shell(t, fmt.Sprintf("unio pub -h 127.0.0.1 -p %d -i sensor-7 -c -q 1 -t a -n", port))
+	for _, example := range examplesOf(cli.Command("")) {
+		run := true
+		for text := range onlyParsed {
+			run = run && !strings.Contains(example, text)
+		}
+		if run {
+			shell(t, example)
+			continue
+		}
+		args := shell(t, `unio() { printf '%s\n' "$@" >&2; }
+			aws() { :; }; wireshark() { :; }; pidof() { echo 1; };`+example)
+		cmd, rest, err := cli.Command("").Find(strings.Split(strings.TrimSpace(args), "\n"))
+		if err == nil {
+			err = cmd.ParseFlags(rest)
+		}
+		if err == nil {
+			err = cmd.ValidateArgs(cmd.Flags().Args())
+		}
+		if err != nil {
+			t.Errorf("%s: %v", example, err)
+		}
+	}
+}
+
+// examplesOf returns the examples of a command and its subcommands, each as one line.
+func examplesOf(cmd *cobra.Command) (all []string) {
+	for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
+		// export would hide the exit status
+		all = append(all, strings.TrimPrefix(strings.TrimSpace(line), "export ")+"\n")
+	}
+	for _, sub := range cmd.Commands() {
+		all = append(all, examplesOf(sub)...)
+	}
+	return all
+}
+
+// shellWithBroker starts a broker. It returns its port, and a function that runs a script for which
+// this broker has the default admin socket.
+func shellWithBroker(t *testing.T) (shell func(*testing.T, string) string, port int) {
+	t.Helper()
+	dir, err := os.MkdirTemp(filepath.Dir(clitest.Binary), "") // a socket needs a short path
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := append(os.Environ(), "RUNTIME_DIRECTORY="+dir, "PATH="+filepath.Dir(clitest.Binary))
+	port = testenv.FreePort(t)
+	broker := exec.Command(clitest.Binary, "-c", clitest.File(t, "user root",
+		"allow_anonymous true", fmt.Sprintf("listener %d 127.0.0.1", port)))
+	broker.Env, broker.Dir = env, dir
+	clitest.Launch(t, broker).Await("running$")
+	return func(t *testing.T, script string) string {
+		t.Helper()
+		cmd := testenv.Command(t, "sh", "-c", script)
+		cmd.Env, cmd.Dir = env, dir
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Errorf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}, port
+}
