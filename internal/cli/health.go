@@ -35,7 +35,7 @@ is 1 if there is no response within 5 seconds. For a starting node that is waiti
 cluster, the status is 0 and the command prints what the node is waiting for.
 
 If no listener speaks MQTT without TLS and without the PROXY protocol, health only checks that
-the first listener accepts connections.
+the first listener accepts connections. Without -c it tries port 1883, then the admin socket.
 
 With --ready it also queries /readyz over the admin socket, and prints why the broker is not
 ready.`,
@@ -53,7 +53,7 @@ ready.`,
 				fmt.Fprintln(cmd.ErrOrStderr(), why)
 				return nil
 			}
-			if err := probe(ctx, cfg); err != nil {
+			if err := probe(ctx, cfg); err != nil && (file != "" || !answersAtSocket(ctx)) {
 				return exit.With(exit.Failure, fmt.Errorf("the broker is not responding: %w", err))
 			}
 			if ready {
@@ -70,10 +70,16 @@ ready.`,
 	return cmd
 }
 
+// answersAtSocket reports whether a broker answers at one of the default admin sockets.
+func answersAtSocket(ctx context.Context) bool {
+	_, err := operator.PID(ctx, load, "")
+	return err == nil
+}
+
 // waits returns what a node of a cluster waits for while it starts, or nil. Its listeners do not
 // answer meanwhile, and a restart would not help.
 func waits(ctx context.Context, cfg *config.Config, file string) error {
-	if cfg.Cluster.Name == "" {
+	if file != "" && cfg.Cluster.Name == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout/2)
