@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"unicode"
@@ -34,6 +35,15 @@ func OpenEditor(path string) (*Editor, error) {
 		return nil, err
 	}
 	return EditText(path, text), nil
+}
+
+// OpenOrNewEditor returns an Editor for a file that need not exist.
+func OpenOrNewEditor(path string) (*Editor, error) {
+	e, err := OpenEditor(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return NewEditor(path), nil
+	}
+	return e, err
 }
 
 // EditText returns an Editor for the text of a file.

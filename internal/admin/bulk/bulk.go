@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"iter"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // Order says what a job is to do. A token is valid only for the Order that was previewed.
@@ -95,8 +97,8 @@ func (b Bulk[T]) run(
 		if len(batch) == 0 {
 			return nil
 		}
-		if err := sleep(ctx, time.Until(next)); err != nil {
-			return err
+		if !clock.Sleep(ctx, time.Until(next)) {
+			return ctx.Err()
 		}
 		next = time.Now().Add(time.Duration(len(batch)) * time.Second / time.Duration(perSecond))
 		skipped, err := b.Do(ctx, batch)
@@ -127,21 +129,6 @@ func (b Bulk[T]) run(
 
 // errLeft ends a job whose selection has grown while it ran.
 var errLeft = fmt.Errorf("%w; preview again to see what is left", ErrGrown)
-
-// sleep waits until d has passed, or returns the error of ctx when it ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // maxTotal is more than any selection has.
 const maxTotal = 1 << 30

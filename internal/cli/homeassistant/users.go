@@ -63,10 +63,8 @@ func (a *app) writeUsers(logins []login) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	users, err := auth.OpenEditor(a.data("passwd"))
-	if errors.Is(err, os.ErrNotExist) {
-		users = auth.NewEditor(a.data("passwd"))
-	} else if err != nil {
+	users, err := auth.OpenOrNewEditor(a.data("passwd"))
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range s.Logins {

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
@@ -87,7 +87,7 @@ func (t *target) finish(
 	progress := terminal.NewProgress(cmd.ErrOrStderr())
 	for j.State == "running" {
 		progress.Show(fmt.Sprintf("%d of %d", j.Done, j.Total))
-		wait(ctx, 100*time.Millisecond)
+		clock.Sleep(ctx, 100*time.Millisecond)
 		if ctx.Err() != nil {
 			stop() // a second signal ends the process
 			ctx = cmd.Context()
@@ -126,14 +126,4 @@ func failure(j *api.Job) error {
 		return exit.Reported(exit.Failure)
 	}
 	return nil
-}
-
-// wait waits for some time, or until ctx ends.
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -99,10 +99,8 @@ func (l *layout) usersWith(a *answers) (*auth.Editor, error) {
 	if len(a.password) > ask.MaxPassword {
 		return nil, fmt.Errorf("expected a password of at most %d bytes", ask.MaxPassword)
 	}
-	users, err := auth.OpenEditor(l.passwords())
-	if errors.Is(err, os.ErrNotExist) {
-		users = auth.NewEditor(l.passwords())
-	} else if err != nil {
+	users, err := auth.OpenOrNewEditor(l.passwords())
+	if err != nil {
 		return nil, err
 	}
 	h, err := auth.NewHash(auth.Argon2id, 0, a.password)
