@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -19,11 +20,11 @@ import (
 // What counts as a problem.
 const (
 	lately      = 10 * time.Minute
-	flapping    = 5   // connections of one client in that time
-	takeovers   = 3   // of one client id in that time
-	slowAt      = 0.8 // of max_queued_messages
+	flapping    = 5                // connections of one client in that time
+	rapid       = 30 * time.Second // for three takeovers
+	slowAt      = 0.8              // of max_queued_messages
 	mostOfAKind = 20
-	eventsToSee = 5000
+	eventsToSee = 30_000
 )
 
 // deniedDrop is the cause of drops that are there as denials already.
@@ -54,28 +55,38 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 
 // unrest returns what the timeline has too much of, for each client and cause.
 func (o *Operations) unrest() []Finding {
-	return slices.Concat(o.flapping(), o.repeated(reason.Dropped), o.repeated(reason.Denied),
-		o.repeated(reason.Limited), o.repeated(reason.Refused))
+	repeats := []reason.Event{reason.Dropped, reason.Denied, reason.Limited, reason.Refused}
+	recent := o.recent(append(repeats, reason.Connected, reason.Disconnected))
+	all := o.flapping(recent[reason.Connected], recent[reason.Disconnected])
+	for _, event := range repeats {
+		all = append(all, o.repeated(recent[event])...)
+	}
+	return all
 }
 
-// recent returns the events of the last minutes, newest first, grouped by client and cause.
-func (o *Operations) recent(event reason.Event, cause string) map[[2]string][]timeline.Event {
-	groups := map[[2]string][]timeline.Event{}
-	f := timeline.Filter{Events: []reason.Event{event}, Cause: cause}
-	for _, e := range o.Timeline.Events(f, eventsToSee) {
+// eventGroups has events by client and cause, newest first.
+type eventGroups map[[2]string][]timeline.Event
+
+// recent returns the events of the last minutes.
+func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups {
+	all := map[reason.Event]eventGroups{}
+	for _, event := range events {
+		all[event] = eventGroups{}
+	}
+	for _, e := range o.Timeline.Events(timeline.Filter{Events: events}, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
 			key := [2]string{e.Client, e.Cause}
-			groups[key] = append(groups[key], e)
+			all[e.Event][key] = append(all[e.Event][key], e)
 		}
 	}
-	return groups
+	return all
 }
 
-func (o *Operations) repeated(event reason.Event) (all []Finding) {
-	for _, events := range o.recent(event, "") {
+func (o *Operations) repeated(groups eventGroups) (all []Finding) {
+	for _, events := range groups {
 		e := &events[0]
 		f := Finding{
-			Kind: string(event), Severity: o.severityOf(e), Client: e.Client, Cause: e.Cause,
+			Kind: string(e.Event), Severity: o.severityOf(e), Client: e.Client, Cause: e.Cause,
 			Text: e.Reason, Last: e.Time,
 		}
 		for i := range events {
@@ -96,7 +107,7 @@ func (o *Operations) severityOf(e *timeline.Event) string {
 	return SeverityWarning
 }
 
-func (o *Operations) flapping() []Finding {
+func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 	byClient := map[string]Finding{}
 	add := func(events []timeline.Event, text string) {
 		e := &events[0]
@@ -105,18 +116,35 @@ func (o *Operations) flapping() []Finding {
 			Last: e.Time,
 		}
 	}
-	for _, events := range o.recent(reason.Connected, "") {
+	for _, events := range connects {
 		if len(events) >= flapping && !o.isInternal(events[0].Client) {
 			add(events, fmt.Sprintf("%d connections in %v", len(events), lately))
 		}
 	}
-	for _, events := range o.recent(reason.Disconnected, reason.Word(broker.EndTakenOver)) {
-		if len(events) >= takeovers {
+	for _, events := range disconnects {
+		if events[0].Cause == reason.Word(broker.EndTakenOver) && sharesID(events) {
 			add(events, fmt.Sprintf("two devices seem to share this client id, and disconnect "+
 				"each other (%s, %s): give each its own", events[0].Address, events[1].Address))
 		}
 	}
 	return worst(slices.Collect(maps.Values(byClient)))
+}
+
+// sharesID reports whether takeovers, newest first, point to two devices: three are rapid, or two
+// hosts take turns. One device on a bad network also takes over its old connection, but needs time
+// to notice each loss.
+func sharesID(takeovers []timeline.Event) bool {
+	host := func(i int) string {
+		ip, _, _ := net.SplitHostPort(takeovers[i].Address)
+		return ip
+	}
+	for i := 2; i < len(takeovers); i++ {
+		if takeovers[i-2].Time.Sub(takeovers[i].Time) < rapid ||
+			host(i) == host(i-2) && host(i) != host(i-1) {
+			return true
+		}
+	}
+	return false
 }
 
 func (o *Operations) isInternal(id string) bool {

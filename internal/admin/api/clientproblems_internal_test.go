@@ -1,0 +1,31 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/observe/timeline"
+)
+
+func TestTwoDevicesNeedEvidence(t *testing.T) {
+	for _, c := range []struct {
+		hosts string
+		apart time.Duration
+		want  bool
+	}{
+		{"aaaa", time.Minute, false},
+		{"abcd", time.Minute, false},
+		{"ab", time.Second, false},
+		{"aba", time.Minute, true},
+		{"aaa", time.Second, true},
+	} {
+		var all []timeline.Event
+		for i, host := range c.hosts {
+			at := time.Now().Add(-time.Duration(i) * c.apart)
+			all = append(all, timeline.Event{Address: string(host) + ":1", Time: at})
+		}
+		if sharesID(all) != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}
