@@ -68,22 +68,26 @@ func (l *Log) load() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.events = c.Events
+	if l.events = c.Events; len(l.events) > 0 {
+		l.saved = &l.events[0]
+	}
 	return err
 }
 
 func (l *Log) save() {
-	if l.update(); l.path == "" || !l.dirty.Swap(false) {
+	all := l.update()
+	if l.path == "" || len(all) == 0 || &all[0] == l.saved {
 		return
 	}
-	events := slices.DeleteFunc(slices.Clone(l.update()),
+	events := slices.DeleteFunc(slices.Clone(all),
 		func(e timeline.Event) bool { return l.Returned(&e) })
 	text, err := version.Marshal(content{events})
 	if err == nil {
 		err = files.Replace(l.path, text)
 	}
 	if err != nil {
-		l.dirty.Store(true)
 		l.log.Warn("Save the last disconnect reasons: " + err.Error())
+		return
 	}
+	l.saved = &all[0]
 }

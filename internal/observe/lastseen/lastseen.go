@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -27,11 +26,11 @@ type Log struct {
 	path     string // empty: nothing is saved
 	started  bool
 	saving   part.Periodic
+	saved    *timeline.Event // the start of the slice of events that the file has
 
 	mu     sync.Mutex
 	events []timeline.Event        // the newest first; replaced, never changed
 	read   map[reason.Event]uint64 // the last Seq from the timeline
-	dirty  atomic.Bool             // events differs from the file
 }
 
 // New returns an empty Log.
@@ -60,11 +59,17 @@ func (l *Log) Returned(e *timeline.Event) bool {
 }
 
 // IsProbe reports whether a refused connection looks like a health check or a port scan.
+// A refused login is one only from this machine, where 'unio health' connects anonymously.
 func IsProbe(e *timeline.Event) bool {
-	return !hasOwnID(e) && e.User == "" && slices.Contains([]string{
-		reason.Word(broker.RefuseClosed), reason.Word(broker.RefuseTimeout),
-		reason.Word(broker.RefuseCredentials),
-	}, e.Cause)
+	if hasOwnID(e) || e.User != "" {
+		return false
+	}
+	if e.Cause == reason.Word(broker.RefuseCredentials) {
+		ip := net.ParseIP(addressOf(e))
+		return ip == nil || ip.IsLoopback()
+	}
+	return e.Cause == reason.Word(broker.RefuseClosed) ||
+		e.Cause == reason.Word(broker.RefuseTimeout)
 }
 
 func hasOwnID(e *timeline.Event) bool {
@@ -91,7 +96,6 @@ func (l *Log) update() []timeline.Event {
 	if len(fresh) > 0 {
 		slices.SortFunc(fresh, func(a, b timeline.Event) int { return cmp.Compare(b.Seq, a.Seq) })
 		l.events = Latest(append(fresh, l.events...))
-		l.dirty.Store(true)
 	}
 	return l.events
 }

@@ -55,3 +55,13 @@ func TestStrangersDoNotDisplaceADeviceThatHasLeft(t *testing.T) {
 		t.Error("it is found although it is back")
 	}
 }
+
+func TestAnAnonymousDeviceIsNoProbe(t *testing.T) {
+	t.Parallel()
+	for address, want := range map[string]bool{"192.0.2.1:5": false, "127.0.0.1:5": true} {
+		e := timeline.Event{Address: address, Cause: reason.Word(broker.RefuseCredentials)}
+		if IsProbe(&e) != want {
+			t.Errorf("%s: want %v", address, want)
+		}
+	}
+}
