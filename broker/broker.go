@@ -69,6 +69,8 @@ type Broker struct {
 	closed    bool
 	listeners map[net.Listener]*listener
 	conns     map[*conn]struct{} // from accept until their end
+
+	matched topic.Marks // the filters that messages have matched; needs no lock
 }
 
 // New returns a broker that has recovered the contents of its store. The broker does not listen

@@ -144,6 +144,7 @@ func (s *subscriber) mountPoint() string {
 // match sets bt.matches to the subscriptions that match bt.message.
 func (b *Broker) match(bt *batch) {
 	name := bt.message.topic
+	bt.matches.Marks = &b.matched
 	b.index.Match(name, &bt.matches)
 	if b.mounts.all.Load() == nil || !bytes.Contains(name, []byte("/$")) {
 		return

@@ -58,3 +58,12 @@ func (b *Broker) MatchingFilters(name string) []string {
 	}
 	return all
 }
+
+// NeverMatched reports whether it is certain that this broker has routed no message to a filter, as
+// Filters returns it, since its start. Retained messages that follow a SUBSCRIBE do not count.
+func (b *Broker) NeverMatched(filter string) bool {
+	if _, _, shared := topic.SplitShare(filter); shared && b.mode.sharesStore() {
+		return false // the publisher's node does the matching
+	}
+	return !b.matched.Has(filter)
+}

@@ -16,9 +16,16 @@ type Subscription[K comparable] struct {
 // and one is the only subscription, or many has all subscriptions and one is unused. On a
 // large broker nearly all filters have one subscriber; such an entry needs no more memory.
 type entry[K comparable] struct {
-	one  Subscription[K]
-	many *set[K]
+	key     K // the fields of one, spelled out so that mark fits into their padding
+	id      uint32
+	options byte
+	mark    mark
+	many    *set[K]
 }
+
+func (e *entry[K]) one() Subscription[K] { return Subscription[K]{e.key, e.id, e.options} }
+
+func (e *entry[K]) setOne(s Subscription[K]) { e.key, e.id, e.options = s.Key, s.ID, s.Options }
 
 // A set is the form of an entry with several subscriptions or with groups.
 type set[K comparable] struct {
@@ -46,22 +53,22 @@ func splitTarget(filter string) target {
 
 func newEntry[K comparable](t target, s Subscription[K]) entry[K] {
 	if !t.shared {
-		return entry[K]{one: s}
+		return entry[K]{key: s.Key, id: s.ID, options: s.Options, mark: markOf(t.rest)}
 	}
 	many := &set[K]{}
 	many.join(t, s)
-	return entry[K]{many: many}
+	return entry[K]{many: many, mark: markOf(t.rest)}
 }
 
 // add adds a subscription and reports whether it is new. If not, it replaces the old one.
 func (e *entry[K]) add(t target, s Subscription[K]) bool {
 	if e.many == nil {
-		if !t.shared && e.one.Key == s.Key {
-			e.one = s
+		if !t.shared && e.key == s.Key {
+			e.setOne(s)
 			return false
 		}
-		e.many = &set[K]{subs: []Subscription[K]{e.one}}
-		e.one = Subscription[K]{}
+		e.many = &set[K]{subs: []Subscription[K]{e.one()}}
+		e.setOne(Subscription[K]{})
 	}
 	if t.shared {
 		return e.many.join(t, s)
@@ -75,7 +82,7 @@ func (e *entry[K]) remove(t target, key K) (removed, empty bool) {
 	m := e.many
 	switch {
 	case m == nil:
-		removed = !t.shared && e.one.Key == key
+		removed = !t.shared && e.key == key
 		return removed, removed
 	case t.shared:
 		removed = m.leave(t.group, key)
@@ -87,7 +94,8 @@ func (e *entry[K]) remove(t target, key K) (removed, empty bool) {
 		case 0:
 			return removed, true
 		case 1:
-			*e = entry[K]{one: m.subs[0]}
+			e.setOne(m.subs[0])
+			e.many = nil
 		}
 	}
 	return removed, false
@@ -98,10 +106,10 @@ func (e *entry[K]) get(t target, key K) (s Subscription[K], ok bool) {
 	m := e.many
 	switch {
 	case m == nil:
-		if t.shared || e.one.Key != key {
+		if t.shared || e.key != key {
 			return s, false
 		}
-		return e.one, true
+		return e.one(), true
 	case t.shared:
 		if i, found := m.group(t.group); found {
 			return m.groups[i].get(key)
@@ -134,15 +142,18 @@ func (e *entry[K]) subscribers(t target) []Subscription[K] {
 		}
 		return nil
 	case e.many == nil:
-		return []Subscription[K]{e.one}
+		return []Subscription[K]{e.one()}
 	}
 	return slices.Clone(e.many.subs)
 }
 
 // appendTo appends the subscriptions and the groups of the entry to m.
 func (e *entry[K]) appendTo(m *Matches[K]) {
+	if m.Marks != nil {
+		m.Marks.set(e.mark)
+	}
 	if e.many == nil {
-		m.Subs = append(m.Subs, e.one)
+		m.Subs = append(m.Subs, e.one())
 		m.Filters++
 		return
 	}

@@ -42,6 +42,8 @@ type Matches[K comparable] struct {
 	// Filters is the number of different filters that Subs come from. In the subscriptions of one
 	// filter each Key is there once.
 	Filters int
+	// Marks, if the caller sets it, records the filters that match.
+	Marks *Marks
 
 	stack  []frame[K]
 	miss   miss[K]

@@ -13,7 +13,7 @@ func (ix *Index[K]) Walk(fn func(filter string, s Subscription[K]) bool) {
 	}
 	walk(ix, func(found []visit, filter string, e *entry[K]) []visit {
 		if e.many == nil {
-			return append(found, visit{filter, e.one})
+			return append(found, visit{filter, e.one()})
 		}
 		for _, s := range e.many.subs {
 			found = append(found, visit{filter, s})

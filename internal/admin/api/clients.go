@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -132,6 +133,7 @@ func (l *clients) find(w Which) (broker.Session, error) {
 type ClientDetail struct {
 	Client
 	Filters    []Subscription      `json:"filters" doc:"its subscriptions"`
+	Unmatched  []string            `json:"unmatched_filters,omitempty" doc:"up to 20 filters that match no retained message, and have matched no message since this node started"`
 	Transport  *Transport          `json:"transport,omitempty" doc:"details from TLS or a proxy"`
 	Attributes map[string][]string `json:"attributes,omitempty" doc:"groups, roles and claims"`
 	HasWill    bool                `json:"has_will"`
@@ -182,6 +184,7 @@ func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
 	for _, sub := range s.Subscriptions() {
 		out.Filters = append(out.Filters, subscriptionOf(sub))
 	}
+	out.Unmatched = l.unmatched(out.Filters)
 	if c.client != nil {
 		out.Transport = (*Transport)(c.client.Transport)
 		out.Attributes = c.client.Attributes
@@ -189,6 +192,27 @@ func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
 		out.Bridge = c.client.Bridge
 	}
 	return out, nil
+}
+
+// unmatched returns the filters that may be mistyped. It looks up only a few among the retained
+// messages, since each may cost a request to other nodes.
+func (l *clients) unmatched(all []Subscription) (filters []string) {
+	for _, s := range all {
+		if l.Broker.NeverMatched(s.Filter) {
+			filters = append(filters, s.Filter)
+		}
+	}
+	slices.Sort(filters)
+	var err error
+	retained := l.Broker.Retained().Reporting(&err)
+	return slices.DeleteFunc(filters[:min(len(filters), mostOfAKind)], func(filter string) bool {
+		if err == nil {
+			for range retained.Match(filter, "") {
+				return true
+			}
+		}
+		return err != nil
+	})
 }
 
 // byOperator is the cause for a client that an operator disconnects.

@@ -146,3 +146,21 @@ func TestTheOwnHostNameIsKnownAndAnotherGetsAPage(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyFiltersThatNeverMatchedGetAHint(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	d.do("POST", "/publish", map[string]any{"topic": "kept", "payload": "eA==", "retain": true},
+		nil)
+	c := d.connect("c")
+	for _, filter := range []string{"a/b", "a/+", "$share/g/a/#", "A/b", "/a/#", "kept"} {
+		c.Subscribe(filter, 0)
+	}
+	d.Broker().MatchingFilters("A/b") // a question is no message
+	d.connect("p").Publish("a/b", "x", 1)
+	var got api.ClientDetail
+	d.do("GET", "/client", nil, &got, "id", "c")
+	if !slices.Equal(got.Unmatched, []string{"/a/#", "A/b"}) {
+		t.Errorf("unmatched: %q", got.Unmatched)
+	}
+}

@@ -46,7 +46,10 @@ export function Subscriptions({ of: c }: { of: Schemas['ClientDetail'] }) {
             <Table label="Subscriptions" head={['Filter', 'QoS', 'Options', '']}>
               {c.filters.map((s) => (
                 <tr key={s.filter}>
-                  <td className="mono break">{s.filter}</td>
+                  <td>
+                    <span className="mono break">{s.filter}</span>
+                    {c.unmatched_filters?.includes(s.filter) && <div className="warn">no match yet</div>}
+                  </td>
                   <td>{s.qos}</td>
                   <td className="muted">{optionsOf(s)}</td>
                   <td className="acts">
@@ -56,9 +59,9 @@ export function Subscriptions({ of: c }: { of: Schemas['ClientDetail'] }) {
               ))}
             </Table>
           )}
-      {c.filters.length > 0 && c.state === 'connected' && c.traffic.sent + c.traffic.dropped + c.queued === 0 && (
+      {c.unmatched_filters && (
         <p className="panel-body muted">
-          No message has matched yet. Filters are case-sensitive, and a leading or trailing slash is a level of its own.
+          Matches count since this node started. Filters are case-sensitive, and a leading or trailing slash is a level of its own.
         </p>
       )}
       {adding && (
