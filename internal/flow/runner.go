@@ -146,6 +146,8 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	passes, err := r.f.Statement.Check(decoded)
 	if passes || err != nil && errors.Is(err, value.ErrBrief) {
 		r.status.passed.Add(1)
+	} else if err == nil {
+		r.status.filtered.Add(1)
 	}
 	return passes || err != nil
 }

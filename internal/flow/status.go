@@ -49,6 +49,7 @@ type ActionStatus struct {
 	Latency     float64          `json:"latency" doc:"the average latency of the target's recent responses, in seconds"`
 	Matched     int64            `json:"matched" doc:"messages whose topic matches FROM"`
 	Passed      int64            `json:"passed" doc:"those of them that pass WHERE"`
+	Filtered    int64            `json:"filtered" doc:"those of them for which WHERE is false"`
 	Sent        int64            `json:"sent" doc:"messages whose results reached the target"`
 	Without     int64            `json:"without_result"`
 	Retries     int64            `json:"retries" doc:"failed attempts"`
@@ -67,7 +68,7 @@ var failureNames = [...]string{byStatement: "statement", byTarget: "refused", by
 
 // status collects the ActionStatus.
 type status struct {
-	matched, passed, sent, without, retries atomic.Int64
+	matched, passed, filtered, sent, without, retries atomic.Int64
 
 	failed   [len(failureNames)]atomic.Int64
 	dropped  [broker.DropCauses]atomic.Int64
@@ -191,7 +192,7 @@ func (r *runner) report() ActionStatus {
 		LastFailure: s.noted, Latency: s.latency.Seconds(),
 		Queue:   waiting(&s.consumer) + int(s.unstored.Load()),
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
-		Without: s.without.Load(), Retries: s.retries.Load(),
+		Without: s.without.Load(), Retries: s.retries.Load(), Filtered: s.filtered.Load(),
 		Failed: make(map[string]int64), Dropped: make(map[string]int64),
 	}
 	for i := range s.oldest {

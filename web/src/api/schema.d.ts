@@ -1907,6 +1907,8 @@ export interface components {
             traffic: components["schemas"]["Traffic"];
             /** @description details from TLS or a proxy */
             transport?: components["schemas"]["Transport"];
+            /** @description up to 20 filters that match no retained message, and have matched no message since this node started */
+            unmatched_filters?: string[];
             user?: string;
             /** @description the MQTT version */
             version?: string;
@@ -2194,6 +2196,11 @@ export interface components {
             failed: {
                 [key: string]: number;
             };
+            /**
+             * Format: int64
+             * @description those of them for which WHERE is false
+             */
+            filtered: number;
             /**
              * Format: double
              * @description the age of the oldest queued message, in seconds

@@ -14,6 +14,10 @@ function byCause(all: Record<string, number>) {
   return some.length === 0 ? '0' : some.map(([c, n]) => <div key={c} className="bad">{exact(n)} {c.replaceAll('_', ' ')}</div>)
 }
 
+// Unlike matched, total includes retried dead letters, and what was queued before the counters began.
+const total = (a: Schemas['FlowStatus']['actions'][number]) =>
+  [a.filtered, a.without_result, a.sent, a.queue, ...Object.values(a.failed), ...Object.values(a.dropped)].reduce((x, y) => x + y)
+
 // Health shows how the actions of a flow are.
 export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: ReactNode }) {
   return (
@@ -28,7 +32,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
       )}
     >
       {flow.problem && <p className="panel-body bad">{flow.problem}</p>}
-      <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Matched', 'Passed', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}>
+      <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Total', 'Filtered', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}>
         {flow.actions.map((a) => (
           <tr key={a.name}>
             <td>{a.name}<div className="faint">{a.node}</div></td>
@@ -36,9 +40,9 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
               {flow.paused ? <State kind="waits">paused</State> : <State kind={flow.problem ? 'bad' : kinds[a.state]}>{states[a.state]}</State>}
               <div className="faint">{a.cause}</div>
             </td>
-            <td>{exact(a.matched)}</td>
-            <td>{exact(a.passed)}</td>
-            <td>{exact(a.sent)}{a.sent > a.passed && <div className="faint">with earlier or retried messages</div>}</td>
+            <td>{exact(total(a))}</td>
+            <td>{exact(a.filtered + a.without_result)}</td>
+            <td>{exact(a.sent)}</td>
             <td>{exact(a.queue)}{a.lag > 2 && <div className="warn">lag {span(a.lag)}</div>}</td>
             <td title={a.last_failure}>{byCause(a.failed)}</td>
             <td>{byCause(a.dropped)}</td>
