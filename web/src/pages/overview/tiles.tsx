@@ -17,7 +17,7 @@ export function Tiles({ now }: { now: Now }) {
       <Tile
         name="Latency, p99" value={known(now.delivery_p99, brief)} note="to subscribers" />
       <Tile name="Retained" value={known(now.retained_user_messages, short)} to="/retained" note={`${bytes(now.retained_bytes ?? 0)} with $SYS`} />
-      <Tile name="Subscriptions" value={known(now.subscriptions, short)} to="/subscriptions" />
+      <Tile name="Subscriptions" value={known(now.subscriptions, short)} to="/subscriptions" note="with bridges and flows" />
       <Tile name="CPU" value={known(now.cpu, (n) => `${(100 * n).toFixed(1)} %`)} note="of one core" />
       <Tile name="Memory" value={known(now.resident_bytes, bytes)} note={`${known(now.heap_bytes, bytes)} of it heap`} />
     </Panel>

@@ -20,7 +20,7 @@ const columns: readonly Column<Filter>[] = [
     cell: (f) => <span className="mono" title={f.filter}>{f.filter}</span>,
   },
   { id: 'kind', title: 'Type', width: '110px', phone: 'note', cell: (f) => <span className="muted">{f.shared ? 'shared subscription' : ''}</span> },
-  { id: 'subscribers', title: 'Clients', width: '90px', number: true, phone: 'value', cell: (f) => <Count of={f.subscribers} text={exact(f.subscribers)} /> },
+  { id: 'subscribers', title: 'Subscribers', width: '110px', number: true, phone: 'value', cell: (f) => <Count of={f.subscribers} text={exact(f.subscribers)} /> },
 ]
 
 // Subscriptions lists all topic filters. For a topic it shows who would get a message.
