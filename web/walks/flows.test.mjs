@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { Broker, until } from './broker.mjs'
-import { launch, login, openPage } from './browser.mjs'
+import { launch, login, openPage, shoot } from './browser.mjs'
 
 test('an operator makes a flow, tries it, and sends its dead letter again', async (t) => {
   const got = []
@@ -39,11 +39,20 @@ test('an operator makes a flow, tries it, and sends its dead letter again', asyn
   await field('Name').fill('hot')
   await click('Test with live messages')
   await page.getByText('Filtered out by WHERE').first().waitFor()
-  await field('Statement').fill('SELECT upp')
+  await field('Statement').press('Control+a')
+  await page.keyboard.type('SELECT upp')
   await page.getByRole('option', { name: /upper/ }).waitFor()
   await shot('flow-completion')
   await page.keyboard.press('Tab')
   await page.keyboard.type('clientid) AS id FROM "plant/#" WHERE payload.temp > 30')
+  await page.keyboard.press('Home')
+  await page.keyboard.press('Control+End')
+  await page.keyboard.insertText(' AND (1 oops)')
+  await field('Statement').blur()
+  await page.locator('.mistake', { hasText: 'oops' }).waitFor()
+  assert.equal(await page.locator('.cm-matchingBracket').count(), 2)
+  await shoot(page, 'flow-mistake')
+  await field('Statement').press('Control+z')
   await click('Test with sample')
   await page.getByText('{"id":"EXAMPLE"}').waitFor()
   await field('Target').selectOption('web')
@@ -58,6 +67,11 @@ test('an operator makes a flow, tries it, and sends its dead letter again', asyn
   await click('Retry all')
   await until('the second attempt', () => got.length === 2)
   assert.deepEqual(got, ['422 {"id":"OVEN"}', '200 {"id":"OVEN"}'])
+  await until('figures that add up', async () => {
+    const cells = await page.getByRole('region', { name: 'Actions of hot' }).locator('td').allTextContents()
+    const [total, filtered, ...rest] = cells.slice(2, 8).map((c) => parseInt(c.replace(',', '')))
+    return rest.join() === '1,0,1,0' && total === filtered + 2
+  })
   await click('Delete flow')
   await click('Delete')
   await page.getByText('No flows').waitFor()
