@@ -3,16 +3,18 @@ import { useState } from 'react'
 import { api, body, told } from '../../api/client'
 import { toBase64 } from '../../format/payload'
 import { Field } from '../../ui/field'
+import { resolve } from './sparkplug'
 
-type Props = { topic: string; data: Uint8Array; size: number }
+type Props = { topic: string; birth: Uint8Array; data: Uint8Array; size: number }
 
 // Decoded shows a payload as a schema reads it. Sparkplug is known by its topic.
-export function Decoded({ topic, data, size }: Props) {
+export function Decoded({ topic, birth, data, size }: Props) {
   const [chosen, setChosen] = useState<string>()
   const isSparkplug = /(^|\/)spBv1\.0\/[^/]+\/[ND][A-Z]+\//.test(topic)
   const schema = chosen ?? (isSparkplug ? 'Sparkplug B' : '')
   const names = useQuery({ queryKey: ['schemas'], queryFn: () => body(api.GET('/api/v1/schemas')) }).data?.items ?? []
-  const payload = schema && toBase64(data)
+  const named = schema === 'Sparkplug B' ? resolve(data, birth) : { data, unknown: 0 }
+  const payload = schema && toBase64(named.data)
   const whole = data.length === size
   const decoded = useQuery({
     queryKey: ['decoded', schema, payload], enabled: schema !== '' && whole, placeholderData: keepPreviousData, gcTime: 0,
@@ -30,6 +32,11 @@ export function Decoded({ topic, data, size }: Props) {
           {names.map((name) => <option key={name}>{name}</option>)}
         </select>
       </Field>
+      {named.unknown > 0 && (
+        <p className="warn">
+          No birth is known for some aliases. Their names appear after the next birth. The plugin mosquitto_sparkplug_aware keeps births.
+        </p>
+      )}
       {schema && !error && <pre tabIndex={0}>{decoded.data?.json}</pre>}
     </div>
   )

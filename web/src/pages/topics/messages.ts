@@ -20,7 +20,7 @@ export function added(old: Flow, some: readonly TappedMessage[], lost: number): 
 export function useMessages(filter: string): Flow {
   const [flow, setFlow] = useState<Flow>({ all: [], count: 0, lost: 0 })
   const waiting = useRef({ messages: [] as TappedMessage[], lost: 0, timer: 0 })
-  useLive(`tap:${filter}`, 'tap', (e) => {
+  useLive(filter && `tap:${filter}`, 'tap', (e) => {
     const w = waiting.current
     if (e.filter !== filter) {
       return

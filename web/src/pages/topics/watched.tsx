@@ -8,6 +8,7 @@ import { fromBase64, pretty, preview, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Payload } from '../../ui/payload'
+import { useBirth } from './births'
 import { CreateFlow } from './createflow'
 import { Decoded } from './decoded'
 import { Diff } from './diff'
@@ -47,6 +48,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
   const wild = /[+#]/.test(filter)
   const shown = chosen ?? (wild ? undefined : all[0]) // those of many topics would only flicker
   const before = shown && all.find((m) => m.topic === shown.topic && m.number < shown.number)
+  const birth = useBirth(filter, all, mayRead ? shown?.topic ?? filter : '', shown?.time ?? retained?.published)
   const data = useMemo(
     () => fromBase64(shown ? shown.payload : retained?.payload), [shown, retained],
   )
@@ -72,7 +74,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
                       : <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>}
                     {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show latest</Button>}
                   </p>
-                  {mayRead && <Decoded topic={shown?.topic ?? filter} data={data} size={shown?.size ?? retained?.size ?? 0} />}
+                  {mayRead && <Decoded topic={shown?.topic ?? filter} birth={birth} data={data} size={shown?.size ?? retained?.size ?? 0} />}
                   {mayRead
                     ? <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
                     : <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>}
