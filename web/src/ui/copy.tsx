@@ -3,7 +3,8 @@ import { Button } from './button'
 
 export function Copy({ text, what }: { text: string; what: string }) {
   const [done, setDone] = useState(false)
-  return (
+  // without HTTPS or loopback a page has no clipboard
+  return isSecureContext && (
     <Button
       kind="quiet" aria-label={`Copy ${what}`}
       onClick={() => {

@@ -19,7 +19,7 @@ type ModalProps = {
 // Modal is a form in a dialog.
 export function Modal(p: ModalProps) {
   return (
-    <Dialog.Root open onOpenChange={(open) => !open && p.onClose()}>
+    <Dialog.Root open disablePointerDismissal onOpenChange={(open) => !open && p.onClose()}>
       <Dialog.Portal>
         <Dialog.Backdrop className="backdrop" />
         <Dialog.Popup className={p.wide ? 'dialog wide' : 'dialog'}>
