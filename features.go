@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
@@ -19,6 +20,7 @@ import (
 	flows "github.com/uniomq/unio/internal/flow/api"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/limit"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -33,7 +35,7 @@ type services struct {
 	shared     files.Shared
 	keys       *keyring.Ring
 	authorizer broker.Authorizer
-	mayReceive func(c *broker.Client, filter string) bool
+	rules      *acl.Authorizer
 	client     func(id, user string) (c *broker.Client, mountPoint string)
 	alone      func(func() error) error // calls a function while no reload runs
 	refresh    func()                   // asks for the hooks again
@@ -51,9 +53,10 @@ var features = []func(*services) part.Part{
 		return flows.New(flow.Options{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
-			MayReceive: v.mayReceive, Keys: v.keys,
+			MayReceive: v.rules.MayReceiveAny, Keys: v.keys,
 		})
 	},
+	func(v *services) part.Part { return limit.New(v.broker, v.rules) },
 }
 
 func newFeatures(v *services) (all part.List) {

@@ -183,7 +183,7 @@ func (s *Server) make() {
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
-		refresh: func() { s.engine.Refresh() }, mayReceive: s.access.Authorizer.MayReceiveAny,
+		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: &keyring.Ring{Cluster: s.cluster},
 	})
 	s.engine = engine.New(engine.Options{

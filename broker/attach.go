@@ -24,10 +24,22 @@ func (b *Broker) attach(
 	if err := in.ticket.check(c); err != nil {
 		return err
 	}
+	rules, a := b.rechecks.Load(), b.allowance(c.client, c.ns.MountPoint)
+	if a != nil {
+		defer func() {
+			if c.sub == nil { // it is refused
+				a.End()
+			}
+		}()
+		if err := c.applyCaps(a, connack); err != nil {
+			return err
+		}
+	}
 	if err := b.mode.claim(ctx, c, in); err != nil {
 		return err
 	}
-	sub, fresh, replaced, err := b.ownSession(ctx, c, clean)
+	sub, fresh, replaced, err := b.ownSession(ctx, c, clean,
+		func(sub *subscriber) error { return a.enter(sub, in.ticket != nil) })
 	if err != nil {
 		c.b.mode.release(c)
 		return err
@@ -59,24 +71,31 @@ func (b *Broker) attach(
 	}
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
-	c.take(sub, session.New(c.sessionConfig(at))) // [MQTT-3.1.3-9] also discards a delayed will
+	sub.allow(a)
+	cfg := c.sessionConfig(at)
+	cfg.Queue = sub.queueLimit(b.options.Load())
+	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will
+	c.goLive(connack, in.ticket, fresh, rules)
+	return nil
+}
+
+// goLive sends CONNACK, and what has waited. rules is Broker.rechecks from before the limits were
+// read. The caller holds the session.
+func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64) {
+	b, sub := c.b, c.sub
 	b.counters.peak()
 	if event := b.options.Load().Events.Connected; event != nil {
 		event(c.client)
 	}
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	rules := b.rechecks.Load()
 	if !fresh {
 		c.recheck(bt) // the user or the rules may have changed since the client subscribed
 		c.bridge(bt)
 	}
 	c.Lock()
 	c.join()
-	if in.ticket != nil {
-		err = in.ticket.redeem(c, bt)
-	}
-	if err != nil {
+	if t != nil && t.redeem(c, bt) != nil {
 		bt.closeAfter(c, mqtt.ImplementationSpecificError)
 	} else if c.phase == session.Authenticating && bt.packet(c, connack) {
 		// [MQTT-3.2.0-1] CONNACK is the first packet
@@ -89,11 +108,11 @@ func (b *Broker) attach(
 	b.mode.attached(c, sub)
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)
+		b.recheckLimits(sub)
 	}
 	c.Lock()
 	c.pump(bt) // sends what waited; for later messages the store calls wake
 	c.Unlock()
-	return nil
 }
 
 // take makes c the connection of the session. What the session has counted goes on.
@@ -115,7 +134,7 @@ var errSessionLost = fmt.Errorf("the store has lost the session: %w", mqtt.Unspe
 // fresh reports that the session is new. replaced reports that the store still has an old session
 // that the new one replaces. [MQTT-3.1.2-5, -6, MQTT-3.1.4-2, -4]
 func (b *Broker) ownSession(
-	ctx context.Context, c *conn, clean bool,
+	ctx context.Context, c *conn, clean bool, enter func(*subscriber) error,
 ) (sub *subscriber, fresh, replaced bool, err error) {
 	sub, fresh, err = b.registry.acquire(ctx, c.sessionKey())
 	if err != nil {
@@ -133,7 +152,9 @@ func (b *Broker) ownSession(
 		return nil, false, false, err
 	}
 	old := sub.conn.Load()
-	err = c.takePlace(old)
+	if err = enter(sub); err == nil {
+		err = c.takePlace(old)
+	}
 	switch {
 	case err != nil:
 	case fresh:
@@ -255,6 +276,9 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	b.mode.attendance(sub)
 	c.b.mode.release(c)
 	c.leavePlace()
+	if a := sub.allowed.Load(); a != nil {
+		a.Leave()
+	}
 	retained := c.takeBacklog()
 	var grace uint32
 	if c.handedOver() {
@@ -332,6 +356,7 @@ func (b *Broker) endSession(sub *subscriber) {
 	}
 	b.registry.remove(sub)
 	sub.leavePlace(b)
+	sub.allow(nil)
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil

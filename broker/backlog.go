@@ -206,7 +206,7 @@ func (c *conn) sendRetained(bt *batch) {
 	if bl.opening > 0 && c.b.mode.sharesStore() {
 		return // until SUBACK, messages that were routed without the subscription may be retained
 	}
-	chunk := bt.commands() + chunkOf(bt.o.queueLimit())
+	chunk := bt.commands() + chunkOf(c.sub.queueLimit(bt.o))
 	for i := 0; i < len(bl.cursors); {
 		cur := bl.cursors[i]
 		if bt.steps <= 0 {
@@ -296,7 +296,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 		}
 		full := c.Load() >= min(backlogBuffer, bt.maxBuffered())
 		if full || c.backlog().opening > 0 || qos > 0 && !c.sess.CanSend(c.sess.NextID()) ||
-			c.ns.role.holds(bt, qos) {
+			c.ns.role.holds(bt, qos) || c.holds(bt, len(m.Payload)) {
 			if full {
 				c.WantRoom()
 			}

@@ -289,7 +289,7 @@ func (bt *batch) commands() int {
 // enqueue adds a delivery to the transaction, for the queue of a stored session. options are those
 // of the subscription, if there is one.
 func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
-	limit, box := bt.o.queueLimit(), sub.mailbox.Load()
+	limit, box := sub.queueLimit(bt.o), sub.mailbox.Load()
 	switch {
 	case box == nil && options&ownLimit != 0:
 		limit = closedLimit

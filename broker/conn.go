@@ -154,13 +154,12 @@ func (c *conn) Received(p []byte, r netio.Round) (work func() error, err error) 
 // handleInput is Received for a client of this broker.
 func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err error) {
 	shared, _ := r.(*round)
-	deferred, err := c.consume(p, shared)
-	switch {
+	if shared == nil {
+		return nil, c.consumeAll(p)
+	}
+	switch deferred, err := c.consume(p, shared); {
 	case err != nil:
 		return nil, err
-	case shared == nil:
-		c.pause(c.overloaded)
-		return nil, c.awaitRoom()
 	case deferred || c.starved() || c.isOverloaded():
 		return c.catchUp, nil
 	}
@@ -171,11 +170,22 @@ func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err erro
 // that the event loop has left.
 func (c *conn) catchUp() error {
 	c.pause(c.overloaded)
-	_, err := c.consume(nil, nil)
-	c.pause(c.overloaded)
+	return c.consumeAll(nil)
+}
+
+// consumeAll is consume in a goroutine that may wait. It returns when more may be read.
+func (c *conn) consumeAll(p []byte) error {
+	deferred, err := c.consume(p, nil)
+	for deferred && err == nil {
+		if !c.awaitTurn() {
+			return net.ErrClosed
+		}
+		deferred, err = c.consume(nil, nil)
+	}
 	if err != nil {
 		return err
 	}
+	c.pause(c.overloaded)
 	return c.awaitRoom()
 }
 
@@ -184,7 +194,7 @@ func (c *conn) catchUp() error {
 //
 // In an event loop r is the round of the loop. consume must not wait then, and the round writes the
 // outputs. deferred reports that consume has left a packet for catchUp because the packet may have
-// to wait. If r is nil, consume may wait.
+// to wait. If r is nil, consume may wait, and leaves only a packet that is beyond a rate.
 func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
 	defer c.contain(&err, nil) // for a panic in finish
 	bt := c.b.newBatch()
@@ -253,13 +263,18 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	bt.count(bytesReceived, int64(len(p)))
 	p, bt.source = c.Join(p), c
 	total, packets := len(p), 0
+	a := c.sub.allowed.Load()
+	maxSize := a.lower(CapPacketSize, bt.o.MaxPacketSize)
 	for len(p) > 0 && !deferred {
 		if p[0] == moveMarker && c.proxyPaused() {
 			p = nil
 			break
 		}
-		frame, rest, err := c.version.Split(p, bt.o.MaxPacketSize)
+		frame, rest, err := c.version.Split(p, maxSize)
 		if err != nil {
+			if maxSize < bt.o.MaxPacketSize && errors.Is(err, mqtt.PacketTooLarge) {
+				return false, a.Exceeded(CapPacketSize)
+			}
 			if rest, err = c.ns.role.unframed(c, bt, p, err); err != nil {
 				return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
 			}

@@ -503,9 +503,13 @@ func (c *conn) setKeepAlive(p *mqtt.Connect, connack *mqtt.Connack) error {
 		ask = limit
 		connack.Properties.SetServerKeepAlive(ask)
 	}
-	c.client.KeepAlive = ask
-	c.keepAlive = time.Duration(ask) * time.Second * 3 / 2
+	c.useKeepAlive(ask)
 	return nil
+}
+
+func (c *conn) useKeepAlive(seconds uint16) {
+	c.client.KeepAlive = seconds
+	c.keepAlive = time.Duration(seconds) * time.Second * 3 / 2
 }
 
 // authenticateConnect asks the Authenticator, if there is one, whether the client may connect.

@@ -84,6 +84,8 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		switch {
 		case early:
 			return skipped
+		case c.sheds(bt):
+			return DropRefused
 		case full && !c.takesExtra(bt, d):
 			return DropBufferFull
 		case full:
@@ -91,7 +93,8 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 		}
 	} else {
 		d.PacketID = c.sess.NextID()
-		if full || early || held || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) {
+		if full || early || held || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) ||
+			c.holds(bt, len(bt.message.payload)) {
 			if c.b.noRoom() {
 				return DropQueueFull
 			}
@@ -281,7 +284,8 @@ func (c *conn) pump(bt *batch) {
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ns.role.holds(bt, d.QoS) {
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ns.role.holds(bt, d.QoS) ||
+			c.holds(bt, len(d.Message.Payload)) {
 			return
 		}
 		c.forward(bt, d)
@@ -351,7 +355,8 @@ func (c *conn) pull(bt *batch) {
 		sent := uint64(0)
 		for i := range ds {
 			d := &ds[i]
-			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) {
+			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) ||
+				d.State != store.Released && c.holds(bt, len(d.Message.Payload)) {
 				room = 0
 				break
 			}

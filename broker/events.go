@@ -35,6 +35,9 @@ type Events struct {
 	// Limited is called for each subscription that was refused with QuotaExceeded because of a
 	// limit.
 	Limited func(c *Client, filter string, cause error)
+	// Throttled is called if an Allowance delays or refuses messages: at most every 10 seconds for
+	// each client, and for each of ActionPublish and ActionReceive.
+	Throttled func(c *Client, a Action, cause error)
 	// Panicked is called after a panic that has closed at most one connection, while the broker
 	// continues. packet is the packet that was being handled. It is nil if there was none, or if it
 	// may contain secrets.
@@ -60,6 +63,7 @@ func Tee(observers ...Events) Events {
 		t.Dropped = tee3(t.Dropped, o.Dropped)
 		t.Denied = tee1(t.Denied, o.Denied)
 		t.Limited = tee3(t.Limited, o.Limited)
+		t.Throttled = tee3(t.Throttled, o.Throttled)
 		t.Panicked = tee4(t.Panicked, o.Panicked)
 		t.ClockSet = tee1(t.ClockSet, o.ClockSet)
 	}

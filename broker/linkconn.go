@@ -91,7 +91,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 // handlePublish does not hold the other broker to limits of this one that it cannot know.
 func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	pe, p := c.peer, &bt.publish
-	if err := c.decodePublish(frame, bt); err != nil {
+	if _, err := c.decodePublish(frame, bt); err != nil { // it has no Allowance
 		return err
 	}
 	if err := topic.ValidName(p.Topic); err != nil {

@@ -19,6 +19,7 @@ type Options struct {
 	Cluster       Cluster       // nil: the broker is alone; with one, the Store must have shards
 	Authenticator Authenticator // nil: the broker does not check who a client is
 	Authorizer    Authorizer    // nil: everything is allowed, see WithoutRules
+	Limiter       Limiter       // nil: only Limits apply
 	Interceptors  []Interceptor // asked in this order about each message that comes into the broker
 	// Deliveries are asked in this order about each message that a client is about to get. While
 	// there are none, they cost nothing. While there are some, the broker encodes a message for

@@ -139,10 +139,11 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 		subs = g.Members()
 	}
 	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
-		if bt.excludes(s.Key) {
+		// a client whose deliveries are limited must not slow down the publishers
+		if a := s.Key.allowed.Load(); bt.excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
 			return false
 		}
-		limit := bt.o.queueLimit()
+		limit := s.Key.queueLimit(bt.o)
 		if c := s.Key.conn.Load(); c != nil {
 			return bt.now.Sub(c.seenAt()) < time.Second && exceeds(c.waiting(), limit, 2)
 		}

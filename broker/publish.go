@@ -63,7 +63,8 @@ func (*server) handle(c *conn, frame []byte, bt *batch) error {
 // committed.
 func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	p := &bt.publish
-	if err := c.decodePublish(frame, bt); err != nil {
+	refused, err := c.decodePublish(frame, bt)
+	if err != nil {
 		return err
 	}
 	if err := c.checkPublish(p); err != nil {
@@ -77,6 +78,11 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 			return err
 		}
 	}
+	if refused {
+		c.dismiss(DropRefused, p.Topic)
+		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
+		return nil
+	}
 	if code, taken := c.admit(bt, p); code.Failed() || taken {
 		c.addAck(bt, p, digest, code)
 		return nil
@@ -84,28 +90,33 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	return c.routePublish(bt, p, digest)
 }
 
-// decodePublish decodes a packet into bt.publish, and counts it.
-func (c *conn) decodePublish(frame []byte, bt *batch) error {
+// decodePublish decodes a packet into bt.publish, and counts it. refused is as for pace.
+func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) {
 	p := &bt.publish
 	if err := p.Decode(c.version, frame); err != nil {
-		return err
+		return false, err
 	}
 	if err := c.sess.Resolve(p); err != nil {
 		if errors.Is(err, mqtt.TopicAliasInvalid) {
-			return byOption("max_topic_alias", c.ns.MaxTopicAlias, err)
+			return false, byOption("max_topic_alias", c.ns.MaxTopicAlias, err)
 		}
-		return err
+		return false, err
 	}
 	if bt.round != nil && bt.o.mayBlock(c.mount(bt, p.Topic), len(frame)) {
-		return errMayWait
+		return false, errMayWait
 	}
 	if p.QoS > 0 && c.mustRepeat() { // or this message would overtake the refused ones
-		return errSendAgain
+		return false, errSendAgain
+	}
+	if a := c.sub.allowed.Load(); a != nil {
+		if refused, err = c.pace(a, bt, len(frame)); err != nil {
+			return false, err
+		}
 	}
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
 	c.reportReceived(p)
-	return nil
+	return refused, nil
 }
 
 // acceptOnce reports whether bt.publish, at QoS 2, is new. It acknowledges a duplicate.
@@ -150,6 +161,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		bt.message.listener = c.client.StoredListener()
 	}
 	bt.load(p)
+	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)
 	bt.message.origin = c.ns.origin
 	if p.QoS > 0 || p.Retain {
 		c.b.mode.order(c, bt, p)
@@ -439,6 +451,7 @@ func (c *conn) handleDisconnect(frame []byte) error {
 		}
 		c.Lock() // for Traced.Connect
 		c.expiry = min(p.Properties.SessionExpiry, c.b.options.Load().maxSessionExpiry())
+		c.expiry = c.sub.allowed.Load().lower(CapSessionExpiry, c.expiry)
 		c.Unlock()
 	}
 	if p.Reason != mqtt.NormalDisconnection {

@@ -35,6 +35,7 @@ type subscriber struct {
 	// revoked holds the filters that the Authorizer has denied in a Recheck, without $share and the
 	// group. nil: none. They are not stored, so a restart forgets them.
 	revoked atomic.Pointer[filterSet]
+	allowed atomic.Pointer[allowed] // nil: no limits; only the holder of the session changes it
 }
 
 // ref returns the number of the session in the store. Zero: the session is not stored, and ends

@@ -263,7 +263,7 @@ func (s Session) QueueLimit() store.Limit {
 	if box := s.sub.mailbox.Load(); box != nil {
 		return box.limit(o)
 	}
-	return o.queueLimit()
+	return s.sub.queueLimit(o)
 }
 
 // CountStored returns exactly how many messages the store has for the session. It reads them all.

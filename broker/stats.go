@@ -20,7 +20,8 @@ const (
 	DropExpired  // its Message Expiry Interval passed while it waited
 	// the Authorizer forbids publishing it, or delivering it to this client
 	DropUnauthorized
-	// an Interceptor or a DeliveryFunc refused it, or its topic is too long after the mount point
+	// an Interceptor, a DeliveryFunc or an Allowance refused it, or its topic is too long after the
+	// mount point
 	DropRefused
 	DropOversize  // the publisher's payload is over MaxMessageSize
 	DropStoreFull // the message must be stored, and there is no room
@@ -250,6 +251,9 @@ func loseFrom[T string | []byte](b *Broker, id string, cause DropCause, topic T,
 func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T, from string) {
 	if t := to.tally(); t != nil {
 		t.Out.Dropped.Add(1)
+	}
+	if a := to.allowed.Load(); a != nil && cause == DropQueueFull {
+		a.overflowed(b.options.Load(), to)
 	}
 	loseFrom(b, to.clientID(), cause, topic, from)
 }

@@ -186,7 +186,7 @@ func (c *conn) mayAdd(bt *batch, filter string, shared bool) error {
 	if err := c.roomForFilter(bt, shared); err != nil && !c.sub.filters.has(filter) {
 		return err
 	}
-	return nil
+	return c.sub.allowed.Load().maySubscribe(bt, c.sub, filter)
 }
 
 func (c *conn) roomForFilter(bt *batch, shared bool) error {

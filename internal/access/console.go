@@ -135,9 +135,11 @@ func (c *Console) compile(text []byte) (use func(), _ error) {
 	}
 	return func() {
 		a := c.review.access
-		c.current.Store(&m)
 		a.extra = users
 		a.Authenticator.SetExtra(users)
+		if old := c.current.Swap(&m); old != nil && old.Rules == m.Rules {
+			return // sessions refer to their limits
+		}
 		a.dynamic.mu.Lock()
 		defer a.dynamic.mu.Unlock()
 		a.dynamic.extra = rules

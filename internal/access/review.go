@@ -63,7 +63,7 @@ func (r *Review) use(explain bool) {
 	r.access.Audit.Write("reload")
 	r.broker.RecheckLogins()
 	r.disconnectInvalid(explain)
-	r.broker.Recheck(nil)
+	r.recheckRules()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -75,6 +75,14 @@ func (r *Review) use(explain bool) {
 	var ctx context.Context
 	ctx, r.stop = context.WithCancel(context.Background())
 	r.running.Go(func() { r.recheck(ctx) })
+}
+
+// recheckRules applies the rules and the limits to the present sessions.
+func (r *Review) recheckRules() {
+	r.broker.Recheck(nil)
+	if r.access.Authorizer.HadLimits() {
+		r.broker.RecheckLimits()
+	}
 }
 
 // disconnectInvalid disconnects three kinds of clients: those whose user was removed or has another

@@ -87,7 +87,7 @@ func (a *Access) ShareUsers(
 // the rules do not allow any more, after they have changed.
 func (r *Review) Rules(explain bool) {
 	r.Users(explain)
-	r.broker.Recheck(nil)
+	r.recheckRules()
 }
 
 // LoadBans returns the part that reads the bans. It starts after the broker and the cluster.

@@ -205,6 +205,9 @@ func (e *explanation) text(a *unio.Answer) string {
 			}
 		}
 	}
+	if len(a.Limits) > 0 {
+		fmt.Fprintf(&b, "Its limits:\n  %s\n", strings.Join(a.Limits, "\n  "))
+	}
 	return b.String()
 }
 

@@ -19,7 +19,8 @@ type Options struct {
 // broker publishes below $SYS; the broker checks that before it calls the Authorizer. Set may be
 // called at any time.
 type Authorizer struct {
-	options atomic.Pointer[inForce]
+	options   atomic.Pointer[inForce]
+	hadLimits atomic.Bool
 }
 
 var _ broker.Authorizer = (*Authorizer)(nil)
@@ -33,7 +34,12 @@ func New(o Options) *Authorizer {
 
 // Set replaces all options. The new options apply from the next message on. They also apply to
 // connected clients and to messages that wait for delivery.
-func (a *Authorizer) Set(o Options) { a.options.Store(&inForce{Options: o}) }
+func (a *Authorizer) Set(o Options) {
+	a.options.Store(&inForce{Options: o})
+	if len(a.Limits()) > 0 {
+		a.hadLimits.Store(true)
+	}
+}
 
 // inForce holds the options of the last Set.
 type inForce struct {

@@ -32,6 +32,8 @@ type Model struct {
 	// Default returns the reason why an action is allowed or denied if no rule decides. If Default
 	// is nil, the reason is a general text.
 	Default func(broker.Action) string
+
+	limits []*Limit
 }
 
 // Rules is a compiled Model. Any number of goroutines may use it.

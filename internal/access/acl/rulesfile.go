@@ -115,12 +115,14 @@ func (p *rulesParser) statement(words []word) {
 		p.rule(first == "allow", words[1:])
 	case "group":
 		p.group(words[1:])
+	case "limit":
+		p.limit(words[1:])
 	case "combine":
 		p.combine(words[1:])
 	case "default":
 		p.setDefault(words[1:])
 	default:
-		p.wrong("expected allow, deny, group, default or combine, not %s", words[0].raw)
+		p.wrong("expected allow, deny, limit, group, default or combine, not %s", words[0].raw)
 	}
 }
 

@@ -64,6 +64,8 @@ type Answer struct {
 	// Files are the decisions of acl_file, rules_file and dynamic security, as far as the listener
 	// uses them. All of them must allow the request.
 	Files []acl.Explanation `json:"files,omitempty"`
+	// Limits are those of the client, with their places. Allow does not depend on their use.
+	Limits []string `json:"limits,omitempty"`
 }
 
 // Explain decides like a broker that is started with the configuration, and explains the decision.
@@ -115,6 +117,9 @@ func WithRules(
 		takeLogin(a.Client, b, l)
 	}
 	answer.judge(rules, a)
+	for _, limit := range rules.LimitsOf(a.Client) {
+		answer.Limits = append(answer.Limits, limit.String())
+	}
 	return answer, nil
 }
 

@@ -56,7 +56,7 @@ func (o *Observer) Events(packets bool) broker.Events {
 	e := broker.Events{
 		Opened: o.opened, Connected: o.connected, Refused: o.refused, Disconnected: o.disconnected,
 		Subscribed: o.subscribed, Unsubscribed: o.unsubscribed, Limited: o.limited,
-		Dropped: o.dropped, Panicked: o.panicked, ClockSet: o.clockSet,
+		Dropped: o.dropped, Panicked: o.panicked, ClockSet: o.clockSet, Throttled: o.throttled,
 	}
 	if o.why != nil {
 		e.Denied = o.denied
@@ -283,6 +283,13 @@ func (o *Observer) limited(c *broker.Client, filter string, cause error) {
 	if ok, _ := o.limits.enter(time.Now(), denial{client: c.ID, topic: cause.Error()}); ok {
 		o.event(LevelWarning, c, o.find.OfLimit(cause), filter,
 			fmt.Sprintf("Denied subscribe of client %s to '%s': %v.", name(c), filter, cause))
+	}
+}
+
+func (o *Observer) throttled(c *broker.Client, a broker.Action, cause error) {
+	if ok, _ := o.limits.enter(time.Now(), denial{client: c.ID, topic: cause.Error()}); ok {
+		r := o.find.OfThrottling(a, cause)
+		o.event(LevelNotice, c, r, "", fmt.Sprintf("Client %s is limited: %s.", name(c), r.Text))
 	}
 }
 

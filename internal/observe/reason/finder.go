@@ -95,6 +95,14 @@ func (f *Finder) OfLimit(err error) *Reason {
 	return r
 }
 
+// OfThrottling returns the reason for broker.Events.Throttled.
+func (f *Finder) OfThrottling(a broker.Action, err error) *Reason {
+	r := &Reason{Event: Limited, Cause: a.String()}
+	f.explain(r, err, "")
+	r.Code = 0 // a client that waits is told nothing
+	return r
+}
+
 // explain sets what an error says. text is for an error without details.
 func (f *Finder) explain(r *Reason, err error, text string) {
 	if r.Text = Details(err); r.Text == "" {

@@ -22,7 +22,7 @@ const (
 	Subscribed   Event = "subscribed"
 	Unsubscribed Event = "unsubscribed"
 	Denied       Event = "denied"  // the rules forbid what the client wants to do
-	Limited      Event = "limited" // a limit forbids a subscription
+	Limited      Event = "limited" // a limit forbids a subscription, or acts on messages
 	Dropped      Event = "dropped" // a message was not delivered, or not accepted
 	Fault        Event = "fault"   // an error in the broker itself
 )
@@ -109,7 +109,7 @@ var drops = [broker.DropCauses]struct {
 		text: "the rules do not allow the message", code: mqtt.NotAuthorized,
 	},
 	broker.DropRefused: {
-		text: "a part of the broker has refused the message, or its topic is too long",
+		text: "a limit or a part of the broker has refused the message, or its topic is too long",
 		code: mqtt.NotAuthorized,
 	},
 	broker.DropOversize: {

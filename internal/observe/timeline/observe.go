@@ -27,6 +27,9 @@ func (t *Timeline) Observe(
 		Limited: func(c *broker.Client, f string, cause error) {
 			t.note(c, find.OfLimit(cause), f)
 		},
+		Throttled: func(c *broker.Client, a broker.Action, cause error) {
+			t.note(c, find.OfThrottling(a, cause), "")
+		},
 		Dropped: func(clientID string, cause broker.DropCause, topic string) {
 			t.note(&broker.Client{ID: clientID}, find.OfDrop(cause), topic)
 		},

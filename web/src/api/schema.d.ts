@@ -817,6 +817,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/limits": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List each node's limits, and how often they have acted */
+        get: operations["list-limits"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/listeners": {
         parameters: {
             query?: never;
@@ -1594,6 +1611,24 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        ActiveLimit: {
+            file: string;
+            /**
+             * Format: int64
+             * @description how often it has delayed or refused something since the rules were loaded
+             */
+            hits: number;
+            /** @description with its conditions */
+            limit: string;
+            /** Format: int64 */
+            line: number;
+            node?: string;
+        };
+        ActiveLimitList: {
+            items: components["schemas"]["ActiveLimit"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+        };
         AuditRecord: {
             address: string;
             /** @description the target, and what has changed */
@@ -2120,6 +2155,7 @@ export interface components {
             client: string;
             files?: components["schemas"]["RuleExplanation"][];
             limit?: string;
+            limits?: string[];
             listener: string;
             login?: string;
             option?: string;
@@ -6681,6 +6717,65 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["LastSeenList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-limits": {
+        parameters: {
+            query?: {
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
+                node?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ActiveLimitList"];
                 };
             };
             /** @description Unauthorized */

@@ -11,6 +11,7 @@ export function Explained({ a }: { a: Answer }) {
       {a.reason && <p>{a.reason}{a.option && <span className="faint"> {a.option} {a.limit}</span>}</p>}
       {a.login && <p className="muted">{a.login}</p>}
       {a.files?.map((d, i) => <RuleDecision key={i} by={d} />)}
+      {a.limits?.map((l) => <p key={l} className="muted">Limit: <code>{l}</code></p>)}
     </div>
   )
 }

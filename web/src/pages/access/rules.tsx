@@ -6,6 +6,7 @@ import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
+import { Limits } from './limits'
 import { RulesEditor } from './ruleseditor'
 import { RulesText } from './rulestext'
 
@@ -33,6 +34,7 @@ export function Rules() {
                       )}
                 </Panel>
               )}
+          <Limits />
           {items.map((f) => (
             <Panel key={f.file} title={<span className="mono">{f.file}</span>} aside={<span className="faint">{f.option}</span>}>
               <RulesText file={f.file} text={f.text} />

@@ -12,6 +12,7 @@ const example = `# The first rule that matches decides. %u is the user name, %c 
 # allow read,write  topic=devices/%u/#
 # allow read        user=dashboard  topic=devices/#
 # deny  read,write  topic=devices/#
+# limit messages=100/s
 
 # Without this line, all else is denied.
 default allow

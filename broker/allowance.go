@@ -1,0 +1,200 @@
+package broker
+
+import (
+	"cmp"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A Limiter limits what single clients, or groups of them, may use.
+type Limiter interface {
+	// Allowance returns the limits of a client that has logged in, or nil. It must not wait.
+	Allowance(c *Client, mountPoint string) Allowance
+}
+
+// An Allowance has the limits of one session, from a login until the next one. Any goroutine may
+// call its methods, also with a lock held, so they must not wait. Their errors wrap the reason code
+// for the client.
+type Allowance interface {
+	// Enter counts the connection and the session, or refuses them. old is the Allowance that it
+	// replaces, or nil. With force, the client was accepted before.
+	Enter(old Allowance, force bool) error
+	// Leave says that the connection has ended, and End that the Allowance has, with or without
+	// Enter.
+	Leave()
+	End()
+	// Take charges for an ActionPublish, ActionReceive or ActionSubscribe of size bytes. The error
+	// says which limit is reached. It comes with a time after which to ask again, or else
+	// refuses. MessageRateTooHigh disconnects a publisher.
+	Take(a Action, size int, now time.Time, p Patience) (time.Duration, error)
+	// Cap returns a maximum, or 0 for none. Exceeded returns the error for going beyond it.
+	Cap(Cap) int64
+	Exceeded(Cap) error
+}
+
+// Patience says what can happen to a request beyond a rate.
+type Patience uint8
+
+// The kinds of Patience.
+const (
+	NoWait   Patience = iota // it is refused
+	MayWait                  // it waits, or is refused
+	MustWait                 // it waits, or the client is disconnected
+)
+
+// Cap names an option that an Allowance lowers.
+type Cap uint8
+
+// The caps. Times are in seconds.
+const (
+	CapPacketSize Cap = iota
+	CapQueue          // messages
+	CapSubscriptions
+	CapSessionExpiry
+	CapKeepAlive
+	CapMessageExpiry
+	CapDeliveries // not 0 if Take limits ActionReceive
+	caps
+)
+
+// allowed is the Allowance of a session.
+type allowed struct {
+	Allowance
+	client *Client
+	caps   [caps]int64
+	told   [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
+	wakes  atomic.Bool           // a timer will send what waits
+	wait   time.Duration         // until the next PUBLISH may be handled; only the reader uses it
+}
+
+// allowance may return nil.
+func (b *Broker) allowance(c *Client, mountPoint string) *allowed {
+	l := b.options.Load().Limiter
+	if l == nil {
+		return nil
+	}
+	found := l.Allowance(c, mountPoint)
+	if found == nil {
+		return nil
+	}
+	a := &allowed{Allowance: found, client: c}
+	for k := range caps {
+		a.caps[k] = a.Cap(k)
+	}
+	return a
+}
+
+// exceeds reports whether n is beyond a cap. a may be nil.
+func (a *allowed) exceeds(k Cap, n int64) bool { return a != nil && a.caps[k] > 0 && n > a.caps[k] }
+
+// lower returns n, or its cap. a may be nil.
+func (a *allowed) lower(k Cap, n uint32) uint32 {
+	if a.exceeds(k, int64(n)) {
+		return uint32(a.caps[k])
+	}
+	return n
+}
+
+// expire lowers a Message Expiry Interval. a may be nil.
+func (a *allowed) expire(has *bool, expiry *uint32) {
+	if a != nil && a.caps[CapMessageExpiry] > 0 &&
+		(!*has || int64(*expiry) > a.caps[CapMessageExpiry]) {
+		*has, *expiry = true, uint32(a.caps[CapMessageExpiry])
+	}
+}
+
+// enter is Enter in place of the session's Allowance. a may be nil. The caller holds sub.
+func (a *allowed) enter(sub *subscriber, force bool) error {
+	if a == nil {
+		return nil
+	}
+	if old := sub.allowed.Load(); old != nil {
+		return a.Enter(old.Allowance, force)
+	}
+	return a.Enter(nil, force)
+}
+
+// allow replaces the Allowance of the session by a, which may be nil. The caller holds s.
+func (s *subscriber) allow(a *allowed) {
+	if old := s.allowed.Swap(a); old != nil {
+		old.End()
+	}
+}
+
+// queueLimit returns the limit for the queue of a client's session.
+func (s *subscriber) queueLimit(o *Options) store.Limit {
+	l := o.queueLimit()
+	if a := s.allowed.Load(); a != nil {
+		if n := int(a.caps[CapQueue]); n > 0 && (l.Messages <= 0 || n < l.Messages) {
+			l.Messages = n
+		}
+	}
+	return l
+}
+
+// applyCaps lowers what CONNECT has asked for, and tells the client.
+func (c *conn) applyCaps(a *allowed, connack *mqtt.Connack) error {
+	out := &connack.Properties
+	if c.version < mqtt.V5 {
+		out = new(mqtt.Properties)
+	}
+	if a.exceeds(CapKeepAlive, cmp.Or(int64(c.client.KeepAlive), math.MaxUint16)) {
+		if c.version < mqtt.V5 {
+			return a.Exceeded(CapKeepAlive)
+		}
+		c.useKeepAlive(uint16(a.caps[CapKeepAlive]))
+		out.SetServerKeepAlive(c.client.KeepAlive)
+	}
+	if n := a.lower(CapSessionExpiry, c.expiry); n != c.expiry {
+		c.Lock() // for Traced.Connect
+		c.expiry = n
+		c.Unlock()
+		out.SetSessionExpiry(n)
+	}
+	out.SetMaximumPacketSize(a.lower(CapPacketSize, out.MaximumPacketSize))
+	if w := c.will(); w != nil {
+		if a.exceeds(CapPacketSize, int64(len(w.Message.Payload)+len(w.Message.Properties))) {
+			return a.Exceeded(CapPacketSize)
+		}
+		a.expire(&w.HasExpiry, &w.Expiry)
+	}
+	return nil
+}
+
+// RecheckLimits asks the Limiter again about all sessions whose client is known. Call it after the
+// limits have changed. Nobody is disconnected, and what CONNACK has told a client stays. It may
+// wait for sessions that are being taken over.
+func (b *Broker) RecheckLimits() {
+	b.rechecks.Add(1)
+	for s := range b.Sessions() {
+		if b.registry.hold(s.sub) {
+			b.recheckLimits(s.sub)
+			b.registry.release(s.sub)
+		}
+	}
+}
+
+// recheckLimits replaces the Allowance of a session that the caller holds.
+func (b *Broker) recheckLimits(sub *subscriber) {
+	var a *allowed
+	c, old := sub.conn.Load(), sub.allowed.Load()
+	if old != nil {
+		a = b.allowance(old.client, sub.mountPoint())
+	} else if c != nil && c.ns.hasClients() {
+		a = b.allowance(c.client, sub.mountPoint())
+	}
+	if a != nil {
+		if a.caps[CapPacketSize] = 0; old != nil {
+			a.caps[CapPacketSize] = old.caps[CapPacketSize]
+		}
+		_ = a.enter(sub, true) // which refuses nothing
+		if c == nil {
+			a.Leave()
+		}
+	}
+	sub.allow(a)
+}

@@ -1,0 +1,132 @@
+package broker
+
+import (
+	"errors"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// This file applies the rates of an Allowance.
+
+const (
+	// minWait lets a fast client do more than one message per wake-up.
+	minWait = 5 * time.Millisecond
+	// maxWait is shorter than any keep alive, and lets a client notice new limits.
+	maxWait = 500 * time.Millisecond
+	// tellAfter is the number of seconds between two Events.Throttled about the same.
+	tellAfter = 10
+)
+
+// take is Take, and reports a limit that acts.
+func (a *allowed) take(
+	bt *batch, action Action, size int, p Patience,
+) (time.Duration, error) {
+	wait, err := a.Take(action, size, bt.now, p)
+	if err != nil {
+		a.tell(bt.o, bt.second, action, err)
+	}
+	if wait > 0 {
+		wait = min(max(wait, minWait), maxWait)
+	}
+	return wait, err
+}
+
+func (a *allowed) tell(o *Options, second int64, action Action, cause error) {
+	if next := a.told[action].Load(); second >= next && o.Events.Throttled != nil &&
+		a.told[action].CompareAndSwap(next, second+tellAfter) {
+		o.Events.Throttled(a.client, action, cause)
+	}
+}
+
+// overflowed reports that the queue of the session is full, if that is because of its cap.
+func (a *allowed) overflowed(o *Options, sub *subscriber) {
+	if sub.queueLimit(o) != o.queueLimit() {
+		a.tell(o, clock.Steady(time.Now()).Unix(), ActionReceive, a.Exceeded(CapQueue))
+	}
+}
+
+// pace charges for bt.publish. The packet may have to wait, end the connection, or be refused.
+// Before v5 a refusal would look like an acknowledgement, so the packet waits instead.
+func (c *conn) pace(a *allowed, bt *batch, size int) (refused bool, err error) {
+	p := MayWait
+	if c.version < mqtt.V5 && bt.publish.QoS > 0 {
+		p = MustWait
+	}
+	a.wait, err = a.take(bt, ActionPublish, size, p)
+	switch {
+	case a.wait > 0:
+		return false, errMayWait
+	case err == nil || errors.Is(err, mqtt.MessageRateTooHigh):
+		return false, err
+	}
+	return true, nil
+}
+
+// awaitTurn stops the reader after pace. Meanwhile TCP slows down the client. It reports whether
+// the connection is still open.
+func (c *conn) awaitTurn() bool {
+	a := c.sub.allowed.Load()
+	due := a == nil
+	if !due {
+		defer time.AfterFunc(a.wait, func() {
+			c.Lock()
+			defer c.Unlock()
+			due = true
+			c.unpause()
+		}).Stop()
+	}
+	c.pause(func() bool { return !due || c.overloaded() })
+	return c.closeCause() == nil
+}
+
+// holds reports whether a delivery of size bytes must wait; then pump is called later. Otherwise it
+// is charged. The caller holds the lock of c.
+func (c *conn) holds(bt *batch, size int) bool {
+	a := c.sub.allowed.Load()
+	return a != nil && a.holds(c, bt, size)
+}
+
+func (a *allowed) holds(c *conn, bt *batch, size int) bool {
+	if a.caps[CapDeliveries] == 0 {
+		return false
+	}
+	wait, _ := a.take(bt, ActionReceive, size, MustWait) // which has reported it
+	if wait > 0 && !a.wakes.Swap(true) {
+		time.AfterFunc(wait, func() {
+			a.wakes.Store(false)
+			bt := c.b.newBatch()
+			defer bt.finish(nil)
+			c.fetch(bt)
+		})
+	}
+	return wait > 0
+}
+
+// sheds is holds for bt.message at QoS 0, which is dropped instead.
+func (c *conn) sheds(bt *batch) bool {
+	a := c.sub.allowed.Load()
+	return a != nil && a.sheds(bt)
+}
+
+func (a *allowed) sheds(bt *batch) bool {
+	if a.caps[CapDeliveries] == 0 {
+		return false
+	}
+	_, err := a.take(bt, ActionReceive, len(bt.message.payload), NoWait)
+	return err != nil
+}
+
+// maySubscribe charges for a subscription. a may be nil.
+func (a *allowed) maySubscribe(bt *batch, sub *subscriber, filter string) error {
+	if a == nil {
+		return nil
+	}
+	if n, _ := sub.filters.count(); a.exceeds(CapSubscriptions, int64(n)+1) &&
+		!sub.filters.has(filter) {
+		return a.Exceeded(CapSubscriptions)
+	}
+	_, err := a.Take(ActionSubscribe, 0, bt.now, NoWait)
+	return err
+}

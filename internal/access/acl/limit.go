@@ -1,0 +1,107 @@
+package acl
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+)
+
+// Quantity is what a Limit is about.
+type Quantity uint8
+
+// The quantities: rates, then numbers that clients share, then those of a single client.
+const (
+	Messages Quantity = iota
+	Bytes
+	Deliveries
+	DeliveredBytes
+	Subscribes
+	Connects
+	Connections
+	Sessions
+	Subscriptions
+	PacketSize
+	Queue
+	SessionExpiry
+	KeepAlive
+	MessageExpiry
+	SubscriptionTime
+	Quantities // their number
+)
+
+var quantityNames = [Quantities]string{
+	"messages", "bytes", "deliveries", "delivered_bytes", "subscribes", "connects", "connections",
+	"sessions", "subscriptions", "packet_size", "queue", "session_expiry", "keepalive",
+	"message_expiry", "subscription_time",
+}
+
+// String returns the key in a limit line.
+func (q Quantity) String() string { return quantityNames[q] }
+
+// IsRate reports whether the quantity is per time.
+func (q Quantity) IsRate() bool { return q <= Connects }
+
+// The values of per and over.
+const (
+	PerClient  = "client"
+	PerUser    = "user"
+	PerAddress = "address"
+
+	Wait       = "wait"
+	Refuse     = "refuse"
+	Disconnect = "disconnect"
+)
+
+// A Limit is one quantity of a limit line.
+type Limit struct {
+	Of        Quantity
+	Per, Over string
+	Max       int64   // seconds for a time; the burst for a rate
+	Rate      float64 // per second
+	Text      string  // such as messages=10/s per=client
+	// ID stays the same over reloads and on all nodes, while conditions and values do.
+	ID   string
+	Line *Rule        // with its place and conditions
+	Hits atomic.Int64 // how often it has acted
+}
+
+// String returns the limit with its place.
+func (l *Limit) String() string {
+	return fmt.Sprintf("%s, %s:%d", l.Text, l.Line.File, l.Line.Line)
+}
+
+// LimitsOf returns the limits of a client: of each file, the first line that fits for each quantity
+// and per.
+func (a *Authorizer) LimitsOf(c *broker.Client) (all []*Limit) {
+	for _, r := range a.options.Load().rules(c.Listener) {
+		if len(r.model.limits) == 0 {
+			continue
+		}
+		f, first := newFacts(c, r.model.Groups), len(all)
+		for _, l := range r.model.limits {
+			same := func(o *Limit) bool { return o.Of == l.Of && o.Per == l.Per }
+			if !slices.ContainsFunc(all[first:], same) && l.Line.concerns(f) {
+				all = append(all, l)
+			}
+		}
+	}
+	return all
+}
+
+// Limits returns the limits of all files.
+func (a *Authorizer) Limits() (all []*Limit) {
+	o := a.options.Load()
+	files := slices.Concat(append(slices.Collect(maps.Values(o.Listeners)), o.Rules)...)
+	slices.SortFunc(files, func(x, y *Rules) int { return cmp.Compare(x.model.Name, y.model.Name) })
+	for _, r := range slices.Compact(files) {
+		all = append(all, r.model.limits...)
+	}
+	return all
+}
+
+// HadLimits reports whether there are limits, or ever were.
+func (a *Authorizer) HadLimits() bool { return a.hadLimits.Load() }

@@ -1,0 +1,55 @@
+package limit
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/metrics"
+)
+
+// ActiveLimit is a limit on one node.
+type ActiveLimit struct {
+	File  string `json:"file"`
+	Line  int    `json:"line"`
+	Limit string `json:"limit" doc:"with its conditions"`
+	Hits  int64  `json:"hits" doc:"how often it has delayed or refused something since the rules were loaded"`
+	Node  string `json:"node,omitempty"`
+}
+
+// Routes adds the list of limits, and what the nodes ask each other.
+func (l *Limiter) Routes(a *admin.API, m *fanout.Machines) {
+	l.join(m)
+	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/limits", "list-limits",
+		"Settings", "List each node's limits, and how often they have acted"),
+		fanout.ListOfAll(m, "limits", l.list, func(a *ActiveLimit, node string) { a.Node = node }))
+}
+
+func (l *Limiter) list() (all []ActiveLimit) {
+	for _, limit := range l.rules.Limits() {
+		all = append(all, ActiveLimit{
+			File: limit.Line.File, Line: limit.Line.Line, Limit: limit.ID, Hits: limit.Hits.Load(),
+		})
+	}
+	return all
+}
+
+// Metrics returns how often limits have acted.
+func (l *Limiter) Metrics() []metrics.Metric {
+	m := metrics.Metric{
+		Name: "unio_limit_hits_total", Kind: metrics.Counter, Labels: []string{"limit"},
+		Help: "Requests and messages that a limit line has delayed or refused, by its key.",
+	}
+	return []metrics.Metric{metrics.NewSource(l.rules.Limits).Metric(m,
+		func(all []*acl.Limit, add metrics.Adder) {
+			for q := range acl.Quantities {
+				if n := l.hits[q].Load(); n > 0 ||
+					slices.ContainsFunc(all, func(limit *acl.Limit) bool { return limit.Of == q }) {
+					add(float64(n), q.String())
+				}
+			}
+		})}
+}

@@ -1,0 +1,97 @@
+package limit
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/fanout"
+)
+
+// maxShared is how many buckets a node tells the others about: those that it uses most.
+const maxShared = 10_000
+
+// usage has the part of its limit that a node uses or wants of each bucket, by key.
+type usage = map[uint64]float64
+
+// sharing is what the nodes know of each other. A node that does not answer uses nothing.
+type sharing struct {
+	machines *fanout.Machines
+	question *fanout.Question[struct{}, usage]
+	last     time.Time // of exchange
+	own      atomic.Pointer[usage]
+	others   atomic.Pointer[map[uint64][]float64] // in ascending order
+}
+
+func (s *sharing) join(m *fanout.Machines) {
+	s.machines = m
+	s.question = fanout.Add(m, "limit-usage",
+		func(context.Context, struct{}) (usage, error) { return *s.own.Load(), nil })
+}
+
+func (s *sharing) elsewhere(key uint64) []float64 { return (*s.others.Load())[key] }
+
+// room returns how many connections or sessions a bucket may count on this node.
+func (s *sharing) room(b *bucket) float64 {
+	room := b.max
+	for _, part := range s.elsewhere(b.key) {
+		room -= math.Round(part * b.max)
+	}
+	return room
+}
+
+// exchange measures what this node uses, and asks the others.
+func (l *Limiter) exchange(now time.Time) {
+	shared := func(limit *acl.Limit) bool { return limit.Per != acl.PerClient }
+	if l.machines.Here() == "" || !slices.ContainsFunc(l.rules.Limits(), shared) {
+		return
+	}
+	l.mu.Lock()
+	all := slices.Collect(maps.Values(l.buckets))
+	l.mu.Unlock()
+	own := make(usage)
+	for _, b := range all {
+		if !b.shared {
+			continue
+		}
+		if part := b.use(now, now.Sub(l.last), l.elsewhere(b.key)); part > 0 {
+			own[b.key] = part
+		}
+	}
+	if len(own) > maxShared {
+		byUse := func(a, b uint64) int { return cmp.Compare(own[b], own[a]) }
+		for _, key := range slices.SortedFunc(maps.Keys(own), byUse)[maxShared:] {
+			delete(own, key)
+		}
+	}
+	l.last = now
+	l.own.Store(&own)
+	l.ask()
+}
+
+func (s *sharing) ask() {
+	ctx, cancel := context.WithTimeout(context.Background(), 800*time.Millisecond)
+	defer cancel()
+	ctx = admin.WithCaller(ctx, new(admin.Caller))
+	found, _ := s.question.Ask(ctx, struct{}{}, "") // the answers that came in time count
+	if found == nil {
+		return
+	}
+	others := make(map[uint64][]float64)
+	for _, a := range found.All {
+		if a.Node == s.machines.Here() {
+			continue
+		}
+		for key, part := range a.Value {
+			others[key] = append(others[key], part)
+			slices.Sort(others[key])
+		}
+	}
+	s.others.Store(&others)
+}

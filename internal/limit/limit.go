@@ -1,0 +1,149 @@
+// Package limit enforces the limit lines of the rules. It is the broker's Limiter.
+//
+// A session has an allowance, which refers to a bucket for each of its rates and counts. Clients of
+// one user or address share buckets. No message waits for another node: the nodes tell each other
+// once a second what they use (cluster.go).
+//
+// The lock order is allowance, Limiter, bucket.
+package limit
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// maxIdle is how many buckets without a session are kept until they are full again, so that
+// connecting again gains nothing.
+const maxIdle = 100_000
+
+// Limiter is the part of a server that enforces limits.
+type Limiter struct {
+	broker  *broker.Broker
+	rules   *acl.Authorizer
+	hits    [acl.Quantities]atomic.Int64
+	limited atomic.Pointer[func(*broker.Client, string, error)] // the broker's event
+	tending part.Periodic
+	sharing
+
+	mu      sync.Mutex
+	buckets map[uint64]*bucket
+	idle    map[*bucket]bool
+	timed   map[*allowance]bool // connected clients with a subscription_time
+}
+
+// New returns the Limiter of a server.
+func New(b *broker.Broker, rules *acl.Authorizer) *Limiter {
+	l := &Limiter{
+		broker: b, rules: rules, buckets: make(map[uint64]*bucket), idle: make(map[*bucket]bool),
+		timed: make(map[*allowance]bool),
+	}
+	l.others.Store(new(map[uint64][]float64))
+	l.own.Store(new(usage))
+	return l
+}
+
+// Prepare implements part.Part.
+func (*Limiter) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part.
+func (l *Limiter) Start() error {
+	l.tending.Start(time.Second, func() {
+		now := time.Now()
+		l.sweep(now)
+		l.endSubscriptions(now)
+		l.exchange(now)
+	})
+	return nil
+}
+
+// Close implements part.Part.
+func (l *Limiter) Close(context.Context) error {
+	l.tending.Stop()
+	return nil
+}
+
+// AddHooks makes the broker ask the Limiter.
+func (l *Limiter) AddHooks(o *broker.Options) {
+	o.Limiter = l
+	l.limited.Store(new(o.Events.Limited))
+}
+
+// keyOf returns the key of a client's bucket. It is the same on all nodes, and a client cannot
+// choose a name that has the key of another.
+func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
+	owner := mountPoint + "\x00" + c.ID
+	switch limit.Per {
+	case acl.PerUser:
+		owner = mountPoint + "\x00" + c.Username
+	case acl.PerAddress:
+		network, _ := c.IP().Prefix(min(c.IP().BitLen(), 64)) // clients without one share a bucket
+		owner = network.String()
+	}
+	sum := sha256.Sum256([]byte(limit.ID + "\x00" + owner))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// acquire returns a bucket, which the caller must release.
+func (l *Limiter) acquire(key uint64, limit *acl.Limit) *bucket {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := l.buckets[key]
+	if b == nil {
+		b = &bucket{
+			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate,
+			shared: limit.Per != acl.PerClient, at: time.Now(), share: fairShare(l.elsewhere(key)),
+		}
+		l.buckets[key] = b
+	}
+	b.users++
+	delete(l.idle, b)
+	return b
+}
+
+func (l *Limiter) release(b *bucket) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b.users--; b.users > 0 {
+		return
+	}
+	if b.isFull(time.Now()) {
+		delete(l.buckets, b.key)
+		return
+	}
+	for other := range l.idle { // a random one makes room
+		if len(l.idle) < maxIdle {
+			break
+		}
+		l.forget(other)
+	}
+	l.idle[b] = true
+}
+
+func (l *Limiter) forget(b *bucket) {
+	delete(l.idle, b)
+	delete(l.buckets, b.key)
+}
+
+// sweep forgets idle buckets that are full. It looks at a sample, because logins wait meanwhile.
+func (l *Limiter) sweep(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	left := maxIdle / 20
+	for b := range l.idle {
+		if b.isFull(now) {
+			l.forget(b)
+		}
+		if left--; left == 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package limit
+
+import (
+	"fmt"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/mqtt"
+)
+
+var reasons = [acl.Quantities]string{
+	acl.Messages: "it publishes too fast", acl.Bytes: "it publishes too fast",
+	acl.Deliveries: "it gets messages too fast", acl.DeliveredBytes: "it gets messages too fast",
+	acl.Subscribes: "it subscribes too fast", acl.Connects: "it connects too often",
+	acl.Connections: "too many connections", acl.Sessions: "too many sessions",
+	acl.Subscriptions: "too many subscriptions", acl.PacketSize: "a packet is too large",
+	acl.Queue: "its queue is full", acl.KeepAlive: "its keep alive is too long",
+	acl.SubscriptionTime: "the time of the subscription is over",
+}
+
+// errorOf says that a limit acts. A client may read it, so it names no file.
+func errorOf(l *acl.Limit) error {
+	code := mqtt.QuotaExceeded
+	switch {
+	case l.Over == acl.Disconnect:
+		code = mqtt.MessageRateTooHigh
+	case l.Of == acl.Connects:
+		code = mqtt.ConnectionRateExceeded
+	case l.Of == acl.PacketSize:
+		code = mqtt.PacketTooLarge
+	case l.Of == acl.KeepAlive: // as for max_keepalive
+		code = mqtt.ClientIdentifierNotValid
+	}
+	return &broker.OptionError{
+		Option: "limit", Limit: l.Text, Err: fmt.Errorf("%s: %w", reasons[l.Of], code),
+	}
+}
