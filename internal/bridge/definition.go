@@ -81,15 +81,16 @@ func (d Definition) confine() error {
 			return wrong(option, "expected the name %s", o.Name)
 		case strings.HasSuffix(option, "file"), option == "bridge_capath":
 			return wrong(option, "expected no file: give its text in ca_pem, cert_pem or key_pem")
-		case option == "local_clientid", option == "bridge_reload_type":
+		case option == "local_clientid", option == "local_cleansession",
+			option == "bridge_reload_type":
 			return wrong(option, "only bridges of the configuration file have it")
 		case strings.ContainsAny(d.Options[option], "\r\n"):
 			return wrong(option, "expected one line")
 		}
 	}
 	switch {
-	case d.Options["address"] == "":
-		return wrong("address", "expected HOST:PORT")
+	case d.Options["address"] == "" || strings.ContainsAny(d.Options["address"], "/@"):
+		return wrong("address", "expected HOST:PORT, without a scheme or a user")
 	case len(d.Topics) == 0 || strings.ContainsAny(strings.Join(d.Topics, ""), "\r\n"):
 		return wrong("topic", "expected lines such as: sensors/# out 1")
 	case strings.HasPrefix(d.Options["notification_topic"], "$"):
@@ -108,7 +109,7 @@ func (d Definition) text(name string) (lines []string, files map[string]string) 
 		}
 		lines = append(lines, option+" "+value)
 	}
-	lines = append(lines, "local_clientid "+sessionOf(name))
+	lines = append(lines, "local_clientid "+sessionOf(name), "local_cleansession false")
 	for _, topic := range d.Topics {
 		lines = append(lines, "topic "+topic)
 	}

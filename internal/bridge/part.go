@@ -190,7 +190,7 @@ func (s *Bridges) apply() error {
 		next[b.Name] = b
 	}
 	for name, b := range s.running {
-		_, keep := needed[b.cfg.LocalClientID]
+		keep := needed[b.cfg.LocalClientID]
 		switch cfg := next[name]; {
 		case reflect.DeepEqual(cfg, b.cfg):
 		case cfg == nil || cfg.ReloadNow || b.cfg.reach.Confined || b.status.now() != Connected:

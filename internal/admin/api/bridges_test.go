@@ -100,7 +100,8 @@ func withClientCertificates(t *testing.T) (*desk, bridge.Definition) {
 	testenv.WriteFile(t, dir+"/key", key)
 	return start(t, func(cfg *config.Config) {
 			l := cfg.Listeners[0]
-			l.Path, l.Address, l.Port, l.TLS.RequireCertificate = "", "127.0.0.1", uint16(port), true
+			l.Path, l.Address, l.Port = "", "127.0.0.1", uint16(port)
+			l.TLS.RequireCertificate = true
 			l.TLS.CAFile, l.TLS.CertFile, l.TLS.KeyFile = dir+"/crt", dir+"/crt", dir+"/key"
 			cfg.Listeners = append(cfg.Listeners, l)
 		}), far(fmt.Sprint("127.0.0.1:", port),
@@ -142,7 +143,8 @@ func TestABridgeKeepsItsQueueThroughChangesAndExport(t *testing.T) {
 	})
 	d.do("PUT", "/bridges/b", far("127.0.0.1:1"), nil)
 	d.connect("pub").Publish("up/1", "x", 1)
-	d.do("PUT", "/bridges/b", far("127.0.0.1:2", "remote_clientid", "other"), nil)
+	d.do("PUT", "/bridges/b",
+		far("127.0.0.1:2", "remote_clientid", "other", "cleansession", "true"), nil)
 	cfg.Bridges = servertest.Configure(t, d.export()["bridges.conf"]).Bridges
 	if err := d.Reload(&cfg); err != nil {
 		t.Fatal(err)
