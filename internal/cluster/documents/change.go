@@ -29,7 +29,7 @@ func (k *Keeper) Change(
 ) (ok bool, err error) {
 	ctx, cancel := context.WithTimeout(k.stop, changeTime)
 	defer cancel()
-	for {
+	for retry := false; ; retry = true {
 		k.mu.Lock()
 		e := k.entries[path]
 		if e == nil || k.changes == nil {
@@ -49,6 +49,9 @@ func (k *Keeper) Change(
 		err = k.changes.Change(ctx, replica.Change{
 			Name: name, Kind: replica.Replace, Version: d.Version, Data: next,
 		})
+		if retry && errors.Is(err, replica.ErrTooFew) { // a quorum has just accepted another one
+			return true, files.ErrBusy
+		}
 		if err != nil && !errors.Is(err, replica.ErrOutdated) {
 			return true, explain(err)
 		}
