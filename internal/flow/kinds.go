@@ -36,7 +36,8 @@ func Products() []sink.Product {
 	all := slices.Concat(http.Products(), sql.Products(), kafka.Products(), redis.Products(),
 		nats.Products(), amqp.Products(), aws.Products())
 	for i := range all {
-		all[i].Connector = append(all[i].Connector, sink.ProxyKey)
+		all[i].Connector = append(all[i].Connector, sink.ProxyKey,
+			sink.Optional("proxy_password", "Proxy password", "").Hidden())
 	}
 	return all
 }

@@ -122,7 +122,8 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	if file.sum != now.file.sum {
 		if err := now.breaks(now.made, file); err != nil {
 			file.Close()
-			return p, config.Errors{}.Add(fmt.Errorf("first change in the console %w", err),
+			return p, config.Errors{}.Add(
+				fmt.Errorf("in the console, first change or delete %w", err),
 				at.File, at.Line, "flow_file")
 		}
 	}

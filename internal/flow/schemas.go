@@ -2,6 +2,7 @@ package flow
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,7 +41,7 @@ func (s *Flows) Definitions() Definitions {
 	return Definitions{m.Schemas, m.Validations}
 }
 
-// Inactive says which of them flow_file has made unusable while the broker was down.
+// Inactive says which of them flow_file has replaced, or made unusable.
 func (s *Flows) Inactive() []error { return s.current.Load().broken }
 
 // SetSchema adds a schema, or replaces it.
@@ -140,14 +141,14 @@ func (now *inForce) compile(m *made, file *source) (base *source, each []*source
 		if d == now.made.Schemas[name] && file == now.file && old != file.Schemas[name] {
 			base.Schemas[name] = old
 		} else if compiled, err := d.compile(name, file); err != nil {
-			broken = append(broken, fmt.Errorf("the schema %s: %w", name, err))
+			broken = append(broken, unusable("schema", name, err))
 		} else {
 			base.Schemas[name] = compiled
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Validations)) {
 		if from, err := m.validation(name, base); err != nil {
-			broken = append(broken, fmt.Errorf("the validation %s: %w", name, err))
+			broken = append(broken, unusable("validation", name, err))
 		} else {
 			each = append(each, from)
 		}
@@ -155,11 +156,22 @@ func (now *inForce) compile(m *made, file *source) (base *source, each []*source
 	return base, each, broken
 }
 
-// breaks returns an error about something of m that works now, but would not with a file.
+var errReplaced = errors.New("flow_file has one with this name")
+
+// unusable says why something that an operator has made does not go with a file.
+func unusable(kind, name string, err error) error {
+	if errors.Is(err, ErrInFile) {
+		err = errReplaced
+	}
+	return fmt.Errorf("the %s %s: %w", kind, name, err)
+}
+
+// breaks returns an error about something of m that works now, but would not with a file. The file
+// may replace schemas and validations.
 func (now *inForce) breaks(m *made, file *source) error {
 	base, _, broken := now.compile(m, file)
 	for _, err := range broken {
-		if !slices.ContainsFunc(now.broken,
+		if !errors.Is(err, errReplaced) && !slices.ContainsFunc(now.broken,
 			func(e error) bool { return e.Error() == err.Error() }) {
 			return err
 		}
@@ -169,7 +181,7 @@ func (now *inForce) breaks(m *made, file *source) error {
 			continue
 		}
 		if err := m.check(name, base); err != nil {
-			return fmt.Errorf("the flow %s: %w", name, err)
+			return unusable("flow", name, err)
 		}
 	}
 	return nil

@@ -140,3 +140,22 @@ func TestARestartStaysPendingOverReloads(t *testing.T) {
 	}
 	d.shows("/problems", "pid_file has changed")
 }
+
+func TestAFileTakesAValidationOverAtAReload(t *testing.T) {
+	t.Parallel()
+	var cfg config.Config
+	d := start(t, func(c *config.Config) { cfg = *c })
+	d.do("PUT", "/schemas/s", flow.SchemaDefinition{Type: "json", Text: "false"}, nil)
+	d.do("PUT", "/validations/v",
+		flow.ValidationDefinition{SQL: `SELECT * FROM "in"`, Schema: "s"}, nil)
+	cfg.FlowFile = filepath.Join(t.TempDir(), "flows.toml")
+	testenv.WriteFile(t, cfg.FlowFile, d.export()["flows.toml"])
+	if err := d.Reload(&cfg); err != nil {
+		t.Fatal(err)
+	}
+	d.do("DELETE", "/schemas/s", nil, nil)
+	d.do("DELETE", "/validations/v", nil, nil)
+	if code := d.connect("c").Publish("in", "1", 1); code != mqtt.PayloadFormatInvalid {
+		t.Errorf("got %v", code)
+	}
+}

@@ -109,7 +109,7 @@ var drops = [broker.DropCauses]struct {
 		text: "the rules do not allow the message", code: mqtt.NotAuthorized,
 	},
 	broker.DropRefused: {
-		text: "a limit or a part of the broker has refused the message, or its topic is too long",
+		text: "a validation, a limit or a hook has refused the message, or its topic is too long",
 		code: mqtt.NotAuthorized,
 	},
 	broker.DropOversize: {

@@ -8,7 +8,7 @@ import { Modal } from '../../ui/modal'
 import { Name } from '../../ui/name'
 import { mistakeOf } from '../flows/kinds'
 import { named } from '../flows/queries'
-import { optionsOf, pems, plain, presets, withField, type Options } from './presets'
+import { optionsOf, pems, plain, presets, topicsOf, withField, type Options } from './presets'
 import { Report } from './report'
 
 type Props = { name?: string; old?: Schemas['BridgeDefinition']; taken?: string[]; close: () => void }
@@ -26,7 +26,7 @@ export function BridgeDialog({ name: first = '', old, taken = [], close }: Props
   const send = useMutation({
     mutationFn: async (save: boolean) => {
       const { topic = '', more = '', ...options } = form
-      const request = { ...named(name), body: { options: optionsOf(more, options), topics: topic.split('\n'), withheld } }
+      const request = { ...named(name), body: { options: optionsOf(more, options), topics: topicsOf(topic), withheld } }
       if (!save) {
         return body(api.POST('/api/v1/bridges/{id}/test-draft', request))
       }

@@ -38,3 +38,7 @@ export function optionsOf(text: string, given: Options): Options {
   }
   return Object.fromEntries(all)
 }
+
+// topicsOf also reads lines that are pasted from unio.conf.
+export const topicsOf = (text: string): string[] =>
+  text.split('\n').map((line) => line.replace(/^\s*topic\s+(?!\s|(in|out|both)(\s|$))/, ''))

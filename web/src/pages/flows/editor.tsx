@@ -1,13 +1,12 @@
 import { useMutation } from '@tanstack/react-query'
-import { useBlocker } from '@tanstack/react-router'
 import { useRef, useState } from 'react'
 import { api, told, type Schemas } from '../../api/client'
 import { useAddress } from '../../app/where'
 import { Button } from '../../ui/button'
-import { Confirm } from '../../ui/confirm'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
 import { say } from '../../ui/toast'
+import { Unsaved } from '../../ui/unsaved'
 import { ActionFields } from './actionfields'
 import type { Draft } from './draft'
 import { DryRun } from './dryrun'
@@ -22,7 +21,6 @@ export function Editor({ old, saved, fixed, draft }: Props) {
   const [name, setName] = useState(old)
   const [flow, setFlow] = useState(saved)
   const unsaved = useRef(false)
-  const leaving = useBlocker({ shouldBlockFn: () => unsaved.current, enableBeforeUnload: () => unsaved.current, withResolver: true })
   const change = (to: Partial<typeof flow>) => {
     unsaved.current = !fixed
     setFlow({ ...flow, ...to })
@@ -87,11 +85,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
         </form>
       </Panel>
       <DryRun sql={flow.sql} profile={profile} draft={draft} />
-      {leaving.status === 'blocked' && (
-        <Confirm title="Discard your changes?" action="Discard" onConfirm={leaving.proceed} onClose={leaving.reset}>
-          <p>The flow is not saved.</p>
-        </Confirm>
-      )}
+      <Unsaved when={() => unsaved.current} />
     </div>
   )
 }

@@ -17,7 +17,7 @@ type Props = { form: readonly Key[]; keys: Keys; error?: Error | null; onChange:
 // KeyFields has a field for each key of a form. Other keys stay as they are.
 export function KeyFields({ form, keys, error, onChange }: Props) {
   return form.map(({ key, label, example, required, secret }) => {
-    const set = (text: string) => onChange({ ...keys, [key]: valueOf(text, example) })
+    const set = (text: string) => onChange({ ...keys, [key]: valueOf(key === 'url' || key === 'proxy' ? text.trim() : text, example) })
     const long = textOf(example).length > 15
     return (
       <div key={key} className={long || label.length > 25 ? 'wide' : ''}>
