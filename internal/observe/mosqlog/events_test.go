@@ -306,8 +306,8 @@ func TestPacketsAreNotObservedWithoutDebug(t *testing.T) {
 			"Opened Connected Refused Disconnected Subscribed Unsubscribed Dropped Limited " +
 				"Panicked ClockSet",
 		},
-		{config.LogDebug, false, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Panicked ClockSet"},
-		{config.LogNotice, true, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Panicked ClockSet"},
+		{config.LogDebug, false, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Throttled Panicked ClockSet"},
+		{config.LogNotice, true, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Throttled Panicked ClockSet"},
 	} {
 		o := NewObserver(slog.New(New(io.Discard, config.Log{Types: test.types})), finder, true)
 		e := reflect.ValueOf(o.Events(test.soon))
