@@ -304,7 +304,7 @@ func TestPacketsAreNotObservedWithoutDebug(t *testing.T) {
 		{
 			config.LogNotice, false,
 			"Opened Connected Refused Disconnected Subscribed Unsubscribed Dropped Limited " +
-				"Panicked ClockSet",
+				"Throttled Panicked ClockSet",
 		},
 		{config.LogDebug, false, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Throttled Panicked ClockSet"},
 		{config.LogNotice, true, "Opened Connected Refused Disconnected Subscribed Unsubscribed Received Sent Dropped Limited Throttled Panicked ClockSet"},
