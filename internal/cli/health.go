@@ -53,7 +53,7 @@ ready.`,
 				fmt.Fprintln(cmd.ErrOrStderr(), why)
 				return nil
 			}
-			if err := probe(ctx, cfg); err != nil && (file != "" || !answersAtSocket(ctx)) {
+			if err := probe(ctx, cfg); err != nil && (file != "" || !listensElsewhere(ctx, err)) {
 				return exit.With(exit.Failure, fmt.Errorf("the broker is not responding: %w", err))
 			}
 			if ready {
@@ -70,8 +70,12 @@ ready.`,
 	return cmd
 }
 
-// answersAtSocket reports whether a broker answers at one of the default admin sockets.
-func answersAtSocket(ctx context.Context) bool {
+// listensElsewhere reports whether the probe has found no listener, but a broker answers at one of
+// the default admin sockets. A listener that accepts and then fails is not healthy.
+func listensElsewhere(ctx context.Context, probed error) bool {
+	if e, ok := errors.AsType[*net.OpError](probed); !ok || e.Op != "dial" {
+		return false
+	}
 	_, err := operator.PID(ctx, load, "")
 	return err == nil
 }
