@@ -31,6 +31,16 @@ func (s *Server) Reload(cfg *config.Config) error {
 	return err
 }
 
+// ReloadRefused lists a problem until the next Reload succeeds. Call it if the configuration files
+// could not be read, or Reload has refused them.
+func (s *Server) ReloadRefused() {
+	const text = "the last reload was refused, so the files are not in force, and a restart may " +
+		"fail: 'unio reload' says why"
+	if old := s.pending.Load(); !slices.Contains(*old, text) {
+		s.pending.CompareAndSwap(old, new(append(slices.Clip(*old), text)))
+	}
+}
+
 var errNotRunning = errors.New("unio: the server does not run")
 
 // change calls f, which changes what is in force, while nothing else does so. It does not wait for

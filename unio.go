@@ -149,6 +149,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
 		first: cfg,
 	}
+	find.Broker = s.broker
 	s.pending.Store(new([]string))
 	s.make()
 	s.cluster.Recall(cfg, s.documents())

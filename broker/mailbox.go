@@ -171,7 +171,9 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	b.timers.set(sub, time.Time{})
 	sub.away.Store(nil)
 	sub.old.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
-	sub.mailbox.Store(m)
+	if sub.mailbox.Swap(m) == nil {
+		b.counters.mailboxes.Add(1)
+	}
 	if before != nil && before.full.CompareAndSwap(true, false) {
 		b.fullMailboxes.Add(-1)
 	}
@@ -276,6 +278,7 @@ func (m *mailbox) release() bool {
 	if !m.sub.mailbox.CompareAndSwap(m, nil) {
 		return false
 	}
+	m.b.counters.mailboxes.Add(-1)
 	m.b.mode.attendance(m.sub)
 	if m.full.CompareAndSwap(true, false) {
 		m.b.fullMailboxes.Add(-1)

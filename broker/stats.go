@@ -49,6 +49,7 @@ type Stats struct {
 	// These are the numbers at this moment.
 	Connections         int64 // connected clients
 	Sessions            int64 // connected or not
+	Mailboxes           int64 // those of them that a Consumer or a Link has open
 	Subscriptions       int64 // including shared ones
 	SharedSubscriptions int64
 	Retained            int64 // messages
@@ -101,6 +102,7 @@ const PacketTypes = 16
 
 type counters struct {
 	connections, connectionsMax, sessions, unaccepted atomic.Int64
+	mailboxes                                         atomic.Int64
 	waiting                                           atomic.Int64 // see Broker.AddWaiting
 	accepted, connects, refused, probes               atomic.Int64
 	expired, panics, tapLost                          atomic.Int64
@@ -139,6 +141,7 @@ func (b *Broker) Stats() Stats {
 	s := Stats{
 		Connections:         n.connections.Load(),
 		Sessions:            n.sessions.Load(),
+		Mailboxes:           n.mailboxes.Load(),
 		Subscriptions:       int64(b.index.Len()),
 		SharedSubscriptions: n.shared.Load(),
 		Retained:            int64(b.retained.Len()) + b.cluster.names.elsewhere().Messages,

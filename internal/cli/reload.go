@@ -11,6 +11,7 @@ func (p *process) reload() error {
 	p.log.Info("Reloading config.")
 	err := p.tryReload()
 	if err != nil {
+		p.server.ReloadRefused()
 		logError(p.log.Logger, err)
 		p.log.Error("The configuration was not reloaded: the previous one stays active.")
 	}

@@ -137,7 +137,9 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 // DeleteFlow removes a flow, with the messages that wait for it and its dead letters.
 func (s *Flows) DeleteFlow(name string) error {
 	return s.edit(func(m *made, file *source) error {
-		delete(m.Paused, name)
+		if file.Flows[name] == nil {
+			delete(m.Paused, name)
+		}
 		return remove(m.Flows, name, file.Flows[name] != nil)
 	})
 }

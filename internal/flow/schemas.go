@@ -180,7 +180,10 @@ func (now *inForce) breaks(m *made, file *source) error {
 		if f := now.flows[name]; f == nil || f.definition == nil || f.problem != nil {
 			continue
 		}
-		if err := m.check(name, base); err != nil {
+		if err := m.check(name, base); errors.Is(err, ErrInFile) {
+			return fmt.Errorf("%w. Or restart: then the file's flow takes over the queue",
+				unusable("flow", name, err))
+		} else if err != nil {
 			return unusable("flow", name, err)
 		}
 	}

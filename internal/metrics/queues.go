@@ -22,7 +22,6 @@ type queues struct {
 type waiting struct {
 	messages, bytes int64
 	nearlyFull      int64 // queues
-	internal        int64 // sessions
 }
 
 const (
@@ -67,7 +66,6 @@ func (q *queues) rest(d time.Duration) bool {
 
 func (w *waiting) add(s broker.Session) {
 	if s.Internal() {
-		w.internal++
 		return
 	}
 	queue, err := s.Queue()

@@ -95,8 +95,5 @@ func (s *sample) plainSubscriptions() int64 { return max(s.Subscriptions-s.Share
 
 // offlineClients is disconnected without the sessions of bridges and flows.
 func (s *sample) offlineClients() int64 {
-	if s.queues == nil {
-		return s.disconnected()
-	}
-	return max(s.disconnected()-s.queues.internal, 0)
+	return max(s.disconnected()-s.Mailboxes, 0)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -153,4 +154,22 @@ func TestABridgeKeepsItsQueueThroughChangesAndExport(t *testing.T) {
 	d.do("DELETE", "/bridges/b", nil, nil)
 	d.refused(d.operator, "DELETE", "/bridges/b", "in_file")
 	d.shows("/bridges", `"queue":1,`)
+}
+
+func TestWhatABridgeDropsIsAProblemOfTheBridge(t *testing.T) {
+	t.Parallel()
+	_, b := withClientCertificates(t)
+	d := start(t, allowLoopback)
+	d.do("PUT", "/rules/console", api.ConsoleRules{Text: "allow write topic=#"}, nil)
+	b.Options["local_username"] = "ann"
+	d.do("PUT", "/bridges/denied", b, nil)
+	d.do("PUT", "/bridges/full", far("127.0.0.1:1", "bridge_max_queued_messages", "1"), nil)
+	if n := d.Broker().Stats().Mailboxes; n != 2 {
+		t.Errorf("%d mailboxes", n)
+	}
+	for range 2 {
+		d.connect("pub").Publish("up/1", "", 1)
+	}
+	d.shows("/problems", "see local_username")
+	d.shows("/problems", "the queue of the bridge or flow is full")
 }

@@ -139,6 +139,8 @@ func TestARestartStaysPendingOverReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.shows("/problems", "pid_file has changed")
+	d.ReloadRefused()
+	d.shows("/problems", "the last reload was refused")
 }
 
 func TestAFileTakesAValidationOverAtAReload(t *testing.T) {

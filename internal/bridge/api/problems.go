@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/bridge"
@@ -29,6 +30,9 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 		case b.Rejected > 0:
 			found.Count = int(b.Rejected)
 			found.Text = b.Address + " has rejected messages since startup"
+		case b.Dropped[broker.DropUnauthorized.String()] > 0:
+			found.Count = int(b.Dropped[broker.DropUnauthorized.String()])
+			found.Text = "it has dropped messages that the rules do not allow: see local_username"
 		default:
 			continue
 		}

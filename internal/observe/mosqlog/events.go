@@ -300,12 +300,14 @@ const dropPeriod = 10 * time.Minute
 func (o *Observer) dropped(clientID string, cause broker.DropCause, topic string) {
 	if cause == broker.DropQueueFull && o.takes(LevelNotice) {
 		if ok, _ := o.drops.enter(time.Now(), denial{client: clientID}); ok {
-			o.event(LevelNotice, &broker.Client{ID: clientID}, o.find.OfDrop(cause), topic,
+			o.event(LevelNotice, &broker.Client{ID: clientID}, o.find.OfDropFor(clientID, cause),
+				topic,
 				"Outgoing messages are being dropped for client "+clientID+".")
 		}
 	}
 	if o.takes(LevelDebug) {
-		o.event(LevelDebug, &broker.Client{ID: clientID}, o.find.OfDrop(cause), topic,
+		o.event(LevelDebug, &broker.Client{ID: clientID}, o.find.OfDropFor(clientID, cause),
+			topic,
 			fmt.Sprintf("Dropped message for %s ('%s'): %s", clientID, topic, cause))
 	}
 }

@@ -13,7 +13,11 @@ import (
 )
 
 // A Finder finds the reasons of events. Any number of goroutines may use it.
-type Finder struct{ inForce atomic.Pointer[settings] }
+type Finder struct {
+	// Broker tells mailboxes from clients. It may be nil.
+	Broker  *broker.Broker
+	inForce atomic.Pointer[settings]
+}
 
 // settings are what a Finder needs of a configuration.
 type settings struct {
@@ -61,6 +65,21 @@ func (f *Finder) Use(cfg *config.Config) {
 
 // OfDrop returns the reason for a cause of broker.Events.Dropped.
 func (f *Finder) OfDrop(cause broker.DropCause) *Reason { return &f.inForce.Load().drops[cause] }
+
+// OfDropFor is OfDrop for a session. The queue of a bridge or a flow has a limit of its own.
+func (f *Finder) OfDropFor(clientID string, cause broker.DropCause) *Reason {
+	if cause == broker.DropQueueFull && f.Broker != nil {
+		if s, ok := f.Broker.Session(clientID, ""); ok && s.Internal() {
+			return &mailboxFull
+		}
+	}
+	return f.OfDrop(cause)
+}
+
+var mailboxFull = Reason{
+	Event: Dropped, Cause: Word(broker.DropQueueFull),
+	Text: "the queue of the bridge or flow is full",
+}
 
 // OfRefusal returns the reason for the error of broker.Events.Refused.
 func (f *Finder) OfRefusal(err error) *Reason {

@@ -31,7 +31,7 @@ func (t *Timeline) Observe(
 			t.note(c, find.OfThrottling(a, cause), "")
 		},
 		Dropped: func(clientID string, cause broker.DropCause, topic string) {
-			t.note(&broker.Client{ID: clientID}, find.OfDrop(cause), topic)
+			t.note(&broker.Client{ID: clientID}, find.OfDropFor(clientID, cause), topic)
 		},
 		Denied: func(a broker.Access) { t.denied(a, why) },
 		Panicked: func(c *broker.Client, _ any, _, _ []byte) {

@@ -13,7 +13,7 @@ export function Tiles({ now }: { now: Now }) {
         note={now.offline_clients ? `and ${exact(now.offline_clients)} offline` : ''} />
       <Tile
         name="Queued" value={known(now.queue_messages, short)} to="/clients" search={{ sort: '-queued' }}
-        note={now.queue_bytes ? bytes(now.queue_bytes) : 'messages in queues'} />
+        note={`${now.queue_bytes ? bytes(now.queue_bytes) : 'messages'} for clients`} />
       <Tile
         name="Latency, p99" value={known(now.delivery_p99, brief)} note="to subscribers" />
       <Tile name="Retained" value={known(now.retained_user_messages, short)} to="/retained" note={`${bytes(now.retained_bytes ?? 0)} with $SYS`} />
