@@ -155,6 +155,24 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	})
 }
 
+// Congested reports whether a connected client that would get a message has half of its queue yet
+// to take. A program with a backlog can then wait before it publishes more.
+func (b *Broker) Congested(m *store.Message) bool {
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	bt.use(m)
+	bt.resetRouting()
+	b.match(bt)
+	congested := func(s topic.Subscription[*subscriber]) bool {
+		c := s.Key.conn.Load()
+		return c != nil && c.ns.hasClients() && exceeds(c.waiting(), s.Key.queueLimit(bt.o), 2)
+	}
+	return slices.ContainsFunc(bt.matches.Subs, congested) ||
+		slices.ContainsFunc(bt.matches.Groups, func(g *topic.Group[*subscriber]) bool {
+			return slices.ContainsFunc(g.Members(), congested)
+		})
+}
+
 // reconnectTime is how long a backlog waits for a client that has left, or whose session has moved.
 const reconnectTime = 3 * time.Second
 

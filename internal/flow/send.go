@@ -41,6 +41,7 @@ func (w *worker) attempt(all []*job) {
 // which the target has all results. The others get their error.
 func (w *worker) try(a *flowfile.Action, all []*job) (sent []*job) {
 	if _, ok := a.Action.(*publisher); ok {
+		w.awaitSubscribers(all)
 		for i, err := range inParts(all, len(all), sink.IsPermanent, w.publish) {
 			all[i].err = err
 		}

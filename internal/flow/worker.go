@@ -47,7 +47,8 @@ type worker struct {
 	jobs     pipe.Pipe[*job]
 	todo     []*job
 	refused  refused
-	failures int // attempts in a row
+	failures int       // attempts in a row
+	resumed  time.Time // when it last stood still
 
 	ctx  context.Context // after its end, no attempt begins
 	last context.Context // ends the last attempt
@@ -57,19 +58,22 @@ type worker struct {
 }
 
 func (w *worker) run() {
+	w.resumed = time.Now()
 	for w.take(); w.ctx.Err() == nil; w.take() {
 		if w.r.f.s.current.Load().made.Paused[w.r.f.name] {
 			clock.Sleep(w.ctx, openRetry)
+			w.resumed = time.Now()
 			continue
 		}
 		if err := w.r.f.checkRights(); err != nil { // somebody may mend the rules
 			w.failing("waits", err)
 			clock.Sleep(w.ctx, openRetry)
+			w.resumed = time.Now()
 			continue
 		}
 		if w.refused.waiting {
 			w.probe()
-		} else if _, err := w.step(len(w.todo)); err != nil {
+		} else if _, err := w.step(w.due()); err != nil {
 			w.retryLater(err)
 		}
 		w.review()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/uniomq/unio/config"
@@ -159,5 +160,25 @@ func TestAFileTakesAValidationOverAtAReload(t *testing.T) {
 	d.do("DELETE", "/validations/v", nil, nil)
 	if code := d.connect("c").Publish("in", "1", 1); code != mqtt.PayloadFormatInvalid {
 		t.Errorf("got %v", code)
+	}
+}
+
+func TestAResumedFlowDoesNotOverrunASubscriber(t *testing.T) {
+	t.Parallel()
+	const n = 3000
+	d := start(t, nil)
+	d.setFlow("f", `SELECT payload FROM "in"`, flow.Keys{"topic": "out", "payload": "${payload}"})
+	d.do("POST", "/flows/f/pause", nil, nil)
+	pub, sub := d.connect("pub"), d.connect("sub")
+	sub.Subscribe("out", 1)
+	for i := range n {
+		pub.Publish("in", strconv.Itoa(i), 1)
+	}
+	d.do("POST", "/flows/f/resume", nil, nil)
+	for i := range n {
+		p := sub.Message()
+		if sub.Acknowledge(p); string(p.Payload) != strconv.Itoa(i) {
+			t.Fatalf("got %s, want %d", p.Payload, i)
+		}
 	}
 }

@@ -1,0 +1,49 @@
+package flow
+
+import (
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
+)
+
+// What has queued up while a flow stood still is republished at the pace of the subscribers. Later
+// messages never wait, so a slow subscriber cannot hold a flow up for good.
+
+const (
+	backlogBatch = 50 // the batches of all workers fit into half of a default queue
+	backlogPoll  = 5 * time.Millisecond
+	// backlogPatience is how long a subscriber may take to make room, before the pacing ends.
+	backlogPatience = 5 * time.Second
+)
+
+// inBacklog reports whether a message is to be republished, and came while the worker stood still.
+func (w *worker) inBacklog(j *job) bool {
+	_, publishes := w.r.a.Action.(*publisher)
+	return publishes && w.accepted(j).Before(w.resumed)
+}
+
+// due returns how many messages the next attempt may have.
+func (w *worker) due() int {
+	if len(w.todo) > backlogBatch && w.inBacklog(w.todo[0]) {
+		return backlogBatch
+	}
+	return len(w.todo)
+}
+
+// awaitSubscribers waits until they have room for the results of some messages.
+func (w *worker) awaitSubscribers(all []*job) {
+	if len(all) == 0 || !w.inBacklog(all[0]) {
+		return
+	}
+	began := time.Now()
+	for _, j := range all {
+		for _, r := range j.records {
+			for w.inBacklog(j) && w.r.f.s.o.Broker.Congested(r.(*store.Message)) {
+				if !clock.Sleep(w.ctx, backlogPoll) || time.Since(began) > backlogPatience {
+					w.resumed = time.Time{}
+				}
+			}
+		}
+	}
+}
