@@ -65,7 +65,7 @@ func (c *conn) pace(a *allowed, bt *batch, size int) (refused bool, err error) {
 }
 
 // awaitTurn stops the reader after pace. Meanwhile TCP slows down the client. It reports whether
-// the connection is still open.
+// the input is still to be handled.
 func (c *conn) awaitTurn() bool {
 	a := c.sub.allowed.Load()
 	due := a == nil
@@ -78,7 +78,31 @@ func (c *conn) awaitTurn() bool {
 		}).Stop()
 	}
 	c.pause(func() bool { return !due || c.overloaded() })
-	return c.closeCause() == nil
+	if a != nil && !c.Stopped() && c.closeCause() != nil { // a write has failed
+		clock.Sleep(c.b.ctx, a.wait)
+	}
+	if c.Stopped() || c.b.ctx.Err() != nil {
+		c.dismissInput()
+		return false
+	}
+	return true
+}
+
+// dismissInput counts the QoS 0 messages that were read, and will not be handled. The client sends
+// the others again.
+func (c *conn) dismissInput() {
+	defer c.Keep(nil, 0)
+	var p mqtt.Publish
+	for in := c.Join(nil); len(in) > 0; {
+		frame, rest, err := c.version.Split(in, mqtt.MaxPacketSize)
+		if in = rest; frame == nil || err != nil {
+			return
+		}
+		if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && p.Decode(c.version, frame) == nil &&
+			p.QoS == 0 {
+			c.dismiss(DropRefused, p.Topic)
+		}
+	}
 }
 
 // holds reports whether a delivery of size bytes must wait; then pump is called later. Otherwise it

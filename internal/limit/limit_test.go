@@ -300,3 +300,20 @@ func TestAWrongLimitLineSaysWhatIsExpected(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingMessagesArriveOrAreCounted(t *testing.T) {
+	t.Parallel()
+	run(t, "limit messages=1/s", func(s *site) {
+		flood(s.connect("pub", 0), "b", 10, 0)
+		synctest.Wait()
+		pub, sub := s.connect("pub", 0), s.connect("sub", 0)
+		s.equal("drops at a takeover", s.broker.Stats().Dropped[broker.DropRefused], 9)
+		sub.Subscribe("a", 0)
+		pub.Subscribe("a", 0) // so that a write fails
+		flood(pub, "a", 5, 0)
+		leave(pub)
+		for i := range 5 {
+			s.equal("message", string(sub.Message().Payload), i)
+		}
+	})
+}

@@ -109,7 +109,7 @@ func (l *Limit) setValue(text, burst string) error {
 	case l.Of > Sessions && l.Per != PerClient:
 		return fmt.Errorf("expected %s in a line with per=client", l.Of)
 	case l.Of.IsRate():
-		form = "a rate above 0, such as 10/s, 64k/m or 1G/h"
+		form = "a rate in whole numbers, such as 10/s, 64k/m or 1G/h"
 		if n, period, _ := strings.Cut(text, "/"); timeUnits[period] > 0 {
 			l.Max = amount(n, numberUnits, maxRate)
 			l.Rate = float64(l.Max) / float64(timeUnits[period])
