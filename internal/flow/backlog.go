@@ -36,6 +36,9 @@ func (w *worker) awaitSubscribers(all []*job) {
 	if len(all) == 0 || !w.inBacklog(all[0]) {
 		return
 	}
+	for w.committing.Load() > 0 && w.ctx.Err() == nil { // until then no stored queue counts them
+		clock.Sleep(w.ctx, time.Millisecond)
+	}
 	began := time.Now()
 	for _, j := range all {
 		for _, r := range j.records {

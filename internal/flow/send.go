@@ -169,12 +169,17 @@ func (w *worker) commit(all []*job, publish []*store.Message) error {
 		u.Settle[i] = j.delivery
 		size += j.size
 	}
+	w.committing.Add(1)
 	err := w.c.Commit(u, func(err error) {
+		w.committing.Add(-1)
 		w.room.Release(size)
 		if err != nil {
 			w.fail(err)
 		}
 	})
+	if err != nil {
+		w.committing.Add(-1)
+	}
 	switch {
 	case errors.Is(err, broker.ErrMailboxClosed):
 		w.fail(err)

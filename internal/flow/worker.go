@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -44,11 +45,12 @@ type worker struct {
 	c      *broker.Consumer
 	room   *semaphore.Weighted
 	// room limits them, so a worker that retries holds no other. nil only wakes the worker.
-	jobs     pipe.Pipe[*job]
-	todo     []*job
-	refused  refused
-	failures int       // attempts in a row
-	resumed  time.Time // when it last stood still
+	jobs       pipe.Pipe[*job]
+	todo       []*job
+	refused    refused
+	failures   int          // attempts in a row
+	resumed    time.Time    // when it last stood still
+	committing atomic.Int32 // units that are not durable yet
 
 	ctx  context.Context // after its end, no attempt begins
 	last context.Context // ends the last attempt

@@ -166,13 +166,20 @@ func TestAFileTakesAValidationOverAtAReload(t *testing.T) {
 func TestAResumedFlowDoesNotOverrunASubscriber(t *testing.T) {
 	t.Parallel()
 	const n = 3000
-	d := start(t, nil)
+	d := start(t, func(c *config.Config) {
+		c.Persistence, c.PersistenceLocation = true, t.TempDir()
+	})
 	d.setFlow("f", `SELECT payload FROM "in"`, flow.Keys{"topic": "out", "payload": "${payload}"})
 	d.do("POST", "/flows/f/pause", nil, nil)
 	pub, sub := d.connect("pub"), d.connect("sub")
 	sub.Subscribe("out", 1)
 	for i := range n {
-		pub.Publish("in", strconv.Itoa(i), 1)
+		pub.Send(&mqtt.Publish{
+			Topic: []byte("in"), Payload: []byte(strconv.Itoa(i)), QoS: 1, PacketID: uint16(i + 1),
+		})
+	}
+	for range n {
+		servertest.Expect[*mqtt.Ack](pub)
 	}
 	d.do("POST", "/flows/f/resume", nil, nil)
 	for i := range n {

@@ -31,8 +31,12 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 			add(adminapi.SeverityError, 1, s.Problem)
 		}
 		if s.Paused {
-			add(adminapi.SeverityWarning, 0, "it is paused: its queues grow, and a restart loses "+
-				"their QoS 0 messages unless store_qos0 is set")
+			queued := 0
+			for _, a := range s.Actions {
+				queued += a.Queue
+			}
+			add(adminapi.SeverityWarning, queued, "it is paused: its queues grow, and a restart "+
+				"loses their QoS 0 messages unless store_qos0 is set")
 		}
 		if s.Letters > 0 {
 			add(adminapi.SeverityWarning, s.Letters, "it has dead letters")
