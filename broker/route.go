@@ -124,6 +124,9 @@ func (bt *batch) use(s *store.Message) {
 // [MQTT-3.3.2-6].
 func (bt *batch) remaining(m *store.Message) uint32 {
 	left := bt.b.expires(m, bt.date) - bt.date
+	if m.Accepted != 0 {
+		left = min(left, m.Expires-m.Accepted) // the message may be younger than the batch
+	}
 	return uint32(min(max(left+999, 0)/1000, math.MaxUint32)) // somebody may set the clock back
 }
 
