@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/api"
@@ -18,7 +19,16 @@ import (
 // backup returns a backup that the machine makes.
 func (m *machine) backup() []byte {
 	m.t.Helper()
-	return []byte(m.text("/backup"))
+	r, err := m.admin.Backup(m.t.Context())
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer r.Close()
+	all, err := io.ReadAll(r)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return all
 }
 
 // expectRetained checks that a new subscriber gets the message of publish.

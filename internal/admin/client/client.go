@@ -24,6 +24,10 @@ import (
 // headerTimeout is how long a broker may take to begin an answer.
 const headerTimeout = 30 * time.Second
 
+// backupTimeout replaces it for a backup: the broker first verifies its whole store, and fetches
+// the shards of other nodes.
+const backupTimeout = time.Hour
+
 // Client asks one broker.
 type Client struct {
 	http          *http.Client
@@ -184,6 +188,15 @@ func (c *Client) Ready(ctx context.Context) error {
 		return StartingError(why)
 	}
 	return fmt.Errorf("the broker is not ready: %s", why)
+}
+
+// Backup returns a backup, which the caller reads and closes.
+func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	t := c.http.Transport.(*http.Transport).Clone()
+	t.ResponseHeaderTimeout, t.DisableKeepAlives = backupTimeout, true
+	slow := *c
+	slow.http = &http.Client{Transport: t, CheckRedirect: c.http.CheckRedirect}
+	return slow.Open(ctx, http.MethodGet, "/backup", nil, nil)
 }
 
 // StartingError is the error of Ready for a broker that starts. It says what that waits for.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +55,7 @@ up the broker that runs on this host.`,
 func (f *storeFlags) backUp(cmd *cobra.Command, w io.Writer) error {
 	if f.configFile == "" && f.folder == "" {
 		return new(operator.Target).Ask(f.load, "", func(c *client.Client) error {
-			r, err := c.Open(cmd.Context(), http.MethodGet, "/backup", nil, nil)
+			r, err := c.Backup(cmd.Context())
 			if err != nil {
 				return err
 			}
