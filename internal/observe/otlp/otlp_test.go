@@ -275,9 +275,15 @@ func TestSpansThatFindNoRoomAreCounted(t *testing.T) {
 	}
 	c.answers = []int{http.StatusBadRequest, http.StatusServiceUnavailable}
 	c.mu.Unlock()
+	testenv.Until(t, "the queue is empty", func() bool { // Close would cancel a slow request
+		sent, lost := s.Counts()
+		return sent+lost >= n
+	})
 	if err := s.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	sent, lost := s.Counts()
 	if sent+lost != n || sent != int64(len(c.spans)) || sent == 0 {
 		t.Errorf("%d spans are sent, %d lost, and %d have arrived", sent, lost, len(c.spans))
