@@ -24,10 +24,10 @@ test: ## run the quick tests, which need only Go
 	go test ./...
 
 # With the race detector, Pebble's search for a flipped bit takes minutes: fullsize has it.
-# internal/arch only reads the source.
+# internal/arch only reads the source, and `make compat` runs internal/e2e/compat.
 e2e: fullsize ## run all tests with the race detector, also those with other programs and many processes
 	GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -tags e2e -timeout 30m -skip '/BitFlips' \
-		$$(go list -tags e2e ./... | grep -vE '/internal/(arch|compat)$$')
+		$$(go list -tags e2e ./... | grep -vE '/internal/(arch|e2e/compat)$$')
 
 fullsize: ## run the simulations and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
