@@ -26,7 +26,7 @@ func stampOf(path string) stamp {
 	return stamp{info.ModTime().UnixNano(), info.Size()}
 }
 
-// loadedFile is a password, ACL or rules file that is in force.
+// loadedFile is a configuration, flow, password, ACL or rules file that is in force.
 type loadedFile struct {
 	path   string
 	loaded atomic.Pointer[stamp]
@@ -67,19 +67,28 @@ type loadedFiles struct {
 // stampFiles is called before the files are read, so that a change in between counts.
 func stampFiles(cfg *config.Config) *loadedFiles {
 	all := &loadedFiles{map[string]*loadedFile{}, map[string]*loadedFile{}}
-	for _, l := range cfg.Listeners {
-		for _, path := range []string{l.PasswordFile, l.ACLFile, l.RulesFile} {
+	add := func(paths ...string) {
+		for _, path := range paths {
 			if path != "" && all.byPath[path] == nil {
 				all.byPath[path] = &loadedFile{path: path}
 				all.byPath[path].use(stampOf(path))
 			}
 		}
+	}
+	add(cfg.FlowFile)
+	for _, section := range cfg.Sections() {
+		for _, s := range section.Settings {
+			add(s.Origin.File)
+		}
+	}
+	for _, l := range cfg.Listeners {
+		add(l.PasswordFile, l.ACLFile, l.RulesFile)
 		all.passwords[l.Name()] = all.byPath[l.PasswordFile]
 	}
 	return all
 }
 
-// StaleFiles returns the password, ACL and rules files that have changed since they were loaded.
+// StaleFiles returns the files that have changed since they were loaded.
 func (a *Access) StaleFiles() (paths []string) {
 	for path, f := range a.loaded.Load().byPath {
 		if f.follow(a.shared); f.check() {

@@ -272,7 +272,7 @@ func (s *Flows) plan(next *inForce) {
 	}
 	for name, d := range next.made.Flows {
 		if next.flows[name] != nil {
-			s.o.Log.Error("Flow " + name + " from the console is not running: flow_file has this " +
+			s.o.Log.Warn("Flow " + name + " from the console is not running: flow_file has this " +
 				"name.")
 			continue
 		}

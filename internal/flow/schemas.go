@@ -153,38 +153,58 @@ func (now *inForce) compile(m *made, file *source) (base *source, each []*source
 			each = append(each, from)
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(m.Flows)) {
+		if file.Flows[name] != nil {
+			broken = append(broken, unusable("flow", name, ErrInFile))
+		}
+	}
 	return base, each, broken
 }
 
-var errReplaced = errors.New("flow_file has one with this name")
+// ErrReplaced is wrapped by those errors of Inactive that are about a name.
+var ErrReplaced = errors.New("flow_file has one with this name")
 
 // unusable says why something that an operator has made does not go with a file.
 func unusable(kind, name string, err error) error {
 	if errors.Is(err, ErrInFile) {
-		err = errReplaced
+		err = ErrReplaced
 	}
 	return fmt.Errorf("the %s %s: %w", kind, name, err)
 }
 
 // breaks returns an error about something of m that works now, but would not with a file. The file
-// may replace schemas and validations.
+// may replace schemas, validations, and flows whose queues it takes over.
 func (now *inForce) breaks(m *made, file *source) error {
 	base, _, broken := now.compile(m, file)
 	for _, err := range broken {
-		if !errors.Is(err, errReplaced) && !slices.ContainsFunc(now.broken,
+		if !errors.Is(err, ErrReplaced) && !slices.ContainsFunc(now.broken,
 			func(e error) bool { return e.Error() == err.Error() }) {
 			return err
 		}
 	}
 	for name := range m.Flows {
-		if f := now.flows[name]; f == nil || f.definition == nil || f.problem != nil {
+		f := now.flows[name]
+		if f == nil || f.definition == nil || f.problem != nil {
 			continue
 		}
-		if err := m.check(name, base); errors.Is(err, ErrInFile) {
-			return fmt.Errorf("%w. Or restart: then the file's flow takes over the queue",
-				unusable("flow", name, err))
-		} else if err != nil {
+		err := m.check(name, base)
+		if errors.Is(err, ErrInFile) {
+			err = f.checkReplacement(file.Flows[name])
+		}
+		if err != nil {
 			return unusable("flow", name, err)
+		}
+	}
+	return nil
+}
+
+// checkReplacement returns an error if the queue of an action would be lost.
+func (f *running) checkReplacement(by *flowfile.Flow) error {
+	for _, r := range f.runners {
+		same := func(a *flowfile.Action) bool { return a.Name == r.a.Name }
+		if !slices.ContainsFunc(by.Actions, same) {
+			return fmt.Errorf("%w, but without the action %s to take over its queue",
+				ErrReplaced, r.a.Name)
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ type State string
 const (
 	Running State = "running" // also if there is nothing to do
 	Failing State = "failing" // the last attempt has failed, and the action tries again
+	Paused  State = "paused"
 	// another machine of the cluster runs it, or none for now
 	Elsewhere State = "elsewhere"
 )
@@ -40,7 +41,7 @@ type ActionStatus struct {
 	Name        string           `json:"name"`
 	Connector   string           `json:"connector"`
 	Node        string           `json:"node,omitempty" doc:"the cluster node that runs it"`
-	State       State            `json:"state" enum:"running,failing,elsewhere"`
+	State       State            `json:"state" enum:"running,failing,paused,elsewhere"`
 	Since       time.Time        `json:"since"`
 	Cause       string           `json:"cause,omitempty" doc:"why it is failing"`
 	LastFailure string           `json:"last_failure,omitempty" doc:"why the last message failed permanently"`
@@ -50,7 +51,7 @@ type ActionStatus struct {
 	Matched     int64            `json:"matched" doc:"messages whose topic matches FROM"`
 	Passed      int64            `json:"passed" doc:"those of them that pass WHERE"`
 	Filtered    int64            `json:"filtered" doc:"those of them for which WHERE is false"`
-	Sent        int64            `json:"sent" doc:"messages whose results reached the target"`
+	Sent        int64            `json:"sent" doc:"messages whose results reached the target. Unlike matched, it includes retried dead letters and messages queued before the counters began"`
 	Without     int64            `json:"without_result"`
 	Retries     int64            `json:"retries" doc:"failed attempts"`
 	Failed      map[string]int64 `json:"failed" doc:"messages that failed permanently, by cause: statement, refused, too_old"`
@@ -240,7 +241,11 @@ func (s *Flows) List() (all []Status) {
 			one.Problem = problem.Error()
 		}
 		for _, r := range f.runners {
-			one.Actions = append(one.Actions, r.report())
+			a := r.report()
+			if one.Paused && a.State == Running {
+				a.State = Paused
+			}
+			one.Actions = append(one.Actions, a)
 		}
 		all = append(all, one)
 	}

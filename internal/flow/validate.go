@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
@@ -25,7 +26,12 @@ type validator struct {
 	seats          *seats
 	long           atomic.Bool // a small message has caused long work
 	valid, invalid atomic.Int64
-	last           atomic.Value // a string: why the last message was not valid
+	last           atomic.Value // an invalidMessage
+}
+
+type invalidMessage struct {
+	why string
+	at  time.Time
 }
 
 var _ broker.Blocking = (*validator)(nil)
@@ -94,7 +100,7 @@ func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
 		return mqtt.ServerShuttingDown
 	}
 	v.invalid.Add(1)
-	v.last.Store(fmt.Sprintf("%.200s: %v", p.Topic, err))
+	v.last.Store(invalidMessage{fmt.Sprintf("%.200s: %v", p.Topic, err), time.Now().UTC()})
 	v.events.invalid(from.Client, p, v.Name, err)
 	switch {
 	case v.OnFailure == flowfile.Tag:
@@ -113,22 +119,24 @@ func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
 
 // Validation describes a validation for operators.
 type Validation struct {
-	Name        string   `json:"name"`
-	Node        string   `json:"node,omitempty"`
-	Topics      []string `json:"topics"`
-	OnFailure   string   `json:"on_failure"`
-	Valid       int64    `json:"valid"`
-	Invalid     int64    `json:"invalid"`
-	LastFailure string   `json:"last_failure,omitempty"`
+	Name        string    `json:"name"`
+	Node        string    `json:"node,omitempty"`
+	Topics      []string  `json:"topics"`
+	OnFailure   string    `json:"on_failure"`
+	Valid       int64     `json:"valid"`
+	Invalid     int64     `json:"invalid"`
+	LastFailure string    `json:"last_failure,omitempty"`
+	LastFailed  time.Time `json:"last_failed,omitzero"`
 }
 
 // Validations returns all validations, in their order.
 func (s *Flows) Validations() (all []Validation) {
 	for _, v := range s.current.Load().validators {
-		last, _ := v.last.Load().(string)
+		last, _ := v.last.Load().(invalidMessage)
 		all = append(all, Validation{
 			Name: v.Name, Topics: v.Statement.Topics(), OnFailure: v.OnFailure,
-			Valid: v.valid.Load(), Invalid: v.invalid.Load(), LastFailure: last,
+			Valid: v.valid.Load(), Invalid: v.invalid.Load(), LastFailure: last.why,
+			LastFailed: last.at,
 		})
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/config"
@@ -161,6 +162,36 @@ func TestAFileTakesAValidationOverAtAReload(t *testing.T) {
 	if code := d.connect("c").Publish("in", "1", 1); code != mqtt.PayloadFormatInvalid {
 		t.Errorf("got %v", code)
 	}
+	d.awaitProblem("flow", api.SeverityWarning, "fail the validation v")
+}
+
+func TestAFileTakesTheQueueOfAFlowOverAtAReload(t *testing.T) {
+	t.Parallel()
+	var cfg config.Config
+	d := start(t, func(c *config.Config) { cfg = *c })
+	d.setFlow("f", `SELECT payload FROM "in"`,
+		flow.Keys{"name": "first", "topic": "out", "payload": "${payload}"})
+	d.do("POST", "/flows/f/pause", nil, nil)
+	d.shows("/flows", `"state":"paused"`)
+	conn := d.connect("c")
+	conn.Subscribe("out", 0)
+	conn.Publish("in", "queued", 1)
+	cfg.FlowFile = filepath.Join(t.TempDir(), "flows.toml")
+	text := d.export()["flows.toml"]
+	testenv.WriteFile(t, cfg.FlowFile, strings.ReplaceAll(text, "first", "second"))
+	if err := d.Reload(&cfg); err == nil || !strings.Contains(err.Error(), "the action first") {
+		t.Fatalf("got %v", err)
+	}
+	testenv.WriteFile(t, cfg.FlowFile, text)
+	if err := d.Reload(&cfg); err != nil {
+		t.Fatal(err)
+	}
+	d.awaitProblem("settings", api.SeverityWarning, "the flow f: flow_file has")
+	d.do("DELETE", "/flows/f", nil, nil)
+	d.do("POST", "/flows/f/resume", nil, nil)
+	d.gets(conn, "out queued")
+	testenv.WriteFile(t, cfg.FlowFile, "")
+	d.awaitProblem("settings", api.SeverityWarning, "flows.toml is newer")
 }
 
 func TestAResumedFlowDoesNotOverrunASubscriber(t *testing.T) {

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -13,8 +15,12 @@ import (
 // Problems returns the flows of this node that do not run, fail, or have lost messages.
 func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	for _, err := range f.Inactive() {
+		severity := adminapi.SeverityError
+		if errors.Is(err, flow.ErrReplaced) {
+			severity = adminapi.SeverityWarning
+		}
 		all = append(all, adminapi.Finding{
-			Kind: "settings", Severity: adminapi.SeverityError, Count: 1,
+			Kind: "settings", Severity: severity, Count: 1,
 			Text: "not active, from the console: " + err.Error(),
 		})
 	}
@@ -50,6 +56,24 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 					"action "+a.Name+" has dropped messages since it started: "+cause)
 			}
 		}
+	}
+	return append(all, f.failedValidations(c)...)
+}
+
+// failedValidations returns the validations that a message has failed in the last 10 minutes.
+func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
+	for _, v := range f.Validations() {
+		if time.Since(v.LastFailed) > 10*time.Minute {
+			continue
+		}
+		text := "messages fail the validation " + v.Name + " (on_failure: " + v.OnFailure + ")"
+		if c.May(accounts.ReadPayloads) {
+			text += ", last on " + v.LastFailure
+		}
+		all = append(all, adminapi.Finding{
+			Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(v.Invalid),
+			Last: v.LastFailed, Text: text,
+		})
 	}
 	return all
 }

@@ -2274,13 +2274,13 @@ export interface components {
             retries: number;
             /**
              * Format: int64
-             * @description messages whose results reached the target
+             * @description messages whose results reached the target. Unlike matched, it includes retried dead letters and messages queued before the counters began
              */
             sent: number;
             /** Format: date-time */
             since: string;
             /** @enum {string} */
-            state: "running" | "failing" | "elsewhere";
+            state: "running" | "failing" | "paused" | "elsewhere";
             /** Format: int64 */
             without_result: number;
         };
@@ -2419,6 +2419,8 @@ export interface components {
         FlowValidation: {
             /** Format: int64 */
             invalid: number;
+            /** Format: date-time */
+            last_failed?: string;
             last_failure?: string;
             name: string;
             node?: string;

@@ -30,13 +30,14 @@ export function Navigation({ now }: { now: Now }) {
   const me = useMe()
   const phone = useNarrow()
   const count = useCounts(now)
+  const failing = useProblems(slow).data?.items[0]?.severity === 'error'
   const all = without(groups, (p) => p.needs !== undefined && !me.scopes.includes(p.needs))
   return (
     <nav className="side" aria-label="Pages">
       {(phone ? without(all, (p) => !p.quick) : all).map((g) => (
         <section key={g.name}>
           {g.name && <h2>{g.name}</h2>}
-          {g.pages.map((p) => <PageLink key={p.to} page={p} count={count(p)} />)}
+          {g.pages.map((p) => <PageLink key={p.to} page={p} count={count(p)} failing={failing} />)}
         </section>
       ))}
       {phone && <More of={without(all, (p) => p.quick === true)} />}

@@ -6,8 +6,8 @@ import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
 import { Pause } from './pause'
 
-const kinds = { running: 'on', failing: 'bad', elsewhere: 'off' } as const
-const states = { running: 'running', failing: 'retrying', elsewhere: 'not running on any node' }
+const kinds = { running: 'on', failing: 'bad', paused: 'waits', elsewhere: 'off' } as const
+const states = { running: 'running', failing: 'retrying', paused: 'paused', elsewhere: 'not running on any node' }
 
 function byCause(all: Record<string, number>) {
   const some = Object.entries(all).filter(([, n]) => n > 0)

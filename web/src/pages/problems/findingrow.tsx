@@ -12,7 +12,7 @@ export function FindingRow({ of: p }: { of: Finding }) {
       <td className="break">
         {p.client && <Link className="mono" to="/clients/client" search={{ id: p.client }}>{p.client}</Link>}
         {p.kind === 'bridge' && <Link to="/bridges">{p.name}</Link>}
-        {p.kind === 'flow' && <Link to="/flows/flow" search={{ name: p.name }}>{p.name}</Link>}
+        {p.kind === 'flow' && p.name && <Link to="/flows/flow" search={{ name: p.name }}>{p.name}</Link>}
       </td>
       <td className="break">{p.text}{p.node && <span className="faint"> on {p.node}</span>}</td>
       <td>{p.count > 0 && exact(p.count)}</td>
