@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/aclrefresh"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
@@ -57,6 +58,7 @@ var features = []func(*services) part.Part{
 		})
 	},
 	func(v *services) part.Part { return limit.New(v.broker, v.rules) },
+	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 }
 
 func newFeatures(v *services) (all part.List) {

@@ -50,6 +50,9 @@ func (b *Broker) attach(
 		b.publishHeld(sub)
 	}
 	if in.ticket == nil || in.ticket.fits(c, sub) {
+		err = c.consultSession(ctx, sub)
+	}
+	if err == nil {
 		at, err = b.attachStore(c, sub, fresh, replaced)
 	}
 	if err == nil && !fresh && at.Ref != sub.ref() {

@@ -135,7 +135,7 @@ func (c *conn) connect(
 		err = c.mayConnect()
 	}
 	if err == nil && p.Will != nil {
-		c.withExtra().will, err = c.newWill(p.Will)
+		c.withExtra().will, err = c.newWill(ctx, p.Will)
 	}
 	if !c.client.Expires.IsZero() {
 		c.withExtra()

@@ -102,7 +102,8 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 		}
 		return false, err
 	}
-	if bt.round != nil && bt.o.mayBlock(c.mount(bt, p.Topic), len(frame)) {
+	asks := c.client.Granted && c.mustConsult(c.toPublish(p))
+	if bt.round != nil && (asks || bt.o.mayBlock(c.mount(bt, p.Topic), len(frame))) {
 		return false, errMayWait
 	}
 	if p.QoS > 0 && c.mustRepeat() { // or this message would overtake the refused ones
@@ -116,6 +117,9 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
 	c.reportReceived(p)
+	if asks && !refused {
+		return false, c.consultIn(bt, c.toPublish(p))
+	}
 	return refused, nil
 }
 

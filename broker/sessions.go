@@ -387,11 +387,17 @@ func (s Session) Subscribe(o store.Subscription) error {
 	if len(o.Filter) > topic.MaxBytes {
 		return mqtt.TopicFilterInvalid
 	}
+	c := s.sub.conn.Load()
+	if c != nil {
+		a := c.toSubscribe(o.Filter, mqtt.SubscribeOptions(o.Options))
+		if err := c.consult(s.b.ctx, a); err != nil {
+			return err
+		}
+	}
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	bt.subscribe(s.sub, o)
 	_, rest, shared := topic.SplitShare(o.Filter)
-	c := s.sub.conn.Load()
 	if c == nil || shared || mqtt.SubscribeOptions(o.Options).RetainHandling() == 2 {
 		return nil
 	}

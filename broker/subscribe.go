@@ -19,6 +19,9 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
+	if err := c.consultFilters(bt, p.Subscriptions); err != nil {
+		return err
+	}
 	if c.b.options.Load().watched {
 		c.reportReceived(new(p)) // a copy, so that p stays on the stack
 	}
@@ -48,6 +51,9 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		}
 		var retained bool
 		out.reasons[i], retained = c.subscribe(bt, c.mountFilter(s.Filter), s.Options, id)
+		if out.reasons[i].Failed() {
+			c.forget(c.mountFilter(s.Filter))
+		}
 		out.opens = out.opens || retained
 		out.because(bt)
 	}
@@ -317,6 +323,9 @@ func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
 		return false
 	}
 	sub.filters.remove(filter)
+	if c := sub.conn.Load(); c != nil {
+		c.forget(filter)
+	}
 	if sub.ref() != 0 {
 		bt.stage().Unsubscribe(sub.ref(), filter)
 	}

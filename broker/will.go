@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/uniomq/unio/mqtt"
@@ -23,7 +24,7 @@ var (
 
 // newWill checks the will of a CONNECT. It returns nil without an error if the client is accepted
 // without its will.
-func (c *conn) newWill(w *mqtt.Will) (*will, error) {
+func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	l := c.b.options.Load()
 	if err := c.b.checkTopic([]byte(w.Topic)); err != nil {
 		return nil, fmt.Errorf("will: %w", err)
@@ -38,6 +39,11 @@ func (c *conn) newWill(w *mqtt.Will) (*will, error) {
 	}
 	if tooLong(c, w.Topic) {
 		return nil, errMountedTooLong
+	}
+	if err := c.consult(ctx, Access{
+		Client: c.client, Action: ActionWill, Topic: []byte(w.Topic), QoS: w.QoS, Retain: w.Retain,
+	}); err != nil {
+		return nil, err
 	}
 	w.Topic = c.ns.MountPoint + w.Topic
 	a := Access{

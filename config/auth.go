@@ -56,6 +56,7 @@ type AuthJWT struct {
 type AuthHTTP struct {
 	URL, Method, Format, Reply, CAFile, HeaderFile string
 	Fields                                         [][2]string // name and template
+	ACLURL, SuperuserURL                           string
 }
 
 // AuthLDAP are the options auth_ldap_...
@@ -72,12 +73,14 @@ type AuthLDAP struct {
 type AuthSQL struct {
 	URL, PasswordFile, Query, GroupQuery string
 	Connections                          int
+	ACLQuery, SuperuserQuery             string
 }
 
 // AuthRedis are the options auth_redis_...
 type AuthRedis struct {
 	URL, PasswordFile, CAFile, Key, Field string
 	Attributes                            []string
+	ACLKey, Layout                        string
 }
 
 // Links returns the backends of the listener in the order in which they are asked.
@@ -96,11 +99,17 @@ func (l *Listener) Links() []string {
 		"jwt": a.JWT.JWKSURL != "" || a.JWT.JWKSFile != "" || a.JWT.SecretFile != "" ||
 			a.JWT.KeyFiles != nil,
 		"sql": a.SQL.URL != "", "redis": a.Redis.URL != "", "ldap": a.LDAP.URLs != nil,
-		"http": a.HTTP.URL != "",
+		"http": a.HTTP.URL != "" || a.HTTP.ACLURL != "",
 	}
 	return slices.DeleteFunc(slices.Clone(AuthLinks), func(name string) bool {
 		return !given[name]
 	})
+}
+
+// HasACL reports whether a backend has the ACLs of all clients. a may be nil.
+func (a *Auth) HasACL() bool {
+	return a != nil &&
+		(a.SQL.ACLQuery+a.Redis.ACLKey+a.HTTP.ACLURL != "" || a.Redis.Layout == "go-auth")
 }
 
 // Files returns the paths of all files that the options name.

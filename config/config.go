@@ -103,6 +103,9 @@ type Config struct {
 	// would only delay each answer.
 	SetTCPNoDelay bool
 
+	// ACLRefresh is the time between two fetches of the clients' ACLs, in seconds; 0 for never.
+	ACLRefresh int
+
 	// ConnectionMessages logs each connect and disconnect.
 	ConnectionMessages bool
 	// OTLP says where spans for OpenTelemetry are sent.

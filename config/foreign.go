@@ -13,8 +13,8 @@ func foreignPlugin(file, name string) error {
 		"; delete this line and its options. "
 	if strings.Contains(name, "auth") {
 		text += "Passwords: password_file, auth_sql_url, auth_http_url, auth_jwt_jwks_url, " +
-			"auth_ldap_url or auth_redis_url. Access rules: acl_file or rules_file. See " +
-			"docs/authentication.md"
+			"auth_ldap_url or auth_redis_url. Access rules: acl_file or rules_file. " +
+			"'unio migrate' converts most options of go-auth. See docs/authentication.md"
 		return problem(text)
 	}
 	return problem(text + "Unio has the features of " + strings.Join(builtinNames(), ", ") +
@@ -38,19 +38,17 @@ var counterparts = []struct{ options, instead string }{
 	{"acl_path files_acl_path", "acl_file"},
 	{"pg_password mysql_password", "auth_sql_password_file, a file that contains the password"},
 	{"pg_userquery mysql_userquery sqlite_userquery", "auth_sql_query, with %u for the username"},
-	{
-		"pg_superquery mysql_superquery sqlite_superquery " +
-			"pg_aclquery mysql_aclquery sqlite_aclquery",
-		"auth_sql_group_query for the groups of a user, and rules_file for what each group may do",
-	},
+	{"pg_superquery mysql_superquery sqlite_superquery", "auth_sql_superuser_query"},
+	{"pg_aclquery mysql_aclquery sqlite_aclquery", "auth_sql_acl_query, with %r for the access"},
+	{"http_superuser_uri", "auth_http_superuser_url"},
+	{"http_aclcheck_uri", "auth_http_acl_url"},
 	{"pg_*", "auth_sql_url postgres://USER@HOST:PORT/DATABASE?sslmode=verify-full"},
 	{"mysql_*", "auth_sql_url mysql://USER@HOST:PORT/DATABASE"},
 	{"sqlite_source", "auth_sql_url sqlite:PATH"},
 	{"jwt_secret", "auth_jwt_secret_file, a file that contains the secret"},
 	{"jwt_userfield", "auth_jwt_username_claim"},
 	{
-		"jwt_superuser_uri jwt_aclcheck_uri jwt_superquery jwt_aclquery " +
-			"http_superuser_uri http_aclcheck_uri",
+		"jwt_superuser_uri jwt_aclcheck_uri jwt_superquery jwt_aclquery",
 		"auth_jwt_attribute or the response from auth_http_url for the groups of a user, and " +
 			"rules_file for what each group may do",
 	},

@@ -12,6 +12,9 @@ var authOptions = []Option{
 		"whose access was revoked, and reloads. Each event is one line of JSON. The file is "+
 		"reopened together with the log.",
 		func(c *Config) *string { return &c.AuditLog }),
+	brokerNumber("auth_acl_refresh", 0, 86400, "seconds", "300", "How often the ACLs of connected "+
+		"clients are fetched again from sql, redis and http; 0 for only on reload and by the API.",
+		func(c *Config) *int { return &c.ACLRefresh }),
 	brokerNumber("auth_hash_memory", 0, 1<<40, "bytes", "0", "The memory for all concurrent "+
 		"password hashing; 0 for 32 MiB, or an eighth of memory_limit if that is less. Further "+
 		"logins are queued. A hash that needs more runs alone.",
@@ -67,6 +70,9 @@ var authOptions = []Option{
 		Doc: "The backends to query, in order, until one knows the client. Default: all " +
 			"configured backends, in the order listed on the left.",
 	}, setAuthChain),
+	authText("auth_http_acl_url", "The URL of an HTTP service that authorizes each subscription, "+
+		"and the first publish to each topic.",
+		func(a *Auth) *string { return &a.HTTP.ACLURL }),
 	authText("auth_http_cafile", "A PEM file with the CA certificates for auth_http_url. "+
 		"Default: the system's.",
 		func(a *Auth) *string { return &a.HTTP.CAFile }),
@@ -84,8 +90,12 @@ var authOptions = []Option{
 		[]string{"post", "get"}, func(a *Auth) *string { return &a.HTTP.Method }),
 	authWord("auth_http_reply", "json", "Where the result is. json: in the field result (allow, "+
 		"deny or ignore) of a JSON object with status 200. status: in the status code alone; 200 "+
-		"and 204 mean allow.",
-		[]string{"json", "status"}, func(a *Auth) *string { return &a.HTTP.Reply }),
+		"and 204 mean allow. The others are the response modes of mosquitto-go-auth.",
+		[]string{"json", "status", "go-auth-status", "go-auth-json", "go-auth-text"},
+		func(a *Auth) *string { return &a.HTTP.Reply }),
+	authText("auth_http_superuser_url", "The URL of an HTTP service that says whether a user is a "+
+		"superuser.",
+		func(a *Auth) *string { return &a.HTTP.SuperuserURL }),
 	authText("auth_http_url", "The URL of an HTTP service that authenticates clients.",
 		func(a *Auth) *string { return &a.HTTP.URL }),
 	authText("auth_jwt_acl_claim", "The claim with the client's permissions. Default: acl.",
@@ -172,6 +182,9 @@ var authOptions = []Option{
 	authWords("auth_ldap_url", "a list of ldap://HOST[:PORT] or ldaps://HOST[:PORT]",
 		"The URL of an LDAP server. With several, the broker fails over to the next.",
 		func(a *Auth) *[]string { return &a.LDAP.URLs }),
+	authText("auth_redis_acl_key", "The Redis key of a hash with a client's ACL, such as "+
+		"mqtt_acl:%u.",
+		func(a *Auth) *string { return &a.Redis.ACLKey }),
 	authWords("auth_redis_attributes", "a list of fields",
 		"Fields of the hash that become attributes of the client. Commas separate several values.",
 		func(a *Auth) *[]string { return &a.Redis.Attributes }),
@@ -184,6 +197,9 @@ var authOptions = []Option{
 	authText("auth_redis_key", "The Redis key of a user's hash. Default: mqtt_user:%u. %u is the "+
 		"username and %c the client id.",
 		func(a *Auth) *string { return &a.Redis.Key }),
+	authWord("auth_redis_layout", "hash", "With go-auth, passwords, superusers and ACLs are under "+
+		"the keys of mosquitto-go-auth.",
+		[]string{"hash", "go-auth"}, func(a *Auth) *string { return &a.Redis.Layout }),
 	authText("auth_redis_password_file", "A file with the password for Redis.",
 		func(a *Auth) *string { return &a.Redis.PasswordFile }),
 	authText("auth_redis_url", "The URL of a Redis server with the users: "+
@@ -192,6 +208,9 @@ var authOptions = []Option{
 	authText("auth_scram_file", "A file with credentials for SCRAM-SHA-256 and SCRAM-SHA-512, "+
 		"for MQTT 5 enhanced authentication. unio passwd -H scram creates it.",
 		func(a *Auth) *string { return &a.SCRAMFile }),
+	authText("auth_sql_acl_query", "The query for a client's ACL. It returns permission, action "+
+		"and topic, and optionally qos and retain. With %r for the access, it returns only topics.",
+		func(a *Auth) *string { return &a.SQL.ACLQuery }),
 	authOption(Option{
 		Name: "auth_sql_connections", Kind: Number, Min: 1, Max: 100, Unit: "connections",
 		Default: "4", Doc: "The maximum number of database connections.",
@@ -208,6 +227,9 @@ var authOptions = []Option{
 		"other columns become attributes. %u is the username, %c the client id and %a the "+
 		"address. They are bound as parameters, so do not quote "+
 		"them.", func(a *Auth) *string { return &a.SQL.Query }),
+	authText("auth_sql_superuser_query", "A query that returns true, or a number above 0, for a "+
+		"superuser.",
+		func(a *Auth) *string { return &a.SQL.SuperuserQuery }),
 	authText("auth_sql_url", "The URL of a database with the users: "+
 		"postgres://USER@HOST[:PORT]/DATABASE, mysql://USER@HOST[:PORT]/DATABASE (also for "+
 		"MariaDB) or sqlite:PATH.", func(a *Auth) *string { return &a.SQL.URL }),

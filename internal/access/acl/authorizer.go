@@ -81,7 +81,7 @@ func (r *Rules) setOf(c *broker.Client) set {
 func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 	o := a.options.Load()
 	if p := c.Rights.Load(); p != nil {
-		if r, ok := (*p).(*rights); ok && r.options == o {
+		if r, ok := (*p).(*rights); ok && r.options == o && r.granted.current() {
 			return r
 		}
 	}
@@ -111,14 +111,14 @@ func (a *Authorizer) Authorize(q broker.Access) bool {
 
 // denies returns the rules that deny a request, or nil. rule is nil if none of them matched.
 func (r *rights) denies(q *broker.Access) (by *set, rule *Rule) {
-	says := saysNothing
+	says := SaysNothing
 	if q.Client.Granted {
-		if says, rule = r.login(q); says == saysNo {
+		if says, rule = r.login(q); says == SaysNo {
 			return &r.granted.set, rule
 		}
 	}
 	for i := range r.sets {
-		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || says != saysYes) {
+		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || says != SaysYes) {
 			return &r.sets[i], rule
 		}
 	}

@@ -77,11 +77,11 @@ func (r *Rules) Explain(q broker.Access) Explanation {
 func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 	r := a.rightsOf(q.Client)
 	says, _ := r.login(&q)
-	if g := r.granted; g != nil && says != saysNothing {
-		why = append(why, g.explain(g.asks(q)))
+	if g := r.granted; g != nil && says != SaysNothing {
+		why = append(why, g.explainSay(q, says))
 	}
 	for i := range r.sets {
-		if e := r.sets[i].explain(&q); e.Allow || e.Rule != nil || says != saysYes {
+		if e := r.sets[i].explain(&q); e.Allow || e.Rule != nil || says != SaysYes {
 			why = append(why, e)
 		}
 	}

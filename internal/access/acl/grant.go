@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,22 +20,29 @@ const MaxGrant = 1000
 const grantName = "the acl of the login"
 
 // A Grant is the rights that come with a login: the member acl of a token, or of the answer of a
-// web server. Its two forms are EMQX's. It does not change, so clients may share it.
+// web server, and what Extend adds. It does not change, so clients may share it.
 type Grant struct {
-	rules *Rules
-	only  bool // what no rule allows is denied, whatever the listener's rules say
+	rules   *Rules
+	list    []GrantRule
+	only    bool     // what no rule allows is denied, whatever the listener's rules say
+	all     bool     // the client is a superuser
+	answers *Answers // about what no rule matches; may be nil
 }
 
 // A Granter is a broker.Client.Auth with a Grant. It is asked if Client.Granted is set.
 type Granter interface{ Grant() *Grant }
 
-// grantRule is an element of the form that is a list.
-type grantRule struct {
+// GrantRule is an element of the form that is a list.
+type GrantRule struct {
 	Permission string `json:"permission"`
 	Action     string `json:"action"`
 	Topic      string `json:"topic"`
 	QoS        []int  `json:"qos,omitempty"`
 	Retain     *bool  `json:"retain,omitempty"`
+
+	From string `json:"-"` // the option that has fetched it
+	// Access replaces Permission and Action in the rules of mosquitto-go-auth, which only allow.
+	Access Actions `json:"-"`
 }
 
 // ParseGrant reads the JSON of a Grant. It returns nil for no text. null is an empty list: that is
@@ -49,26 +57,42 @@ func ParseGrant(text []byte) (*Grant, error) {
 	if err != nil {
 		return nil, fmt.Errorf("acl: %w", err)
 	}
+	return g.with(list)
+}
+
+// with compiles the rules of a new Grant.
+func (g *Grant) with(list []GrantRule) (*Grant, error) {
 	if len(list) > MaxGrant {
 		return nil, fmt.Errorf("acl: expected at most %d rules, not %d", MaxGrant, len(list))
 	}
-	m := Model{Name: grantName, Default: func(broker.Action) string { return "no rule allows it" }}
+	m := Model{Name: grantName, Default: g.reason}
 	for i, r := range list {
 		rules, err := r.compile()
 		if err != nil {
-			return nil, fmt.Errorf("acl: rule %d: %w", i+1, err)
+			return nil, fmt.Errorf("%s: rule %d: %w", cmp.Or(r.From, "acl"), i+1, err)
 		}
 		for _, rule := range rules {
-			rule.ID, rule.File, rule.Line = uint32(len(m.Rules)), grantName, i+1
+			rule.ID, rule.File, rule.Line = uint32(len(m.Rules)), cmp.Or(r.From, grantName), i+1
 			m.Rules = append(m.Rules, rule)
 		}
 	}
-	g.rules = m.Compile()
+	g.rules, g.list = m.Compile(), list
 	return g, nil
 }
 
+// reason says what decides if no rule does.
+func (g *Grant) reason(broker.Action) string {
+	switch {
+	case g.all:
+		return "it is a superuser"
+	case g.answers != nil:
+		return "auth_http_acl_url has not allowed it"
+	}
+	return "no rule allows it"
+}
+
 // grantRules returns the rules of either form as a list.
-func grantRules(text []byte, isObject bool) (list []grantRule, err error) {
+func grantRules(text []byte, isObject bool) (list []GrantRule, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	var lists struct{ Pub, Sub, All []string }
@@ -84,7 +108,7 @@ func grantRules(text []byte, isObject bool) (list []grantRule, err error) {
 	}
 	allow := func(action string, topics []string) {
 		for _, topic := range topics {
-			list = append(list, grantRule{Permission: "allow", Action: action, Topic: topic})
+			list = append(list, GrantRule{Permission: "allow", Action: action, Topic: topic})
 		}
 	}
 	allow("publish", lists.Pub)
@@ -94,8 +118,10 @@ func grantRules(text []byte, isObject bool) (list []grantRule, err error) {
 }
 
 // compile returns one Rule for each kind of request that r is about.
-func (r grantRule) compile() (rules []*Rule, err error) {
+func (r GrantRule) compile() (rules []*Rule, err error) {
 	switch {
+	case r.Access != 0:
+		return r.compileAccess()
 	case r.Permission != "allow" && r.Permission != "deny":
 		return nil, errors.New("expected the permission allow or deny")
 	case !slices.Contains([]string{"publish", "subscribe", "all"}, r.Action):
@@ -171,56 +197,4 @@ func grantFilter(text string) (f Filter, err error) {
 		return f, err
 	}
 	return parseFilter(text, Covers, readRules)
-}
-
-// granted is the Grant of one client.
-type granted struct {
-	set
-	mount string // of the listener: a Grant has topics as the client sees them
-	only  bool
-}
-
-// A say is what a Grant says about a request.
-type say uint8
-
-const (
-	saysNothing say = iota // the rules of the listener decide
-	saysYes                // only a rule of the listener that denies it counts
-	saysNo
-)
-
-// grantedTo returns the Grant of a client, or nil if it has none or it is not known any more.
-func (o *inForce) grantedTo(c *broker.Client) *granted {
-	by, ok := c.Auth.(Granter)
-	if !c.Granted || !ok {
-		return nil
-	}
-	g := by.Grant()
-	return &granted{g.rules.setOf(c), o.MountPoints[c.Listener], g.only}
-}
-
-// asks returns the request as the Grant sees it.
-func (g *granted) asks(q broker.Access) *broker.Access {
-	q.Topic = q.Topic[min(len(g.mount), len(q.Topic)):]
-	return &q
-}
-
-// login returns what the Grant of a client says, and the rule that says it, if any.
-func (r *rights) login(q *broker.Access) (say, *Rule) {
-	g := r.granted
-	switch {
-	case !q.Client.Granted, q.Action == broker.ActionConnect, q.Action == broker.ActionUnsubscribe:
-		return saysNothing, nil
-	case g == nil && q.Client.Partial: // it was allowed when the broker accepted the message
-		return saysYes, nil
-	case g == nil:
-		return saysNothing, nil
-	}
-	switch allow, rule := g.decide(g.asks(*q)); {
-	case rule != nil && allow:
-		return saysYes, rule
-	case rule != nil || !allow && (g.only || len(r.sets) == 0):
-		return saysNo, rule
-	}
-	return saysNothing, nil
 }

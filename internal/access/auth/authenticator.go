@@ -73,6 +73,7 @@ func New(o Options) *Authenticator {
 // has a method Close, it is closed after the last call that uses it has returned.
 func (a *Authenticator) Set(o Options) {
 	g := newGeneration(o, a.gate)
+	g.owner = a
 	a.mu.Lock()
 	old := a.current
 	a.current = g
@@ -154,6 +155,9 @@ func (a *Authenticator) Valid(c *broker.Client) bool {
 	defer g.users.Done()
 	l := g.listener(c.Listener)
 	p, _ := c.Auth.(proof)
+	if !p.fits(l) {
+		return false
+	}
 	if p.backend == "" {
 		return l.needsNone(c) && !l.RefuseAnonymous
 	}

@@ -94,10 +94,16 @@ type proof struct {
 	backend string // the backend that accepted the client; empty if allow_anonymous did
 	value   any
 	grant   *acl.Grant
+	*permissions
 }
 
 // Grant implements acl.Granter.
-func (p proof) Grant() *acl.Grant { return p.grant }
+func (p proof) Grant() *acl.Grant {
+	if p.permissions != nil {
+		return p.permissions.grant.Load()
+	}
+	return p.grant
+}
 
 // TransportName is the name of the chain link that accepts clients that the transport has
 // authenticated.

@@ -158,7 +158,7 @@ func (d *Decision) add(backend string, a Answer, err error) bool {
 		d.Code = mqtt.NotAuthorized
 		return true
 	}
-	d.Allowed, d.answer, d.proof = true, a, proof{backend, a.Proof, a.Grant}
+	d.Allowed, d.answer, d.proof = true, a, proof{backend, a.Proof, a.Grant, nil}
 	return true
 }
 
@@ -245,6 +245,9 @@ func (g *generation) judge(
 	d := ask()
 	if d.Allowed {
 		d.settle(c)
+	}
+	if d.Allowed {
+		g.fetchACL(ctx, c, d)
 	}
 	d.Took = time.Since(start)
 	var wait time.Duration

@@ -7,6 +7,7 @@ import (
 
 // generation holds the options that are in force between two calls of Set.
 type generation struct {
+	owner *Authenticator
 	Options
 	// users counts the calls that use the generation. Add is called only while it is the current
 	// one.

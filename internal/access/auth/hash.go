@@ -1,8 +1,10 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base64"
@@ -89,6 +91,7 @@ type params struct {
 	memory     uint32 // KiB, Argon2 only
 	threads    uint8  // Argon2 only
 	length     int    // bytes of sum
+	goAuth     string // the prefix of a PBKDF2 hash from mosquitto-go-auth
 }
 
 // NewHash hashes a password with a new random salt. Only PBKDF2 uses iterations; 0 means
@@ -149,7 +152,11 @@ func (h *Hash) hash(password []byte) ([]byte, error) {
 		return argon2.IDKey(password, h.salt, h.iterations, h.memory, h.threads,
 			uint32(h.length)), nil
 	case PBKDF2:
-		return pbkdf2.Key(sha512.New, string(password), h.salt, int(h.iterations), h.length)
+		digest := sha512.New
+		if h.goAuth == goAuthSHA256 {
+			digest = sha256.New
+		}
+		return pbkdf2.Key(digest, string(password), h.salt, int(h.iterations), h.length)
 	default:
 		d := sha512.New()
 		d.Write(password)
@@ -169,8 +176,8 @@ func (h *Hash) String() string {
 			h.memory, h.iterations, h.threads, b.EncodeToString(h.salt), b.EncodeToString(h.sum))
 	case PBKDF2:
 		b := base64.StdEncoding
-		return fmt.Sprintf("$7$%d$%s$%s", h.iterations, b.EncodeToString(h.salt),
-			b.EncodeToString(h.sum))
+		return fmt.Sprintf("%s%d$%s$%s", cmp.Or(h.goAuth, "$7$"), h.iterations,
+			b.EncodeToString(h.salt), b.EncodeToString(h.sum))
 	default:
 		b := base64.StdEncoding
 		return fmt.Sprintf("$6$%s$%s", b.EncodeToString(h.salt), b.EncodeToString(h.sum))
@@ -185,7 +192,11 @@ var hashPrefixes = [...]struct {
 	{"$argon2id$", "$argon2id$v=19$m=KIB,t=PASSES,p=THREADS$SALT$HASH", Argon2id},
 	{"$7$", "$7$ITERATIONS$SALT$HASH", PBKDF2},
 	{"$6$", "$6$SALT$HASH", SHA512},
+	{"PBKDF2$sha512$", "PBKDF2$sha512$ITERATIONS$SALT$HASH", PBKDF2},
+	{goAuthSHA256, goAuthSHA256 + "ITERATIONS$SALT$HASH", PBKDF2},
 }
+
+const goAuthSHA256 = "PBKDF2$sha256$"
 
 // looksHashed reports whether a text begins like a hash.
 func looksHashed(text string) bool {
@@ -209,6 +220,9 @@ func ParseHash(text string) (*Hash, error) {
 			return nil, fmt.Errorf("expected %s", p.form)
 		}
 		h := &Hash{params: params{algorithm: p.algorithm}}
+		if p.prefix[0] != '$' {
+			h.goAuth = p.prefix
+		}
 		if err := h.parse(fields); err != nil {
 			return nil, fmt.Errorf("expected %s, but %w", p.form, err)
 		}
@@ -231,6 +245,9 @@ func (h *Hash) parse(fields []string) error {
 			return err
 		}
 	case PBKDF2:
+		if h.goAuth != "" {
+			minLength = minArgon2Sum
+		}
 		if h.iterations, err = number("ITERATIONS", fields[0], 1, maxIterations); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -92,6 +93,23 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 		r.refused.put(key, a, now)
 	}
 	return a, nil
+}
+
+// call runs a request about ACLs within the timeout, when it is the client's turn.
+func (r *remote) call(ctx context.Context, c *broker.Client, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, r.o.Timeout,
+		fmt.Errorf("no answer within %v", r.o.Timeout))
+	defer cancel()
+	if r.turns != nil {
+		if _, err := r.turns.enter(ctx, Network(c.IP()), 1); err != nil {
+			return fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
+		}
+		defer r.turns.leave(1)
+	}
+	if err := do(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
 }
 
 // remembered returns the cached answer for key.

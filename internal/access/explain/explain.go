@@ -2,7 +2,9 @@
 package explain
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -115,6 +117,17 @@ func WithRules(
 	}
 	if b != nil {
 		takeLogin(a.Client, b, l)
+	}
+	if l.Auth.HasACL() {
+		if b == nil {
+			return nil, errors.New("a backend has the ACLs, so only a running broker can tell")
+		}
+		seen := a
+		seen.Topic = bytes.TrimPrefix(a.Topic, []byte(l.MountPoint))
+		if err := by.Authenticator.Suppose(context.Background(), seen); err != nil {
+			answer.Refuse(err)
+			return answer, nil
+		}
 	}
 	answer.judge(rules, a)
 	for _, limit := range rules.LimitsOf(a.Client) {

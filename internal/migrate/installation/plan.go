@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -105,10 +106,13 @@ func (p *Plan) convert(from, to string) error {
 	outer, outerLine := p.file, p.line
 	p.file, p.line = from, 0
 	var b strings.Builder
-	for line := range strings.Lines(string(text)) {
+	lines := slices.Collect(strings.Lines(string(text)))
+	for i := range lines {
 		p.line++
-		line = strings.TrimRight(line, "\r\n")
-		next, err := p.convertLine(line)
+		next, err := p.convertGoAuth(lines[i:])
+		if next == "" && err == nil {
+			next, err = p.convertLine(strings.TrimRight(lines[i], "\r\n"))
+		}
 		if err != nil {
 			return err
 		}
@@ -136,16 +140,18 @@ func read(path string) (text []byte, mode fs.FileMode, err error) {
 
 const blanks = " \t"
 
+// split returns the option of a line and its value.
+func split(line string) (word, value string) {
+	line = strings.Trim(strings.TrimPrefix(line, "\ufeff"), blanks+"\r\n")
+	if i := strings.IndexAny(line, blanks); i > 0 {
+		return line[:i], strings.TrimLeft(line[i:], blanks)
+	}
+	return line, ""
+}
+
 // convertLine returns the line that replaces a line of Mosquitto's configuration.
 func (p *Plan) convertLine(line string) (string, error) {
-	trimmed := strings.Trim(strings.TrimPrefix(line, "\ufeff"), blanks)
-	if trimmed == "" || trimmed[0] == '#' {
-		return line, nil
-	}
-	word, value := trimmed, ""
-	if i := strings.IndexAny(trimmed, blanks); i > 0 {
-		word, value = trimmed[:i], strings.TrimLeft(trimmed[i:], blanks)
-	}
+	word, value := split(line)
 	o := config.Find(word)
 	if o == nil || value == "" {
 		return line, nil
@@ -155,7 +161,7 @@ func (p *Plan) convertLine(line string) (string, error) {
 		return line, err
 	}
 	if next == "" {
-		return "# " + trimmed, nil
+		return "# " + word + " " + value, nil
 	}
 	return word + " " + next, nil
 }

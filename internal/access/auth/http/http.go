@@ -27,7 +27,11 @@ const Name = "http"
 
 // Options name the web server and describe the request.
 type Options struct {
-	URL string
+	URL string // may be empty with ACLURL
+	// ACLURL decides about single requests, except those of users that SuperuserURL allows.
+	ACLURL, SuperuserURL string
+	// GoAuth is a response mode of mosquitto-go-auth: status, json or text. It may be empty.
+	GoAuth string
 	// CA holds PEM certificates of the authorities that may sign the server's certificate. nil
 	// means those of the system.
 	CA     []byte
@@ -72,9 +76,13 @@ var (
 
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
-	u, err := url.Parse(o.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return nil, errors.New("expected a URL https://HOST/PATH; a password for it has its place in auth_http_header_file")
+	first := cmp.Or(o.URL, o.ACLURL)
+	for _, text := range []string{first, o.ACLURL, o.SuperuserURL} {
+		u, err := url.Parse(cmp.Or(text, first))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
+			u.User != nil {
+			return nil, errors.New("expected a URL https://HOST/PATH; a password for it has its place in auth_http_header_file")
+		}
 	}
 	b := &Backend{o: o}
 	if o.Fields == nil {
@@ -93,6 +101,7 @@ func New(o Options) (*Backend, error) {
 		MaxConnsPerHost: b.Connections(), TLSHandshakeTimeout: 10 * time.Second,
 	}
 	transport.MaxIdleConnsPerHost = transport.MaxConnsPerHost
+	var err error
 	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
 		return nil, err
 	}
@@ -122,10 +131,28 @@ func (b *Backend) Valid(_ *broker.Client, proof any) bool { return proof == b }
 
 // Check asks the server.
 func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
+	if b.o.URL == "" {
+		return auth.Unknown("it has only ACLs"), nil
+	}
 	if !b.o.Get && !b.o.Form && !utf8.Valid(r.Password) {
 		return auth.Denied("the password is not UTF-8, which JSON cannot carry as it is"), nil
 	}
-	req, err := b.request(ctx, r)
+	fields := map[string]any{}
+	for _, f := range b.fields {
+		fields[f.name] = f.value.Expand(func(letter byte) string {
+			return auth.ValueOf(letter, r.Client, r.Password)
+		})
+	}
+	a, err := b.ask(ctx, b.o.URL, fields)
+	if a.Verdict == auth.Allow {
+		a.Proof = b
+	}
+	return a, err
+}
+
+// ask sends a request and reads the answer.
+func (b *Backend) ask(ctx context.Context, to string, fields map[string]any) (auth.Answer, error) {
+	req, err := b.request(ctx, to, fields)
 	if err != nil {
 		return auth.Answer{}, plain(err)
 	}
@@ -139,11 +166,13 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if err != nil {
 		return auth.Answer{}, plain(err)
 	}
-	a, err := b.answer(res, body)
-	if a.Verdict == auth.Allow {
-		a.Proof = b
+	switch {
+	case b.o.GoAuth != "":
+		return goAuthAnswer(b.o.GoAuth, res.StatusCode, body)
+	case res.StatusCode == http.StatusNoContent && fields["acc"] != nil && to == b.o.ACLURL:
+		return auth.Answer{Verdict: auth.Allow}, nil // as in EMQX
 	}
-	return a, err
+	return b.answer(res, body)
 }
 
 // plain removes the URL from an error, because the URL may hold a password.
@@ -154,16 +183,14 @@ func plain(err error) error {
 	return err
 }
 
-func (b *Backend) request(ctx context.Context, r *auth.Request) (*http.Request, error) {
-	form, object := url.Values{}, map[string]string{}
-	for _, f := range b.fields {
-		v := f.value.Expand(func(letter byte) string {
-			return auth.ValueOf(letter, r.Client, r.Password)
-		})
-		form.Set(f.name, v)
-		object[f.name] = v
+func (b *Backend) request(
+	ctx context.Context, to string, object map[string]any,
+) (*http.Request, error) {
+	form := url.Values{}
+	for name, v := range object {
+		form.Set(name, fmt.Sprint(v))
 	}
-	method, to, kind := http.MethodPost, b.o.URL, "application/json"
+	method, kind := http.MethodPost, "application/json"
 	var body []byte
 	switch {
 	case b.o.Get:
@@ -189,7 +216,7 @@ func (b *Backend) request(ctx context.Context, r *auth.Request) (*http.Request, 
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}
-	if !b.o.StatusOnly {
+	if !b.o.StatusOnly && b.o.GoAuth == "" {
 		req.Header.Set("Accept", "application/json")
 	}
 	return req, nil

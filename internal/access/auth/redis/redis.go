@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	redigo "github.com/gomodule/redigo/redis"
 
@@ -25,6 +26,9 @@ type Options struct {
 	Key        string   // the key of a user, with %u and %c; empty means DefaultKey
 	Field      string   // the field that holds the hash of the password; empty means DefaultField
 	Attributes []string // the fields that become attributes of the client, for access control
+	ACLKey     string   // the key of a hash with the rules of a client; may be empty
+	// GoAuth replaces the four fields above by the keys of mosquitto-go-auth.
+	GoAuth bool
 	// Gate limits how many hashes are computed at the same time.
 	Gate *auth.Gate
 }
@@ -39,6 +43,8 @@ const (
 type Backend struct {
 	server server
 	key    *auth.Template
+	aclKey *auth.Template // may be nil
+	goAuth bool
 	fields []string // the first one holds the hash
 	gate   *auth.Gate
 	decoy  auth.Decoy
@@ -57,12 +63,20 @@ var (
 
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
-	b := &Backend{gate: o.Gate, lock: make(chan struct{}, maxConnections)}
+	b := &Backend{gate: o.Gate, goAuth: o.GoAuth, lock: make(chan struct{}, maxConnections)}
 	var err error
 	if b.server, err = parseURL(&o); err != nil {
 		return nil, err
 	}
 	b.pool = redigo.Pool{DialContext: b.server.dial, MaxIdle: maxConnections, IdleTimeout: maxIdle}
+	if o.GoAuth && (o.Key+o.Field+o.ACLKey != "" || o.Attributes != nil) {
+		return nil, errors.New("expected no key, field or attributes with the layout go-auth")
+	}
+	if o.ACLKey != "" {
+		if b.aclKey, err = auth.ParseTemplate(o.ACLKey, "uc"); err != nil {
+			return nil, err
+		}
+	}
 	if o.Key == "" {
 		o.Key = DefaultKey
 	}
@@ -115,6 +129,13 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 
 // user returns the values of the user's fields. The value of a missing field is empty.
 func (b *Backend) user(ctx context.Context, c *broker.Client) ([]string, error) {
+	if b.goAuth {
+		hash, err := b.get(ctx, c.Username)
+		if !strings.Contains(hash, "$") { // the client may have named any key
+			hash = ""
+		}
+		return []string{hash}, err
+	}
 	args := make([]any, 0, 1+len(b.fields))
 	args = append(args,
 		b.key.Expand(func(letter byte) string { return auth.ValueOf(letter, c, nil) }))

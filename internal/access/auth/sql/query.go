@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/uniomq/unio/internal/lib/sqltext"
 )
 
 // query is a query with parameters.
@@ -20,7 +22,7 @@ func parseQuery(text string, numbered bool) (query, error) {
 	var q query
 	var b strings.Builder
 	for i := 0; i < len(text); {
-		if n := quoted(text[i:]); n > 0 {
+		if n := sqltext.Quoted(text[i:]); n > 0 {
 			if strings.Contains(text[i:i+n], "%u") || strings.Contains(text[i:i+n], "%c") ||
 				strings.Contains(text[i:i+n], "%a") {
 				return q, errors.New(
@@ -53,21 +55,4 @@ func parseQuery(text string, numbered bool) (query, error) {
 func wordAt(text string) bool {
 	r, _ := utf8.DecodeRuneInString(text)
 	return r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
-}
-
-// quoted returns the length of the quoted text or the comment at the beginning of text. It returns
-// 0 if there is neither.
-func quoted(text string) int {
-	for _, q := range [...]struct{ begin, end string }{
-		{"'", "'"}, {`"`, `"`}, {"`", "`"}, {"--", "\n"}, {"/*", "*/"},
-	} {
-		if !strings.HasPrefix(text, q.begin) {
-			continue
-		}
-		if n := strings.Index(text[len(q.begin):], q.end); n >= 0 {
-			return len(q.begin) + n + len(q.end)
-		}
-		return len(text)
-	}
-	return 0
 }

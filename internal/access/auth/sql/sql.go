@@ -23,17 +23,22 @@ type Options struct {
 	// returns no row, the user is unknown. GroupQuery returns one group in each row; it may be
 	// empty. Both may contain %u, %c and %a.
 	Query, GroupQuery string
-	Connections       int // maximum number of connections; 0 means defaultConnections
+	// ACLQuery returns the rules of a client, and SuperuserQuery whether it needs none. With
+	// ACLQuery, Query may be empty.
+	ACLQuery, SuperuserQuery string
+	Connections              int // maximum number of connections; 0 means defaultConnections
 	// Gate limits how many hashes are computed at the same time.
 	Gate *auth.Gate
 }
 
 // Backend reads users from a database.
 type Backend struct {
-	db            *sql.DB
-	gate          *auth.Gate
-	users, groups *statement // groups is nil if there is no GroupQuery
-	decoy         auth.Decoy
+	db                *sql.DB
+	gate              *auth.Gate
+	users, groups     *statement // each is nil without its query
+	superusers, rules *statement
+	topics            map[int]*statement // instead of rules, by the value of %r
+	decoy             auth.Decoy
 }
 
 var (
@@ -56,10 +61,14 @@ func New(o Options) (*Backend, error) {
 	db.SetConnMaxLifetime(maxLifetime)
 	db.SetConnMaxIdleTime(maxIdle)
 	b := &Backend{db: db, gate: o.Gate}
-	if b.users, err = b.statement(o.Query, numbered); err == nil && o.GroupQuery != "" {
+	if b.users, err = b.statement(o.Query, numbered); err == nil {
 		b.groups, err = b.statement(o.GroupQuery, numbered)
 	}
-	if err == nil && !strings.ContainsAny(b.users.letters, "uc") {
+	if err == nil {
+		err = b.prepareACL(&o, numbered)
+	}
+	if err == nil && (b.users == nil && !b.HasACL() ||
+		b.users != nil && !strings.ContainsAny(b.users.letters, "uc")) {
 		err = errors.New(
 			"expected a query with %u, or with %c: without one it finds the same for all")
 	}
@@ -77,6 +86,9 @@ func (*Backend) Name() string { return Name }
 
 // Check looks the user up and checks the password.
 func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
+	if b.users == nil {
+		return auth.Unknown("it has only ACLs"), nil
+	}
 	if !r.Client.HasUsername && strings.Contains(b.users.letters, "u") {
 		return auth.Unknown("no user name"), nil
 	}
@@ -109,6 +121,9 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 
 // Recheck reports whether the user still exists with the hash that the password matched.
 func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (bool, error) {
+	if b.users == nil {
+		return false, nil
+	}
 	text, _, err := b.user(ctx, c)
 	if errors.Is(err, sql.ErrNoRows) {
 		return false, nil
@@ -187,6 +202,9 @@ type statement struct {
 }
 
 func (b *Backend) statement(text string, numbered bool) (*statement, error) {
+	if text == "" {
+		return nil, nil
+	}
 	q, err := parseQuery(text, numbered)
 	return &statement{query: q, db: b.db}, err
 }

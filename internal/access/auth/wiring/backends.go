@@ -127,14 +127,16 @@ func made[B auth.Backend](b B, err error) (auth.Backend, error) {
 
 func (x *listener) http() {
 	a := &x.auth.HTTP
-	if !x.given("http", "auth_http_url", a.URL != "") {
+	if !x.given("http", "auth_http_url", a.URL+a.ACLURL != "") {
 		return
 	}
 	before := len(x.mistakes)
 	o := http.Options{
 		URL: a.URL, CA: x.file("auth_http_cafile", a.CAFile), Get: a.Method == "get",
 		Form: a.Format == "form", StatusOnly: a.Reply == "status", Fields: a.Fields,
+		ACLURL: a.ACLURL, SuperuserURL: a.SuperuserURL,
 	}
+	_, o.GoAuth, _ = strings.Cut(a.Reply, "go-auth-")
 	if text := x.secret("auth_http_header_file", a.HeaderFile); text != nil {
 		var err error
 		if o.Header, err = headers(string(text)); err != nil {
@@ -147,7 +149,11 @@ func (x *listener) http() {
 	if strings.HasPrefix(a.URL, "http:") {
 		x.plaintext("auth_http_url", a.URL)
 	}
-	x.remote("auth_http_url", fmt.Sprintf("%#v", o), func() (auth.Backend, error) {
+	option := "auth_http_url"
+	if a.URL == "" {
+		option = "auth_http_acl_url"
+	}
+	x.remote(option, fmt.Sprintf("%#v", o), func() (auth.Backend, error) {
 		return made(http.New(o))
 	})
 }
@@ -204,7 +210,7 @@ func (x *listener) sql() {
 	if !x.given("sql", "auth_sql_url", a.URL != "") {
 		return
 	}
-	if a.Query == "" {
+	if a.Query == "" && (a.ACLQuery == "" || a.GroupQuery != "") {
 		x.wrong("auth_sql_url", errors.New("expected an auth_sql_query, too"))
 		return
 	}
@@ -212,6 +218,7 @@ func (x *listener) sql() {
 	o := sql.Options{
 		URL: a.URL, Password: string(x.secret("auth_sql_password_file", a.PasswordFile)),
 		Query: a.Query, GroupQuery: a.GroupQuery, Connections: a.Connections,
+		ACLQuery: a.ACLQuery, SuperuserQuery: a.SuperuserQuery,
 	}
 	if len(x.mistakes) > before {
 		return
@@ -231,6 +238,7 @@ func (x *listener) redis() {
 		URL: a.URL, Password: string(x.secret("auth_redis_password_file", a.PasswordFile)),
 		CA:  x.file("auth_redis_cafile", a.CAFile),
 		Key: a.Key, Field: a.Field, Attributes: a.Attributes,
+		ACLKey: a.ACLKey, GoAuth: a.Layout == "go-auth",
 	}
 	if len(x.mistakes) > before {
 		return
@@ -238,4 +246,30 @@ func (x *listener) redis() {
 	parts := fmt.Sprintf("%#v", o)
 	o.Gate = x.maker.gate
 	x.remote("auth_redis_url", parts, func() (auth.Backend, error) { return made(redis.New(o)) })
+}
+
+// checkACL refuses options about ACLs that would have no effect.
+func (x *listener) checkACL(links []string) {
+	a := x.auth
+	if a == nil {
+		return
+	}
+	needs := func(option string, given, met bool, what string) {
+		if given && !met {
+			x.wrong(option, errors.New("expected "+what))
+		}
+	}
+	inChain := func(option string, given bool, link string) {
+		needs(option, given, slices.Contains(links, link),
+			"auth_"+link+"_url, and "+link+" in auth_chain if there is one")
+	}
+	inChain("auth_sql_acl_query", a.SQL.ACLQuery != "", sql.Name)
+	inChain("auth_redis_acl_key", a.Redis.ACLKey != "", redis.Name)
+	inChain("auth_redis_layout", a.Redis.Layout == "go-auth", redis.Name)
+	needs("auth_http_acl_url", a.HTTP.ACLURL != "", slices.Contains(links, http.Name),
+		"http in auth_chain")
+	needs("auth_sql_superuser_query", a.SQL.SuperuserQuery != "", a.SQL.ACLQuery != "",
+		"auth_sql_acl_query, too")
+	needs("auth_http_superuser_url", a.HTTP.SuperuserURL != "", a.HTTP.ACLURL != "",
+		"auth_http_acl_url, too")
 }

@@ -78,6 +78,7 @@ func (b *Build) Chain(i int, passwords *auth.Passwords) []auth.Backend {
 		"jwt": x.jwt, "sql": x.sql, "redis": x.redis, "ldap": x.ldap, "http": x.http,
 		"scram": x.scram,
 	}
+	x.checkACL(l.Links())
 	chain := []auth.Backend{}
 	for _, name := range l.Links() {
 		x.backend = nil

@@ -1,0 +1,104 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/topic"
+)
+
+// A Consultant asks a server about the requests of one client, so that the Authorizer need not
+// wait. The broker uses Client.Auth as one if Client.Granted is set. Topics have no mount point.
+type Consultant interface {
+	// Knows reports whether a publish, will or subscription needs no Consult. It must not wait.
+	Knows(Access) bool
+	// Consult gets the answer, outside of the event loops. An error ends the connection, because
+	// before v5 a refusal would look like an acknowledgement.
+	Consult(context.Context, Access) error
+	// Forget says that the session does not have a subscription. It must not wait.
+	Forget(share, filter string)
+}
+
+// consultant may return nil.
+func (c *conn) consultant() Consultant {
+	if !c.client.Granted {
+		return nil
+	}
+	by, _ := c.client.Auth.(Consultant)
+	return by
+}
+
+func (c *conn) mustConsult(a Access) bool {
+	by := c.consultant()
+	return by != nil && !by.Knows(a)
+}
+
+func (c *conn) consult(ctx context.Context, a Access) error {
+	if !c.mustConsult(a) {
+		return nil
+	}
+	return c.consultant().Consult(ctx, a)
+}
+
+// consultIn is consult for the packet that a batch handles.
+func (c *conn) consultIn(bt *batch, a Access) error {
+	switch {
+	case !c.mustConsult(a):
+		return nil
+	case bt.round != nil:
+		return errMayWait
+	}
+	bt.settleUp(c) // earlier messages must not wait
+	bt.flush()
+	return c.consult(c.b.ctx, a)
+}
+
+func (c *conn) toPublish(p *mqtt.Publish) Access {
+	return Access{
+		Client: c.client, Action: ActionPublish, Topic: p.Topic, QoS: p.QoS, Retain: p.Retain,
+	}
+}
+
+// toSubscribe takes a filter with the mount point.
+func (c *conn) toSubscribe(filter string, o mqtt.SubscribeOptions) Access {
+	group, rest, _ := topic.SplitShare(filter)
+	return Access{
+		Client: c.client, Action: ActionSubscribe, Topic: c.unmount([]byte(rest)), Share: group,
+		QoS: o.QoS(),
+	}
+}
+
+// consultFilters asks about the valid filters of a SUBSCRIBE.
+func (c *conn) consultFilters(bt *batch, all []mqtt.Subscription) error {
+	for _, s := range all {
+		if !c.client.Granted || !bt.accepts(s.Filter) {
+			continue
+		}
+		if err := c.consultIn(bt, c.toSubscribe(c.mountFilter(s.Filter), s.Options)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// consultSession asks about the subscriptions of the session that c resumes.
+func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
+	if !c.client.Granted {
+		return nil
+	}
+	for _, s := range (Session{c.b, sub}).Subscriptions() {
+		a := c.toSubscribe(s.Filter, mqtt.SubscribeOptions(s.Options))
+		if err := c.consult(ctx, a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forget tells the Consultant of a filter that was refused or has ended.
+func (c *conn) forget(filter string) {
+	if by := c.consultant(); by != nil && !c.sub.filters.has(filter) {
+		a := c.toSubscribe(filter, 0)
+		by.Forget(a.Share, string(a.Topic))
+	}
+}

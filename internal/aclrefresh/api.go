@@ -1,0 +1,56 @@
+package aclrefresh
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/metrics"
+)
+
+// Routes lets operators ask for a refresh.
+func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
+	here := func(ctx context.Context, s Selection) ([]Refreshed, error) {
+		done := make(chan Refreshed, 1)
+		p.running.Go(func() { done <- p.round(s) }) // it goes on if the operator stops waiting
+		select {
+		case r := <-done:
+			return []Refreshed{r}, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	all := fanout.Add(m, "acl-refresh", here)
+	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/acl/refresh",
+		"refresh-acl", "Settings", "Fetch the ACLs of connected clients from their backends"),
+		func(ctx context.Context, s *Selection) (*admin.Items[Refreshed], error) {
+			found, err := all.Ask(ctx, *s, "")
+			if err != nil {
+				return nil, err
+			}
+			return fanout.Merge(found, func(r *Refreshed, node string) { r.Node = node }), nil
+		})
+}
+
+// Problems reports a refresh that has failed.
+func (p *Part) Problems(*admin.Caller) []api.Finding {
+	r := p.last.Load()
+	if r == nil || r.Failed == 0 {
+		return nil
+	}
+	return []api.Finding{{
+		Kind: "broker", Severity: api.SeverityError, Count: r.Failed,
+		Text: "the ACL refresh failed, so clients keep their old permissions: " + r.Error,
+	}}
+}
+
+// Metrics counts the failures.
+func (p *Part) Metrics() []metrics.Metric {
+	return []metrics.Metric{metrics.NewSource(p.failures.Load).Metric(metrics.Metric{
+		Name: "unio_acl_refresh_failures_total", Kind: metrics.Counter,
+		Help: "Times that a client kept its old ACL because a backend failed.",
+	}, func(n int64, add metrics.Adder) { add(float64(n)) })}
+}
