@@ -25,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/presence"
 )
 
 // services are what a server offers its features. CheckFiles only calls Prepare, and offers none.
@@ -59,6 +60,7 @@ var features = []func(*services) part.Part{
 	},
 	func(v *services) part.Part { return limit.New(v.broker, v.rules) },
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
+	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }
 
 func newFeatures(v *services) (all part.List) {

@@ -210,7 +210,7 @@ func (s *Server) make() {
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
 		API: httpapi.Options{
 			Authenticator: s.access.Authenticator, Authorizer: s.access.Authorizer,
-			Vouched: auth.Vouched, Log: log,
+			Vouched: auth.Vouched, Log: log, Broker: b,
 			Denied: func(a broker.Access) { s.observer.Events(false).Denied(a) },
 		},
 	})
@@ -263,8 +263,9 @@ func (s *Server) observe(cfg *config.Config) {
 func (s *Server) hooks(cfg *config.Config) broker.Options {
 	o := broker.Options{
 		Authenticator: s.access.Authenticator, Authorizer: s.access.Judge(), HoldLogin: s.HoldLogin,
-		Interceptors: []broker.Interceptor{s.unserved.Beside(s.control)},
-		Follower:     s.spans.Follower(),
+		Interceptors:  []broker.Interceptor{s.unserved.Beside(s.control)},
+		Follower:      s.spans.Follower(),
+		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
 			broker.Events{
 				Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet,

@@ -109,6 +109,9 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.marks.Or(markAccepted)
 	b.mode.attendance(sub)
 	b.mode.attached(c, sub)
+	if t == nil {
+		c.autoSubscribe(bt)
+	}
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)
 		b.recheckLimits(sub)

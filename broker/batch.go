@@ -64,6 +64,7 @@ type batch struct {
 	scratch   []byte       // buffer for a topic
 	mounted   []byte       // buffer for a topic with its mount point
 	why       string       // reason string of the last denial; empty: none; see because
+	undecided bool         // the last refusal by an Interceptor was ErrUndecided
 
 	memberBatch
 

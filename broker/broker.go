@@ -41,6 +41,7 @@ type Broker struct {
 	calendar      calendar
 	sweep         sweep
 	orphanQueue   orphanQueue
+	trims         trims
 	wheel         keepAliveWheel
 	handshakeRoom handshakeRoom
 	engine        netio.Engine
@@ -101,6 +102,7 @@ func Make() *Broker {
 	b.calendar.init()
 	b.sweep.init()
 	b.orphanQueue.init()
+	b.trims.kick = make(chan struct{}, 1)
 	b.wheel.init()
 	return b
 }
@@ -142,6 +144,7 @@ func (b *Broker) Start(o Options) error {
 	go b.runTimers()
 	go b.runKeepAlive()
 	go b.sweepRetained()
+	b.wg.Go(b.runTrims)
 	b.deliverAll(left)
 	return nil
 }

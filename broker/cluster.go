@@ -147,10 +147,14 @@ func (b *Broker) routeParcels(bt *batch) int {
 	}
 	n := b.spread(bt, "")
 	others := p
-	if isSys(m.topic) && !isBridgeState(m.topic) {
+	if isSys(m.topic) && !isBridgeState(m.topic) && !isBelow(nodeEvents, m.topic) {
 		others = new(Parcel) // each broker tells its own clients about itself
 	}
-	all := append(b.cluster.Route(m.topic, m.qos, others), p)
+	all := b.cluster.Route(m.topic, m.qos, others)
+	for i, group := range all {
+		all[i] = bt.placeByKey(group)
+	}
+	all = append(all, p)
 	bt.parcel = nil
 	if _, now := b.cluster.shards.get(); now != version {
 		p.Shards = store.AllShards // sessions may have come or gone while the message was matched

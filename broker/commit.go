@@ -31,6 +31,7 @@ type commit struct {
 	acks      []ack
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
+	trims     []*subscriber    // those that get a message with slack: see addSlack
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver
 	applied   bool             // the store has called tx.Applied
@@ -206,6 +207,9 @@ func (cm *commit) release(bt *batch) {
 		defer pumpStaged(bt, staged)
 	}
 	cm.reportDrops()
+	for _, sub := range cm.trims {
+		cm.b.trims.add(sub)
+	}
 	if cm.err == nil {
 		cm.b.reconcile(cm.retained)
 	}
@@ -293,7 +297,7 @@ func (cm *commit) free() {
 	cm.queued = cm.queued[:0]
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
-	cm.staged, cm.arrival = nil, nil
+	cm.staged, cm.arrival, cm.trims = nil, nil, nil
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
 	cm.failed.Store(nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -81,12 +82,17 @@ func (c *conn) consultFilters(bt *batch, all []mqtt.Subscription) error {
 	return nil
 }
 
-// consultSession asks about the subscriptions of the session that c resumes.
+// consultSession asks about the subscriptions with which c begins.
 func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 	if !c.client.Granted {
 		return nil
 	}
-	for _, s := range (Session{c.b, sub}).Subscriptions() {
+	all := Session{c.b, sub}.Subscriptions()
+	for _, s := range c.automatic() {
+		s.Filter = c.mountFilter(s.Filter)
+		all = append(all, store.Subscription{Filter: s.Filter, Options: byte(s.Options)})
+	}
+	for _, s := range all {
 		a := c.toSubscribe(s.Filter, mqtt.SubscribeOptions(s.Options))
 		if err := c.consult(ctx, a); err != nil {
 			return err

@@ -103,7 +103,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 			if full {
 				c.WantRoom()
 			}
-			if !c.sess.Push(d) {
+			if !c.push(bt, d) {
 				return DropQueueFull
 			}
 			return delivered

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -21,7 +23,9 @@ import (
 // function must not wait, and must not call the broker.
 type DeliveryFunc func(to *Client, p *mqtt.Publish) bool
 
-func (o *Options) intercepts() bool { return len(o.Deliveries) > 0 || o.Delivering != nil }
+func (o *Options) intercepts() bool {
+	return len(o.Deliveries) > 0 || o.Delivering != nil || o.Timestamp
+}
 
 // intercepted asks Options.Deliveries about bt.out, which is about to be sent to c. If it returns
 // false, the client must not get the message. The caller holds the lock of c. If m is nil, the
@@ -41,6 +45,9 @@ func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	}
 	if hasExpiry {
 		p.Properties.SetMessageExpiry(expiry)
+	}
+	if bt.o.Timestamp && c.version == mqtt.V5 {
+		bt.stamp(cmp.Or(m, bt.message.stored))
 	}
 	was := *p
 	for _, f := range bt.o.Deliveries {
@@ -65,4 +72,15 @@ func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 		p.Payload = bytes.Clone(p.Payload) // the output keeps it until it is written
 	}
 	return true
+}
+
+// stamp adds the time of arrival to bt.out, if it is known. m is nil for a message of this batch.
+func (bt *batch) stamp(m *store.Message) {
+	at := bt.date
+	if m != nil {
+		at = m.Accepted
+	}
+	if at != 0 {
+		bt.out.Properties.AddUser("timestamp", time.UnixMilli(at).UTC().Format(time.RFC3339))
+	}
 }

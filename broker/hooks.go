@@ -204,3 +204,7 @@ type Blocking interface {
 // other Interceptor. If the error also wraps a mqtt.ReasonCode for a failure, the broker closes the
 // connection with this code afterwards.
 var ErrTaken = errors.New("broker: message taken by an interceptor")
+
+// ErrUndecided is wrapped by the error of an Interceptor that cannot decide now. Before v5 a
+// refusal looks like an acknowledgement, so such a client is disconnected instead, and retries.
+var ErrUndecided = fmt.Errorf("the message cannot be checked now: %w", mqtt.ServerBusy)

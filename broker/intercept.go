@@ -53,6 +53,8 @@ func (bt *batch) intercept(
 		case errors.Is(err, ErrTaken):
 			if code := reason(err, mqtt.Success); code.Failed() && c != nil {
 				bt.end(c, code)
+			} else if code.Failed() && from.Origin == store.OriginClient {
+				return code, false // a Visit has no connection to end
 			}
 			return mqtt.Success, true
 		case err != nil:
@@ -64,6 +66,7 @@ func (bt *batch) intercept(
 			default:
 				lose(bt.b, "", DropRefused, p.Topic)
 			}
+			bt.undecided = errors.Is(err, ErrUndecided)
 			return reason(err, mqtt.NotAuthorized), false
 		}
 	}

@@ -99,10 +99,11 @@ func (alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) 
 // member is the mode of a broker in a cluster, with the state that only such a broker has.
 type member struct {
 	Cluster
-	orderly orderly    // the Cluster, if it has these methods
-	keeper  willKeeper // the same
-	batcher batcher    // the same
-	caller  caller     // the same
+	orderly orderly     // the Cluster, if it has these methods
+	keeper  willKeeper  // the same
+	batcher batcher     // the same
+	keyed   keyedRouter // the same
+	caller  caller      // the same
 	lookup  *lookup.Client
 
 	shards   shardsHere
@@ -121,6 +122,7 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m.shards.join()
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
+	m.keyed, _ = c.(keyedRouter)
 	m.caller, _ = c.(caller)
 	m.lookup = lookup.New(m.caller)
 	m.keeper, _ = c.(willKeeper)
@@ -210,6 +212,6 @@ func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	if p := m.Member(d.Group); p != nil {
 		bt.use(d.Message)
 		bt.message.outbox = ref
-		bt.b.dispatch(bt, p)
+		bt.b.dispatch(bt, bt.placeByKey(p))
 	}
 }

@@ -51,6 +51,12 @@ type Options struct {
 	// channel, the client waits until that is closed, but at most for half of ConnectTimeout. It is
 	// for the time in which new rules are being read. Nil: no client waits.
 	HoldLogin func() <-chan struct{}
+	// AutoSubscribe returns subscriptions that a client gets at each login, as if it had asked for
+	// them. It must not wait, and may be nil.
+	AutoSubscribe func(*Client) []mqtt.Subscription
+	// SharedStrategies has ShareByTopic or ShareByClient by share name, or by * for all others.
+	// With any other value, the members take turns.
+	SharedStrategies map[string]string
 
 	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
 	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes
@@ -111,6 +117,10 @@ type Limits struct {
 	// limits the shared ones among them, because any number of these can match one message; 1,000.
 	// A session keeps the subscriptions that it has, and may replace them.
 	MaxSubscriptions, MaxSharedSubscriptions int
+	// DropOldest makes the full queue of a client drop its oldest unsent message, not the new one.
+	DropOldest bool
+	// Timestamp adds the user property timestamp to deliveries: when the message was accepted.
+	Timestamp bool
 }
 
 func (o *Options) setDefaults() {

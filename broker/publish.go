@@ -84,6 +84,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		return nil
 	}
 	if code, taken := c.admit(bt, p); code.Failed() || taken {
+		if code == mqtt.ServerBusy && bt.undecided && p.QoS > 0 && c.version < mqtt.V5 {
+			return ErrUndecided
+		}
 		c.addAck(bt, p, digest, code)
 		return nil
 	}

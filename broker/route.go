@@ -280,7 +280,7 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 		if bt.lastResort = pass == 2; bt.lastResort && lost != DropBufferFull {
 			break
 		}
-		_, taken := g.Pick(func(s topic.Subscription[*subscriber]) bool {
+		taken := bt.pickMember(g, connected, func(s topic.Subscription[*subscriber]) bool {
 			if bt.arrival != nil && bt.excludes(s.Key) {
 				return false
 			}
@@ -368,6 +368,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	d.Message = bt.kept()
 	bt.enqueue(sub, *d, s.Options)
+	if bt.o.DropOldest && sub.mailbox.Load() == nil && s.Options&ownLimit == 0 {
+		bt.addSlack(sub)
+	}
 	return delivered
 }
 

@@ -8,6 +8,7 @@ var (
 	controlTopic     = []byte("$CONTROL")
 	bridgeConnection = []byte("$SYS/broker/connection/")
 	bridgeState      = []byte("/state")
+	nodeEvents       = []byte("$SYS/brokers") // they name their node, and reach all nodes
 )
 
 // isBelow reports whether a topic is equal to root, or below it.

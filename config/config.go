@@ -103,6 +103,16 @@ type Config struct {
 	// would only delay each answer.
 	SetTCPNoDelay bool
 
+	// Presence publishes which clients are connected.
+	Presence bool
+	// MessageTimestamp tells subscribers when the broker has accepted a message.
+	MessageTimestamp bool
+	// DropOldest makes a full queue drop its oldest message, not the new one.
+	DropOldest bool
+	// SharedStrategies has round_robin, topic or client by share name, or by * for all others.
+	SharedStrategies map[string]string
+	// WildcardTemp reserves the filter # for the user wildcard, whose subscriptions last 20 s.
+	WildcardTemp bool
 	// ACLRefresh is the time between two fetches of the clients' ACLs, in seconds; 0 for never.
 	ACLRefresh int
 
@@ -195,6 +205,8 @@ type Listener struct {
 	MaxHTTPConnections int
 	// HTTPDir is a folder whose files a WebSocket listener serves to browsers; empty for none.
 	HTTPDir string
+	// HTTPTopics lets the clients of an HTTP API listener publish, and read retained messages.
+	HTTPTopics bool
 	// ProxyProtocol is the version of the PROXY header that each connection begins with: 1 or 2; 0
 	// for none.
 	ProxyProtocol int

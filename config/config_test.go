@@ -102,7 +102,7 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 			},
 		},
 		PersistenceFile: "mosquitto.db", User: "mosquitto", SysInterval: 10 * time.Second,
-		OTLP: config.OTLP{SampleRatio: 1},
+		OTLP: config.OTLP{SampleRatio: 1}, ACLRefresh: 300,
 		Cluster: config.Cluster{
 			Data: true, ShareAccess: true, CopyRate: 100_000_000, RetainedCache: 64_000_000,
 		},

@@ -70,6 +70,18 @@ var builtin = []pluginKind{
 		"mosquitto_sparkplug_aware", "", nil,
 		nil, func(p *parser, _ *plugin) { p.cfg.SparkplugAware = true }, nil,
 	},
+	{
+		"mosquitto_connection_state", "", nil,
+		nil, func(p *parser, _ *plugin) { p.cfg.Presence = true }, nil,
+	},
+	{
+		"mosquitto_message_timestamp", "", nil,
+		nil, func(p *parser, _ *plugin) { p.cfg.MessageTimestamp = true }, nil,
+	},
+	{
+		"mosquitto_wildcard_temp", "", nil,
+		nil, func(p *parser, _ *plugin) { p.cfg.WildcardTemp = true }, nil,
+	},
 }
 
 // setPlace sets a path. If there is another path already, it changes nothing and returns that one.

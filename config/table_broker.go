@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // globalOptions are the options of the broker, including those that per_listener_settings moves to
 // the listeners.
@@ -273,7 +277,8 @@ var globalOptions = []Option{
 		Aliases: []string{"auth_plugin"},
 		Doc: "One of Mosquitto's own plugins, which are built in: mosquitto_dynamic_security, " +
 			"mosquitto_acl_file, mosquitto_password_file, mosquitto_sparkplug_aware (see " +
-			"docs/flows.md), or mosquitto_persist_sqlite, which " +
+			"docs/flows.md), mosquitto_connection_state, mosquitto_message_timestamp, " +
+			"mosquitto_wildcard_temp (see docs/messaging.md), or mosquitto_persist_sqlite, which " +
 			"means persistence true. The value is the path of the plugin's file, but only its " +
 			"name matters, and no file is loaded. With any other plugin the broker does not " +
 			"start, and the exit status is 13.",
@@ -309,6 +314,26 @@ var globalOptions = []Option{
 	securityText("psk_file", "A file with the identities and keys for listeners with psk_hint. "+
 		"Each line is IDENTITY:KEY, with the key in hexadecimal.",
 		func(s *security) *string { return &s.pskFile }),
+	brokerBool("message_timestamp", "false", "Adds the user property timestamp, with the time of "+
+		"arrival, to the messages that MQTT 5.0 clients receive.",
+		func(c *Config) *bool { return &c.MessageTimestamp }),
+	brokerBool("presence", "false", "Publishes connects, disconnects and the retained state of "+
+		"each client. See docs/messaging.md.",
+		func(c *Config) *bool { return &c.Presence }).fixed(),
+	{
+		Name: "queue_full", Kind: Word, Words: []string{"newest", "oldest"}, Default: "newest",
+		Doc: "Which message a client's full queue drops.",
+		set: func(t *target, v value) error {
+			t.cfg.DropOldest = v.text == "oldest"
+			return nil
+		},
+	},
+	{
+		Name: "shared_strategy", Kind: Fields, Syntax: sharedSyntax, Repeated: true,
+		Doc: "How a shared subscription chooses its member. With topic or client, one member " +
+			"gets all messages of a topic or a publisher. The group * stands for all others.",
+		set: setSharedStrategy,
+	},
 	brokerBool("queue_qos0_messages", "false",
 		"Also queues QoS 0 messages for offline clients.",
 		func(c *Config) *bool { return &c.QueueQoS0Messages }),
@@ -382,4 +407,22 @@ func setIDPrefix(s *security, v value) error {
 		return expected("at most %d bytes, not %d", maxIDPrefix, len(v.text))
 	}
 	return setOnce(&s.idPrefix, v.text)
+}
+
+const sharedSyntax = "GROUP, and round_robin, topic or client"
+
+func setSharedStrategy(t *target, v value) error {
+	group, strategy := cutWord(v.text)
+	switch {
+	case !slices.Contains([]string{"round_robin", "topic", "client"}, strategy):
+		return expected(sharedSyntax)
+	case strings.ContainsAny(group, "/+#"):
+		return expected("only the GROUP of $share/GROUP/FILTER, not %q", group)
+	case t.cfg.SharedStrategies[group] != "":
+		return expected("one line for the group %s", group)
+	case t.cfg.SharedStrategies == nil:
+		t.cfg.SharedStrategies = make(map[string]string)
+	}
+	t.cfg.SharedStrategies[group] = strategy
+	return nil
 }

@@ -84,6 +84,9 @@ var listenerOptions = []Option{
 	listenerText("http_dir",
 		"A directory of static files that a WebSocket or HTTP API listener serves.",
 		func(l *Listener) *string { return &l.HTTPDir }).fixed(),
+	listenerBool("http_topics", "false", "Lets the clients of an HTTP API listener publish, and "+
+		"read retained messages, below /topics/.",
+		func(l *Listener) *bool { return &l.HTTPTopics }).fixed(),
 	listenerText("keyfile", "A PEM file with the unencrypted private key for certfile.",
 		func(l *Listener) *string { return &l.TLS.KeyFile }),
 	{

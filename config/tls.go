@@ -78,6 +78,8 @@ func (p *parser) checkListeners(cfg *Config) {
 			{t.PSKHint != "" && (certificates || acme), "psk_hint", expected(
 				"no certfile for the same listener: it has either certificates or pre-shared keys",
 			)},
+			{l.HTTPTopics && (l.Protocol != HTTPAPI || l.MountPoint != ""), "http_topics", expected(
+				"a listener with protocol http_api, and without mount_point")},
 			{t.PSKHint != "" && l.Protocol >= HTTPAPI, "psk_hint", expected(
 				"certfile and keyfile: no HTTP client speaks TLS with pre-shared keys")},
 			{l.Protocol == AdminAPI && l.ProxyProtocol != 0, "enable_proxy_protocol", expected(

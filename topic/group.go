@@ -1,6 +1,10 @@
 package topic
 
-import "sync"
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
 
 // A Group is one shared subscription: the members with the same share name and the same
 // filter [MQTT 5.0, 4.8.2]. It stays usable after its last member has left; Pick then
@@ -175,4 +179,32 @@ func (g *Group[K]) Members() []Subscription[K] {
 		list = append(list, m.sub)
 	}
 	return list
+}
+
+// PickBy is like Pick, but asks the members in descending order of their rank, and leaves out those
+// of rank 0. rank must not use the group or the index.
+func (g *Group[K]) PickBy(
+	rank func(K) uint64, ok func(Subscription[K]) bool,
+) (first Subscription[K], found bool) {
+	var highest uint64
+	g.mu.Lock()
+	for m, left := g.ring, g.n; left > 0; m, left = m.next, left-1 {
+		if r := rank(m.sub.Key); r > highest {
+			first, highest = m.sub, r
+		}
+	}
+	g.mu.Unlock()
+	if highest == 0 || ok(first) {
+		return first, highest != 0
+	}
+	rest := g.Members()
+	slices.SortFunc(rest, func(a, b Subscription[K]) int {
+		return cmp.Compare(rank(b.Key), rank(a.Key))
+	})
+	for _, s := range rest {
+		if s.Key != first.Key && rank(s.Key) != 0 && ok(s) {
+			return s, true
+		}
+	}
+	return Subscription[K]{}, false
 }

@@ -41,6 +41,10 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 	passwords, rules := map[string]*auth.Passwords{}, ruleFiles{}
 	s.users, s.files = passwords, rules
 	var mistakes config.Errors
+	var plugins []*acl.Rules
+	if cfg.WildcardTemp {
+		plugins = append(plugins, acl.WildcardTemp())
+	}
 	for i, l := range cfg.Listeners {
 		if path := l.PasswordFile; path != "" && passwords[path] == nil {
 			p, err := open.passwords(path)
@@ -74,6 +78,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		s.acl.Listeners[l.Name()] = rules.of(l)
 		if l.Protocol != config.HTTPAPI {
 			s.acl.MountPoints[l.Name()] = l.MountPoint
+			s.acl.Listeners[l.Name()] = append(rules.of(l), plugins...)
 		}
 	}
 	if build != nil {

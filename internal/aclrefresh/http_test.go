@@ -23,7 +23,8 @@ type site struct {
 
 func serve(t *testing.T, lines ...string) site {
 	t.Helper()
-	s, err := unio.New(servertest.Configure(t, append(lines, "auth_acl_refresh 1")...), nil)
+	lines = append(lines, "auth_acl_refresh 1", "mount_point m/")
+	s, err := unio.New(servertest.Configure(t, lines...), nil)
 	servertest.Run(t, s, err)
 	return site{t, s}
 }
@@ -79,7 +80,7 @@ func (s site) contract(revoke func()) {
 	s.equal("after a resume", string(joe.Message().Payload), "queued")
 	s.equal("before the change", joe.Publish("dev/joe/a", "", 1), mqtt.Success)
 	revoke()
-	session, _ := s.Broker().Session("joe", "")
+	session, _ := s.Broker().Session("joe", "m/")
 	testenv.Until(s.T, "the subscription ends", func() bool {
 		return len(session.Subscriptions()) == 0
 	})
@@ -115,7 +116,7 @@ func service(t *testing.T, reply string, answer func(question) (int, bool)) site
 		_ = json.NewEncoder(w).Encode(map[string]any{"Ok": ok, "result": result})
 	}))
 	t.Cleanup(web.Close)
-	return serve(t, "mount_point m/", "auth_http_reply "+reply, "auth_http_url "+web.URL+"/user",
+	return serve(t, "auth_http_reply "+reply, "auth_http_url "+web.URL+"/user",
 		"auth_http_acl_url "+web.URL+"/acl", "auth_http_superuser_url "+web.URL+"/super")
 }
 

@@ -30,6 +30,8 @@ func limits(cfg *config.Config) broker.Limits {
 		UpgradeOutgoingQoS:     cfg.UpgradeOutgoingQoS,
 		AllowDuplicates:        cfg.AllowDuplicateMessages,
 		QueueQoS0:              cfg.QueueQoS0Messages,
+		DropOldest:             cfg.DropOldest,
+		Timestamp:              cfg.MessageTimestamp,
 	}
 	for _, n := range []*int{
 		&limits.MaxInflight, &limits.MaxQueuedMessages, &limits.MaxSubscriptions,

@@ -75,6 +75,7 @@ type Flows struct {
 	started bool
 	// the broker is in a cluster; it cannot change later
 	clustered bool
+	presence  bool // clients get the events about connections; nor can this
 }
 
 // inForce is everything that runs. It is never changed, but replaced.
@@ -144,7 +145,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		defer s.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
-				s.clustered = cfg.Cluster.Name != ""
+				s.clustered, s.presence = cfg.Cluster.Name != "", cfg.Presence
 				s.secrets.keys.Clustered.Store(s.clustered)
 			}
 			if next.hosts = cfg.FlowAllowHosts; file.sum == next.file.sum {
@@ -297,6 +298,9 @@ func (s *Flows) plan(next *inForce) {
 		}
 	}
 	next.wanted = wantedBy(next.flows)
+	if s.presence {
+		next.wanted.kinds[connected], next.wanted.kinds[disconnected] = true, true
+	}
 }
 
 // AddHooks adds what the flows and the validations in force need of the broker.

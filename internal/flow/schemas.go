@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/hook"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 )
 
@@ -218,6 +219,9 @@ func (s *Flows) planValidations(next, old *inForce) {
 	for _, from := range append([]*source{next.file}, each...) {
 		for _, v := range from.Validations {
 			one := &validator{Validation: v, file: from, events: s.events, seats: s.seats}
+			if v.Hook != nil {
+				one.hook = hook.New(v.Hook, v.Timeout)
+			}
 			same := func(o *validator) bool { return o.Name == v.Name && o.file.sum == from.sum }
 			if i := slices.IndexFunc(old.validators, same); i >= 0 {
 				one = old.validators[i]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/hook"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -27,6 +28,10 @@ type validator struct {
 	long           atomic.Bool // a small message has caused long work
 	valid, invalid atomic.Int64
 	last           atomic.Value // an invalidMessage
+
+	hook       *hook.Hook // nil: none
+	hookErrors atomic.Int64
+	lastError  atomic.Value // an invalidMessage
 }
 
 type invalidMessage struct {
@@ -45,7 +50,8 @@ func (v *validator) Concerns(name []byte) bool {
 // MayBlock implements broker.Blocking. Only a condition is brief enough for an event loop, and
 // only for small messages.
 func (v *validator) MayBlock() bool {
-	return v.Schema != nil || v.Transform || len(v.Statement.Schemas()) > 0 || v.long.Load()
+	return v.Schema != nil || v.Transform || len(v.Statement.Schemas()) > 0 || v.long.Load() ||
+		v.hook != nil
 }
 
 var messages = sync.Pool{New: func() any { return new(lang.Message) }}
@@ -87,15 +93,23 @@ func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, 
 
 // Intercept implements broker.Interceptor.
 func (v *validator) Intercept(from broker.Source, p *mqtt.Publish) error {
-	if p.Retain && len(p.Payload) == 0 {
-		return nil // it removes a retained message
+	if !p.Retain || len(p.Payload) > 0 { // otherwise it removes a retained message
+		payload, err := v.check(from, p)
+		if err != nil {
+			return v.failed(from, p, err)
+		}
+		if p.Payload = payload; v.hook == nil {
+			v.valid.Add(1)
+		}
 	}
-	payload, err := v.check(from, p)
-	if err == nil {
-		v.valid.Add(1)
-		p.Payload = payload
+	if v.hook == nil {
 		return nil
 	}
+	return v.ask(from, p)
+}
+
+// failed applies on_failure.
+func (v *validator) failed(from broker.Source, p *mqtt.Publish, err error) error {
 	if errors.Is(err, value.ErrStopped) { // the broker has closed the connection
 		return mqtt.ServerShuttingDown
 	}
@@ -127,16 +141,21 @@ type Validation struct {
 	Invalid     int64     `json:"invalid"`
 	LastFailure string    `json:"last_failure,omitempty"`
 	LastFailed  time.Time `json:"last_failed,omitzero"`
+	HookErrors  int64     `json:"hook_errors,omitempty" doc:"messages to which on_error was applied"`
+	HookError   string    `json:"hook_error,omitempty" doc:"the last one"`
+	HookFailed  time.Time `json:"hook_failed,omitzero"`
 }
 
 // Validations returns all validations, in their order.
 func (s *Flows) Validations() (all []Validation) {
 	for _, v := range s.current.Load().validators {
 		last, _ := v.last.Load().(invalidMessage)
+		failure, _ := v.lastError.Load().(invalidMessage)
 		all = append(all, Validation{
 			Name: v.Name, Topics: v.Statement.Topics(), OnFailure: v.OnFailure,
 			Valid: v.valid.Load(), Invalid: v.invalid.Load(), LastFailure: last.why,
-			LastFailed: last.at,
+			LastFailed: last.at, HookErrors: v.hookErrors.Load(), HookError: failure.why,
+			HookFailed: failure.at,
 		})
 	}
 	return all

@@ -198,6 +198,9 @@ func (s *Listening) newAPI(
 	}
 	o := s.o.API
 	o.Listener, o.Identify = l.Name(), ls.identify
+	if !l.HTTPTopics {
+		o.Broker = nil
+	}
 	o.HTTPDir, o.MaxConnections, o.Timeout = l.HTTPDir, max(l.MaxConnections, 0), cfg.ConnectTimeout
 	return httpapi.New(o)
 }

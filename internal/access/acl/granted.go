@@ -1,6 +1,10 @@
 package acl
 
-import "github.com/uniomq/unio/broker"
+import (
+	"slices"
+
+	"github.com/uniomq/unio/broker"
+)
 
 // granted is the Grant of one client.
 type granted struct {
@@ -61,10 +65,15 @@ func (r *rights) login(q *broker.Access) (Say, *Rule) {
 		return SaysNothing, nil
 	}
 	says := g.of.answers.say(asked)
-	if says == SaysNothing && (g.of.only || len(r.sets) == 0) {
+	if says == SaysNothing && (g.of.only || r.bare()) {
 		says = SaysNo
 	}
 	return says, nil
+}
+
+// bare reports whether the listener has no rules that could allow what a Grant leaves open.
+func (r *rights) bare() bool {
+	return !slices.ContainsFunc(r.sets, func(s set) bool { return !s.rules.model.restricts })
 }
 
 // explainSay explains what login has returned.

@@ -33,7 +33,10 @@ type Model struct {
 	// is nil, the reason is a general text.
 	Default func(broker.Action) string
 
-	limits []*Limit
+	limits        []*Limit
+	subscriptions []subscription
+	// restricts says that the rules cannot stand in for those of the listener: see rights.bare.
+	restricts bool
 }
 
 // Rules is a compiled Model. Any number of goroutines may use it.

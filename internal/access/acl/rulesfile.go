@@ -117,12 +117,15 @@ func (p *rulesParser) statement(words []word) {
 		p.group(words[1:])
 	case "limit":
 		p.limit(words[1:])
+	case "subscribe":
+		p.subscribe(words[1:])
 	case "combine":
 		p.combine(words[1:])
 	case "default":
 		p.setDefault(words[1:])
 	default:
-		p.wrong("expected allow, deny, limit, group, default or combine, not %s", words[0].raw)
+		p.wrong("expected allow, deny, limit, subscribe, group, default or combine, not %s",
+			words[0].raw)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/rendezvous"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -171,6 +172,29 @@ func (n *Node) member(g *topic.Group[*place], qos byte) *broker.Parcel {
 		return nil
 	}
 	p := &broker.Parcel{Group: g.Shared()}
+	n.add(p, s.Key, qos)
+	return p
+}
+
+// MemberFor is Member with the same place for the same key, on all nodes.
+func (n *Node) MemberFor(group string, key uint64, qos byte) *broker.Parcel {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	g := n.routes.Group(group)
+	if g == nil {
+		return nil
+	}
+	s, ok := g.PickBy(func(at *place) uint64 {
+		rank := rendezvous.Rank(key, at.node+uint64(at.shard)) &^ (1 << 63)
+		if n.attended(group, at) {
+			rank |= 1 << 63
+		}
+		return rank
+	}, func(topic.Subscription[*place]) bool { return true })
+	if !ok {
+		return nil
+	}
+	p := &broker.Parcel{Group: group}
 	n.add(p, s.Key, qos)
 	return p
 }

@@ -63,6 +63,13 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 // failedValidations returns the validations that a message has failed in the last 10 minutes.
 func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 	for _, v := range f.Validations() {
+		if time.Since(v.HookFailed) < 10*time.Minute {
+			all = append(all, adminapi.Finding{
+				Kind: "flow", Severity: adminapi.SeverityError, Count: int(v.HookErrors),
+				Last: v.HookFailed,
+				Text: "the hook of the validation " + v.Name + " failed: " + v.HookError,
+			})
+		}
 		if time.Since(v.LastFailed) > 10*time.Minute {
 			continue
 		}

@@ -117,11 +117,11 @@ func (r *reader) read(text []byte) (*File, error) {
 	for id, options := range d.Schemas {
 		r.schema(id, options)
 	}
-	for _, id := range slices.Sorted(maps.Keys(d.Validations)) {
-		f.Validations = append(f.Validations, r.validation(id, d.Validations[id]))
-	}
 	for id, options := range d.Connectors {
 		r.connector(id, options)
+	}
+	for _, id := range slices.Sorted(maps.Keys(d.Validations)) {
+		f.Validations = append(f.Validations, r.validation(id, d.Validations[id]))
 	}
 	for id, fl := range d.Flows {
 		table := "flow." + id

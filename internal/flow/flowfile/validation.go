@@ -5,11 +5,13 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/topic"
 )
@@ -21,6 +23,7 @@ const (
 	Disconnect = "disconnect"
 	Redirect   = "redirect"
 	Tag        = "tag"
+	Pass       = "pass" // only if the hook fails
 )
 
 // Validation checks messages before the broker routes them.
@@ -31,6 +34,10 @@ type Validation struct {
 	Transform bool            // the result of SELECT replaces the payload
 	OnFailure string
 	Prefix    string // of the topic, for Redirect
+
+	Hook    sink.Caller // is asked about the messages that are valid so far; nil: none
+	Timeout time.Duration
+	OnError string // Reject or Pass
 }
 
 var (
@@ -105,7 +112,26 @@ func (r *reader) validation(id string, options toml.Primitive) *Validation {
 	} else if r.reach.Confined && v.Prefix[0] == '$' && !strings.HasPrefix(v.Prefix, "$invalid/") {
 		t.Wrong("redirect_prefix", "expected $invalid/, or a prefix without $")
 	}
+	r.hook(t, v)
 	return v
+}
+
+// hook reads the keys about the connector of a validation.
+func (r *reader) hook(t *table, v *Validation) {
+	name, timeout, onError := t.Text("connector"), t.Text("timeout"), t.Text("on_error")
+	if name+timeout+onError == "" {
+		return
+	}
+	if v.Hook, _ = r.file.Connectors[name].(sink.Caller); v.Hook == nil {
+		t.Wrong("connector", "expected the name of a connector of the type http in flow_file")
+	}
+	v.Timeout, _ = time.ParseDuration(cmp.Or(timeout, "1s")) // 0 after an error
+	if v.Timeout < time.Millisecond || v.Timeout > time.Minute {
+		t.Wrong("timeout", "expected a time from '1ms' to '1m'")
+	}
+	if v.OnError = cmp.Or(onError, Reject); v.OnError != Reject && v.OnError != Pass {
+		t.Wrong("on_error", "expected reject or pass")
+	}
 }
 
 // findSchema returns the schema that a key names, or reports that there is none.

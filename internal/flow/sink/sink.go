@@ -70,6 +70,11 @@ type Action interface {
 	Send(ctx context.Context, all []Record) error
 }
 
+// Caller is a Connector that can post JSON, for the hook of a validation.
+type Caller interface {
+	Call(ctx context.Context, body []byte) (Answer, error)
+}
+
 // Serial is an Action whose target may need all messages in order. Then one worker sends them.
 type Serial interface{ Serial() bool }
 

@@ -36,6 +36,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("X-Frame-Options", "SAMEORIGIN")
+	if name, ok := s.topicOf(r); ok {
+		s.serveTopic(w, r, name)
+		return
+	}
 	api := inAPI(r.URL.Path)
 	if api {
 		h.Set("Cache-Control", "no-store")
@@ -201,6 +205,9 @@ func (s *Server) client(r *http.Request) (*broker.Client, error) {
 		if c.Transport = t; t != nil && t.Username != "" {
 			c.Username, c.HasUsername = t.Username, true
 		}
+	}
+	if _, ok := s.topicOf(r); ok && c.Username != "" {
+		c.ID = c.Username
 	}
 	if len(r.Header["X-Forwarded-For"]) > 0 {
 		// the request comes through a proxy, so the address is the proxy's

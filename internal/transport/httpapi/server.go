@@ -29,6 +29,7 @@ type Options struct {
 	// reports whether an accepted client has proved who it is; nil: no client has
 	Vouched func(*broker.Client) bool
 	Denied  func(broker.Access) // is called when the Authorizer denies something; may be nil
+	Broker  *broker.Broker      // for the paths below /topics/; nil: they are files
 	HTTPDir string              // a folder with files to serve; empty for none
 	Log     *slog.Logger        // for failed logins and panics; nil: nothing is logged
 

@@ -1,0 +1,165 @@
+package broker
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
+)
+
+// With DropOldest, a stored queue accepts messages beyond its limit, and runTrims settles the
+// oldest ones soon after. So a replica need not read a queue to apply a command: see ADR 103.
+
+const (
+	trimPause = 100 * time.Millisecond
+	trimChunk = 64
+	// Beyond this slack the newest message is dropped after all.
+	slackMessages, slackBytes = 100_000, 64 << 20
+)
+
+// trims are the sessions whose queues have grown.
+type trims struct {
+	mu    sync.Mutex
+	grown map[*subscriber]bool
+	kick  chan struct{}
+}
+
+func (t *trims) add(sub *subscriber) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.grown == nil {
+		t.grown = make(map[*subscriber]bool)
+		t.kick <- struct{}{} // it has room: take follows a receive
+	}
+	t.grown[sub] = true
+}
+
+func (t *trims) take() map[*subscriber]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := t.grown
+	t.grown = nil
+	return all
+}
+
+// addSlack raises the limit of the delivery that was staged last.
+func (bt *batch) addSlack(sub *subscriber) {
+	l := &bt.commit.tx.Commands[bt.commands()-1].Limit
+	if l.Messages > 0 {
+		l.Messages += min(slackMessages, math.MaxInt-l.Messages)
+	}
+	if l.Bytes > 0 {
+		l.Bytes += min(slackBytes, math.MaxInt64-l.Bytes)
+	}
+	bt.commit.trims = append(bt.commit.trims, sub)
+}
+
+// push adds a delivery to the queue in memory, if there is room. The caller holds the lock of c.
+func (c *conn) push(bt *batch, d *store.Delivery) bool {
+	for !c.sess.Push(d) {
+		if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() { // another member may have room
+			return false
+		}
+		m := c.sess.Front().Message
+		c.sess.Pop()
+		drop(c.b, c.sub, DropQueueFull, m.Topic, m.ClientID)
+	}
+	return true
+}
+
+func (b *Broker) runTrims() {
+	for {
+		select {
+		case <-b.ctx.Done():
+			return
+		case <-b.trims.kick:
+		}
+		var committed sync.WaitGroup
+		for sub := range b.trims.take() {
+			if b.ctx.Err() == nil && b.excess(sub) != (store.Waiting{}) && b.registry.hold(sub) {
+				b.trim(sub, &committed)
+				b.registry.release(sub)
+			}
+		}
+		committed.Wait() // or the next round would count the same messages
+		clock.Sleep(b.ctx, trimPause)
+	}
+}
+
+// excess returns by how much a stored queue exceeds its limit.
+func (b *Broker) excess(sub *subscriber) (over store.Waiting) {
+	w, _ := b.store.Waiting(sub.ref()) // a store reports its own failure
+	l := sub.queueLimit(b.options.Load())
+	if l.Messages > 0 {
+		over.Messages = max(w.Messages-l.Messages, 0)
+	}
+	if l.Bytes > 0 && w.Messages > 1 {
+		over.Bytes = max(w.Bytes-l.Bytes, 0)
+	}
+	return over
+}
+
+// trim drops the excess of a session that the caller holds.
+func (b *Broker) trim(sub *subscriber, committed *sync.WaitGroup) {
+	var over *store.Waiting
+	page := make([]store.Delivery, 0, trimChunk)
+	for after, more := uint64(0), sub.mailbox.Load() == nil; more; {
+		page, _ = b.store.Peek(sub.ref(), after, page[:0]) // as above
+		more = len(page) == trimChunk
+		n := 0
+		for ; n < len(page)-1; n++ { // the newest message always stays
+			d := &page[n]
+			if over == nil && d.State == store.Queued {
+				over = new(b.excess(sub)) // after Peek: what is sent meanwhile can only lower it
+			} else if over != nil && d.Ordinal != after+1 { // the client has overtaken us
+				b.trims.add(sub)
+				*over = store.Waiting{}
+			}
+			if after = d.Ordinal; over == nil {
+				continue
+			}
+			if over.Messages <= 0 && over.Bytes <= 0 {
+				more = false
+				break
+			}
+			over.Messages, over.Bytes = over.Messages-1, over.Bytes-d.Message.Size()
+		}
+		more = b.dropUnsent(sub, page[:n], committed) && more
+	}
+}
+
+// dropUnsent settles those deliveries that were not sent. It returns false if the client has yet to
+// get an earlier one again.
+func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	defer func() { // an event may panic
+		if v := recover(); v != nil {
+			b.panicked(&Client{ID: sub.clientID(), Partial: true}, v, nil)
+		}
+	}()
+	c := sub.conn.Load()
+	if c != nil {
+		c.Lock()
+		defer c.Unlock()
+		defer c.pump(bt)
+	}
+	for _, d := range all {
+		switch {
+		case c != nil && d.Ordinal <= c.cursor, c == nil && d.State != store.Queued:
+			continue
+		case d.State != store.Queued:
+			return false
+		case c != nil:
+			c.cursor = d.Ordinal
+		}
+		if bt.stage().Settle(sub.ref(), d.Ordinal); bt.commit.then == nil {
+			committed.Add(1)
+			bt.commit.then = func(error) { committed.Done() }
+		}
+		drop(b, sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
+	}
+	return true
+}

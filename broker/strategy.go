@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/uniomq/unio/internal/lib/rendezvous"
+	"github.com/uniomq/unio/topic"
+)
+
+// Values of Options.SharedStrategies.
+const (
+	ShareByTopic  = "topic"  // one member gets all messages of a topic
+	ShareByClient = "client" // one member gets all messages of a publisher
+)
+
+// keyedRouter is a Cluster that can choose the place of a member by a key.
+type keyedRouter interface {
+	// MemberFor is like Member.
+	MemberFor(group string, key uint64, qos byte) *Parcel
+}
+
+// shareKey returns the key of bt.message in a shared subscription, unless its members take turns.
+func (bt *batch) shareKey(shared string) (key uint64, ok bool) {
+	all := bt.o.SharedStrategies
+	if len(all) == 0 {
+		return 0, false
+	}
+	switch name, _, _ := topic.SplitShare(shared); cmp.Or(all[name], all["*"]) {
+	case ShareByTopic:
+		return rendezvous.Hash(bt.message.topic), true
+	case ShareByClient:
+		return rendezvous.Hash(bt.message.clientID), true
+	}
+	return 0, false
+}
+
+// pickMember offers bt.message to the members in the order of the group's strategy, until one
+// takes it.
+func (bt *batch) pickMember(
+	g *topic.Group[*subscriber], connected bool, takes func(topic.Subscription[*subscriber]) bool,
+) (taken bool) {
+	key, ok := bt.shareKey(g.Shared())
+	if !ok {
+		_, taken = g.Pick(takes)
+		return taken
+	}
+	_, taken = g.PickBy(func(s *subscriber) uint64 {
+		if connected && s.target() == nil || bt.arrival != nil && bt.excludes(s) {
+			return 0
+		}
+		return rendezvous.Rank(key, rendezvous.Hash(s.key))
+	}, takes)
+	return taken
+}
+
+// placeByKey returns the Parcel for the place that the group's strategy asks for, or else p.
+func (bt *batch) placeByKey(p *Parcel) *Parcel {
+	if key, ok := bt.shareKey(p.Group); ok && bt.b.cluster.keyed != nil {
+		return cmp.Or(bt.b.cluster.keyed.MemberFor(p.Group, key, bt.message.qos), p)
+	}
+	return p
+}

@@ -1,0 +1,138 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A Visit is a request of an authenticated client that has no connection, such as one over HTTP.
+// Rules, rates and Interceptors apply. Its methods may wait, and a refusal wraps a mqtt.ReasonCode.
+type Visit struct {
+	b      *Broker
+	client *Client
+}
+
+// Visit returns a Visit of the client.
+func (b *Broker) Visit(c *Client) Visit { return Visit{b, c} }
+
+// MaxPayload returns the size beyond which Publish refuses a payload.
+func (v Visit) MaxPayload() int64 {
+	o := v.b.options.Load()
+	return int64(min(o.MaxPacketSize, cmp.Or(o.MaxMessageSize, o.MaxPacketSize)))
+}
+
+// Publish returns when the message is durable. It uses the topic, payload, properties, QoS and
+// retain flag of m.
+func (v Visit) Publish(ctx context.Context, m store.Message) error {
+	c, name := v.client, []byte(m.Topic)
+	a := v.b.allowance(c, "")
+	if a != nil {
+		defer a.End()
+	}
+	switch err := v.b.checkTopic(name); {
+	case err != nil:
+		return err
+	case Reserved(name) || IsControl(name):
+		return fmt.Errorf("a topic of the broker: %w", mqtt.NotAuthorized)
+	case m.Retain && v.b.options.Load().RefuseRetained:
+		return byOption("retain_available", false, errRetain)
+	case int64(len(m.Payload)) > v.MaxPayload():
+		return mqtt.PacketTooLarge
+	case a.exceeds(CapPacketSize, m.Size()):
+		return a.Exceeded(CapPacketSize)
+	}
+	if err := v.may(ctx, a, Access{
+		Action: ActionPublish, Topic: name, QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
+	}); err != nil {
+		return err
+	}
+	m.ClientID, m.Username, m.Listener = c.ID, c.Username, c.StoredListener()
+	select {
+	case err := <-v.route(a, m):
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (v Visit) route(a *allowed, m store.Message) <-chan error {
+	bt, done := v.b.newBatch(), make(chan error, 1)
+	defer bt.finish(nil)
+	if a != nil && a.caps[CapMessageExpiry] > 0 {
+		m.Expires = bt.date + 1000*a.caps[CapMessageExpiry]
+	}
+	v.b.counters.count(publishReceived+metric(m.QoS), 1)
+	v.b.counters.count(payloadReceived, int64(len(m.Payload)))
+	taken, err := bt.accept(Source{Client: v.client}, m)
+	switch {
+	case err != nil || taken:
+	case v.b.refuses(bt) || v.b.Stalled() != nil:
+		err = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
+	default:
+		v.b.publish(bt)
+	}
+	if bt.commit == nil && len(bt.parcels) == 0 {
+		done <- err
+	} else {
+		bt.stage()
+		bt.commit.then = func(err error) { done <- err }
+	}
+	return done
+}
+
+// Retained returns what a subscription to a topic would get, or nil.
+func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err error) {
+	q := Access{Action: ActionSubscribe, Topic: []byte(name)}
+	if err := v.b.checkTopic(q.Topic); err != nil {
+		return nil, err
+	}
+	a := v.b.allowance(v.client, "")
+	if a != nil {
+		defer a.End()
+	}
+	if err := v.may(ctx, a, q); err != nil {
+		return nil, err
+	}
+	if m = v.b.Retained().Reporting(&err).Get(name); m != nil {
+		q.Size = len(m.Payload)
+	}
+	q.Action, q.Retain = ActionReceive, true // also without a message, which must not show
+	if err := cmp.Or(v.may(ctx, a, q), err); err != nil || m == nil {
+		return nil, err
+	}
+	bt := v.b.newBatch()
+	defer bt.finish(nil)
+	if !bt.mayStillPublish(m) {
+		return nil, nil
+	}
+	return m, nil
+}
+
+// Authorize returns an error unless the client may do something.
+func (v Visit) Authorize(ctx context.Context, q Access) error {
+	q.Client = v.client
+	if by, ok := q.Client.Auth.(Consultant); ok && q.Action != ActionReceive && !by.Knows(q) {
+		if err := by.Consult(ctx, q); err != nil {
+			return err
+		}
+	}
+	if !v.b.counters.judged(q.Action, v.b.options.Load().may(&q)) {
+		return mqtt.NotAuthorized
+	}
+	return nil
+}
+
+// may is Authorize within the rates of a, which may be nil.
+func (v Visit) may(ctx context.Context, a *allowed, q Access) error {
+	if a != nil {
+		if _, err := a.Take(q.Action, q.Size, time.Now(), NoWait); err != nil {
+			return err
+		}
+	}
+	return v.Authorize(ctx, q)
+}

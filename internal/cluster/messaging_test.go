@@ -1,0 +1,45 @@
+//go:build e2e
+
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+func TestPresenceAndSharedKeysSpanTheNodes(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, "presence true", "shared_strategy g topic")
+	var workers []*servertest.Client
+	for i, m := range []*machine{a, b, c} {
+		workers = append(workers, m.guest(fmt.Sprint("worker", i)))
+		workers[i].Subscribe("$share/g/t/+", 0)
+	}
+	for i := range 3 * 20 {
+		workers[i%3].Publish(fmt.Sprint("t/", i%20), "", 1)
+	}
+	got, total := map[string]bool{}, 0
+	testenv.Until(t, "all messages arrive", func() bool {
+		for i, w := range workers {
+			for _, m := range w.Ping() {
+				got[fmt.Sprintf("%s at %d", m.Topic, i)], total = true, total+1
+			}
+		}
+		return total == 3*20
+	})
+	if len(got) != 20 {
+		t.Errorf("a topic has several workers: %v", got)
+	}
+	state := func(want string) func() bool {
+		return func() bool {
+			m := a.Broker().Retained().Get("$SYS/broker/connection/client/worker2/state")
+			return m != nil && string(m.Payload) == want
+		}
+	}
+	testenv.Until(t, "another node's client is present", state("1"))
+	c.stop()
+	testenv.Until(t, "it has gone with its node", state("0"))
+}

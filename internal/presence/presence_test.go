@@ -1,0 +1,41 @@
+package presence
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+)
+
+func TestASlowReaderGetsASnapshot(t *testing.T) {
+	t.Parallel()
+	r, slow := &New(nil, nil).roster, new(reader)
+	r.take(slow)
+	for i := range 2*maxPending + 1 {
+		r.note(change{"a", i%2 == 0})
+	}
+	if got := fmt.Sprint(r.take(slow)); got != "[{a true}] true" {
+		t.Errorf("got %.100s", got)
+	}
+}
+
+func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
+	t.Parallel()
+	b := broker.Make()
+	if err := b.Start(broker.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = b.Shutdown(t.Context()) }()
+	s := &New(b, nil).states
+	nodes := []view{{s, map[string]bool{}, nil}, {s, map[string]bool{}, nil}}
+	for i := range nodes {
+		nodes[i].apply(update{Changes: []change{{"a", true}}})
+	}
+	for i, want := range []string{"1", "0"} {
+		nodes[i].apply(update{Begins: true, Ends: true})
+		m := b.Retained().Get("$SYS/broker/connection/client/a/state")
+		if string(m.Payload) != want {
+			t.Errorf("without node %d: %s", i, m.Payload)
+		}
+	}
+}
