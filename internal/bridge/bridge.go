@@ -41,8 +41,9 @@ type bridge struct {
 	link atomic.Pointer[broker.Link]
 
 	// Only the goroutine of the bridge uses these.
-	address int  // index of the address to connect to
-	ended   bool // the session at this broker has ended with the last connection
+	former  topics // removed lines: see recallTopics
+	address int    // index of the address to connect to
+	ended   bool   // the session at this broker has ended with the last connection
 	// the other broker has accepted the last connection; set before broker.Link.Run returns
 	accepted bool
 
@@ -89,6 +90,8 @@ func (b *bridge) end(forget bool) error {
 	b.notify(false, "the bridge has stopped")
 	if l.Close(false); forget {
 		part.RemoveMailbox(b.log, b.broker, b.cfg.LocalClientID, "Bridge "+b.cfg.Name)
+		b.hide(b.cfg.NotificationTopic)
+		b.hide(b.cfg.NotificationTopic + "/reason")
 		return b.remember(false)
 	}
 	return nil

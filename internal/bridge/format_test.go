@@ -42,3 +42,13 @@ func TestBridgesOfTheAPIKeepTheirFormat(t *testing.T) {
 		return format.Console.Marshal(m)
 	})
 }
+
+func TestFormerTopicsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "topics", format.BridgeTopics, func(text []byte) ([]byte, error) {
+		var all outLines
+		if err := format.BridgeTopics.Unmarshal(text, &all); err != nil {
+			return nil, err
+		}
+		return format.BridgeTopics.Marshal(all)
+	})
+}

@@ -36,8 +36,9 @@ func (b *bridge) incoming(p *mqtt.Publish) bool {
 func newOutgoing(b *bridge) func(p *mqtt.Publish) {
 	var name, forwarded []byte
 	var props mqtt.Properties
+	lines := slices.Concat(b.topics, b.former)
 	return func(p *mqtt.Publish) {
-		if there, ok := b.topics.out(string(p.Topic)); ok {
+		if there, ok := lines.out(string(p.Topic)); ok {
 			name = append(name[:0], there...)
 			p.Topic = name
 		}

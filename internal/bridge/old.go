@@ -24,6 +24,11 @@ func (b *bridge) remember(has bool) error {
 	if b.cfg.LocalCleanSession {
 		return nil
 	}
+	if has {
+		if err := b.recallTopics(); err != nil {
+			return err
+		}
+	}
 	return remember(b.broker.Store(), b.cfg.LocalClientID, b.cfg.Name, has)
 }
 
@@ -36,6 +41,7 @@ func remember(s store.Store, id, name string, has bool) error {
 		}
 	} else {
 		tx.Delete(table, id)
+		tx.Delete(format.BridgeTopicsTable, id)
 	}
 	s.Commit(tx)
 	return <-done

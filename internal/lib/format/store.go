@@ -23,6 +23,9 @@ const (
 
 	BridgeMailboxTable = "bridge/mailboxes"
 	BridgeMailbox      = Version(1)
+
+	BridgeTopicsTable = "bridge/topics"
+	BridgeTopics      = Version(1)
 )
 
 // Tables returns a check for the values of each table that a start reads. With them a store is
@@ -31,7 +34,8 @@ func Tables() map[string]func(data []byte) error {
 	return map[string]func([]byte) error{
 		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
-		FlowBirthTable: FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
+		BridgeTopicsTable: BridgeTopics.checkJSON,
+		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 	}
 }
 
