@@ -151,6 +151,10 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	for _, f := range having[withProblems](s.features) {
 		all = append(all, f.Problems(c)...)
 	}
+	for _, text := range append(s.listening.Unloaded(), s.admin.Unloaded()...) {
+		all = append(all,
+			api.Finding{Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text})
+	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
 }
 

@@ -126,6 +126,9 @@ func (p *Part) CertificateEnds(fn func(listener string, end time.Time)) {
 	p.listening.CertificateEnds(fn)
 }
 
+// Unloaded describes the admin listeners whose new TLS files are broken.
+func (p *Part) Unloaded() []string { return p.listening.Unloaded() }
+
 // SetupLink returns a link with which somebody on this machine makes the first operator. It is
 // empty if there are operators, or if browsers on this machine reach no port by a loopback address.
 func (p *Part) SetupLink() string {

@@ -25,6 +25,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -68,8 +69,9 @@ type Flows struct {
 	secrets  *secrets
 	document *state.Document
 
-	births sync.Map // *births, by the ids of the mailboxes
-	unsent unsent
+	births   sync.Map // *births, by the ids of the mailboxes
+	unsent   unsent
+	discards discards
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -254,6 +256,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 	s.o.Changed() // first, so that each message of a new flow has its address
 	for name, f := range next.flows {
 		if old.flows[name] != f {
+			f.inherit(old.flows[name])
 			all.Go(f.start)
 		}
 	}
@@ -347,7 +350,10 @@ func (s *Flows) forgetOld() error {
 
 // forget removes a mailbox that is closed, if this machine has it.
 func (s *Flows) forget(id string) {
-	part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):])
+	if n := part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):]); n > 0 {
+		name, action, _ := strings.Cut(id[len(mailboxIDs):], "/")
+		s.discards.add(Discarded{name, action, n, time.Now().UTC()})
+	}
 	_ = s.forgetBirths(id)             // the store fails, or another node has them
 	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
 }

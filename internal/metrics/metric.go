@@ -89,10 +89,11 @@ type series struct {
 type topic struct {
 	// names of topics without root. Mosquitto's manual calls the second name deprecated, or it is
 	// the only place that mentions this name (heap/... size).
-	names  []string
-	of     []string // the first labels of the numbers; nil: all
-	suffix string   // after the number
-	load   string   // the name of the load that shows how fast the sum grows; empty: there is none
+	names   []string
+	of      []string // the first labels of the numbers; nil: all
+	clients bool     // the sessions of bridges and flows do not count
+	suffix  string   // after the number
+	load    string   // the name of the load that shows how fast the sum grows; empty: there is none
 }
 
 // sum returns the functions that read the numbers of a topic.
@@ -102,6 +103,10 @@ func (m *Metric) sum(t *topic) []func(*sample) int64 {
 		if t.of == nil || slices.Contains(t.of, s.labels[0]) {
 			reads = append(reads, s.read)
 		}
+	}
+	if t.clients {
+		reads = append(reads,
+			func(s *sample) int64 { return s.offlineClients() - s.disconnected() })
 	}
 	return reads
 }

@@ -117,14 +117,14 @@ func connectionMetrics() []Metric {
 				{[]string{"disconnected"}, (*sample).disconnected},
 			},
 			topics: []topic{
-				{names: []string{"clients/total"}},
+				{names: []string{"clients/total"}, clients: true},
 				{
 					names: []string{"clients/connected", "clients/active"},
 					of:    []string{"connected"},
 				},
 				{
-					names: []string{"clients/disconnected", "clients/inactive"},
-					of:    []string{"disconnected"},
+					names: []string{"clients/disconnected", "clients/inactive"}, clients: true,
+					of: []string{"disconnected"},
 				},
 			},
 		},

@@ -7,13 +7,14 @@ import (
 	"github.com/uniomq/unio/broker"
 )
 
-// RemoveMailbox removes a closed mailbox that a part does not need any more, and logs how many
-// messages go with it. owner names it, such as "Bridge cloud".
-func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) {
+// RemoveMailbox removes a closed mailbox that a part does not need any more, and logs and returns
+// how many messages go with it. owner names it, such as "Bridge cloud".
+func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) (n int) {
 	if session, ok := b.Session(id, ""); ok {
-		if n, _ := session.CountStored(); n > 0 { // after an error of the store the broker ends
+		if n, _ = session.CountStored(); n > 0 { // after an error of the store the broker ends
 			log.Warn(fmt.Sprintf("%s is removed, along with its %d queued messages.", owner, n))
 		}
 	}
 	b.RemoveSession(id)
+	return n
 }

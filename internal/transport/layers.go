@@ -42,6 +42,7 @@ type layerStack struct {
 	httpConns atomic.Int64
 	// fileChanges counts how often new files were put in force.
 	fileChanges atomic.Uint64
+	unloaded    atomic.Bool // the files have changed, and are broken
 }
 
 // openAllLayers returns the layers of each listener; nil for a listener that needs none. If the
@@ -133,6 +134,7 @@ func (ls *layerStack) same(other *layerStack) bool {
 // follow makes new connections use the files and settings of next.
 func (ls *layerStack) follow(cfg *config.Config, next *layerStack, keyLog io.Writer) error {
 	defer ls.fileChanges.Add(1)
+	ls.unloaded.Store(false)
 	ls.config.Store(next.config.Load())
 	if ls.certs != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), filesTimeout)

@@ -249,7 +249,7 @@ func (s *Listening) watchCertificates() {
 		}
 		place := ls.config.Load().Name()
 		watch, err := ls.certs.Watch(func(err error) {
-			if err != nil {
+			if ls.unloaded.Store(err != nil); err != nil {
 				s.o.Log.Error(fmt.Sprintf(
 					"listener %s: the changed TLS files were not loaded: %v", place, err))
 				return
@@ -335,6 +335,17 @@ func (s *Listening) CertificateEnds(fn func(listener string, end time.Time)) {
 			fn(ls.config.Load().Name(), end)
 		}
 	}
+}
+
+// Unloaded describes the listeners whose new TLS files are broken.
+func (s *Listening) Unloaded() (all []string) {
+	for _, ls := range s.allLayers() {
+		if ls.unloaded.Load() {
+			all = append(all, "listener "+ls.config.Load().Name()+": the changed TLS files were "+
+				"not loaded, and a restart may fail: the log says why")
+		}
+	}
+	return all
 }
 
 // certificateEnd returns when the first of a listener's own certificates expires, and the zero time

@@ -173,3 +173,36 @@ func TestWhatABridgeDropsIsAProblemOfTheBridge(t *testing.T) {
 	d.shows("/problems", "see local_username")
 	d.shows("/problems", "the queue of the bridge or flow is full")
 }
+
+func TestAQueuedMessageKeepsThePrefixOfARemovedLine(t *testing.T) {
+	t.Parallel()
+	remote, b := withClientCertificates(t)
+	sub, d, down := remote.connect("sub"), start(t, allowLoopback), far("127.0.0.1:1")
+	sub.Subscribe("#", 0)
+	down.Topics = []string{`old/# out 1 "" site/`}
+	d.do("PUT", "/bridges/b", down, nil)
+	d.connect("pub").Publish("old/1", "x", 1)
+	d.do("PUT", "/bridges/b", b, nil)
+	remote.gets(sub, "site/old/1 x")
+	d.do("DELETE", "/bridges/b", nil, nil)
+	for m := range d.Broker().Retained().Match("$SYS/broker/connection/#", "") {
+		t.Errorf("%s is left", m.Topic)
+	}
+}
+
+func TestBrokenCertificateFilesAreAProblemUntilTheyAreMended(t *testing.T) {
+	t.Parallel()
+	_, b := withClientCertificates(t)
+	pem := b.Options["cert_pem"] + b.Options["key_pem"]
+	path := testenv.WriteFile(t, t.TempDir()+"/pem", pem)
+	d := start(t, func(cfg *config.Config) {
+		l := cfg.Listeners[0]
+		l.Path, l.Address, l.Port = "", "127.0.0.1", uint16(testenv.FreePort(t))
+		l.TLS.CertFile, l.TLS.KeyFile = path, path
+		cfg.Listeners = append(cfg.Listeners, l)
+	})
+	testenv.WriteFile(t, path, "junk")
+	d.awaitProblem("settings", api.SeverityWarning, "TLS files were not loaded")
+	testenv.WriteFile(t, path, pem)
+	testenv.Until(t, "it is gone", func() bool { return len(d.problems("settings")) == 0 })
+}

@@ -220,3 +220,15 @@ func TestAResumedFlowDoesNotOverrunASubscriber(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesDoNotHideWhatAFlowHasLost(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(*config.Config) {})
+	d.setFlow("f", `SELECT payload FROM "in"`, flow.Keys{"name": "first", "topic": "out"})
+	d.do("POST", "/flows/f/pause", nil, nil)
+	d.connect("c").Publish("in", "queued", 1)
+	d.do("PUT", "/schemas/in", flow.Keys{"type": "json", "text": "{}"}, nil)
+	d.shows("/flows", `"matched":1`)
+	d.setFlow("f", `SELECT payload FROM "in"`, flow.Keys{"name": "second", "topic": "out"})
+	d.awaitProblem("flow", api.SeverityWarning, "action first was removed")
+}

@@ -57,6 +57,12 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 			}
 		}
 	}
+	for _, d := range f.Discarded() {
+		all = append(all, adminapi.Finding{
+			Kind: "flow", Name: d.Flow, Severity: adminapi.SeverityWarning, Count: d.Messages,
+			Last: d.At, Text: "action " + d.Action + " was removed, along with its queued messages",
+		})
+	}
 	return append(all, f.failedValidations(c)...)
 }
 

@@ -24,6 +24,23 @@ export interface paths {
         patch: operations["change-account"];
         trace?: never;
     };
+    "/api/v1/acl/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Fetch the ACLs of connected clients from their backends */
+        post: operations["refresh-acl"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/audit": {
         parameters: {
             query?: never;
@@ -2417,6 +2434,15 @@ export interface components {
             missing?: string[];
         };
         FlowValidation: {
+            /** @description the last one */
+            hook_error?: string;
+            /**
+             * Format: int64
+             * @description messages to which on_error was applied
+             */
+            hook_errors?: number;
+            /** Format: date-time */
+            hook_failed?: string;
             /** Format: int64 */
             invalid: number;
             /** Format: date-time */
@@ -2811,6 +2837,23 @@ export interface components {
         };
         QueuedMessageList: {
             items: components["schemas"]["QueuedMessage"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+        };
+        Refreshed: {
+            /** Format: int64 */
+            clients: number;
+            /** @description for one of them */
+            error?: string;
+            /**
+             * Format: int64
+             * @description clients that keep their old ACL
+             */
+            failed: number;
+            node?: string;
+        };
+        RefreshedList: {
+            items: components["schemas"]["Refreshed"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
@@ -3412,6 +3455,67 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "refresh-acl": {
+        parameters: {
+            query?: {
+                /** @description only this client id */
+                client?: string;
+                /** @description only the clients of this user */
+                user?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RefreshedList"];
+                };
             };
             /** @description Unauthorized */
             401: {

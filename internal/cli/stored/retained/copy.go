@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -99,6 +100,9 @@ func (b *Broker) publish(ctx context.Context, all Messages) error {
 	var pending []<-chan struct{}
 	for name, p := range all {
 		d, err := c.Publish(ctx, p)
+		if errors.Is(err, client.ErrPacketTooLarge) {
+			continue // Write reports it
+		}
 		if err != nil {
 			return fmt.Errorf("%q: %w", name, err)
 		}

@@ -3,6 +3,7 @@ import { useRef, useState } from 'react'
 import { api, told, type Schemas } from '../../api/client'
 import { useAddress } from '../../app/where'
 import { Button } from '../../ui/button'
+import { Confirm } from '../../ui/confirm'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
 import { say } from '../../ui/toast'
@@ -26,7 +27,11 @@ export function Editor({ old, saved, fixed, draft }: Props) {
     setFlow({ ...flow, ...to })
   }
   const { actions, profile = 'emqx' } = flow
-  const taken = useFlows().data?.items.some((f) => !old && f.name === name)
+  const flows = useFlows().data?.items
+  const taken = flows?.some((f) => !old && f.name === name)
+  const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
+  const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name)) ?? []
+  const [asking, setAsking] = useState(false)
   const save = useMutation({
     mutationFn: () => api.PUT('/api/v1/flows/{id}', { ...named(name), body: flow }),
     onSuccess: () => {
@@ -34,6 +39,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
       say(`${name} is saved`)
       go({ name })
     },
+    onSettled: () => setAsking(false),
   })
   return (
     <div className="columns">
@@ -42,7 +48,8 @@ export function Editor({ old, saved, fixed, draft }: Props) {
           className="panel-body stack"
           onSubmit={(e) => {
             e.preventDefault()
-            save.mutate()
+            if (lost.length > 0) setAsking(true)
+            else save.mutate()
           }}
         >
           <div className="form">
@@ -85,6 +92,12 @@ export function Editor({ old, saved, fixed, draft }: Props) {
         </form>
       </Panel>
       <DryRun sql={flow.sql} profile={profile} draft={draft} />
+      {asking && (
+        <Confirm title="Delete queued messages?" action="Save and delete" busy={save.isPending} onConfirm={() => save.mutate()} onClose={() => setAsking(false)}>
+          {lost.map((a) => <p key={a.name}>The action {a.name} is removed, along with its queue of {a.queue}.</p>)}
+          <p>To keep a queue, give the new action the old name, under Queue and ordering.</p>
+        </Confirm>
+      )}
       <Unsaved when={() => unsaved.current} />
     </div>
   )
