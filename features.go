@@ -155,6 +155,10 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 		all = append(all,
 			api.Finding{Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text})
 	}
+	for _, text := range s.access.Authenticator.Faults() {
+		all = append(all,
+			api.Finding{Kind: "broker", Severity: api.SeverityError, Count: 1, Text: text})
+	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -103,4 +105,25 @@ func TestAHookChangesAndRefusesMessages(t *testing.T) {
 		p.gets(sub, "b 500")
 	}
 	p.equal("requests until the breaker opens", requests.Load(), 5)
+}
+
+func TestAFailedCheckIsAProblemAndIsRetried(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int64
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(int(status.Load()))
+	}))
+	defer web.Close()
+	p := newPlant(t, "auth_http_acl_url "+web.URL)
+	c, _ := servertest.Connect(t, p.Addrs()[0], mqtt.Connect{Version: mqtt.V5})
+	allowed := func() bool { return !c.Publish("a", "", 1).Failed() }
+	status.Store(204)
+	p.equal("at first", allowed(), true)
+	status.Store(500)
+	_, err := auth.RefreshACL(t.Context(), p.Broker().Clients()[0])
+	p.equal("in an outage", []any{err, allowed()}, []any{nil, true})
+	p.equal("problems", len(p.problems(new(admin.Caller))), 1)
+	status.Store(403)
+	testenv.Until(t, "it is denied", func() bool { return !allowed() })
+	p.equal("problems afterwards", len(p.problems(new(admin.Caller))), 0)
 }

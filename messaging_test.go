@@ -166,7 +166,7 @@ func TestRulesSubscribeForAClient(t *testing.T) {
 		deny subscribe topic=secret
 		subscribe client=dev* topic=cmd/%c,secret qos=1`))
 	pub := p.join("pub")
-	pub.PublishPacket(
+	_ = pub.PublishPacket(
 		mqtt.Publish{Topic: []byte("cmd/dev1"), Payload: []byte("old"), QoS: 1, Retain: true})
 	dev := p.join("dev1")
 	p.gets(dev, "cmd/dev1 old")

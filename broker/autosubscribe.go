@@ -14,7 +14,7 @@ func (c *conn) automatic() []mqtt.Subscription {
 func (c *conn) autoSubscribe(bt *batch) {
 	for _, s := range c.automatic() {
 		if filter := c.mountFilter(s.Filter); bt.accepts(s.Filter) && !c.sub.filters.has(filter) {
-			c.subscribe(bt, filter, s.Options, 0)
+			_, _ = c.subscribe(bt, filter, s.Options, 0)
 			bt.why = "" // there is no SUBACK for it
 		}
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -51,6 +52,7 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 	}
 	bt.settleUp(c) // earlier messages must not wait
 	bt.flush()
+	defer func() { c.seen(time.Now()) }() // the wait is not the client's silence
 	return c.consult(c.b.ctx, a)
 }
 

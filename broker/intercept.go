@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -49,6 +50,9 @@ func (bt *batch) intercept(
 			bt.round.Flush()
 		}
 		err := i.Intercept(from, p)
+		if c != nil && from.waiting != nil {
+			c.seen(time.Now()) // the wait is not the client's silence
+		}
 		switch {
 		case errors.Is(err, ErrTaken):
 			if code := reason(err, mqtt.Success); code.Failed() && c != nil {

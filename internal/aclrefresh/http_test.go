@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -187,4 +189,19 @@ func TestAnACLOptionWithoutEffectIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
+}
+
+func TestWaitingForTheServiceIsNotSilence(t *testing.T) {
+	t.Parallel()
+	s := service(t, "json", func(question) (int, bool) {
+		clock.Sleep(t.Context(), 100*time.Millisecond)
+		return 200, true
+	})
+	c, _ := servertest.Connect(t, s.Addrs()[0], mqtt.Connect{Version: mqtt.V5, KeepAlive: 2})
+	var all []mqtt.Packet
+	for i := range 50 {
+		all = append(all, &mqtt.Publish{Topic: fmt.Append(nil, i)})
+	}
+	c.Send(all...)
+	c.Ping()
 }

@@ -54,6 +54,8 @@ auth_timeout 2
 auth_scram_file =SCRAM
 auth_chain scram transport`,
 	`auth_http_url https://127.0.0.1:1/auth
+auth_http_acl_url https://127.0.0.1:1/acl
+auth_http_superuser_url https://127.0.0.1:1/super
 auth_http_cafile =CERT
 auth_http_field user %u
 auth_http_field from %a
@@ -90,11 +92,15 @@ auth_ldap_group_filter (member=%d)`,
 auth_ldap_dn uid=%u,dc=x`,
 	`auth_redis_url rediss://127.0.0.1:1/0
 auth_redis_attributes groups site
+auth_redis_acl_key acl:%u
+auth_redis_layout hash
 auth_redis_cafile =CERT
 auth_redis_field hash
 auth_redis_key u:%u
 auth_redis_password_file =PASSWORD`,
 	`auth_sql_url postgres://mqtt@127.0.0.1:1/mqtt
+auth_sql_acl_query SELECT t FROM a WHERE n = %u AND rw = %r
+auth_sql_superuser_query SELECT s FROM u WHERE n = %u
 auth_sql_connections 2
 auth_sql_group_query SELECT g FROM m WHERE n = %u
 auth_sql_password_file =PASSWORD

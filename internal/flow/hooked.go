@@ -47,9 +47,11 @@ func (v *validator) ask(from broker.Source, p *mqtt.Publish) error {
 
 func (v *validator) hookFailed(err error) error {
 	v.hookErrors.Add(1)
-	v.lastError.Store(invalidMessage{
-		fmt.Sprintf("%v (on_error: %s)", v.file.tell(err), v.OnError), time.Now().UTC(),
-	})
+	why := fmt.Sprintf("%v (on_error: %s)", v.file.tell(err), v.OnError)
+	before, _ := v.lastError.Swap(invalidMessage{why, time.Now().UTC()}).(invalidMessage)
+	if time.Since(before.at) > time.Minute {
+		v.events.s.o.Log.Error("The hook of the validation " + v.Name + " failed: " + why + ".")
+	}
 	if v.OnError == flowfile.Pass {
 		return nil
 	}

@@ -144,6 +144,7 @@ type Validation struct {
 	HookErrors  int64     `json:"hook_errors,omitempty" doc:"messages to which on_error was applied"`
 	HookError   string    `json:"hook_error,omitempty" doc:"the last one"`
 	HookFailed  time.Time `json:"hook_failed,omitzero"`
+	HookFailing bool      `json:"hook_failing,omitempty" doc:"the last request has failed"`
 }
 
 // Validations returns all validations, in their order.
@@ -155,7 +156,7 @@ func (s *Flows) Validations() (all []Validation) {
 			Name: v.Name, Topics: v.Statement.Topics(), OnFailure: v.OnFailure,
 			Valid: v.valid.Load(), Invalid: v.invalid.Load(), LastFailure: last.why,
 			LastFailed: last.at, HookErrors: v.hookErrors.Load(), HookError: failure.why,
-			HookFailed: failure.at,
+			HookFailed: failure.at, HookFailing: v.hook != nil && v.hook.Failing(),
 		})
 	}
 	return all

@@ -165,7 +165,7 @@ func TestMissingPropertiesFulfilNoCondition(t *testing.T) {
 func TestAllMistakesOfARulesFileAreReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	lines := []struct{ line, want string }{
-		{"permit publish topic=a", "expected allow, deny, limit, group, default or combine, not permit"},
+		{"permit publish topic=a", "expected allow, deny, limit, subscribe, group, default or combine, not permit"},
 		{"allow", "expected actions after it, such as publish or read"},
 		{"allow publish,fly topic=a", "expected actions with commas between them, of connect, publish, will, receive, subscribe, unsubscribe, read and write, not publish,fly"},
 		{

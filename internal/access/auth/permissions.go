@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
@@ -54,6 +55,8 @@ type permissions struct {
 	grant   atomic.Pointer[acl.Grant]
 	begun   atomic.Uint32 // numbers the fetches, so that a slow one does not undo a later one
 
+	retry atomic.Pointer[time.Time] // until then stale answers count, because the Asker has failed
+
 	mu      sync.Mutex
 	applied uint32
 	fetched acl.Fetched
@@ -72,7 +75,7 @@ func (g *generation) fetchACL(ctx context.Context, c *broker.Client, d *Decision
 		p.answers = new(acl.Answers)
 	}
 	if _, err := p.fetch(ctx, c, sources); err != nil {
-		d.Allowed = false
+		d.Allowed, d.Said = false, nil
 		d.add("acl", Answer{}, err)
 		return
 	}
@@ -92,7 +95,7 @@ func (p *permissions) fetch(
 		if f.Superuser {
 			break
 		}
-		if err := r.call(ctx, c, func(ctx context.Context) error {
+		if err := r.call(ctx, fetching, c, func(ctx context.Context) error {
 			return r.Backend.(Source).FetchACL(ctx, c, &f)
 		}); err != nil {
 			return false, fmt.Errorf("%s: %w", r.Name(), err)
@@ -140,26 +143,28 @@ func (p *permissions) Knows(q broker.Access) bool {
 	if p == nil || !p.grant.Load().Asks() {
 		return true
 	}
-	_, _, fresh := p.answers.Has(q)
-	return fresh
+	_, found, fresh := p.answers.Has(q)
+	retry := p.retry.Load()
+	return fresh || found && retry != nil && time.Now().Before(*retry)
 }
 
 // Consult implements broker.Consultant. A stale answer outlasts an outage.
 func (p *permissions) Consult(ctx context.Context, q broker.Access) error {
+	began := time.Now()
 	says, err := p.ask(ctx, q)
-	if err != nil {
-		var found bool
-		if says, found, _ = p.answers.Has(q); !found {
-			return &broker.OptionError{
-				Option: "auth_http_acl_url",
-				// not wrapped: an EOF or a timeout would be blamed on the client
-				Err: fmt.Errorf("the ACL service failed: %s: %w", err.Error(),
-					mqtt.ServerUnavailable),
-			}
-		}
+	if err == nil {
+		p.answers.Put(q, says)
+		return nil
 	}
-	p.answers.Put(q, says)
-	return nil
+	if _, found, _ := p.answers.Has(q); found { // timeouts may take a fifth of the client's time
+		p.retry.Store(new(time.Now().Add(max(time.Second, 4*time.Since(began)))))
+		return nil
+	}
+	return &broker.OptionError{
+		Option: "auth_http_acl_url",
+		// not wrapped: an EOF or a timeout would be blamed on the client
+		Err: fmt.Errorf("the ACL service failed: %s: %w", err.Error(), mqtt.ServerUnavailable),
+	}
 }
 
 // Forget implements broker.Consultant.
@@ -176,7 +181,7 @@ func (p *permissions) ask(ctx context.Context, q broker.Access) (says acl.Say, e
 	if r == nil {
 		return says, errors.New("a reload has removed it")
 	}
-	err = r.call(ctx, q.Client, func(ctx context.Context) (err error) {
+	err = r.call(ctx, asking, q.Client, func(ctx context.Context) (err error) {
 		says, err = r.Backend.(Asker).Ask(ctx, q)
 		return err
 	})

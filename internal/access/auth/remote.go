@@ -3,7 +3,10 @@ package auth
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -53,6 +56,8 @@ type remote struct {
 	o                RemoteOptions
 	allowed, refused *cache // separate, so that many refusals do not displace accepted clients
 	turns            *turns // nil if b is not Bounded: then no client has to wait
+
+	faults [len(requests)]atomic.Pointer[error] // the result of the last request of each kind
 }
 
 // Unwrap returns the backend that Remote wraps.
@@ -81,6 +86,9 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 	}
 	now := time.Now()
 	a, err := r.Backend.Check(ctx, q)
+	if _, ours := asReason(err); !ours && !errors.Is(err, ErrGone) {
+		r.faults[checking].Store(new(err))
+	}
 	switch {
 	case err != nil:
 		if ctx.Err() != nil { // the driver's own error is less clear, and loses the cause
@@ -96,7 +104,10 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 }
 
 // call runs a request about ACLs within the timeout, when it is the client's turn.
-func (r *remote) call(ctx context.Context, c *broker.Client, do func(context.Context) error) error {
+func (r *remote) call(
+	ctx context.Context, kind int, c *broker.Client, do func(context.Context) error,
+) (err error) {
+	defer func() { r.faults[kind].Store(&err) }()
 	ctx, cancel := context.WithTimeoutCause(ctx, r.o.Timeout,
 		fmt.Errorf("no answer within %v", r.o.Timeout))
 	defer cancel()
@@ -111,6 +122,37 @@ func (r *remote) call(ctx context.Context, c *broker.Client, do func(context.Con
 	}
 	return nil
 }
+
+// Faults describes the backends whose last request has failed.
+func (a *Authenticator) Faults() (all []string) {
+	g := a.use()
+	defer g.users.Done()
+	for _, l := range g.Listeners {
+		for _, b := range l.Chain {
+			r, ok := b.(*remote)
+			if !ok {
+				continue
+			}
+			for i := range r.faults {
+				if err := r.faults[i].Load(); err != nil && *err != nil {
+					all = append(all, fmt.Sprintf("the last %s by %s failed: %.300s", requests[i],
+						r.Name(), *err))
+				}
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// The kinds of requests.
+const (
+	checking = iota
+	fetching
+	asking
+)
+
+var requests = [...]string{checking: "login", fetching: "ACL lookup", asking: "ACL check"}
 
 // remembered returns the cached answer for key.
 func (r *remote) remembered(key [32]byte) (Answer, bool) {

@@ -91,7 +91,7 @@ func (f Feature) Metrics() []metrics.Metric {
 		from.Metric(metrics.Metric{
 			Name: "unio_validations_total", Kind: metrics.Counter,
 			Labels: []string{"validation", "outcome"},
-			Help:   "Validated messages, valid and invalid.",
+			Help:   "Validated messages: valid, invalid, or with an error of the hook.",
 		}, f.listValidations),
 	}
 }
@@ -100,5 +100,8 @@ func (f Feature) listValidations(_ []flow.Status, add metrics.Adder) {
 	for _, v := range f.Validations() {
 		add(float64(v.Valid), v.Name, "valid")
 		add(float64(v.Invalid), v.Name, "invalid")
+		if v.HookErrors > 0 {
+			add(float64(v.HookErrors), v.Name, "error")
+		}
 	}
 }

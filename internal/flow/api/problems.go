@@ -69,9 +69,13 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 // failedValidations returns the validations that a message has failed in the last 10 minutes.
 func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 	for _, v := range f.Validations() {
-		if time.Since(v.HookFailed) < 10*time.Minute {
+		if v.HookFailing || time.Since(v.HookFailed) < 10*time.Minute {
+			severity := adminapi.SeverityWarning
+			if v.HookFailing {
+				severity = adminapi.SeverityError
+			}
 			all = append(all, adminapi.Finding{
-				Kind: "flow", Severity: adminapi.SeverityError, Count: int(v.HookErrors),
+				Kind: "flow", Severity: severity, Count: int(v.HookErrors),
 				Last: v.HookFailed,
 				Text: "the hook of the validation " + v.Name + " failed: " + v.HookError,
 			})

@@ -38,7 +38,7 @@ type Hook struct {
 	until  time.Time
 }
 
-// New returns a Hook. The timeout includes the wait for a free request.
+// New returns a Hook. The timeout begins when a request is sent.
 func New(to sink.Caller, timeout time.Duration) *Hook {
 	return &Hook{to: to, timeout: timeout, open: make(chan struct{}, maxOpen)}
 }
@@ -56,6 +56,12 @@ type message struct {
 
 // Ask returns the message that goes on, and does not change p. c may be nil.
 func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqtt.Publish, error) {
+	select {
+	case h.open <- struct{}{}:
+		defer func() { <-h.open }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 	if err := h.broken(); err != nil {
 		return nil, err
 	}
@@ -88,12 +94,6 @@ func (h *Hook) call(ctx context.Context, m message) (sink.Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.timeout,
 		fmt.Errorf("no answer within %v", h.timeout))
 	defer cancel()
-	select {
-	case h.open <- struct{}{}:
-		defer func() { <-h.open }()
-	case <-ctx.Done():
-		return sink.Answer{}, context.Cause(ctx)
-	}
 	body, err := json.Marshal(m)
 	if err != nil {
 		return sink.Answer{}, err
@@ -124,6 +124,13 @@ func (m message) change(p mqtt.Publish, answer []byte) (*mqtt.Publish, error) {
 	}
 	// what a client could not send must not reach other clients either
 	return &p, new(mqtt.Properties).DecodeForwarded(p.Properties.AppendForwarded(nil))
+}
+
+// Failing reports whether the last request has failed.
+func (h *Hook) Failing() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.errors > 0
 }
 
 func (h *Hook) broken() error {
