@@ -13,6 +13,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,8 @@ type bridge struct {
 // start starts the bridge. If the broker is alone, messages wait for the bridge from the time that
 // start returns. In a cluster, this is so as soon as one machine runs it.
 func (b *bridge) start() error {
+	b.status.lossy.Store(slices.ContainsFunc(b.cfg.Topics,
+		func(l config.BridgeTopic) bool { return l.Out && l.QoS == 0 }))
 	unshare := func() {}
 	if b.cluster != nil {
 		unshare = b.cluster.ShareFull(b.mailbox(), b.refuses)

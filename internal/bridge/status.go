@@ -58,6 +58,8 @@ type Status struct {
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// Ignored are messages of the other broker that no topic line asks for.
 	Ignored int64 `json:"ignored"`
+	// Lossy says that an outgoing topic line has QoS 0.
+	Lossy bool `json:"-"`
 }
 
 // status collects the Status of a bridge.
@@ -66,6 +68,7 @@ type status struct {
 	resent, retried, rejected                  atomic.Int64
 	ignored                                    tally
 	dropped                                    [broker.DropCauses]tally
+	lossy                                      atomic.Bool
 
 	mu       sync.Mutex
 	state    State
@@ -186,7 +189,7 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 		MessagesIn: s.messagesIn.Load(), MessagesOut: s.messagesOut.Load(),
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Connections: s.accepted,
 		Failures: s.failures, Resent: s.resent.Load(), Rejected: s.rejected.Load(),
-		Ignored: s.ignored.Load(), Retried: s.retried.Load(),
+		Ignored: s.ignored.Load(), Retried: s.retried.Load(), Lossy: s.lossy.Load(),
 	}
 	if s.cause != nil {
 		r.Cause = s.cause.Error()

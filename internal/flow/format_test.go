@@ -78,3 +78,13 @@ func TestSchemasAndValidationsStayReadable(t *testing.T) {
 		t.Errorf("it is written as %s: %v", now, err)
 	}
 }
+
+func TestEditsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "edit", format.FlowEdit, func(text []byte) ([]byte, error) {
+		var e lastEdit
+		if err := format.FlowEdit.Unmarshal(text, &e); err != nil {
+			return nil, err
+		}
+		return format.FlowEdit.Marshal(e)
+	})
+}

@@ -111,6 +111,7 @@ const nameLength = 13 // 65 random bits
 func forget(s store.Store, id string) error {
 	return state.Commit(s, func(tx *store.Tx) error {
 		tx.Delete(table, id)
+		tx.Delete(format.FlowEditTable, id)
 		return nil
 	})
 }

@@ -28,6 +28,7 @@ type runner struct {
 	status  status
 	streak  streak
 	stop    func()
+	edited  int64    // see lastEdit
 	births  *births  // nil: the action does not decode Sparkplug
 	standby *standby // nil without births, or without a cluster
 }
@@ -65,6 +66,9 @@ func (r *runner) start() {
 // those of its own that are only in memory.
 func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	c := left.c
+	if err := r.recallEdit(); err != nil {
+		return err
+	}
 	defer r.status.unstored.Store(0)
 	r.status.enter(Running)
 	r.status.consumer.Store(c)

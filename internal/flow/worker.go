@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,8 +185,11 @@ var errUnread = errors.New("the user of the flow may not get this message")
 // now: the message may have come before the flow was changed, or while its mailbox was closed.
 func (w *worker) apply(j *job) error {
 	f := w.r.f
-	if !f.Statement.Takes(j.m.Topic) || isMadeUp(j.m) {
+	if isMadeUp(j.m) {
 		return nil
+	}
+	if !f.Statement.Takes(j.m.Topic) {
+		return w.r.excluded(j.m)
 	}
 	if !f.mayRead(j.m) {
 		return errUnread
@@ -193,7 +197,7 @@ func (w *worker) apply(j *job) error {
 	f.source.fill(&w.message, j.m, j.id)
 	w.r.births.use(&w.message)
 	if passes, err := f.Statement.Check(&w.message); !passes {
-		return err
+		return cmp.Or(err, w.r.excluded(j.m))
 	}
 	return w.make(j, f.Statement, w.r.a)
 }

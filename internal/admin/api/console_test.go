@@ -232,3 +232,19 @@ func TestChangesDoNotHideWhatAFlowHasLost(t *testing.T) {
 	d.setFlow("f", `SELECT payload FROM "in"`, flow.Keys{"name": "second", "topic": "out"})
 	d.awaitProblem("flow", api.SeverityWarning, "action first was removed")
 }
+
+func TestWhatAnEditExcludesFromTheQueueBecomesADeadLetter(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(*config.Config) {})
+	action, c := flow.Keys{"topic": "out", "payload": "${topic}"}, d.connect("c")
+	c.Subscribe("out", 0)
+	d.setFlow("f", `SELECT topic FROM "a", "b", "c"`, action)
+	d.do("POST", "/flows/f/pause", nil, nil)
+	for _, name := range []string{"a", "b", "c"} {
+		c.Publish(name, "x", 1)
+	}
+	d.setFlow("f", `SELECT topic FROM "b", "c" WHERE topic = 'c'`, action)
+	d.do("POST", "/flows/f/resume", nil, nil)
+	d.gets(c, "out c")
+	d.shows("/flows", `"dead_letters":2`)
+}

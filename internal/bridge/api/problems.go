@@ -26,6 +26,9 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 			found.Severity, found.Count = adminapi.SeverityError, b.Queue
 			if found.Text = "not connected: " + b.Cause; b.State == bridge.Blocked {
 				found.Text = "blocked: " + b.Cause
+			} else if b.Lossy {
+				found.Text += ". Without queue_qos0_messages, the messages of its QoS 0 topic " +
+					"lines are lost meanwhile, and not counted"
 			}
 		case b.Rejected > 0:
 			found.Count = int(b.Rejected)

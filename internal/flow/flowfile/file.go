@@ -51,6 +51,7 @@ type File struct {
 
 // Flow is what happens with some messages.
 type Flow struct {
+	SQL       string
 	Statement *lang.Statement
 	Actions   []*Action
 	// Failed gets the messages that a target does not take. nil: the dead letters of the flow
@@ -128,7 +129,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		if id == "" || strings.ContainsAny(id, "/+#\x00") {
 			r.wrong(r.lines.of(table), "", "expected a name without the characters / + #")
 		}
-		next := &Flow{Statement: r.statement(table, fl.SQL, fl.Profile).Named(id)}
+		next := &Flow{SQL: fl.SQL, Statement: r.statement(table, fl.SQL, fl.Profile).Named(id)}
 		f.Flows[id] = next
 		for i, options := range fl.Actions {
 			next.Actions = append(next.Actions,

@@ -21,6 +21,9 @@ const (
 	FlowBirthTable = "flow/births"
 	FlowBirth      = Version(1)
 
+	FlowEditTable = "flow/edits"
+	FlowEdit      = Version(1)
+
 	BridgeMailboxTable = "bridge/mailboxes"
 	BridgeMailbox      = Version(1)
 
@@ -34,8 +37,8 @@ func Tables() map[string]func(data []byte) error {
 	return map[string]func([]byte) error{
 		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
-		BridgeTopicsTable: BridgeTopics.checkJSON,
-		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
+		BridgeTopicsTable: BridgeTopics.checkJSON, FlowEditTable: FlowEdit.checkJSON,
+		FlowBirthTable: FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 	}
 }
 

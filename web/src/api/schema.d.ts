@@ -2443,6 +2443,8 @@ export interface components {
             hook_errors?: number;
             /** Format: date-time */
             hook_failed?: string;
+            /** @description the last request has failed */
+            hook_failing?: boolean;
             /** Format: int64 */
             invalid: number;
             /** Format: date-time */

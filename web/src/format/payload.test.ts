@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { forms, fromBase64, hexOf, numbersOf, preview, textOf } from './payload'
+import { forms, fromBase64, hexOf, numbersOf, pretty, preview, textOf } from './payload'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 
@@ -29,4 +29,10 @@ test('numbers are found for charts', () => {
   expect([...numbersOf('21.5')]).toEqual([['', 21.5]])
   expect([...numbersOf('{"a": {"b": 1}, "on": true, "text": "x"}')]).toEqual([['a.b', 1], ['on', 1]])
   expect(numbersOf('on').size).toBe(0)
+})
+
+test('pretty keeps the digits of numbers', () => {
+  expect(pretty('[12345678901234567]')).toBe('[\n  12345678901234567\n]')
+  const text = ' {"a,\\" {": [1, { }, {"b": null}], "c": "\\u00e4"}'
+  expect(pretty(text)).toBe(JSON.stringify(JSON.parse(text), null, 2))
 })

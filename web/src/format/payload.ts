@@ -59,7 +59,16 @@ export function pretty(text: string): string | undefined {
     return undefined
   }
   try {
-    return JSON.stringify(JSON.parse(text), null, 2)
+    JSON.parse(text) // only to check it: parsing rounds large numbers
+    let depth = 0
+    const line = (by: number): string => `\n${'  '.repeat(Math.min(depth += by, 40))}`
+    return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:\s]/g, (token) => {
+      if (token === '{' || token === '[') return token + line(1)
+      if (token === '}' || token === ']') return line(-1) + token
+      if (token === ',') return token + line(0)
+      if (token === ':') return ': '
+      return token.startsWith('"') ? JSON.stringify(JSON.parse(token)) : token.replace(/\s/g, '')
+    })
   } catch {
     return undefined
   }

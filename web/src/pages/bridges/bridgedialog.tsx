@@ -78,7 +78,7 @@ export function BridgeDialog({ name: first = '', old, taken = [], close }: Props
           </select>
         </Field>
         <div className="wide">
-          <Field label="Topics" error={at('topic')} help="One a line: pattern; out, in or both; QoS; optionally a local and a remote prefix.">
+          <Field label="Topics" error={at('topic')} help="One a line: pattern; out, in or both; QoS; optionally a local and a remote prefix. QoS 0, the default, queues nothing while the bridge is down.">
             <textarea rows={3} required {...bind('topic')} placeholder={preset.topics} />
           </Field>
         </div>

@@ -106,7 +106,7 @@ export function Clients() {
         empty={filtered
           ? <Empty title="No matching clients"><Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button></Empty>
           : (
-              <Empty title="No client has connected yet">
+              <Empty title="No client is connected">
                 <p>Try it from a terminal on the broker's host:</p>
                 <code>unio sub -t '#' -v</code>
               </Empty>

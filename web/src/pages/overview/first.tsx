@@ -32,7 +32,7 @@ export function FirstSteps({ now }: { now: Now }) {
         <li>
           {remote
             ? <>Point a device at this host, port <b>{portOf(remote.name)}</b>. It appears here as soon as it connects.</>
-            : <>Only programs on this host can connect. To accept devices from the network, run <code>unio init</code>.</>}
+            : <>Only programs on this host can connect. To accept devices from the network, add a listener, or start anew with <code>unio init --lan --force</code>.</>}
         </li>
         <li>
           Or publish a message from a terminal on this host, and see it in <Link to="/topics">Topics</Link>:
