@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -189,6 +190,7 @@ func (s *Bridges) apply() error {
 	for _, b := range s.wanted {
 		next[b.Name] = b
 	}
+	before := maps.Clone(s.running)
 	for name, b := range s.running {
 		keep := needed[b.cfg.LocalClientID]
 		switch cfg := next[name]; {
@@ -205,6 +207,9 @@ func (s *Bridges) apply() error {
 			continue
 		}
 		b := &bridge{log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics)}
+		if old := before[name]; old != nil {
+			b.status.inherit(&old.status)
+		}
 		if s.clustered {
 			b.cluster = s.o.Cluster
 		}

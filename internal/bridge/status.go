@@ -85,6 +85,14 @@ type status struct {
 	queue    queue
 }
 
+// inherit keeps the losses of a bridge visible after it was changed.
+func (s *status) inherit(old *status) {
+	s.rejected.Store(old.rejected.Load())
+	for i := range s.dropped {
+		s.dropped[i].Store(old.dropped[i].Load())
+	}
+}
+
 // tally counts messages that have not arrived.
 type tally struct {
 	atomic.Int64
@@ -93,7 +101,7 @@ type tally struct {
 }
 
 func (t *tally) add(name string) {
-	if t.Add(1) == 1 {
+	if t.Add(1); t.first.Load() == nil {
 		t.first.Store(new(name))
 	}
 }

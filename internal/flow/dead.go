@@ -157,7 +157,8 @@ func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.dead.take(ctx, func(m *store.Message) []*store.Message {
+	stay, gone := 0, ""
+	n, err := f.dead.take(ctx, func(m *store.Message) []*store.Message {
 		letter, err := readLetter(m)
 		if err != nil && !errors.Is(err, format.ErrNewer) {
 			return nil
@@ -165,9 +166,16 @@ func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 		to := m.Topic
 		if err == nil && f.keeps(f.dead.id+"/"+letter.Action) {
 			to = retryTopics + flow + "/" + letter.Action
+		} else if err == nil {
+			stay, gone = stay+1, letter.Action
 		}
 		return []*store.Message{{Topic: to, Payload: m.Payload, QoS: 1, Origin: store.OriginFlow}}
 	})
+	if err == nil && stay > 0 && stay == n {
+		err = Mistake{fmt.Errorf("the flow no longer has the action %s of its dead letters: give "+
+			"an action this name, or delete them", gone)}
+	}
+	return max(n-stay, 0), err
 }
 
 // Purge removes all dead letters of a flow, and returns their number.

@@ -12,7 +12,7 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// An edit of FROM or WHERE may exclude messages that are queued already. They must not vanish, so
+// An edit of a statement may exclude messages that are queued already. They must not vanish, so
 // the store remembers when the statement of each mailbox has changed.
 
 type lastEdit struct {
@@ -20,7 +20,7 @@ type lastEdit struct {
 	At        int64  `json:"at"`        // as store.Message.Accepted; 0: never
 }
 
-var errExcluded = errors.New("it was queued before an edit of the statement that excludes it")
+var errExcluded = errors.New("it was queued before the statement was edited, and has no result")
 
 // recallEdit sets r.edited.
 func (r *runner) recallEdit() error {
@@ -45,7 +45,7 @@ func (r *runner) recallEdit() error {
 	})
 }
 
-// excluded returns the error for a queued message that the statement does not select, or nil.
+// excluded returns the error for a queued message that has no result, or nil.
 func (r *runner) excluded(m *store.Message) error {
 	if r.edited == 0 || m.Accepted > r.edited ||
 		r.births != nil && (sparkplug.Births{}).Concerns([]byte(m.Topic)) {

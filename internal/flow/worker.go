@@ -199,7 +199,10 @@ func (w *worker) apply(j *job) error {
 	if passes, err := f.Statement.Check(&w.message); !passes {
 		return cmp.Or(err, w.r.excluded(j.m))
 	}
-	return w.make(j, f.Statement, w.r.a)
+	if err := w.make(j, f.Statement, w.r.a); err != nil || len(j.records) > 0 {
+		return err
+	}
+	return w.r.excluded(j.m)
 }
 
 // maxResults is how many results a message may have.

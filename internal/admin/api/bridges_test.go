@@ -171,6 +171,9 @@ func TestWhatABridgeDropsIsAProblemOfTheBridge(t *testing.T) {
 		d.connect("pub").Publish("up/1", "", 1)
 	}
 	d.shows("/problems", "see local_username")
+	b.Options["keepalive_interval"] = "30"
+	d.do("PUT", "/bridges/denied", b, nil)
+	d.shows("/problems", "see local_username")
 	d.shows("/problems", "the queue of the bridge or flow is full")
 }
 

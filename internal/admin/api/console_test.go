@@ -247,4 +247,12 @@ func TestWhatAnEditExcludesFromTheQueueBecomesADeadLetter(t *testing.T) {
 	d.do("POST", "/flows/f/resume", nil, nil)
 	d.gets(c, "out c")
 	d.shows("/flows", `"dead_letters":2`)
+	d.do("POST", "/flows/f/pause", nil, nil)
+	c.Publish("c", "{}", 1)
+	d.setFlow("f", `FOREACH payload.none FROM "c"`, action)
+	d.do("POST", "/flows/f/resume", nil, nil)
+	d.shows("/flows", `"dead_letters":3`)
+	action["name"] = "other"
+	d.setFlow("f", `SELECT topic FROM "a"`, action)
+	d.fails("POST", "/flows/f/dead-letters/retry", "{}", "no longer has the action publish")
 }
