@@ -68,14 +68,15 @@ const flow = {
 }
 
 // For each page and count: the truth, the page and the API. Of the subscriptions, the bridge has
-// one, and the flow has three: topics, retries and dead letters.
+// one, and the flow has three: topics, retries and dead letters. The problems are $queue/ and the
+// failed validation.
 const pages = {
   '': {
     'link to clients': [5, link('Clients'), clients('')],
     'link to retained': [4, link('Retained'), api('retained')],
     'link to subscriptions': [9, link('Subscriptions'), sum('subscriptions', 'subscribers')],
-    'link to problems': [1, link('Problems'), api('problems')],
-    verdict: [1, number('main', /(\d+) problem/), api('problems')],
+    'link to problems': [2, link('Problems'), api('problems')],
+    verdict: [2, number('main', /(\d+) problem/), api('problems')],
     connected: [3, tile('Connected'), clients('state=connected')],
     offline: [2, number('.tile', /(\d+) offline/), clients('state=offline')],
     queued: [14, tile('Queued'), sum('clients', 'queued')],
@@ -102,7 +103,7 @@ const pages = {
     filters: [6, rows, api('subscriptions')],
     clients: [3, number('main', /plant\/\+\D+(\d+)/), api('subscriptions', (a) => a.items.find((f) => f.filter === 'plant/+').subscribers)],
   },
-  problems: { rows: [1, rows, api('problems')] },
+  problems: { rows: [2, rows, api('problems')] },
   flows: {
     ...flow,
     valid: [6, cell('Validations', 3), sum('validations', 'valid')],

@@ -7,14 +7,19 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/stored/retained"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 )
+
+// recount is a little more than Mosquitto's default sys_interval.
+const recount = 12 * time.Second
 
 // copyRetained copies the retained messages from one running broker to another.
 func (m *migration) copyRetained(cmd *cobra.Command) error {
@@ -38,14 +43,20 @@ func (m *migration) copyRetained(cmd *cobra.Command) error {
 		return exit.Usage(exit.Invalid, fmt.Errorf("--to: %w", err))
 	}
 	all, unseen, err := from.Read(ctx)
+	if unseen > 0 { // Mosquitto counts expired messages until a subscription has found them
+		fmt.Fprintf(out, "Waiting %v for %s to update its count.\n", recount, from)
+		clock.Sleep(ctx, recount)
+		all, unseen, err = from.Read(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "Read %d retained messages from %s.\n", len(all), from)
 	var incomplete error
 	if unseen > 0 {
-		incomplete = fmt.Errorf("the $SYS topics of %s count %d more. Its ACL may hide them, or "+
-			"it has dropped them: raise its max_queued_messages, or use -t", from, unseen)
+		incomplete = fmt.Errorf("the $SYS topics of %s count %d more. They may start with $, "+
+			"its ACL may hide them, or it has dropped them: raise its max_queued_messages, or "+
+			"use -t", from, unseen)
 	}
 	if !m.replace {
 		there, _, err := to.Read(ctx)
