@@ -110,6 +110,8 @@ func switchOn(t *testing.T, o *config.Option, word, value string) {
 		lines = []string{line}
 	case o.Name == "server_reference":
 		lines = []string{listener, word + " node1.example:1883"}
+	case o.Name == "shared_strategy":
+		lines = []string{listener, word + " workers topic"}
 	case o.Name == "flow_file":
 		lines = []string{listener, word + " " + os.DevNull}
 	case o.Name == "unix_socket_mode":
