@@ -58,6 +58,13 @@ func (w *world) kafka() *target {
 	}
 	denied := []trouble{{cause: "AUTHORIZATION", set: fail(kerr.TopicAuthorizationFailed)}}
 	var got strings.Builder
+	var next [2]int64 // by partition: after a change of leader, the consumer may read a log again
+	read := func(r *kgo.Record) {
+		if r.Offset >= next[r.Partition] {
+			next[r.Partition] = r.Offset + 1
+			got.Write(r.Value)
+		}
+	}
 	return &target{
 		name: "kafka", action: "topic = '${place}'", patient: true,
 		connector: "type = 'kafka'\nservers = ['" + w.secure(k.ListenAddrs()[0]) + "']\n" +
@@ -66,7 +73,7 @@ func (w *world) kafka() *target {
 			ctx, cancel := context.WithTimeout(w.t.Context(), moment)
 			defer cancel()
 			for ctx.Err() == nil {
-				c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got.Write(r.Value) })
+				c.PollFetches(ctx).EachRecord(read)
 			}
 			return got.String()
 		},
