@@ -168,10 +168,13 @@ func (c *conn) applyCaps(a *allowed, connack *mqtt.Connack) error {
 // RecheckLimits asks the Limiter again about all sessions whose client is known. Call it after the
 // limits have changed. Nobody is disconnected, and what CONNACK has told a client stays. It may
 // wait for sessions that are being taken over.
-func (b *Broker) RecheckLimits() {
+func (b *Broker) RecheckLimits() { b.RecheckLimitsOf(nil) }
+
+// RecheckLimitsOf is RecheckLimits for the sessions that which selects; nil selects all.
+func (b *Broker) RecheckLimitsOf(which func(Session) bool) {
 	b.rechecks.Add(1)
 	for s := range b.Sessions() {
-		if b.registry.hold(s.sub) {
+		if (which == nil || which(s)) && b.registry.hold(s.sub) {
 			b.recheckLimits(s.sub)
 			b.registry.release(s.sub)
 		}

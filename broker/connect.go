@@ -126,10 +126,7 @@ func (c *conn) connect(
 	ctx, cancel := context.WithDeadline(context.WithValue(c.b.ctx, loginKey{}, c), deadline)
 	defer cancel()
 	if err = c.accept(&p, &connack); err == nil {
-		err = c.b.mode.delegate(ctx, c, &p, frame, &in)
-	}
-	if err == nil {
-		err = c.authenticateConnect(ctx, &in, &p, &connack)
+		err = c.logIn(ctx, &in, &p, frame, &connack)
 	}
 	if err == nil {
 		err = c.mayConnect()
@@ -172,6 +169,26 @@ func (c *conn) connect(
 		c.keepConnect(p)
 	}
 	return in.p, nil
+}
+
+// logIn authenticates the client, and passes it on if another broker has its session. That comes
+// first, unless only the login tells the key of the session.
+func (c *conn) logIn(
+	ctx context.Context, in *handshakeReader, p *mqtt.Connect, frame []byte, connack *mqtt.Connack,
+) error {
+	late := c.ns.TenantFromLogin && !p.Properties.Has(mqtt.PropAuthMethod)
+	if !late {
+		if err := c.b.mode.delegate(ctx, c, p, frame, in); err != nil {
+			return err
+		}
+	}
+	if err := c.authenticateConnect(ctx, in, p, connack); err != nil {
+		return err
+	}
+	if err := c.enterTenant(late); err != nil || !late {
+		return err
+	}
+	return c.b.mode.delegate(ctx, c, p, frame, in)
 }
 
 func (c *conn) reportReceived(p mqtt.Packet) {
@@ -356,6 +373,7 @@ func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 		p.Username, p.HasUsername = t.Username, true
 		c.client.Username, c.client.HasUsername = t.Username, true
 	}
+	c.nameTenant()
 	if c.ns.RefuseAnonymous && !c.client.HasUsername && !p.Properties.Has(mqtt.PropAuthMethod) {
 		return byOption("allow_anonymous", false, errAnonymous)
 	}
@@ -426,10 +444,10 @@ func (c *conn) identify(p *mqtt.Connect, connack *mqtt.Connack) error {
 		return byOption("accept_protocol_versions", versions(c.ns.Versions), errVersion)
 	}
 	if c.ns.UsernameAsClientID {
-		if p.Username == "" {
+		if c.client.Username == "" {
 			return byOption("use_username_as_clientid", true, errAnonymous)
 		}
-		c.client.ID = p.Username
+		c.client.ID = c.client.Username
 	}
 	if c.client.ID == "" {
 		if err := c.assignID(p, connack); err != nil {

@@ -143,6 +143,7 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 	bt.count(publishSent+metric(qos), 1)
 	bt.count(payloadSent, int64(size))
 	c.sess.Count().Out.Add(bt.second, 1, int64(size))
+	c.client.Tenant.addMessage(UseSent, size)
 }
 
 // sent records that d is in flight. The message of d is d.Message or, if that is nil, bt.message.

@@ -1,20 +1,46 @@
 package broker
 
-import "strings"
+import (
+	"strings"
 
-// grantedMark follows the listener's name in the retained messages and wills of a client with
-// Client.Granted. Its rights end with its connection, but these messages are checked again later.
-const grantedMark = " +acl"
+	"github.com/uniomq/unio/store"
+)
+
+// Marks follow the listener's name in retained messages and wills, which are checked again when the
+// connection may have ended.
+const (
+	tenantMark  = " +tenant" // the client belongs to the tenant of the topic
+	grantedMark = " +acl"    // Client.Granted
+)
 
 // StoredListener returns store.Message.Listener for a retained message or a will of the client.
 func (c *Client) StoredListener() string {
-	if c.Granted {
-		return c.Listener + grantedMark
+	name := c.Listener
+	if c.Tenant != nil {
+		name += tenantMark
 	}
-	return c.Listener
+	if c.Granted {
+		name += grantedMark
+	}
+	return name
 }
 
 // listenerOf is the reverse of StoredListener.
-func listenerOf(stored string) (name string, granted bool) {
-	return strings.CutSuffix(stored, grantedMark)
+func listenerOf(m *store.Message) (name, tenant string, granted bool) {
+	name, granted = strings.CutSuffix(m.ListenerName(), grantedMark)
+	name, marked := strings.CutSuffix(name, tenantMark)
+	if marked {
+		tenant, _ = SplitTenant(m.Topic)
+	}
+	return name, tenant, granted
+}
+
+// partialClient returns what a message says about its publisher.
+func partialClient(m *store.Message) *Client {
+	c := &Client{ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", Partial: true}
+	var tenant string
+	if c.Listener, tenant, c.Granted = listenerOf(m); tenant != "" {
+		c.Tenant = &Tenant{Name: tenant}
+	}
+	return c
 }

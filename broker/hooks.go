@@ -34,14 +34,18 @@ type Client struct {
 	LocalAddr  net.Addr
 	Listener   string     // the name given in ListenerOptions
 	Transport  *Transport // the result of ListenerOptions.Identify; may be nil
+	// Tenant is nil if the client has none. Before the login it is what ListenerOptions.TenantOf has
+	// named. The Authenticator must check that, and may replace it by a Tenant of the same name.
+	Tenant *Tenant
 	// for the Authenticator, which may use it as it likes during authentication
 	Auth any
 	// Attributes are other facts that the Authenticator knows about the client: groups, roles, the
 	// claims of a token. The Authenticator sets them during authentication. They do not change
 	// after that.
 	Attributes map[string][]string
-	// Partial says that only ID, Username and Listener are known. Examples are the publisher of a
-	// retained message that is no longer connected, and the client of a will after a restart.
+	// Partial says that only ID, Username, Listener and the name of the Tenant are known. Examples
+	// are the publisher of a retained message that is no longer connected, and the client of a will
+	// after a restart.
 	Partial bool
 	// Granted says that rights came with the login, for example in a token. The Authenticator sets
 	// it. It is also known of a Partial client, though the rights are not.

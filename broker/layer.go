@@ -45,6 +45,7 @@ type Transport struct {
 	Names       []string
 	Fingerprint string // of the certificate, SHA-256 in hexadecimal
 	PSKIdentity string
+	ServerName  string `json:",omitempty"` // that the client has asked for by TLS (SNI)
 	// Forwarded says that there may be a proxy between the client and the broker that sends no
 	// PROXY header. The client's address is then from an HTTP header, or it is the address of the
 	// proxy.

@@ -65,7 +65,10 @@ func (b *Broker) connsOf(clientID string) []*conn {
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
 func (b *Broker) sessionOf(m *store.Message) string {
-	listener, _ := listenerOf(m.ListenerName())
+	listener, tenant, _ := listenerOf(m)
+	if tenant != "" {
+		return store.Key(m.ClientID, TenantPrefix(tenant))
+	}
 	for _, mount := range b.mounts.load() {
 		if mount.listener == listener && strings.HasPrefix(m.Topic, mount.point) {
 			return store.Key(m.ClientID, mount.point)
@@ -146,7 +149,7 @@ func (b *Broker) match(bt *batch) {
 	name := bt.message.topic
 	bt.matches.Marks = &b.matched
 	b.index.Match(name, &bt.matches)
-	if b.mounts.all.Load() == nil || !bytes.Contains(name, []byte("/$")) {
+	if b.mounts.all.Load() == nil && name[0] != TenantRoot[0] || !bytes.Contains(name, []byte("/$")) {
 		return
 	}
 	// A match does not tell its filter, so those of the sessions in question are found again.

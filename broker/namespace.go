@@ -9,8 +9,8 @@ import (
 
 // A namespace is what a connection lives in: its mount point, its limits, and the counters that it
 // shares with others. It never changes. A connection gets that of its listener when it is accepted,
-// and for the last time at CONNECT. The limits of Options are not in it, because Reconfigure also
-// changes them for connected clients.
+// and for the last time at CONNECT; that of a tenant gets a copy. The limits of Options are not in
+// it, because Reconfigure also changes them for connected clients.
 type namespace struct {
 	ListenerOptions
 	*usage
@@ -40,6 +40,13 @@ func (ns *namespace) current() *namespace {
 		return ns
 	}
 	return ns.listener.namespace.Load()
+}
+
+// mountedAt returns a copy of ns with another mount point.
+func (ns *namespace) mountedAt(point string) *namespace {
+	own := *ns
+	own.MountPoint, own.rewrites = point, true
+	return &own
 }
 
 // hasClients is false for the namespace of a Link, which the hooks for clients do not concern.

@@ -211,6 +211,14 @@ type ListenerOptions struct {
 	// under two mount points have the same client id, they are different clients, with different
 	// sessions.
 	MountPoint string
+	// TenantOf, if it is set, returns the [Tenant] that a client asks for, or nil. It is called
+	// before the login, and may change Username and HasUsername. The tenant's prefix replaces
+	// MountPoint.
+	TenantOf func(*Client) *Tenant
+	// TenantFromLogin lets the Authenticator set Client.Tenant, except in an enhanced
+	// authentication. In a cluster, a client may then be authenticated twice: by the broker that has
+	// accepted it, and by the one that has its session.
+	TenantFromLogin bool
 	// Admitted says that the listener itself has called Broker.AdmitAddress for each connection.
 	Admitted bool
 	// Proxied says that a connection has the address of a load balancer until the handshakes of its

@@ -35,7 +35,7 @@ func (c *conn) atCapacity() error {
 	} else if n := c.ns.MaxConnections; n > 0 && c.ns.count.Load() >= int64(n) {
 		err = c.fullListener()
 	}
-	if err != nil && c.b.connOf(c.sessionKey()) == nil {
+	if err != nil && !c.ns.TenantFromLogin && c.b.connOf(c.sessionKey()) == nil {
 		return err
 	}
 	return nil

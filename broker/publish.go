@@ -119,6 +119,7 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 	}
 	bt.count(publishReceived+metric(p.QoS), 1)
 	bt.count(payloadReceived, int64(len(p.Payload)))
+	c.client.Tenant.addMessage(UseReceived, len(p.Payload))
 	c.reportReceived(p)
 	if asks && !refused {
 		return false, c.consultIn(bt, c.toPublish(p))

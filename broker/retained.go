@@ -144,13 +144,11 @@ func (bt *batch) mayStillPublish(m *store.Message) bool {
 // returns a Client with the data that the message has about it.
 func (b *Broker) source(m *store.Message) *Client {
 	c := b.connOf(b.sessionOf(m))
-	listener, granted := listenerOf(m.ListenerName())
+	listener, _, _ := listenerOf(m)
 	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
 		return c.client
 	}
-	return &Client{
-		ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", Listener: listener,
-		Trusted: m.Origin == store.OriginBridge && m.Username == "", Partial: true,
-		Granted: granted,
-	}
+	partial := partialClient(m)
+	partial.Trusted = m.Origin == store.OriginBridge && m.Username == ""
+	return partial
 }

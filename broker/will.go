@@ -78,12 +78,8 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 
 // storedWill returns the will of a client that this broker has not seen.
 func storedWill(w *store.Will) *will {
-	m := w.Message
-	c := &Client{
-		ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", HasWill: true,
-		Partial: true,
-	}
-	c.Listener, c.Granted = listenerOf(m.ListenerName())
+	c := partialClient(w.Message)
+	c.HasWill = true
 	return &will{client: c, Will: *w}
 }
 

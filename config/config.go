@@ -235,6 +235,8 @@ type Listener struct {
 	Versions []byte
 	// MountPoint is put in front of the topics of the clients.
 	MountPoint string
+	// Tenants says where the clients name their tenant.
+	Tenants TenantSource
 	// AutoIDPrefix is the beginning of the client ids that the broker generates.
 	AutoIDPrefix string
 	// MaxConnections limits the clients that are connected at the same time; NoLimit or 0 for no

@@ -62,6 +62,7 @@ func (p *parser) check() {
 func (p *parser) checkListeners(cfg *Config) {
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
+		p.checkTenants(cfg, i)
 		t := &l.TLS
 		certificates := t.CertFile != "" || t.KeyFile != ""
 		acme := len(t.ACME.Domains) > 0

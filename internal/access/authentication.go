@@ -35,6 +35,8 @@ type Access struct {
 	// Gate computes all password hashes of the server.
 	Gate *auth.Gate
 
+	// Tenants must be set before a configuration with tenants is used.
+	Tenants auth.Tenants
 	// Imposed has the bans by operators. Nobody reads it before the broker has started.
 	Imposed *guard.List
 
@@ -141,7 +143,7 @@ func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
 	a.program.ask(&s.auth)
-	s.auth.Extra = a.extra
+	s.auth.Extra, s.auth.Tenants = a.extra, a.Tenants
 	a.takesExtra.Store(s.offerExtra())
 	for _, g := range a.guards() {
 		s.bans.Banned = func(b guard.Ban) { a.banned(g, b) }
@@ -226,6 +228,9 @@ func describe(c *broker.Client) []slog.Attr {
 	attrs := []slog.Attr{
 		slog.String("client", c.ID), slog.String("user", c.Username),
 		slog.String("listener", c.Listener),
+	}
+	if c.Tenant != nil {
+		attrs = append(attrs, slog.String("tenant", c.Tenant.Name))
 	}
 	if c.RemoteAddr != nil {
 		attrs = append(attrs, slog.String("address", c.RemoteAddr.String()))

@@ -38,6 +38,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		},
 		acl: acl.Options{Listeners: map[string][]*acl.Rules{}, MountPoints: map[string]string{}},
 	}
+	s.acl.Tenants = cfg.HasTenants()
 	passwords, rules := map[string]*auth.Passwords{}, ruleFiles{}
 	s.users, s.files = passwords, rules
 	var mistakes config.Errors
@@ -61,6 +62,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		}
 		listener := auth.Listener{
 			Passwords: passwords[l.PasswordFile], RefuseAnonymous: !l.AllowAnonymous,
+			Tenants: l.Tenants,
 		}
 		if build != nil {
 			listener.Chain = build.Chain(i, listener.Passwords)
@@ -176,5 +178,5 @@ func shared(o acl.Options) acl.Options {
 			return o
 		}
 	}
-	return acl.Options{Rules: first, MountPoints: o.MountPoints}
+	return acl.Options{Rules: first, MountPoints: o.MountPoints, Tenants: o.Tenants}
 }

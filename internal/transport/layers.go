@@ -448,6 +448,7 @@ var errNoIdentity = fmt.Errorf("no certificate to take the user name from: %w",
 // describeTLS sets what the TLS handshake has shown about the client.
 func describeTLS(t *broker.Transport, s tls.ConnectionState) (err error) {
 	t.TLS, t.Cipher = tls.VersionName(s.Version), tls.CipherSuiteName(s.CipherSuite)
+	t.ServerName = s.ServerName
 	if len(s.PeerCertificates) == 0 {
 		return nil
 	}

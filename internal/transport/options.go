@@ -23,6 +23,7 @@ func listenerOptions(cfg *config.Config, l config.Listener) broker.ListenerOptio
 		MaxQoS:              orNone(int(l.MaxQoS)),
 		Reference:           l.ServerReference,
 	}
+	o.TenantOf, o.TenantFromLogin = TenantOf(l.Tenants), l.Tenants.Kind == config.TenantByAttribute
 	o.Order = 1 + slices.IndexFunc(cfg.Listeners, func(other config.Listener) bool {
 		return other.Name() == o.Name
 	})

@@ -13,6 +13,8 @@ type Options struct {
 	Listeners map[string][]*Rules // by broker.ListenerOptions.Name, for per_listener_settings
 	// MountPoints has those of the listeners, by their names.
 	MountPoints map[string]string
+	// Tenants says that the server has tenants: see tenant.go.
+	Tenants bool
 }
 
 // An Authorizer decides by the rules of the client's listener. It does not enforce that only the
@@ -35,7 +37,9 @@ func New(o Options) *Authorizer {
 // Set replaces all options. The new options apply from the next message on. They also apply to
 // connected clients and to messages that wait for delivery.
 func (a *Authorizer) Set(o Options) {
-	a.options.Store(&inForce{Options: o})
+	in := &inForce{Options: o}
+	in.none.options = in
+	a.options.Store(in)
 	if len(a.Limits()) > 0 {
 		a.hadLimits.Store(true)
 	}
@@ -62,6 +66,7 @@ type rights struct {
 	self    any // a *rights, because Rights needs a pointer to an any
 	options *inForce
 	granted *granted
+	tenant  *TenantRules
 	sets    []set
 	one     [1]set // memory for sets in the usual case of one element
 }
@@ -81,15 +86,17 @@ func (r *Rules) setOf(c *broker.Client) set {
 func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 	o := a.options.Load()
 	if p := c.Rights.Load(); p != nil {
-		if r, ok := (*p).(*rights); ok && r.options == o && r.granted.current() {
+		if r, ok := (*p).(*rights); ok && r.options == o && r.granted.current() &&
+			r.tenant == tenantRulesOf(c) {
 			return r
 		}
 	}
-	all := o.rules(c.Listener)
+	own := tenantRulesOf(c)
+	all := own.after(o.rules(c.Listener))
 	if len(all) == 0 && !c.Granted {
 		return &o.none
 	}
-	r := &rights{options: o, granted: o.grantedTo(c)}
+	r := &rights{options: o, granted: o.grantedTo(c), tenant: own}
 	r.sets = r.one[:0]
 	for _, rules := range all {
 		r.sets = append(r.sets, rules.setOf(c))
@@ -102,6 +109,9 @@ func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 // Authorize reports whether the client may do what q describes.
 func (a *Authorizer) Authorize(q broker.Access) bool {
 	r := a.rightsOf(q.Client)
+	if (r.options.Tenants || q.Client.Tenant != nil) && r.wall(&q) != "" {
+		return false
+	}
 	if len(r.sets) == 0 && !q.Client.Granted {
 		return broker.WithoutRules(q)
 	}

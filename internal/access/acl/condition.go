@@ -75,6 +75,8 @@ func (c *condition) testClient(f *facts) (holds, known bool) {
 		return cl.HasUsername != c.on, true
 	case keyClient:
 		return c.matches(f, cl.ID), true
+	case keyTenant:
+		return cl.Tenant != nil && c.matches(f, cl.Tenant.Name), true
 	case keyListener:
 		return c.matches(f, cl.Listener), true
 	case keyGroup:

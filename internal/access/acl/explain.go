@@ -76,6 +76,10 @@ func (r *Rules) Explain(q broker.Access) Explanation {
 // client's listener, and for its Grant if that decides. There may be none of them.
 func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 	r := a.rightsOf(q.Client)
+	allow = a.Authorize(q)
+	if text := r.wall(&q); text != "" {
+		return false, []Explanation{{Reason: text}}
+	}
 	says, _ := r.login(&q)
 	if g := r.granted; g != nil && says != SaysNothing {
 		why = append(why, g.explainSay(q, says))
@@ -85,7 +89,7 @@ func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 			why = append(why, e)
 		}
 	}
-	return a.Authorize(q), why
+	return allow, why
 }
 
 // Reason returns a short text that says why a client may not do something. It is "FILE:LINE: TEXT",
@@ -99,6 +103,9 @@ func (a *Authorizer) Reason(q broker.Access) string {
 // the file. Both are empty if no file denies the request.
 func (a *Authorizer) Denial(q broker.Access) (text, option, file string) {
 	r := a.rightsOf(q.Client)
+	if text := r.wall(&q); text != "" {
+		return text, "", ""
+	}
 	if by, rule := r.denies(&q); by != nil {
 		m := &by.rules.model
 		switch {

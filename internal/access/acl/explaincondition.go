@@ -38,6 +38,8 @@ func (c *condition) actual(f *facts, q *broker.Access) string {
 		return list(cl.Attributes[c.name])
 	case keyAddress:
 		return or(f.address)
+	case keyTenant:
+		return or(cl.TenantName())
 	case keyListener:
 		return or(cl.Listener)
 	case keyPort:

@@ -40,6 +40,7 @@ const (
 	keyRole
 	keyAttribute
 	keyAddress
+	keyTenant
 	keyListener
 	keyPort
 	keyTLS
@@ -91,6 +92,10 @@ var keys = []key{
 	{
 		id: keyAddress, name: "address", kind: kindAddress,
 		doc: "The client's IP address, or its network. A client of a Unix socket has none.",
+	},
+	{
+		id: keyTenant, name: "tenant", kind: kindText,
+		doc: "The client's [tenant](tenants.md). A client without one matches every `tenant!=`.",
 	},
 	{
 		id: keyListener, name: "listener", kind: kindText,

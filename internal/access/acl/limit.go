@@ -75,18 +75,33 @@ func (l *Limit) String() string {
 }
 
 // LimitsOf returns the limits of a client: of each file, the first line that fits for each quantity
-// and per.
+// and per. The limits of its tenant count as the first lines of the broker's files.
 func (a *Authorizer) LimitsOf(c *broker.Client) (all []*Limit) {
+	own := tenantRulesOf(c)
+	if own != nil {
+		all = own.limits.limitsOf(c, nil)
+	}
+	replacing := all
 	for _, r := range a.options.Load().rules(c.Listener) {
-		if len(r.model.limits) == 0 {
-			continue
-		}
-		f, first := newFacts(c, r.model.Groups), len(all)
-		for _, l := range r.model.limits {
-			same := func(o *Limit) bool { return o.Of == l.Of && o.Per == l.Per }
-			if !slices.ContainsFunc(all[first:], same) && l.Line.concerns(f) {
-				all = append(all, l)
-			}
+		all = append(all, r.limitsOf(c, replacing)...)
+	}
+	if own != nil {
+		all = append(all, own.rules.limitsOf(c, nil)...)
+	}
+	return all
+}
+
+// limitsOf leaves out the quantities and per that replacing has. r may be nil.
+func (r *Rules) limitsOf(c *broker.Client, replacing []*Limit) (all []*Limit) {
+	if r == nil || len(r.model.limits) == 0 {
+		return nil
+	}
+	f := newFacts(c, r.model.Groups)
+	for _, l := range r.model.limits {
+		same := func(o *Limit) bool { return o.Of == l.Of && o.Per == l.Per }
+		if !slices.ContainsFunc(all, same) && !slices.ContainsFunc(replacing, same) &&
+			l.Line.concerns(f) {
+			all = append(all, l)
 		}
 	}
 	return all

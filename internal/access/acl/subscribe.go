@@ -48,7 +48,7 @@ func (p *rulesParser) subscribe(words []word) {
 
 // SubscriptionsOf returns what the subscribe lines have for a client.
 func (a *Authorizer) SubscriptionsOf(c *broker.Client) (all []mqtt.Subscription) {
-	for _, r := range a.options.Load().rules(c.Listener) {
+	for _, r := range tenantRulesOf(c).after(a.options.Load().rules(c.Listener)) {
 		if len(r.model.subscriptions) == 0 {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -25,6 +26,8 @@ type Listener struct {
 	RefuseAnonymous bool
 	// TakesExtra says that the users of Options.Extra may log in.
 	TakesExtra bool
+	// Tenants says where the clients name their tenant.
+	Tenants config.TenantSource
 }
 
 // Options configures an Authenticator.
@@ -35,6 +38,8 @@ type Options struct {
 	// Extra are users who count as if the password file had them last. nil: none.
 	Extra *Passwords
 
+	// Tenants may be nil if no listener has any.
+	Tenants Tenants
 	// Gate limits how many hashes of password files are computed at the same time. If it is nil,
 	// New makes one.
 	Gate *Gate
@@ -139,10 +144,10 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *broker.Client, pass
 	login := LoginOf(c)
 	guess := c.HasUsername || password != nil
 	if guess {
-		login.Credential = credential(c.Username, password)
+		login.Credential = credential(login.User, password)
 	}
 	return g.judge(ctx, c, login, guess, func() *Decision {
-		return g.listener(c.Listener).ask(ctx, &Request{c, password})
+		return g.listenerOf(c).ask(ctx, &Request{c, password})
 	})
 }
 
@@ -153,9 +158,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *broker.Client, pass
 func (a *Authenticator) Valid(c *broker.Client) bool {
 	g := a.use()
 	defer g.users.Done()
-	l := g.listener(c.Listener)
+	l := g.listenerOf(c)
 	p, _ := c.Auth.(proof)
-	if !p.fits(l) {
+	if !p.fits(l) || c.Tenant != nil && (l.Tenants.Kind == "" || !g.Tenants.Active(c.Tenant)) {
 		return false
 	}
 	if p.backend == "" {
@@ -176,7 +181,7 @@ func (a *Authenticator) Recheck(ctx context.Context, c *broker.Client) (bool, er
 	g := a.use()
 	defer g.users.Done()
 	p, _ := c.Auth.(proof)
-	if b, ok := g.listener(c.Listener).link(p.backend).(Rechecker); ok {
+	if b, ok := g.listenerOf(c).link(p.backend).(Rechecker); ok {
 		return b.Recheck(ctx, c, p.value)
 	}
 	return true, nil

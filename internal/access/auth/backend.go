@@ -34,6 +34,7 @@ type Answer struct {
 	Expires    time.Time  // for broker.Client.Expires
 	Proof      any        // passed to Valid and Recheck of the same Backend
 	Grant      *acl.Grant // the rights that come with the login; may be nil
+	OfTenant   bool       // the backend has looked for the user within the client's tenant
 }
 
 // Denied returns the answer Deny.

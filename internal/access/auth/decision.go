@@ -246,6 +246,13 @@ func (g *generation) judge(
 	if d.Allowed {
 		d.settle(c)
 	}
+	if d.Allowed && (len(g.tenantAttributes) > 0 || c.Tenant != nil) {
+		if g.enterTenant(ctx, c, d); d.Allowed {
+			if err := g.banned(c, LoginOf(c)); err != nil { // only now the tenant may be known
+				return err
+			}
+		}
+	}
 	if d.Allowed {
 		g.fetchACL(ctx, c, d)
 	}
@@ -254,7 +261,7 @@ func (g *generation) judge(
 	switch {
 	case g.Guard == nil:
 	case d.Allowed && d.proof.backend != "":
-		login.User = c.Username
+		login.User = Qualified(c, c.Username)
 		g.Guard.Succeeded(login)
 	case !d.Allowed && guess && !d.Failed():
 		wait = g.failed(ctx, login)
@@ -320,7 +327,7 @@ func Pause(ctx context.Context, d time.Duration, early <-chan struct{}) {
 
 // LoginOf returns the login attempt of a client, without its password.
 func LoginOf(c *broker.Client) Login {
-	login := Login{Client: c.ID, Address: c.IP(), User: c.Username}
+	login := Login{Client: Qualified(c, c.ID), Address: c.IP(), User: Qualified(c, c.Username)}
 	if t := c.Transport; t != nil {
 		login.Forwarded, login.Proved = t.Forwarded, t.Username != ""
 	}

@@ -18,7 +18,7 @@ type Foreseer interface {
 func (a *Authenticator) Foresee(c *broker.Client) (d *Decision, decides string) {
 	g := a.use()
 	defer g.users.Done()
-	l := g.listener(c.Listener)
+	l := g.listenerOf(c)
 	d = &Decision{}
 	for _, b := range l.Chain {
 		f, ok := b.(Foreseer)

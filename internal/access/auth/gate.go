@@ -191,5 +191,5 @@ func pairOf(r *Request, h *Hash) [32]byte {
 	if r.Password != nil {
 		has = "p"
 	}
-	return tag(r.Client.Username, has, string(r.Password), hash)
+	return tag(Qualified(r.Client, r.Client.Username), has, string(r.Password), hash)
 }

@@ -192,5 +192,6 @@ func cacheKey(q *Request) [32]byte {
 	if q.Password != nil {
 		has += "p"
 	}
-	return tag(has, c.Username, string(q.Password), c.ID, c.IP().String(), c.Listener)
+	return tag(has, c.Username, string(q.Password), c.ID, c.IP().String(), c.Listener,
+		c.TenantName())
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // A Template is a text with placeholders for the data of a client: %u is the user name, %c the
-// client identifier, %a the IP address, %p the password, and %% a percent sign. The caller chooses
-// which placeholders are allowed.
+// client identifier, %t the tenant, %a the IP address, %p the password, and %% a percent sign. The
+// caller chooses which placeholders are allowed.
 type Template struct {
 	parts []templatePart
 }
@@ -85,6 +85,8 @@ func ValueOf(letter byte, c *broker.Client, password []byte) string {
 		return c.Username
 	case 'c':
 		return c.ID
+	case 't':
+		return c.TenantName()
 	case 'a':
 		if a := c.IP(); a.IsValid() {
 			return a.String()

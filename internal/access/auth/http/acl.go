@@ -40,10 +40,10 @@ func (b *Backend) Ask(ctx context.Context, q broker.Access) (acl.Say, error) {
 		}
 	}
 	for _, access := range accesses {
-		a, err := b.ask(ctx, b.o.ACLURL, map[string]any{
+		a, err := b.ask(ctx, b.o.ACLURL, withTenant(q.Client, map[string]any{
 			"username": q.Client.Username, "clientid": q.Client.ID, "topic": string(q.Topic),
 			"acc": access, "action": action, "qos": q.QoS, "retain": q.Retain,
-		})
+		}))
 		switch {
 		case err != nil || a.Verdict == auth.Deny:
 			return acl.SaysNo, err

@@ -89,7 +89,7 @@ func New(o Options) (*Backend, error) {
 		o.Fields = DefaultFields
 	}
 	for _, f := range o.Fields {
-		t, err := auth.ParseTemplate(f[1], "upca")
+		t, err := auth.ParseTemplate(f[1], "upcat")
 		if err != nil {
 			return nil, err
 		}
@@ -143,11 +143,19 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 			return auth.ValueOf(letter, r.Client, r.Password)
 		})
 	}
-	a, err := b.ask(ctx, b.o.URL, fields)
+	a, err := b.ask(ctx, b.o.URL, withTenant(r.Client, fields))
 	if a.Verdict == auth.Allow {
 		a.Proof = b
 	}
 	return a, err
+}
+
+// withTenant adds the tenant of a client that has one to the fields of a request.
+func withTenant(c *broker.Client, fields map[string]any) map[string]any {
+	if _, taken := fields[auth.TenantsName]; c.Tenant != nil && !taken {
+		fields[auth.TenantsName] = c.Tenant.Name
+	}
+	return fields
 }
 
 // ask sends a request and reads the answer.

@@ -73,7 +73,7 @@ func New(o Options) (*Backend, error) {
 		return nil, errors.New("expected no key, field or attributes with the layout go-auth")
 	}
 	if o.ACLKey != "" {
-		if b.aclKey, err = auth.ParseTemplate(o.ACLKey, "uc"); err != nil {
+		if b.aclKey, err = auth.ParseTemplate(o.ACLKey, "uct"); err != nil {
 			return nil, err
 		}
 	}
@@ -83,10 +83,10 @@ func New(o Options) (*Backend, error) {
 	if o.Field == "" {
 		o.Field = DefaultField
 	}
-	if b.key, err = auth.ParseTemplate(o.Key, "uc"); err != nil {
+	if b.key, err = auth.ParseTemplate(o.Key, "uct"); err != nil {
 		return nil, err
 	}
-	if b.key.Letters() == "" {
+	if !b.key.Has('u') && !b.key.Has('c') {
 		return nil, errors.New("expected a key with %u or %c: without one all users are the same")
 	}
 	b.fields = append([]string{o.Field}, o.Attributes...)
@@ -112,7 +112,7 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if err != nil || a.Verdict != auth.Allow {
 		return a, err
 	}
-	a.Attributes = map[string][]string{}
+	a.Attributes, a.OfTenant = map[string][]string{}, b.key.Has('t') && !b.goAuth
 	for i, field := range b.fields[1:] {
 		if list := auth.SplitList(values[i+1]); len(list) > 0 {
 			a.Attributes[field] = list

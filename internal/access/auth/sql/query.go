@@ -12,7 +12,7 @@ import (
 // query is a query with parameters.
 type query struct {
 	text    string
-	letters string // the letter u, c or a of each parameter, in order
+	letters string // the letter u, c, a or t of each parameter, in order
 }
 
 // parseQuery replaces %u, %c and %a with parameters. It returns an error if one of them is within
@@ -32,7 +32,7 @@ func parseQuery(text string, numbered bool) (query, error) {
 			i += n
 			continue
 		}
-		if text[i] == '%' && i+1 < len(text) && strings.IndexByte("uca", text[i+1]) >= 0 &&
+		if text[i] == '%' && i+1 < len(text) && strings.IndexByte("ucat", text[i+1]) >= 0 &&
 			!wordAt(text[i+2:]) {
 			q.letters += text[i+1 : i+2]
 			if numbered {

@@ -115,7 +115,7 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 			attributes["groups"] = groups
 		}
 	}
-	answer.Attributes = attributes
+	answer.Attributes, answer.OfTenant = attributes, strings.Contains(b.users.letters, "t")
 	return answer, nil
 }
 
