@@ -87,7 +87,7 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 	now := time.Now()
 	a, err := r.Backend.Check(ctx, q)
 	if _, ours := asReason(err); !ours && !errors.Is(err, ErrGone) {
-		r.faults[checking].Store(new(err))
+		r.note(ctx, checking, err)
 	}
 	switch {
 	case err != nil:
@@ -107,10 +107,10 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 func (r *remote) call(
 	ctx context.Context, kind int, c *broker.Client, do func(context.Context) error,
 ) (err error) {
-	defer func() { r.faults[kind].Store(&err) }()
 	ctx, cancel := context.WithTimeoutCause(ctx, r.o.Timeout,
 		fmt.Errorf("no answer within %v", r.o.Timeout))
 	defer cancel()
+	defer func() { r.note(ctx, kind, err) }() // before cancel
 	if r.turns != nil {
 		if _, err := r.turns.enter(ctx, Network(c.IP()), 1); err != nil {
 			return fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
@@ -121,6 +121,14 @@ func (r *remote) call(
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return nil
+}
+
+// note keeps the result of a request for Faults. If the caller has cancelled the request, its error
+// says nothing about the backend.
+func (r *remote) note(ctx context.Context, kind int, err error) {
+	if err == nil || !errors.Is(ctx.Err(), context.Canceled) {
+		r.faults[kind].Store(&err)
+	}
 }
 
 // Faults describes the backends whose last request has failed.
