@@ -286,8 +286,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		f.AddHooks(&o)
 	}
 	if cfg.SparkplugAware {
-		o.Interceptors = append(o.Interceptors,
-			sparkplug.Births{Broker: s.broker, Authorizer: o.Authorizer, Denied: o.Events.Denied})
+		o.Interceptors = append(o.Interceptors, sparkplug.Births{Broker: s.broker})
 	}
 	return o
 }

@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/mqtt"
@@ -113,11 +115,13 @@ func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err
 	return m, nil
 }
 
-// Authorize returns an error unless the client may do something.
+// Authorize returns an error unless the client may do something. The topic has the mount point.
 func (v Visit) Authorize(ctx context.Context, q Access) error {
 	q.Client = v.client
-	if by, ok := q.Client.Auth.(Consultant); ok && q.Action != ActionReceive && !by.Knows(q) {
-		if err := by.Consult(ctx, q); err != nil {
+	seen := q
+	seen.Topic = v.unmount(q.Topic)
+	if by, ok := q.Client.Auth.(Consultant); ok && q.Action != ActionReceive && !by.Knows(seen) {
+		if err := by.Consult(ctx, seen); err != nil {
 			return err
 		}
 	}
@@ -125,6 +129,16 @@ func (v Visit) Authorize(ctx context.Context, q Access) error {
 		return mqtt.NotAuthorized
 	}
 	return nil
+}
+
+// unmount returns a topic as the client sees it.
+func (v Visit) unmount(name []byte) []byte {
+	for _, m := range slices.Backward(v.b.mounts.load()) {
+		if rest, ok := bytes.CutPrefix(name, []byte(m.point)); ok && m.listener == v.client.Listener {
+			return rest
+		}
+	}
+	return name
 }
 
 // may is Authorize within the rates of a, which may be nil.

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/uniomq/unio/broker"
@@ -53,6 +54,8 @@ func (r *rights) login(q *broker.Access) (Say, *Rule) {
 		return SaysYes, nil
 	case g == nil:
 		return SaysNothing, nil
+	case !g.of.all && !bytes.HasPrefix(q.Topic, []byte(g.mount)): // a hook has changed the topic
+		return r.unanswered(), nil
 	}
 	asked := g.asks(*q)
 	allow, rule := g.decide(asked)
@@ -64,11 +67,18 @@ func (r *rights) login(q *broker.Access) (Say, *Rule) {
 	case allow:
 		return SaysNothing, nil
 	}
-	says := g.of.answers.say(asked)
-	if says == SaysNothing && (g.of.only || r.bare()) {
-		says = SaysNo
+	if says := g.of.answers.say(asked); says != SaysNothing {
+		return says, nil
 	}
-	return says, nil
+	return r.unanswered(), nil
+}
+
+// unanswered is the Say about a request that the Grant does not cover.
+func (r *rights) unanswered() Say {
+	if r.granted.of.only || r.bare() {
+		return SaysNo
+	}
+	return SaysNothing
 }
 
 // bare reports whether the listener has no rules that could allow what a Grant leaves open.

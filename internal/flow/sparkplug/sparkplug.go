@@ -5,6 +5,7 @@ package sparkplug
 
 import (
 	"bytes"
+	"context"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
@@ -17,14 +18,12 @@ const certificates = "$sparkplug/certificates/"
 
 // Births copies birth messages. It should be the last Interceptor, so that it gets only messages
 // that the others accept.
-type Births struct {
-	Broker *broker.Broker
-	// Authorizer is asked whether the publisher may write the copy, and Denied is told if not.
-	Authorizer broker.Authorizer
-	Denied     func(broker.Access)
-}
+type Births struct{ Broker *broker.Broker }
 
-var _ broker.Selective = Births{}
+var _ broker.Blocking = Births{}
+
+// MayBlock implements broker.Blocking. An ACL service may have to be asked about the copy.
+func (Births) MayBlock() bool { return true }
 
 // Concerns implements broker.Selective.
 func (Births) Concerns(name []byte) bool {
@@ -38,12 +37,7 @@ func (b Births) Intercept(from broker.Source, p *mqtt.Publish) error {
 		Properties: p.Properties.AppendForwarded(nil), Retain: true, Hops: from.Hops,
 	}
 	if c := from.Client; c != nil && !c.Trusted {
-		a := broker.Access{
-			Client: c, Action: broker.ActionPublish, Topic: []byte(m.Topic), QoS: m.QoS,
-			Retain: true, Size: len(m.Payload),
-		}
-		if !b.Authorizer.Authorize(a) {
-			b.Denied(a)
+		if !b.mayCopy(from, m) {
 			return nil
 		}
 		m.ClientID, m.Username, m.Listener = c.ID, c.Username, c.StoredListener()
@@ -52,4 +46,18 @@ func (b Births) Intercept(from broker.Source, p *mqtt.Publish) error {
 		_ = b.Broker.Publish(m) // the topic may be too long now, or a validation refuses the copy
 	}
 	return nil
+}
+
+// mayCopy reports whether the publisher of a birth may write its copy.
+func (b Births) mayCopy(from broker.Source, m *store.Message) bool {
+	ctx, mayWait := from.MayWait()
+	if !mayWait { // an earlier Interceptor has changed the topic; only a cached answer counts
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(context.Background())
+		cancel()
+	}
+	return b.Broker.Visit(from.Client).Authorize(ctx, broker.Access{
+		Action: broker.ActionPublish, Topic: []byte(m.Topic), QoS: m.QoS, Retain: true,
+		Size: len(m.Payload),
+	}) == nil
 }
