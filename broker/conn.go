@@ -41,8 +41,9 @@ type conn struct {
 	owed      atomic.Int32 // number of PUBACKs that wait for a commit
 	// bits: whether CONNACK was sent with success, and the traces that the connection belongs to
 	marks          atomic.Uint32
-	receiveMaximum uint16 // the client's Receive Maximum
-	aliasMaximum   uint16 // the client's Topic Alias Maximum
+	hooked         atomic.Bool // the reader waits for a hook, see beginWait
+	receiveMaximum uint16      // the client's Receive Maximum
+	aliasMaximum   uint16      // the client's Topic Alias Maximum
 	version        mqtt.Version
 	terse          bool // the client wants no reason strings [MQTT-3.1.2-29]
 	// the connection counts for MaxConnections, in ln.count and counters.connections

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -52,7 +51,8 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 	}
 	bt.settleUp(c) // earlier messages must not wait
 	bt.flush()
-	defer func() { c.seen(time.Now()) }() // the wait is not the client's silence
+	c.beginWait()
+	defer c.endWait()
 	return c.consult(c.b.ctx, a)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -49,9 +48,13 @@ func (bt *batch) intercept(
 			// the Interceptor may need some time; earlier messages are written before
 			bt.round.Flush()
 		}
+		waits := c != nil && from.waiting != nil
+		if waits {
+			c.beginWait()
+		}
 		err := i.Intercept(from, p)
-		if c != nil && from.waiting != nil {
-			c.seen(time.Now()) // the wait is not the client's silence
+		if waits {
+			c.endWait()
 		}
 		switch {
 		case errors.Is(err, ErrTaken):

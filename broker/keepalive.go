@@ -91,7 +91,9 @@ func (w *keepAliveWheel) tick(now time.Time, late []*conn) []*conn {
 		next := c.slot.next
 		c.slot = wheelSlot{}
 		w.count--
-		if left := c.keepAlive - now.Sub(c.seenAt()); left > 0 {
+		if c.hooked.Load() {
+			w.insert(c, c.keepAlive)
+		} else if left := c.keepAlive - now.Sub(c.seenAt()); left > 0 {
 			w.insert(c, left)
 		} else {
 			late = append(late, c)
@@ -138,6 +140,15 @@ func (c *conn) seen(now time.Time) { c.lastSeen.Store(clock.Steady(now).UnixNano
 
 // seenAt returns the instant that seen has noted.
 func (c *conn) seenAt() time.Time { return clock.FromSteady(c.lastSeen.Load()) }
+
+// beginWait stops the keep alive until endWait. While the reader waits for a hook, it cannot hear
+// the client.
+func (c *conn) beginWait() { c.hooked.Store(true) }
+
+func (c *conn) endWait() {
+	c.seen(time.Now()) // first, because tick reads the two in the other order
+	c.hooked.Store(false)
+}
 
 // silent closes a connection whose client has sent nothing for too long. Before CONNECT is
 // accepted, the cause is the connect timeout, otherwise the keep alive.
