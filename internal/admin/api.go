@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -106,7 +107,8 @@ func (a *API) Use(s Settings) { a.settings.Store(&s) }
 // listener may ask it, if scope is empty. The request ends when its caller loses rights.
 func (a *API) Handle(pattern string, scope accounts.Scope, h http.Handler) {
 	a.mux.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p := a.allow(CallerOf(r.Context()), scope, r.Method); scope != "" && p != nil {
+		c := CallerOf(r.Context())
+		if p := cmp.Or(refuseTenant(c), a.allow(c, scope, r.Method)); scope != "" && p != nil {
 			p.Write(w)
 			return
 		}
@@ -128,7 +130,7 @@ func (a *API) HandleRecorded(pattern, operation string, scopes []accounts.Scope,
 			a.report(r, c, &record{operation: operation}, status)
 		}}
 		for _, scope := range scopes {
-			if p := a.allow(c, scope, r.Method); p != nil {
+			if p := cmp.Or(refuseTenant(c), a.allow(c, scope, r.Method)); p != nil {
 				p.Write(w)
 				return
 			}
@@ -162,7 +164,11 @@ func Add[I, O any](
 	a *API, scope accounts.Scope, op huma.Operation,
 	handler func(context.Context, *I) (*O, error),
 ) {
+	open := scope == public || op.Extensions[forTenants] == true
 	op.Extensions = map[string]any{"x-scope": string(scope)}
+	if open {
+		op.Extensions[forTenants] = true
+	}
 	if scope != public {
 		op.Security = []map[string][]string{{"key": {}}}
 		op.Errors = append(op.Errors, http.StatusUnauthorized, http.StatusForbidden)
@@ -172,7 +178,12 @@ func Add[I, O any](
 			r.operation = op.OperationID
 		}
 		if scope != public {
-			if p := a.allow(CallerOf(ctx.Context()), scope, op.Method); p != nil {
+			c := CallerOf(ctx.Context())
+			p := a.allow(c, scope, op.Method)
+			if !open {
+				p = cmp.Or(refuseTenant(c), p)
+			}
+			if p != nil {
 				_, w := humago.Unwrap(ctx)
 				p.Write(w)
 				return

@@ -20,6 +20,9 @@ type Caller struct {
 	Via     string // "session", "key", "socket" or "proxy"
 	Address string
 	Scopes  []accounts.Scope
+	// Tenant confines the caller to one tenant, see ForTenants. It is empty for the broker's own
+	// operators.
+	Tenant string `json:",omitempty"`
 
 	token string // the value of the session's cookie
 	byUID bool   // the operating system vouches for the caller, who needs no account
