@@ -34,6 +34,10 @@ var newOptions = map[string]string{
 	"max_http_connections": "Unio",
 	"otlp_endpoint":        "Unio", "otlp_header_file": "Unio", "otlp_sample_ratio": "Unio",
 	"bridge_preset": "Unio", "bridge_protocol": "Unio", "bridge_websockets_path": "Unio",
+	"bridge_max_inflight_qos2": "Unio", "bridge_max_message_rate": "Unio",
+	"bridge_max_payload_size": "Unio", "bridge_max_topic_length": "Unio",
+	"bridge_max_topic_levels": "Unio", "auth_acl_refresh": "Unio", "http_topics": "Unio",
+	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio", "shared_strategy": "Unio",
 }
 
 // laterWorks names the planned work that will add each option that is not available. A "*" at the
