@@ -54,7 +54,7 @@ func (l *Limiter) Allowance(c *broker.Client, mountPoint string) broker.Allowanc
 		}
 		m := meter{Limit: limit, action: actions[limit.Of]}
 		if limit.Of <= acl.Sessions {
-			m.bucket = l.acquire(keyOf(limit, c, mountPoint), limit)
+			m.bucket = l.acquire(keyOf(limit, c, mountPoint), limit, poolOf(limit, c))
 		}
 		a.meters = append(a.meters, m)
 	}
@@ -166,7 +166,7 @@ func (a *allowance) pay(m *meter, size int, now time.Time, p broker.Patience) bo
 	waits := patient && m.Over == acl.Wait || p == broker.MustWait && m.Over == acl.Refuse
 	turn, ok := m.bucket.take(n, now, waits)
 	if !ok {
-		if a.hit(m); !waits {
+		if a.hit(m, !waits); !waits {
 			return false
 		}
 		m.turn = turn
@@ -233,12 +233,15 @@ func (a *allowance) lowest(q acl.Quantity) (found *meter) {
 func (a *allowance) exceeded(m *meter) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.hit(m)
+	a.hit(m, true)
 	return m.err
 }
 
 // hit counts that a limit acts, and sets m.err. mu is held.
-func (a *allowance) hit(m *meter) {
+func (a *allowance) hit(m *meter, refuses bool) {
+	if refuses {
+		a.client.Tenant.Add(broker.UseRefusals, 1)
+	}
 	m.Hits.Add(1)
 	a.limiter.hits[m.Of].Add(1)
 	if m.err == nil {

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// bucket is what one client, user or address has used of a limit. For a rate it is a token bucket
-// that can be in debt: who waits has paid already, so clients take turns.
+// bucket is what one client, user, address or tenant has used of a limit. For a rate it is a token
+// bucket that can be in debt: who waits has paid already, so clients take turns.
 type bucket struct {
 	key       uint64
+	pool      pool
 	max, rate float64
 	shared    bool // other nodes may have it, too
 	users     int  // Limiter.mu guards it

@@ -49,30 +49,46 @@ func (s *sharing) room(b *bucket) float64 {
 // exchange measures what this node uses, and asks the others.
 func (l *Limiter) exchange(now time.Time) {
 	shared := func(limit *acl.Limit) bool { return limit.Per != acl.PerClient }
-	if l.machines.Here() == "" || !slices.ContainsFunc(l.rules.Limits(), shared) {
+	if l.machines.Here() == "" ||
+		!l.rules.HasTenants() && !slices.ContainsFunc(l.rules.Limits(), shared) {
 		return
 	}
+	own := l.measure(now)
+	l.own.Store(&own)
+	l.ask()
+}
+
+// measure returns what this node has used since the last call, and adjusts its shares.
+func (l *Limiter) measure(now time.Time) usage {
 	l.mu.Lock()
 	all := slices.Collect(maps.Values(l.buckets))
 	l.mu.Unlock()
 	own := make(usage)
+	used := all[:0]
 	for _, b := range all {
 		if !b.shared {
 			continue
 		}
 		if part := b.use(now, now.Sub(l.last), l.elsewhere(b.key)); part > 0 {
-			own[b.key] = part
-		}
-	}
-	if len(own) > maxShared {
-		byUse := func(a, b uint64) int { return cmp.Compare(own[b], own[a]) }
-		for _, key := range slices.SortedFunc(maps.Keys(own), byUse)[maxShared:] {
-			delete(own, key)
+			own[b.key], used = part, append(used, b)
 		}
 	}
 	l.last = now
-	l.own.Store(&own)
-	l.ask()
+	if len(used) <= maxShared {
+		return own
+	}
+	// The pools take turns, so that none crowds out the others.
+	slices.SortFunc(used, func(a, b *bucket) int { return cmp.Compare(own[b.key], own[a.key]) })
+	turn, had := make(map[*bucket]int), make(map[pool]int)
+	for _, b := range used {
+		turn[b] = had[b.pool]
+		had[b.pool]++
+	}
+	slices.SortStableFunc(used, func(a, b *bucket) int { return cmp.Compare(turn[a], turn[b]) })
+	for _, b := range used[maxShared:] {
+		delete(own, b.key)
+	}
+	return own
 }
 
 func (s *sharing) ask() {
@@ -83,12 +99,20 @@ func (s *sharing) ask() {
 	if found == nil {
 		return
 	}
-	others := make(map[uint64][]float64)
+	var all []usage
 	for _, a := range found.All {
-		if a.Node == s.machines.Here() {
-			continue
+		if a.Node != s.machines.Here() {
+			all = append(all, a.Value)
 		}
-		for key, part := range a.Value {
+	}
+	s.learn(all)
+}
+
+// learn notes what the other nodes use.
+func (s *sharing) learn(all []usage) {
+	others := make(map[uint64][]float64)
+	for _, u := range all {
+		for key, part := range u {
 			others[key] = append(others[key], part)
 			slices.Sort(others[key])
 		}

@@ -1,8 +1,8 @@
 // Package limit enforces the limit lines of the rules. It is the broker's Limiter.
 //
 // A session has an allowance, which refers to a bucket for each of its rates and counts. Clients of
-// one user or address share buckets. No message waits for another node: the nodes tell each other
-// once a second what they use (cluster.go).
+// one user, address or tenant share buckets. No message waits for another node: the nodes tell each
+// other once a second what they use (cluster.go).
 //
 // The lock order is allowance, Limiter, bucket.
 package limit
@@ -21,10 +21,6 @@ import (
 	"github.com/uniomq/unio/internal/part"
 )
 
-// maxIdle is how many buckets without a session are kept until they are full again, so that
-// connecting again gains nothing.
-const maxIdle = 100_000
-
 // Limiter is the part of a server that enforces limits.
 type Limiter struct {
 	broker  *broker.Broker
@@ -36,15 +32,16 @@ type Limiter struct {
 
 	mu      sync.Mutex
 	buckets map[uint64]*bucket
-	idle    map[*bucket]bool
+	idle    map[pool]map[*bucket]bool
+	idlers  int                 // in all pools
 	timed   map[*allowance]bool // connected clients with a subscription_time
 }
 
 // New returns the Limiter of a server.
 func New(b *broker.Broker, rules *acl.Authorizer) *Limiter {
 	l := &Limiter{
-		broker: b, rules: rules, buckets: make(map[uint64]*bucket), idle: make(map[*bucket]bool),
-		timed: make(map[*allowance]bool),
+		broker: b, rules: rules, buckets: make(map[uint64]*bucket),
+		idle: make(map[pool]map[*bucket]bool), timed: make(map[*allowance]bool),
 	}
 	l.others.Store(new(map[uint64][]float64))
 	l.own.Store(new(usage))
@@ -84,6 +81,8 @@ func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 	switch limit.Per {
 	case acl.PerUser:
 		owner = mountPoint + "\x00" + c.Username
+	case acl.PerTenant:
+		owner = c.TenantName()
 	case acl.PerAddress:
 		network, _ := c.IP().Prefix(min(c.IP().BitLen(), 64)) // clients without one share a bucket
 		owner = network.String()
@@ -93,19 +92,19 @@ func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 }
 
 // acquire returns a bucket, which the caller must release.
-func (l *Limiter) acquire(key uint64, limit *acl.Limit) *bucket {
+func (l *Limiter) acquire(key uint64, limit *acl.Limit, in pool) *bucket {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.buckets[key]
 	if b == nil {
 		b = &bucket{
-			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate,
+			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate, pool: in,
 			shared: limit.Per != acl.PerClient, at: time.Now(), share: fairShare(l.elsewhere(key)),
 		}
 		l.buckets[key] = b
 	}
 	b.users++
-	delete(l.idle, b)
+	l.wake(b)
 	return b
 }
 
@@ -119,31 +118,5 @@ func (l *Limiter) release(b *bucket) {
 		delete(l.buckets, b.key)
 		return
 	}
-	for other := range l.idle { // a random one makes room
-		if len(l.idle) < maxIdle {
-			break
-		}
-		l.forget(other)
-	}
-	l.idle[b] = true
-}
-
-func (l *Limiter) forget(b *bucket) {
-	delete(l.idle, b)
-	delete(l.buckets, b.key)
-}
-
-// sweep forgets idle buckets that are full. It looks at a sample, because logins wait meanwhile.
-func (l *Limiter) sweep(now time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	left := maxIdle / 20
-	for b := range l.idle {
-		if b.isFull(now) {
-			l.forget(b)
-		}
-		if left--; left == 0 {
-			return
-		}
-	}
+	l.keepIdle(b)
 }

@@ -50,15 +50,27 @@ const (
 	PerClient  = "client"
 	PerUser    = "user"
 	PerAddress = "address"
+	PerTenant  = "tenant"
 
 	Wait       = "wait"
 	Refuse     = "refuse"
 	Disconnect = "disconnect"
 )
 
+// Source says whose text a Limit is in.
+type Source uint8
+
+// The sources.
+const (
+	OfBroker Source = iota
+	OfTenantLimits
+	OfTenantRules // which the tenant may change itself
+)
+
 // A Limit is one quantity of a limit line.
 type Limit struct {
 	Of        Quantity
+	Source    Source
 	Per, Over string
 	Max       int64   // seconds for a time; the burst for a rate
 	Rate      float64 // per second
@@ -98,6 +110,9 @@ func (r *Rules) limitsOf(c *broker.Client, replacing []*Limit) (all []*Limit) {
 	}
 	f := newFacts(c, r.model.Groups)
 	for _, l := range r.model.limits {
+		if l.Per == PerTenant && c.Tenant == nil {
+			continue
+		}
 		same := func(o *Limit) bool { return o.Of == l.Of && o.Per == l.Per }
 		if !slices.ContainsFunc(all, same) && !slices.ContainsFunc(replacing, same) &&
 			l.Line.concerns(f) {
@@ -120,3 +135,6 @@ func (a *Authorizer) Limits() (all []*Limit) {
 
 // HadLimits reports whether there are limits, or ever were.
 func (a *Authorizer) HadLimits() bool { return a.hadLimits.Load() }
+
+// HasTenants reports whether the server has tenants. Limits and HadLimits omit their limits.
+func (a *Authorizer) HasTenants() bool { return a.options.Load().Tenants }

@@ -63,8 +63,8 @@ func (p *rulesParser) limit(words []word) {
 func limitsOf(given map[string]string) (all []*Limit, _ error) {
 	per, over, rates := cmp.Or(given["per"], PerClient), cmp.Or(given["over"], Wait), 0
 	switch {
-	case per != PerClient && per != PerUser && per != PerAddress:
-		return nil, fmt.Errorf("expected per=client, user or address, not %s", per)
+	case per != PerClient && per != PerUser && per != PerAddress && per != PerTenant:
+		return nil, fmt.Errorf("expected per=client, user, address or tenant, not %s", per)
 	case over != Wait && over != Refuse && over != Disconnect:
 		return nil, fmt.Errorf("expected over=wait, refuse or disconnect, not %s", over)
 	case given["over"] != "" && given["messages"]+given["bytes"] == "":
@@ -105,7 +105,7 @@ func (l *Limit) setValue(text, burst string) error {
 	form := "a number from 1 to 2G, such as 20 or 256k"
 	switch shared := l.Of == Connections || l.Of == Sessions; {
 	case shared && l.Per == PerClient:
-		return fmt.Errorf("expected per=user or per=address with %s", l.Of)
+		return fmt.Errorf("expected per=user, address or tenant with %s", l.Of)
 	case l.Of > Sessions && l.Per != PerClient:
 		return fmt.Errorf("expected %s in a line with per=client", l.Of)
 	case l.Of.IsRate():

@@ -32,7 +32,7 @@ func ParseTenant(name, limits, rules string) (*TenantRules, []config.Warning, er
 	}
 	t := new(TenantRules)
 	var err error
-	if t.limits, _, err = parseTenantText("(limits of "+name+")", limits); err != nil {
+	if t.limits, _, err = parseTenantText("(limits of "+name+")", limits, OfTenantLimits); err != nil {
 		return nil, nil, err
 	}
 	if t.limits != nil {
@@ -41,11 +41,11 @@ func ParseTenant(name, limits, rules string) (*TenantRules, []config.Warning, er
 		}
 	}
 	var warnings []config.Warning
-	t.rules, warnings, err = parseTenantText("(rules of "+name+")", rules)
+	t.rules, warnings, err = parseTenantText("(rules of "+name+")", rules, OfTenantRules)
 	return t, warnings, err
 }
 
-func parseTenantText(file, text string) (*Rules, []config.Warning, error) {
+func parseTenantText(file, text string, source Source) (*Rules, []config.Warning, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil, nil
 	}
@@ -54,6 +54,7 @@ func parseTenantText(file, text string) (*Rules, []config.Warning, error) {
 		return nil, nil, err
 	}
 	for _, l := range f.model.limits {
+		l.Source = source
 		l.ID = file + l.ID // the same line of another tenant has other buckets
 	}
 	f.model.restricts = true
