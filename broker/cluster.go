@@ -147,7 +147,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	}
 	n := b.spread(bt, "")
 	others := p
-	if isSys(m.topic) && !isBridgeState(m.topic) && !isBelow(nodeEvents, m.topic) {
+	if isSys(m.topic) && !isBridgeState(m.topic) && !isBelow(nodeEvents, inTenant(m.topic)) {
 		others = new(Parcel) // each broker tells its own clients about itself
 	}
 	all := b.cluster.Route(m.topic, m.qos, others)
@@ -193,7 +193,7 @@ func (b *Broker) countUnretained(p *Parcel) func(error) {
 	m := p.Message
 	return func(err error) {
 		if err != nil {
-			lose(b, m.ClientID, DropStoreFull, m.Topic)
+			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		if m := p.Message; isWill(p) { // nobody sends it again
 			done = func(err error) {
 				if err != nil {
-					lose(cm.b, m.ClientID, DropStoreFull, m.Topic)
+					lose(cm.b, cm.b.sessionOf(m), DropStoreFull, m.Topic)
 				}
 				ready(err)
 			}

@@ -69,7 +69,7 @@ func (bt *batch) intercept(
 			case c != nil:
 				c.dismiss(DropRefused, p.Topic)
 			case from.Client != nil:
-				lose(bt.b, from.Client.ID, DropRefused, p.Topic)
+				lose(bt.b, from.Client.tenantKey(), DropRefused, p.Topic)
 			default:
 				lose(bt.b, "", DropRefused, p.Topic)
 			}

@@ -82,7 +82,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
 		switch {
 		case err != nil:
-			lose(b, m.ClientID, DropStoreFull, m.Topic)
+			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
 		case !kept && m != nil:
 			bt := b.newBatch()
 			bt.routeWill(w.client, nil, m, 0)

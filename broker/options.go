@@ -28,8 +28,9 @@ type Options struct {
 	// Delivering is told about each message that the Deliveries have let pass, and who has
 	// published it. It costs as much as one of them, has the same rules, and must not change p.
 	Delivering func(to *Client, p *mqtt.Publish, fromID, fromUsername string)
-	// Dropping is like Events.Dropped, and also gets the client id of the publisher, or "".
-	Dropping func(clientID string, cause DropCause, topic, fromID string)
+	// Dropping is like Events.Dropped, and also gets the client id of the publisher, or "". The
+	// store.Key tells the client's tenant.
+	Dropping func(key string, cause DropCause, topic, fromID string)
 	Events   Events
 	Follower Follower // nil: nobody follows messages
 	// KeepAddresses gives each message of a client its store.Message.Address, also in the store.

@@ -146,7 +146,7 @@ func (bt *batch) retains() bool {
 		return false
 	}
 	if m.unstored && !isSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
-		lose(bt.b, m.clientID, DropStoreFull, m.topic)
+		lose(bt.b, bt.b.sessionOf(bt.kept()), DropStoreFull, m.topic)
 		return false
 	}
 	return true

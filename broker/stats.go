@@ -229,18 +229,20 @@ func (n *counters) readTraffic(s *Stats) {
 	s.Unrouted, s.InFlight = t[unrouted], max(t[inFlight], 0)
 }
 
-// lose counts and reports a message that the client clientID will not get, or that the broker has
-// refused from it.
-func lose[T string | []byte](b *Broker, clientID string, cause DropCause, topic T) {
-	loseFrom(b, clientID, cause, topic, clientID)
+// lose counts and reports a message that the client with a store.Key will not get, or that the
+// broker has refused from it.
+func lose[T string | []byte](b *Broker, key string, cause DropCause, topic T) {
+	id, _ := store.SplitKey(key)
+	loseFrom(b, key, cause, topic, id)
 }
 
 // loseFrom is lose for a message of another client, whose id is from.
-func loseFrom[T string | []byte](b *Broker, id string, cause DropCause, topic T, from string) {
+func loseFrom[T string | []byte](b *Broker, key string, cause DropCause, topic T, from string) {
+	id, _ := store.SplitKey(key)
 	b.counters.dropped[cause].Add(1)
 	o := b.options.Load()
 	if o.Dropping != nil {
-		o.Dropping(id, cause, string(topic), from)
+		o.Dropping(key, cause, string(topic), from)
 	}
 	if event := o.Events.Dropped; event != nil {
 		event(id, cause, string(topic))
@@ -258,11 +260,11 @@ func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T
 	if a := to.allowed.Load(); a != nil && cause == DropQueueFull {
 		a.overflowed(b.options.Load(), to)
 	}
-	loseFrom(b, to.clientID(), cause, topic, from)
+	loseFrom(b, to.key, cause, topic, from)
 }
 
 // dismiss is lose for a message from the client of c.
 func (c *conn) dismiss(cause DropCause, topic []byte) {
 	c.sess.Count().In.Dropped.Add(1)
-	lose(c.b, c.client.ID, cause, topic)
+	lose(c.b, c.sessionKey(), cause, topic)
 }

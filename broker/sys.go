@@ -18,12 +18,19 @@ func isBelow(root, topic []byte) bool {
 }
 
 // isSys reports whether a topic is $SYS or below it. There the broker publishes its own state.
-func isSys(topic []byte) bool { return isBelow(sysTopic, topic) }
+// Each tenant has a $SYS, too.
+func isSys(topic []byte) bool { return isBelow(sysTopic, inTenant(topic)) }
+
+// inTenant returns a topic without the prefix of its tenant, if it has one.
+func inTenant(topic []byte) []byte {
+	_, rest := SplitTenant(topic)
+	return rest
+}
 
 // isBridgeState reports whether a topic has the form $SYS/broker/connection/ID/state. There the
 // bridge of another broker publishes its state.
 func isBridgeState(topic []byte) bool {
-	id, ok := bytes.CutPrefix(topic, bridgeConnection)
+	id, ok := bytes.CutPrefix(inTenant(topic), bridgeConnection)
 	if !ok {
 		return false
 	}

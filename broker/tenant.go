@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // TenantRoot begins the topics of all tenants: $tenant/NAME/TOPIC. Wildcards at the first level do
@@ -64,6 +65,9 @@ func (c *Client) TenantName() string {
 	}
 	return c.Tenant.Name
 }
+
+// tenantKey returns the store.Key of the client, without the mount point of a listener.
+func (c *Client) tenantKey() string { return store.Key(c.ID, TenantPrefix(c.TenantName())) }
 
 // ValidTenant reports whether a name matches [a-z0-9-]{1,63}.
 func ValidTenant(name string) bool {

@@ -143,7 +143,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	if Reserved(a.Topic) || IsControl(a.Topic) ||
 		!bt.judged(a.Action, bt.o.may(&a)) {
 		// checked again, because the rules or the broker may have changed since CONNECT
-		lose(b, w.client.ID, DropUnauthorized, m.Topic)
+		lose(b, w.client.tenantKey(), DropUnauthorized, m.Topic)
 		return nil
 	}
 	if w.HasExpiry { // [MQTT-3.1.3.2] the interval counts from the publication

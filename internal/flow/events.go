@@ -3,8 +3,6 @@ package flow
 import (
 	"encoding/hex"
 	"encoding/json"
-	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,11 +10,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // kind is a kind of event.
@@ -36,6 +34,7 @@ const (
 	undelivered
 	invalid
 	kinds
+	ofAWS = kinds // all those in the form of AWS IoT
 )
 
 // eventNames has the topic and the name of each kind of event, as in EMQX.
@@ -55,61 +54,6 @@ var eventNames = [kinds]struct{ topic, name string }{
 
 // awsTopics is how the topics of the events of AWS IoT begin.
 const awsTopics = "$aws/events/"
-
-// wanted says which events flows ask for. The broker makes no others.
-type wanted struct {
-	kinds [kinds]bool
-	aws   bool
-	// quiet finds the topics to which events about messages may lead. There are no events about
-	// them, or each event would cause the next one.
-	quiet []*regexp.Regexp
-}
-
-func wantedBy(flows map[string]*running) *wanted {
-	w, all := new(wanted), make(map[string]*flowfile.Flow)
-	for name, f := range flows {
-		if f.problem == nil {
-			all[name] = f.Flow
-		}
-	}
-	for name, f := range all {
-		aboutMessages := false
-		for k := range kinds {
-			if f.Statement.Takes(eventNames[k].topic) {
-				w.kinds[k], aboutMessages = true, k >= denied
-			}
-		}
-		w.aws = w.aws || slices.ContainsFunc(f.Statement.Topics(),
-			func(filter string) bool { return strings.HasPrefix(filter, awsTopics) })
-		if !aboutMessages {
-			continue
-		}
-		for _, name := range append(flowfile.Downstream(f, all), name) {
-			w.silence(all[name])
-		}
-	}
-	return w
-}
-
-// silence adds the topics to which a flow publishes to w.quiet.
-func (w *wanted) silence(f *flowfile.Flow) {
-	topics := f.Topics()
-	if f.Failed != nil {
-		topics = append(topics, (&flowfile.Flow{Actions: []*flowfile.Action{f.Failed}}).Topics()...)
-	}
-	for _, texts := range topics {
-		for i := range texts {
-			texts[i] = regexp.QuoteMeta(texts[i])
-		}
-		w.quiet = append(w.quiet, regexp.MustCompile("(?s)^"+strings.Join(texts, ".*")+"$"))
-	}
-}
-
-// about reports whether a flow asks for an event about a message with a topic.
-func (w *wanted) about(k kind, topic string) bool {
-	return w.kinds[k] && !isOwn(topic) && !strings.HasPrefix(topic, awsTopics) &&
-		!slices.ContainsFunc(w.quiet, func(r *regexp.Regexp) bool { return r.MatchString(topic) })
-}
 
 // event is what will be published.
 type event struct {
@@ -198,17 +142,37 @@ func (e *events) put(topic string, fields Keys) {
 	}
 }
 
+// tenantOf returns the tenant of a client, which may be nil.
+func tenantOf(c *broker.Client) string {
+	if c == nil {
+		return ""
+	}
+	return c.TenantName()
+}
+
+// unmounted returns a topic or a filter as the clients of a tenant see it.
+func unmounted(tenant, name string) string {
+	_, rest, _ := topic.SplitShare(name)
+	return strings.TrimSuffix(name, rest) + strings.TrimPrefix(rest, broker.TenantPrefix(tenant))
+}
+
 // tell adds an event about a client, if a flow asks for it. c may be nil.
-func (e *events) tell(k kind, c *broker.Client, fields Keys) {
-	if !e.wanted().kinds[k] {
+func (e *events) tell(k kind, c *broker.Client, fields Keys) { e.tellIn(tenantOf(c), k, c, fields) }
+
+// tellIn is tell below the prefix of a tenant.
+func (e *events) tellIn(tenant string, k kind, c *broker.Client, fields Keys) {
+	if !e.wanted().asks(k, tenant) {
 		return
+	}
+	if name, ok := fields["topic"].(string); ok {
+		fields["topic"] = unmounted(tenant, name)
 	}
 	if fields["event"] = eventNames[k].name; c != nil {
 		fields["clientid"], fields["username"] = c.ID, c.Username
 		if ip := c.IP(); ip.IsValid() {
 			fields["peerhost"], fields["peername"] = ip.String(), c.RemoteAddr.String()
 		}
-		if c.LocalAddr != nil {
+		if c.LocalAddr != nil && tenant == "" { // tenants know nothing of nodes
 			fields["sockname"] = c.LocalAddr.String()
 		}
 		if at := c.ConnectedAtMilli(); at != 0 {
@@ -218,15 +182,15 @@ func (e *events) tell(k kind, c *broker.Client, fields Keys) {
 			fields["client_attrs"] = attributesOf(c)
 		}
 	}
-	e.put(eventNames[k].topic, fields)
+	e.put(broker.TenantPrefix(tenant)+eventNames[k].topic, fields)
 }
 
 // tellAWS adds an event in the form of AWS IoT, if a flow asks for such events.
 func (e *events) tellAWS(group, name string, c *broker.Client, fields Keys) {
-	if e.wanted().aws && !strings.ContainsAny(c.ID, "+#") {
+	if e.wanted().asks(ofAWS, c.TenantName()) && !strings.ContainsAny(c.ID, "+#") {
 		fields["clientId"], fields["principalIdentifier"] = c.ID, c.Username
 		fields["eventType"] = name
-		e.put(awsTopics+group+"/"+name+"/"+c.ID, fields)
+		e.put(broker.TenantPrefix(c.TenantName())+awsTopics+group+"/"+name+"/"+c.ID, fields)
 	}
 }
 

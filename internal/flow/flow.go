@@ -24,6 +24,7 @@ type running struct {
 	*flowfile.Flow // nil with a problem, as source and dead are
 	s              *Flows
 	name           string
+	tenant         string // "": the flow is the broker's own
 	source         *source
 	definition     *Definition // nil: the flow is one of flow_file
 	problem        error       // why it cannot run; its messages wait meanwhile

@@ -25,8 +25,7 @@ func (v *validator) ask(from broker.Source, p *mqtt.Publish) error {
 		return v.hookFailed(err)
 	}
 	moved := !bytes.Equal(next.Topic, p.Topic)
-	if moved && (broker.Reserved(next.Topic) || broker.IsControl(next.Topic) ||
-		IsEventOrLetter(string(next.Topic))) {
+	if moved && (isBrokers(next.Topic) || IsEventOrLetter(string(next.Topic))) {
 		return v.hookFailed(errors.New("the answer has a topic of the broker"))
 	}
 	if from.Client != nil && (moved || next.Retain != p.Retain) {

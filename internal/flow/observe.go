@@ -1,39 +1,39 @@
 package flow
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // addHooks adds the hooks that make the wanted events. Those about packets cost each message
 // something, so they are there only if they are needed.
 func (e *events) addHooks(o *broker.Options, w *wanted) {
-	if w.aws || slices.Contains(w.kinds[:], true) {
+	if w.some != 0 {
 		o.Events = broker.Tee(o.Events, broker.Events{
 			Connected: e.connected, Disconnected: e.disconnected, Refused: e.refused,
 			Subscribed: e.subscribed, Unsubscribed: e.unsubscribed, Denied: e.denied,
 		})
 		o.Dropping = e.dropped
 	}
-	if !w.kinds[delivered] && !w.kinds[acked] {
+	if !w.some.has(delivered) && !w.some.has(acked) {
 		return
 	}
 	f := &inFlight{e: e, all: make(map[*broker.Client]map[uint16]Keys)}
 	// Events.Sent may have only an alias
 	o.Delivering = func(c *broker.Client, p *mqtt.Publish, id, username string) {
-		if fields := e.fieldsFrom(delivered, p, id, username); fields != nil {
+		if fields := e.fieldsFrom(delivered, c, p, id, username); fields != nil {
 			e.tell(delivered, c, fields)
 		}
-		if w.kinds[acked] && p.QoS > 0 {
-			f.sent(c, p.PacketID, e.fieldsFrom(acked, p, id, username))
+		if w.some.has(acked) && p.QoS > 0 {
+			f.sent(c, p.PacketID, e.fieldsFrom(acked, c, p, id, username))
 		}
 	}
-	if w.kinds[acked] {
+	if w.some.has(acked) {
 		o.Events = broker.Tee(o.Events, broker.Events{Received: f.received, Disconnected: f.gone})
 	}
 }
@@ -63,45 +63,49 @@ func (e *events) disconnected(c *broker.Client, cause error) {
 
 func (e *events) subscribed(c *broker.Client, filter string, qos byte) {
 	e.tell(subscribed, c, Keys{"topic": filter, "qos": qos})
-	e.tellAWS("subscriptions", "subscribed", c, Keys{"topics": []string{filter}})
+	e.tellAWS("subscriptions", "subscribed", c,
+		Keys{"topics": []string{unmounted(c.TenantName(), filter)}})
 }
 
 func (e *events) unsubscribed(c *broker.Client, filter string) {
 	e.tell(unsubscribed, c, Keys{"topic": filter})
-	e.tellAWS("subscriptions", "unsubscribed", c, Keys{"topics": []string{filter}})
+	e.tellAWS("subscriptions", "unsubscribed", c,
+		Keys{"topics": []string{unmounted(c.TenantName(), filter)}})
 }
 
 func (e *events) denied(a broker.Access) {
-	if name := string(a.Topic); e.wanted().about(denied, name) {
+	if name := string(a.Topic); e.wanted().about(denied, tenantOf(a.Client), name) {
 		e.tell(denied, a.Client, Keys{"topic": name, "action": a.Action.String(), "result": "deny"})
 	}
 }
 
-func (e *events) dropped(clientID string, cause broker.DropCause, topic, from string) {
+func (e *events) dropped(key string, cause broker.DropCause, topic, from string) {
+	clientID, mount := store.SplitKey(key)
+	tenant, _ := broker.SplitTenant(mount)
 	k := undelivered
 	if cause >= broker.DropUnauthorized { // the broker has not accepted it from its publisher
 		k = dropped
 	}
-	if e.wanted().about(k, topic) {
+	if e.wanted().about(k, tenant, topic) {
 		fields := Keys{"clientid": clientID, "topic": topic, "reason": reason.Word(cause)}
 		if from != "" {
 			fields["from_clientid"] = from
 		}
-		e.tell(k, nil, fields)
+		e.tellIn(tenant, k, nil, fields)
 	}
 }
 
 // fieldsOf returns the fields of an event about a message, or nil if no flow asks for it.
-func (e *events) fieldsOf(k kind, p *mqtt.Publish) Keys {
-	if !e.wanted().about(k, string(p.Topic)) {
+func (e *events) fieldsOf(k kind, c *broker.Client, p *mqtt.Publish) Keys {
+	if !e.wanted().about(k, tenantOf(c), string(p.Topic)) {
 		return nil
 	}
 	return Keys{"topic": string(p.Topic), "payload": string(p.Payload), "qos": p.QoS}
 }
 
 // fieldsFrom is fieldsOf with the publisher. Messages of the broker itself have none.
-func (e *events) fieldsFrom(k kind, p *mqtt.Publish, id, username string) Keys {
-	fields := e.fieldsOf(k, p)
+func (e *events) fieldsFrom(k kind, c *broker.Client, p *mqtt.Publish, id, username string) Keys {
+	fields := e.fieldsOf(k, c, p)
 	if fields != nil && id != "" {
 		fields["from_clientid"], fields["from_username"] = id, username
 	}
@@ -109,7 +113,7 @@ func (e *events) fieldsFrom(k kind, p *mqtt.Publish, id, username string) Keys {
 }
 
 func (e *events) invalid(c *broker.Client, p *mqtt.Publish, validation string, cause error) {
-	if fields := e.fieldsOf(invalid, p); fields != nil {
+	if fields := e.fieldsOf(invalid, c, p); fields != nil {
 		fields["validation"], fields["reason"] = validation, cause.Error()
 		e.tell(invalid, c, fields)
 	}

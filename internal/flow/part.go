@@ -302,7 +302,8 @@ func (s *Flows) plan(next *inForce) {
 	}
 	next.wanted = wantedBy(next.flows)
 	if s.presence {
-		next.wanted.kinds[connected], next.wanted.kinds[disconnected] = true, true
+		next.wanted.add("", 1<<connected|1<<disconnected)
+		next.wanted.add(allTenants, 1<<connected|1<<disconnected)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/mqtt"
@@ -131,7 +130,7 @@ func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	if err := topic.ValidName(name); err != nil {
 		return nil, fmt.Errorf("the topic %q: %w", name, err)
 	}
-	if isOwn(string(name)) || broker.Reserved(name) || broker.IsControl(name) || !isText(name) {
+	if isOwn(string(name)) || isBrokers(name) || !isText(name) {
 		return nil, fmt.Errorf("a flow cannot publish to %q", name)
 	}
 	next := &store.Message{

@@ -83,10 +83,24 @@ func isMadeUp(m *store.Message) bool {
 
 // IsEventOrLetter reports whether flows believe what a message to a topic says about a client.
 // Nobody may publish there in the name of the broker.
-func IsEventOrLetter(name string) bool { return isOwn(name) || strings.HasPrefix(name, awsTopics) }
+func IsEventOrLetter(name string) bool {
+	return isOwn(name) || strings.HasPrefix(inTenant(name), awsTopics)
+}
+
+// inTenant returns a topic without the prefix of its tenant, if it has one.
+func inTenant[S string | []byte](name S) S {
+	_, rest := broker.SplitTenant(name)
+	return rest
+}
+
+// isBrokers reports whether a topic has a meaning to the broker, also below a tenant's prefix.
+func isBrokers(name []byte) bool {
+	return broker.Reserved(inTenant(name)) || broker.IsControl(inTenant(name))
+}
 
 // isOwn reports whether a topic is one of those that this package publishes to.
 func isOwn(name string) bool {
+	name = inTenant(name)
 	return strings.HasPrefix(name, mailboxIDs) || strings.HasPrefix(name, lang.EventTopics)
 }
 

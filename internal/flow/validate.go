@@ -1,9 +1,11 @@
 package flow
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,8 +45,11 @@ var _ broker.Blocking = (*validator)(nil)
 
 // Concerns implements broker.Selective.
 func (v *validator) Concerns(name []byte) bool {
-	return slices.ContainsFunc(v.Statement.Topics(),
-		func(filter string) bool { return topic.Match(filter, name) }) && !isOwn(string(name))
+	return slices.ContainsFunc(v.Statement.Topics(), func(filter string) bool {
+		// $tenant/+/# spares a tenant's $SYS, as # does the broker's
+		return topic.Match(filter, name) && (!bytes.HasPrefix(inTenant(name), []byte("$")) ||
+			strings.HasPrefix(inTenant(filter), "$") && filter != broker.TenantRoot+"#")
+	}) && !isOwn(string(name))
 }
 
 // MayBlock implements broker.Blocking. Only a condition is brief enough for an event loop, and
@@ -121,7 +126,8 @@ func (v *validator) failed(from broker.Source, p *mqtt.Publish, err error) error
 		p.Properties.AddUser("invalid", v.Name)
 		return nil
 	case v.OnFailure == flowfile.Redirect && len(v.Prefix)+len(p.Topic) <= topic.MaxBytes:
-		p.Topic, p.Retain = append([]byte(v.Prefix), p.Topic...), false
+		tenant, name := broker.SplitTenant(string(p.Topic))
+		p.Topic, p.Retain = []byte(broker.TenantPrefix(tenant)+v.Prefix+name), false
 		return nil
 	case v.OnFailure == flowfile.Drop:
 		return broker.ErrTaken

@@ -71,7 +71,11 @@ func (e *events) publish(node string, one event) error {
 	if err != nil {
 		return err
 	}
+	if c.Tenant != nil { // tenants know nothing of nodes
+		node = "unio"
+	}
+	topics := broker.TenantPrefix(c.TenantName()) + "$SYS/brokers/" + node
 	return e.broker.Publish(&store.Message{
-		Topic: "$SYS/brokers/" + node + "/clients/" + c.ID + "/" + kind, Payload: payload, QoS: 1,
+		Topic: topics + "/clients/" + c.ID + "/" + kind, Payload: payload, QoS: 1,
 	})
 }

@@ -3,6 +3,8 @@
 // Each node has a roster of its own clients (roster.go), follows the rosters of all nodes
 // (follow.go), and retains the resulting states in its memory (states.go). Nothing is stored, so no
 // state outlives a crash. Package flow publishes the events below $events.
+//
+// The topics about a tenant's clients are below its prefix.
 package presence
 
 import (
@@ -19,6 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // maxID is the length of the longest client id that gets topics.
@@ -92,7 +95,7 @@ func (p *Part) AddHooks(o *broker.Options) {
 
 func (p *Part) note(c *broker.Client, up bool, cause error) {
 	if len(c.ID) <= maxID && !strings.ContainsAny(c.ID, "+#") {
-		p.roster.note(change{c.ID, up})
+		p.roster.note(change{store.Key(c.ID, broker.TenantPrefix(c.TenantName())), up})
 		p.events.add(event{c, up, cause, time.Now()})
 	}
 }
@@ -101,7 +104,10 @@ func (p *Part) note(c *broker.Client, up bool, cause error) {
 type guard struct{}
 
 // Concerns implements broker.Selective.
-func (guard) Concerns(name []byte) bool { return bytes.HasPrefix(name, []byte("$events/client/")) }
+func (guard) Concerns(name []byte) bool {
+	_, name = broker.SplitTenant(name)
+	return bytes.HasPrefix(name, []byte("$events/client/"))
+}
 
 // Intercept implements broker.Interceptor.
 func (guard) Intercept(from broker.Source, _ *mqtt.Publish) error {

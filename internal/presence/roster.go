@@ -13,7 +13,7 @@ const (
 )
 
 type change struct {
-	ID string `json:"id"`
+	ID string `json:"id"` // a store.Key with the prefix of the client's tenant
 	Up bool   `json:"up"`
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The state 0 is retained for a day, and for the last maxGone disconnects.
+// The state 0 is retained for a day, and for the last maxGone disconnects. A tenant's is not,
+// so nothing outlives a deleted tenant, and no tenant displaces the states of others.
 const (
 	goneFor = 24 * time.Hour
 	maxGone = 100_000
@@ -41,8 +42,9 @@ func (s *states) publish(c change) (old *store.Message) {
 	if !count(s.nodes, c) {
 		return nil
 	}
+	id, prefix := store.SplitKey(c.ID)
 	m := &store.Message{
-		Topic:   "$SYS/broker/connection/client/" + c.ID + "/state",
+		Topic:   prefix + "$SYS/broker/connection/client/" + id + "/state",
 		Payload: []byte("1"), QoS: 1, Retain: true,
 	}
 	if !c.Up {
@@ -53,6 +55,8 @@ func (s *states) publish(c change) (old *store.Message) {
 	case err != nil:
 		s.lost.Add(1)
 		return kept // no state is better than a wrong one
+	case !c.Up && prefix != "":
+		return kept
 	case !c.Up:
 		s.gone.Push(kept)
 	}

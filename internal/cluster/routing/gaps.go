@@ -49,7 +49,7 @@ func (n *Node) Gaps() (clients, shared int64) {
 // addUnknown adds the nodes to a Parcel that may have granted subscriptions of which this node has
 // not heard, and notes if it leaves out any.
 func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
-	if bytes.HasPrefix(topic, []byte("$SYS/")) {
+	if _, rest := broker.SplitTenant(topic); bytes.HasPrefix(rest, []byte("$SYS/")) {
 		return
 	}
 	if len(n.links) < n.members {

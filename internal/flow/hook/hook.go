@@ -51,6 +51,7 @@ type message struct {
 	Retain     bool        `json:"retain"`
 	ClientID   string      `json:"clientid"`
 	Username   string      `json:"username"`
+	Tenant     string      `json:"tenant,omitempty"` // of the topic
 	Properties [][2]string `json:"user_properties"`
 }
 
@@ -69,7 +70,7 @@ func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqt
 		Topic: string(p.Topic), Payload: append([]byte{}, p.Payload...), QoS: p.QoS,
 		Retain: p.Retain, Properties: [][2]string{},
 	}
-	if c != nil {
+	if m.Tenant, _ = broker.SplitTenant(m.Topic); c != nil {
 		m.ClientID, m.Username = c.ID, c.Username
 	}
 	for _, u := range p.Properties.User {
@@ -110,6 +111,9 @@ func (m message) change(p mqtt.Publish, answer []byte) (*mqtt.Publish, error) {
 	}
 	if next.QoS != m.QoS || next.ClientID != m.ClientID || next.Username != m.Username {
 		return nil, errors.New("the answer cannot change qos, clientid or username")
+	}
+	if to, _ := broker.SplitTenant(next.Topic); to != m.Tenant || next.Tenant != m.Tenant {
+		return nil, errors.New("the answer cannot move the message into or out of a tenant")
 	}
 	if err := topic.ValidName(next.Topic); err != nil {
 		return nil, fmt.Errorf("the answer: %w", err)

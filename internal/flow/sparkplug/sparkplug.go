@@ -27,13 +27,16 @@ func (Births) MayBlock() bool { return true }
 
 // Concerns implements broker.Selective.
 func (Births) Concerns(name []byte) bool {
+	_, name = broker.SplitTenant(name)
 	return topic.Match("spBv1.0/+/NBIRTH/+", name) || topic.Match("spBv1.0/+/DBIRTH/+/+", name)
 }
 
 // Intercept implements broker.Interceptor. The message itself goes on in any case.
 func (b Births) Intercept(from broker.Source, p *mqtt.Publish) error {
+	tenant, name := broker.SplitTenant(string(p.Topic))
 	m := &store.Message{
-		Topic: certificates + string(p.Topic), Payload: bytes.Clone(p.Payload), QoS: p.QoS,
+		Topic:   broker.TenantPrefix(tenant) + certificates + name,
+		Payload: bytes.Clone(p.Payload), QoS: p.QoS,
 		Properties: p.Properties.AppendForwarded(nil), Retain: true, Hops: from.Hops,
 	}
 	if c := from.Client; c != nil && !c.Trusted {

@@ -1,0 +1,109 @@
+package flow
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/topic"
+)
+
+// eventSet has a bit for each kind of event.
+type eventSet uint16
+
+const aboutMessages = 1<<kinds - 1<<denied
+
+func (s eventSet) has(k kind) bool { return s&(1<<k) != 0 }
+
+// allTenants stands for the name of each tenant, as in $tenant/+/.
+const allTenants = "+"
+
+// wanted says which events flows ask for. The broker makes no others.
+type wanted struct {
+	some eventSet            // about anybody
+	of   map[string]eventSet // by the tenant of the client; "": it has none
+	// quiet finds the topics to which events about messages may lead. There are no events about
+	// them, or each event would cause the next one. The key is the tenant of the flow.
+	quiet map[string][]*regexp.Regexp
+}
+
+func wantedBy(flows map[string]*running) *wanted {
+	w := &wanted{of: make(map[string]eventSet), quiet: make(map[string][]*regexp.Regexp)}
+	owned := make(map[string]map[string]*flowfile.Flow)
+	for name, f := range flows {
+		if owned[f.tenant] == nil {
+			owned[f.tenant] = make(map[string]*flowfile.Flow)
+		}
+		if f.problem == nil {
+			owned[f.tenant][name] = f.Flow
+		}
+	}
+	for owner, all := range owned {
+		for name, f := range all {
+			var asked eventSet
+			for _, filter := range f.Statement.Topics() {
+				tenant, rest := broker.SplitTenant(broker.TenantPrefix(owner) + filter)
+				w.add(tenant, eventsOf(rest))
+				asked |= eventsOf(rest)
+			}
+			if asked&aboutMessages == 0 {
+				continue
+			}
+			for _, name := range append(flowfile.Downstream(f, all), name) {
+				w.silence(owner, all[name])
+			}
+		}
+	}
+	return w
+}
+
+// eventsOf returns the events that a filter asks for.
+func eventsOf(filter string) (all eventSet) {
+	for k := range kinds {
+		if topic.Match(filter, eventNames[k].topic) {
+			all |= 1 << k
+		}
+	}
+	if strings.HasPrefix(filter, awsTopics) {
+		all |= 1 << ofAWS
+	}
+	return all
+}
+
+func (w *wanted) add(tenant string, s eventSet) {
+	w.some |= s
+	w.of[tenant] |= s
+}
+
+// silence adds the topics to which a flow publishes to w.quiet.
+func (w *wanted) silence(owner string, f *flowfile.Flow) {
+	topics := f.Topics()
+	if f.Failed != nil {
+		topics = append(topics, (&flowfile.Flow{Actions: []*flowfile.Action{f.Failed}}).Topics()...)
+	}
+	start := "(?s)^" + regexp.QuoteMeta(broker.TenantPrefix(owner))
+	for _, texts := range topics {
+		for i := range texts {
+			texts[i] = regexp.QuoteMeta(texts[i])
+		}
+		w.quiet[owner] = append(w.quiet[owner], regexp.MustCompile(start+strings.Join(texts, ".*")+"$"))
+	}
+}
+
+// asks reports whether a flow asks for an event about a client of a tenant. A refused client may
+// have named anything.
+func (w *wanted) asks(k kind, tenant string) bool {
+	if !w.some.has(k) || tenant == "" {
+		return w.of[""].has(k)
+	}
+	return (w.of[tenant] | w.of[allTenants]).has(k) && broker.ValidTenant(tenant)
+}
+
+// about is asks for an event about a message with a topic.
+func (w *wanted) about(k kind, tenant, topic string) bool {
+	finds := func(r *regexp.Regexp) bool { return r.MatchString(topic) }
+	return w.asks(k, tenant) && !IsEventOrLetter(topic) && !slices.ContainsFunc(w.quiet[""], finds) &&
+		(tenant == "" || !slices.ContainsFunc(w.quiet[tenant], finds))
+}
