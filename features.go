@@ -26,6 +26,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/presence"
+	"github.com/uniomq/unio/internal/tenant"
 )
 
 // services are what a server offers its features. CheckFiles only calls Prepare, and offers none.
@@ -38,6 +39,7 @@ type services struct {
 	keys       *keyring.Ring
 	authorizer broker.Authorizer
 	rules      *acl.Authorizer
+	tenants    *tenant.Tenants
 	client     func(id, user string) (c *broker.Client, mountPoint string)
 	alone      func(func() error) error // calls a function while no reload runs
 	refresh    func()                   // asks for the hooks again
@@ -151,6 +153,7 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	for _, f := range having[withProblems](s.features) {
 		all = append(all, f.Problems(c)...)
 	}
+	all = append(all, s.tenants.Problems(c)...)
 	for _, text := range append(s.listening.Unloaded(), s.admin.Unloaded()...) {
 		all = append(all,
 			api.Finding{Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text})

@@ -1,6 +1,7 @@
 package unio
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"strconv"
@@ -45,7 +46,8 @@ func (s *Server) full(a *Answer) error {
 	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool {
 		return l.Name() == a.Listener
 	})
-	known, ok := s.broker.Session(a.Client, cfg.Listeners[i].MountPoint)
+	known, ok := s.broker.Session(a.Client,
+		cmp.Or(broker.TenantPrefix(a.Tenant), cfg.Listeners[i].MountPoint))
 	if ok && known.Client() != nil {
 		return nil // the new connection takes the place of the old one
 	}

@@ -33,6 +33,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
@@ -48,6 +49,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpapi"
 	"github.com/uniomq/unio/store/disk"
@@ -111,6 +113,7 @@ type Server struct {
 	sys       *metrics.Part
 	traces    *trace.Traces
 	spans     *otlp.Spans
+	tenants   *tenant.Tenants
 	features  part.List
 	listening *transport.Listening
 	admin     *admin.Part
@@ -181,11 +184,22 @@ func (s *Server) make() {
 	s.console = access.NewConsole(s.review, s.alone, s.cluster.Upgraded)
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
+	s.admin = admin.NewPart(admin.Options{
+		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
+		Log: log, Audit: s.access.Audit.Write, Version: s.version,
+	}, b, s.fail)
+	s.machines = fanout.New(s.admin.API, s.cluster)
+	s.machines.ShareSessions()
+	s.tenants = tenant.New(tenant.Options{
+		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate, Machines: s.machines,
+		Values: sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
+	})
+	s.access.Tenants = s.tenants
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
-		keys: &keyring.Ring{Cluster: s.cluster},
+		keys: &keyring.Ring{Cluster: s.cluster}, tenants: s.tenants,
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
@@ -200,7 +214,7 @@ func (s *Server) make() {
 	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{
-		Store: s.engine.StoreStats, Features: featureMetrics(s.features),
+		Store: s.engine.StoreStats, Features: append(featureMetrics(s.features), s.tenants.Metrics()...),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
@@ -214,13 +228,8 @@ func (s *Server) make() {
 			Denied: func(a broker.Access) { s.observer.Events(false).Denied(a) },
 		},
 	})
-	s.admin = admin.NewPart(admin.Options{
-		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
-		Log: log, Audit: s.access.Audit.Write, Version: s.version,
-	}, b, s.fail)
-	s.machines = fanout.New(s.admin.API, s.cluster)
-	s.machines.ShareSessions()
 	s.sys.Routes(s.admin.API, s.machines)
+	s.tenants.Routes(s.admin.API)
 	operations := api.Mount(s.admin.API, s.sources())
 	for _, f := range having[withRoutes](s.features) {
 		f.Routes(s.admin.API, s.machines)
@@ -228,8 +237,8 @@ func (s *Server) make() {
 	s.parts = part.List{
 		s.lastSeen, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
-		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.features,
-		operations,
+		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
+		s.features, operations,
 	}
 }
 
@@ -271,7 +280,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 				Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet,
 				Subscribed: s.unserved.Subscribed,
 			},
-			s.timeline.Observe(s.reasons, s.access.Why)),
+			s.tenants.Events(), s.timeline.Observe(s.reasons, s.access.Why)),
 	}
 	for _, f := range having[withFirstHooks](s.features) {
 		f.AddFirstHooks(cfg, &o)

@@ -74,6 +74,7 @@ broker that gives no answer.`,
 		"an alternative `NAME` of the client's certificate; may be repeated")
 	fs.StringVar(&e.SHA256, "fingerprint", "", "the SHA-256 of the client's certificate in `HEX`")
 	fs.StringVar(&e.PSK, "psk", "", "the `IDENTITY` of the pre-shared key")
+	fs.StringVar(&e.Tenant, "tenant", "", "the `NAME` of its tenant, unless the listener finds it")
 	fs.StringArrayVar(&e.groups, "group", nil,
 		"a `GROUP` that the authentication gives the client; may be repeated")
 	fs.StringArrayVar(&e.roles, "role", nil,

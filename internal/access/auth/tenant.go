@@ -19,6 +19,8 @@ type Tenants interface {
 	Rechecker
 	// Enter returns the tenant of a client that was accepted with an answer, or why it is refused.
 	Enter(ctx context.Context, name string, a Answer) (t *broker.Tenant, why string, _ error)
+	// Hold returns a tenant with its rules, until release is called.
+	Hold(ctx context.Context, name string) (t *broker.Tenant, release func(), _ error)
 	// Active reports whether a result of Enter may still have clients. It does no I/O.
 	Active(*broker.Tenant) bool
 }

@@ -8,3 +8,9 @@ func Vouched(c *broker.Client) bool {
 	p, _ := c.Auth.(proof)
 	return p.backend != ""
 }
+
+// ProofOf returns Answer.Proof of the backend that has accepted a client.
+func ProofOf(c *broker.Client) any {
+	p, _ := c.Auth.(proof)
+	return p.value
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/transport"
 )
 
 // This file has what a broker checks besides the rules: the options of a listener, the users, and
@@ -32,9 +33,29 @@ func rename(c *broker.Client, l *config.Listener) {
 			c.Username, c.HasUsername, c.LoggedIn = t.Username, true, true
 		}
 	}
+}
+
+// name gives the client the username, tenant and client id that it has at its listener.
+func (q *Question) name(c *broker.Client, l *config.Listener) error {
+	rename(c, l)
+	if of := transport.TenantOf(l.Tenants); of != nil {
+		c.Tenant = of(c)
+	} else if said := c.Attributes[l.Tenants.Value]; l.Tenants.Kind != "" && len(said) == 1 {
+		c.Tenant = &broker.Tenant{Name: said[0]}
+	}
+	switch {
+	case q.Tenant == "":
+	case l.Tenants.Kind == "":
+		return fmt.Errorf("expected a listener with tenant_from for a tenant, not %s", l.Name())
+	case c.Tenant != nil && c.Tenant.Name != q.Tenant:
+		return fmt.Errorf("expected the tenant %s, which the listener finds", c.Tenant.Name)
+	default:
+		c.Tenant = &broker.Tenant{Name: q.Tenant}
+	}
 	if l.UsernameAsClientID && c.HasUsername {
 		c.ID = c.Username
 	}
+	return nil
 }
 
 // forbidden returns the error for something that an option does not allow.

@@ -32,6 +32,7 @@ type Question struct {
 
 	ClientID   string
 	Username   string
+	Tenant     string // empty means the one that the listener finds, if any
 	Anonymous  bool   // the client has no user name
 	Address    string // the client's IP address; empty means none
 	Listener   string // the name of the listener in the configuration; empty means the first one
@@ -53,6 +54,7 @@ type Answer struct {
 	Action   string `json:"action"`
 	Client   string `json:"client"`
 	Username string `json:"user,omitempty"`
+	Tenant   string `json:"tenant,omitempty"`
 	Listener string `json:"listener"`
 	Topic    string `json:"topic,omitempty"` // with the mount point of the listener
 	// Reason is set if no rule decided. If an option of the configuration did, Option is its name,
@@ -96,7 +98,18 @@ func WithRules(
 	}
 	answer := &Answer{
 		Action: q.Action, Client: a.Client.ID, Username: a.Client.Username, Listener: l.Name(),
-		Topic: string(a.Topic), Allow: true,
+		Topic: string(a.Topic), Allow: true, Tenant: a.Client.TenantName(),
+	}
+	if t := a.Client.Tenant; t != nil && b != nil {
+		held, release, err := by.Tenants.Hold(context.Background(), t.Name)
+		if err != nil {
+			answer.Refuse(err)
+			return answer, nil
+		}
+		defer release()
+		a.Client.Tenant = held
+	} else if t != nil {
+		return nil, errors.New("tenants have rules in the store, so only a running broker can tell")
 	}
 	if err := mayConnect(cfg, l, by, a.Client); err != nil {
 		answer.Login = "it cannot connect: " + reason.Details(err)
@@ -123,7 +136,7 @@ func WithRules(
 			return nil, errors.New("a backend has the ACLs, so only a running broker can tell")
 		}
 		seen := a
-		seen.Topic = bytes.TrimPrefix(a.Topic, []byte(l.MountPoint))
+		seen.Topic = bytes.TrimPrefix(a.Topic, []byte(mountPoint(l, a.Client)))
 		if err := by.Authenticator.Suppose(context.Background(), seen); err != nil {
 			answer.Refuse(err)
 			return answer, nil
@@ -138,7 +151,7 @@ func WithRules(
 
 // takeLogin gives the client of a question the rights of its login, if it is connected.
 func takeLogin(asked *broker.Client, b *broker.Broker, l *config.Listener) {
-	s, ok := b.Session(asked.ID, l.MountPoint)
+	s, ok := b.Session(asked.ID, mountPoint(l, asked))
 	if !ok {
 		return
 	}
@@ -159,11 +172,19 @@ func (a *Answer) Refuse(err error) {
 
 // judge asks the rules.
 func (a *Answer) judge(by *acl.Authorizer, q broker.Access) {
+	own := q.Topic
+	if q.Client.Tenant != nil {
+		_, own = broker.SplitTenant(own)
+	}
 	switch {
 	case (q.Action == broker.ActionPublish || q.Action == broker.ActionWill) &&
-		broker.Reserved(q.Topic):
+		broker.Reserved(own):
 		a.Allow, a.Reason =
 			false, "no client publishes below $SYS or $share, whatever the rules say"
+		return
+	case q.Client.Tenant != nil && broker.IsControl(own) &&
+		(q.Action == broker.ActionPublish || q.Action == broker.ActionWill):
+		a.Allow, a.Reason = false, "a tenant has no $CONTROL, whatever the rules say"
 		return
 	case q.Action == broker.ActionWill && broker.IsControl(q.Topic):
 		a.Allow, a.Reason =
@@ -212,14 +233,14 @@ func (q *Question) access(cfg *config.Config) (broker.Access, *config.Listener, 
 			return a, nil, fmt.Errorf("expected a topic filter, not %q: %w", q.Topic, err)
 		}
 		group, rest, _ := topic.SplitShare(q.Topic)
-		a.Share, a.Topic = group, []byte(l.MountPoint+rest)
+		a.Share, a.Topic = group, []byte(rest)
 	default:
 		if err := topic.ValidName(q.Topic); err != nil {
 			return a, nil, fmt.Errorf("expected the name of a topic, not %q: %w", q.Topic, err)
 		}
-		a.Topic = []byte(l.MountPoint + q.Topic)
+		a.Topic = []byte(q.Topic)
 		if l.Protocol == config.HTTPAPI {
-			a.Topic, a.Spelled = []byte(q.Topic), httpapi.Spelled(q.Topic)
+			a.Spelled = httpapi.Spelled(q.Topic)
 		}
 	}
 	a.Client = &broker.Client{
@@ -228,7 +249,12 @@ func (q *Question) access(cfg *config.Config) (broker.Access, *config.Listener, 
 		LocalAddr: &net.TCPAddr{Port: int(l.Port)}, Listener: l.Name(), Transport: q.transport(),
 		Attributes: q.Attributes,
 	}
-	rename(a.Client, l)
+	if err := q.name(a.Client, l); err != nil {
+		return a, nil, err
+	}
+	if a.Action != broker.ActionConnect && l.Protocol != config.HTTPAPI {
+		a.Topic = append([]byte(mountPoint(l, a.Client)), a.Topic...)
+	}
 	if q.Address != "" {
 		addr, err := netip.ParseAddr(q.Address)
 		if err != nil {
@@ -237,6 +263,11 @@ func (q *Question) access(cfg *config.Config) (broker.Access, *config.Listener, 
 		a.Client.RemoteAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0))
 	}
 	return a, l, nil
+}
+
+// mountPoint returns the prefix of a client's topics.
+func mountPoint(l *config.Listener, c *broker.Client) string {
+	return cmp.Or(broker.TenantPrefix(c.TenantName()), l.MountPoint)
 }
 
 // transport returns the properties of the connection below MQTT. It returns nil if there are none.

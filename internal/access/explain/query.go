@@ -21,7 +21,7 @@ func (q *Question) texts() map[string]*string {
 	return map[string]*string{
 		"action": &q.Action, "topic": &q.Topic, "client": &q.ClientID, "address": &q.Address,
 		"listener": &q.Listener, "cn": &q.CommonName, "subject": &q.Subject,
-		"fingerprint": &q.SHA256, "psk": &q.PSK,
+		"fingerprint": &q.SHA256, "psk": &q.PSK, "tenant": &q.Tenant,
 	}
 }
 

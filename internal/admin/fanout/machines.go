@@ -40,6 +40,9 @@ import (
 // Patience is how long another machine may take to answer.
 const Patience = 5 * time.Second
 
+// IdleConnections is how many connections to each node stay open between questions.
+const IdleConnections = 16
+
 // The limits of the connections between machines.
 const (
 	idleTime       = httpserver.IdleTimeout / 2 // the one who asks closes first
@@ -96,7 +99,7 @@ func New(a *admin.API, n Network) *Machines {
 			}
 			return n.Ask(ctx, machine)
 		},
-		IdleConnTimeout: idleTime, MaxIdleConnsPerHost: 4, DisableCompression: true,
+		IdleConnTimeout: idleTime, MaxIdleConnsPerHost: IdleConnections, DisableCompression: true,
 	}}
 	return m
 }

@@ -31,6 +31,17 @@ const (
 	BridgeTopics      = Version(1)
 )
 
+// The tables that may be large. Their values are checked when they are read.
+const (
+	TenantTable     = "tenant"
+	TenantUserTable = "tenant/users"
+	TenantRoomTable = "tenant/rooms"
+	Tenant          = Version(1)
+
+	UsageTable = "tenant/usage"
+	Usage      = Version(1)
+)
+
 // Tables returns a check for the values of each table that a start reads. With them a store is
 // refused before anything is written.
 func Tables() map[string]func(data []byte) error {

@@ -1,0 +1,204 @@
+// Package sharded reads and writes values of the store from any node of a cluster. A value is in the
+// shard of its key, and each request goes to the owner of that shard. So unlike a shared document,
+// a table may be large, and needs no memory. Without a cluster the requests go to the local store.
+//
+// All methods may wait. While a shard has no owner they retry for fanout.Patience, and then return
+// an error that wraps ErrUnavailable. A write may have taken effect nevertheless.
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// ErrUnavailable means that the store or the owner of a shard cannot answer now.
+var ErrUnavailable = fmt.Errorf("the store cannot answer now: %w", mqtt.ServerUnavailable)
+
+var errNoOwner = errors.New("the shard has no owner that responds")
+
+const (
+	batch     = 256 // keys in one request
+	retryTime = 50 * time.Millisecond
+)
+
+// Values are the tables of all nodes.
+type Values struct {
+	broker   *broker.Broker
+	machines *fanout.Machines
+	home     func(key string) string
+
+	get    *Question[read, found]
+	change *Question[write, bool]
+	scan   *fanout.Question[span, page]
+
+	turns [store.Shards]chan struct{} // for conditional writes
+	slots sync.Map                    // by node: a channel that bounds the open requests
+}
+
+// New returns the Values of a broker. home returns the name of the node that owns the shard of a
+// key, as cluster.Part.Home does.
+func New(b *broker.Broker, m *fanout.Machines, home func(key string) string) *Values {
+	v := &Values{broker: b, machines: m, home: home}
+	for i := range v.turns {
+		v.turns[i] = make(chan struct{}, 1)
+	}
+	v.get = Add(v, "values-get", func(r read) string { return r.Key }, v.getHere)
+	v.change = Add(v, "values-write", func(w write) string { return w.Key }, v.writeHere)
+	v.scan = fanout.Add(m, "values-scan", v.scanHere)
+	return v
+}
+
+// Owned returns the shards of this node: all of them without a cluster.
+func (v *Values) Owned() store.ShardSet {
+	set, version := v.broker.Shards()
+	if version == 0 {
+		return allShards()
+	}
+	return set
+}
+
+func allShards() (all store.ShardSet) {
+	for shard := range store.Shards {
+		all.Add(byte(shard))
+	}
+	return all
+}
+
+// Complete reports whether the sets have all shards between them.
+func Complete(sets ...store.ShardSet) bool {
+	var union store.ShardSet
+	for _, set := range sets {
+		for i := range set {
+			union[i] |= set[i]
+		}
+	}
+	return union == allShards()
+}
+
+// A Question is a function that the owner of a shard answers, about several items at once.
+type Question[I, O any] struct {
+	v   *Values
+	q   *fanout.Question[[]I, []O]
+	key func(I) string
+}
+
+// Add adds a Question. key returns the key whose shard an item belongs to. answer returns one result
+// for each item. It must be idempotent, because a request is retried.
+func Add[I, O any](
+	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
+) *Question[I, O] {
+	return &Question[I, O]{v: v, key: key, q: fanout.Add(v.machines, name,
+		func(ctx context.Context, items []I) ([]O, error) {
+			owned := v.Owned()
+			for _, item := range items {
+				if !owned.Has(store.ShardOf(key(item))) {
+					return nil, errNoOwner
+				}
+			}
+			return answer(ctx, items)
+		})}
+}
+
+// Ask returns the results for the items, in their order.
+func (q *Question[I, O]) Ask(ctx context.Context, items ...I) ([]O, error) {
+	out, first := make([]O, len(items)), 0
+	for part := range slices.Chunk(items, batch) {
+		results, done := out[first:], make([]bool, len(part))
+		first += len(part)
+		if err := q.v.retry(ctx, func(ctx context.Context) error {
+			return q.askOwners(ctx, part, results, done)
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// askOwners asks once about the items that are not done.
+func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done []bool) error {
+	byNode := make(map[string][]int)
+	for i, item := range items {
+		if !done[i] {
+			node := q.v.home(q.key(item))
+			byNode[node] = append(byNode[node], i)
+		}
+	}
+	var failed error
+	for node, places := range byNode {
+		some := make([]I, len(places))
+		for i, place := range places {
+			some[i] = items[place]
+		}
+		results, err := q.askNode(ctx, node, some)
+		if err != nil {
+			failed = err
+			continue
+		}
+		for i, place := range places {
+			out[place], done[place] = results[i], true
+		}
+	}
+	return failed
+}
+
+func (q *Question[I, O]) askNode(ctx context.Context, node string, items []I) ([]O, error) {
+	if _, version := q.v.broker.Shards(); node == "" && version != 0 {
+		return nil, errNoOwner
+	}
+	if node != q.v.machines.Here() {
+		slots, _ := q.v.slots.LoadOrStore(node, make(chan struct{}, fanout.IdleConnections))
+		leave, err := Enter(ctx, slots.(chan struct{}))
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	found, err := q.q.Ask(ctx, items, node)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.All) != 1 || len(found.All[0].Value) != len(items) {
+		return nil, errNoOwner
+	}
+	return found.All[0].Value, nil
+}
+
+// retry calls try until it succeeds. Without a cluster, an error will not go away.
+func (v *Values) retry(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(AsNode(ctx), fanout.Patience)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return nil
+		}
+		if _, version := v.broker.Shards(); version == 0 || !clock.Sleep(ctx, retryTime) {
+			// not wrapped: a timeout would be blamed on the client that is logging in
+			return fmt.Errorf("%s: %w", err.Error(), ErrUnavailable)
+		}
+	}
+}
+
+// AsNode returns a context for questions that the node itself asks, and no operator.
+func AsNode(ctx context.Context) context.Context { return admin.WithCaller(ctx, new(admin.Caller)) }
+
+// Enter waits for a place in a channel that is used as a semaphore.
+func Enter(ctx context.Context, places chan struct{}) (leave func(), _ error) {
+	select {
+	case places <- struct{}{}:
+		return func() { <-places }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,241 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/store"
+)
+
+// A Digest identifies a value. It is never 0.
+type Digest uint64
+
+// DigestOf returns the Digest of a value, which may be nil.
+func DigestOf(data []byte) Digest {
+	sum := sha256.Sum256(data)
+	return Digest(binary.BigEndian.Uint64(sum[:]) | 1)
+}
+
+type read struct {
+	Table, Key string
+	Compare    bool `json:",omitempty"` // only the digest is wanted
+}
+
+type found struct {
+	Data   []byte `json:",omitempty"`
+	Digest Digest `json:",omitempty"`
+}
+
+func (v *Values) getHere(_ context.Context, reads []read) ([]found, error) {
+	all := make([]found, len(reads))
+	for i, r := range reads {
+		data, err := state.Value{Store: v.broker.Store, Table: r.Table, Key: r.Key}.Load()
+		if err != nil {
+			return nil, err
+		}
+		if all[i].Data = data; r.Compare {
+			all[i] = found{Digest: DigestOf(data)}
+		}
+	}
+	return all, nil
+}
+
+// Get returns the value of a key, or nil if it has none. Values are never empty.
+func (v *Values) Get(ctx context.Context, table, key string) ([]byte, error) {
+	all, err := v.GetAll(ctx, table, []string{key})
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// GetAll is Get for several keys.
+func (v *Values) GetAll(ctx context.Context, table string, keys []string) ([][]byte, error) {
+	return getAll(ctx, v, read{Table: table}, keys, func(f found) []byte { return f.Data })
+}
+
+// Digests is GetAll for a caller that only needs to know which values have changed.
+func (v *Values) Digests(ctx context.Context, table string, keys []string) ([]Digest, error) {
+	return getAll(ctx, v, read{Table: table, Compare: true}, keys,
+		func(f found) Digest { return f.Digest })
+}
+
+func getAll[T any](
+	ctx context.Context, v *Values, like read, keys []string, of func(found) T,
+) ([]T, error) {
+	reads := make([]read, len(keys))
+	for i, key := range keys {
+		reads[i], reads[i].Key = like, key
+	}
+	answers, err := v.get.Ask(ctx, reads...)
+	all := make([]T, len(answers))
+	for i, f := range answers {
+		all[i] = of(f)
+	}
+	return all, err
+}
+
+type write struct {
+	store.Value        // without Data the key is deleted
+	If          Digest `json:",omitempty"` // of the present value; only for a single write
+}
+
+// writeHere reports for each write whether it was done.
+func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) {
+	if err := v.broker.Stalled(); err != nil {
+		return nil, err
+	}
+	if w := writes[0]; w.If != 0 {
+		leave, err := Enter(ctx, v.turns[store.ShardOf(w.Key)])
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+		now, err := state.Value{Store: v.broker.Store, Table: w.Table, Key: w.Key}.Load()
+		switch {
+		case err != nil:
+			return nil, err
+		case DigestOf(now) != w.If && !bytes.Equal(now, w.Data): // equal: this is a retry
+			return []bool{false}, nil
+		case len(now) == 0 && len(w.Data) > 0 && !v.broker.HasRoom():
+			return nil, errors.New("the disk is full, or memory is short")
+		}
+	}
+	return slices.Repeat([]bool{true}, len(writes)), state.Commit(v.broker.Store(),
+		func(tx *store.Tx) error {
+			for _, w := range writes {
+				if len(w.Data) == 0 {
+					tx.Delete(w.Table, w.Key)
+				} else if err := tx.Put(w.Table, w.Key, w.Data); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+}
+
+// Put returns when the values are durable. A value without Data is deleted. They are not written in
+// one transaction.
+func (v *Values) Put(ctx context.Context, values []store.Value) error {
+	writes := make([]write, len(values))
+	for i := range values {
+		writes[i].Value = values[i]
+	}
+	_, err := v.change.Ask(ctx, writes...)
+	return err
+}
+
+// Update replaces a value by what change makes of it; nil means none. It calls change again if
+// somebody else was faster, and returns its error.
+func (v *Values) Update(
+	ctx context.Context, table, key string, change func(old []byte) ([]byte, error),
+) error {
+	for {
+		old, err := v.Get(ctx, table, key)
+		if err != nil {
+			return err
+		}
+		data, err := change(old)
+		if err != nil || bytes.Equal(data, old) {
+			return err
+		}
+		done, err := v.change.Ask(ctx,
+			write{store.Value{Table: table, Key: key, Data: data}, DigestOf(old)})
+		if err != nil || done[0] {
+			return err
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+	}
+}
+
+type span struct {
+	store.Range
+	Limit int
+}
+
+type page struct {
+	Values []store.Value
+	Shards store.ShardSet
+}
+
+// A Scanner returns the first values of a range, at most limit, in the order of their keys.
+type Scanner func(ctx context.Context, r store.Range, limit int) ([]store.Value, error)
+
+// ScanOwned is a Scanner for the shards of this node.
+func (v *Values) ScanOwned(ctx context.Context, r store.Range, limit int) ([]store.Value, error) {
+	p, err := v.scanHere(ctx, span{r, limit})
+	return p.Values, err
+}
+
+func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
+	if p.Shards = v.Owned(); p.Shards.Empty() {
+		return p, nil
+	}
+	err := v.broker.Store().Scan(s.Range, func(key string, data []byte) bool {
+		if p.Shards.Has(store.ShardOf(key)) {
+			p.Values = append(p.Values, store.Value{Table: s.Table, Key: key, Data: data})
+		}
+		return len(p.Values) < s.Limit && ctx.Err() == nil
+	})
+	return p, errors.Join(err, ctx.Err())
+}
+
+// Scan is a Scanner for all shards.
+func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Value, error) {
+	var all []store.Value
+	err := v.retry(ctx, func(ctx context.Context) error {
+		found, err := v.scan.Ask(ctx, span{r, limit}, "")
+		if found == nil || err != nil && len(found.Missing) == 0 { // a silent node may own nothing
+			return err
+		}
+		var sets []store.ShardSet
+		all = nil
+		for _, a := range found.All {
+			all, sets = append(all, a.Value.Values...), append(sets, a.Value.Shards)
+		}
+		if !Complete(sets...) {
+			return errNoOwner
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(all, func(a, b store.Value) int { return strings.Compare(a.Key, b.Key) })
+	all = slices.CompactFunc(all, func(a, b store.Value) bool { return a.Key == b.Key })
+	return all[:min(len(all), limit)], nil
+}
+
+// Each calls fn for a range, page by page. If fn returns a key, the next page begins after that.
+func (scan Scanner) Each(
+	ctx context.Context, r store.Range, fn func([]store.Value) (skipTo string, _ error),
+) error {
+	for {
+		some, err := scan(ctx, r, batch)
+		if err != nil || len(some) == 0 {
+			return err
+		}
+		last, n := some[len(some)-1].Key, len(some)
+		skipTo, err := fn(some)
+		if err != nil || n < batch {
+			return err
+		}
+		r.After = max(last, skipTo)
+	}
+}
+
+// Delete deletes the values that a Scanner has returned.
+func (v *Values) Delete(ctx context.Context, values []store.Value) error {
+	for i := range values {
+		values[i].Data = nil
+	}
+	return v.Put(ctx, values)
+}

@@ -1,0 +1,114 @@
+package tenant
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/tenant/usage"
+)
+
+type usageQuery struct {
+	Tenant string `query:"tenant" maxLength:"63" doc:"only this tenant, which may be deleted"`
+	Prefix string `query:"prefix" maxLength:"63" doc:"only tenants whose names begin with it"`
+	From   string `query:"from" maxLength:"40" doc:"2026-01-31 (UTC) or a time of RFC 3339; by default 31 days ago"`
+	To     string `query:"to" maxLength:"40" doc:"the end, which is not included; by default there is none"`
+	By     string `query:"by" enum:"hour,day,month" default:"hour"`
+	Format string `query:"format" enum:"json,csv" default:"json"`
+}
+
+// UsageReport is the usage of tenants, by tenant and then by time.
+type UsageReport struct {
+	Items   []usage.Usage `json:"items" nullable:"false"`
+	Missing []string      `json:"missing,omitempty" doc:"cluster nodes whose last minute may be missing"`
+}
+
+type usageAnswer struct {
+	ContentType string `header:"Content-Type"`
+	Disposition string `header:"Content-Disposition"`
+	Missing     string `header:"Unio-Missing" doc:"as missing in JSON"`
+	Body        any    `doc:"a UsageReport, or CSV with the same names"`
+}
+
+func parseDate(field, text string, otherwise time.Time) (time.Time, error) {
+	if text == "" {
+		return otherwise, nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateOnly} {
+		// A + that was not escaped arrives as a space.
+		if t, err := time.Parse(layout, strings.ReplaceAll(text, " ", "+")); err == nil {
+			return t, nil
+		}
+	}
+	return otherwise, admin.Invalid("query."+field,
+		fmt.Sprintf("expected a day such as 2026-01-31, or 2026-01-31T12:00:00Z, not %q", text))
+}
+
+// query keeps the operators of a tenant to its usage, without that of an earlier one of its name.
+func (ts *Tenants) query(ctx context.Context, in *usageQuery) (q usage.Query, err error) {
+	own, now := admin.TenantOf(ctx), clock.Now()
+	q = usage.Query{Tenant: cmp.Or(in.Tenant, own), Prefix: in.Prefix, By: in.By}
+	if q.Tenant != "" && !broker.ValidTenant(q.Tenant) || own != "" && q.Tenant != own {
+		return q, problem(ErrUnknown)
+	}
+	if q.From, err = parseDate("from", in.From, now.Truncate(24*time.Hour).AddDate(0, 0, -31)); err != nil {
+		return q, err
+	}
+	if q.To, err = parseDate("to", in.To, now.AddDate(100, 0, 0)); err != nil {
+		return q, err
+	}
+	if in.From != "" && !q.From.Before(q.To) {
+		return q, admin.Invalid("query.to", "expected a time after from")
+	}
+	if in.From == "" && in.To != "" {
+		q.From = q.To.AddDate(0, 0, -31)
+	}
+	if limit := now.AddDate(100, 0, 0); q.To.After(limit) { // keys have years of four digits
+		q.To = limit
+	}
+	if own != "" {
+		r, err := ts.read(ctx, own)
+		if r.Created.After(q.From) {
+			q.From = r.Created
+		}
+		return q, problem(err)
+	}
+	return q, nil
+}
+
+func (ts *Tenants) report(ctx context.Context, in *usageQuery) (*usageAnswer, error) {
+	q, err := ts.query(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	var r UsageReport
+	flushed, err := ts.flushing.Ask(sharded.AsNode(ctx), q.Tenant, "")
+	if err == nil {
+		if admin.TenantOf(ctx) == "" {
+			r.Missing = flushed.Missing
+		}
+		r.Items, err = ts.usage.Report(ctx, q)
+	}
+	if errors.Is(err, usage.ErrTooLarge) {
+		return nil, admin.Invalid("query", err.Error())
+	}
+	if err != nil {
+		return nil, problem(err)
+	}
+	out := &usageAnswer{Missing: strings.Join(r.Missing, ", "), Body: r}
+	if in.Format == "csv" {
+		var text bytes.Buffer
+		err = usage.WriteCSV(&text, r.Items)
+		out.ContentType, out.Disposition = "text/csv; charset=utf-8", `attachment; filename="usage.csv"`
+		out.Body = text.Bytes()
+	}
+	return out, err
+}
