@@ -346,8 +346,12 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // Unlike Disconnect, it does not close a later connection that has the same client id. The cause is
 // as for Disconnect.
 func (b *Broker) DisconnectClient(client *Client, cause error) bool {
-	for _, c := range b.connsOf(client.ID) {
-		if c.client == client {
+	conns := b.connsOf(client.ID)
+	if t := client.Tenant; t != nil {
+		conns = []*conn{b.connOf(store.Key(client.ID, TenantPrefix(t.Name)))}
+	}
+	for _, c := range conns {
+		if c != nil && c.client == client {
 			c.Close(administrative(cause))
 			return true
 		}
@@ -356,7 +360,9 @@ func (b *Broker) DisconnectClient(client *Client, cause error) bool {
 }
 
 // Disconnect closes the connection with this client id, and reports whether there was one. If
-// clients under several mount points have the client id, it closes the connections of all of them.
+// clients under several mount points have the client id, it closes the connections of all of them,
+// but not those of tenants: see [Broker.DisconnectIn].
+//
 // The cause may wrap a mqtt.ReasonCode, which a v5 client receives; without one it is
 // mqtt.AdministrativeAction. The event Disconnected gets the cause, so it can name an operator. The
 // client does not see its text. [WithReason] adds a reason string for the client.
