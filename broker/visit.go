@@ -133,6 +133,9 @@ func (v Visit) Authorize(ctx context.Context, q Access) error {
 
 // unmount returns a topic as the client sees it.
 func (v Visit) unmount(name []byte) []byte {
+	if t := v.client.Tenant; t != nil {
+		return bytes.TrimPrefix(name, []byte(TenantPrefix(t.Name)))
+	}
 	for _, m := range slices.Backward(v.b.mounts.load()) {
 		if rest, ok := bytes.CutPrefix(name, []byte(m.point)); ok && m.listener == v.client.Listener {
 			return rest

@@ -92,3 +92,14 @@ func TestTheServiceSeesTheNewTopicOfAHookWithoutTheMountPoint(t *testing.T) {
 	}
 	s.equal("the topic", string(c.Message().Topic), "dev/b")
 }
+
+func TestTheServiceSeesTheCopyOfABirthWithoutTheTenant(t *testing.T) {
+	t.Parallel()
+	const birth = "spBv1.0/g/NBIRTH/n"
+	const copied = "$sparkplug/certificates/" + birth
+	s := open(t, "plugin mosquitto_sparkplug_aware", "tenant_from user:@", "tenant_create true",
+		aclService(t, func(topic string) bool { return topic == birth || topic == copied }))
+	c := s.login("joe@acme", mqtt.Success)
+	s.equal("the birth", c.Publish(birth, "birth", 1).Failed(), false)
+	s.equal("the copy", s.Broker().Retained().Get("$tenant/acme/"+copied) != nil, true)
+}
