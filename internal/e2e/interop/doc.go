@@ -7,6 +7,8 @@
 //
 //	UNIO_INTEROP_BROKER=host:port    use this running broker, which can be any MQTT broker
 //
-// The tests need Debian's mosquitto-clients, and Node.js with npm. A test without its tool fails,
-// and says what to install.
+// Tests of features that need a configuration always start their own broker (site_test.go).
+//
+// The tests need Debian's mosquitto-clients and curl, and Node.js with npm. A test without its tool
+// fails, and says what to install.
 package interop
