@@ -137,7 +137,8 @@ func (v Visit) unmount(name []byte) []byte {
 		return bytes.TrimPrefix(name, []byte(TenantPrefix(t.Name)))
 	}
 	for _, m := range slices.Backward(v.b.mounts.load()) {
-		if rest, ok := bytes.CutPrefix(name, []byte(m.point)); ok && m.listener == v.client.Listener {
+		rest, ok := bytes.CutPrefix(name, []byte(m.point))
+		if ok && m.listener == v.client.Listener {
 			return rest
 		}
 	}

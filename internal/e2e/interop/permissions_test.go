@@ -42,7 +42,9 @@ func TestCurlPublishesOnlyToTheTopicsOfItsDevice(t *testing.T) {
 		fileOption(t, "acl_file", "pattern write dev/%u/#\npattern read dev/#"))
 	reader := s.mosquittoSub("-u", "2", "-P", "other", "-t", "dev/#")
 	for _, c := range []struct{ login, topic, status string }{
-		{"1:secret", "dev/2/a", "403"}, {"2:secret", "dev/2/a", "401"}, {"1:secret", "dev/1/a", "204"},
+		{"1:secret", "dev/2/a", "403"},
+		{"2:secret", "dev/2/a", "401"},
+		{"1:secret", "dev/1/a", "204"},
 	} {
 		p := start(t, curl, "-s", "--noproxy", "*", "-w", "\nstatus %{http_code}\n", "-u", c.login,
 			"-d", "21.5", fmt.Sprintf("http://127.0.0.1:%d/topics/%s", port, c.topic))
