@@ -2,6 +2,7 @@ package unio
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,9 +13,11 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/dynsec"
+	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/logs"
+	"github.com/uniomq/unio/internal/tenant"
 )
 
 // sources returns what operators see and do over the admin listener.
@@ -38,6 +41,20 @@ func (s *Server) sources() api.Sources {
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
 		Console: s.console, Export: s.export,
 	}
+}
+
+// tenantsOfOperators implements admin.Tenants.
+type tenantsOfOperators struct{ *tenant.Tenants }
+
+func (t tenantsOfOperators) Hold(ctx context.Context, name string) (*broker.Tenant, func(), error) {
+	held, release, err := t.Tenants.Hold(ctx, name)
+	switch {
+	case errors.Is(err, tenant.ErrUnknown):
+		err = admin.ErrNoTenant
+	case errors.Is(err, tenant.ErrSuspended):
+		err = admin.ErrSuspended
+	}
+	return held, release, err
 }
 
 // askEndpoint passes a request of an operator to an endpoint below $CONTROL. Operators use no

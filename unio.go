@@ -231,6 +231,8 @@ func (s *Server) make() {
 	s.sys.Routes(s.admin.API, s.machines)
 	s.tenants.Routes(s.admin.API)
 	operations := api.Mount(s.admin.API, s.sources())
+	s.admin.UseTenants(tenantsOfOperators{s.tenants})
+	s.tenants.OnDelete(operations.ForgetTenant)
 	for _, f := range having[withRoutes](s.features) {
 		f.Routes(s.admin.API, s.machines)
 	}

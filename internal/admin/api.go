@@ -57,6 +57,7 @@ type API struct {
 	site     func() string // the URL for browsers; empty if there is none
 	logins   *logins
 	roaming  Roaming
+	tenants  Tenants        // nil: there are none
 	starting *starting      // nil: it serves at once
 	renewing sync.WaitGroup // of requests to the identity provider
 }
@@ -106,9 +107,19 @@ func (a *API) Use(s Settings) { a.settings.Store(&s) }
 // Handle adds a handler for what is not an operation, such as metrics. Everybody who reaches the
 // listener may ask it, if scope is empty. The request ends when its caller loses rights.
 func (a *API) Handle(pattern string, scope accounts.Scope, h http.Handler) {
+	a.handle(pattern, scope, false, h)
+}
+
+// HandleForTenants is Handle for a route that is open to callers with a tenant: see ForTenants.
+func (a *API) HandleForTenants(pattern string, scope accounts.Scope, h http.Handler) {
+	a.handle(pattern, scope, true, h)
+}
+
+func (a *API) handle(pattern string, scope accounts.Scope, open bool, h http.Handler) {
 	a.mux.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := CallerOf(r.Context())
-		if p := cmp.Or(refuseTenant(c), a.allow(c, scope, r.Method)); scope != "" && p != nil {
+		p := cmp.Or(refuseTenant(c, open, r), a.allow(c, scope, r.Method))
+		if scope != "" && p != nil {
 			p.Write(w)
 			return
 		}
@@ -130,7 +141,7 @@ func (a *API) HandleRecorded(pattern, operation string, scopes []accounts.Scope,
 			a.report(r, c, &record{operation: operation}, status)
 		}}
 		for _, scope := range scopes {
-			if p := cmp.Or(refuseTenant(c), a.allow(c, scope, r.Method)); p != nil {
+			if p := cmp.Or(refuseTenant(c, false, r), a.allow(c, scope, r.Method)); p != nil {
 				p.Write(w)
 				return
 			}
@@ -179,12 +190,8 @@ func Add[I, O any](
 		}
 		if scope != public {
 			c := CallerOf(ctx.Context())
-			p := a.allow(c, scope, op.Method)
-			if !open {
-				p = cmp.Or(refuseTenant(c), p)
-			}
-			if p != nil {
-				_, w := humago.Unwrap(ctx)
+			r, w := humago.Unwrap(ctx)
+			if p := cmp.Or(refuseTenant(c, open, r), a.allow(c, scope, op.Method)); p != nil {
 				p.Write(w)
 				return
 			}
@@ -203,7 +210,7 @@ func Add[I, O any](
 		if err != nil && ctx.Err() != nil && scope != public && CallerOf(ctx).lost() {
 			return nil, rightsEnded()
 		}
-		return out, a.explain(op.OperationID, err)
+		return out, a.explain(ctx, op.OperationID, err)
 	})
 }
 
@@ -218,6 +225,8 @@ func (a *API) allow(c *Caller, scope accounts.Scope, method string) *Problem {
 	case c == nil:
 		return NewProblem(http.StatusUnauthorized, "not_logged_in",
 			"log in, or send a key as 'Authorization: Bearer KEY'")
+	case c.barred != nil:
+		return c.barred
 	case !c.May(scope):
 		return NewProblem(http.StatusForbidden, "not_allowed",
 			c.Name+" is not allowed to do this: it requires the scope "+string(scope))
@@ -231,7 +240,7 @@ func (a *API) allow(c *Caller, scope accounts.Scope, method string) *Problem {
 }
 
 // explain makes a Problem of an error.
-func (a *API) explain(operation string, err error) error {
+func (a *API) explain(ctx context.Context, operation string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -239,6 +248,9 @@ func (a *API) explain(operation string, err error) error {
 		return status
 	}
 	if errors.Is(err, broker.ErrRetainedUnavailable) {
+		if TenantOf(ctx) != "" {
+			err = broker.ErrRetainedUnavailable // the details are about nodes
+		}
 		return NewProblem(http.StatusServiceUnavailable, "retained_unavailable", err.Error())
 	}
 	a.o.Log.Error("The operation " + operation + " of the admin listener has failed: " +

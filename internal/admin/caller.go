@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -24,8 +25,10 @@ type Caller struct {
 	// operators.
 	Tenant string `json:",omitempty"`
 
-	token string // the value of the session's cookie
-	byUID bool   // the operating system vouches for the caller, who needs no account
+	held   *broker.Tenant
+	barred *Problem // why the caller's tenant is not active
+	token  string   // the value of the session's cookie
+	byUID  bool     // the operating system vouches for the caller, who needs no account
 	// still reports whether the caller has the same rights as when the request came. It does not
 	// keep a session alive. It is nil for one who cannot lose them.
 	still func() bool
@@ -43,6 +46,14 @@ func (c *Caller) lost() bool { return c.still != nil && !c.still() }
 
 // May reports whether the caller may do one kind of thing.
 func (c *Caller) May(s accounts.Scope) bool { return c != nil && slices.Contains(c.Scopes, s) }
+
+// Party returns who counts where callers share something fairly: a tenant's operators count as one.
+func (c *Caller) Party() string {
+	if c.Tenant != "" {
+		return accounts.ForeignOwner("tenant", c.Tenant)
+	}
+	return c.Name
+}
 
 // account returns the name for what belongs to the caller.
 func (c *Caller) account() string {
@@ -119,10 +130,10 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 			return nil, NewProblem(http.StatusUnauthorized, "unknown_key",
 				"the key is not valid, or has expired; expected 'Authorization: Bearer KEY'")
 		}
-		c.Name, c.Via, c.Scopes = k.Owner+"/"+k.Name, "key", k.Scopes
+		c.Name, c.Via, c.Scopes, c.Tenant = k.Owner+"/"+k.Name, "key", k.Scopes, k.Tenant
 		c.still = func() bool {
 			now, ok := s.api.o.Accounts.Key(secret)
-			return ok && slices.Equal(now.Scopes, k.Scopes)
+			return ok && slices.Equal(now.Scopes, k.Scopes) && now.Tenant == k.Tenant
 		}
 		return c, nil
 	}
@@ -137,6 +148,7 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 		return nil, nil
 	}
 	c.Name, c.Via, c.Scopes, c.token = u.Name, "session", u.Role.Scopes(), value
+	c.Tenant = u.Tenant
 	c.still = func() bool {
 		return s.api.askHome(context.Background(), value, SessionQuery{}) != nil
 	}
@@ -171,7 +183,7 @@ func (s *Server) asUser(uid int, c *Caller) (*Caller, *Problem) {
 		return nil, NewProblem(http.StatusForbidden, "no_account", "the user "+c.Name+
 			" has no account here; 'unio admin user add "+c.Name+" --role viewer' creates one")
 	}
-	c.Scopes = account.Role.Scopes()
+	c.Scopes, c.Tenant = account.Role.Scopes(), account.Tenant
 	c.still = func() bool { return s.api.o.Accounts.Unchanged(account) }
 	c.stands = c.still
 	return c, nil

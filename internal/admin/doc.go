@@ -17,6 +17,9 @@
 // Rights are checked again while a request is answered. When its caller loses them, the context of
 // the request ends, and then its connection (watch.go). Handlers need not ask.
 //
+// A caller may have a tenant. Routes refuse such a caller unless they are marked with [ForTenants],
+// and all do while the tenant is not active.
+//
 // # What a browser is protected from
 //
 // A request must name a host that leads here, and not one that somebody else has pointed here (DNS

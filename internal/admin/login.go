@@ -17,6 +17,7 @@ type Me struct {
 	Name   string           `json:"name"`
 	Via    string           `json:"via" enum:"session,key,socket,proxy"`
 	Scopes []accounts.Scope `json:"scopes"`
+	Tenant string           `json:"tenant,omitempty" doc:"the caller may use only the operations with x-tenants, within this tenant"`
 }
 
 // session is the answer that begins a session.
@@ -61,10 +62,10 @@ func (a *API) addLogin() {
 		"Get the caller's identity and permissions"),
 		func(ctx context.Context, _ *struct{}) (*struct{ Body Me }, error) {
 			c := CallerOf(ctx)
-			if c == nil {
+			if c == nil || c.barred != nil {
 				return nil, a.allow(c, accounts.ReadClients, http.MethodGet)
 			}
-			return &struct{ Body Me }{Me{c.Name, c.Via, c.Scopes}}, nil
+			return &struct{ Body Me }{Me{c.Name, c.Via, c.Scopes, c.Tenant}}, nil
 		})
 	Add(a, public, Describe(http.MethodPost, "/setup", "setup", tag,
 		"Create the first admin with the token of a setup link"), a.firstAdmin)
@@ -97,6 +98,12 @@ func (a *API) firstAdmin(ctx context.Context, in *setupRequest) (*session, error
 
 // begin begins a session of a user who has proved to be u.
 func (a *API) begin(ctx context.Context, u accounts.User) (*session, error) {
+	if u.Tenant != "" {
+		c := &Caller{Tenant: u.Tenant}
+		if a.admit(ctx, c)(); c.barred != nil {
+			return nil, c.barred
+		}
+	}
 	token, ok := a.o.Accounts.Begin(u)
 	if !ok {
 		return nil, NewProblem(http.StatusUnauthorized, "login_failed",
@@ -105,7 +112,7 @@ func (a *API) begin(ctx context.Context, u accounts.User) (*session, error) {
 	a.arrived(ctx)
 	return &session{
 		SetCookie: a.sessionCookie(ctx, token),
-		Body:      Me{u.Name, "session", u.Role.Scopes()},
+		Body:      Me{u.Name, "session", u.Role.Scopes(), u.Tenant},
 	}, nil
 }
 

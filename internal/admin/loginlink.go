@@ -50,7 +50,7 @@ func (a *API) makeLoginLink(ctx context.Context, in *linkFor) (*struct{ Body One
 	}
 	users := a.o.Accounts.Users()
 	i := slices.IndexFunc(users, func(u accounts.User) bool {
-		return u.Name == in.Name || in.Name == "" && u.Role == accounts.Admin
+		return u.Name == in.Name || in.Name == "" && u.ManagesAll()
 	})
 	if i < 0 {
 		return nil, accountProblem(accounts.ErrUnknown)

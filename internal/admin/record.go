@@ -49,6 +49,9 @@ func (a *API) report(r *http.Request, c *Caller, rec *record, status int) {
 	if c == nil {
 		c = &Caller{Name: "(nobody)", Address: addressOf(r.Context())}
 	}
+	if c.Tenant != "" {
+		rec.attrs = append(rec.attrs, slog.String("operator_tenant", c.Tenant))
+	}
 	a.remember(c, rec, status)
 	a.o.Audit("admin", append([]slog.Attr{
 		slog.String("operator", c.Name), slog.String("via", c.Via),

@@ -98,7 +98,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	limit := int64(maxForeignBody)
 	if caller != nil {
 		limit = maxBody
-		httpserver.KeepFor(r, caller.Name)
+		httpserver.KeepFor(r, caller.Party())
+		if caller.Tenant != "" {
+			defer s.api.admit(r.Context(), caller)()
+		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, caller))
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)

@@ -22,10 +22,14 @@ import (
 	"github.com/uniomq/unio/internal/lib/state"
 )
 
-// The limits of one broker.
+// The limits of one broker. Users and keys of tenants count apart, so that they cannot use up those
+// of the broker's own operators.
 const (
 	MaxUsers = 1000
 	MaxKeys  = 1000
+
+	MaxOfTenant  = 20   // users of one tenant, and as many keys
+	maxOfTenants = 5000 // of all tenants together
 )
 
 // Errors of changes.
@@ -45,6 +49,7 @@ type User struct {
 	Role    Role      `json:"role"`
 	Created time.Time `json:"created"`
 	Hash    string    `json:"hash"` // as in a password file
+	Tenant  string    `json:"tenant,omitempty"`
 }
 
 // Key lets a program in.
@@ -56,6 +61,7 @@ type Key struct {
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"` // zero: never
 	Hash    []byte    `json:"hash"`             // SHA-256 of the secret
+	Tenant  string    `json:"tenant,omitempty"`
 }
 
 // content is what the file holds.
@@ -132,12 +138,17 @@ func (c *content) indexOf(name string) int {
 
 // Add adds a user.
 func (a *Accounts) Add(name string, role Role, h *auth.Hash) error {
-	a.changing.Lock()
-	defer a.changing.Unlock()
-	return a.add(name, role, h)
+	return a.AddIn("", name, role, h)
 }
 
-func (a *Accounts) add(name string, role Role, h *auth.Hash) error {
+// AddIn adds a user of a tenant. Names are unique across all tenants.
+func (a *Accounts) AddIn(tenant, name string, role Role, h *auth.Hash) error {
+	a.changing.Lock()
+	defer a.changing.Unlock()
+	return a.add(tenant, name, role, h)
+}
+
+func (a *Accounts) add(tenant, name string, role Role, h *auth.Hash) error {
 	if err := auth.CheckName(name); err != nil {
 		return fmt.Errorf("%w: %w", ErrName, err)
 	}
@@ -145,11 +156,11 @@ func (a *Accounts) add(name string, role Role, h *auth.Hash) error {
 		switch {
 		case c.indexOf(name) >= 0:
 			return ErrExists
-		case len(c.Users) >= MaxUsers:
+		case full(c.Users, tenant, MaxUsers):
 			return ErrTooMany
 		}
 		c.Users = append(c.Users,
-			User{Name: name, Role: role, Created: now(), Hash: h.String()})
+			User{Name: name, Role: role, Created: now(), Hash: h.String(), Tenant: tenant})
 		return nil
 	})
 }
@@ -161,7 +172,7 @@ func (a *Accounts) SetUp(token, name string, h *auth.Hash) error {
 	if !a.MaySetUp(token) {
 		return ErrSetup
 	}
-	err := a.add(name, Admin, h)
+	err := a.add("", name, Admin, h)
 	if err == nil {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -173,11 +184,16 @@ func (a *Accounts) SetUp(token, name string, h *auth.Hash) error {
 // Change changes the role of a user, unless it is empty, and the password, unless h is nil. It ends
 // the sessions of the user.
 func (a *Accounts) Change(name string, role Role, h *auth.Hash) error {
+	return a.ChangeIn("", name, role, h)
+}
+
+// ChangeIn is Change for somebody who knows only the users of a tenant, unless that is empty.
+func (a *Accounts) ChangeIn(tenant, name string, role Role, h *auth.Hash) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	err := a.change(func(c *content) error {
 		i := c.indexOf(name)
-		if i < 0 {
+		if i < 0 || !Sees(tenant, c.Users[i].Tenant) {
 			return ErrUnknown
 		}
 		had := c.hasAdmin()
@@ -194,12 +210,15 @@ func (a *Accounts) Change(name string, role Role, h *auth.Hash) error {
 }
 
 // Delete deletes a user with all keys and sessions.
-func (a *Accounts) Delete(name string) error {
+func (a *Accounts) Delete(name string) error { return a.DeleteIn("", name) }
+
+// DeleteIn is to Delete what ChangeIn is to Change.
+func (a *Accounts) DeleteIn(tenant, name string) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	return a.change(func(c *content) error {
 		i := c.indexOf(name)
-		if i < 0 {
+		if i < 0 || !Sees(tenant, c.Users[i].Tenant) {
 			return ErrUnknown
 		}
 		had := c.hasAdmin()
@@ -209,14 +228,15 @@ func (a *Accounts) Delete(name string) error {
 	})
 }
 
-func (c *content) hasAdmin() bool {
-	return slices.ContainsFunc(c.Users, func(u User) bool { return u.Role == Admin })
-}
+func (c *content) hasAdmin() bool { return slices.ContainsFunc(c.Users, User.ManagesAll) }
+
+// ManagesAll reports whether the user is an admin of the whole broker.
+func (u User) ManagesAll() bool { return u.Role == Admin && u.Tenant == "" }
 
 // checkAdmins returns an error if a change has left users, but none that may manage them. had says
 // that there was one before: with 'unio admin', operators may begin with any role.
 func (c *content) checkAdmins(had bool) error {
-	if !had || len(c.Users) == 0 || c.hasAdmin() {
+	if !had || count(c.Users, "") == 0 || c.hasAdmin() {
 		return nil
 	}
 	return ErrLastAdmin

@@ -15,7 +15,9 @@ import (
 	"github.com/uniomq/unio/internal/lib/format"
 )
 
-const fileVersion format.Version = 1
+// Version 2 has tenants. A release that ignored them would let their operators do everything. A
+// file without any keeps version 1.
+const fileVersion, withoutTenants format.Version = 2, 1
 
 // Prepare reads a file. use puts its content in force. A file that does not exist has no accounts.
 // An empty path stands for memory.
@@ -160,7 +162,11 @@ func (l local) Save(text []byte) error {
 }
 
 func (c *content) text() ([]byte, error) {
-	text, err := fileVersion.Marshal(c)
+	version := fileVersion
+	if c.count("") == len(c.Users)+len(c.Keys) {
+		version = withoutTenants
+	}
+	text, err := version.Marshal(c)
 	var indented bytes.Buffer
 	if err == nil {
 		err = json.Indent(&indented, append(text, '\n'), "", "  ")
@@ -206,7 +212,9 @@ func (a *Accounts) use(next content) {
 }
 
 // same reports whether nothing has changed that counts for a login.
-func (u User) same(old User) bool { return u.Hash == old.Hash && u.Role == old.Role }
+func (u User) same(old User) bool {
+	return u.Hash == old.Hash && u.Role == old.Role && u.Tenant == old.Tenant
+}
 
 // ForeignOwner returns the owner of a key that somebody makes who needs no account, such as root
 // over the Unix socket. No account can have such a name. from says how they come.

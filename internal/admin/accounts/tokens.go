@@ -206,7 +206,7 @@ func (a *Accounts) AddKey(k Key) (secret string, made Key, err error) {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	err = a.change(func(c *content) error {
-		if len(c.Keys) >= MaxKeys {
+		if full(c.Keys, k.Tenant, MaxKeys) {
 			return ErrTooMany
 		}
 		c.Keys = append(c.Keys, k)
@@ -223,12 +223,16 @@ func (a *Accounts) Keys() []Key {
 }
 
 // DeleteKey deletes a key.
-func (a *Accounts) DeleteKey(id string) error {
+func (a *Accounts) DeleteKey(id string) error { return a.DeleteKeyIn("", id) }
+
+// DeleteKeyIn is to DeleteKey what ChangeIn is to Change.
+func (a *Accounts) DeleteKeyIn(tenant, id string) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	return a.change(func(c *content) error {
 		before := len(c.Keys)
-		c.Keys = slices.DeleteFunc(c.Keys, func(k Key) bool { return k.ID == id })
+		c.Keys = slices.DeleteFunc(c.Keys,
+			func(k Key) bool { return k.ID == id && Sees(tenant, k.Tenant) })
 		if len(c.Keys) == before {
 			return ErrUnknown
 		}
@@ -248,7 +252,7 @@ func (a *Accounts) Key(secret string) (Key, bool) {
 				k.Scopes = slices.DeleteFunc(slices.Clone(k.Scopes),
 					func(s Scope) bool { return !slices.Contains(u.Role.Scopes(), s) })
 			}
-			return k, (known || isForeign(k.Owner)) &&
+			return k, (known || isForeign(k.Owner)) && Sees(u.Tenant, k.Tenant) &&
 				(k.Expires.IsZero() || time.Now().Before(k.Expires))
 		}
 	}

@@ -38,6 +38,7 @@ type ClientSelection struct {
 	SinceGt  int      `json:"since_gt,omitempty" minimum:"0"`
 	QueuedGt int      `json:"queued_gt,omitempty" minimum:"0"`
 	Node     string   `json:"node,omitempty" doc:"only clients on this cluster node"`
+	Tenant   string   `json:"tenant,omitempty" maxLength:"63" doc:"only clients of this tenant. Without it, ids finds only clients that have none"`
 }
 
 // RetainedSelection selects retained messages.
@@ -212,7 +213,7 @@ func (b *bulkOps) clients(ctx context.Context, c ClientSelection) (bulk.Work, er
 	q := clientQuery{
 		Paging: Paging{Q: c.Q}, State: c.State, User: c.User, Listener: c.Listener,
 		Address: c.Address, Version: c.Version, Cause: c.Cause, SinceLt: c.SinceLt,
-		SinceGt: c.SinceGt, QueuedGt: c.QueuedGt,
+		SinceGt: c.SinceGt, QueuedGt: c.QueuedGt, Tenant: c.Tenant,
 	}
 	f, err := q.filter()
 	if err != nil {
@@ -221,7 +222,7 @@ func (b *bulkOps) clients(ctx context.Context, c ClientSelection) (bulk.Work, er
 	all := func() iter.Seq[broker.Session] {
 		return func(yield func(broker.Session) bool) {
 			now := time.Now()
-			for s := range b.list.sessions(c.IDs) {
+			for s := range b.list.sessions(c.IDs, c.Tenant) {
 				if f.accepts(newCandidate(s, now), nil) && !yield(s) {
 					return
 				}

@@ -22,6 +22,7 @@ type clientQuery struct {
 	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order"`
 	ID   []string `query:"id,explode" maxItems:"200" doc:"only these client ids, for refreshing rows"`
 
+	Tenant   string `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, id finds only clients that have none"`
 	State    string `query:"state" enum:"connected,offline" doc:"connected, or offline with a persistent session"`
 	User     string `query:"user" doc:"the username"`
 	Listener string `query:"listener" doc:"the name of the listener, such as 0.0.0.0:1883"`
@@ -171,6 +172,7 @@ func (q *clientQuery) filter() (*filter, error) {
 			f.others = append(f.others, accepts)
 		}
 	}
+	add(q.Tenant != "", func(c *candidate) bool { return c.Tenant() == q.Tenant })
 	text := strings.ToLower(q.Q)
 	add(text != "", func(c *candidate) bool {
 		return strings.Contains(strings.ToLower(c.ID()), text) ||
@@ -286,7 +288,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	}
 	defer leave()
 	began := time.Now()
-	parts := l.parts(q.ID)
+	parts := l.parts(q.ID, q.Tenant)
 	all := make([]pass, len(parts))
 	for i := range all {
 		all[i] = pass{ctx: ctx, filter: f, order: order}
@@ -373,9 +375,9 @@ func (l *clients) topHere(ctx context.Context, _ struct{}) (*TopClients, error) 
 		return nil, err
 	}
 	defer leave()
-	c := &candidate{now: time.Now()}
+	c, v := &candidate{now: time.Now()}, viewOf(ctx)
 	for s := range ahead(l.Broker.Sessions()) {
-		if c.look(s); s.Internal() {
+		if c.look(s); s.Internal() || !v.has(s) {
 			continue
 		}
 		for i, r := range rankings {
@@ -408,7 +410,7 @@ func (l *clients) rowOf(c *candidate) Client {
 	out := Client{
 		ID: c.ID(), MountPoint: c.MountPoint(), State: c.state(), Stored: c.Stored(),
 		Since: c.since().UTC(), User: c.user(), Listener: c.listener(), Version: c.version(),
-		Subscriptions: all, SharedSubscriptions: shared,
+		Tenant: c.Tenant(), Subscriptions: all, SharedSubscriptions: shared,
 		Traffic: Traffic{
 			Received: t.Received, Sent: t.Sent, ReceivedBytes: t.ReceivedBytes,
 			SentBytes: t.SentBytes, ReceivedRate: t.ReceivedRate, SentRate: t.SentRate,

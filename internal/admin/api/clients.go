@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type Client struct {
 	ID         string    `json:"id"`
 	Node       string    `json:"node,omitempty" doc:"the cluster node that owns the session; the client may be connected through another node"`
 	MountPoint string    `json:"mount_point,omitempty"`
+	Tenant     string    `json:"tenant,omitempty"`
 	State      string    `json:"state" enum:"connected,offline"`
 	Since      time.Time `json:"since,omitzero" doc:"when it connected or disconnected; absent if before the broker started"`
 	Stored     bool      `json:"stored" doc:"the session is persistent"`
@@ -68,49 +70,49 @@ type clients struct {
 // Which names a session. Client ids may contain slashes, so they are no part of the path.
 type Which struct {
 	ID         string `query:"id" required:"true" doc:"the client id"`
-	MountPoint string `query:"mount_point" doc:"of the client's listener"`
+	MountPoint string `query:"mount_point" doc:"of the client's listener; for a client of a tenant $tenant/NAME/"`
 }
 
 func (l *clients) mount(a *admin.API) {
 	const tag = "Clients"
 	l.addQuestions()
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/clients", "list-clients",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/clients", "list-clients",
 		tag, "List connected clients and offline sessions"), l.list)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/top", "top-clients", tag,
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/top", "top-clients", tag,
 		"List the top ten clients by inbound rate, outbound rate, queued messages and dropped "+
 			"messages"),
 		l.top)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client", "get-client", tag,
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/client", "get-client", tag,
 		"Get a client's details"), l.detail)
-	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPost, "/client/disconnect",
+	admin.Add(a, accounts.ActOnClients, forTenants(http.MethodPost, "/client/disconnect",
 		"disconnect-client", tag, "Disconnect a client. Its session is kept"),
 		wherever(&l.Sources, "disconnect-client", l.disconnect))
-	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client",
+	admin.Add(a, accounts.ActOnClients, forTenants(http.MethodDelete, "/client",
 		"remove-session", tag, "Delete a session with its queued messages, and close its "+
 			"connection"),
 		wherever(&l.Sources, "remove-session", l.remove))
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/client/queue",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/client/queue",
 		"get-queue", tag, "List the undelivered messages of a persistent session, oldest first"),
 		wherever(&l.Sources, "get-queue", l.queue))
-	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/queue",
+	admin.Add(a, accounts.ActOnClients, forTenants(http.MethodDelete, "/client/queue",
 		"clear-queue", tag, "Clear a client's queue"),
 		wherever(&l.Sources, "clear-queue", l.clearQueue))
-	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodPut, "/client/subscription",
+	admin.Add(a, accounts.ActOnClients, forTenants(http.MethodPut, "/client/subscription",
 		"subscribe-client", tag, "Add a subscription for a client"),
 		wherever(&l.Sources, "subscribe-client", l.subscribe))
-	admin.Add(a, accounts.ActOnClients, admin.Describe(http.MethodDelete, "/client/subscription",
+	admin.Add(a, accounts.ActOnClients, forTenants(http.MethodDelete, "/client/subscription",
 		"unsubscribe-client", tag, "Remove a client's subscription"),
 		wherever(&l.Sources, "unsubscribe-client", l.unsubscribe))
 }
 
-// sessions returns those with the client ids, or all if there are none.
-func (l *clients) sessions(ids []string) iter.Seq[broker.Session] {
+// sessions returns those of a tenant with the client ids, or all of the broker if there are no ids.
+func (l *clients) sessions(ids []string, tenant string) iter.Seq[broker.Session] {
 	if len(ids) == 0 {
 		return l.Broker.Sessions()
 	}
 	return func(yield func(broker.Session) bool) {
 		for _, id := range ids {
-			if s, ok := l.Broker.Session(id, ""); ok && !yield(s) {
+			if s, ok := l.Broker.Session(id, broker.TenantPrefix(tenant)); ok && !yield(s) {
 				return
 			}
 		}
@@ -120,9 +122,10 @@ func (l *clients) sessions(ids []string) iter.Seq[broker.Session] {
 // unknownClient is the code of the error for a client that this machine does not have.
 const unknownClient = "unknown_client"
 
-func (l *clients) find(w Which) (broker.Session, error) {
-	s, ok := l.Broker.Session(w.ID, w.MountPoint)
-	if !ok {
+func (l *clients) find(ctx context.Context, w Which) (broker.Session, error) {
+	v := viewOf(ctx)
+	s, ok := l.Broker.Session(w.ID, cmp.Or(string(v), w.MountPoint))
+	if !ok || !v.has(s) {
 		return s, admin.NotFound(unknownClient, fmt.Sprintf("no client with the id %q is "+
 			"connected or has a session", w.ID)).WithField("query.id")
 	}
@@ -174,8 +177,8 @@ func subscriptionOf(s store.Subscription) Subscription {
 	}
 }
 
-func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
-	s, err := l.find(w)
+func (l *clients) getHere(ctx context.Context, w Which) (*ClientDetail, error) {
+	s, err := l.find(ctx, w)
 	if err != nil {
 		return nil, err
 	}
@@ -191,6 +194,15 @@ func (l *clients) getHere(_ context.Context, w Which) (*ClientDetail, error) {
 		out.Attributes = c.client.Attributes
 		out.HasWill, out.CleanStart = c.client.HasWill, c.client.CleanStart
 		out.Bridge = c.client.Bridge
+	}
+	if v := viewOf(ctx); v != "" {
+		for i := range out.Filters {
+			out.Filters[i].Filter, _ = v.unmountFilter(out.Filters[i].Filter)
+		}
+		for i := range out.Unmatched {
+			out.Unmatched[i], _ = v.unmountFilter(out.Unmatched[i])
+		}
+		out.Attributes = nil // a token may name other tenants
 	}
 	return out, nil
 }
@@ -223,7 +235,7 @@ func byOperator(ctx context.Context) error {
 
 func (l *clients) disconnect(ctx context.Context, w *Which) (*struct{}, error) {
 	admin.Note(ctx, slog.String("client", w.ID))
-	s, err := l.find(*w)
+	s, err := l.find(ctx, *w)
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +248,7 @@ func (l *clients) disconnect(ctx context.Context, w *Which) (*struct{}, error) {
 
 func (l *clients) remove(ctx context.Context, w *Which) (*struct{}, error) {
 	admin.Note(ctx, slog.String("client", w.ID))
-	s, err := l.find(*w)
+	s, err := l.find(ctx, *w)
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +294,7 @@ type QueuedMessage struct {
 const shownPayload = 4096
 
 func (l *clients) queue(ctx context.Context, q *queueQuery) (*admin.Items[QueuedMessage], error) {
-	s, err := l.find(q.Which)
+	s, err := l.find(ctx, q.Which)
 	if err != nil {
 		return nil, err
 	}
@@ -290,12 +302,12 @@ func (l *clients) queue(ctx context.Context, q *queueQuery) (*admin.Items[Queued
 	if err != nil {
 		return nil, err
 	}
-	all := make([]QueuedMessage, 0, len(found))
+	all, v := make([]QueuedMessage, 0, len(found)), viewOf(ctx)
 	for i := range found {
 		d := &found[i]
 		m := QueuedMessage{
-			Ordinal: d.Ordinal, Topic: d.Message.Topic, QoS: d.QoS, Retain: d.Retain,
-			Size: len(d.Message.Payload), State: "queued",
+			Ordinal: d.Ordinal, Topic: v.unmount(d.Message.Topic), QoS: d.QoS,
+			Retain: d.Retain, Size: len(d.Message.Payload), State: "queued",
 		}
 		switch d.State {
 		case store.Sent:
@@ -321,7 +333,7 @@ type removedMessages struct {
 
 func (l *clients) clearQueue(ctx context.Context, w *Which) (*removedMessages, error) {
 	admin.Note(ctx, slog.String("client", w.ID))
-	s, err := l.find(*w)
+	s, err := l.find(ctx, *w)
 	if err != nil {
 		return nil, err
 	}
@@ -332,6 +344,10 @@ func (l *clients) clearQueue(ctx context.Context, w *Which) (*removedMessages, e
 	return out, sessionProblem(err)
 }
 
+// mostSubscribed bounds the subscriptions that the operator of a tenant gives a client, since the
+// limits of clients do not apply to them.
+const mostSubscribed = 100
+
 type subscribeRequest struct {
 	Which
 	Body Subscription
@@ -339,13 +355,18 @@ type subscribeRequest struct {
 
 func (l *clients) subscribe(ctx context.Context, in *subscribeRequest) (*struct{}, error) {
 	admin.Note(ctx, slog.String("client", in.ID), slog.String("filter", in.Body.Filter))
-	s, err := l.find(in.Which)
+	s, err := l.find(ctx, in.Which)
 	if err != nil {
 		return nil, err
 	}
 	b := &in.Body
 	if err := topic.ValidFilter(b.Filter); err != nil {
 		return nil, admin.Invalid("body.filter", err.Error())
+	}
+	tenant := admin.TenantOf(ctx) != ""
+	if n, _ := s.CountSubscriptions(); tenant && n >= mostSubscribed {
+		return nil, admin.NewProblem(http.StatusConflict, "too_many", fmt.Sprintf(
+			"the client has %d subscriptions or more; it must add others itself", mostSubscribed))
 	}
 	options := b.QoS | b.RetainHandling<<4
 	if b.NoLocal {
@@ -354,8 +375,11 @@ func (l *clients) subscribe(ctx context.Context, in *subscribeRequest) (*struct{
 	if b.RetainAsPublished {
 		options |= 8
 	}
-	return nil, sessionProblem(s.Subscribe(
-		store.Subscription{Filter: b.Filter, Options: options, ID: b.ID}))
+	err = s.Subscribe(store.Subscription{Filter: b.Filter, Options: options, ID: b.ID})
+	if code, ok := errors.AsType[mqtt.ReasonCode](err); ok && tenant {
+		err = code // the details are about the broker's backends
+	}
+	return nil, sessionProblem(err)
 }
 
 type unsubscribeRequest struct {
@@ -365,7 +389,7 @@ type unsubscribeRequest struct {
 
 func (l *clients) unsubscribe(ctx context.Context, in *unsubscribeRequest) (*struct{}, error) {
 	admin.Note(ctx, slog.String("client", in.ID), slog.String("filter", in.Filter))
-	s, err := l.find(in.Which)
+	s, err := l.find(ctx, in.Which)
 	if err != nil {
 		return nil, err
 	}

@@ -105,6 +105,9 @@ type Operations struct {
 	undo   *bulk.Undo // nil before Start
 	topics *topics
 	traces *traces
+
+	tenantTree *topictree.Tree // of the topics of all tenants, which # does not match
+	forget     *fanout.Question[string, struct{}]
 }
 
 // Mount adds all operations to an API. The API must not serve before Start.
@@ -114,8 +117,10 @@ func Mount(a *admin.API, s Sources) *Operations {
 	}
 	o := &Operations{
 		Sources: s, tree: topictree.New(s.Broker), runner: bulk.New(bulk.Options{}),
-		list: &clients{Sources: s, turn: make(chan struct{}, 1)},
+		list:       &clients{Sources: s, turn: make(chan struct{}, 1)},
+		tenantTree: topictree.OfTenants(s.Broker),
 	}
+	o.mountForget(a)
 	mountHealth(a, s.Ready)
 	o.list.mount(a)
 	(&bulkOps{Operations: o}).mount(a)
@@ -159,6 +164,7 @@ func (o *Operations) Close(context.Context) error {
 	o.traces.close()
 	o.runner.Close()
 	o.tree.Close()
+	o.tenantTree.Close()
 	if o.undo != nil {
 		o.undo.Close()
 	}

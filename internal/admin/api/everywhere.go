@@ -74,6 +74,7 @@ func (l *clients) detail(ctx context.Context, w *Which) (*struct{ Body ClientDet
 		return nil, err
 	}
 	c.Node = node
+	viewOf(ctx).redactOne(&c.Client)
 	return &struct{ Body ClientDetail }{*c}, nil
 }
 
@@ -114,9 +115,26 @@ type place struct {
 	Which
 }
 
-// list returns a page of clients. No machine has the sessions of a shard while it moves, so list
+// list returns a page of the clients that the caller may see.
+func (l *clients) list(ctx context.Context, q *clientQuery) (out *clientPage, err error) {
+	if q.Tenant, err = admin.Within(ctx, q.Tenant, "query.tenant"); err != nil {
+		return nil, err
+	}
+	if out, err = l.page(ctx, q); err != nil {
+		return nil, err
+	}
+	if v := viewOf(ctx); v != "" {
+		v.redact(out.Body.Items)
+		delete(out.Body.Facets, "node")
+		delete(out.Body.Facets, "listener")
+		out.Body.TookMs = 0
+	}
+	return out, nil
+}
+
+// page returns a page of clients. No machine has the sessions of a shard while it moves, so page
 // waits for that, as long as for a machine.
-func (l *clients) list(ctx context.Context, q *clientQuery) (*clientPage, error) {
+func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error) {
 	if q.Node == "" && len(l.Machines.Peers()) == 0 {
 		return l.here(ctx, q)
 	}
@@ -248,6 +266,7 @@ func (l *clients) top(ctx context.Context, in *fanout.Where) (*struct{ Body TopC
 		}
 		slices.SortStableFunc(all,
 			func(a, b Client) int { return cmp.Compare(r.number(&b), r.number(&a)) })
+		viewOf(ctx).redact(all)
 		*r.field(&out.Body) = all[:min(len(all), mostTop)]
 	}
 	return out, nil

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
@@ -55,20 +56,25 @@ func (o *Operations) notListed(ctx context.Context, all []timeline.Event) ([]Las
 	if all = all[:min(len(all), maxLastSeen)]; len(all) == 0 {
 		return nil, nil
 	}
-	q := clientQuery{Paging: Paging{Limit: maxLastSeen}, Sort: "id"}
+	var wanted []Which
 	for _, e := range all {
-		q.ID = append(q.ID, e.Client)
+		wanted = append(wanted, Which{e.Client, broker.TenantPrefix(e.Tenant)})
 	}
-	sessions, err := o.list.list(ctx, &q)
+	found, err := o.list.all.rows.Ask(ctx, wanted, "")
 	if err != nil {
 		return nil, err
+	}
+	var sessions []Client
+	for _, a := range found.All {
+		sessions = append(sessions, a.Value.Rows...)
 	}
 	var rows []LastSeen
 	for _, e := range all {
 		refused := e.Event == reason.Refused
-		if o.isInternal(e.Client) || slices.ContainsFunc(sessions.Body.Items, func(c Client) bool {
+		if o.isInternal(e.Client) || slices.ContainsFunc(sessions, func(c Client) bool {
 			explains := c.State == "connected" || c.Cause != ""
-			return c.ID == e.Client && explains && (!refused || c.Since.After(e.Time))
+			return c.ID == e.Client && c.Tenant == e.Tenant && explains &&
+				(!refused || c.Since.After(e.Time))
 		}) {
 			continue
 		}

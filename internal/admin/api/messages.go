@@ -71,16 +71,17 @@ type retainedQuery struct {
 func (m *messages) mount(a *admin.API) {
 	const tag = "Messages"
 	m.sources = fanout.Add(m.Machines, "retained-sources", m.sourcesHere)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained", "list-retained",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/retained", "list-retained",
 		tag, "List retained messages by topic, level by level"), m.retained)
-	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/retained/message",
+	admin.Add(a, accounts.ReadPayloads, forTenants(http.MethodGet, "/retained/message",
 		"get-retained", tag, "Get a retained message with its full payload"), m.message)
 }
 
 func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessage {
 	out := RetainedMessage{
-		Topic: r.Topic, Size: len(r.Payload), QoS: r.QoS, Published: r.AcceptedAt().UTC(),
-		Expires: r.ExpiresAt().UTC(), Client: r.ClientID, User: r.Username,
+		Topic: viewOf(ctx).unmount(r.Topic), Size: len(r.Payload), QoS: r.QoS,
+		Published: r.AcceptedAt().UTC(), Expires: r.ExpiresAt().UTC(), Client: r.ClientID,
+		User: r.Username,
 	}
 	if whole {
 		out.Payload = r.Payload
@@ -99,7 +100,11 @@ func (m *messages) retained(
 	var all []RetainedMessage
 	var from []publisher
 	var err error
-	for r := range m.Broker.Retained().Reporting(&err).Match(q.Filter, q.After) {
+	v := viewOf(ctx)
+	for r := range m.Broker.Retained().Reporting(&err).Match(v.mount(q.Filter), v.after(q.After)) {
+		if v.hides(q.Filter, v.unmount(r.Topic)) {
+			continue
+		}
 		from = append(from, publisher{r.ClientID, r.Listener, r.Topic})
 		if all = append(all, retainedOf(ctx, r, false)); len(all) == q.Limit {
 			break
@@ -134,7 +139,7 @@ func (m *messages) message(
 ) (*struct{ Body RetainedMessage }, error) {
 	admin.Note(ctx, slog.String("topic", q.Topic))
 	var err error
-	r := m.Broker.Retained().Reporting(&err).Get(q.Topic)
+	r := m.Broker.Retained().Reporting(&err).Get(viewOf(ctx).mount(q.Topic))
 	if err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ const maxParts = 4
 
 // parts returns the sessions with the client ids, or all if there are none, in a part for each
 // goroutine.
-func (l *clients) parts(ids []string) []iter.Seq[broker.Session] {
+func (l *clients) parts(ids []string, tenant string) []iter.Seq[broker.Session] {
 	if len(ids) > 0 {
-		return []iter.Seq[broker.Session]{l.sessions(ids)}
+		return []iter.Seq[broker.Session]{l.sessions(ids, tenant)}
 	}
 	return l.Broker.SessionParts(min(runtime.GOMAXPROCS(0), maxParts))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -34,7 +35,7 @@ type outgoingMessage struct {
 }
 
 func (s *Sources) mountPublish(a *admin.API) {
-	admin.Add(a, accounts.Publish, admin.Describe(http.MethodPost, "/publish", "publish",
+	admin.Add(a, accounts.Publish, forTenants(http.MethodPost, "/publish", "publish",
 		"Messages", "Publish a message. The access rules for clients do not apply"), s.publish)
 }
 
@@ -48,6 +49,10 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		slog.Bool("retain", b.Retain))
 	if err := topic.ValidName(b.Topic); err != nil {
 		return nil, admin.Invalid("body.topic", err.Error())
+	}
+	v := viewOf(ctx)
+	if p := v.refusePublish(b.Topic, b.Retain && len(payload) > 0); p != nil {
+		return nil, p
 	}
 	if s.Reserved(b.Topic) || broker.Reserved([]byte(b.Topic)) {
 		return nil, admin.Invalid("body.topic",
@@ -77,7 +82,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		return nil, admin.Invalid("body", err.Error())
 	}
 	m := &store.Message{
-		Topic: b.Topic, Payload: payload, QoS: b.QoS, Retain: b.Retain,
+		Topic: v.mount(b.Topic), Payload: payload, QoS: b.QoS, Retain: b.Retain,
 		Properties: p.AppendForwarded(nil),
 	}
 	if b.Expiry > 0 {
@@ -88,5 +93,23 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
 			code.Error())
 	}
+	if t := admin.CallerOf(ctx).Held(); err == nil {
+		t.Add(broker.UseReceived, 1)
+		t.Add(broker.UseReceivedBytes, int64(len(payload)))
+	}
 	return nil, err
+}
+
+// refusePublish returns why the operator of a tenant may not publish a message, or nil.
+func (v view) refusePublish(name string, retains bool) *admin.Problem {
+	switch {
+	case v == "":
+	case strings.HasPrefix(name, "$"):
+		return admin.NotForTenants("a topic that begins with $").WithField("body.topic")
+	case len(v)+len(name) > topic.MaxBytes:
+		return admin.Invalid("body.topic", "the topic is too long")
+	case retains: // the limits on retained messages apply only to clients
+		return admin.NotForTenants("retaining a message").WithField("body.retain")
+	}
+	return nil
 }

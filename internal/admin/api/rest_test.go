@@ -265,6 +265,7 @@ type operation struct {
 	method, path string
 	ID           string `json:"operationId"`
 	Scope        string `json:"x-scope"`
+	Tenants      bool   `json:"x-tenants"`
 	Parameters   []struct {
 		In, Name string
 		Required bool

@@ -42,6 +42,8 @@ type streams struct {
 	*Operations
 	api  *admin.API
 	feed *fanout.Feed[wanted, told]
+	// the shares of tenants leave half of the streams and taps to the broker's own operators
+	ofTenants, taps ration
 
 	mu   sync.Mutex
 	open []string // the name of the caller of each stream
@@ -81,7 +83,9 @@ type viewer interface {
 
 func (st *streams) mount() {
 	st.feed = fanout.AddFeed(st.Machines, "events", st.tell)
-	st.api.Handle("GET /api/v1/events", accounts.ReadClients, http.HandlerFunc(st.serve))
+	st.ofTenants = ration{each: 2 * fewStreams, all: maxStreams / 2, what: "streams"}
+	st.taps = ration{each: 4, all: broker.MaxTaps / 2, what: "views of live messages"}
+	st.api.HandleForTenants("GET /api/v1/events", accounts.ReadClients, http.HandlerFunc(st.serve))
 }
 
 // serve answers GET /api/v1/events?topics=stats,timeline,client:ID,trace:ID. Each topic may also be
@@ -108,6 +112,12 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		sources = append(sources, s)
 	}
+	release, p := st.ofTenants.take(caller.Tenant)
+	if p != nil {
+		p.Write(w)
+		return
+	}
+	defer release()
 	if !st.enter(caller.Name) {
 		admin.NewProblem(http.StatusTooManyRequests, "too_many_streams",
 			"too many viewers are connected").WithHeader("Retry-After", "10").Write(w)
@@ -135,6 +145,9 @@ func (st *streams) run(w http.ResponseWriter, r *http.Request, sources []source)
 	for _, source := range sources {
 		running.Go(func() {
 			if err := st.contain(ctx, s, source); err != nil && ctx.Err() == nil {
+				if _, told := errors.AsType[*admin.Problem](err); !told && viewOf(ctx) != "" {
+					err = errors.New("the events are not available now") // it may name nodes
+				}
 				_ = s.send("error", "", map[string]string{"detail": err.Error()})
 			}
 		})
@@ -205,6 +218,9 @@ func (st *streams) here(
 	ctx context.Context, name string, c *admin.Caller, after uint64,
 ) (source, *admin.Problem) {
 	kind, of, _ := strings.Cut(name, ":")
+	if c.Tenant != "" && (kind == "stats" || kind == "timeline") {
+		return nil, admin.NotForTenants("the topic " + kind).WithField("query.topics")
+	}
 	switch kind {
 	case "stats":
 		return st.stats, nil
@@ -213,6 +229,9 @@ func (st *streams) here(
 	case "client":
 		return st.client(of), nil
 	case "tree":
+		if c.Tenant != "" {
+			return st.allLevels(of), nil
+		}
 		return st.levels(of), nil
 	case "tap":
 		if err := checkFilter("query.topics", of); err != nil {
@@ -221,7 +240,7 @@ func (st *streams) here(
 		return st.tap(of, c.May(accounts.ReadPayloads)), nil
 	case "trace":
 		id, err := strconv.Atoi(of)
-		if _, missing := st.Traces.Get(id); err != nil || missing != nil {
+		if _, missing := st.traces.here(ctx, id); err != nil || missing != nil {
 			return nil, admin.NotFound(unknownTrace, "there is no trace "+of)
 		}
 		if !c.May(accounts.Trace) {
@@ -282,7 +301,7 @@ func (st *streams) levels(prefix string) source {
 	return func(ctx context.Context, s viewer) error {
 		since := uint64(0)
 		return each(ctx, func() error {
-			page, err := st.tree.Children(
+			page, err := st.treeOf(prefix).Children(
 				topictree.Query{Prefix: prefix, Limit: topictree.MaxLimit, Since: since})
 			if err != nil || since > 0 && len(page.Topics) == 0 {
 				return err
@@ -316,7 +335,13 @@ const (
 // read, it leaves some out, and counts them.
 func (st *streams) tap(filter string, payloads bool) source {
 	return func(ctx context.Context, s viewer) error {
-		o := broker.TapOptions{Filter: filter}
+		release, p := st.taps.take(admin.TenantOf(ctx))
+		if p != nil {
+			return p
+		}
+		defer release()
+		v := viewOf(ctx)
+		o := broker.TapOptions{Filter: v.mount(filter)}
 		if payloads {
 			o.Payload = shownPayload
 		}
@@ -329,12 +354,16 @@ func (st *streams) tap(filter string, payloads bool) source {
 			var some []TappedMessage
 			skipped := uint64(0)
 			lost := t.Read(func(m *broker.Tapped) {
+				name := v.unmount(string(m.Topic))
+				if v.hides(filter, name) {
+					return
+				}
 				if len(some) == tapMost {
 					skipped += uint64(m.Messages)
 					return
 				}
 				some = append(some, TappedMessage{
-					string(m.Topic), m.Size, slices.Clone(m.Payload), m.QoS, m.Retain, m.ClientID,
+					name, m.Size, slices.Clone(m.Payload), m.QoS, m.Retain, m.ClientID,
 					m.At.UTC(), m.Messages,
 				})
 			})

@@ -3,8 +3,10 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
@@ -53,6 +55,7 @@ type Subscriber struct {
 	Client     string `json:"client"`
 	Node       string `json:"node,omitempty" doc:"the cluster node that owns the session"`
 	MountPoint string `json:"mount_point,omitempty"`
+	Tenant     string `json:"tenant,omitempty"`
 	Connected  bool   `json:"connected"`
 	Queued     int    `json:"queued" doc:"queued messages"`
 	Subscription
@@ -62,22 +65,36 @@ func (s *subscriptions) mount(a *admin.API) {
 	const tag = "Subscriptions"
 	s.filters = fanout.Add(s.Machines, "filters", s.here)
 	s.of = fanout.Add(s.Machines, "subscribers", s.clientsHere)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/subscriptions",
 		"list-filters", tag, "List topic filters with their subscriber counts"),
 		s.list)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/subscriptions/clients",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/subscriptions/clients",
 		"list-subscribers", tag, "List the subscribers of a filter"), s.clients)
 }
 
-func (s *subscriptions) here(_ context.Context, q filterQuery) (*filterPart, error) {
+func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, error) {
 	best, err := newTop[SubscribedFilter](&q.Paging, false)
 	if err != nil {
 		return nil, err
 	}
 	out, text, inCluster := &filterPart{}, strings.ToLower(q.Q), len(s.Machines.Peers()) > 0
-	add := func(filter string, n int) {
-		if !strings.Contains(strings.ToLower(filter), text) {
+	v := viewOf(ctx)
+	if v != "" { // tenants take turns, because this looks at the filters of all
+		leave, err := s.Operations.list.enter(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	add := func(mounted string, n int) {
+		filter, ok := v.unmountFilter(mounted)
+		if !ok || !strings.Contains(strings.ToLower(filter), text) || v.hides(filter, q.Topic) {
 			return
+		}
+		if v != "" {
+			if n = len(s.subscribers(v, mounted)); n == 0 {
+				return
+			}
 		}
 		out.Total++
 		if inCluster {
@@ -94,7 +111,7 @@ func (s *subscriptions) here(_ context.Context, q filterQuery) (*filterPart, err
 		if err := topic.ValidName(q.Topic); err != nil {
 			return nil, admin.Invalid("query.topic", err.Error())
 		}
-		for _, filter := range s.Broker.MatchingFilters(q.Topic) {
+		for _, filter := range s.Broker.MatchingFilters(v.mount(q.Topic)) {
 			add(filter, len(s.Broker.Subscribers(filter)))
 		}
 	} else {
@@ -105,6 +122,12 @@ func (s *subscriptions) here(_ context.Context, q filterQuery) (*filterPart, err
 	out.Rows, _ = best.page(0, false)
 	out.Some.finish()
 	return out, nil
+}
+
+// subscribers returns those within a view. A client of the broker may use a tenant's filter, too.
+func (s *subscriptions) subscribers(v view, filter string) []broker.Subscriber {
+	return slices.DeleteFunc(s.Broker.Subscribers(filter),
+		func(one broker.Subscriber) bool { return !v.has(one.Session) })
 }
 
 // list adds up the subscribers on all machines. A filter that is among the first ones of the whole
@@ -158,9 +181,11 @@ type subscriberQuery struct {
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 
-func (s *subscriptions) clientsHere(_ context.Context, q subscriberQuery) ([]Subscriber, error) {
+func (s *subscriptions) clientsHere(ctx context.Context, q subscriberQuery) ([]Subscriber, error) {
 	var all []Subscriber
-	for _, found := range s.Broker.Subscribers(q.Filter) {
+	v := viewOf(ctx)
+	for _, found := range s.subscribers(v, v.mountFilter(q.Filter)) {
+		found.Subscription.Filter = q.Filter
 		if len(all) == q.Limit {
 			break
 		}
@@ -169,9 +194,9 @@ func (s *subscriptions) clientsHere(_ context.Context, q subscriberQuery) ([]Sub
 			return nil, err
 		}
 		all = append(all, Subscriber{
-			Client: found.Session.ID(), MountPoint: found.Session.MountPoint(),
+			Client: found.Session.ID(), MountPoint: v.detail(found.Session.MountPoint()),
 			Connected: found.Session.Client() != nil, Queued: queue.Messages,
-			Subscription: subscriptionOf(found.Subscription),
+			Subscription: subscriptionOf(found.Subscription), Tenant: found.Session.Tenant(),
 		})
 	}
 	return all, nil
@@ -184,7 +209,7 @@ func (s *subscriptions) clients(
 	if err != nil {
 		return nil, err
 	}
-	all := fanout.Merge(found, func(s *Subscriber, node string) { s.Node = node })
+	all := fanout.Merge(found, func(s *Subscriber, node string) { s.Node = viewOf(ctx).detail(node) })
 	all.Body.Items = all.Body.Items[:min(len(all.Body.Items), q.Limit)]
 	return all, nil
 }

@@ -18,6 +18,7 @@ import (
 type timelineQuery struct {
 	fanout.Where
 	Client string   `query:"client" doc:"the client id; without it, all clients"`
+	Tenant string   `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, client finds only a client that has none"`
 	Event  []string `query:"event,explode" maxItems:"20" doc:"such as disconnected, refused, denied or dropped"`
 	Cause  string   `query:"cause" doc:"such as keep_alive"`
 	After  uint64   `query:"after" doc:"only events with a larger seq"`
@@ -62,7 +63,9 @@ func (e *events) mount(a *admin.API) {
 }
 
 func (e *events) here(_ context.Context, q timelineQuery) ([]timeline.Event, error) {
-	f := timeline.Filter{Client: q.Client, Cause: q.Cause, After: q.After, Before: q.Before}
+	f := timeline.Filter{
+		Client: q.Client, Tenant: q.Tenant, Cause: q.Cause, After: q.After, Before: q.Before,
+	}
 	for _, name := range q.Event {
 		event := reason.Event(name)
 		if !slices.Contains(reason.Events[:], event) {

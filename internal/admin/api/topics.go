@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
@@ -71,9 +72,9 @@ func (t *topics) mount(a *admin.API) {
 	const tag = "Messages"
 	t.some = fanout.Add(t.Machines, "topics", t.here)
 	t.found = fanout.Add(t.Machines, "topics-found", t.findHere)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/topics", "list-topics", tag,
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/topics", "list-topics", tag,
 		"List the topic levels below a prefix, with their rates and last values"), t.list)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/topics/find", "find-topics",
+	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/topics/find", "find-topics",
 		tag, "Search topics on any level by name, most recently active first"),
 		t.find)
 }
@@ -82,19 +83,37 @@ func (t *topics) here(ctx context.Context, q topicQuery) (*TopicLevels, error) {
 	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
 		return nil, admin.Invalid("query.prefix", "expected a topic and a slash, such as home/")
 	}
-	page, err := t.tree.Children(topictree.Query{
-		Prefix: q.Prefix, After: q.After, Limit: q.Limit, Since: q.Since,
+	v := viewOf(ctx)
+	page, err := t.treeOf(v.mount(q.Prefix)).Children(topictree.Query{
+		Prefix: v.mount(q.Prefix), After: v.after(q.After), Limit: q.Limit, Since: q.Since,
 	})
 	if err != nil {
-		return nil, admin.NewProblem(http.StatusServiceUnavailable, "busy", err.Error())
+		return nil, v.busy(err)
+	}
+	if v != "" {
+		page.Seq, page.Lost = 0, 0 // they count the messages of all tenants
 	}
 	return &TopicLevels{
 		topicsOf(ctx, page.Topics), page.More, page.Seq, page.Begun, page.Lost,
 	}, nil
 }
 
+// treeOf returns the tree that has the topics below a prefix.
+func (o *Operations) treeOf(prefix string) *topictree.Tree {
+	if strings.HasPrefix(prefix, broker.TenantRoot) {
+		return o.tenantTree
+	}
+	return o.tree
+}
+
+// busy returns the problem for an error of a tree.
+func (v view) busy(err error) error {
+	return admin.NewProblem(http.StatusServiceUnavailable, "busy",
+		cmp.Or(v.detail(err.Error()), "the topics are not available now; try again"))
+}
+
 func (t *topics) list(ctx context.Context, q *topicQuery) (*topicPage, error) {
-	if len(t.Machines.Peers()) > 0 {
+	if len(t.Machines.Peers()) > 0 || viewOf(ctx) != "" {
 		q.Since = 0 // what has not changed on one machine is a part of the sum, too
 	}
 	found, err := t.some.Ask(ctx, *q, q.Node)
@@ -166,9 +185,10 @@ type findQuery struct {
 }
 
 func (t *topics) findHere(ctx context.Context, q findQuery) ([]Topic, error) {
-	found, err := t.tree.Find(q.Text, q.Limit)
+	v := viewOf(ctx)
+	found, err := t.treeOf(string(v)).FindBelow(string(v), q.Text, q.Limit)
 	if err != nil {
-		return nil, admin.NewProblem(http.StatusServiceUnavailable, "busy", err.Error())
+		return nil, v.busy(err)
 	}
 	return topicsOf(ctx, found), nil
 }
@@ -196,12 +216,12 @@ func (t *topics) find(ctx context.Context, q *findQuery) (*admin.Items[Topic], e
 
 // topicsOf returns topics as the one who asks may see them.
 func topicsOf(ctx context.Context, all []topictree.Topic) []Topic {
-	mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
+	mayRead, in := admin.CallerOf(ctx).May(accounts.ReadPayloads), viewOf(ctx)
 	out := make([]Topic, 0, len(all))
 	for i := range all {
 		t := &all[i]
 		row := Topic{
-			Topic: t.Topic, Topics: t.Topics, Messages: t.Messages, Rate: t.Rate,
+			Topic: in.unmount(t.Topic), Topics: t.Topics, Messages: t.Messages, Rate: t.Rate,
 			Retained: t.Retained,
 		}
 		if v := t.Last; v != nil {

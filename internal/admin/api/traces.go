@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ type traces struct {
 	record *fanout.Feed[trace.Request, *trace.Lot]
 	read   *fanout.Feed[recordQuery, []byte]
 
+	turn chan struct{} // holds a value while the trace of a tenant begins
+
 	stop    context.Context // ends with the server
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -44,29 +47,31 @@ func (t *traces) mount(a *admin.API) {
 	const tag = "Traces"
 	t.stop, t.end = context.WithCancel(context.Background())
 	t.list = fanout.Add(t.Machines, "traces",
-		func(context.Context, struct{}) ([]trace.Info, error) { return t.Traces.List(), nil })
-	t.get = fanout.Add(t.Machines, "trace", func(_ context.Context, id int) (trace.Info, error) {
-		info, err := t.Traces.Get(id)
-		return info, traceProblem(err)
-	})
+		func(ctx context.Context, _ struct{}) ([]trace.Info, error) {
+			return slices.DeleteFunc(t.Traces.List(),
+				func(i trace.Info) bool { return !accounts.Sees(admin.TenantOf(ctx), i.Tenant) }), nil
+		})
+	t.get = fanout.Add(t.Machines, "trace", t.here)
+	t.turn = make(chan struct{}, 1)
 	t.record = fanout.AddFeed(t.Machines, "record", t.Traces.Lend)
 	t.read = fanout.AddFeed(t.Machines, "trace-records", t.tell)
-	admin.Add(a, accounts.Trace, admin.Describe(http.MethodPost, "/traces", "begin-trace", tag,
+	admin.Add(a, accounts.Trace, forTenants(http.MethodPost, "/traces", "begin-trace", tag,
 		"Start a trace of what some clients send and receive"), t.begin)
-	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces", "list-traces", tag,
+	admin.Add(a, accounts.Trace, forTenants(http.MethodGet, "/traces", "list-traces", tag,
 		"List traces, newest first"),
 		func(ctx context.Context, in *fanout.Where) (*admin.Items[trace.Info], error) {
 			found, err := t.list.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}
-			return fanout.Merge(found, func(i *trace.Info, node string) { i.Node = node }), nil
+			return fanout.Merge(found,
+				func(i *trace.Info, node string) { i.Node = viewOf(ctx).detail(node) }), nil
 		})
-	admin.Add(a, accounts.Trace, admin.Describe(http.MethodGet, "/traces/{id}", "get-trace", tag,
+	admin.Add(a, accounts.Trace, forTenants(http.MethodGet, "/traces/{id}", "get-trace", tag,
 		"Get a trace, without its records"),
 		func(ctx context.Context, in *traceID) (*traceInfo, error) {
 			info, node, err := t.get.Find(ctx, in.ID, unknownTrace)
-			info.Node = node
+			info.Node = viewOf(ctx).detail(node)
 			return &traceInfo{info}, err
 		})
 	for _, change := range []struct {
@@ -78,10 +83,13 @@ func (t *traces) mount(a *admin.API) {
 		{http.MethodDelete, "", "delete-trace", "Delete a trace with its records", t.Traces.Delete},
 	} {
 		q := fanout.Add(t.Machines, change.name,
-			func(_ context.Context, id int) (*struct{}, error) {
+			func(ctx context.Context, id int) (*struct{}, error) {
+				if _, err := t.here(ctx, id); err != nil {
+					return nil, err
+				}
 				return nil, traceProblem(change.do(id))
 			})
-		admin.Add(a, accounts.Trace, admin.Describe(change.method, "/traces/{id}"+change.path,
+		admin.Add(a, accounts.Trace, forTenants(change.method, "/traces/{id}"+change.path,
 			change.name, tag, change.text),
 			func(ctx context.Context, in *traceID) (*struct{}, error) {
 				admin.Note(ctx, slog.Int("trace", in.ID))
@@ -89,7 +97,17 @@ func (t *traces) mount(a *admin.API) {
 				return nil, err
 			})
 	}
-	a.Handle("GET /api/v1/traces/{id}/records", accounts.Trace, http.HandlerFunc(t.records))
+	a.HandleForTenants("GET /api/v1/traces/{id}/records", accounts.Trace,
+		http.HandlerFunc(t.records))
+}
+
+// here returns a trace of this machine, if the caller may see it.
+func (t *traces) here(ctx context.Context, id int) (trace.Info, error) {
+	info, err := t.Traces.Get(id)
+	if err == nil && !accounts.Sees(admin.TenantOf(ctx), info.Tenant) {
+		info, err = trace.Info{}, trace.ErrUnknown
+	}
+	return info, traceProblem(err)
 }
 
 // close ends what other machines record for traces of this one.
@@ -107,26 +125,44 @@ func (t *traces) begin(ctx context.Context, in *traceRequest) (*traceInfo, error
 		return nil, admin.NewProblem(http.StatusForbidden, "not_allowed",
 			"payloads need the scope payloads:read").WithField("body.payload")
 	}
-	others := len(t.Machines.Peers()) > 1
-	if others {
-		known, err := t.list.Ask(ctx, struct{}{}, "")
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range known.All {
-			for i := range a.Value {
-				t.Traces.Skip(a.Value[i].ID)
-			}
-		}
+	var err error
+	if r.Tenant, err = admin.Within(ctx, r.Tenant, "body.tenant"); err != nil {
+		return nil, err
 	}
-	info, err := t.Traces.Begin(r)
+	info, err := t.start(ctx, r)
 	if err != nil {
 		return nil, traceProblem(err)
 	}
-	if others {
+	if len(t.Machines.Peers()) > 1 {
 		t.gather(ctx, info.ID, r)
 	}
 	return &traceInfo{info}, nil
+}
+
+// start begins a trace on this machine, if the traces of all machines leave room for it.
+func (t *traces) start(ctx context.Context, r trace.Request) (trace.Info, error) {
+	if r.Tenant != "" {
+		select {
+		case t.turn <- struct{}{}:
+			defer func() { <-t.turn }()
+		case <-ctx.Done():
+			return trace.Info{}, ctx.Err()
+		}
+	}
+	known, err := t.list.Ask(admin.WithCaller(ctx, new(admin.Caller)), struct{}{}, "")
+	if err != nil {
+		return trace.Info{}, err
+	}
+	all := fanout.Merge(known, func(*trace.Info, string) {}).Body.Items
+	for i := range all {
+		if all[i].Tenant == "" {
+			t.Traces.Skip(all[i].ID)
+		}
+	}
+	if !trace.HasRoom(r.Tenant, all) {
+		return trace.Info{}, trace.ErrNoRoom
+	}
+	return t.Traces.Begin(r)
 }
 
 // gatherTime is how long somebody who begins a trace waits until other machines record, too.

@@ -210,6 +210,9 @@ func handle[I, O any](
 		}
 		p, ok := errors.AsType[*admin.Problem](err)
 		if !ok {
+			if q.By != nil && q.By.Tenant != "" {
+				err = errors.New("an internal error") // the text may name nodes and files
+			}
 			p = admin.NewProblem(http.StatusInternalServerError, "internal", err.Error())
 		}
 		p.Write(w)

@@ -119,7 +119,7 @@ func (q *Question[I, O]) ask(
 			return nil, err
 		}
 		if err != nil {
-			out.Missing = append(out.Missing, all[i].Name)
+			out.Missing = append(out.Missing, nameFor(ctx, all[i].Name))
 			continue
 		}
 		out.All = append(out.All, answers[i])
@@ -186,11 +186,19 @@ func (q *Question[I, O]) search(
 		case a.err == nil || refused && !hasCode(a.err, unknown):
 			return a.out, a.from, a.err
 		case !refused:
-			missing = append(missing, a.from)
+			missing = append(missing, nameFor(ctx, a.from))
 		}
 	}
 	slices.Sort(missing)
 	return out, "", doubt(notHere, missing)
+}
+
+// nameFor returns the name of a missing machine. The operators of tenants learn no names.
+func nameFor(ctx context.Context, name string) string {
+	if admin.TenantOf(ctx) != "" {
+		return "(hidden)"
+	}
+	return name
 }
 
 func isHere(p cluster.Peer) bool { return p.Here }

@@ -13,18 +13,27 @@ const maxLooked = 50_000
 // messages, and then retained ones. It looks at the newest 50,000 of each. The error is ErrClosed,
 // or broker.ErrTaps.
 func (t *Tree) Find(text string, limit int) ([]Topic, error) {
+	return t.FindBelow("", text, limit)
+}
+
+// FindBelow is Find for the topics with a prefix, in the rest of their names.
+func (t *Tree) FindBelow(prefix, text string, limit int) ([]Topic, error) {
 	text = strings.ToLower(text)
 	limit = min(max(limit, 1), MaxLimit)
-	names, err := t.findLive(text, limit)
+	matches := func(name string) bool {
+		rest, ok := strings.CutPrefix(name, prefix)
+		return ok && !strings.HasPrefix(rest, "$") && strings.Contains(strings.ToLower(rest), text)
+	}
+	names, err := t.findLive(matches, limit)
 	if err != nil {
 		return nil, err
 	}
 	looked := 0
-	for m := range t.b.Retained().Reporting(&err).Match("#", "") {
+	for m := range t.b.Retained().Reporting(&err).Match(prefix+"#", "") {
 		if looked++; looked > maxLooked || len(names) == limit {
 			break
 		}
-		if strings.Contains(strings.ToLower(m.Topic), text) && !slices.Contains(names, m.Topic) {
+		if matches(m.Topic) && !slices.Contains(names, m.Topic) {
 			names = append(names, m.Topic)
 		}
 	}
@@ -40,7 +49,7 @@ func (t *Tree) Find(text string, limit int) ([]Topic, error) {
 }
 
 // findLive returns the names of topics with messages, the newest first.
-func (t *Tree) findLive(text string, limit int) (names []string, err error) {
+func (t *Tree) findLive(matches func(string) bool, limit int) (names []string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.ask(time.Now()); err != nil || t.nodes.silent == nil {
@@ -48,7 +57,7 @@ func (t *Tree) findLive(text string, limit int) (names []string, err error) {
 	}
 	newest := t.nodes.silent.prev
 	for v, looked := newest, 0; looked < maxLooked && len(names) < limit; looked++ {
-		if name := v.node.name(); strings.Contains(strings.ToLower(name), text) {
+		if name := v.node.name(); matches(name) {
 			names = append(names, name)
 		}
 		if v = v.prev; v == newest {

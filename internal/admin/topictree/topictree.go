@@ -17,6 +17,7 @@ package topictree
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,9 +40,10 @@ var ErrClosed = errors.New("topictree: closed")
 
 // A Tree is the tree of topics. Any goroutine may use it.
 type Tree struct {
-	b    *broker.Broker
-	end  chan struct{} // closed by Close
-	feed sync.WaitGroup
+	b      *broker.Broker
+	filter string        // of the tap
+	end    chan struct{} // closed by Close
+	feed   sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
 	nodes  *nodes     // nil: nothing feeds the tree
@@ -51,6 +53,22 @@ type Tree struct {
 
 // New returns a Tree of the topics of a broker.
 func New(b *broker.Broker) *Tree { return &Tree{b: b, end: make(chan struct{})} }
+
+// OfTenants returns a Tree of the topics of all tenants, which the Tree of New does not count.
+func OfTenants(b *broker.Broker) *Tree {
+	t := New(b)
+	t.filter = broker.TenantRoot + "#"
+	return t
+}
+
+// Forget makes the tree begin again if it has topics below a prefix.
+func (t *Tree) Forget(prefix string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes != nil && t.nodes.find(strings.TrimSuffix(prefix, "/")) != nil {
+		t.nodes = newNodes(time.Now())
+	}
+}
 
 // Close ends the Tree.
 func (t *Tree) Close() {
@@ -72,7 +90,7 @@ func (t *Tree) ask(now time.Time) error {
 	if t.nodes != nil {
 		return nil
 	}
-	tap, err := t.b.Tap(broker.TapOptions{Payload: MaxPayload})
+	tap, err := t.b.Tap(broker.TapOptions{Filter: t.filter, Payload: MaxPayload})
 	if err != nil {
 		return err
 	}

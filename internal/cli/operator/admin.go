@@ -94,9 +94,9 @@ func addRole(cmd *cobra.Command, role *string, preset, usage string) {
 }
 
 func (t *target) addUser() *cobra.Command {
-	var role string
+	var role, tenant string
 	cmd := &cobra.Command{
-		Use:   "add NAME [--role ROLE]",
+		Use:   "add NAME [--role ROLE] [--tenant TENANT]",
 		Short: "Add an operator",
 		Long: `Add asks for a password of at least 8 characters. If standard input is not a
 terminal, its first line is the password.
@@ -108,16 +108,18 @@ A system user on the broker's host with the same name as an operator needs no pa
 			if err != nil {
 				return err
 			}
-			err = c.Do(cmd.Context(), http.MethodPost, "/accounts", nil, map[string]string{
-				"name": args[0], "password": string(password), "role": role,
-			}, nil)
-			if err != nil {
+			in := map[string]any{"name": args[0], "password": string(password), "role": role}
+			if cmd.Flags().Changed("tenant") {
+				in["tenant"] = tenant
+			}
+			if err := c.Do(cmd.Context(), http.MethodPost, "/accounts", nil, in, nil); err != nil {
 				return err
 			}
 			return t.report(cmd, &outcome{ID: args[0], Result: "added"})
 		}),
 	}
 	addRole(cmd, &role, string(accounts.Viewer), "the `ROLE`: viewer, operator or admin")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "confine the operator to this `TENANT`")
 	return cmd
 }
 
@@ -170,11 +172,13 @@ func (t *target) listUsers() *cobra.Command {
 		Short: "List the operators",
 		Args:  exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
-			return t.listAll(cmd, c, "/accounts", []string{"NAME", "ROLE", "SINCE"},
+			return t.listAll(cmd, c, "/accounts", []string{"NAME", "ROLE", "SINCE", tenantColumn},
 				func(item json.RawMessage) ([]cell, error) {
 					var a admin.Account
 					err := json.Unmarshal(item, &a)
-					return []cell{text(a.Name), text(string(a.Role)), day(a.Created)}, err
+					return []cell{
+						text(a.Name), text(string(a.Role)), day(a.Created), text(a.Tenant),
+					}, err
 				})
 		}),
 	}
@@ -182,6 +186,9 @@ func (t *target) listUsers() *cobra.Command {
 
 // day returns a cell for a date.
 func day(t time.Time) cell { return text(t.Local().Format(time.DateOnly)) }
+
+// tenantColumn is the last column of a list that listAll leaves out while it is empty.
+const tenantColumn = "TENANT"
 
 // listAll prints a short list, which the broker sends as a whole.
 func (t *target) listAll(
@@ -201,13 +208,20 @@ func (t *target) listAll(
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all.Items...)
 	}
-	tab := table{names: names}
-	for _, item := range all.Items {
-		cells, err := row(item)
-		if err != nil {
+	rows, last, tenants := make([][]cell, len(all.Items)), len(names)-1, false
+	for i, item := range all.Items {
+		var err error
+		if rows[i], err = row(item); err != nil {
 			return err
 		}
-		tab.add(cells...)
+		tenants = tenants || rows[i][last] != text("")
+	}
+	if names[last] == tenantColumn && !tenants {
+		names = names[:last]
+	}
+	tab := table{names: names}
+	for _, cells := range rows {
+		tab.add(cells[:len(names)]...)
 	}
 	return tab.print(cmd)
 }

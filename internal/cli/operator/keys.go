@@ -19,8 +19,9 @@ import (
 func (t *target) addKey() *cobra.Command {
 	var scopes []string
 	var days int
+	var tenant string
 	cmd := &cobra.Command{
-		Use:   "add NAME [--scope SCOPE]... [--days N]",
+		Use:   "add NAME [--scope SCOPE]... [--days N] [--tenant TENANT]",
 		Short: "Create an API key and print it once",
 		Long: `Add prints only the new key to standard output. The broker does not store the key
 itself, so it cannot be shown again. NAME describes what the key is for.
@@ -37,6 +38,9 @@ stands for all scopes with that prefix.`,
 			in := map[string]any{"name": args[0], "scopes": scopes}
 			if days > 0 {
 				in["expires"] = time.Now().AddDate(0, 0, days).UTC().Truncate(time.Second)
+			}
+			if cmd.Flags().Changed("tenant") {
+				in["tenant"] = tenant
 			}
 			var answer json.RawMessage
 			err := c.Do(cmd.Context(), http.MethodPost, "/keys", nil, in, &answer)
@@ -59,6 +63,7 @@ stands for all scopes with that prefix.`,
 	fs.StringSliceVar(&scopes, "scope", []string{"clients:read"},
 		"grant this `SCOPE`; may be repeated")
 	fs.IntVar(&days, "days", 0, "the key expires after `N` days; never by default")
+	fs.StringVar(&tenant, "tenant", "", "confine the key to this `TENANT`")
 	return cmd
 }
 
@@ -83,7 +88,7 @@ func (t *target) listKeys() *cobra.Command {
 		Args:  exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.listAll(cmd, c, "/keys",
-				[]string{"ID", "NAME", "OWNER", "SINCE", "ENDS", "SCOPES"},
+				[]string{"ID", "NAME", "OWNER", "SINCE", "ENDS", "SCOPES", tenantColumn},
 				func(item json.RawMessage) ([]cell, error) {
 					var k admin.Key
 					err := json.Unmarshal(item, &k)
@@ -97,7 +102,7 @@ func (t *target) listKeys() *cobra.Command {
 					}
 					return []cell{
 						text(k.ID), text(k.Name), text(k.Owner), day(k.Created), ends,
-						text(strings.Join(scopes, " ")),
+						text(strings.Join(scopes, " ")), text(k.Tenant),
 					}, err
 				})
 		}),

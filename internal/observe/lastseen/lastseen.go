@@ -54,7 +54,9 @@ func (l *Log) Find(text string, limit int) (found []timeline.Event) {
 
 // Returned reports whether the client of an event was accepted after it.
 func (l *Log) Returned(e *timeline.Event) bool {
-	f := timeline.Filter{Client: e.Client, Events: []reason.Event{reason.Connected}, After: e.Seq}
+	f := timeline.Filter{
+		Client: e.Client, Tenant: e.Tenant, Events: []reason.Event{reason.Connected}, After: e.Seq,
+	}
 	return e.Client != "" && len(l.timeline.Events(f, 1)) > 0
 }
 
@@ -103,11 +105,11 @@ func (l *Log) update() []timeline.Event {
 // Latest returns the first event of each client, within the limits. A client without an id of its
 // own counts by its user name and address.
 func Latest(all []timeline.Event) (latest []timeline.Event) {
-	seen, kept := map[[3]string]bool{}, map[reason.Event]int{}
+	seen, kept := map[[4]string]bool{}, map[reason.Event]int{}
 	for _, e := range all {
-		key := [3]string{e.Client}
+		key := [4]string{e.Tenant, e.Client}
 		if !hasOwnID(&e) {
-			key = [3]string{"", e.User, addressOf(&e)}
+			key = [4]string{e.Tenant, "", e.User, addressOf(&e)}
 		}
 		if !seen[key] && kept[e.Event] < limits[e.Event] {
 			latest = append(latest, e)

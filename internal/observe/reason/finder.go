@@ -76,6 +76,18 @@ func (f *Finder) OfDropFor(clientID string, cause broker.DropCause) *Reason {
 	return f.OfDrop(cause)
 }
 
+// TenantOfDrop returns the tenant of the client that broker.Events.Dropped names. That is the
+// tenant of the topic, unless a client of the broker itself uses it.
+func (f *Finder) TenantOfDrop(clientID, topic string) string {
+	name, _ := broker.SplitTenant(topic)
+	if name != "" && f.Broker != nil {
+		if _, ok := f.Broker.Session(clientID, broker.TenantPrefix(name)); !ok {
+			return ""
+		}
+	}
+	return name
+}
+
 var mailboxFull = Reason{
 	Event: Dropped, Cause: Word(broker.DropQueueFull),
 	Text: "the queue of the bridge or flow is full",

@@ -62,6 +62,25 @@ func OfDenial(a broker.Action, text, option, file string) *Reason {
 // Word returns the name of a cause as one word: "taken_over" for broker.EndTakenOver.
 func Word(cause fmt.Stringer) string { return strings.ReplaceAll(cause.String(), " ", "_") }
 
+// Plain returns a fixed text for the cause of an event. It is for the operators of tenants, since
+// the details may name the broker's files, addresses and backends.
+func Plain(e Event, cause string) string {
+	if e == Denied {
+		return "the rules do not allow it"
+	}
+	for i, text := range refusals {
+		if e == Refused && Word(broker.RefuseCause(i)) == cause {
+			return text
+		}
+	}
+	for i, text := range ends {
+		if e == Disconnected && Word(broker.EndCause(i)) == cause {
+			return text
+		}
+	}
+	return ""
+}
+
 // refusals has a text for each cause, for errors that say no more.
 var refusals = [broker.RefuseCauses]string{
 	broker.RefuseRate:        "too many connections from its address within a second",

@@ -31,7 +31,11 @@ func (t *Timeline) Observe(
 			t.note(c, find.OfThrottling(a, cause), "")
 		},
 		Dropped: func(clientID string, cause broker.DropCause, topic string) {
-			t.note(&broker.Client{ID: clientID}, find.OfDropFor(clientID, cause), topic)
+			c := broker.Client{ID: clientID}
+			if name := find.TenantOfDrop(clientID, topic); name != "" {
+				c.Tenant = &broker.Tenant{Name: name}
+			}
+			t.note(&c, find.OfDropFor(clientID, cause), topic)
 		},
 		Denied: func(a broker.Access) { t.denied(a, why) },
 		Panicked: func(c *broker.Client, _ any, _, _ []byte) {
@@ -59,14 +63,16 @@ var denials = func() (all [broker.Actions]reason.Reason) {
 // who identifies the client of an event. Events of one connection share it.
 type who struct {
 	id, user, listener string
+	tenant             string
 	addr               netip.AddrPort
 	other              string // an address that is not an IP address
 }
 
-func (w *who) size() int { return len(w.id) + len(w.user) + len(w.other) }
+func (w *who) size() int { return len(w.id) + len(w.user) + len(w.tenant) + len(w.other) }
 
 func describe(c *broker.Client) who {
 	w := who{id: clip(c.ID), user: clip(c.Username), listener: c.Listener}
+	w.tenant = clip(c.TenantName())
 	switch a := c.RemoteAddr.(type) {
 	case nil:
 	case *net.TCPAddr:
@@ -108,7 +114,15 @@ func (t *Timeline) keyOf(c *broker.Client) uint64 {
 	if a, ok := c.RemoteAddr.(*net.TCPAddr); ok && c.ID == "" {
 		return maphash.Bytes(t.seed, a.IP)
 	}
-	return maphash.String(t.seed, c.ID)
+	return t.key(c.ID, c.TenantName())
+}
+
+// key returns the key of a client id. Tenants may use the same ones.
+func (t *Timeline) key(id, tenant string) uint64 {
+	if tenant == "" {
+		return maphash.String(t.seed, id)
+	}
+	return maphash.Comparable(t.seed, [2]string{id, tenant})
 }
 
 // A happening is an event that may be added.

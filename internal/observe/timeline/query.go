@@ -1,7 +1,6 @@
 package timeline
 
 import (
-	"hash/maphash"
 	"time"
 
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -25,6 +24,7 @@ type Event struct {
 	// Long texts are shortened to 256 bytes. Empty texts are not known, or have no meaning for this
 	// event.
 	Client   string `json:"client"`
+	Tenant   string `json:"tenant,omitempty"` // of a refused client: the one that it has named
 	User     string `json:"user,omitempty"`
 	Address  string `json:"address,omitempty"`
 	Listener string `json:"listener,omitempty"`
@@ -44,6 +44,7 @@ type Event struct {
 // A Filter selects events. The zero value selects all.
 type Filter struct {
 	Client string         // the client id
+	Tenant string         // with Client, empty means a client that has none
 	Events []reason.Event // the kinds of events
 	Cause  string
 	After  uint64 // only events with a larger Seq
@@ -58,7 +59,7 @@ type selection struct {
 }
 
 func (t *Timeline) selects(f Filter) selection {
-	s := selection{Filter: f, key: maphash.String(t.seed, f.Client)}
+	s := selection{Filter: f, key: t.key(f.Client, f.Tenant)}
 	if len(f.Events) > 0 {
 		s.events = make(map[reason.Event]bool, len(f.Events))
 		for _, e := range f.Events {
@@ -71,7 +72,7 @@ func (t *Timeline) selects(f Filter) selection {
 func (s *selection) has(e *entry) bool {
 	return (s.Client == "" || e.key == s.key) && (s.events == nil || s.events[e.why.Event]) &&
 		(s.Cause == "" || e.why.Cause == s.Cause) && e.seq > s.After &&
-		(s.Before == 0 || e.seq < s.Before)
+		(s.Before == 0 || e.seq < s.Before) && (s.Tenant == "" || e.who.tenant == s.Tenant)
 }
 
 // chunk is how many events are looked at before the lock is released for a moment.
@@ -143,7 +144,7 @@ func events(entries []entry) []Event {
 			Seq: e.seq, ID: e.id, Event: e.why.Event, Time: time.Unix(0, e.last),
 			First: time.Unix(0, e.first), Count: e.count, Client: e.who.id, User: e.who.user,
 			Address: e.who.address(), Listener: e.who.listener, Topic: e.topic, Several: e.several,
-			Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
+			Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
 			Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
 		}
 	}

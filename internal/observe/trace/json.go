@@ -16,6 +16,7 @@ type object struct {
 	Event    string    `json:"event"`
 	Client   string    `json:"client,omitempty"`
 	User     string    `json:"user,omitempty"`
+	Tenant   string    `json:"tenant,omitempty"`
 	Address  string    `json:"address,omitempty"`
 	Listener string    `json:"listener,omitempty"`
 
@@ -72,7 +73,7 @@ func (r *Record) MarshalJSON() ([]byte, error) {
 	p := r.Party
 	o := object{
 		Number: r.Number, Time: r.Time, Event: r.Event.String(), Client: p.Client, User: p.User,
-		Listener: p.Listener,
+		Listener: p.Listener, Tenant: p.Tenant,
 	}
 	if p.Remote.IsValid() {
 		o.Address = p.Remote.String()

@@ -35,14 +35,17 @@ type recording struct {
 	// connections has the indexes in parties of the connections that go on
 	connections map[*broker.Client]uint32
 	// named has the index of the last Party with each client id
-	named map[string]uint32
+	named map[identity]uint32
 	// ids are the ids of selected clients, for Dropped. There are at most mostIDs.
-	ids   map[string]struct{}
+	ids   map[identity]struct{}
 	frame []byte // buffer for packet
 	// lent has the indexes in parties of those that other machines have seen, see Take
 	lent map[string][]uint32
 	head [headerSize]byte
 }
+
+// identity names a client. Tenants may use the same ids.
+type identity struct{ id, tenant string }
 
 // mostIDs is the number of clients of whom a trace records drops, if it selects clients by user
 // name or address.
@@ -52,6 +55,7 @@ const mostIDs = 10_000
 type Party struct {
 	Client    string
 	User      string
+	Tenant    string `json:",omitempty"` // empty in the trace of a tenant
 	Listener  string
 	Version   mqtt.Version
 	Remote    netip.AddrPort // invalid for a Unix socket
@@ -78,6 +82,7 @@ func (t *recording) tracer() *broker.Tracer {
 		Dropped: t.dropped,
 	}
 	if filter := t.request.Topic; filter != "" {
+		filter = broker.TenantPrefix(t.request.Tenant) + filter
 		tr.Concerns = func(name []byte) bool { return topic.Match(filter, name) }
 	}
 	return tr
@@ -164,8 +169,8 @@ func (t *recording) finishLocked(why End) {
 
 // forget empties what only a trace that goes on needs.
 func (t *recording) forget() {
-	t.connections, t.named = make(map[*broker.Client]uint32), make(map[string]uint32)
-	t.ids, t.frame = make(map[string]struct{}), nil
+	t.connections, t.named = make(map[*broker.Client]uint32), make(map[identity]uint32)
+	t.ids, t.frame = make(map[identity]struct{}), nil
 }
 
 // clear forgets the records. It is called once, after finish.
@@ -185,7 +190,7 @@ func (t *recording) info() Info {
 		Packets: t.packets, Records: t.pages.count, Bytes: t.pages.used,
 	}
 	if t.end != "" {
-		i.Deleted = t.endedAt.Add(keptFor)
+		i.Deleted = t.endedAt.Add(t.keptFor())
 	}
 	return i
 }
@@ -196,10 +201,11 @@ func (t *recording) selectsClient(c *broker.Client) bool {
 		return false
 	}
 	if t.request.User != "" || t.request.Address != "" {
+		who := identity{c.ID, c.TenantName()}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if _, known := t.ids[c.ID]; !known && t.end == "" && len(t.ids) < mostIDs {
-			t.ids[c.ID] = struct{}{}
+		if _, known := t.ids[who]; !known && t.end == "" && len(t.ids) < mostIDs {
+			t.ids[who] = struct{}{}
 			t.hold(idCost + len(c.ID))
 		}
 	}
@@ -244,18 +250,16 @@ func (t *recording) connection(p *broker.Traced) uint32 {
 	i, seen := t.connections[c]
 	if seen {
 		// the broker may change them until the client is accepted
-		if old := t.parties[i]; old.Client != c.ID || old.User != c.Username {
+		old, tenant := t.parties[i], t.shown(c.TenantName())
+		if old.Client != c.ID || old.User != c.Username || old.Tenant != tenant {
 			changed := *old
-			changed.Client, changed.User = c.ID, c.Username
+			changed.Client, changed.User, changed.Tenant = c.ID, c.Username, tenant
 			i = t.join(&changed)
 			t.connections[c] = i
 		}
 		return i
 	}
-	party := &Party{
-		Client: c.ID, User: c.Username, Listener: c.Listener, stream: uint32(len(t.parties)),
-		Remote: addressOf(c.RemoteAddr), Local: addressOf(c.LocalAddr),
-	}
+	party := t.partyOf(c)
 	i = t.join(party)
 	t.connections[c] = i
 	if connect, ok := p.Packet.(*mqtt.Connect); ok {
@@ -283,21 +287,23 @@ const (
 func (t *recording) join(p *Party) uint32 {
 	i := uint32(len(t.parties))
 	t.parties = append(t.parties, p)
-	t.named[p.Client] = i
+	t.named[identity{p.Client, p.Tenant}] = i
 	t.hold(partyCost + len(p.Client) + len(p.User))
 	return i
 }
 
-// party returns the index of a client from which there may be no packet. c may be nil.
-func (t *recording) party(id string, c *broker.Client) uint32 {
+// party returns the index of a client from which there may be no packet: of c or, if
+// that is nil, of who.
+func (t *recording) party(who identity, c *broker.Client) uint32 {
 	if i, seen := t.connections[c]; seen {
 		return i
 	}
-	p := &Party{Client: id, stream: uint32(len(t.parties))}
+	p := &Party{Client: who.id, Tenant: t.shown(who.tenant), stream: uint32(len(t.parties))}
 	if c != nil {
-		p.User, p.Listener, p.Remote = c.Username, c.Listener, addressOf(c.RemoteAddr)
+		p = t.partyOf(c)
 	}
-	if i, seen := t.named[id]; seen && (c == nil || t.parties[i].Remote == p.Remote) {
+	i, seen := t.named[identity{p.Client, p.Tenant}]
+	if seen && (c == nil || t.parties[i].Remote == p.Remote) {
 		return i
 	}
 	return t.join(p)
@@ -305,6 +311,7 @@ func (t *recording) party(id string, c *broker.Client) uint32 {
 
 // event records something that is no packet.
 func (t *recording) event(e Event, party uint32, code byte, topic, text string) {
+	topic = t.unmount(topic)
 	topic = topic[:min(len(topic), math.MaxUint16)] // a refused one may be longer
 	text = text[:min(len(text), mostText)]
 	body := binary.LittleEndian.AppendUint16([]byte{code}, uint16(len(topic)))
@@ -326,17 +333,17 @@ func (t *recording) gone(c *broker.Client, cause error) {
 	if t.end != "" || !seen && t.request.Topic != "" {
 		return // a trace of messages has only the connections on which there were some
 	}
-	t.event(event, t.party(c.ID, c), 0, "", why(cause).Text)
+	t.event(event, t.party(identity{}, c), 0, "", t.textOf(why(cause)))
 	delete(t.connections, c)
 }
 
 // denied is the Tracer's Denied.
 func (t *recording) denied(a broker.Access) {
-	text := t.o.Why(a).Text
+	text := t.textOf(t.o.Why(a))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.end == "" {
-		t.event(EventDenied, t.party(a.Client.ID, a.Client), byte(a.Action), string(a.Topic), text)
+		t.event(EventDenied, t.party(identity{}, a.Client), byte(a.Action), string(a.Topic), text)
 	}
 }
 
@@ -345,14 +352,18 @@ func (t *recording) dropped(id string, cause broker.DropCause, topic string) {
 	if t.request.Client != "" && id != t.request.Client {
 		return
 	}
+	who := identity{id, t.o.Reasons.TenantOfDrop(id, topic)}
+	if t.request.Tenant != "" && who.tenant != t.request.Tenant {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.request.User != "" || t.request.Address != "" {
-		if _, selected := t.ids[id]; !selected {
+		if _, selected := t.ids[who]; !selected {
 			return
 		}
 	}
 	if t.end == "" {
-		t.event(EventDropped, t.party(id, nil), byte(cause), topic, t.o.Reasons.OfDrop(cause).Text)
+		t.event(EventDropped, t.party(who, nil), byte(cause), topic, t.o.Reasons.OfDrop(cause).Text)
 	}
 }

@@ -55,6 +55,8 @@ func (r *Record) line() string {
 // name returns the client id or, if it is not known, the address.
 func (p *Party) name() string {
 	switch {
+	case p.Client != "" && p.Tenant != "":
+		return p.Client + "@" + p.Tenant
 	case p.Client != "":
 		return p.Client
 	case p.Remote.IsValid():

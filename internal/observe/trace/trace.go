@@ -50,6 +50,8 @@ type Request struct {
 	// Topic is a topic filter. The trace then has only messages to these topics, and no other
 	// packets. The mount point of a listener is a part of the topic.
 	Topic string `json:"topic,omitempty"`
+	// Tenant makes it a trace of this tenant's clients. Topic is then without the tenant's prefix.
+	Tenant string `json:"tenant,omitempty"`
 
 	// The trace ends when it reaches one of these limits. Zero means the default. MaxPackets has
 	// none.
@@ -75,6 +77,9 @@ func (r *Request) setDefaults() error {
 	r.MaxSeconds = cmp.Or(r.MaxSeconds, DefaultSeconds)
 	if _, err := parseNetwork(r.Address); err != nil {
 		return &RequestError{"address", "not an IP address or network"}
+	}
+	if r.Tenant != "" && !broker.ValidTenant(r.Tenant) {
+		return &RequestError{"tenant", "not the name of a tenant"}
 	}
 	if r.Topic != "" {
 		if err := topic.ValidFilter(r.Topic); err != nil {
@@ -129,9 +134,9 @@ func addressOf(a net.Addr) netip.AddrPort {
 // selector returns the function that decides whether a client belongs to the trace.
 func (r *Request) selector() func(c *broker.Client) bool {
 	network, _ := parseNetwork(r.Address) // setDefaults has checked it
-	client, user := r.Client, r.User
+	client, user, tenant := r.Client, r.User, r.Tenant
 	return func(c *broker.Client) bool {
-		return (client == "" || c.ID == client) &&
+		return (client == "" || c.ID == client) && (tenant == "" || c.TenantName() == tenant) &&
 			(user == "" || c.HasUsername && c.Username == user) &&
 			(!network.IsValid() || network.Contains(addressOf(c.RemoteAddr).Addr()))
 	}

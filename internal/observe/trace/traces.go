@@ -1,7 +1,9 @@
 package trace
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -87,6 +89,12 @@ func (s *Traces) Close(context.Context) error {
 func (s *Traces) Begin(r Request) (Info, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r.Tenant != "" {
+		if r.MaxBytes > tenantBytes {
+			return Info{}, &RequestError{"max_bytes", fmt.Sprint("more than ", tenantBytes)}
+		}
+		r.MaxBytes = min(cmp.Or(r.MaxBytes, tenantBytes), s.memory.limit.Load()/(2*mostOfTenants))
+	}
 	if r.MaxBytes == 0 {
 		r.MaxBytes = min(DefaultBytes, s.memory.limit.Load()/4)
 	}
@@ -99,13 +107,15 @@ func (s *Traces) Begin(r Request) (Info, error) {
 	if s.memory.used.Load()+pageSize > s.memory.limit.Load() || len(s.all) == mostTraces {
 		return Info{}, ErrNoRoom
 	}
-	t := newRecording(s.last+1, r, s)
+	t := newRecording(s.nextID(r.Tenant), r, s)
 	stop, err := s.o.Broker.Trace(t.tracer())
 	if err != nil {
 		return Info{}, err
 	}
-	s.last++
-	s.all[s.last] = t
+	if r.Tenant == "" {
+		s.last = t.id
+	}
+	s.all[t.id] = t
 	s.running.Go(func() { s.run(t, stop) })
 	return t.info(), nil
 }
@@ -123,7 +133,7 @@ func (s *Traces) run(t *recording, stop func()) {
 	}
 	stop()
 	close(t.stopped)
-	timer.Reset(keptFor)
+	timer.Reset(t.keptFor())
 	select {
 	case <-timer.C:
 	case <-t.deleted:
@@ -142,6 +152,7 @@ func (s *Traces) List() []Info {
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.all))) {
 		all = append(all, s.all[id].info())
 	}
+	slices.SortStableFunc(all, func(a, b Info) int { return b.Began.Compare(a.Began) })
 	return all
 }
 
