@@ -60,7 +60,7 @@ var features = []func(*services) part.Part{
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys,
 		})
 	},
-	func(v *services) part.Part { return limit.New(v.broker, v.rules) },
+	func(v *services) part.Part { return limit.New(v.broker, v.rules, v.tenants) },
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }

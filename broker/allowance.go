@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,12 @@ import (
 type Limiter interface {
 	// Allowance returns the limits of a client that has logged in, or nil. It must not wait.
 	Allowance(c *Client, mountPoint string) Allowance
+	// Quota returns what limits the retained messages and queues of a client, or nil. The client
+	// has an Allowance, or has left. It may wait only for a Partial client with a tenant.
+	Quota(ctx context.Context, c *Client) Quota
+	// TenantQuota is Quota for any client of a tenant and a listener, which may be "". It must not
+	// wait, so the Quota may not be known yet.
+	TenantQuota(tenant, listener string) (q Quota, known bool)
 }
 
 // An Allowance has the limits of one session, from a login until the next one. Any goroutine may
@@ -64,11 +71,13 @@ const (
 // allowed is the Allowance of a session.
 type allowed struct {
 	Allowance
-	client *Client
-	caps   [caps]int64
-	told   [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
-	wakes  atomic.Bool           // a timer will send what waits
-	wait   time.Duration         // until the next PUBLISH may be handled; only the reader uses it
+	client  *Client
+	quota   Quota   // may be nil
+	refused *Demand // see stillRefuses; only the reader uses it
+	caps    [caps]int64
+	told    [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
+	wakes   atomic.Bool           // a timer will send what waits
+	wait    time.Duration         // until the next PUBLISH may be handled; only the reader uses it
 }
 
 // allowance may return nil.
@@ -81,7 +90,7 @@ func (b *Broker) allowance(c *Client, mountPoint string) *allowed {
 	if found == nil {
 		return nil
 	}
-	a := &allowed{Allowance: found, client: c}
+	a := &allowed{Allowance: found, client: c, quota: l.Quota(b.ctx, c)}
 	for k := range caps {
 		a.caps[k] = a.Cap(k)
 	}

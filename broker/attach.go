@@ -75,6 +75,7 @@ func (b *Broker) attach(
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
 	sub.allow(a)
+	b.ledger.doubt(sub)
 	cfg := c.sessionConfig(at)
 	cfg.Queue = sub.queueLimit(b.options.Load())
 	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will
@@ -363,6 +364,7 @@ func (b *Broker) endSession(sub *subscriber) {
 	b.registry.remove(sub)
 	sub.leavePlace(b)
 	sub.allow(nil)
+	b.ledger.forget(sub)
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil
@@ -447,6 +449,7 @@ func (b *Broker) feedSession(s store.Session) error {
 	left.moving.Store(b.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
+	b.ledger.doubt(sub)
 	for _, f := range s.Subscriptions {
 		b.subscribe(sub, f)
 	}

@@ -291,7 +291,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 				cur.Back(m.Topic)
 				return false
 			}
-			bt.enqueue(c.sub, d, 0)
+			bt.enqueueRetained(c.sub, d)
 			continue
 		}
 		full := c.Load() >= min(backlogBuffer, bt.maxBuffered())
@@ -409,7 +409,7 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 			more = goesOn && (ok || c.fetchRest(cur, bt.now.Add(restLookup)))
 			for _, r := range found {
 				if qos, ok := c.wants(bt, cur, r); ok && qos > 0 {
-					bt.enqueue(c.sub, cur.delivery(r.message, qos), 0)
+					bt.enqueueRetained(c.sub, cur.delivery(r.message, qos))
 				}
 			}
 			clear(found)

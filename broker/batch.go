@@ -306,6 +306,10 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	}
 	bt.number(sub.ref().Shard())
 	bt.stage().Enqueue(sub.ref(), d, limit)
+	if d.Message.Topic[0] == TenantRoot[0] {
+		bt.commit.books = true
+		bt.b.ledger.queue(sub, d.Message, 1, 1)
+	}
 	bt.commit.mailboxes = bt.commit.mailboxes || box != nil
 	bt.commit.queued = append(bt.commit.queued, sub)
 }

@@ -42,6 +42,7 @@ type Broker struct {
 	sweep         sweep
 	orphanQueue   orphanQueue
 	trims         trims
+	ledger        ledger
 	wheel         keepAliveWheel
 	handshakeRoom handshakeRoom
 	engine        netio.Engine
@@ -139,6 +140,7 @@ func (b *Broker) Start(o Options) error {
 			b.catchUp(pending)
 		}
 	}
+	b.MeasureQueues()
 	b.wg.Add(4)
 	go b.runOrphans()
 	go b.runTimers()

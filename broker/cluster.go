@@ -268,6 +268,7 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 // one may wait for the store.
 func (b *Broker) gainShard(shard byte, epoch uint64) {
 	b.cluster.shards.gain(shard)
+	b.bookShard(shard, true)
 	b.cluster.gained.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
 	b.cluster.loading.end(shard)
@@ -366,6 +367,7 @@ func (b *Broker) loseShard(shard byte) {
 	b.cluster.shards.lose(shard)
 	b.cluster.loading.end(shard)
 	b.cluster.Lost(shard)
+	b.bookShard(shard, false)
 	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 {
 			continue

@@ -31,6 +31,7 @@ type commit struct {
 	acks      []ack
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
+	books     bool             // the ledger may count some of their messages
 	trims     []*subscriber    // those that get a message with slack: see addSlack
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver
@@ -200,6 +201,9 @@ func (cm *commit) release(bt *batch) {
 		cm.err = moved(cm.err)
 	}
 	cm.journeys = endJourneys(cm.journeys, cm.err)
+	if cm.books {
+		cm.bookQueues()
+	}
 	if cm.err == nil && len(cm.staged) > 0 {
 		staged := cm.staged
 		cm.staged = nil
@@ -277,6 +281,7 @@ func (cm *commit) reportDrops() {
 		switch {
 		case cmd.Dropped:
 			m := cmd.Delivery.Message
+			sub.overflowed(cm.b)
 			drop(cm.b, sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && cmd.Delivery.Group != "" && !cm.repeats(cmd):
 			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
@@ -297,7 +302,7 @@ func (cm *commit) free() {
 	cm.queued = cm.queued[:0]
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
-	cm.staged, cm.arrival, cm.trims = nil, nil, nil
+	cm.staged, cm.arrival, cm.trims, cm.books = nil, nil, nil, false
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
 	cm.failed.Store(nil)

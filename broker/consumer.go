@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -181,6 +182,9 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			return errNoRoomForMessage
 		}
 		if !taken {
+			if err := bt.limitProgram(); err != nil {
+				return errors.New(err.Error()) // QuotaExceeded would make others wait for this tenant
+			}
 			accepted = append(accepted, bt.kept())
 		}
 	}

@@ -394,6 +394,9 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 		bt.packet(c, &bt.ack)
 		return false
 	}
+	if c.client.Tenant != nil && d.State == store.Queued {
+		c.b.ledger.queue(c.sub, d.Message, -1, 0)
+	}
 	sent := c.forward(bt, d)
 	if !sent || d.QoS == 0 {
 		bt.stage().Settle(c.sub.ref(), d.Ordinal)

@@ -126,6 +126,11 @@ func (bt *batch) publishFrom(from Source, m store.Message) error {
 	if from.Origin != store.OriginWill && bt.b.fullMailboxes.Load() > 0 && bt.b.overflows(bt) {
 		return errNoRoomForMessage
 	}
+	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
+		if err := bt.limitProgram(); err != nil {
+			return err
+		}
+	}
 	bt.message.unstored = !bt.b.mayDefer(bt)
 	bt.b.publish(bt)
 	return nil
@@ -142,7 +147,7 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 	if m.Accepted == 0 {
 		m.Accepted = bt.date
 	}
-	if bt.o.KeepAddresses && m.Address == nil {
+	if bt.keepsAddress(m.Retain) && m.Address == nil {
 		m.Address = bt.addressOf(from.Client)
 	}
 	bt.addAttributes(&m, from.Client)

@@ -120,6 +120,7 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
 	m.shards.join()
+	b.ledger.foreign = store.AllShards
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
 	m.keyed, _ = c.(keyedRouter)

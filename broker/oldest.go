@@ -159,6 +159,8 @@ func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sy
 			committed.Add(1)
 			bt.commit.then = func(error) { committed.Done() }
 		}
+		sub.overflowed(b)
+		b.ledger.queue(sub, d.Message, -1, 0)
 		drop(b, sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 	}
 	return true

@@ -113,6 +113,9 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 		return false, errSendAgain
 	}
 	if a := c.sub.allowed.Load(); a != nil {
+		if bt.round != nil && c.mayAsk(a, bt) {
+			return false, errMayWait
+		}
 		if refused, err = c.pace(a, bt, len(frame)); err != nil {
 			return false, err
 		}
@@ -152,6 +155,11 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 		}
 	case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
 		return errSendAgain
+	case c.overQuota(bt):
+		if c.version < mqtt.V5 {
+			c.unanswered = true
+			return nil
+		}
 	default:
 		code = c.route(bt)
 	}
@@ -412,7 +420,8 @@ var errSendAgain = fmt.Errorf("there is room again for the messages that were re
 
 // mustRepeat reports whether there is room again for messages that got no acknowledgement.
 func (c *conn) mustRepeat() bool {
-	return c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0
+	return c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0 &&
+		!c.sub.allowed.Load().stillRefuses()
 }
 
 func (c *conn) handlePing(frame []byte, bt *batch) error {

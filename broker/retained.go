@@ -14,6 +14,7 @@ type retainedMessage struct {
 	// itself
 	serial uint64
 	stale  atomic.Bool // the message was replaced or cleared
+	booked kinds       // of the accounts that count it; the lock of the ledger guards it
 }
 
 // retain makes m the retained message of its topic. An empty payload clears the retained message
@@ -47,6 +48,8 @@ func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed 
 	}
 	b.counters.countRetained(m, 1)
 	b.mode.retained(b, m.Topic)
+	b.book(old)
+	b.book(fresh)
 	return fresh, true
 }
 
@@ -97,6 +100,15 @@ func (b *Broker) feedRetained(m *store.Message) error {
 // dropRetained removes the retained message m from the tree and the store. It does nothing, and
 // returns false, if m is not the retained message of its topic any more.
 func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
+	ok := b.forgetRetained(m)
+	if ok && !isSys([]byte(m.Topic)) {
+		bt.retain(&store.Message{Topic: m.Topic}, nil)
+	}
+	return ok
+}
+
+// forgetRetained is like dropRetained, but changes only the tree.
+func (b *Broker) forgetRetained(m *store.Message) bool {
 	old, ok := b.retained.DeleteFunc(m.Topic, func(there *retainedMessage) bool {
 		return there.message == m
 	})
@@ -106,9 +118,7 @@ func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
 	old.stale.Store(true)
 	b.counters.countRetained(m, -1)
 	b.mode.retained(b, m.Topic)
-	if !isSys([]byte(m.Topic)) {
-		bt.retain(&store.Message{Topic: m.Topic}, nil)
-	}
+	b.book(old)
 	return true
 }
 
@@ -122,6 +132,7 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 	b.sweep.note(m)
 	b.counters.countRetained(m, 1)
 	b.mode.retained(b, m.Topic)
+	b.book(fresh)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(m, fresh)
 	}

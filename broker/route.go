@@ -64,7 +64,7 @@ func (bt *batch) lend(s *store.Message) {
 	if m.hasExpiry {
 		s.Expires = s.Accepted + 1000*int64(m.expiry)
 	}
-	if bt.o.KeepAddresses {
+	if bt.keepsAddress(m.retain) {
 		s.Address = bt.addressOf(m.publisher)
 	}
 	bt.addAttributes(s, m.publisher)
@@ -202,11 +202,17 @@ func (b *Broker) mustStore(bt *batch) bool {
 	if m.retain && len(m.payload) > 0 && !isSys(m.topic) {
 		return true
 	}
+	return b.hasStoredMatch(bt, func(*subscriber) bool { return true })
+}
+
+// hasStoredMatch reports whether bt.message would be queued for a stored session that counts.
+func (b *Broker) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
+	m := &bt.message
 	bt.matches.Reset()
 	b.match(bt)
 	stored := func(s topic.Subscription[*subscriber]) bool {
 		return s.Key.ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
-			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS)
+			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS) && counts(s.Key)
 	}
 	for _, g := range bt.matches.Groups {
 		if s, ok := pick(g); ok && stored(s) {
@@ -365,6 +371,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	if !stored {
 		return t.send(bt, d)
+	}
+	if m.topic[0] == TenantRoot[0] && bt.refusesDelivery(sub) {
+		return DropQueueFull
 	}
 	d.Message = bt.kept()
 	bt.enqueue(sub, *d, s.Options)

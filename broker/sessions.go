@@ -355,17 +355,18 @@ func (s Session) ClearQueue() (n int, err error) {
 			return n, err
 		}
 		after = some[len(some)-1].Ordinal
-		n += s.b.settleQueued(s.sub.ref(), some)
+		n += s.b.settleQueued(s.sub, some)
 	}
 }
 
 // settleQueued removes those of the deliveries that were not sent. It returns how many.
-func (b *Broker) settleQueued(ref store.Ref, some []store.Delivery) (n int) {
+func (b *Broker) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	for i := range some {
 		if some[i].State == store.Queued {
-			bt.stage().Settle(ref, some[i].Ordinal)
+			bt.stage().Settle(sub.ref(), some[i].Ordinal)
+			b.ledger.queue(sub, some[i].Message, -1, 0)
 			n++
 		}
 	}

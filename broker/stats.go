@@ -257,8 +257,8 @@ func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T
 	if t := to.tally(); t != nil {
 		t.Out.Dropped.Add(1)
 	}
-	if a := to.allowed.Load(); a != nil && cause == DropQueueFull {
-		a.overflowed(b.options.Load(), to)
+	if cause == DropQueueFull && to.ref() == 0 { // a stored queue may also be over its Quota
+		to.overflowed(b)
 	}
 	loseFrom(b, to.key, cause, topic, from)
 }

@@ -40,14 +40,19 @@ func (s *sweep) expect(date int64) {
 }
 
 // sweepRetained removes expired retained messages, to save memory, at most once in RetainedSweep.
-// Clients do not get expired messages, even before they are removed.
+// Clients do not get expired messages, even before they are removed. While accounts count
+// messages, it runs as often as a twentieth of a processor allows, up to once a second.
 func (b *Broker) sweepRetained() {
 	defer b.wg.Done()
 	t := time.NewTimer(never)
 	defer t.Stop()
+	var took time.Duration
 	for last := time.Now(); ; {
 		t.Stop()
 		every, soonest := b.options.Load().RetainedSweep, b.sweep.soonest.Load()
+		if often := max(time.Second, 20*took); b.ledger.used.Load() && (every <= 0 || often < every) {
+			every = often
+		}
 		if every > 0 && soonest != math.MaxInt64 {
 			now, date := b.now()
 			t.Reset(max(every-now.Sub(last), time.UnixMilli(soonest).Sub(time.UnixMilli(date))))
@@ -55,6 +60,7 @@ func (b *Broker) sweepRetained() {
 		select {
 		case last = <-t.C:
 			b.removeExpired()
+			took = time.Since(last)
 		case <-b.sweep.kick:
 		case <-b.ctx.Done():
 			return
@@ -66,12 +72,16 @@ func (b *Broker) removeExpired() {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	b.sweep.soonest.Store(math.MaxInt64)
-	b.retained.Match("#", func(r *retainedMessage) bool {
-		if m := r.message; b.expired(m, bt.date) {
-			b.dropRetained(bt, m)
-		} else if m.Expires != 0 {
+	owned, version := b.Shards()
+	b.eachRetained(func(r *retainedMessage) {
+		switch m := r.message; {
+		case m.Expires == 0:
+		case !b.expired(m, bt.date):
 			b.sweep.expect(b.expires(m, bt.date))
+		case version == 0 || owned.Has(store.ShardOf(m.Topic)):
+			b.dropRetained(bt, m)
+		default:
+			b.forgetRetained(m)
 		}
-		return true
 	})
 }

@@ -76,7 +76,14 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 	case v.b.refuses(bt) || v.b.Stalled() != nil:
 		err = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
 	default:
-		v.b.publish(bt)
+		if a != nil && a.quota != nil {
+			err = a.quota.Take(bt.demand(a.quota, v.b.Retained().Get))
+		}
+		if err == nil {
+			v.b.publish(bt)
+		} else {
+			a.tell(bt.o, bt.second, ActionPublish, err)
+		}
 	}
 	if bt.commit == nil && len(bt.parcels) == 0 {
 		done <- err

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -62,6 +63,10 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 		return nil, l.denial(a)
 	}
 	p := &w.Properties
+	var address *netip.Addr
+	if ip := c.client.IP(); w.Retain && ip.IsValid() && c.b.ledger.kindsFor(w.Topic).has(ByAddress) {
+		address = new(ip)
+	}
 	return &will{
 		client: c.client,
 		Will: store.Will{
@@ -70,6 +75,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 				Properties: p.AppendForwarded(nil),
 				ClientID:   c.client.ID, Username: c.client.Username,
 				Listener: c.client.StoredListener(), QoS: w.QoS, Retain: w.Retain,
+				Address: address,
 			},
 			Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
 		},
@@ -120,10 +126,11 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	publish(bt)
 }
 
-// mayBlockOn reports whether an Interceptor may wait when it is asked about a will.
+// mayBlockOn reports whether an Interceptor or the Limiter may wait when it is asked about a will.
 func (b *Broker) mayBlockOn(w *will) bool {
 	m := w.Message
-	return b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties))
+	return b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties)) ||
+		b.quotaMayWait(w)
 }
 
 // acceptWill asks the hooks about a will, which may be nil. It returns the message that must be
@@ -153,6 +160,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	if taken || err != nil {
 		return nil // a refusal is counted already, and the client has gone
 	}
+	bt.limitWill(w.client)
 	return bt.kept()
 }
 

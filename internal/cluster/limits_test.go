@@ -3,8 +3,12 @@
 package cluster_test
 
 import (
+	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -28,4 +32,75 @@ func TestNodesCountConnectionsTogether(t *testing.T) {
 	testenv.Until(t, "another node refuses", answers(mqtt.QuotaExceeded))
 	_ = first.Close()
 	testenv.Until(t, "it accepts again", answers(mqtt.Success))
+}
+
+func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
+	t.Parallel()
+	for _, cache := range []string{"64000000", "0"} {
+		t.Run("cache "+cache, func(t *testing.T) {
+			t.Parallel()
+			a, b, c := three(t, append([]string{"cluster_retained_cache " + cache}, withTenants...)...)
+			a.addTenant("acme", "limit per=tenant retained=20 stored=10k")
+			pub := a.member("acme", mqtt.Connect{ClientID: "pub"})
+			var burst []mqtt.Packet
+			for i := range map[string]int{"0": 20, "64000000": 30}[cache] {
+				p := toRetain(fmt.Sprintf("%02d", i), 100-prefixSize-2)
+				p.PacketID, burst = uint16(100+i), append(burst, p)
+			}
+			pub.Send(burst...)
+			for i := range burst {
+				if code := servertest.Expect[*mqtt.Ack](pub).Reason; code.Failed() != (i >= 20) {
+					t.Fatalf("message %d of a burst: %v", i, code)
+				}
+			}
+			refuses := func(m *machine) {
+				t.Helper()
+				other := m.member("acme", mqtt.Connect{ClientID: "other"})
+				testenv.Until(t, "a node refuses", func() bool {
+					defer retains(t, other, "new", 0, true)
+					return other.PublishPacket(*toRetain("new", 1)) == mqtt.QuotaExceeded
+				})
+				for i := range 20 {
+					retains(t, other, fmt.Sprintf("%02d", i), 100-prefixSize-2, true)
+				}
+			}
+			refuses(b)
+			awaitStored(t, "acme", 2000, a, b, c)
+
+			for i := range 8 {
+				a.offline("acme", fmt.Sprint("stored", i))
+			}
+			payload := strings.Repeat("x", 1000-prefixSize-1)
+			testenv.Until(t, "a message is accepted",
+				func() bool { return !pub.Publish("q", payload, 1).Failed() })
+			var stored int64 // each session that lacks the message has counted a drop
+			for _, m := range []*machine{a, b, c} {
+				stored -= 1000 * int64(m.Broker().Stats().Dropped[broker.DropQueueFull])
+			}
+			awaitStored(t, "acme", stored+10_000, a, b, c)
+			c.stop()
+			awaitStored(t, "acme", stored+10_000, a, b)
+			refuses(a)
+			pub = b.member("acme", mqtt.Connect{ClientID: "late"})
+			testenv.Until(t, "a message is refused",
+				func() bool { return pub.Publish("q", payload, 1) == mqtt.QuotaExceeded })
+		})
+	}
+}
+
+func TestNodesCountTheConnectionsOfATenant(t *testing.T) {
+	t.Parallel()
+	a, b, _ := three(t, withTenants...)
+	a.addTenant("acme", "limit per=tenant connections=1")
+	a.member("acme", mqtt.Connect{ClientID: "first"})
+	testenv.Until(t, "another node refuses", func() bool {
+		conn, ack := servertest.Connect(t, servertest.Addr(filepath.Join(b.dir, "tenants")),
+			mqtt.Connect{
+				Version: mqtt.V5, ClientID: "second", CleanStart: true, Username: "ann@acme",
+				HasUsername: true, Password: []byte("secret"), HasPassword: true,
+			})
+		_ = conn.TrySend(&mqtt.Disconnect{})
+		_, _ = conn.TryReceive() // the end, after which it does not count
+		return ack.Reason == mqtt.QuotaExceeded
+	})
 }

@@ -17,16 +17,18 @@ import (
 // maxShared is how many buckets a node tells the others about: those that it uses most.
 const maxShared = 10_000
 
-// usage has the part of its limit that a node uses or wants of each bucket, by key.
+// usage has the part of its limit that a node uses or wants of each bucket, by key. It also has
+// the value of each tally.
 type usage = map[uint64]float64
 
 // sharing is what the nodes know of each other. A node that does not answer uses nothing.
 type sharing struct {
-	machines *fanout.Machines
-	question *fanout.Question[struct{}, usage]
-	last     time.Time // of exchange
-	own      atomic.Pointer[usage]
-	others   atomic.Pointer[map[uint64][]float64] // in ascending order
+	machines  *fanout.Machines
+	question  *fanout.Question[struct{}, usage]
+	last      time.Time // of exchange
+	clustered atomic.Bool
+	own       atomic.Pointer[usage]
+	others    atomic.Pointer[map[uint64][]float64] // in ascending order
 }
 
 func (s *sharing) join(m *fanout.Machines) {
@@ -54,6 +56,7 @@ func (l *Limiter) exchange(now time.Time) {
 		return
 	}
 	own := l.measure(now)
+	addTallies(own, l.broker.Accounts())
 	l.own.Store(&own)
 	l.ask()
 }

@@ -4,7 +4,9 @@
 // one user, address or tenant share buckets. No message waits for another node: the nodes tell each
 // other once a second what they use (cluster.go).
 //
-// The lock order is allowance, Limiter, bucket.
+// The broker counts what is stored, and asks a quota whether more fits (quota.go).
+//
+// The lock order is allowance, Limiter, bucket. That of recent is taken before the broker's ledger.
 package limit
 
 import (
@@ -29,6 +31,8 @@ type Limiter struct {
 	limited atomic.Pointer[func(*broker.Client, string, error)] // the broker's event
 	tending part.Periodic
 	sharing
+	recent recent
+	absent absent
 
 	mu      sync.Mutex
 	buckets map[uint64]*bucket
@@ -37,12 +41,14 @@ type Limiter struct {
 	timed   map[*allowance]bool // connected clients with a subscription_time
 }
 
-// New returns the Limiter of a server.
-func New(b *broker.Broker, rules *acl.Authorizer) *Limiter {
+// New returns the Limiter of a server. tenants may be nil.
+func New(b *broker.Broker, rules *acl.Authorizer, tenants Tenants) *Limiter {
 	l := &Limiter{
 		broker: b, rules: rules, buckets: make(map[uint64]*bucket),
 		idle: make(map[pool]map[*bucket]bool), timed: make(map[*allowance]bool),
 	}
+	l.absent.tenants, l.absent.byName = tenants, make(map[string]*held)
+	l.absent.ctx, l.absent.stop = context.WithCancel(context.Background())
 	l.others.Store(new(map[uint64][]float64))
 	l.own.Store(new(usage))
 	return l
@@ -53,11 +59,18 @@ func (*Limiter) Prepare(*config.Config) (part.Prepared, error) { return part.Pre
 
 // Start implements part.Part.
 func (l *Limiter) Start() error {
+	l.count(l.rules.Limits())
 	l.tending.Start(time.Second, func() {
 		now := time.Now()
 		l.sweep(now)
 		l.endSubscriptions(now)
+		if l.rules.HadLimits() {
+			l.count(l.rules.Limits())
+		}
+		l.broker.MeasureQueues()
+		l.absent.age(holdSeconds)
 		l.exchange(now)
+		l.recent.age(l.known)
 	})
 	return nil
 }
@@ -65,6 +78,7 @@ func (l *Limiter) Start() error {
 // Close implements part.Part.
 func (l *Limiter) Close(context.Context) error {
 	l.tending.Stop()
+	l.absent.close()
 	return nil
 }
 

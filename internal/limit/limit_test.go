@@ -30,7 +30,7 @@ func run(t *testing.T, lines string, test func(*site)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := broker.Make()
-		s := &site{t, New(b, acl.New(acl.Options{})), memnet.Listen(), time.Now()}
+		s := &site{t, New(b, acl.New(acl.Options{}), nil), memnet.Listen(), time.Now()}
 		s.join(fanout.New(nil, nil))
 		o := broker.Options{Events: broker.Events{Limited: func(*broker.Client, string, error) {}}}
 		s.AddHooks(&o)
@@ -291,6 +291,8 @@ func TestAWrongLimitLineSaysWhatIsExpected(t *testing.T) {
 		"connections=5": "per=user", "per=user queue=5": "queue in a line",
 		"keepalive=1d": "a time", "session_expiry=5": "a time", "per=x queue=1": "per=client",
 		"qos=1 queue=1": "a condition", "queue=1 queue=2": "queue=VALUE", "queue!=1": "queue=VALUE",
+		"retained=5": "per=user, address or tenant", "per=user stored=1M": "per=tenant",
+		"user=a per=tenant stored=1M": "no condition but tenant", "per=tenant stored=0": "a number",
 		"queue=1 over=wait": "over only", "messages=1/s bytes=1/s burst=5": "burst in a line",
 	} {
 		_, err := acl.ParseRules("rules", []byte("\nlimit "+line))

@@ -13,6 +13,7 @@ var reasons = [acl.Quantities]string{
 	acl.Deliveries: "it gets messages too fast", acl.DeliveredBytes: "it gets messages too fast",
 	acl.Subscribes: "it subscribes too fast", acl.Connects: "it connects too often",
 	acl.Connections: "too many connections", acl.Sessions: "too many sessions",
+	acl.Retained: "too many retained messages", acl.Stored: "too many bytes are stored",
 	acl.Subscriptions: "too many subscriptions", acl.PacketSize: "a packet is too large",
 	acl.Queue: "its queue is full", acl.KeepAlive: "its keep alive is too long",
 	acl.SubscriptionTime: "the time of the subscription is over",

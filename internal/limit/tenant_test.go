@@ -32,7 +32,7 @@ func newLimiter(t *testing.T, lines string) *Limiter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(nil, acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}}))
+	return New(nil, acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}}), nil)
 }
 
 func allowanceOf(l *Limiter, t *broker.Tenant, id string) broker.Allowance {

@@ -23,6 +23,8 @@ const (
 	Connects
 	Connections
 	Sessions
+	Retained
+	Stored
 	Subscriptions
 	PacketSize
 	Queue
@@ -35,8 +37,8 @@ const (
 
 var quantityNames = [Quantities]string{
 	"messages", "bytes", "deliveries", "delivered_bytes", "subscribes", "connects", "connections",
-	"sessions", "subscriptions", "packet_size", "queue", "session_expiry", "keepalive",
-	"message_expiry", "subscription_time",
+	"sessions", "retained", "stored", "subscriptions", "packet_size", "queue", "session_expiry",
+	"keepalive", "message_expiry", "subscription_time",
 }
 
 // String returns the key in a limit line.
@@ -44,6 +46,9 @@ func (q Quantity) String() string { return quantityNames[q] }
 
 // IsRate reports whether the quantity is per time.
 func (q Quantity) IsRate() bool { return q <= Connects }
+
+// IsStorage reports whether the quantity is about what the broker stores.
+func (q Quantity) IsStorage() bool { return q == Retained || q == Stored }
 
 // The values of per and over.
 const (

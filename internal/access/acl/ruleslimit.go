@@ -44,6 +44,11 @@ func (p *rulesParser) limit(words []word) {
 	if err == nil && len(m.limits)+len(all) > maxLimits {
 		err = fmt.Errorf("expected at most %d limits in a file: use groups", maxLimits)
 	}
+	if slices.ContainsFunc(all, func(l *Limit) bool { return l.Of.IsStorage() && l.Per == PerTenant }) &&
+		slices.ContainsFunc(r.conditions, func(c condition) bool { return c.key.id != keyTenant }) {
+		// it must also be known for sessions whose client is not
+		err = errors.New("expected no condition but tenant with retained or stored per=tenant")
+	}
 	if err != nil {
 		p.wrong("%v", err)
 		return
@@ -103,10 +108,14 @@ var (
 
 func (l *Limit) setValue(text, burst string) error {
 	form := "a number from 1 to 2G, such as 20 or 256k"
-	switch shared := l.Of == Connections || l.Of == Sessions; {
+	switch shared := l.Of >= Connections && l.Of <= Stored; {
+	case l.Of == Stored && l.Per != PerTenant:
+		return errors.New("expected per=tenant with stored")
+	case l.Of == Stored:
+		form, l.Max = "a number of bytes, such as 500M", amount(text, numberUnits, maxStored)
 	case shared && l.Per == PerClient:
 		return fmt.Errorf("expected per=user, address or tenant with %s", l.Of)
-	case l.Of > Sessions && l.Per != PerClient:
+	case l.Of > Stored && l.Per != PerClient:
 		return fmt.Errorf("expected %s in a line with per=client", l.Of)
 	case l.Of.IsRate():
 		form = "a rate in whole numbers, such as 10/s, 64k/m or 1G/h"
@@ -133,7 +142,7 @@ func (l *Limit) setValue(text, burst string) error {
 	return nil
 }
 
-const maxRate = 1e12
+const maxRate, maxStored = 1e12, 1e15
 
 // amount reads digits and a unit. It returns 0 for a mistake.
 func amount(text string, units map[string]int64, most int64) int64 {

@@ -54,6 +54,10 @@ func parseTenantText(file, text string, source Source) (*Rules, []config.Warning
 		return nil, nil, err
 	}
 	for _, l := range f.model.limits {
+		if l.Of == Retained && l.Per == PerAddress {
+			return nil, nil, config.Errors{}.Add(errors.New("expected per=user or tenant with "+
+				"retained: an address is counted for the whole broker"), file, l.Line.Line, "")
+		}
 		l.Source = source
 		l.ID = file + l.ID // the same line of another tenant has other buckets
 	}

@@ -1,0 +1,236 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A Quota limits what accounts may store. Any goroutine may call its methods, also with a lock
+// held, so they must not wait.
+type Quota interface {
+	// Fits reports whether Take would accept a Demand, and changes nothing.
+	Fits(Demand) bool
+	// Take returns an error that wraps mqtt.QuotaExceeded if the Demand is refused.
+	Take(Demand) error
+}
+
+// A Demand is what a message would add to the store.
+type Demand struct {
+	// Retained replaces or clears Old, the retained message of its topic. Each may be nil.
+	Retained, Old *store.Message
+	Unsure        bool  // only another broker knows Old
+	Queued        int64 // bytes for the queues of the tenant
+}
+
+// size is store.Message.Size.
+func (m *message) size() int64 { return int64(len(m.topic) + len(m.payload) + len(m.forwarded)) }
+
+// lacksRetained reports whether only another broker has the retained message of a topic.
+func (b *Broker) lacksRetained(name string) bool {
+	if !b.mode.sharesStore() {
+		return false
+	}
+	b.cluster.remote.RLock()
+	defer b.cluster.remote.RUnlock()
+	return b.cluster.remote.shards.Has(store.ShardOf(name)) && !isSys([]byte(name))
+}
+
+// toRetain returns the Demand of a retained message.
+func (b *Broker) toRetain(m *store.Message) Demand {
+	d := Demand{Retained: m, Unsure: b.lacksRetained(m.Topic)}
+	if there, ok := b.retained.Get(m.Topic); ok {
+		d.Old = there.message
+	}
+	return d
+}
+
+// demand returns what bt.message needs of its publisher's Quota. Near the limit it may have to ask
+// another broker, which it does by ask, unless that is nil.
+func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand) {
+	m := &bt.message
+	if m.retain {
+		d = bt.b.toRetain(bt.kept())
+	}
+	if m.qos > 0 && (!m.retain || len(m.payload) > 0) {
+		d.Queued = m.size()
+	}
+	if q.Fits(d) {
+		return d
+	}
+	if d.Unsure && ask != nil {
+		d.Old, d.Unsure = ask(d.Retained.Topic), false
+	}
+	if d.Old != nil && d.Old.Size() >= m.size() || d.Queued > 0 && !bt.isQueued() {
+		d.Queued = 0
+	}
+	return d
+}
+
+// isQueued reports whether a stored session of its tenant would get bt.message. Of the sessions of
+// other brokers it knows only that they match.
+func (bt *batch) isQueued() bool {
+	b := bt.b
+	if b.hasStoredMatch(bt, func(s *subscriber) bool { return s.tenant() != "" }) {
+		return true
+	}
+	if !b.mode.sharesStore() {
+		return false
+	}
+	all := []*Parcel{new(Parcel)}
+	all = append(all, b.cluster.Route(bt.message.topic, bt.message.qos, all[0])...)
+	owned, _ := b.cluster.shards.get()
+	return slices.ContainsFunc(all, func(p *Parcel) bool {
+		for shard := range p.Shards.All {
+			if !owned.Has(shard) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// overQuota reports whether the Quota of the client refuses bt.message. A message at QoS 0 is not
+// refused, and only not retained.
+func (c *conn) overQuota(bt *batch) bool {
+	a, m := c.sub.allowed.Load(), &bt.message
+	if a == nil || a.quota == nil || m.qos == 0 && !m.retain {
+		return false
+	}
+	var ask func(string) *store.Message
+	if bt.round == nil {
+		ask = func(name string) *store.Message {
+			bt.settleUp(c) // earlier messages must not wait
+			bt.flush()
+			c.beginWait()
+			defer c.endWait()
+			return c.b.Retained().Get(name)
+		}
+	}
+	d := bt.demand(a.quota, ask)
+	err := a.quota.Take(d)
+	if err == nil {
+		return false
+	}
+	a.tell(bt.o, bt.second, ActionPublish, err)
+	c.dismiss(DropRefused, m.topic)
+	if m.qos == 0 {
+		m.retain, m.stored = false, nil
+		return false
+	}
+	if c.version < mqtt.V5 && a.refused == nil {
+		a.refused = new(d)
+	}
+	return true
+}
+
+// mayAsk reports whether overQuota may have to wait for bt.publish.
+func (c *conn) mayAsk(a *allowed, bt *batch) bool {
+	p := &bt.publish
+	return a.quota != nil && p.Retain && c.b.mode.sharesStore() &&
+		c.b.lacksRetained(string(c.mount(bt, p.Topic)))
+}
+
+// stillRefuses reports whether the first message that got no acknowledgement for the Quota would be
+// refused again. a may be nil.
+func (a *allowed) stillRefuses() bool {
+	return a != nil && a.refused != nil && !a.quota.Fits(*a.refused)
+}
+
+// limitWill makes bt.message, a will, an ordinary message if there is no room to retain it.
+func (bt *batch) limitWill(c *Client) {
+	m, b := bt.kept(), bt.b
+	if !m.Retain || bt.o.Limiter == nil || b.ledger.kindsFor(m.Topic) == 0 {
+		return
+	}
+	q, d := bt.o.Limiter.Quota(b.ctx, c), b.toRetain(m)
+	if q == nil {
+		return
+	}
+	if d.Unsure && !q.Fits(d) {
+		d.Old = b.Retained().Get(m.Topic)
+	}
+	if err := q.Take(d); err != nil {
+		m.Retain = false
+		lose(b, c.ID, DropRefused, m.Topic)
+		if event := bt.o.Events.Throttled; event != nil {
+			event(c, ActionPublish, err)
+		}
+	}
+}
+
+// quotaMayWait reports whether limitWill may have to wait.
+func (b *Broker) quotaMayWait(w *will) bool {
+	m := w.Message
+	return m.Retain && b.options.Load().Limiter != nil && b.ledger.kindsFor(m.Topic) != 0 &&
+		(w.client.Partial && w.client.Tenant != nil || b.lacksRetained(m.Topic))
+}
+
+// limitProgram charges the tenant for bt.message, which the program wants to retain in its topics.
+func (bt *batch) limitProgram() error {
+	name, _ := SplitTenant(bt.message.topic)
+	if len(name) == 0 || !bt.message.retain || bt.o.Limiter == nil {
+		return nil
+	}
+	if q, _ := bt.o.Limiter.TenantQuota(string(name), ""); q != nil {
+		return q.Take(bt.b.toRetain(bt.kept()))
+	}
+	return nil
+}
+
+// quotaOf returns the Quota for the queue of a session, or nil.
+func (bt *batch) quotaOf(sub *subscriber) Quota {
+	tenant := sub.tenant()
+	if tenant == "" || bt.o.Limiter == nil || sub.mailbox.Load() != nil {
+		return nil
+	}
+	var own Quota
+	var listener string
+	if a := sub.allowed.Load(); a != nil {
+		own, listener = a.quota, a.client.Listener
+	}
+	if sub.conn.Load() == nil { // the limits may have changed since its client has left
+		if q, known := bt.o.Limiter.TenantQuota(tenant, listener); known {
+			return q
+		}
+	}
+	return own
+}
+
+// refusesDelivery reports whether the Quota of a session has no room for bt.message.
+func (bt *batch) refusesDelivery(sub *subscriber) bool {
+	q := bt.quotaOf(sub)
+	if q == nil {
+		return false
+	}
+	err := q.Take(Demand{Queued: bt.message.size()})
+	if a := sub.allowed.Load(); err != nil && a != nil {
+		a.tell(bt.o, bt.second, ActionReceive, err)
+	}
+	return err != nil
+}
+
+// enqueueRetained is enqueue for a retained message. Beyond its Quota, the queue has room for one.
+func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
+	q := bt.quotaOf(sub)
+	fits := q == nil || q.Fits(Demand{Queued: d.Message.Size()})
+	if bt.enqueue(sub, d, 0); !fits {
+		bt.commit.tx.Commands[bt.commands()-1].Limit.Messages = 1
+	}
+}
+
+// bookQueues notes the results of the deliveries in a transaction.
+func (cm *commit) bookQueues() {
+	queued := cm.queued
+	for i := range cm.tx.Commands {
+		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {
+			var bytes int64
+			if cmd.Dropped || cmd.Void || cmd.Ordinal == 0 {
+				bytes = -1
+			}
+			cm.b.ledger.queue(queued[0], cmd.Delivery.Message, bytes, -1)
+			queued = queued[1:]
+		}
+	}
+}
