@@ -112,6 +112,10 @@ func switchOn(t *testing.T, o *config.Option, word, value string) {
 		lines = []string{listener, word + " node1.example:1883"}
 	case o.Name == "shared_strategy":
 		lines = []string{listener, word + " workers topic"}
+	case o.Name == "tenant_from":
+		lines = []string{listener, word + " user:@"}
+	case o.Name == "tenant_create":
+		lines = []string{listener, "tenant_from user:@", line}
 	case o.Name == "flow_file":
 		lines = []string{listener, word + " " + os.DevNull}
 	case o.Name == "unix_socket_mode":

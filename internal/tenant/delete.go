@@ -59,8 +59,9 @@ func (ts *Tenants) tidy(ctx context.Context) {
 	var shards uint64
 	for {
 		_, version := ts.o.Broker.Shards()
-		if (version != shards || time.Since(swept) > sweepTime) && ts.sweep(ctx) == nil {
-			swept, shards = time.Now(), version
+		hour := time.Now().Truncate(sweepTime)
+		if (version != shards || !hour.Equal(swept)) && ts.sweep(ctx) == nil {
+			swept, shards = hour, version
 		}
 		if ts.deleteAll(ctx) && !clock.Sleep(ctx, passTime) {
 			return

@@ -15,7 +15,7 @@ import (
 var shipped = []string{
 	"README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE",
 	"docs/*.md", "docs/guides/*.md", "docs/images/*", "docs/benchmarks/*",
-	"examples/*.conf", "examples/*/main.go",
+	"examples/*.conf", "examples/*.rules", "examples/*/main.go",
 	"examples/compose/*/compose.yaml", "examples/compose/*/config/*.conf",
 	"deploy/*.yaml", "deploy/*.cfg", "deploy/compose/compose.yaml", "deploy/compose/config/*.conf",
 	"contrib/monitoring/*.*", "contrib/monitoring/provisioning/*.yml", "packaging/unio.*",

@@ -17,7 +17,7 @@ import (
 //	2  the connectors of the API are encrypted, and the nodes give each other the keys
 //	3  proxied clients share one connection between two nodes, and messages share a frame
 //	4  routes are hashed, retained messages are partitioned, and connections follow their
-//	   sessions; the API creates bridges, users, rules, schemas and validations
+//	   sessions; the API creates bridges, users, rules, schemas, validations and tenants
 //
 // A test builds a program that knows one more, by the linker's flag -X.
 var newest = "4"

@@ -113,6 +113,7 @@ type ExplainQuery struct {
 	Size        int      `query:"size" minimum:"0" maximum:"268435455" doc:"of the payload, in bytes"`
 	Client      string   `query:"client" doc:"the client id"`
 	User        string   `query:"user" doc:"the username; without it the client is anonymous"`
+	Tenant      string   `query:"tenant" doc:"unless the listener finds it"`
 	Address     string   `query:"address"`
 	Listener    string   `query:"listener" doc:"by default the first one"`
 	TLS         bool     `query:"tls"`
@@ -126,7 +127,7 @@ func (q *ExplainQuery) values() url.Values {
 	v := url.Values{"action": {q.Action}, "group": q.Groups, "role": q.Roles}
 	for name, text := range map[string]string{
 		"topic": q.Topic, "client": q.Client, "user": q.User, "address": q.Address,
-		"listener": q.Listener, "cn": q.CommonName, "mqtt-version": q.MQTTVersion,
+		"listener": q.Listener, "cn": q.CommonName, "mqtt-version": q.MQTTVersion, "tenant": q.Tenant,
 	} {
 		if text != "" {
 			v.Set(name, text)
