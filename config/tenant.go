@@ -31,6 +31,20 @@ func (c *Config) HasTenants() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Tenants.Kind != "" })
 }
 
+// TenantAttributes returns the attributes by which a login names its tenant. There are none without
+// tenants.
+func (c *Config) TenantAttributes() (all []string) {
+	if c.HasTenants() {
+		all = []string{"tenant"}
+	}
+	for i := range c.Listeners {
+		if s := c.Listeners[i].Tenants; s.Kind == TenantByAttribute && !slices.Contains(all, s.Value) {
+			all = append(all, s.Value)
+		}
+	}
+	return all
+}
+
 func setTenantFrom(t *target, v value) error {
 	kind, text, hasValue := strings.Cut(v.text, ":")
 	switch {

@@ -38,7 +38,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		},
 		acl: acl.Options{Listeners: map[string][]*acl.Rules{}, MountPoints: map[string]string{}},
 	}
-	s.acl.Tenants = cfg.HasTenants()
+	s.acl.Tenants, s.auth.TenantAttributes = cfg.HasTenants(), cfg.TenantAttributes()
 	passwords, rules := map[string]*auth.Passwords{}, ruleFiles{}
 	s.users, s.files = passwords, rules
 	var mistakes config.Errors

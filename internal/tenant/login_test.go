@@ -56,7 +56,7 @@ func TestABackendMustConfirmAChosenTenant(t *testing.T) {
 	}{
 		{0, "joe@b", "echo", "b"}, {0, "joe@a", "of-a", "a"}, {0, "joe@b", "of-a", "-"},
 		{0, "joe@b", "silent", "-"}, {0, "joe@c", "echo", "-"}, {0, "joe", "of-a", "-"},
-		{1, "joe", "org", "b"}, {1, "joe", "silent", ""}, {1, "joe", "unknown", "-"},
+		{1, "joe", "org", "b"}, {1, "joe", "silent", "-"}, {1, "joe", "unknown", "-"},
 		{2, "joe", "silent", "b"}, {2, "ann", "b", "b"}, {2, "joe", "of-a", "-"},
 		{3, "joe", "silent", ""}, {3, "joe", "org", "-"}, {3, "joe", "of-a", "-"},
 	} {

@@ -62,6 +62,11 @@ func (ts *Tenants) flush(ctx context.Context, name string, date time.Time) error
 // next minute retries.
 func (ts *Tenants) closeMinute(ctx context.Context) {
 	date := clock.Now().Add(-time.Minute / 2)
+	if ts.inForce.Load().HasTenants() {
+		for name, bytes := range ts.o.Broker.StoredByTenant() {
+			ts.usage.Add(name, date, usage.Figures{StoredBytes: bytes})
+		}
+	}
 	_ = ts.flush(ctx, "", date)
 	for _, l := range ts.held() {
 		if len(ts.clientsOf(l)) > 0 {

@@ -40,6 +40,8 @@ type Options struct {
 
 	// Tenants may be nil if no listener has any.
 	Tenants Tenants
+	// TenantAttributes name a tenant at any listener. Such a login counts only for that tenant.
+	TenantAttributes []string
 	// Gate limits how many hashes of password files are computed at the same time. If it is nil,
 	// New makes one.
 	Gate *Gate

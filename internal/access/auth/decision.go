@@ -246,7 +246,7 @@ func (g *generation) judge(
 	if d.Allowed {
 		d.settle(c)
 	}
-	if d.Allowed && (len(g.tenantAttributes) > 0 || c.Tenant != nil) {
+	if d.Allowed && (len(g.TenantAttributes) > 0 || c.Tenant != nil) {
 		if g.enterTenant(ctx, c, d); d.Allowed {
 			if err := g.banned(c, LoginOf(c)); err != nil { // only now the tenant may be known
 				return err

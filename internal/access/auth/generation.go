@@ -9,7 +9,6 @@ import (
 type generation struct {
 	owner *Authenticator
 	Options
-	tenantAttributes []string // empty without tenants
 	// users counts the calls that use the generation. Add is called only while it is the current
 	// one.
 	users sync.WaitGroup
@@ -25,7 +24,6 @@ func newGeneration(o Options, gate *Gate) *generation {
 		l.addExtra(o.Extra, gate)
 		g.Listeners[name] = l
 	}
-	g.findTenantAttributes()
 	return g
 }
 

@@ -66,17 +66,18 @@ func (g *generation) enterTenant(ctx context.Context, c *broker.Client, d *Decis
 // tenantOf returns the name of the tenant that a login proves, or why it is refused.
 func (g *generation) tenantOf(c *broker.Client, d *Decision) (name, why string) {
 	name = c.TenantName()
-	if s := g.listener(c.Listener).Tenants; s.Kind == config.TenantByAttribute && name == "" {
-		switch said := c.Attributes[s.Value]; len(said) {
-		case 0:
-		case 1:
-			return said[0], ""
-		default:
-			return "", "the login names several tenants"
-		}
+	switch s := g.listener(c.Listener).Tenants; {
+	case name != "" || s.Kind == "" || s.Kind == config.TenantByUser:
+	case s.Kind != config.TenantByAttribute || len(c.Attributes[s.Value]) == 0:
+		// Otherwise a mistake in tokens or certificates would put all clients together.
+		return "", "the login names no tenant"
+	case len(c.Attributes[s.Value]) > 1:
+		return "", "the login names several tenants"
+	default:
+		return c.Attributes[s.Value][0], ""
 	}
 	confirmed := d.answer.OfTenant || c.Tenant == nil || c.Tenant.Proven
-	for _, attribute := range g.tenantAttributes {
+	for _, attribute := range g.TenantAttributes {
 		if said := c.Attributes[attribute]; len(said) > 0 {
 			if name == "" || !slices.Contains(said, name) {
 				return "", "the login is for another tenant"
@@ -88,19 +89,6 @@ func (g *generation) tenantOf(c *broker.Client, d *Decision) (name, why string) 
 		return "", "the login does not prove the tenant that the client has named"
 	}
 	return name, ""
-}
-
-// findTenantAttributes notes the attributes that name a tenant at any listener. Such a login must
-// not count without its tenant at another listener.
-func (g *generation) findTenantAttributes() {
-	for _, l := range g.Listeners {
-		if l.Tenants.Kind != "" {
-			g.tenantAttributes = append(g.tenantAttributes, TenantsName)
-		}
-		if l.Tenants.Kind == config.TenantByAttribute {
-			g.tenantAttributes = append(g.tenantAttributes, l.Tenants.Value)
-		}
-	}
 }
 
 // Qualified returns a username or client id as bans know it: with @ and the tenant, if the client

@@ -96,6 +96,9 @@ func (x *listener) jwt() {
 	for _, c := range a.Checks {
 		o.Checks = append(o.Checks, jwt.Check{Claim: c[0], Value: c[1]})
 	}
+	for _, name := range x.cfg.TenantAttributes() {
+		o.Attributes[name] = name
+	}
 	for _, c := range a.Attributes {
 		o.Attributes[c[0]] = c[1]
 	}
