@@ -18,7 +18,8 @@ func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	s := start(t, "listener "+port+" 127.0.0.1", "tenant_from user:@")
 	s.port = port
 	shows(t, s.ask("tenant", "add", "acme", "other"), `^acme: created$`)
-	set := clitest.Command(t, "secret\n", "tenant", "user", "set", "acme", "ann", "-c", s.conf)
+	password := testenv.WriteFile(t, filepath.Join(t.TempDir(), "password"), "secret\n")
+	set := clitest.Command(t, password, "tenant", "user", "set", "acme", "ann", "-c", s.conf)
 	if out, err := set.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
