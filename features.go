@@ -43,6 +43,9 @@ type services struct {
 	client     func(id, user string) (c *broker.Client, mountPoint string)
 	alone      func(func() error) error // calls a function while no reload runs
 	refresh    func()                   // asks for the hooks again
+
+	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
+	limiter      *limit.Limiter // set by its feature
 }
 
 // features lists the features, in the order in which they start. Tests add one.
@@ -58,9 +61,16 @@ var features = []func(*services) part.Part{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys,
+			Tenants: v.tenants, TenantClient: v.tenantClient,
+			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
+				return v.limiter.Allowance(c, mountPoint)
+			},
 		})
 	},
-	func(v *services) part.Part { return limit.New(v.broker, v.rules, v.tenants) },
+	func(v *services) part.Part {
+		v.limiter = limit.New(v.broker, v.rules, v.tenants)
+		return v.limiter
+	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }

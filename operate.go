@@ -138,6 +138,19 @@ func (s *Server) clientOf(id, user string) (_ *broker.Client, mountPoint string)
 	return s.clientAt(&all[0], id, user), all[0].MountPoint
 }
 
+// tenantClientOf is clientOf for a user of a tenant, at the first listener that the tenant can use.
+func (s *Server) tenantClientOf(t *broker.Tenant, id, user string) *broker.Client {
+	all := s.inForce.Load().Listeners
+	i := slices.IndexFunc(all, func(l config.Listener) bool {
+		return l.Tenants.Kind != "" &&
+			(l.Tenants.Kind != config.TenantByName || l.Tenants.Value == t.Name)
+	})
+	return &broker.Client{
+		ID: id, Username: user, HasUsername: user != "", LoggedIn: user != "", Tenant: t,
+		Listener: all[max(i, 0)].Name(),
+	}
+}
+
 func (s *Server) clientAt(l *config.Listener, id, user string) *broker.Client {
 	c := &broker.Client{
 		ID: id, Username: user, HasUsername: user != "", LoggedIn: user != "", Listener: l.Name(),

@@ -199,7 +199,7 @@ func (s *Server) make() {
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
-		keys: &keyring.Ring{Cluster: s.cluster}, tenants: s.tenants,
+		keys: &keyring.Ring{Cluster: s.cluster}, tenants: s.tenants, tenantClient: s.tenantClientOf,
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),

@@ -27,6 +27,7 @@ import (
 // in the shard of the mailbox. ADR 80 tells why.
 type births struct {
 	id     string // of the mailbox
+	mount  string // of the flow
 	wake   chan struct{}
 	saving sync.Mutex // held during a commit
 
@@ -53,8 +54,10 @@ const maxBirthBytes = 16 << 20
 // birthsFor returns the births of an action.
 func (s *Flows) birthsFor(id string) *births {
 	starting := s.current.Load().flows == nil
-	b, _ := s.births.LoadOrStore(id,
-		&births{id: id, wake: make(chan struct{}, 1), gap: s.clustered || !starting})
+	b, _ := s.births.LoadOrStore(id, &births{
+		id: id, mount: broker.TenantPrefix(tenantOfMailbox(id)), wake: make(chan struct{}, 1),
+		gap: s.clustered || !starting,
+	})
 	return b.(*births)
 }
 
@@ -184,7 +187,7 @@ func (r *runner) noteBirth(m *store.Message, budget *value.Budget) (isBirth, loa
 // decides. A birth that can be stored also waits in the queue, in case of a crash.
 func (r *runner) matchWithBirths(m *store.Message, memo *broker.Memo) bool {
 	isBirth, loaded := r.noteBirth(m, &r.decode(m, memo).Budget)
-	if isBirth && !r.f.Statement.Takes(m.Topic) {
+	if isBirth && !r.f.source.takes(r.f.Statement, m.Topic) {
 		return m.QoS > 0 || r.a.StoreQoS0
 	}
 	return r.match(m, memo) || !loaded && r.f.mayRead(m)
@@ -221,7 +224,7 @@ func (b *births) find(m *lang.Message) schema.Birth {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if one := b.all[name]; one != nil {
+	if one := b.all[b.mount+name]; one != nil {
 		return one.Find(m.Timestamp.UnixMilli(), m.Payload)
 	}
 	return nil
@@ -340,7 +343,7 @@ func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(),
 // filters returns the topic filters of the action's mailbox.
 func (r *runner) filters() []string {
 	if r.births == nil {
-		return r.f.Statement.Topics()
+		return r.f.source.mounted(r.f.Statement.Topics())
 	}
-	return sparkplug.WithBirths(r.f.Statement.Topics())
+	return r.f.source.mounted(sparkplug.WithBirths(r.f.Statement.Topics()))
 }

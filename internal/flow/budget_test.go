@@ -109,7 +109,7 @@ func TestValidationsAndDryRunsHaveTheBudget(t *testing.T) {
 			t.Errorf("%d commas: %v", commas, code)
 		}
 		m := &store.Message{Topic: "a", Payload: payload}
-		steps, err := s.flows.Try(t.Context(), splits, "", m, 0)
+		steps, err := s.flows.Try(t.Context(), "", splits, "", m, 0)
 		if err != nil || steps[0].Outcome != want {
 			t.Errorf("%d commas: %.100v, %v", commas, steps, err)
 		}

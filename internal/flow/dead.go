@@ -15,11 +15,12 @@ import (
 // letters are the dead letters of a flow: the messages on its topic below deadTopics. They wait
 // until an operator sends them again, or removes them.
 type letters struct {
-	s    *Flows
-	flow string
-	id   string
-	stop func()
-	c    atomic.Pointer[broker.Consumer] // nil: another machine of the cluster has them
+	s     *Flows
+	flow  string
+	id    string
+	topic string
+	stop  func()
+	c     atomic.Pointer[broker.Consumer] // nil: another machine of the cluster has them
 
 	mu   sync.Mutex       // held while letters are taken
 	read []store.Delivery // from c, and not settled yet
@@ -35,7 +36,7 @@ func (l *letters) start() {
 	filled, unshare := l.s.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
 	stop := l.s.host(broker.MailboxOptions{
 		ID: l.id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
-		Filters: subscriptions(deadTopics + l.flow),
+		Filters: subscriptions(l.topic),
 		Match: func(m *store.Message, _ *broker.Memo) bool {
 			if m.ClientID == "" {
 				filled()
@@ -74,6 +75,9 @@ func (l *letters) fullHere() bool {
 		return false
 	}
 	q, _ := session.Queue() // after an error of the store the broker ends
+	if ownerOf(l.flow) != "" {
+		return n >= tenantLetters || q.Bytes >= tenantLetterSize
+	}
 	return n >= maxLetters || q.Bytes >= maxLetterBytes
 }
 
@@ -165,7 +169,7 @@ func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 		}
 		to := m.Topic
 		if err == nil && f.keeps(f.dead.id+"/"+letter.Action) {
-			to = retryTopics + flow + "/" + letter.Action
+			to = f.retryTopic(letter.Action)
 		} else if err == nil {
 			stay, gone = stay+1, letter.Action
 		}

@@ -2,8 +2,6 @@ package flow
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -17,18 +15,22 @@ func (s *Flows) Export() (map[string]string, error) {
 	}
 	var text strings.Builder
 	connectors, flows := Keys{}, Keys{}
-	for _, name := range m.locked() {
-		fmt.Fprintf(&text, "# Add the connector %s: flow_key_file lacks its key.\n", name)
+	if m.itemsOf(allTenants) > 0 {
+		text.WriteString("# The flows and connectors of tenants are left out: a file cannot have them.\n")
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Connectors)) {
+	for _, name := range m.connectorsOf("") {
+		if m.Connectors[name] == nil {
+			fmt.Fprintf(&text, "# Add the connector %s: flow_key_file lacks its key.\n", name)
+			continue
+		}
 		form := formOf(m.Connectors[name])
 		if connectors[name] = form.Keys; len(form.Withheld) > 0 {
 			fmt.Fprintf(&text, "# Add to the connector %s, secrets as KEY_file or KEY_env: %s\n",
 				name, strings.Join(form.Withheld, ", "))
 		}
 	}
-	for name, d := range m.Flows {
-		flows[name] = d.table()
+	for _, name := range namesOf("", m.Flows) {
+		flows[name] = m.Flows[name].table()
 	}
 	if len(flows) > 0 {
 		text.WriteString("# Flows of a file have no user: they may use all topics.\n")

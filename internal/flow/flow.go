@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -23,14 +24,15 @@ const mailboxIDs = "$flow/"
 type running struct {
 	*flowfile.Flow // nil with a problem, as source and dead are
 	s              *Flows
-	name           string
-	tenant         string // "": the flow is the broker's own
+	name           string // qualified
+	tenant, mount  string // "": the flow is the broker's own
 	source         *source
 	definition     *Definition // nil: the flow is one of flow_file
 	problem        error       // why it cannot run; its messages wait meanwhile
-	// whose rights the flow has; nil: it may do everything
+	// whose rights the flow has; nil: it may do everything, or its tenant is not known yet
 	user    atomic.Pointer[user]
-	ended   chan struct{}
+	known   chan struct{} // closed when the flow of a tenant has a user
+	logOut  context.CancelFunc
 	logins  sync.WaitGroup
 	runners []*runner
 	dead    *letters
@@ -39,14 +41,19 @@ type running struct {
 
 func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 	f := &running{
-		Flow: from.Flows[name], s: s, name: name, source: from, definition: d,
-		dead: &letters{s: s, flow: name, id: mailboxIDs + name}, ended: make(chan struct{}),
+		Flow: from.Flows[shortName(name)], s: s, name: name, source: from, definition: d,
+		tenant: from.tenant, mount: from.mount, known: make(chan struct{}),
+		dead: &letters{
+			s: s, flow: name, id: mailboxIDs + name,
+			topic: from.mount + deadTopics + shortName(name),
+		},
 	}
-	if d != nil {
+	if d != nil && f.tenant == "" {
 		f.login()
 	}
 	for _, a := range f.Actions {
 		r := &runner{f: f, a: a, id: mailboxIDs + name + "/" + a.Name}
+		r.retries = f.retryTopic(a.Name)
 		r.status.oldest = make([]atomic.Int64, a.Workers)
 		r.status.enter(Elsewhere)
 		if a.NeedsBirths {
@@ -64,7 +71,9 @@ func (f *running) start() {
 		return
 	}
 	if f.definition != nil {
-		f.logins.Go(f.stayLoggedIn)
+		var ctx context.Context
+		ctx, f.logOut = context.WithCancel(context.Background())
+		f.logins.Go(func() { f.stayLoggedIn(ctx) })
 	}
 	f.dead.start()
 	for _, r := range f.runners {
@@ -100,7 +109,7 @@ func (f *running) end(after *running) {
 	end(f.dead.id, f.dead.stop)
 	f.s.closeMailbox(f.dead.id)
 	if f.definition != nil {
-		close(f.ended)
+		f.logOut()
 		f.logins.Wait()
 		f.source.Close()
 	}
@@ -121,6 +130,9 @@ func (s *source) tell(err error) error {
 	for _, secret := range s.Secrets {
 		text = strings.ReplaceAll(text, secret, "***")
 	}
+	if s.tenant != "" {
+		text = ownAddresses.ReplaceAllString(text, "")
+	}
 	return errors.New(strings.Join(strings.Fields(fmt.Sprintf("%.500s", text)), " "))
 }
 
@@ -136,6 +148,9 @@ func (s *source) fill(to *lang.Message, m *store.Message, id string) {
 	}
 	to.ClientAttrs = m.Attributes()
 	to.Schemas, to.Node = s.Schemas, node
+	if s.tenant != "" {
+		to.Topic, to.Node = strings.TrimPrefix(m.Topic, s.mount), "unio"
+	}
 	to.ReadEvent()
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/testkit/golden"
@@ -76,6 +77,30 @@ func TestSchemasAndValidationsStayReadable(t *testing.T) {
 	}
 	if now, err := m.encode(); err != nil || !bytes.Equal(now, bytes.TrimSpace(was)) {
 		t.Errorf("it is written as %s: %v", now, err)
+	}
+}
+
+// An earlier release would run the flow of a tenant on the topics of the broker.
+func TestFlowsOfTenantsNeedVersion2(t *testing.T) {
+	was := golden.Read(t, "flows-2-tenants.json", nil)
+	m, err := parseMade(was)
+	if err != nil || m.itemsOf("acme") != 1 {
+		t.Fatal(m, err)
+	}
+	if now, err := m.encode(); err != nil || !bytes.Equal(now, bytes.TrimSpace(was)) {
+		t.Errorf("it is written as %s: %v", now, err)
+	}
+}
+
+func TestATenantLearnsNoAddressOfTheNode(t *testing.T) {
+	from := &source{File: new(flowfile.File), tenant: "acme"}
+	for text, want := range map[string]string{
+		"read tcp [::1]:5000->[::2]:80: reset":  "read tcp [::2]:80: reset",
+		"lookup x on 10.0.0.2:53: no such host": "lookup x: no such host",
+	} {
+		if got := from.tell(errors.New(text)).Error(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
 

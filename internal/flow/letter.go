@@ -15,17 +15,20 @@ import (
 )
 
 // The topics of messages that no target has taken, and of those that an operator sends again. The
-// name of the flow follows, and for the latter that of the action.
+// name of the flow follows, and for the latter that of the action. Those of a tenant are below its
+// prefix.
 const (
 	deadTopics  = "$flow/dead/"
 	retryTopics = "$flow/retry/"
 )
 
-func (r *runner) retryTopic() string { return retryTopics + r.f.name + "/" + r.a.Name }
+func (f *running) retryTopic(action string) string {
+	return f.mount + retryTopics + shortName(f.name) + "/" + action
+}
 
 // isRetry reports whether a message is a dead letter that an operator gives to this action again.
 func (r *runner) isRetry(m *store.Message) bool {
-	return m.ClientID == "" && strings.HasPrefix(m.Topic, retryTopics) && m.Topic == r.retryTopic()
+	return m.ClientID == "" && m.Topic == r.retries
 }
 
 // Letter is a message that a target does not take. Error actions get it as JSON, with the names
@@ -68,7 +71,7 @@ type Failure struct {
 func (w *worker) giveUp(j *job, kind int, cause error) {
 	unread := errors.Is(cause, errUnread) // then the error action must not get it either
 	cause = w.r.f.tell(cause)
-	if strings.HasPrefix(j.m.Topic, deadTopics) { // there are no letters about letters
+	if strings.HasPrefix(inTenant(j.m.Topic), deadTopics) { // there are no letters about letters
 		w.settle(j)
 	} else {
 		w.write(j, cause, !unread)
@@ -82,7 +85,8 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	r := w.r
 	letter := Letter{
-		Flow: r.f.name, Action: r.a.Name, ID: j.id, Topic: j.m.Topic, ClientID: j.m.ClientID,
+		Flow: shortName(r.f.name), Action: r.a.Name, ID: j.id,
+		Topic: strings.TrimPrefix(j.m.Topic, r.f.mount), ClientID: j.m.ClientID,
 		Username: j.m.Username, QoS: j.m.QoS, Retain: j.m.Retain, Accepted: j.m.Accepted,
 		Payload: append([]byte{}, j.m.Payload...), Properties: j.m.Properties, Address: j.m.Address,
 		Failures: []Failure{{Action: r.a.Connector, Time: time.Now(), Message: cause.Error()}},
@@ -93,7 +97,7 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 		return
 	}
 	dead := &store.Message{
-		Topic: deadTopics + r.f.name, Payload: plain, QoS: 1, Origin: store.OriginFlow,
+		Topic: r.f.dead.topic, Payload: plain, QoS: 1, Origin: store.OriginFlow,
 		Hops: min(j.m.Hops+1, store.MaxHops), Accepted: clock.Now().UnixMilli(),
 	}
 	if r.f.Failed != nil && toErrorAction {
@@ -137,14 +141,14 @@ func (w *worker) tellErrorAction(about *job, letter *store.Message) {
 }
 
 // again makes of a letter that an operator sends again the message that it is about.
-func (j *job) again() {
+func (j *job) again(mount string) {
 	l, err := readLetter(j.m)
 	if err != nil {
 		return // the statement does not take the topic, so nothing happens
 	}
 	j.id = l.ID
 	j.m = &store.Message{
-		Topic: l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
+		Topic: mount + l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
 		Username: l.Username, QoS: l.QoS, Retain: l.Retain, Accepted: l.Accepted,
 		Address: l.Address,
 	}

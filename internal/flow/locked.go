@@ -25,8 +25,10 @@ func (s *source) withStandIn(connector string) *source {
 	f := *s.File
 	f.Connectors = make(map[string]sink.Connector)
 	maps.Copy(f.Connectors, s.Connectors)
-	f.Connectors[connector] = standIn{lockedError(connector)}
-	return &source{&f, s.sum}
+	f.Connectors[shortName(connector)] = standIn{lockedError(connector)}
+	next := *s
+	next.File = &f
+	return &next
 }
 
 // forStandIn returns a copy whose actions have no keys that only a connector can read. Their
@@ -51,7 +53,7 @@ func (d Definition) forStandIn(connector string) Definition {
 // checkKeys returns an error if a flow uses a connector that no key has opened.
 func (m *made) checkKeys(flow string) error {
 	for _, id := range m.locked() {
-		if m.Flows[flow].uses(id) {
+		if m.uses(flow, id) {
 			return lockedError(id)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -117,7 +118,7 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 
 // SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
 func (s *Flows) SetFlow(name string, d Definition) error {
-	return s.edit(func(m *made, file *source) error {
+	return s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
 		m.Flows[name] = d
 		if err := m.checkKeys(name); err != nil { // nobody could check its actions
 			return Mistake{err}
@@ -127,7 +128,11 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 			return err
 		}
 		defer from.Close()
-		if err := s.newRunning(name, from, &d).checkUser(); err != nil {
+		f := s.newRunning(name, from, &d)
+		if t != nil {
+			f.loginAt(t)
+		}
+		if err := f.checkUser(); err != nil {
 			return Mistake{err}
 		}
 		return nil
@@ -136,7 +141,7 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 
 // DeleteFlow removes a flow, with the messages that wait for it and its dead letters.
 func (s *Flows) DeleteFlow(name string) error {
-	return s.edit(func(m *made, file *source) error {
+	return s.editOf(name, func(m *made, file *source) error {
 		if file.Flows[name] == nil {
 			delete(m.Paused, name)
 		}
@@ -146,7 +151,7 @@ func (s *Flows) DeleteFlow(name string) error {
 
 // SetPaused makes a flow queue its messages instead of sending them, or ends that.
 func (s *Flows) SetPaused(name string, paused bool) error {
-	return s.edit(func(m *made, file *source) error {
+	return s.editOf(name, func(m *made, file *source) error {
 		if _, known := m.Flows[name]; !known && file.Flows[name] == nil {
 			return ErrUnknown
 		}
@@ -160,16 +165,16 @@ func (s *Flows) SetPaused(name string, paused bool) error {
 // SetConnector adds a connector, or replaces all its keys.
 func (s *Flows) SetConnector(name string, keys Keys) error {
 	key, err := s.secrets.keys.Key(context.Background())
-	if errors.Is(err, files.ErrTooFew) {
+	if errors.Is(err, files.ErrTooFew) || err != nil && ownerOf(name) != "" {
 		return err
 	} else if err != nil {
 		return Mistake{err} // so that the operator reads what to do
 	}
-	return s.edit(func(m *made, file *source) error {
+	return s.set(name, keys, func(m *made, file *source, _ *broker.Tenant) error {
 		if file.Types[name] != "" {
 			return ErrInFile
 		}
-		alone, err := file.extend(Keys{"connector": Keys{name: keys}}, nil)
+		alone, err := file.extend(Keys{"connector": Keys{shortName(name): keys}}, nil)
 		if err != nil {
 			return err
 		}
@@ -178,7 +183,7 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		delete(m.Sealed, name)
 		for _, user := range m.users(name) {
 			if err := m.check(user, file); err != nil {
-				return Mistake{fmt.Errorf("the flow %s: %w", user, err)}
+				return Mistake{fmt.Errorf("the flow %s: %w", shortName(user), err)}
 			}
 		}
 		return m.seal(key)
@@ -187,8 +192,11 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 
 // DeleteConnector removes a connector that no flow uses.
 func (s *Flows) DeleteConnector(name string) error {
-	return s.edit(func(m *made, file *source) error {
+	return s.editOf(name, func(m *made, file *source) error {
 		if users := m.users(name); len(users) > 0 {
+			for i := range users {
+				users[i] = shortName(users[i])
+			}
 			return Mistake{errors.New("these flows use it: " + strings.Join(users, ", "))}
 		}
 		if _, there := m.Sealed[name]; there {
@@ -220,35 +228,49 @@ func (d Definition) table() Keys {
 	return f
 }
 
-// uses reports whether an action of the flow names a connector.
-func (d Definition) uses(connector string) bool {
-	names := func(a Keys) bool { return a["connector"] == connector }
+// uses reports whether an action of a flow names a connector.
+func (m *made) uses(flow, connector string) bool {
+	if ownerOf(flow) != ownerOf(connector) {
+		return false
+	}
+	d := m.Flows[flow]
+	names := func(a Keys) bool { return a["connector"] == shortName(connector) }
 	return names(d.ErrorAction) || slices.ContainsFunc(d.Actions, names)
 }
 
 // users returns the flows that use a connector.
 func (m *made) users(connector string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Flows)),
-		func(name string) bool { return !m.Flows[name].uses(connector) })
+		func(name string) bool { return !m.uses(name, connector) })
 }
 
 // compile reads a flow with its connectors, in the same way as those of a file.
 func (m *made) compile(name string, file *source, hosts []string) (*source, error) {
-	if file.Flows[name] != nil {
+	tenant, short := split(name)
+	if file = file.baseOf(tenant); file.Flows[name] != nil {
 		return nil, ErrInFile
 	}
 	d, connectors := m.Flows[name], make(Keys)
+	if tenant != "" {
+		d = d.ofTenant()
+	}
 	for _, id := range m.locked() {
-		if d.uses(id) {
-			d, file = d.forStandIn(id), file.withStandIn(id)
+		if m.uses(name, id) {
+			d, file = d.forStandIn(shortName(id)), file.withStandIn(id)
 		}
 	}
 	for id, keys := range m.Connectors {
-		if d.uses(id) {
-			connectors[id] = keys
+		if m.uses(name, id) {
+			connectors[shortName(id)] = keys
 		}
 	}
-	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{name: d.table()}}, hosts)
+	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{short: d.table()}}, hosts)
+	if err == nil && tenant != "" {
+		if err := checkForTenant(from.Flows[short]); err != nil {
+			from.Close()
+			return nil, Mistake{err}
+		}
+	}
 	if err == nil {
 		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, hosts, d.User,
 			m.schemasIn(d)))
@@ -282,7 +304,7 @@ func (s *source) extend(tables Keys, hosts []string) (*source, error) {
 		}
 		err = Mistake{errors.New(strings.Join(texts, "; "))}
 	}
-	return &source{f, sha256.Sum256(text)}, err
+	return &source{f, sha256.Sum256(text), s.tenant, s.mount}, err
 }
 
 // withIntegers returns tables from JSON with whole numbers as integers, which TOML tells apart.

@@ -82,6 +82,9 @@ func (e *events) denied(a broker.Access) {
 func (e *events) dropped(key string, cause broker.DropCause, topic, from string) {
 	clientID, mount := store.SplitKey(key)
 	tenant, _ := broker.SplitTenant(mount)
+	if owner := tenantOfMailbox(clientID); owner != "" {
+		tenant, clientID = owner, mailboxIDs+shortName(clientID)
+	}
 	k := undelivered
 	if cause >= broker.DropUnauthorized { // the broker has not accepted it from its publisher
 		k = dropped

@@ -12,7 +12,7 @@
 // Flows come from flow_file, or operators make them (made.go), with connectors that are stored
 // encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
 // validates messages before the broker routes them (validate.go). Only a few messages at a time may
-// cause long work (seats.go).
+// cause long work (seats.go). Tenants have flows of their own (tenant.go, tenancy.go).
 package flow
 
 import (
@@ -54,6 +54,10 @@ type Options struct {
 	Authorizer broker.Authorizer
 	// MayReceive reports false if the Authorizer denies every topic of a filter. It may be nil.
 	MayReceive func(c *broker.Client, filter string) bool
+	// The flows of tenants need Tenants, Client for a tenant's user, and the broker.Limiter.
+	Tenants      Tenants
+	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
+	Allowance    func(c *broker.Client, mountPoint string) broker.Allowance
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error
 	// Changed is called when AddHooks would add other hooks than before.
@@ -72,6 +76,8 @@ type Flows struct {
 	births   sync.Map // *births, by the ids of the mailboxes
 	unsent   unsent
 	discards discards
+
+	tenantEdit sync.Mutex // held during a change for a tenant; taken before mu
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -97,6 +103,8 @@ type inForce struct {
 type source struct {
 	*flowfile.File
 	sum [sha256.Size]byte // another one if the text has changed, or a file that it names
+	// the owner of the flow, and its prefix; "": the broker
+	tenant, mount string
 }
 
 // New returns the flows of a server.
@@ -178,7 +186,7 @@ func load(name string) (*source, error) {
 		more, _ := files.Read(name, files.MaxText) // a connector has read it
 		text = append(text, more...)
 	}
-	return &source{f, sha256.Sum256(text)}, nil
+	return &source{File: f, sum: sha256.Sum256(text)}, nil
 }
 
 // Start implements part.Part.
@@ -284,7 +292,7 @@ func (s *Flows) plan(next *inForce) {
 		switch from, err := next.made.compile(name, next.base, next.hosts); {
 		case err != nil:
 			s.o.Log.Error("Flow " + name + " is not running: " + err.Error() + ".")
-			f = &running{s: s, name: name, definition: &d, problem: err}
+			f = &running{s: s, name: name, tenant: ownerOf(name), definition: &d, problem: err}
 		case f != nil && f.source != nil && f.source.sum == from.sum:
 			from.Close()
 		default:

@@ -75,13 +75,13 @@ func hasPlainQuery(address string) bool {
 // TestConnector checks the keys of a connector, and that it may reach its hosts. With connect, it
 // also tries the target. loggedIn is as in sink.Pinger.
 func (s *Flows) TestConnector(
-	ctx context.Context, keys Keys, connect bool,
+	ctx context.Context, tenant string, keys Keys, connect bool,
 ) (loggedIn bool, _ error) {
 	const name = "test"
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	allowed := s.current.Load().hosts
-	empty := &source{File: new(flowfile.File)}
+	empty := &source{File: new(flowfile.File), tenant: tenant}
 	from, err := empty.extend(Keys{"connector": Keys{name: keys}}, allowed)
 	if err != nil {
 		return false, err

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -35,23 +37,24 @@ func (f *running) login() {
 	f.user.Store(&user{c, mount})
 }
 
+const loginTime = 2 * time.Second
+
 // stayLoggedIn follows the groups and roles of the user, which dynamic security may change.
-func (f *running) stayLoggedIn() {
-	for {
-		select {
-		case <-time.After(2 * time.Second):
-			f.login()
-		case <-f.ended:
-			return
-		}
+func (f *running) stayLoggedIn(ctx context.Context) {
+	if f.tenant != "" {
+		f.holdTenant(ctx)
+		return
+	}
+	for clock.Sleep(ctx, loginTime) {
+		f.login()
 	}
 }
 
 // may reports whether the user of the flow may do something with a message, or with a filter.
 func (f *running) may(action broker.Action, m *store.Message) bool {
 	u := f.user.Load()
-	if u == nil {
-		return true
+	if u == nil { // for a tenant the message is queued, and a worker asks again
+		return f.tenant == "" || action != broker.ActionPublish
 	}
 	if !u.reaches(m.Topic) || action == broker.ActionPublish && u.forges(m.Topic) {
 		return false
@@ -69,8 +72,8 @@ func (f *running) mayRead(m *store.Message) bool {
 	}
 	return f.definition == nil || f.may(broker.ActionReceive, m) &&
 		slices.ContainsFunc(f.Statement.Topics(), func(filter string) bool {
-			return topic.Match(filter, m.Topic) &&
-				f.may(broker.ActionSubscribe, &store.Message{Topic: filter})
+			return topic.Match(filter, strings.TrimPrefix(m.Topic, f.mount)) &&
+				f.may(broker.ActionSubscribe, &store.Message{Topic: f.mount + filter})
 		})
 }
 
@@ -110,12 +113,13 @@ func (f *running) checkRights() error {
 		return nil
 	}
 	for _, filter := range f.Statement.Topics() {
-		if !f.may(broker.ActionSubscribe, &store.Message{Topic: filter}) {
+		if !f.may(broker.ActionSubscribe, &store.Message{Topic: f.mount + filter}) {
 			return f.denied("subscribe to", filter)
 		}
 	}
 	for _, texts := range f.Topics() {
-		if len(texts) == 1 && !f.may(broker.ActionPublish, &store.Message{Topic: texts[0]}) {
+		if len(texts) == 1 &&
+			!f.may(broker.ActionPublish, &store.Message{Topic: f.mount + texts[0]}) {
 			return f.denied("publish to", texts[0])
 		}
 	}
@@ -125,6 +129,9 @@ func (f *running) checkRights() error {
 // checkUser is checkRights, and also finds a filter whose messages would all be dropped. That does
 // not hold up the messages of other filters.
 func (f *running) checkUser() error {
+	if f.standsStill() {
+		return errStandsStill
+	}
 	if err := f.checkRights(); err != nil || f.definition == nil {
 		return err
 	}
@@ -139,7 +146,7 @@ func (f *running) checkUser() error {
 func (f *running) denied(action, name string) error {
 	err := fmt.Errorf("the user %s may not %s %s",
 		cmp.Or(f.definition.User, "without a name"), action, name)
-	if u := f.user.Load(); !u.reaches(name) {
+	if u := f.user.Load(); !u.reaches(f.mount + name) {
 		return fmt.Errorf("%w: expected a topic that begins with its mount_point, %s", err, u.mount)
 	}
 	return err

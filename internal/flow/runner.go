@@ -25,6 +25,7 @@ type runner struct {
 	f       *running
 	a       *flowfile.Action
 	id      string // of the mailbox
+	retries string // the topic of the dead letters that it gets again
 	status  status
 	streak  streak
 	stop    func()
@@ -117,11 +118,15 @@ func (r *runner) mailbox() broker.MailboxOptions {
 	if r.births != nil {
 		match = r.matchWithBirths
 	}
+	memory := int64(maxBytes)
+	if r.f.tenant != "" {
+		memory = tenantMemory
+	}
 	return broker.MailboxOptions{
 		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
 		Once: len(filters) > 1, Exempt: r.isRetry,
-		MaxMessages: r.a.MaxQueued, MaxBytes: r.a.MaxBytes, MaxMemory: maxBytes, Refuse: r.a.Refuse,
-		Filters: append(subscriptions(filters...), subscriptions(r.retryTopic())...),
+		MaxMessages: r.a.MaxQueued, MaxBytes: r.a.MaxBytes, MaxMemory: memory, Refuse: r.a.Refuse,
+		Filters: append(subscriptions(filters...), subscriptions(r.retries)...),
 	}
 }
 
@@ -140,6 +145,9 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.isRetry(m) {
 		return true
 	}
+	if r.f.source.hides(r.f.Statement, m.Topic) {
+		return false
+	}
 	r.status.matched.Add(1)
 	if !r.f.mayRead(m) {
 		r.status.dropped[broker.DropUnauthorized].Add(1)
@@ -156,17 +164,31 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	return passes || err != nil
 }
 
-// decode returns a message for statements. It is made once for all flows.
+// views are a message as the broker's flows see it, and as those of its tenant do.
+type views [2]struct {
+	message *lang.Message
+	filled  bool
+}
+
+// decode returns a message for statements. It is made once for all flows of an owner.
 func (r *runner) decode(m *store.Message, memo *broker.Memo) *lang.Message {
-	decoded, ok := memo.Value.(*lang.Message)
+	both, ok := memo.Value.(*views)
 	if !ok {
-		decoded = &lang.Message{Budget: value.Budget{Brief: true}}
+		both = new(views)
 	}
 	if !ok || !memo.Valid {
-		r.f.source.fill(decoded, m, "")
-		*memo = broker.Memo{Value: decoded, Valid: true}
+		both[0].filled, both[1].filled = false, false
+		*memo = broker.Memo{Value: both, Valid: true}
 	}
-	return decoded
+	v := &both[min(len(r.f.tenant), 1)]
+	if v.message == nil {
+		v.message = &lang.Message{Budget: value.Budget{Brief: true}}
+	}
+	if !v.filled {
+		v.filled = true
+		r.f.source.fill(v.message, m, "")
+	}
+	return v.message
 }
 
 // reader takes messages out of the mailbox and gives them to the workers.
@@ -257,7 +279,7 @@ func (in *reader) job(d store.Delivery) *job {
 	}
 	j.id = in.name + strconv.FormatInt(j.m.Accepted, 36) + mark + strconv.FormatUint(number, 36)
 	if in.r.isRetry(j.m) {
-		j.again()
+		j.again(in.r.f.mount)
 	}
 	return j
 }

@@ -134,7 +134,7 @@ func (m *made) schemasIn(definition any) map[string]SchemaDefinition {
 // compile returns a file with the schemas of m, a source for each validation of m, and what is
 // wrong with the rest. It reuses the schemas in force.
 func (now *inForce) compile(m *made, file *source) (base *source, each []*source, broken []error) {
-	base = &source{new(*file.File), file.sum}
+	base = &source{File: new(*file.File), sum: file.sum}
 	base.Schemas = make(map[string]*schema.Schema)
 	maps.Copy(base.Schemas, file.Schemas)
 	for _, name := range slices.Sorted(maps.Keys(m.Schemas)) {

@@ -24,6 +24,9 @@ const plainVersion format.Version = 1
 
 // lockedError says that no key opens a connector.
 func lockedError(name string) error {
+	if ownerOf(name) != "" {
+		return fmt.Errorf("the connector %s needs its secret again: save it again", shortName(name))
+	}
 	return fmt.Errorf("the connector %s needs its secret again: flow_key_file lacks the key that "+
 		"it was encrypted with. Put that file back, or save the connector again", name)
 }
@@ -79,7 +82,7 @@ func (m *made) opened(keys []string) *made {
 
 // encode returns the Document, in the earliest version that can hold it.
 func (m *made) encode() ([]byte, error) {
-	if len(m.Sealed)+len(m.Schemas)+len(m.Validations) == 0 {
+	if len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
 		return plainVersion.Marshal(m)
 	}
 	stored := *m

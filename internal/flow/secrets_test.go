@@ -63,7 +63,7 @@ func TestPlainConnectorsAreConverted(t *testing.T) {
 	s = begin(t, dir, "")
 	defer s.end()
 	testenv.Until(t, "the connector tells of it", func() bool {
-		return strings.Contains(s.flows.Connectors()[0].Problem, "plain text")
+		return strings.Contains(s.flows.Connectors("")[0].Problem, "plain text")
 	})
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
@@ -111,7 +111,8 @@ func TestConnectorsWithoutTheirKeyAreNamedAndMessagesWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		const want = "the connector one needs its secret again"
-		if f, c := s.flows.List()[0], s.flows.Connectors()[1]; !strings.Contains(f.Problem, want) ||
+		f, c := s.flows.List()[0], s.flows.Connectors("")[1]
+		if !strings.Contains(f.Problem, want) ||
 			!strings.Contains(c.Problem, want) || c.Type != "http" {
 			t.Errorf("%+v, %+v", f, c)
 		}
@@ -124,7 +125,7 @@ func TestConnectorsWithoutTheirKeyAreNamedAndMessagesWait(t *testing.T) {
 		expect(t, to.got, slices.Repeat([]string{`{"payload":"x"}`}, 4)...)
 		s.until(func(a flow.ActionStatus, _ int) bool { return a.Queue == 0 })
 	}
-	if all := s.flows.Connectors(); len(all) != 2 {
+	if all := s.flows.Connectors(""); len(all) != 2 {
 		t.Errorf("%+v", all)
 	}
 	s.end()

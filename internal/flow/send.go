@@ -40,9 +40,17 @@ func (w *worker) attempt(all []*job) {
 // try puts the results of some messages into a target once. It settles and returns the messages of
 // which the target has all results. The others get their error.
 func (w *worker) try(a *flowfile.Action, all []*job) (sent []*job) {
+	if !w.awaitTenant() {
+		return nil
+	}
+	defer func() { w.r.f.countResults(sent) }()
 	if _, ok := a.Action.(*publisher); ok {
 		w.awaitSubscribers(all)
-		for i, err := range inParts(all, len(all), sink.IsPermanent, w.publish) {
+		most := len(all)
+		if w.r.f.tenant != "" { // none waits for the rate of those after it
+			most = 1
+		}
+		for i, err := range inParts(all, most, sink.IsPermanent, w.publish) {
 			all[i].err = err
 		}
 		return slices.DeleteFunc(slices.Clone(all), func(j *job) bool { return !j.done })
@@ -62,6 +70,9 @@ func (w *worker) publish(all []*job) error {
 		for _, r := range j.records {
 			messages = append(messages, r.(*store.Message))
 		}
+	}
+	if err := w.charge(messages); err != nil {
+		return err
 	}
 	return w.commit(all, messages)
 }

@@ -219,10 +219,25 @@ func waiting(in *atomic.Pointer[broker.Consumer]) int {
 	return 0
 }
 
-// List returns all flows as this machine knows them, sorted by their names.
-func (s *Flows) List() (all []Status) {
+// List returns all flows as this machine knows them, sorted by their qualified names.
+func (s *Flows) List() []Status {
 	now := s.current.Load()
-	for _, name := range slices.Sorted(maps.Keys(now.flows)) {
+	return now.list(slices.Collect(maps.Keys(now.flows)))
+}
+
+// ListOf is List for the flows of a tenant, or of "", with the names that it has given them.
+func (s *Flows) ListOf(tenant string) []Status {
+	now := s.current.Load()
+	all := now.list(namesOf(tenant, now.flows))
+	for i := range all {
+		all[i].Name = shortName(all[i].Name)
+	}
+	return all
+}
+
+func (now *inForce) list(names []string) (all []Status) {
+	slices.Sort(names)
+	for _, name := range names {
 		f, problem := now.flows[name], now.flows[name].problem
 		one := Status{
 			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
@@ -242,7 +257,7 @@ func (s *Flows) List() (all []Status) {
 		}
 		for _, r := range f.runners {
 			a := r.report()
-			if one.Paused && a.State == Running {
+			if (one.Paused || f.standsStill()) && a.State == Running {
 				a.State = Paused
 			}
 			one.Actions = append(one.Actions, a)
@@ -280,24 +295,24 @@ type Connector struct {
 	Problem string `json:"problem,omitempty" doc:"it needs its secret again, or its secrets cannot be encrypted"`
 }
 
-// Connectors returns all connectors, sorted by their names.
-func (s *Flows) Connectors() (all []Connector) {
+// Connectors returns those of a tenant, or of "", sorted by their names.
+func (s *Flows) Connectors(tenant string) (all []Connector) {
 	now := s.current.Load()
-	for name, kind := range now.file.Types {
+	for name, kind := range now.file.baseOf(tenant).Types {
 		all = append(all, Connector{Name: name, Type: kind, InFile: true})
 	}
-	for name, keys := range now.made.Connectors {
-		c := describe(keys)
-		one := Connector{Name: name, Type: c.Type, Host: c.Host, Product: productOf(keys).Name}
-		if _, sealed := now.made.Sealed[name]; !sealed {
+	for _, name := range now.made.connectorsOf(tenant) {
+		c, sealed := now.made.Sealed[name]
+		one := Connector{Name: shortName(name)}
+		if keys, open := now.made.Connectors[name]; open {
+			c, one.Product = describe(keys), productOf(keys).Name
+		} else {
+			one.Problem = lockedError(name).Error()
+		}
+		if one.Type, one.Host = c.Type, c.Host; !sealed && tenant == "" { // it may name a file
 			one.Problem, _ = s.secrets.unsealed.Load().(string)
 		}
 		all = append(all, one)
-	}
-	for _, name := range now.made.locked() {
-		c := now.made.Sealed[name]
-		all = append(all,
-			Connector{Name: name, Type: c.Type, Host: c.Host, Problem: lockedError(name).Error()})
 	}
 	slices.SortFunc(all, func(a, b Connector) int { return cmp.Compare(a.Name, b.Name) })
 	return all

@@ -55,6 +55,13 @@ func (d *discards) add(one Discarded) {
 	d.all = append(d.all[max(len(d.all)+1-maxDiscards, 0):], one)
 }
 
+func (d *discards) forget(tenant string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.all = slices.DeleteFunc(d.all,
+		func(one Discarded) bool { return ownerOf(one.Flow) == tenant })
+}
+
 // Discarded returns the queues that were deleted in the last hour, of flows that still exist.
 func (s *Flows) Discarded() []Discarded {
 	s.discards.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
@@ -30,10 +31,11 @@ func (s *Flows) explain(
 	known *births,
 ) Step {
 	step := Step{
-		Topic: m.Topic, ClientID: m.ClientID, Payload: fmt.Sprintf("%.4096s", m.Payload),
+		Topic: strings.TrimPrefix(m.Topic, from.mount), ClientID: m.ClientID,
+		Payload: fmt.Sprintf("%.4096s", m.Payload),
 		Outcome: "other_topic", Results: []string{},
 	}
-	if !statement.Takes(m.Topic) {
+	if !from.takes(statement, m.Topic) {
 		return step
 	}
 	var decoded lang.Message
@@ -58,24 +60,28 @@ func (s *Flows) explain(
 }
 
 // Try applies a statement to a message, and sends nothing. Without a message it takes the next n
-// that the broker gets, until ctx ends.
+// that the broker gets, until ctx ends. With a tenant it sees what a flow of that tenant would.
 func (s *Flows) Try(
-	ctx context.Context, sql, profile string, m *store.Message, n int,
+	ctx context.Context, tenant, sql, profile string, m *store.Message, n int,
 ) (all []Step, _ error) {
 	p, wrong := syntax.ParseProfile(profile)
 	statement, err := lang.Parse(sql, p)
 	if err := errors.Join(wrong, err); err != nil {
 		return nil, Mistake{err}
 	}
-	file := s.current.Load().base
+	file := s.current.Load().base.baseOf(tenant)
 	if m != nil {
+		m.Topic = file.mount + m.Topic
 		return []Step{s.explain(ctx, file, statement, m, "0", nil)}, nil
 	}
 	left := new(atomic.Int64)
 	left.Store(int64(n))
 	c, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{
-		ID: "$service/try/" + rand.Text(), Filters: subscriptions(statement.Topics()...),
-		Once: true, Match: func(*store.Message, *broker.Memo) bool { return left.Add(-1) >= 0 },
+		ID: "$service/try/" + rand.Text(), Once: true,
+		Filters: subscriptions(file.mounted(statement.Topics())...),
+		Match: func(m *store.Message, _ *broker.Memo) bool {
+			return !file.hides(statement, m.Topic) && left.Add(-1) >= 0
+		},
 	})
 	if err != nil {
 		return nil, err

@@ -88,7 +88,8 @@ func (w *wanted) silence(owner string, f *flowfile.Flow) {
 		for i := range texts {
 			texts[i] = regexp.QuoteMeta(texts[i])
 		}
-		w.quiet[owner] = append(w.quiet[owner], regexp.MustCompile(start+strings.Join(texts, ".*")+"$"))
+		w.quiet[owner] = append(w.quiet[owner],
+			regexp.MustCompile(start+strings.Join(texts, ".*")+"$"))
 	}
 }
 
@@ -104,6 +105,7 @@ func (w *wanted) asks(k kind, tenant string) bool {
 // about is asks for an event about a message with a topic.
 func (w *wanted) about(k kind, tenant, topic string) bool {
 	finds := func(r *regexp.Regexp) bool { return r.MatchString(topic) }
-	return w.asks(k, tenant) && !IsEventOrLetter(topic) && !slices.ContainsFunc(w.quiet[""], finds) &&
+	return w.asks(k, tenant) && !IsEventOrLetter(topic) &&
+		!slices.ContainsFunc(w.quiet[""], finds) &&
 		(tenant == "" || !slices.ContainsFunc(w.quiet[tenant], finds))
 }

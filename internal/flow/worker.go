@@ -62,7 +62,7 @@ type worker struct {
 
 func (w *worker) run() {
 	w.resumed = time.Now()
-	for w.take(); w.ctx.Err() == nil; w.take() {
+	for w.take(); w.ctx.Err() == nil && w.awaitTenant(); w.take() {
 		if w.r.f.s.current.Load().made.Paused[w.r.f.name] {
 			clock.Sleep(w.ctx, openRetry)
 			w.resumed = time.Now()
@@ -188,7 +188,7 @@ func (w *worker) apply(j *job) error {
 	if isMadeUp(j.m) {
 		return nil
 	}
-	if !f.Statement.Takes(j.m.Topic) {
+	if !f.source.takes(f.Statement, j.m.Topic) {
 		return w.r.excluded(j.m)
 	}
 	if !f.mayRead(j.m) {
@@ -216,8 +216,11 @@ func (w *worker) make(j *job, s *lang.Statement, a *flowfile.Action) error {
 	j.records = nil
 	return s.Run(&w.message, func(o lang.Output) error {
 		r, err := a.Make(&w.message, o)
-		if m, ok := r.(*store.Message); ok && !w.r.f.may(broker.ActionPublish, m) {
-			return w.r.f.denied("publish to", m.Topic)
+		if m, ok := r.(*store.Message); ok {
+			name := m.Topic
+			if m.Topic = w.r.f.mount + name; !w.r.f.may(broker.ActionPublish, m) {
+				return w.r.f.denied("publish to", name)
+			}
 		}
 		if len(j.records) == maxResults || w.message.Written() > maxBytes {
 			return errResults

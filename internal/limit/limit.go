@@ -99,7 +99,9 @@ func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 		owner = c.TenantName()
 	case acl.PerAddress:
 		network, _ := c.IP().Prefix(min(c.IP().BitLen(), 64)) // clients without one share a bucket
-		owner = network.String()
+		if owner = network.String(); !network.IsValid() {
+			owner += c.TenantName() // such as the flows of a tenant
+		}
 	}
 	sum := sha256.Sum256([]byte(limit.ID + "\x00" + owner))
 	return binary.BigEndian.Uint64(sum[:])

@@ -8,10 +8,13 @@ import (
 )
 
 // Feature is the flows as a part of a server.
-type Feature struct{ *flow.Flows }
+type Feature struct {
+	*flow.Flows
+	tenants flow.Tenants
+}
 
 // New returns the flows of a server.
-func New(o flow.Options) Feature { return Feature{flow.New(o)} }
+func New(o flow.Options) Feature { return Feature{flow.New(o), o.Tenants} }
 
 // Documents returns the document with the flows and connectors of the API.
 func (f Feature) Documents() []documents.Kind {

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -28,12 +29,12 @@ type NewName struct {
 }
 
 type newFlow struct {
-	NewName
+	NewOwned
 	Body flow.Definition
 }
 
 type newConnector struct {
-	NewName
+	NewOwned
 	Body flow.Keys
 }
 
@@ -43,37 +44,37 @@ type flowDefinition struct{ Body flow.Definition }
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	s := &routes{f.Flows, m}
 	const path, connector = "/flows/{id}", "/connectors/{id}"
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
+	addOwned(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
 		flowsTag, "List flows, with the status of their actions"), s.listFlows())
-	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, path, "get-flow", flowsTag,
-		"What a flow does"), func(ctx context.Context, in *Named) (*flowDefinition, error) {
+	addOwned(a, accounts.ReadConfig, admin.Describe(http.MethodGet, path, "get-flow", flowsTag,
+		"What a flow does"), func(ctx context.Context, in *Owned) (*flowDefinition, error) {
 		d, err := s.Flows.Definition(in.Name, admin.CallerOf(ctx).May(accounts.WriteFlows))
 		return &flowDefinition{d}, flowProblem(err)
 	})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
 		return changed(ctx, in.Name, s.Flows.SetFlow(in.Name, in.Body))
 	})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, path, "delete-flow",
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, path, "delete-flow",
 		flowsTag, "Delete a flow with its queued messages and dead letters"),
-		func(ctx context.Context, in *Named) (*struct{}, error) {
+		func(ctx context.Context, in *Owned) (*struct{}, error) {
 			return changed(ctx, in.Name, s.Flows.DeleteFlow(in.Name))
 		})
-	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connectors",
+	addOwned(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connectors",
 		"list-connectors", flowsTag, "List connectors, without their secrets"),
-		func(context.Context, *struct{}) (*admin.Items[flow.Connector], error) {
-			return admin.ItemsOf(s.Flows.Connectors()), nil
+		func(_ context.Context, in *Owner) (*admin.Items[flow.Connector], error) {
+			return admin.ItemsOf(s.Flows.Connectors(in.Tenant)), nil
 		})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPut, connector, "set-connector",
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, connector, "set-connector",
 		flowsTag, "Create a connector, or replace all its keys. The keys are the same as in "+
 			"flow_file"),
 		func(ctx context.Context, in *newConnector) (*struct{}, error) {
 			return changed(ctx, in.Name, s.Flows.SetConnector(in.Name, in.Body))
 		})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, connector,
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, connector,
 		"delete-connector", flowsTag, "Delete a connector that no flow uses"),
-		func(ctx context.Context, in *Named) (*struct{}, error) {
+		func(ctx context.Context, in *Owned) (*struct{}, error) {
 			return changed(ctx, in.Name, s.Flows.DeleteConnector(in.Name))
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
@@ -86,13 +87,14 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	for verb, about := range map[string]string{
 		"pause": "Pause a flow. Its messages are queued", "resume": "Resume a paused flow",
 	} {
-		admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPost, path+"/"+verb,
+		addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPost, path+"/"+verb,
 			verb+"-flow", flowsTag, about),
-			func(ctx context.Context, in *Named) (*struct{}, error) {
+			func(ctx context.Context, in *Owned) (*struct{}, error) {
 				return changed(ctx, in.Name, s.Flows.SetPaused(in.Name, verb == "pause"))
 			})
 	}
 	s.mountTrials(a)
+	f.tenants.OnDelete(s.remover())
 }
 
 func changed(ctx context.Context, name string, err error) (*struct{}, error) {
@@ -100,22 +102,33 @@ func changed(ctx context.Context, name string, err error) (*struct{}, error) {
 	return nil, flowProblem(err)
 }
 
+type flowsQuery struct {
+	fanout.Where
+	Owner
+}
+
 // listFlows returns the handler of the list. It has each action as the machine that runs it does.
-func (s *routes) listFlows() func(
-	context.Context, *fanout.Where,
-) (*admin.Items[flow.Status], error) {
-	list := fanout.ListOfAll(s.Machines, "flows", s.Flows.List, func(f *flow.Status, node string) {
-		for i := range f.Actions {
-			if a := &f.Actions[i]; a.State != flow.Elsewhere {
-				a.Node = node
-			}
-		}
-	})
-	return func(ctx context.Context, in *fanout.Where) (*admin.Items[flow.Status], error) {
-		out, err := list(ctx, in)
+func (s *routes) listFlows() func(context.Context, *flowsQuery) (*admin.Items[flow.Status], error) {
+	type whose struct {
+		Tenant string `json:",omitempty"`
+	}
+	list := fanout.Add(s.Machines, "flows",
+		func(_ context.Context, in whose) ([]flow.Status, error) {
+			return s.Flows.ListOf(in.Tenant), nil
+		})
+	return func(ctx context.Context, in *flowsQuery) (*admin.Items[flow.Status], error) {
+		ofTenant := admin.TenantOf(ctx) != ""
+		found, err := list.Ask(ctx, whose{in.Tenant}, in.Node)
 		if err != nil {
 			return nil, err
 		}
+		out := fanout.Merge(found, func(f *flow.Status, node string) {
+			for i := range f.Actions {
+				if a := &f.Actions[i]; a.State != flow.Elsewhere && !ofTenant {
+					a.Node = node
+				}
+			}
+		})
 		all, at := []flow.Status{}, make(map[string]int)
 		for _, f := range out.Body.Items {
 			if !admin.CallerOf(ctx).May(accounts.ReadPayloads) {
@@ -180,6 +193,10 @@ func flowProblem(err error) error {
 		return admin.Disagreement(err)
 	case errors.Is(err, flow.ErrUnknown):
 		return admin.NotFound("unknown_name", err.Error())
+	case errors.Is(err, tenant.ErrUnknown):
+		return admin.NotFound("unknown_tenant", err.Error())
+	case errors.Is(err, tenant.ErrSuspended), errors.Is(err, flow.ErrInactive):
+		return admin.NewProblem(http.StatusConflict, "tenant_inactive", err.Error())
 	case errors.Is(err, flow.ErrInFile):
 		return admin.NewProblem(http.StatusConflict, "in_file", err.Error())
 	case errors.Is(err, flow.ErrElsewhere):

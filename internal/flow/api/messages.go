@@ -17,7 +17,7 @@ import (
 )
 
 type lettersQuery struct {
-	Named
+	Owned
 	After uint64 `query:"after" doc:"last from the previous page"`
 }
 
@@ -55,23 +55,23 @@ func atLetters[I, O any](
 
 func (s *routes) mountLetters(a *admin.API) {
 	const path = "/flows/{id}/dead-letters"
-	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path, "list-dead-letters",
+	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path, "list-dead-letters",
 		flowsTag, "List a flow's dead letters, oldest first"),
 		atLetters(s, "letters", func(_ context.Context, in *lettersQuery, out *deadLetters) error {
 			all, last, err := s.Flows.Letters(in.Name, in.After, 20)
 			out.Body.Items, out.Body.Last = append([]flow.Letter{}, all...), last
 			return err
 		}))
-	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path+"/causes",
+	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, path+"/causes",
 		"list-dead-letter-causes", flowsTag, "Group a flow's oldest 1,000 dead letters by cause"),
 		atLetters(s, "letter-causes",
-			func(ctx context.Context, in *Named, out *admin.Items[flow.LetterCause]) (err error) {
+			func(ctx context.Context, in *Owned, out *admin.Items[flow.LetterCause]) (err error) {
 				out.Body.Items, err = s.Flows.LetterCauses(ctx, in.Name)
 				return err
 			}))
 	take := func(method, path, name, about string, do func(context.Context, string) (int, error)) {
-		admin.Add(a, accounts.ActOnClients, admin.Describe(method, path, name, flowsTag, about),
-			atLetters(s, name, func(ctx context.Context, in *Named, out *takenLetters) (err error) {
+		addOwned(a, accounts.ActOnClients, admin.Describe(method, path, name, flowsTag, about),
+			atLetters(s, name, func(ctx context.Context, in *Owned, out *takenLetters) (err error) {
 				admin.Note(ctx, slog.String("name", in.Name))
 				out.Body.Count, err = do(ctx, in.Name)
 				return err
@@ -84,6 +84,7 @@ func (s *routes) mountLetters(a *admin.API) {
 }
 
 type dryRun struct {
+	Owner
 	Body struct {
 		SQL      string `json:"sql" maxLength:"65536"`
 		Profile  string `json:"profile,omitempty" enum:"emqx,aws"`
@@ -95,7 +96,7 @@ type dryRun struct {
 }
 
 type flowTrace struct {
-	Named
+	Owned
 	Limit int `query:"limit" minimum:"1" maximum:"100" default:"20"`
 }
 
@@ -111,11 +112,11 @@ type profileQuery struct {
 }
 
 func (s *routes) mountTrials(a *admin.API) {
-	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
+	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
 		flowsTag, "Dry-run a statement on a sample or on live messages"), s.tryFlow)
-	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flow-sql/functions",
-		"list-flow-functions", flowsTag, "List the functions that statements can "+
-			"call"), flowFunctions)
+	admin.Add(a, accounts.ReadClients, admin.ForTenants(admin.Describe(http.MethodGet,
+		"/flow-sql/functions", "list-flow-functions", flowsTag,
+		"List the functions that statements can call")), flowFunctions)
 	trace := fanout.Add(s.Machines, "flow-trace",
 		func(ctx context.Context, in *flowTrace) ([]flow.Step, error) {
 			ctx, cancel := context.WithTimeout(ctx, flowTime)
@@ -123,7 +124,7 @@ func (s *routes) mountTrials(a *admin.API) {
 			all, err := s.Flows.Trace(ctx, in.Name, in.Limit)
 			return all, flowProblem(err)
 		})
-	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/flows/{id}/trace",
+	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/flows/{id}/trace",
 		"trace-flow", flowsTag, "Trace a flow's actions, for at most 4 seconds"),
 		func(ctx context.Context, in *flowTrace) (*admin.Items[flow.Step], error) {
 			found, err := trace.Ask(ctx, in, "")
@@ -145,7 +146,7 @@ func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Ste
 			Accepted: clock.Now().UnixMilli(),
 		}
 	}
-	all, err := s.Flows.Try(ctx, b.SQL, b.Profile, m, b.Live)
+	all, err := s.Flows.Try(ctx, in.Tenant, b.SQL, b.Profile, m, b.Live)
 	return admin.ItemsOf(all), flowProblem(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -13,7 +14,11 @@ import (
 )
 
 // Problems returns the flows of this node that do not run, fail, or have lost messages.
+// A tenant gets only its own.
 func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
+	if c.Tenant != "" {
+		return f.ofFlows(c, f.ListOf(c.Tenant))
+	}
 	for _, err := range f.Inactive() {
 		severity := adminapi.SeverityError
 		if errors.Is(err, flow.ErrReplaced) {
@@ -24,7 +29,11 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 			Text: "not active, from the console: " + err.Error(),
 		})
 	}
-	for _, s := range f.List() {
+	return slices.Concat(all, f.ofFlows(c, f.List()), f.failedValidations(c))
+}
+
+func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.Finding) {
+	for _, s := range flows {
 		if !c.May(accounts.ReadPayloads) {
 			hideQuotes(&s)
 		}
@@ -58,12 +67,16 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		}
 	}
 	for _, d := range f.Discarded() {
+		name, own := strings.CutPrefix(d.Flow, flow.Qualified(c.Tenant, ""))
+		if !own {
+			continue
+		}
 		all = append(all, adminapi.Finding{
-			Kind: "flow", Name: d.Flow, Severity: adminapi.SeverityWarning, Count: d.Messages,
+			Kind: "flow", Name: name, Severity: adminapi.SeverityWarning, Count: d.Messages,
 			Last: d.At, Text: "action " + d.Action + " was removed, along with its queued messages",
 		})
 	}
-	return append(all, f.failedValidations(c)...)
+	return all
 }
 
 // failedValidations returns the validations that a message has failed in the last 10 minutes.

@@ -11,6 +11,7 @@ import (
 )
 
 type connectorTest struct {
+	Owner
 	Offline bool `query:"offline" doc:"only check the keys and flow_allow_hosts"`
 	Body    flow.Keys
 }
@@ -24,22 +25,23 @@ type testedConnector struct {
 type connectorForm struct{ Body flow.ConnectorForm }
 
 func (s *routes) mountProducts(a *admin.API) {
-	admin.Add(a, accounts.ReadConfig, admin.Describe(http.MethodGet, "/connector-products",
-		"list-connector-products", flowsTag, "List the keys of connectors and actions by product"),
+	admin.Add(a, accounts.ReadConfig, admin.ForTenants(admin.Describe(http.MethodGet,
+		"/connector-products", "list-connector-products", flowsTag,
+		"List the keys of connectors and actions by product")),
 		func(context.Context, *struct{}) (*admin.Items[sink.Product], error) {
 			return admin.ItemsOf(flow.Products()), nil
 		})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodGet, "/connectors/{id}",
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodGet, "/connectors/{id}",
 		"get-connector", flowsTag, "Get a connector without its secrets"),
-		func(_ context.Context, in *Named) (*connectorForm, error) {
+		func(_ context.Context, in *Owned) (*connectorForm, error) {
 			form, err := s.Flows.ConnectorForm(in.Name)
 			return &connectorForm{form}, flowProblem(err)
 		})
-	admin.Add(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connector-test",
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connector-test",
 		"test-connector", flowsTag, "Try a connector from this node, without saving it"),
 		func(ctx context.Context, in *connectorTest) (out *testedConnector, err error) {
 			out = new(testedConnector)
-			out.Body.LoggedIn, err = s.Flows.TestConnector(ctx, in.Body, !in.Offline)
+			out.Body.LoggedIn, err = s.Flows.TestConnector(ctx, in.Tenant, in.Body, !in.Offline)
 			return out, flowProblem(err)
 		})
 }

@@ -1415,6 +1415,95 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/tenants": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the tenants */
+        get: operations["list-tenants"];
+        put?: never;
+        /** Create a tenant */
+        post: operations["create-tenant"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tenants/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get a tenant */
+        get: operations["get-tenant"];
+        put?: never;
+        post?: never;
+        /** Begin to delete a tenant with all its data. It is listed until that has ended */
+        delete: operations["delete-tenant"];
+        options?: never;
+        head?: never;
+        /** Suspend or resume a tenant, or replace its limits */
+        patch: operations["change-tenant"];
+        trace?: never;
+    };
+    "/api/v1/tenants/{name}/rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Replace a tenant's rules. What they deny is ended */
+        put: operations["set-tenant-rules"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tenants/{name}/users": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List a tenant's users */
+        get: operations["list-tenant-users"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tenants/{name}/users/{user}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Add a user, or change the password. Clients with the old one are disconnected */
+        put: operations["set-tenant-user"];
+        post?: never;
+        /** Delete a user, and disconnect the clients */
+        delete: operations["delete-tenant-user"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/timeline": {
         parameters: {
             query?: never;
@@ -1536,6 +1625,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get the usage of tenants, as JSON or CSV */
+        get: operations["get-usage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/users": {
         parameters: {
             query?: never;
@@ -1617,6 +1723,7 @@ export interface components {
             name: string;
             /** @enum {string} */
             role: "viewer" | "operator" | "admin";
+            tenant?: string;
         };
         AccountChange: {
             password?: string;
@@ -1851,6 +1958,7 @@ export interface components {
             stored: boolean;
             /** Format: int64 */
             subscriptions: number;
+            tenant?: string;
             traffic: components["schemas"]["Traffic"];
             user?: string;
             /** @description the MQTT version */
@@ -1880,6 +1988,8 @@ export interface components {
             since_lt?: number;
             /** @enum {string} */
             state?: "connected" | "offline";
+            /** @description only clients of this tenant. Without it, ids finds only clients that have none */
+            tenant?: string;
             /** @description from the preview of the same selection */
             token: string;
             user?: string;
@@ -1956,6 +2066,7 @@ export interface components {
             stored: boolean;
             /** Format: int64 */
             subscriptions: number;
+            tenant?: string;
             traffic: components["schemas"]["Traffic"];
             /** @description details from TLS or a proxy */
             transport?: components["schemas"]["Transport"];
@@ -2011,6 +2122,8 @@ export interface components {
             since_lt?: number;
             /** @enum {string} */
             state?: "connected" | "offline";
+            /** @description only clients of this tenant. Without it, ids finds only clients that have none */
+            tenant?: string;
             user?: string;
             /** @enum {string} */
             version?: "3.1" | "3.1.1" | "5.0";
@@ -2177,6 +2290,7 @@ export interface components {
             login?: string;
             option?: string;
             reason?: string;
+            tenant?: string;
             topic?: string;
             user?: string;
         };
@@ -2558,6 +2672,7 @@ export interface components {
             scopes: string[];
             /** @description the key itself, shown only now */
             secret?: string;
+            tenant?: string;
         };
         KeyList: {
             items: components["schemas"]["Key"][];
@@ -2588,6 +2703,7 @@ export interface components {
             /** Format: int64 */
             seq: number;
             several?: boolean;
+            tenant?: string;
             /** Format: date-time */
             time: string;
             topic?: string;
@@ -2647,6 +2763,8 @@ export interface components {
         Me: {
             name: string;
             scopes: string[];
+            /** @description the caller may use only the operations with x-tenants, within this tenant */
+            tenant?: string;
             /** @enum {string} */
             via: "session" | "key" | "socket" | "proxy";
         };
@@ -2655,6 +2773,8 @@ export interface components {
             password: string;
             /** @enum {string} */
             role: "viewer" | "operator" | "admin";
+            /** @description confines the operator to this tenant; by default the caller's */
+            tenant?: string;
         };
         NewBan: {
             /** @description an IP address or a network, such as 10.1.0.0/16; a single IPv6 address stands for its /64 */
@@ -2685,6 +2805,14 @@ export interface components {
             name: string;
             /** @description such as clients:read or access:* */
             scopes: string[];
+            /** @description confines the key to this tenant; by default the caller's */
+            tenant?: string;
+        };
+        NewTenant: {
+            limits?: string;
+            /** @description 1 to 63 of a-z, 0-9 and - */
+            name: string;
+            rules?: string;
         };
         Node: {
             /** @description for the other nodes */
@@ -2769,6 +2897,9 @@ export interface components {
             text?: string;
             topic: string;
             user_properties?: string[][];
+        };
+        PasswordChange: {
+            password: string;
         };
         Preview: {
             /** Format: int64 */
@@ -2929,6 +3060,9 @@ export interface components {
             placeholder: string;
             values: string[];
         };
+        RulesChange: {
+            rules: string;
+        };
         RulesFile: {
             file: string;
             /** @enum {string} */
@@ -3035,6 +3169,7 @@ export interface components {
             retain_as_published?: boolean;
             /** Format: int32 */
             retain_handling?: number;
+            tenant?: string;
         };
         SubscriberList: {
             items: components["schemas"]["Subscriber"][];
@@ -3058,6 +3193,31 @@ export interface components {
         TakenLetters: {
             /** Format: int64 */
             count: number;
+        };
+        Tenant: {
+            /** Format: date-time */
+            created: string;
+            /** @description limit lines, which replace those of the broker */
+            limits: string;
+            name: string;
+            /** @description a login has created it, and it ends after a week without use */
+            room: boolean;
+            /** @description as in a rules_file; empty: none */
+            rules: string;
+            /** @enum {string} */
+            state: "active" | "suspended" | "deleting";
+            /** @description about the rules, after a change */
+            warnings?: string[];
+        };
+        TenantChange: {
+            limits?: string;
+            /** @enum {string} */
+            state?: "active" | "suspended";
+        };
+        TenantPage: {
+            items: components["schemas"]["Tenant"][];
+            /** @description the parameter after for the next page */
+            next?: string;
         };
         TestedConnector: {
             /** @description false: the credentials were not tried */
@@ -3085,6 +3245,7 @@ export interface components {
             /** Format: int64 */
             seq: number;
             several?: boolean;
+            tenant?: string;
             /** Format: date-time */
             time: string;
             topic?: string;
@@ -3189,6 +3350,7 @@ export interface components {
             payload?: number;
             /** Format: int64 */
             records: number;
+            tenant?: string;
             topic?: string;
             user?: string;
         };
@@ -3208,6 +3370,7 @@ export interface components {
             max_seconds?: number;
             /** Format: int64 */
             payload?: number;
+            tenant?: string;
             topic?: string;
             user?: string;
         };
@@ -3259,12 +3422,22 @@ export interface components {
             names?: string[];
             /** @description of the pre-shared key */
             psk_identity?: string;
+            /** @description that the client has asked for by TLS (SNI) */
+            server_name?: string;
             /** @description of the certificate */
             subject?: string;
             /** @description the version, such as TLSv1.3 */
             tls?: string;
             /** @description the username from the certificate or the key */
             username?: string;
+        };
+        UserOfTenant: {
+            name: string;
+        };
+        UsersOfTenant: {
+            items: components["schemas"]["UserOfTenant"][];
+            /** @description the parameter after for the next page */
+            next?: string;
         };
     };
     responses: never;
@@ -4188,7 +4361,7 @@ export interface operations {
             query: {
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4249,7 +4422,7 @@ export interface operations {
             query: {
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4308,7 +4481,7 @@ export interface operations {
             query: {
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4370,7 +4543,7 @@ export interface operations {
                 /** @description the client id */
                 id: string;
                 limit?: number;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4431,7 +4604,7 @@ export interface operations {
             query: {
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4492,7 +4665,7 @@ export interface operations {
             query: {
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4556,7 +4729,7 @@ export interface operations {
                 filter: string;
                 /** @description the client id */
                 id: string;
-                /** @description of the client's listener */
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
                 mount_point?: string;
             };
             header?: never;
@@ -4641,6 +4814,8 @@ export interface operations {
                 sort?: string;
                 /** @description connected, or offline with a persistent session */
                 state?: "connected" | "offline";
+                /** @description only the clients of this tenant. Without it, id finds only clients that have none */
+                tenant?: string;
                 /** @description the username */
                 user?: string;
                 /** @description the MQTT version */
@@ -5222,6 +5397,8 @@ export interface operations {
             query?: {
                 /** @description only check the keys and flow_allow_hosts */
                 offline?: boolean;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
             };
             header?: never;
             path?: never;
@@ -5284,7 +5461,10 @@ export interface operations {
     };
     "list-connectors": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -5318,6 +5498,15 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             /** @description Internal Server Error */
             500: {
                 headers: {
@@ -5331,7 +5520,10 @@ export interface operations {
     };
     "get-connector": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -5389,7 +5581,10 @@ export interface operations {
     };
     "set-connector": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -5451,7 +5646,10 @@ export interface operations {
     };
     "delete-connector": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -5760,7 +5958,10 @@ export interface operations {
     };
     "try-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -5823,6 +6024,8 @@ export interface operations {
             query?: {
                 /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
             };
             header?: never;
             path?: never;
@@ -5879,7 +6082,10 @@ export interface operations {
     };
     "get-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -5937,7 +6143,10 @@ export interface operations {
     };
     "set-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -5997,7 +6206,10 @@ export interface operations {
     };
     "delete-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6056,6 +6268,8 @@ export interface operations {
             query?: {
                 /** @description last from the previous page */
                 after?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
             };
             header?: never;
             path: {
@@ -6114,7 +6328,10 @@ export interface operations {
     };
     "purge-dead-letters": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6172,7 +6389,10 @@ export interface operations {
     };
     "list-dead-letter-causes": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6230,7 +6450,10 @@ export interface operations {
     };
     "retry-dead-letters": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6288,7 +6511,10 @@ export interface operations {
     };
     "pause-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6344,7 +6570,10 @@ export interface operations {
     };
     "resume-flow": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -6402,6 +6631,8 @@ export interface operations {
         parameters: {
             query?: {
                 limit?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
             };
             header?: never;
             path: {
@@ -8827,6 +9058,550 @@ export interface operations {
             };
         };
     };
+    "list-tenants": {
+        parameters: {
+            query?: {
+                /** @description next of the previous page */
+                after?: string;
+                limit?: number;
+                /** @description only names that begin with it */
+                prefix?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TenantPage"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "create-tenant": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewTenant"];
+            };
+        };
+        responses: {
+            /** @description Created */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-tenant": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-tenant": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Accepted */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "change-tenant": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TenantChange"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "set-tenant-rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RulesChange"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-tenant-users": {
+        parameters: {
+            query?: {
+                /** @description next of the previous page */
+                after?: string;
+                limit?: number;
+                /** @description only names that begin with it */
+                prefix?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UsersOfTenant"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "set-tenant-user": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+                user: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PasswordChange"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-tenant-user": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+                user: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "get-timeline": {
         parameters: {
             query?: {
@@ -8845,6 +9620,8 @@ export interface operations {
                 limit?: number;
                 /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
+                /** @description only the clients of this tenant. Without it, client finds only a client that has none */
+                tenant?: string;
             };
             header?: never;
             path?: never;
@@ -9336,6 +10113,76 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-usage": {
+        parameters: {
+            query?: {
+                by?: "hour" | "day" | "month";
+                format?: "json" | "csv";
+                /** @description 2026-01-31 (UTC) or a time of RFC 3339; by default 31 days ago */
+                from?: string;
+                /** @description only tenants whose names begin with it */
+                prefix?: string;
+                /** @description only this tenant, which may be deleted */
+                tenant?: string;
+                /** @description the end, which is not included; by default there is none */
+                to?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    "Content-Disposition"?: string;
+                    "Content-Type"?: string;
+                    "Unio-Missing"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": unknown;
+                };
             };
             /** @description Unauthorized */
             401: {
