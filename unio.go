@@ -191,8 +191,9 @@ func (s *Server) make() {
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
 	s.tenants = tenant.New(tenant.Options{
-		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate, Machines: s.machines,
-		Values: sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
+		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
+		Machines: s.machines,
+		Values:   sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
 	})
 	s.access.Tenants = s.tenants
 	s.features = newFeatures(&services{
@@ -214,7 +215,8 @@ func (s *Server) make() {
 	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{
-		Store: s.engine.StoreStats, Features: append(featureMetrics(s.features), s.tenants.Metrics()...),
+		Store:           s.engine.StoreStats,
+		Features:        append(featureMetrics(s.features), s.tenants.Metrics()...),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,

@@ -34,8 +34,9 @@ type Client struct {
 	LocalAddr  net.Addr
 	Listener   string     // the name given in ListenerOptions
 	Transport  *Transport // the result of ListenerOptions.Identify; may be nil
-	// Tenant is nil if the client has none. Before the login it is what ListenerOptions.TenantOf has
-	// named. The Authenticator must check that, and may replace it by a Tenant of the same name.
+	// Tenant is nil if the client has none. Before the login it is what ListenerOptions.TenantOf
+	// has named. The Authenticator must check that, and may replace it by a Tenant of the same
+	// name.
 	Tenant *Tenant
 	// for the Authenticator, which may use it as it likes during authentication
 	Auth any

@@ -149,7 +149,8 @@ func (b *Broker) match(bt *batch) {
 	name := bt.message.topic
 	bt.matches.Marks = &b.matched
 	b.index.Match(name, &bt.matches)
-	if b.mounts.all.Load() == nil && name[0] != TenantRoot[0] || !bytes.Contains(name, []byte("/$")) {
+	if b.mounts.all.Load() == nil && name[0] != TenantRoot[0] ||
+		!bytes.Contains(name, []byte("/$")) {
 		return
 	}
 	// A match does not tell its filter, so those of the sessions in question are found again.

@@ -217,8 +217,8 @@ type ListenerOptions struct {
 	// MountPoint.
 	TenantOf func(*Client) *Tenant
 	// TenantFromLogin lets the Authenticator set Client.Tenant, except in an enhanced
-	// authentication. In a cluster, a client may then be authenticated twice: by the broker that has
-	// accepted it, and by the one that has its session.
+	// authentication. In a cluster, a client may then be authenticated twice: by the broker that
+	// has accepted it, and by the one that has its session.
 	TenantFromLogin bool
 	// Admitted says that the listener itself has called Broker.AdmitAddress for each connection.
 	Admitted bool

@@ -139,23 +139,6 @@ var listenerOptions = []Option{
 		Fixed: true, set: setMountPoint,
 	},
 	{
-		Name: "tenant_from", Kind: Text, Scope: PerListener,
-		Doc: "Where the listener's clients name their [tenant](tenants.md): `name:NAME` for a " +
-			"fixed one, `user:@` for the end of the username after this separator, `host` for the " +
-			"first label of the TLS server name, `certificate:OU`, `certificate:O` or " +
-			"`certificate:CN`, or `attribute:NAME` for a claim or another result of the login.",
-		set: setTenantFrom,
-	},
-	{
-		Name: "tenant_create", Kind: Bool, Scope: PerListener, Default: "false",
-		Doc: "The first login to an unknown tenant creates it as a [room](tenants.md#rooms), with " +
-			"the password of that login. It needs `tenant_from user:SEPARATOR` or `host`.",
-		set: func(t *target, v value) error {
-			t.section.Tenants.Create = v.on
-			return nil
-		},
-	},
-	{
 		Name: "mptcp", Kind: Bool, Scope: PerListener, Default: "false",
 		Doc: "Accepts Multipath TCP as well as plain TCP. If the operating system does not " +
 			"support it, only plain TCP.",
@@ -211,6 +194,23 @@ var listenerOptions = []Option{
 			return nil
 		},
 		Fixed: true,
+	},
+	{
+		Name: "tenant_create", Kind: Bool, Scope: PerListener, Default: "false",
+		Doc: "The first login to an unknown tenant creates it as a [room](tenants.md#rooms), with " +
+			"the password of that login. It needs `tenant_from user:SEPARATOR` or `host`.",
+		set: func(t *target, v value) error {
+			t.section.Tenants.Create = v.on
+			return nil
+		},
+	},
+	{
+		Name: "tenant_from", Kind: Text, Scope: PerListener,
+		Doc: "Where the listener's clients name their [tenant](tenants.md): `name:NAME` for a " +
+			"fixed one, `user:@` for the end of the username after this separator, `host` for the " +
+			"first label of the TLS server name, `certificate:OU`, `certificate:O` or " +
+			"`certificate:CN`, or `attribute:NAME` for a claim or another result of the login.",
+		set: setTenantFrom,
 	},
 	refused("tls_engine", PerListener, Text, "", "Hardware keys through OpenSSL."),
 	refused("tls_engine_kpass_sha1", PerListener, Text, "", "Hardware keys through OpenSSL."),

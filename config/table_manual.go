@@ -37,7 +37,8 @@ var newOptions = map[string]string{
 	"bridge_max_inflight_qos2": "Unio", "bridge_max_message_rate": "Unio",
 	"bridge_max_payload_size": "Unio", "bridge_max_topic_length": "Unio",
 	"bridge_max_topic_levels": "Unio", "auth_acl_refresh": "Unio", "http_topics": "Unio",
-	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio", "shared_strategy": "Unio",
+	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio",
+	"shared_strategy": "Unio",
 }
 
 // laterWorks names the planned work that will add each option that is not available. A "*" at the

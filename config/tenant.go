@@ -38,7 +38,8 @@ func (c *Config) TenantAttributes() (all []string) {
 		all = []string{"tenant"}
 	}
 	for i := range c.Listeners {
-		if s := c.Listeners[i].Tenants; s.Kind == TenantByAttribute && !slices.Contains(all, s.Value) {
+		if s := c.Listeners[i].Tenants; s.Kind == TenantByAttribute &&
+			!slices.Contains(all, s.Value) {
 			all = append(all, s.Value)
 		}
 	}

@@ -219,7 +219,8 @@ type recent struct {
 	floors       map[tally]floor
 }
 
-// floor is what was known of a tally when each period began, plus what this node has admitted since.
+// floor is what was known of a tally when each period began, plus what this node has admitted
+// since.
 type floor struct {
 	newer, older int64
 	fresh        bool // the newer period has changed it

@@ -19,7 +19,7 @@ import (
 type usageQuery struct {
 	Tenant string `query:"tenant" maxLength:"63" doc:"only this tenant, which may be deleted"`
 	Prefix string `query:"prefix" maxLength:"63" doc:"only tenants whose names begin with it"`
-	From   string `query:"from" maxLength:"40" doc:"2026-01-31 (UTC) or a time of RFC 3339; by default 31 days ago"`
+	From   string `query:"from" maxLength:"40" doc:"2026-01-31 (UTC) or a time of RFC 3339; by default 31 days before the end"`
 	To     string `query:"to" maxLength:"40" doc:"the end, which is not included; by default there is none"`
 	By     string `query:"by" enum:"hour,day,month" default:"hour"`
 	Format string `query:"format" enum:"json,csv" default:"json"`
@@ -59,20 +59,18 @@ func (ts *Tenants) query(ctx context.Context, in *usageQuery) (q usage.Query, er
 	if q.Tenant != "" && !broker.ValidTenant(q.Tenant) || own != "" && q.Tenant != own {
 		return q, problem(ErrUnknown)
 	}
-	if q.From, err = parseDate("from", in.From, now.Truncate(24*time.Hour).AddDate(0, 0, -31)); err != nil {
+	if q.To, err = parseDate("to", in.To, now); err != nil {
 		return q, err
 	}
-	if q.To, err = parseDate("to", in.To, now.AddDate(100, 0, 0)); err != nil {
+	monthAgo := q.To.Truncate(24*time.Hour).AddDate(0, 0, -31)
+	if q.From, err = parseDate("from", in.From, monthAgo); err != nil {
 		return q, err
 	}
-	if in.From != "" && !q.From.Before(q.To) {
+	if in.To != "" && !q.From.Before(q.To) {
 		return q, admin.Invalid("query.to", "expected a time after from")
 	}
-	if in.From == "" && in.To != "" {
-		q.From = q.To.AddDate(0, 0, -31)
-	}
-	if limit := now.AddDate(100, 0, 0); q.To.After(limit) { // keys have years of four digits
-		q.To = limit
+	if end := now.AddDate(0, 0, 1); in.To == "" || q.To.After(end) {
+		q.To = end // the clock of another node may be ahead
 	}
 	if own != "" {
 		r, err := ts.read(ctx, own)
@@ -107,8 +105,8 @@ func (ts *Tenants) report(ctx context.Context, in *usageQuery) (*usageAnswer, er
 	if in.Format == "csv" {
 		var text bytes.Buffer
 		err = usage.WriteCSV(&text, r.Items)
-		out.ContentType, out.Disposition = "text/csv; charset=utf-8", `attachment; filename="usage.csv"`
-		out.Body = text.Bytes()
+		out.ContentType, out.Body = "text/csv; charset=utf-8", text.Bytes()
+		out.Disposition = `attachment; filename="usage.csv"`
 	}
 	return out, err
 }

@@ -67,7 +67,8 @@ func BenchmarkNeighbour(b *testing.B) {
 		b.Run(over, func(b *testing.B) {
 			s := start(b)
 			if over != "quiet" {
-				s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant messages=100/s over=" + over}, nil)
+				s.do("PATCH", "/tenants/a",
+					object{"limits": "limit per=tenant messages=100/s over=" + over}, nil)
 				for i := range 10 {
 					go flood(s.connect("a", fmt.Sprint(i)))
 				}

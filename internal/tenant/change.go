@@ -38,20 +38,21 @@ func (ts *Tenants) create(ctx context.Context, name string, r record) (record, e
 func (ts *Tenants) update(
 	ctx context.Context, name string, change func(*record) error,
 ) (r record, _ error) {
-	err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) (_ []byte, err error) {
-		if r, err = decodeRecord(name, old); err != nil {
-			return nil, err
-		}
-		wasDeleting := r.State == deleting
-		if err := change(&r); err != nil {
-			return nil, err
-		}
-		data, err := format.Tenant.Marshal(r)
-		if wasDeleting && string(data) != string(old) {
-			return nil, errDeleting
-		}
-		return data, err
-	})
+	err := ts.o.Values.Update(ctx, format.TenantTable, name,
+		func(old []byte) (_ []byte, err error) {
+			if r, err = decodeRecord(name, old); err != nil {
+				return nil, err
+			}
+			wasDeleting := r.State == deleting
+			if err := change(&r); err != nil {
+				return nil, err
+			}
+			data, err := format.Tenant.Marshal(r)
+			if wasDeleting && string(data) != string(old) {
+				return nil, errDeleting
+			}
+			return data, err
+		})
 	if err == nil {
 		ts.announce(ctx, name)
 	}

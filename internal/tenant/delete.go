@@ -16,8 +16,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The owner of a tenant's shard deletes it, in passes. Ending a session may publish a will, which may
-// be retained. So the record goes only after a second pass, or a later one, has found nothing.
+// The owner of a tenant's shard deletes it, in passes. Ending a session may publish a will, which
+// may be retained. So the record goes only after a second pass, or a later one, has found nothing.
 
 const (
 	passTime  = 500 * time.Millisecond // between two passes

@@ -255,7 +255,8 @@ func (ts *Tenants) hear(ctx context.Context, name string) (struct{}, error) {
 	return struct{}{}, errors.Join(ts.refresh(ctx, name), ts.noteDeletion(ctx, name))
 }
 
-// poll finds the changes whose announcement this node has missed. After an error it is called again.
+// poll finds the changes whose announcement this node has missed. After an error it is called
+// again.
 func (ts *Tenants) poll(ctx context.Context) {
 	all := ts.held()
 	names := make([]string, len(all))

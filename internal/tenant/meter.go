@@ -58,8 +58,8 @@ func (ts *Tenants) flush(ctx context.Context, name string, date time.Time) error
 	return ts.usage.Flush(ctx, name)
 }
 
-// closeMinute stores the usage of the minute that has just ended. Problems reports an error, and the
-// next minute retries.
+// closeMinute stores the usage of the minute that has just ended. Problems reports an error, and
+// the next minute retries.
 func (ts *Tenants) closeMinute(ctx context.Context) {
 	date := clock.Now().Add(-time.Minute / 2)
 	if ts.inForce.Load().HasTenants() {

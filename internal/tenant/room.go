@@ -69,16 +69,17 @@ func (ts *Tenants) createRoom(ctx context.Context, r *auth.Request) (why string,
 }
 
 func (ts *Tenants) countRoom(ctx context.Context, network, name string) error {
-	return ts.o.Values.Update(ctx, format.TenantRoomTable, network, func(old []byte) ([]byte, error) {
-		f := decodeFounder(old)
-		switch {
-		case slices.Contains(f.Rooms, name):
-			return old, nil
-		case len(f.Rooms) >= roomsPerDay:
-			return nil, errRooms
-		}
-		return format.Tenant.Marshal(founder{today(), append(f.Rooms, name)})
-	})
+	return ts.o.Values.Update(ctx, format.TenantRoomTable, network,
+		func(old []byte) ([]byte, error) {
+			f := decodeFounder(old)
+			switch {
+			case slices.Contains(f.Rooms, name):
+				return old, nil
+			case len(f.Rooms) >= roomsPerDay:
+				return nil, errRooms
+			}
+			return format.Tenant.Marshal(founder{today(), append(f.Rooms, name)})
+		})
 }
 
 // decodeFounder returns no rooms for an earlier day.
@@ -91,7 +92,9 @@ func decodeFounder(data []byte) (f founder) {
 
 // useRoom notes that a tenant is in use, if it is a room. After an error the next use tries again.
 func (ts *Tenants) useRoom(ctx context.Context, l *live) {
-	stale := func(r *record) bool { return r.Room != nil && clock.Now().Sub(r.Room.Used) > roomTouch }
+	stale := func(r *record) bool {
+		return r.Room != nil && clock.Now().Sub(r.Room.Used) > roomTouch
+	}
 	if !stale(&l.loaded.Load().record) {
 		return
 	}

@@ -58,7 +58,8 @@ func (s *site) run() {
 	s.check(err)
 	s.check(server.Start())
 	s.Cleanup(func() {
-		if err := server.Shutdown(context.Background()); err != nil && !errors.Is(err, broker.ErrClosed) {
+		if err := server.Shutdown(context.Background()); err != nil &&
+			!errors.Is(err, broker.ErrClosed) {
 			s.Error(err)
 		}
 	})

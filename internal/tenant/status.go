@@ -95,7 +95,8 @@ func (ts *Tenants) Problems(c *admin.Caller) (all []api.Finding) {
 	}
 	if len(stuck) > 0 {
 		name := slices.Min(stuck)
-		warn(len(stuck), fmt.Sprintf("the tenant %s is not deleted yet: %v", name, ts.deleting[name].err))
+		warn(len(stuck),
+			fmt.Sprintf("the tenant %s is not deleted yet: %v", name, ts.deleting[name].err))
 	}
 	return all
 }

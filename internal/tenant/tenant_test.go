@@ -63,7 +63,8 @@ func TestTheRulesOfBrokerAndTenantMustBothAllow(t *testing.T) {
 	a, b := s.connect("a", "x"), s.connect("b", "x")
 	a.Subscribe("own", 1)
 	s.do("PUT", "/tenants/a/rules", object{"rules": "\ufeffdeny read,write topic=own\r\ndefault allow\r\n"}, nil)
-	s.refuses("PUT", "/tenants/a/rules", object{"rules": "default allow\nlimit messages=x"}, "(rules of a):2")
+	s.refuses("PUT", "/tenants/a/rules", object{"rules": "default allow\nlimit messages=x"},
+		"(rules of a):2")
 	s.refuses("PATCH", "/tenants/a", object{"limits": "# x\ndefault allow"}, "(limits of a):2")
 	for _, topic := range []string{"broker", "own"} {
 		s.equal(topic, a.Publish(topic, "", 1), mqtt.NotAuthorized)
@@ -95,7 +96,8 @@ func TestTheLimitsOfATenantReplaceThoseOfTheBroker(t *testing.T) {
 	s.add("a")
 	s.add("b")
 	s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant connections=2"}, nil)
-	s.do("PUT", "/tenants/b/rules", object{"rules": "default allow\nlimit per=tenant connections=9"}, nil)
+	s.do("PUT", "/tenants/b/rules",
+		object{"rules": "default allow\nlimit per=tenant connections=9"}, nil)
 	s.connect("a", "1")
 	s.connect("a", "2")
 	s.at(0, login("3", "ann@a", "a"), mqtt.QuotaExceeded)
@@ -139,7 +141,8 @@ func TestADeletedTenantLeavesNothingToTheNextOne(t *testing.T) {
 		if restart {
 			s.restart()
 		}
-		testenv.Eventually(t, func() error { return s.try("POST", "/tenants", object{"name": "a"}, nil) })
+		testenv.Eventually(t,
+			func() error { return s.try("POST", "/tenants", object{"name": "a"}, nil) })
 		s.at(0, login("x", "bob@a", "p"), mqtt.NotAuthorized)
 		var users tenant.UsersOfTenant
 		s.do("GET", "/tenants/a/users", nil, &users)
@@ -194,7 +197,10 @@ func TestUsageEqualsWhatTheClientsHaveCounted(t *testing.T) {
 		sum.PeakConnections = max(sum.PeakConnections, u.PeakConnections)
 	}
 	s.equal("usage", sum,
-		usage.Figures{MessagesIn: 20, BytesIn: 60, MessagesOut: 10, BytesOut: 50, PeakConnections: 2})
+		usage.Figures{
+			MessagesIn: 20, BytesIn: 60, MessagesOut: 10, BytesOut: 50,
+			PeakConnections: 2,
+		})
 	s.do("GET", "/usage?to=2020-01-01", nil, &report)
 	s.equal("rows of long ago", len(report.Items), 0)
 	s.refuses("GET", "/usage?from=yesterday", nil, "expected a day")

@@ -24,15 +24,16 @@ type TenantOwner interface {
 }
 
 // ParseTenant reads the texts of a tenant. limits has only limit lines, which replace those of the
-// broker. rules is a rules file that must allow, too, and whose limits add to the others. Either may
-// be empty, and then the result may be nil. The error is a config.Errors.
+// broker. rules is a rules file that must allow, too, and whose limits add to the others. Either
+// may be empty, and then the result may be nil. The error is a config.Errors.
 func ParseTenant(name, limits, rules string) (*TenantRules, []config.Warning, error) {
 	if strings.TrimSpace(limits+rules) == "" {
 		return nil, nil, nil
 	}
 	t := new(TenantRules)
 	var err error
-	if t.limits, _, err = parseTenantText("(limits of "+name+")", limits, OfTenantLimits); err != nil {
+	if t.limits, _, err = parseTenantText("(limits of "+name+")", limits,
+		OfTenantLimits); err != nil {
 		return nil, nil, err
 	}
 	if t.limits != nil {
@@ -119,8 +120,8 @@ func (r *rights) spells(q *broker.Access) bool {
 	switch {
 	case q.Action == broker.ActionUnsubscribe:
 		return true
-	case q.Client.Partial && q.Client.Granted: // it was allowed when the broker accepted the message
-		return true
+	case q.Client.Partial && q.Client.Granted:
+		return true // it was allowed when the broker accepted the message
 	case r.granted != nil && r.granted.spells(r.granted.asks(*q)):
 		return true
 	}
@@ -129,16 +130,19 @@ func (r *rights) spells(q *broker.Access) bool {
 
 func (s *set) spells(q *broker.Access) bool {
 	spelled := func(f Filter) bool { return strings.HasPrefix(f.text, broker.TenantRoot) }
-	if allow, rule := s.decide(q); allow && rule != nil && slices.ContainsFunc(rule.Topics, spelled) {
+	if allow, rule := s.decide(q); allow && rule != nil &&
+		slices.ContainsFunc(rule.Topics, spelled) {
 		return true
 	}
 	// An ACL file has no rules for subscriptions. Without this check, anybody could join a tenant's
 	// shared subscription, and take messages from it.
-	return q.Action == broker.ActionSubscribe && slices.ContainsFunc(s.view.rules, func(r *Rule) bool {
+	covering := func(f Filter) bool {
+		return spelled(f) && slices.ContainsFunc(f.expand(s.facts, true),
+			func(own string) bool { return covers(own, string(q.Topic)) })
+	}
+	reads := func(r *Rule) bool {
 		return r.Allow && r.Actions.has(broker.ActionReceive) &&
-			slices.ContainsFunc(r.Topics, func(f Filter) bool {
-				return spelled(f) && slices.ContainsFunc(f.expand(s.facts, true),
-					func(own string) bool { return covers(own, string(q.Topic)) })
-			})
-	})
+			slices.ContainsFunc(r.Topics, covering)
+	}
+	return q.Action == broker.ActionSubscribe && slices.ContainsFunc(s.view.rules, reads)
 }

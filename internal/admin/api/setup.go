@@ -127,7 +127,8 @@ func (q *ExplainQuery) values() url.Values {
 	v := url.Values{"action": {q.Action}, "group": q.Groups, "role": q.Roles}
 	for name, text := range map[string]string{
 		"topic": q.Topic, "client": q.Client, "user": q.User, "address": q.Address,
-		"listener": q.Listener, "cn": q.CommonName, "mqtt-version": q.MQTTVersion, "tenant": q.Tenant,
+		"listener": q.Listener, "cn": q.CommonName, "mqtt-version": q.MQTTVersion,
+		"tenant": q.Tenant,
 	} {
 		if text != "" {
 			v.Set(name, text)

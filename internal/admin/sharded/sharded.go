@@ -1,6 +1,7 @@
-// Package sharded reads and writes values of the store from any node of a cluster. A value is in the
-// shard of its key, and each request goes to the owner of that shard. So unlike a shared document,
-// a table may be large, and needs no memory. Without a cluster the requests go to the local store.
+// Package sharded reads and writes values of the store from any node of a cluster. A value is in
+// the shard of its key, and each request goes to the owner of that shard. So unlike a shared
+// document, a table may be large, and needs no memory. Without a cluster the requests go to the
+// local store.
 //
 // All methods may wait. While a shard has no owner they retry for fanout.Patience, and then return
 // an error that wraps ErrUnavailable. A write may have taken effect nevertheless.
@@ -93,8 +94,8 @@ type Question[I, O any] struct {
 	key func(I) string
 }
 
-// Add adds a Question. key returns the key whose shard an item belongs to. answer returns one result
-// for each item. It must be idempotent, because a request is retried.
+// Add adds a Question. key returns the key whose shard an item belongs to. answer returns one
+// result for each item. It must be idempotent, because a request is retried.
 func Add[I, O any](
 	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
 ) *Question[I, O] {

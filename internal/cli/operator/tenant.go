@@ -36,10 +36,14 @@ listener needs tenant_from to accept their clients.`,
 				return http.MethodPatch, tenantPath(name), suspend
 			}),
 		t.forTenants("resume", "Accept the clients of suspended tenants again", "resumed",
-			func(name string) (string, string, any) { return http.MethodPatch, tenantPath(name), resume }),
+			func(name string) (string, string, any) {
+				return http.MethodPatch, tenantPath(name), resume
+			}),
 		t.deleteTenants(),
-		t.tenantText("limits", http.MethodPatch, "", func(x *tenant.Tenant) string { return x.Limits }),
-		t.tenantText("rules", http.MethodPut, "/rules", func(x *tenant.Tenant) string { return x.Rules }),
+		t.tenantText("limits", http.MethodPatch, "",
+			func(x *tenant.Tenant) string { return x.Limits }),
+		t.tenantText("rules", http.MethodPut, "/rules",
+			func(x *tenant.Tenant) string { return x.Rules }),
 		users, t.usage())
 }
 
@@ -135,13 +139,14 @@ func (t *target) tenantText(
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			var x tenant.Tenant
 			if len(args) == 1 {
-				if err := c.Do(cmd.Context(), http.MethodGet, tenantPath(args[0]), nil, nil, &x); err != nil {
+				err := c.Do(cmd.Context(), http.MethodGet, tenantPath(args[0]), nil, nil, &x)
+				if err != nil {
 					return err
 				}
 				if t.asJSON {
 					return writeJSON(cmd.OutOrStdout(), x)
 				}
-				_, err := io.WriteString(cmd.OutOrStdout(), of(&x))
+				_, err = io.WriteString(cmd.OutOrStdout(), of(&x))
 				return err
 			}
 			content, err := readText(cmd, args[1])
@@ -209,7 +214,8 @@ func (t *target) deleteTenantUsers() *cobra.Command {
 		Args: cobra.MinimumNArgs(2),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return t.each(cmd, args[1:], "deleted", func(user string) error {
-				return c.Do(cmd.Context(), http.MethodDelete, userPath(args[0], user), nil, nil, nil)
+				path := userPath(args[0], user)
+				return c.Do(cmd.Context(), http.MethodDelete, path, nil, nil, nil)
 			})
 		}),
 	}
@@ -220,7 +226,9 @@ func (t *target) listTenantUsers() *cobra.Command {
 		Use: "list TENANT", Short: "List the users of a tenant", Args: exit.Arguments("TENANT"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			return listPages(t, cmd, c, tenantPath(args[0])+"/users", url.Values{"limit": {"1000"}},
-				[]string{"NAME"}, func(u *tenant.UserOfTenant) []cell { return []cell{text(u.Name)} })
+				[]string{"NAME"}, func(u *tenant.UserOfTenant) []cell {
+					return []cell{text(u.Name)}
+				})
 		}),
 	}
 }

@@ -32,7 +32,8 @@ func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	file := testenv.WriteFile(t, filepath.Join(t.TempDir(), "rules"), "deny write topic=a\n")
 	s.ask("tenant", "rules", "acme", file)
 	shows(t, s.ask("tenant", "rules", "acme"), `^deny write topic=a$`)
-	shows(t, s.fail(exit.Failure, "tenant", "limits", "acme", file, "-c", s.conf), `:1: expected only limit`)
+	shows(t, s.fail(exit.Failure, "tenant", "limits", "acme", file, "-c", s.conf),
+		`:1: expected only limit`)
 	shows(t, s.fail(exit.Failure, "explain", "--socket", s.socket, "--listener", "127.0.0.1:"+port,
 		"--user", "ann", "--tenant", "acme", "publish", "a"), `\(rules of acme\):1`)
 
@@ -41,5 +42,6 @@ func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	s.fail(5, append([]string{"pub", "-p", port}, publish...)...)
 	s.fail(exit.Invalid, "tenant", "delete", "acme", "-c", s.conf)
 	s.ask("tenant", "delete", "--yes", "acme")
-	testenv.Until(t, "it is gone", func() bool { return s.ask("tenant", "list", "ac") == "None.\n" })
+	testenv.Until(t, "it is gone",
+		func() bool { return s.ask("tenant", "list", "ac") == "None.\n" })
 }

@@ -44,7 +44,8 @@ func startPublic(t *testing.T) (dir string, ports map[string]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clitest.Run(t, "-c", clitest.File(t, "user "+me.Username, "admin_listener off", conf)).Await("running$")
+	clitest.Run(t, "-c",
+		clitest.File(t, "user "+me.Username, "admin_listener off", conf)).Await("running$")
 	return dir, ports
 }
 
@@ -52,10 +53,11 @@ func TestThePublicBrokerOfTheExample(t *testing.T) {
 	t.Parallel()
 	dir, ports := startPublic(t)
 	connect := func(port, user, password string) *servertest.Client {
-		c, _, err := servertest.TryConnect(t, servertest.Addr("127.0.0.1:"+ports[port]), mqtt.Connect{
-			Version: mqtt.V5, CleanStart: true, Username: user, HasUsername: user != "",
-			Password: []byte(password), HasPassword: password != "",
-		})
+		c, _, err := servertest.TryConnect(t, servertest.Addr("127.0.0.1:"+ports[port]),
+			mqtt.Connect{
+				Version: mqtt.V5, CleanStart: true, Username: user, HasUsername: user != "",
+				Password: []byte(password), HasPassword: password != "",
+			})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,18 +71,25 @@ func TestThePublicBrokerOfTheExample(t *testing.T) {
 	if code := connect("1884", "ro", "secret").Publish("t", "ro", 1); code != mqtt.NotAuthorized {
 		t.Errorf("ro publishes: %v", code)
 	}
-	if code, err := connect("1884", "wo", "secret").TrySubscribe("t", 1); code != mqtt.NotAuthorized {
+	if code, err := connect("1884", "wo", "secret").TrySubscribe("t",
+		1); code != mqtt.NotAuthorized {
 		t.Errorf("wo subscribes: %v, %v", code, err)
 	}
 
-	inRoom := []string{"--insecure", "--cafile", filepath.Join(dir, "certs/ca.crt"), "-P", "p", "-t"}
+	inRoom := []string{
+		"--insecure", "--cafile", filepath.Join(dir, "certs/ca.crt"), "-P", "p",
+		"-t",
+	}
 	room := rooms.mosquittoSub(append(inRoom, "#", "-u", "ann@class")...)
 	writer := connect("1884", "wo", "secret")
 	writer.Publish("t", "public", 1)
 	run(t, "", "mosquitto_pub", append(inRoom, "t", "-u", "bob@class", "-h", "127.0.0.1",
 		"-p", rooms.port, "-m", "private")...)
 	writer.Publish("t", "again", 1)
-	for p, messages := range map[*process][]string{all: {"t public", "t again"}, room: {"t private"}} {
+	for p, messages := range map[*process][]string{
+		all:  {"t public", "t again"},
+		room: {"t private"},
+	} {
 		for _, want := range messages {
 			if got := p.await("MSG "); got != want {
 				t.Errorf("got %q, want %q", got, want)

@@ -44,7 +44,8 @@ func startHost(t *testing.T, nodes int, lines ...string) *host {
 			"persistence true", "persistence_location " + dir + "/",
 		}
 		if nodes > 1 {
-			conf = append(conf, "cluster_name test", fmt.Sprintf("cluster_listener %d 127.0.0.1", mesh), seed)
+			conf = append(conf, "cluster_name test",
+				fmt.Sprintf("cluster_listener %d 127.0.0.1", mesh), seed)
 		}
 		conf = append(conf, fmt.Sprintf("listener %d 127.0.0.1", port))
 		h.confs = append(h.confs, clitest.File(t, append(conf, lines...)...))
@@ -175,7 +176,10 @@ func newCast(t *testing.T, addresses []string, user, password string) (c cast) {
 }
 
 func (a *actor) subscribe(filter string) {
-	a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}}})
+	a.ask(&mqtt.Subscribe{
+		PacketID:      1,
+		Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
+	})
 }
 
 var (
@@ -200,7 +204,10 @@ func (c cast) step(r *rand.Rand, payload string) (message string) {
 	case n == 7:
 		a.ask(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{filter}})
 	case n == 8:
-		c[dying].login.Will = &mqtt.Will{Topic: "a/b", Payload: []byte(payload), QoS: 1, Retain: retain}
+		c[dying].login.Will = &mqtt.Will{
+			Topic: "a/b", Payload: []byte(payload), QoS: 1,
+			Retain: retain,
+		}
 		c[dying].connect(true)
 		c[dying].leave()
 		return "a/b=" + payload
@@ -208,7 +215,10 @@ func (c cast) step(r *rand.Rand, payload string) (message string) {
 		payload, retain = "", true
 		fallthrough
 	default:
-		a.ask(&mqtt.Publish{PacketID: 1, QoS: 1, Retain: retain, Topic: []byte(name), Payload: []byte(payload)})
+		a.ask(&mqtt.Publish{
+			PacketID: 1, QoS: 1, Retain: retain, Topic: []byte(name),
+			Payload: []byte(payload),
+		})
 	}
 	return ""
 }
@@ -245,7 +255,8 @@ func TestTenantsSeeTheSameAsOnBrokersOfTheirOwn(t *testing.T) {
 			var hosted, own []cast
 			for _, name := range []string{"a", "b"} {
 				hosted = append(hosted, newCast(t, h.addresses, "ann@"+name, name))
-				own = append(own, newCast(t, []string{startSite(t, "allow_anonymous true").address}, "ann", name))
+				own = append(own,
+					newCast(t, []string{startSite(t, "allow_anonymous true").address}, "ann", name))
 			}
 			for step := range 300 {
 				if step == 150 {

@@ -122,7 +122,8 @@ func WriteCSV(to io.Writer, rows []Usage) error {
 			u.Tenant = "'" + u.Tenant
 		}
 		line := []string{
-			u.Tenant, u.Time.Format(time.RFC3339), strconv.FormatFloat(u.ConnectionMinutes, 'f', -1, 64),
+			u.Tenant, u.Time.Format(time.RFC3339),
+			strconv.FormatFloat(u.ConnectionMinutes, 'f', -1, 64),
 		}
 		for _, n := range []int64{
 			u.PeakConnections, u.MessagesIn, u.BytesIn, u.MessagesOut, u.BytesOut, u.StoredBytes,

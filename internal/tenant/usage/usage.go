@@ -1,7 +1,8 @@
 // Package usage records what tenants use, by the hour.
 //
 // A node adds up in memory, and stores its totals under a key of its own for each tenant, hour and
-// run. Storing them again replaces them, so a retry counts nothing twice. A report adds up the rows.
+// run. Storing them again replaces them, so a retry counts nothing twice. A report adds up the
+// rows.
 package usage
 
 import (

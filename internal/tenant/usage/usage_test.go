@@ -34,7 +34,11 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 	check(err)
 	defer func() { check(b.Shutdown(t.Context())) }()
 	values := sharded.New(b, fanout.New(nil, nil), func(string) string { return "" })
-	day := func(month time.Month, d int) time.Time { return time.Date(2026, month, d, 0, 0, 0, 0, time.UTC) }
+	day := func(month time.Month,
+		d int,
+	) time.Time {
+		return time.Date(2026, month, d, 0, 0, 0, 0, time.UTC)
+	}
 	var l *Log
 	for _, node := range []string{"1", "1", "2"} {
 		l = New(values, func() string { return node })
@@ -63,7 +67,8 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 	}
 	months := Query{Tenant: "a", To: day(12, 1), By: "month"}
 	expect(months, "a 01-01T00 288 10; a 02-01T00 216 10; ")
-	expect(Query{From: day(2, 2), To: day(2, 3), By: "day"}, "a-b 02-02T00 72 10; a 02-02T00 72 10; ")
+	expect(Query{From: day(2, 2), To: day(2, 3), By: "day"},
+		"a-b 02-02T00 72 10; a 02-02T00 72 10; ")
 	expect(Query{Prefix: "a-", From: day(2, 1).Add(-time.Minute), To: day(2, 1).Add(time.Minute)},
 		"a-b 01-31T23 3 10; a-b 02-01T00 3 10; ")
 	check(l.Expire(t.Context(), day(2, 2).Add(Retention)))
