@@ -253,8 +253,9 @@ func (a *API) addKeys() {
 			return &struct{ Body Key }{out}, nil
 		})
 	Add(a, accounts.ManageAccounts, ForTenants(Describe(http.MethodDelete, path+"/{id}",
-		"delete-key", tag, "Delete an API key")), func(ctx context.Context, in *keyID) (*struct{}, error) {
-		Note(ctx, slog.String("key", in.ID))
-		return nil, a.changeProblem(ctx, a.o.Accounts.DeleteKeyIn(TenantOf(ctx), in.ID))
-	})
+		"delete-key", tag, "Delete an API key")),
+		func(ctx context.Context, in *keyID) (*struct{}, error) {
+			Note(ctx, slog.String("key", in.ID))
+			return nil, a.changeProblem(ctx, a.o.Accounts.DeleteKeyIn(TenantOf(ctx), in.ID))
+		})
 }

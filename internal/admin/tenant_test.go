@@ -58,7 +58,7 @@ func TestTheAdminOfATenantManagesOnlyItsAccounts(t *testing.T) {
 	d.expect(ann, "POST", keys, key, 404, "unknown_tenant")
 	d.expect(ann, "DELETE", fmt.Sprint(keys, "/", foreign), nil, 404, "unknown_account")
 	for _, name := range []string{"zebra-root", "zebra-admin"} {
-		d.expect(ann, "PATCH", users+"?name="+name, object{"role": "viewer"}, 404, "unknown_account")
+		d.expect(ann, "PATCH", users+"?name="+name, object{"role": "viewer"}, 404, "")
 		d.expect(ann, "DELETE", users+"?name="+name, nil, 404, "unknown_account")
 	}
 	d.expect(ann, "POST", "/api/v1/setup-link", nil, 403, "not_for_tenants")

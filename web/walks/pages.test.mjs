@@ -18,7 +18,7 @@ const pages = {
   groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
   simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',
   operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', nodes: 'nodes',
-  settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
+  tenants: 'tenants', settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
 }
 
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')

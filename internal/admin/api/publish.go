@@ -108,7 +108,7 @@ func (v view) refusePublish(name string, retains bool) *admin.Problem {
 		return admin.NotForTenants("a topic that begins with $").WithField("body.topic")
 	case len(v)+len(name) > topic.MaxBytes:
 		return admin.Invalid("body.topic", "the topic is too long")
-	case retains: // the limits on retained messages apply only to clients
+	case retains: // an operator could fill the store before the tenant's limits are known
 		return admin.NotForTenants("retaining a message").WithField("body.retain")
 	}
 	return nil

@@ -209,7 +209,8 @@ func (s *subscriptions) clients(
 	if err != nil {
 		return nil, err
 	}
-	all := fanout.Merge(found, func(s *Subscriber, node string) { s.Node = viewOf(ctx).detail(node) })
+	all := fanout.Merge(found,
+		func(s *Subscriber, node string) { s.Node = viewOf(ctx).detail(node) })
 	all.Body.Items = all.Body.Items[:min(len(all.Body.Items), q.Limit)]
 	return all, nil
 }

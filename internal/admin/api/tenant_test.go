@@ -36,7 +36,8 @@ type tenants struct {
 func startTenants(t *testing.T) *tenants {
 	t.Helper()
 	d := &tenants{file: filepath.Join(t.TempDir(), "admin.json")}
-	d.desk = startWith(t, servertest.Configure(t, "tenant_from user:@", "admin_file "+d.file), nil, nil)
+	cfg := servertest.Configure(t, "tenant_from user:@", "admin_file "+d.file)
+	d.desk = startWith(t, cfg, nil, nil)
 	for _, name := range []string{"acme", "zebra"} {
 		d.do("POST", "/tenants", map[string]any{"name": name}, nil)
 		d.do("PUT", "/tenants/"+name+"/users/ann", map[string]any{"password": "secret"}, nil)
@@ -56,7 +57,9 @@ func startTenants(t *testing.T) *tenants {
 }
 
 func retain(c *servertest.Client, topic, payload string) {
-	c.PublishPacket(mqtt.Publish{Topic: []byte(topic), Payload: []byte(payload), QoS: 1, Retain: true})
+	c.PublishPacket(mqtt.Publish{
+		Topic: []byte(topic), Payload: []byte(payload), QoS: 1, Retain: true,
+	})
 }
 
 func (d *tenants) enter(id, user string) *servertest.Client {
@@ -221,6 +224,7 @@ func TestATenantSeesItsOwnWithoutThePrefix(t *testing.T) {
 		}
 	}
 
+	d.asks("POST", "/publish", `{"topic":"x","text":"1","retain":true}`, http.StatusForbidden)
 	d.asks("POST", "/publish", `{"topic":"$SYS/x"}`, http.StatusForbidden)
 	d.asks("POST", "/publish", `{"topic":"1","text":"hello","qos":1}`, done)
 	if p := d.acme.Message(); string(p.Topic) != "1" || string(p.Payload) != "hello" {
@@ -242,7 +246,8 @@ func TestATenantSeesItsOwnWithoutThePrefix(t *testing.T) {
 	for tenant, want := range map[string]int{"acme": 1, "zebra": 0, "": 0} {
 		var p struct{ Items []struct{} }
 		testenv.Until(t, "the timeline tells the clients apart", func() bool {
-			d.do("GET", "/timeline", nil, &p, "client", "1", "tenant", tenant, "event", "disconnected")
+			d.do("GET", "/timeline", nil, &p,
+				"client", "1", "tenant", tenant, "event", "disconnected")
 			return len(p.Items) == want
 		})
 	}
@@ -276,7 +281,8 @@ func TestATenantWatchesAndTracesOnlyItsClients(t *testing.T) {
 	d.asks("GET", path+"/records?format=pcapng", "", http.StatusOK, "live")
 	d.key = d.keyOf("zebra")
 	d.asks("GET", "/traces", "", http.StatusOK, `"items":[]`)
-	for _, path := range []string{path, path + "/records", fmt.Sprint("/events?topic=trace:", began.ID)} {
+	stream := fmt.Sprint("/events?topic=trace:", began.ID)
+	for _, path := range []string{path, path + "/records", stream} {
 		d.asks("GET", path, "", http.StatusNotFound)
 	}
 	d.asks("DELETE", path, "", http.StatusNotFound)

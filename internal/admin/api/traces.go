@@ -48,8 +48,9 @@ func (t *traces) mount(a *admin.API) {
 	t.stop, t.end = context.WithCancel(context.Background())
 	t.list = fanout.Add(t.Machines, "traces",
 		func(ctx context.Context, _ struct{}) ([]trace.Info, error) {
+			own := admin.TenantOf(ctx)
 			return slices.DeleteFunc(t.Traces.List(),
-				func(i trace.Info) bool { return !accounts.Sees(admin.TenantOf(ctx), i.Tenant) }), nil
+				func(i trace.Info) bool { return !accounts.Sees(own, i.Tenant) }), nil
 		})
 	t.get = fanout.Add(t.Machines, "trace", t.here)
 	t.turn = make(chan struct{}, 1)

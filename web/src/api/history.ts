@@ -1,5 +1,6 @@
 import { keepPreviousData, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
+import { useStatsTopic } from '../app/session'
 import { api, body, type Schemas } from './client'
 import { useLive } from './live'
 
@@ -83,8 +84,9 @@ let latest: Now = {} // for a page that opens while nothing comes
 
 // useNow returns the newest numbers of the broker.
 export function useNow(): Now {
-  const [now, setNow] = useState(latest)
-  useLive('stats', 'stats', (chart) => {
+  const topic = useStatsTopic()
+  const [now, setNow] = useState(topic ? latest : {})
+  useLive(topic, 'stats', (chart) => {
     latest = newest(chart)
     setNow(latest)
   })

@@ -97,6 +97,7 @@ export function useListing<Row>({ name, load, fresh, keyOf }: Options<Row>) {
       const row = at(index)
       return row && (newer.get(keyOf(row)) ?? row)
     },
+    visible,
     old,
     name: hashKey(shown.name),
     error: next.error ?? head?.error ?? newest.error,

@@ -1,7 +1,7 @@
 import type { Now } from '../api/history'
 import { useProblems } from '../pages/problems/query'
 import { useNarrow } from '../ui/narrow'
-import { groups, type PageGroup, type PageInfo } from './pages'
+import { groups, isFor, type PageGroup, type PageInfo } from './pages'
 import { useMe } from './session'
 import { PageLink } from './pagelink'
 import { More } from './more'
@@ -31,7 +31,7 @@ export function Navigation({ now }: { now: Now }) {
   const phone = useNarrow()
   const count = useCounts(now)
   const failing = useProblems(slow).data?.items[0]?.severity === 'error'
-  const all = without(groups, (p) => p.needs !== undefined && !me.scopes.includes(p.needs))
+  const all = without(groups, (p) => !isFor(me, p))
   return (
     <nav className="side" aria-label="Pages">
       {(phone ? without(all, (p) => !p.quick) : all).map((g) => (

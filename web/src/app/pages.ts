@@ -1,3 +1,4 @@
+import type { Schemas } from '../api/client'
 import type { Scope } from './session'
 
 export type PageInfo = {
@@ -36,6 +37,8 @@ export const groups: readonly PageGroup[] = [
     name: 'Configure',
     pages: [
       { name: 'Access', to: '/access', about: 'authentication and authorization', needs: 'access:read' },
+      { name: 'Tenants', to: '/tenants', about: 'separate users, topics and limits', needs: 'access:read' },
+      { name: 'Tenant', to: '/tenant', about: 'users, rules and usage' },
       { name: 'Listeners', to: '/listeners', about: 'ports and certificates' },
       { name: 'Bridges', to: '/bridges', about: 'links to other brokers' },
       { name: 'Flows', to: '/flows', about: 'process messages with SQL and send them to other systems' },
@@ -47,3 +50,9 @@ export const groups: readonly PageGroup[] = [
 ]
 
 export const pages = groups.flatMap((g) => g.pages)
+
+const forTenants = ['/clients', '/topics', '/retained', '/subscriptions', '/traces', '/flows', '/tenant']
+
+// isFor reports whether a page works for an operator.
+export const isFor = (me: Schemas['Me'], p: PageInfo): boolean =>
+  (me.tenant ? forTenants.includes(p.to) : p.to !== '/tenant') && (!p.needs || me.scopes.includes(p.needs))

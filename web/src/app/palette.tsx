@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useNavigate, type NavigateOptions } from '@tanstack/react-router'
 import { useState } from 'react'
 import { api, body } from '../api/client'
-import { pages } from './pages'
+import { isFor, pages } from './pages'
 import { useMe } from './session'
 import { setTheme } from './theme'
 import './palette.css'
@@ -15,19 +15,19 @@ type Item = { id: string; label: string; note: string; go?: NavigateOptions; act
 
 const most = 8 // clients, and topics
 
-async function find(text: string): Promise<Item[]> {
+async function find(text: string, tenant?: string): Promise<Item[]> {
   if (text === '') {
     return []
   }
   const [clients, gone, topics] = await Promise.all([
     body(api.GET('/api/v1/clients', { params: { query: { q: text, limit: most } } })),
-    body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
+    tenant ? { items: [] } : body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
     body(api.GET('/api/v1/topics/find', { params: { query: { text, limit: most } } })),
   ])
   return [
     ...clients.items.map((c) => ({
-      id: 'client ' + c.id, label: c.id, note: `client, ${c.state}`,
-      go: { to: '/clients/client', search: { id: c.id } },
+      id: `client ${c.mount_point ?? ''} ${c.id}`, label: c.id, note: ['client', c.tenant, c.state].filter(Boolean).join(', '),
+      go: { to: '/clients/client', search: { id: c.id, mount: c.mount_point } },
     })),
     ...gone.items.map((e, i) => ({
       id: `gone ${i}`, label: e.client || (e.user ?? e.address ?? ''), note: `client, ${e.event}`,
@@ -44,11 +44,11 @@ export function Palette({ close }: { close: () => void }) {
   const navigate = useNavigate()
   const [text, setText] = useState('')
   const found = useQuery({
-    queryKey: ['palette', text], queryFn: () => find(text), placeholderData: keepPreviousData,
+    queryKey: ['palette', text], queryFn: () => find(text, me.tenant), placeholderData: keepPreviousData,
   })
   const fixed: Item[] = [
     ...pages
-      .filter((p) => !p.needs || me.scopes.includes(p.needs))
+      .filter((p) => isFor(me, p))
       .map((p) => ({ id: 'page ' + p.name, label: p.name, note: 'page', go: { to: p.to } })),
     ...(['light', 'dark'] as const).map((t) => ({
       id: t, label: `Use ${t} theme`, note: 'action', act: () => setTheme(t),

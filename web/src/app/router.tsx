@@ -17,6 +17,8 @@ import { Problems } from '../pages/problems/problems'
 import { RetainedPage } from '../pages/retained/retained'
 import { Settings } from '../pages/settings/settings'
 import { Subscriptions } from '../pages/subscriptions/subscriptions'
+import { OwnTenant } from '../pages/tenants/tenant'
+import { Tenants } from '../pages/tenants/tenants'
 import { Topics } from '../pages/topics/topics'
 import { Traces } from '../pages/traces/traces'
 import { Failed } from '../ui/failed'
@@ -60,6 +62,8 @@ const tree = root.addChildren([
     page('/logs', Logs),
     page('/audit', Audit),
     page('/access', Access),
+    page('/tenants', Tenants),
+    page('/tenant', OwnTenant),
     page('/listeners', Listeners),
     page('/bridges', Bridges),
     page('/flows', Flows),

@@ -20,6 +20,22 @@ export function useMe(): Me {
   return me
 }
 
+// useTenant returns the tenant that the operator is confined to, if any.
+export function useTenant(): string | undefined {
+  return useMe().tenant
+}
+
+// useMayEverywhere is useMay for what the operators of a tenant cannot use.
+export function useMayEverywhere(scope: Scope): boolean {
+  const me = useMe()
+  return !me.tenant && me.scopes.includes(scope)
+}
+
+// useStatsTopic returns the topic with the broker's numbers. It is empty for the operators of a tenant.
+export function useStatsTopic(): string {
+  return useTenant() ? '' : 'stats'
+}
+
 // useMay reports whether the operator may do something. The broker decides in any case.
 export function useMay(scope: Scope): boolean {
   return useMe().scopes.includes(scope)
@@ -29,7 +45,8 @@ async function whoAmI(): Promise<Me | null> {
   try {
     return await body(api.GET('/api/v1/me'))
   } catch (e) {
-    if (e instanceof Problem && e.status === 401) {
+    // the login says that a tenant is suspended, and lets somebody else in
+    if ((e instanceof Problem && e.status === 401) || Problem.is(e, 'tenant_suspended')) {
       return null
     }
     throw e

@@ -1,9 +1,10 @@
-import { Outlet, useLocation } from '@tanstack/react-router'
+import { Navigate, Outlet, useLocation, useMatches } from '@tanstack/react-router'
 import { useEffect, useState } from 'react'
 import { useNow } from '../api/history'
 import { Navigation } from './navigation'
-import { pages, type PageInfo } from './pages'
+import { isFor, pages, type PageInfo } from './pages'
 import { Palette } from './palette'
+import { useMe } from './session'
 import './shell.css'
 import { Top } from './top'
 
@@ -29,8 +30,11 @@ function onKey(e: KeyboardEvent) {
 
 // Shell is what all pages have around them.
 export function Shell() {
+  const me = useMe()
   const now = useNow()
   const { pathname } = useLocation()
+  // what the outlet shows, which follows the address a moment later
+  const shown = useMatches({ select: (all) => all.at(-1)?.pathname ?? '/' })
   const [searching, setSearching] = useState(false)
   useEffect(() => {
     const onSearch = (e: KeyboardEvent) => {
@@ -59,7 +63,7 @@ export function Shell() {
     <div className="shell">
       <Top now={now} page={pageAt(pathname)} search={() => setSearching(true)} />
       <Navigation now={now} />
-      <Outlet />
+      {me.tenant && !isFor(me, pageAt(shown)) ? <Navigate to="/clients" replace /> : <Outlet />}
       {searching && <Palette close={() => setSearching(false)} />}
     </div>
   )

@@ -10,17 +10,19 @@ import { LiveButton } from './livebutton'
 import { Logo } from './logo'
 import { OperatorMenu } from './operatormenu'
 import type { PageInfo } from './pages'
+import { useTenant } from './session'
 import { useAddress } from './where'
 
 export function Top({ now, page, search }: { now: Now; page: PageInfo; search: () => void }) {
   const { pathname } = useLocation()
   const [{ id }] = useAddress()
   const within = pathname === page.to ? undefined : id // such as the client below Clients
+  const tenant = useTenant()
   const { missing } = useCluster()
   const nodes = useQuery({
-    queryKey: ['nodes'], queryFn: () => body(api.GET('/api/v1/nodes')), staleTime: Infinity,
+    queryKey: ['nodes'], queryFn: () => body(api.GET('/api/v1/nodes')), staleTime: Infinity, enabled: !tenant,
   })
-  const node = nodes.data?.items.find((n) => n.here)?.name ?? ''
+  const node = tenant ?? nodes.data?.items.find((n) => n.here)?.name ?? ''
   useEffect(() => {
     document.title = [within, page.name, node, 'Unio'].filter(Boolean).join(' · ')
   }, [within, page, node])
@@ -36,8 +38,8 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
         <Link to="/nodes" className="warn" role="status">Not responding: {missing.join(', ')}</Link>
       )}
       <span className="pulse mono" title="Messages per second">
-        <span><b className="in">{rate(now.messages_received ?? 0)}</b> in</span>
-        <span><b className="out">{rate(now.messages_sent ?? 0)}</b> out</span>
+        {!tenant && <span><b className="in">{rate(now.messages_received ?? 0)}</b> in</span>}
+        {!tenant && <span><b className="out">{rate(now.messages_sent ?? 0)}</b> out</span>}
       </span>
       <button type="button" className="pill find" onClick={search}>
         Search <kbd>Ctrl K</kbd>

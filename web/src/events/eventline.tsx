@@ -1,5 +1,6 @@
 import { Link } from '@tanstack/react-router'
 import { exact, dateAndTime, timeOfDay } from '../format/number'
+import { mountOf } from '../pages/tenants/mount'
 import { Id } from '../ui/id'
 import type { Event } from './events'
 
@@ -30,16 +31,17 @@ export function EventLine({ e, client }: { e: Event; client: boolean }) {
       <time className="faint" dateTime={e.time} title={dateAndTime(e.time)}>{timeOfDay(e.time)}</time>
       {client && (
         e.client
-          ? <Link to="/clients/client" search={{ id: e.client }}><Id of={e.client} /></Link>
+          ? <Link to="/clients/client" search={{ id: e.client, mount: mountOf(e.tenant) }}><Id of={e.client} /></Link>
           : <span className="faint">{e.address ?? ''}</span>
       )}
       <span className={`break ${bad.has(e.event) ? 'bad' : ''}`}>
         {said(e)}
         {e.event !== 'dropped' && e.count > 1 && <span className="faint"> {exact(e.count)} times</span>}
         {e.several ? <span className="faint"> several topics</span> : e.topic && <span className="mono muted"> {e.topic}</span>}
+        {e.tenant && <span className="faint"> in {e.tenant}</span>}
         {e.node && <span className="faint"> on {e.node}</span>}
         {e.option && <span className="faint"> {e.option}{e.limit && ` ${e.limit}`}</span>}
-        {e.event === 'denied' && ask[e.cause ?? ''] && (
+        {e.event === 'denied' && !e.tenant && ask[e.cause ?? ''] && (
           <>
             {' '}
             <Link

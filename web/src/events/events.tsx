@@ -8,7 +8,7 @@ import './events.css'
 import { EventLine } from './eventline'
 
 export type Event = Schemas['TimelineEvent']
-export type EventFilter = { client?: string; event?: string[]; cause?: string }
+export type EventFilter = { client?: string; tenant?: string; event?: string[]; cause?: string }
 
 const page = 50
 const mostLive = 500 // events that a page keeps when new ones come
@@ -18,7 +18,7 @@ const mostLive = 500 // events that a page keeps when new ones come
 const toldBefore = (e: Event) => e.event === 'dropped' && e.cause === 'not_authorized'
 
 function matches(e: Event, f: EventFilter): boolean {
-  return (!f.client || e.client === f.client) && (!f.cause || e.cause === f.cause) &&
+  return (!f.client || (e.client === f.client && e.tenant === f.tenant)) && (!f.cause || e.cause === f.cause) &&
     (!f.event?.length || f.event.includes(e.event))
 }
 
@@ -47,7 +47,7 @@ export function Events({ filter, empty = 'No events yet', short }: Props) {
     getNextPageParam: (last) => last.next,
   })
   useLive(
-    filter.client ? `timeline:${filter.client}` : 'timeline', 'timeline',
+    filter.client && !filter.tenant ? `timeline:${filter.client}` : 'timeline', 'timeline',
     ({ events }) => {
       const add = (events ?? []).filter((e) => matches(e, filter))
       if (add.length > 0) {

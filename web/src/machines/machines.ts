@@ -1,6 +1,7 @@
 import { useState } from 'react'
 import type { Schemas } from '../api/client'
 import { useLive } from '../api/live'
+import { useStatsTopic } from '../app/session'
 
 // Cluster has what the machines of a cluster say. Without a cluster it is empty.
 export type Cluster = {
@@ -15,12 +16,14 @@ export function clusterOf(chart: Schemas['Chart']): Cluster {
   return { names: [...Object.keys(numbers), ...missing].sort(), missing, numbers }
 }
 
-let latest: Cluster = { names: [], missing: [], numbers: {} } // for a page that opens while nothing comes
+const none: Cluster = { names: [], missing: [], numbers: {} }
+let latest = none // for a page that opens while nothing comes
 
 // useCluster returns what the machines say now.
 export function useCluster(): Cluster {
-  const [now, setNow] = useState(latest)
-  useLive('stats', 'stats', (chart) => {
+  const topic = useStatsTopic()
+  const [now, setNow] = useState(topic ? latest : none)
+  useLive(topic, 'stats', (chart) => {
     latest = clusterOf(chart)
     setNow(latest)
   })
@@ -31,8 +34,9 @@ const same = (a: readonly string[], b: readonly string[]) => a.join('\n') === b.
 
 // useMachineNames is useCluster for a component that needs only the names, and no news each second.
 export function useMachineNames(): readonly string[] {
-  const [names, setNames] = useState(latest.names)
-  useLive('stats', 'stats', (chart) => {
+  const topic = useStatsTopic()
+  const [names, setNames] = useState((topic ? latest : none).names)
+  useLive(topic, 'stats', (chart) => {
     const now = clusterOf(chart).names
     setNames((old) => (same(old, now) ? old : now))
   })

@@ -22,7 +22,7 @@ export function Keys() {
   })
   const row = (k: Schemas['Key']) => (
     <tr key={k.id}>
-      <td className="break">{k.name}</td>
+      <td className="break">{k.name}{k.tenant && <span className="muted"> of {k.tenant}</span>}</td>
       <td>{k.owner}</td>
       <td className="mono break">{k.scopes.join(' ')}</td>
       <td className="muted">{k.expires ? dayOf(k.expires) : 'never'}</td>

@@ -6,18 +6,20 @@ import { Field } from '../../ui/field'
 import { Check } from '../../ui/check'
 import { Copy } from '../../ui/copy'
 import { Modal } from '../../ui/modal'
+import { TenantField } from './tenantfield'
 
 export function NewKey({ close }: { close: () => void }) {
   const me = useMe()
   const client = useQueryClient()
   const possible = me.scopes.filter((s) => s !== 'accounts')
   const [name, setName] = useState('')
+  const [tenant, setTenant] = useState('')
   const [days, setDays] = useState('90')
   const [scopes, setScopes] = useState<readonly string[]>(['clients:read'])
   const create = useMutation({
     mutationFn: () => body(api.POST('/api/v1/keys', {
       body: {
-        name, scopes: [...scopes],
+        name, scopes: [...scopes], tenant: tenant || undefined,
         expires: days ? new Date(Date.now() + 86400000 * Number(days)).toISOString() : undefined,
       },
     })),
@@ -36,6 +38,7 @@ export function NewKey({ close }: { close: () => void }) {
   return (
     <Modal title="New key" action="Create" busy={create.isPending} error={create.error} onClose={close} onSubmit={() => create.mutate()}>
       <Field label="Name" help="What the key is for"><input required value={name} placeholder="prometheus" onChange={(e) => setName(e.target.value)} /></Field>
+      <TenantField value={tenant} onChange={setTenant} />
       <fieldset className="form">
         <legend className="muted">Scopes</legend>
         {possible.map((s) => (

@@ -32,7 +32,7 @@ export function Operators() {
             {items.map((a) => (
               <tr key={a.name}>
                 <td className="break">{a.name}{a.name === me.name && <span className="faint"> you</span>}</td>
-                <td>{a.role}</td>
+                <td>{a.role}{a.tenant && <span className="muted"> of {a.tenant}</span>}</td>
                 <td className="muted">{dayOf(a.created)}</td>
                 <td className="acts">
                   <Button kind="quiet" onClick={() => setEditing(a)}>Edit</Button>

@@ -2,6 +2,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
 import { api, body, Problem, type Schemas } from '../../api/client'
 import { useLive } from '../../api/live'
+import { useTenant } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Events } from '../../events/events'
 import { Button } from '../../ui/button'
@@ -13,6 +14,7 @@ import { Empty } from '../../ui/empty'
 import { useClientActs } from '../clients/acts'
 import { ClientState } from '../clients/columns'
 import { LastSeen } from '../clients/lastseen'
+import { tenantAt } from '../tenants/mount'
 import { Queue } from './queue'
 import { Left } from './left'
 import { Subscriptions } from './subscriptions'
@@ -28,23 +30,26 @@ const shownActs = 2 // as buttons; the others are in a menu
 export function ClientPage() {
   const [search] = useAddress()
   const id = search.id ?? ''
-  const query = { id, mount_point: search.mount }
+  const own = useTenant()
+  const mount = own ? undefined : search.mount
+  const tenant = tenantAt(mount)
+  const query = { id, mount_point: mount }
   const { actions, dialog } = useClientActs()
   const client = useQueryClient()
   const found = useQuery({
-    queryKey: ['client', id],
+    queryKey: ['client', id, { mount }],
     queryFn: () => body(api.GET('/api/v1/client', { params: { query } })),
-    refetchInterval: 10_000,
+    refetchInterval: mount ? 2000 : 10_000, // the stream knows no mount points
   })
-  useLive(`client:${id}`, 'client', (c) => {
-    client.setQueryData<Detail>(['client', id], (old) => old && { ...old, ...c })
+  useLive(mount ? '' : `client:${id}`, 'client', (c) => {
+    client.setQueryData<Detail>(['client', id, { mount }], (old) => old && { ...old, ...c })
   })
   if (Problem.is(found.error, 'unknown_client')) {
     return (
       <Page title={id}>
-        <LastSeen text={id} exactly />
-        <Panel><Empty title="No session">Its recent events are below.</Empty></Panel>
-        <Panel title="Timeline"><Events filter={{ client: id }} /></Panel>
+        {!own && <LastSeen text={id} tenant={tenant} exactly />}
+        <Panel><Empty title="No session">{!own && 'Its recent events are below.'}</Empty></Panel>
+        {!own && <Panel title="Timeline"><Events filter={{ client: id, tenant }} /></Panel>}
       </Page>
     )
   }
@@ -66,12 +71,14 @@ export function ClientPage() {
       actions={found.data && (
         <>
           <Link className="button" to="/traces" search={{ client: id }}>Trace</Link>
-          <Link
-            className="button" to="/access"
-            search={{ part: 'simulate', client: id, user: found.data.user, listener: found.data.listener }}
-          >
-            Check access
-          </Link>
+          {!found.data.tenant && (
+            <Link
+              className="button" to="/access"
+              search={{ part: 'simulate', client: id, user: found.data.user, listener: found.data.listener }}
+            >
+              Check access
+            </Link>
+          )}
           {actions(found.data).slice(0, shownActs).map((a) => (
             <Button key={a.label} disabled={a.disabled} onClick={a.act}>{a.label}</Button>
           ))}
@@ -83,8 +90,8 @@ export function ClientPage() {
         {(c) => (
           <>
             {c.state === 'offline' && <Left of={c} />}
-            {c.state === 'offline' && <LastSeen text={id} exactly />}
-            <Traffic id={id} on={c.state === 'connected'} />
+            {c.state === 'offline' && !own && <LastSeen text={id} tenant={tenant} exactly />}
+            {!own && <Traffic id={id} mount={mount} on={c.state === 'connected'} />}
             <div className="columns">
               <div className="stack">
                 <Connection of={c} />
@@ -92,12 +99,14 @@ export function ClientPage() {
                 <Subscriptions of={c} />
               </div>
               <div className="stack">
-                <Panel
-                  title="Timeline"
-                  aside={<Link to="/problems" search={{ part: 'events', client: id }}>All</Link>}
-                >
-                  <Events filter={{ client: id }} short />
-                </Panel>
+                {!own && (
+                  <Panel
+                    title="Timeline"
+                    aside={<Link to="/problems" search={{ part: 'events', client: id, tenant }}>All</Link>}
+                  >
+                    <Events filter={{ client: id, tenant }} short />
+                  </Panel>
+                )}
                 <Queue of={c} />
               </div>
             </div>

@@ -22,6 +22,7 @@ export function Connection({ of: c }: { of: Detail }) {
       <Facts
         of={[
           ['Node', c.node],
+          ['Tenant', c.tenant],
           ['User', c.user],
           ['Address', c.address && <span className="mono">{c.address}</span>],
           ['Listener', c.listener && <span className="mono">{c.listener}</span>],

@@ -13,7 +13,7 @@ const most = 100 // messages
 export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
   const waits = c.queued + c.in_flight > 0
   const found = useQuery({
-    queryKey: ['client', c.id, 'queue'],
+    queryKey: ['client', c.id, 'queue', c.mount_point],
     queryFn: () => body(api.GET('/api/v1/client/queue', {
       params: { query: { id: c.id, mount_point: c.mount_point, limit: most } },
     })),

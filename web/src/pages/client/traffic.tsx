@@ -11,11 +11,11 @@ type Point = { time: number; in: number; out: number }
 const kept = 15 * 60 // points, one in a second
 
 // Traffic draws the rates of a client while the page is open and the client is connected.
-export function Traffic({ id, on }: { id: string; on: boolean }) {
+export function Traffic({ id, mount, on }: { id: string; mount?: string; on: boolean }) {
   const client = useQueryClient()
   const [points, setPoints] = useState<readonly Point[]>([])
   useLive(on ? 'stats' : '', 'stats', () => {
-    const c = client.getQueryData<Schemas['ClientDetail']>(['client', id])
+    const c = client.getQueryData<Schemas['ClientDetail']>(['client', id, { mount }])
     if (c) {
       const next = { time: Date.now() / 1000, in: c.traffic.received_rate, out: c.traffic.sent_rate }
       setPoints((old) => [...old, next].slice(-kept))

@@ -1,7 +1,7 @@
 import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState, type ReactNode } from 'react'
 import { api } from '../../api/client'
-import { useMay } from '../../app/session'
+import { useMay, useTenant } from '../../app/session'
 import { plural } from '../../format/number'
 import { Field } from '../../ui/field'
 import { Check } from '../../ui/check'
@@ -26,7 +26,7 @@ async function act(kind: Kind, c: Client, banFor: string, address: boolean) {
     case 'ban': {
       const until = banFor ? new Date(Date.now() + Number(banFor) * 60_000).toISOString() : undefined
       const host = address ? c.address?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') : undefined
-      return api.POST('/api/v1/bans', { body: host ? { address: host, until } : { client: c.id, until } })
+      return api.POST('/api/v1/bans', { body: host ? { address: host, until } : { client: c.tenant ? `${c.id}@${c.tenant}` : c.id, until } })
     }
   }
 }
@@ -42,6 +42,7 @@ const done: Record<Kind, string> = {
 // useClientActs returns what an operator can do with one client, and the dialog that asks first.
 export function useClientActs(): { actions: (c: Client) => readonly Action[]; dialog: ReactNode } {
   const may = useMay('clients:act')
+  const own = useTenant()
   const client = useQueryClient()
   const [asked, setAsked] = useState<{ kind: Kind; of: Client }>()
   const [banFor, setBanFor] = useState<string>('60')
@@ -61,7 +62,7 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
   }
   const actions = (c: Client): readonly Action[] => [
     { label: 'Disconnect', key: 'x', disabled: !may || c.state !== 'connected', act: ask('disconnect', c) },
-    { label: 'Ban', key: 'b', disabled: !may, act: ask('ban', c) },
+    ...(own ? [] : [{ label: 'Ban', key: 'b', disabled: !may, act: ask('ban', c) }]),
     { label: 'Clear queue', key: 'c', disabled: !may || c.queued === 0, act: ask('clear', c) },
     { label: 'Delete session', key: 'Delete', bad: true, disabled: !may, act: ask('remove', c) },
   ]
@@ -73,7 +74,7 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
   const text: Record<Kind, ReactNode> = {
     disconnect: (
       <p>
-        The client is disconnected with reason code 0x98 (administrative action). {of.stored ? <>Its session{waits} stay{waits ? '' : 's'}; it</> : 'It'} can reconnect immediately. To keep it out, ban it.
+        The client is disconnected with reason code 0x98 (administrative action). {of.stored ? <>Its session{waits} stay{waits ? '' : 's'}; it</> : 'It'} can reconnect immediately. To keep it out, {own ? 'delete its user' : 'ban it'}.
       </p>
     ),
     ban: (

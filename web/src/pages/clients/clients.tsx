@@ -3,7 +3,7 @@ import { useNavigate } from '@tanstack/react-router'
 import { useCallback, useMemo, useState } from 'react'
 import { api, body } from '../../api/client'
 import { useListing } from '../../api/listing'
-import { useMay } from '../../app/session'
+import { useMayEverywhere, useTenant } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { short } from '../../format/number'
 import { MachineChoice } from '../../machines/choice'
@@ -16,12 +16,14 @@ import { Page } from '../../ui/page'
 import { Empty } from '../../ui/empty'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
-import { clientColumns, idOf, keyOf, type Client } from './columns'
+import { clientColumns, idOf, keyOf, tenantOf, type Client } from './columns'
 import { parseFilter } from './filter'
 import { LastSeen } from './lastseen'
 import { useQueueLimit } from './limit'
 import { Why } from './why'
 import { Traffic } from './traffic'
+
+const mostTenants = 8 // whose visible rows are refreshed, since each takes a request
 
 // useFacets returns how many clients are connected and offline, and why, whatever the list shows of
 // them.
@@ -40,7 +42,8 @@ export function Clients() {
   const [search, setSearch] = useAddress()
   const navigate = useNavigate()
   const phone = useNarrow()
-  const mayAct = useMay('clients:act')
+  const own = useTenant()
+  const mayAct = useMayEverywhere('clients:act')
   const text = search.q ?? ''
   const sort = search.sort ?? 'id'
   const { state, cause, node } = search
@@ -61,8 +64,12 @@ export function Clients() {
     keyOf,
     load: (offset, limit) => body(api.GET('/api/v1/clients', { params: { query: { ...filter, sort, offset, limit } } })),
     fresh: async (rows) => {
-      const ids = rows.map((c) => c.id)
-      return (await body(api.GET('/api/v1/clients', { params: { query: { id: ids, limit: 500 } } }))).items
+      const tenants = [...new Set(rows.map((c) => c.tenant))].slice(0, mostTenants)
+      const pages = await Promise.all(tenants.map((tenant) => {
+        const id = rows.filter((c) => c.tenant === tenant).map((c) => c.id)
+        return body(api.GET('/api/v1/clients', { params: { query: { id, tenant, limit: 500 } } }))
+      }))
+      return pages.flatMap((p) => p.items)
     },
   })
   const open = useCallback(
@@ -70,12 +77,17 @@ export function Clients() {
   )
   const limit = useQueueLimit()
   const inCluster = useMachineNames().length > 1
-  const columns = useMemo(() => clientColumns(limit, inCluster), [limit, inCluster])
+  const [withTenants, setWithTenants] = useState(false) // the column stays once a row has needed it
+  if (!own && !withTenants && list.visible.some((c) => c.tenant)) {
+    setWithTenants(true)
+  }
+  const columns = useMemo(() => clientColumns(limit, inCluster, withTenants), [limit, inCluster, withTenants])
+  const tenants = [...new Set([...selected].map(tenantOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
   return (
     <Page title="Clients" note="connections, sessions and disconnect reasons" fill>
-      {!phone && <Traffic />}
+      {!phone && !own && <Traffic />}
       <div className="tools">
         <input
           className="input search" type="search" value={text} aria-label="Search clients"
@@ -89,7 +101,10 @@ export function Clients() {
         <Chip on={sort === '-queued'} onClick={by('-queued')}>Slow consumers</Chip>
         <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="All nodes" />
         {mayAct && (selected.size > 0 || filtered) && (
-          <Button className="right" onClick={() => setBulk(true)}>
+          <Button
+            className="right" disabled={tenants.length > 1} onClick={() => setBulk(true)}
+            title={tenants.length > 1 ? 'Select the clients of one tenant at a time' : undefined}
+          >
             {selected.size > 0 ? `Act on ${selected.size} selected` : `Act on all ${short(list.total ?? 0)}`}
           </Button>
         )}
@@ -97,7 +112,7 @@ export function Clients() {
       {(phone ? state === 'offline' || cause : state !== 'connected') && facets?.cause && (
         <Why counts={facets.cause} chosen={cause} choose={(c) => setSearch({ cause: c })} />
       )}
-      {filter.q && filter.state !== 'connected' && <LastSeen text={filter.q} />}
+      {!own && filter.q && filter.state !== 'connected' && <LastSeen text={filter.q} />}
       <Listed
         label="Clients" unit="sessions" of={list} columns={columns} rowKey={keyOf} open={open} actions={actions}
         sort={sort} onSort={(order) => setSearch({ sort: order })}
@@ -115,7 +130,7 @@ export function Clients() {
       {dialog}
       {bulk && (
         <BulkDialog
-          selection={selected.size > 0 ? { ids: [...selected].map(idOf) } : filter}
+          selection={selected.size > 0 ? { ids: [...selected].map(idOf), tenant: tenants[0] } : filter}
           close={(done) => {
             setBulk(false)
             if (done) {

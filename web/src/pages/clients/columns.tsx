@@ -6,6 +6,7 @@ import { Id } from '../../ui/id'
 import { Count } from '../../ui/count'
 import { Bar } from '../../ui/bar'
 import { State } from '../../ui/state'
+import { tenantAt } from '../tenants/mount'
 
 export type Client = Schemas['Client']
 
@@ -14,6 +15,7 @@ const separator = '\u0000' // no client id has it
 // keyOf names a client in a list. Clients below different mount points may have the same id.
 export const keyOf = (c: Client) => (c.mount_point ? c.id + separator + c.mount_point : c.id)
 export const idOf = (key: string) => key.split(separator)[0] ?? key
+export const tenantOf = (key: string) => tenantAt(key.split(separator)[1])
 
 // ClientState says for how long a client is connected, or since when it is away, and why.
 export function ClientState({ of: c }: { of: Client }) {
@@ -35,12 +37,17 @@ const machine: Column<Client> = {
   id: 'node', title: 'Node', width: 'minmax(90px, 0.6fr)', cell: (c) => <span className="muted">{c.node}</span>,
 }
 
+const tenant: Column<Client> = {
+  id: 'tenant', title: 'Tenant', width: 'minmax(66px, 0.6fr)', cell: (c) => <span className="muted" title={c.tenant}>{c.tenant}</span>,
+}
+
 // clientColumns returns the columns of a list. Only in a cluster there is one for the machine.
-export function clientColumns(queueLimit: number, inCluster: boolean): readonly Column<Client>[] {
+export function clientColumns(queueLimit: number, inCluster: boolean, withTenants: boolean): readonly Column<Client>[] {
   const full = queueLimit || queueShown
-  const state = inCluster ? 'minmax(200px, 1.6fr)' : 'minmax(266px, 1.6fr)' // all columns fit into 1360 pixels
+  const state = inCluster || withTenants ? 'minmax(200px, 1.6fr)' : 'minmax(266px, 1.6fr)' // all columns fit into 1360 pixels
   return [
     { id: 'id', title: 'Client', width: 'minmax(170px, 1.2fr)', sorts: true, phone: 'title', cell: (c) => <Id of={c.id} /> },
+    ...(withTenants ? [tenant] : []),
     { id: 'since', title: 'State', width: state, sorts: true, phone: 'note', cell: (c) => <ClientState of={c} /> },
     ...(inCluster ? [machine] : []),
     { id: 'user', title: 'User', width: 'minmax(80px, 0.6fr)', sorts: true, cell: (c) => <span className="muted">{c.user}</span> },

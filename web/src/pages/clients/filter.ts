@@ -25,6 +25,7 @@ function one(name: string, value: string): ClientFilter | undefined {
     case 'version':
       return value === '3.1' || value === '3.1.1' || value === '5.0' ? { version: value } : undefined
     case 'user':
+    case 'tenant':
     case 'listener':
     case 'address':
     case 'cause':

@@ -1,5 +1,5 @@
 import { Link } from '@tanstack/react-router'
-import { useMay } from '../../app/session'
+import { useMay, useTenant } from '../../app/session'
 import { Empty } from '../../ui/empty'
 import { Loaded } from '../../ui/loaded'
 import { Page } from '../../ui/page'
@@ -14,6 +14,7 @@ export function Flows() {
   const found = useFlows()
   const writes = useMay('flows:write')
   const reads = useMay('config:read')
+  const own = useTenant()
   return (
     <Page
       title="Flows" note="process messages with SQL and send them to other systems"
@@ -33,8 +34,8 @@ export function Flows() {
             ))}
       </Loaded>
       {reads && <Connectors />}
-      {reads && <SchemaList />}
-      {reads && <Validations />}
+      {reads && !own && <SchemaList />}
+      {reads && !own && <Validations />}
     </Page>
   )
 }

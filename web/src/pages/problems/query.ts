@@ -1,5 +1,6 @@
 import { useQuery } from '@tanstack/react-query'
 import { api, body, type Schemas } from '../../api/client'
+import { useTenant } from '../../app/session'
 
 export type Finding = Schemas['Finding']
 
@@ -18,6 +19,7 @@ export const marks = { error: 'bad', warning: 'waits', info: 'off' } as const
 export function useProblems(interval = 5000) {
   return useQuery({
     queryKey: ['problems'],
+    enabled: !useTenant(),
     queryFn: async () => {
       const began = performance.now()
       const { items } = await body(api.GET('/api/v1/problems'))

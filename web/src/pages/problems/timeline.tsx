@@ -16,11 +16,11 @@ export function Timeline() {
           <Chip key={e} on={search.event === e} onClick={() => setSearch({ event: e, cause: '' })}>{e}</Chip>
         ))}
         {search.cause && <Chip on onClick={() => setSearch({ cause: '' })}>{search.cause.replaceAll('_', ' ')} ×</Chip>}
-        {search.client && <Chip on onClick={() => setSearch({ client: '' })}>{search.client} ×</Chip>}
+        {search.client && <Chip on onClick={() => setSearch({ client: '', tenant: '' })}>{search.client} ×</Chip>}
       </div>
       <Panel>
         <Events
-          filter={{ client: search.client, cause: search.cause, event: search.event ? [search.event] : undefined }}
+          filter={{ client: search.client, tenant: search.tenant, cause: search.cause, event: search.event ? [search.event] : undefined }}
           empty="No matching events" />
       </Panel>
     </>

@@ -3,7 +3,7 @@ import { Link } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { api, body, type Schemas } from '../../api/client'
 import { useNow } from '../../api/history'
-import { useMay } from '../../app/session'
+import { useMayEverywhere, useTenant } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { bytes, dateAndTime, exact, secondsSince, span } from '../../format/number'
 import { fromBase64, preview } from '../../format/payload'
@@ -62,7 +62,8 @@ function useRetained(filter: string) {
 export function RetainedPage() {
   const [search, setSearch] = useAddress()
   const filter = search.filter ?? '#'
-  const mayWrite = useMay('retained:write')
+  const own = useTenant()
+  const mayWrite = useMayEverywhere('retained:write')
   const now = useNow()
   const [deleting, setDeleting] = useState<string>()
   const found = useRetained(filter)
@@ -87,7 +88,7 @@ export function RetainedPage() {
           </Button>
         )}
       </div>
-      <Deletions />
+      {!own && <Deletions />}
       {found.isPending
         ? <Loading lines={8} />
         : found.error && rows.length === 0

@@ -2,12 +2,13 @@ import { useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { api, body } from '../../api/client'
-import { useMay } from '../../app/session'
+import { useMay, useTenant } from '../../app/session'
 import { bytes, dateAndTime, exact, timeOfDay } from '../../format/number'
 import { fromBase64, pretty, preview, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Payload } from '../../ui/payload'
+import { mountOf, tenantAt } from '../tenants/mount'
 import { useBirth } from './births'
 import { CreateFlow } from './createflow'
 import { Decoded } from './decoded'
@@ -42,6 +43,7 @@ function useRetained(filter: string) {
 export function Watched({ filter, close }: { filter: string; close: () => void }) {
   const { all, count, lost } = useMessages(filter)
   const mayRead = useMay('payloads:read')
+  const own = useTenant()
   const mayPublish = useMay('publish')
   const [chosen, setChosen] = useState<Came>()
   const retained = useRetained(filter)
@@ -70,11 +72,11 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
                 <>
                   <p className="muted">
                     {shown
-                      ? <>{dateAndTime(shown.time)}, QoS {shown.qos}{shown.client && <>, from <Link to="/clients/client" search={{ id: shown.client }}>{shown.client}</Link></>}</>
+                      ? <>{dateAndTime(shown.time)}, QoS {shown.qos}{shown.client && <>, from <Link to="/clients/client" search={{ id: shown.client, mount: own ? undefined : mountOf(tenantAt(shown.topic)) }}>{shown.client}</Link></>}</>
                       : <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>}
                     {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show latest</Button>}
                   </p>
-                  {mayRead && <Decoded topic={shown?.topic ?? filter} birth={birth} data={data} size={shown?.size ?? retained?.size ?? 0} />}
+                  {mayRead && !own && <Decoded topic={shown?.topic ?? filter} birth={birth} data={data} size={shown?.size ?? retained?.size ?? 0} />}
                   {mayRead
                     ? <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
                     : <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>}

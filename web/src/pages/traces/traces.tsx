@@ -1,5 +1,6 @@
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { api, body, type Schemas } from '../../api/client'
+import { useTenant } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { bytes, exact, secondsSince, span } from '../../format/number'
 import { Button } from '../../ui/button'
@@ -17,12 +18,13 @@ import { TraceFiles } from './tracefiles'
 type Info = Schemas['TraceInfo'] // bytes of a payload; enough for nearly all
 
 function selection(t: Info): string {
-  return [t.client, t.user && `user ${t.user}`, t.address, t.topic].filter(Boolean).join(', ')
+  return [t.tenant && `tenant ${t.tenant}`, t.client, t.user && `user ${t.user}`, t.address, t.topic].filter(Boolean).join(', ')
 }
 
 // Traces records what clients send and receive, packet by packet.
 export function Traces() {
   const [search, setSearch] = useAddress()
+  const own = useTenant()
   const client = useQueryClient()
   const found = useQuery({
     queryKey: ['traces'], queryFn: () => body(api.GET('/api/v1/traces')), refetchInterval: 2000,
@@ -45,7 +47,7 @@ export function Traces() {
       <Panel title="Traces">
         <Loaded of={found}>
           {({ items }) => items.length === 0
-            ? <Empty title="No traces">A trace stops automatically and is deleted a day later.</Empty>
+            ? <Empty title="No traces">A trace stops automatically and is deleted {own ? 'an hour' : 'a day'} later.</Empty>
             : (
                 <Table label="Traces" head={['Target', 'State', 'Packets', 'Size', 'Files', '']}>
                   {items.map((t) => (
