@@ -183,7 +183,8 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		}
 		if !taken {
 			if err := bt.limitProgram(); err != nil {
-				return errors.New(err.Error()) // QuotaExceeded would make others wait for this tenant
+				// QuotaExceeded means to retry, which would make others wait for this tenant
+				return errors.New(err.Error())
 			}
 			accepted = append(accepted, bt.kept())
 		}

@@ -50,7 +50,8 @@ func (b *Broker) sweepRetained() {
 	for last := time.Now(); ; {
 		t.Stop()
 		every, soonest := b.options.Load().RetainedSweep, b.sweep.soonest.Load()
-		if often := max(time.Second, 20*took); b.ledger.used.Load() && (every <= 0 || often < every) {
+		often := max(time.Second, 20*took)
+		if b.ledger.used.Load() && (every <= 0 || often < every) {
 			every = often
 		}
 		if every > 0 && soonest != math.MaxInt64 {

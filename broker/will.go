@@ -64,7 +64,8 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	}
 	p := &w.Properties
 	var address *netip.Addr
-	if ip := c.client.IP(); w.Retain && ip.IsValid() && c.b.ledger.kindsFor(w.Topic).has(ByAddress) {
+	ip := c.client.IP()
+	if w.Retain && ip.IsValid() && c.b.ledger.kindsFor(w.Topic).has(ByAddress) {
 		address = new(ip)
 	}
 	return &will{

@@ -39,7 +39,8 @@ func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
 	for _, cache := range []string{"64000000", "0"} {
 		t.Run("cache "+cache, func(t *testing.T) {
 			t.Parallel()
-			a, b, c := three(t, append([]string{"cluster_retained_cache " + cache}, withTenants...)...)
+			lines := append([]string{"cluster_retained_cache " + cache}, withTenants...)
+			a, b, c := three(t, lines...)
 			a.addTenant("acme", "limit per=tenant retained=20 stored=10k")
 			pub := a.member("acme", mqtt.Connect{ClientID: "pub"})
 			var burst []mqtt.Packet

@@ -97,7 +97,8 @@ func TestATenantRetainsUpToItsLimit(t *testing.T) {
 	m := single(t, "default allow\nlimit per=tenant retained=2", withTenants...)
 	m.addTenant("acme", "")
 	m.addTenant("beta", "limit per=tenant retained=3")
-	c, beta := m.member("acme", mqtt.Connect{ClientID: "c"}), m.member("beta", mqtt.Connect{ClientID: "c"})
+	c := m.member("acme", mqtt.Connect{ClientID: "c"})
+	beta := m.member("beta", mqtt.Connect{ClientID: "c"})
 	for i := range 4 {
 		retains(t, c, fmt.Sprint(i), 1, i < 2)
 		retains(t, beta, fmt.Sprint(i), 1, i < 3)
@@ -147,7 +148,8 @@ func TestATenantRetainsUpToItsLimit(t *testing.T) {
 	awaitStored(t, "acme", int64(prefixSize+2), m)
 	retains(t, c, "new", 1, true)
 	b := m.Broker().Retained()
-	if _, err := b.Delete([]*store.Message{b.Get("$tenant/acme/1"), b.Get("$tenant/acme/new")}); err != nil {
+	rest := []*store.Message{b.Get("$tenant/acme/1"), b.Get("$tenant/acme/new")}
+	if _, err := b.Delete(rest); err != nil {
 		t.Fatal(err)
 	}
 	for a := range m.Broker().Accounts() {
@@ -181,11 +183,13 @@ func TestATenantStoresUpToItsLimit(t *testing.T) {
 	if n := m.Broker().Stats().Dropped[broker.DropQueueFull]; n != 0 {
 		t.Errorf("%d acknowledged messages were dropped", n)
 	}
-	if s, _ := m.Broker().Session("c", "$tenant/acme/"); s.Client().Tenant.Used(broker.UseRefusals) != 3 {
+	s, _ := m.Broker().Session("c", "$tenant/acme/")
+	if s.Client().Tenant.Used(broker.UseRefusals) != 3 {
 		t.Error("the usage lacks the 3 refusals")
 	}
 	const line = "is limited: too many bytes are stored (limit stored=1k per=tenant)"
-	testenv.Until(t, "the log has the reason", func() bool { return strings.Contains(m.log.String(), line) })
+	testenv.Until(t, "the log has the reason",
+		func() bool { return strings.Contains(m.log.String(), line) })
 
 	m.stop()
 	m.start()
@@ -212,7 +216,8 @@ func TestATenantStoresUpToItsLimit(t *testing.T) {
 		}
 		sub.Acknowledge(sub.Message())
 	}
-	if s, ok := m.Broker().Session("stored", "$tenant/free/"); !ok || s.Remove(t.Context(), nil) != nil {
+	s, ok := m.Broker().Session("stored", "$tenant/free/")
+	if !ok || s.Remove(t.Context(), nil) != nil {
 		t.Fatal("the session does not end")
 	}
 	awaitStored(t, "free", 0, m)

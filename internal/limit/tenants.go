@@ -80,7 +80,7 @@ func (l *Limiter) holdTenant(ctx context.Context, name string) *broker.Tenant {
 	if a.tenants != nil {
 		ctx, cancel := context.WithTimeout(ctx, holdTimeout)
 		defer cancel()
-		if t, release, err := a.tenants.Hold(ctx, name); err == nil { // otherwise it is asked for again
+		if t, release, err := a.tenants.Hold(ctx, name); err == nil { // or it is asked for again
 			h = &held{tenant: t, release: release, quotas: make(map[string]broker.Quota)}
 		}
 	}

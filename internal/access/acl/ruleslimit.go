@@ -44,7 +44,7 @@ func (p *rulesParser) limit(words []word) {
 	if err == nil && len(m.limits)+len(all) > maxLimits {
 		err = fmt.Errorf("expected at most %d limits in a file: use groups", maxLimits)
 	}
-	if slices.ContainsFunc(all, func(l *Limit) bool { return l.Of.IsStorage() && l.Per == PerTenant }) &&
+	if given["per"] == PerTenant && given["retained"]+given["stored"] != "" &&
 		slices.ContainsFunc(r.conditions, func(c condition) bool { return c.key.id != keyTenant }) {
 		// it must also be known for sessions whose client is not
 		err = errors.New("expected no condition but tenant with retained or stored per=tenant")
