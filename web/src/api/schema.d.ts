@@ -5839,6 +5839,8 @@ export interface operations {
                 role?: string[];
                 /** @description of the payload, in bytes */
                 size?: number;
+                /** @description unless the listener finds it */
+                tenant?: string;
                 tls?: boolean;
                 /** @description or a filter */
                 topic?: string;
@@ -8501,6 +8503,8 @@ export interface operations {
                 role?: string[];
                 /** @description of the payload, in bytes */
                 size?: number;
+                /** @description unless the listener finds it */
+                tenant?: string;
                 tls?: boolean;
                 /** @description or a filter */
                 topic?: string;
