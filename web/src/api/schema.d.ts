@@ -10161,7 +10161,7 @@ export interface operations {
             query?: {
                 by?: "hour" | "day" | "month";
                 format?: "json" | "csv";
-                /** @description 2026-01-31 (UTC) or a time of RFC 3339; by default 31 days ago */
+                /** @description 2026-01-31 (UTC) or a time of RFC 3339; by default 31 days before the end */
                 from?: string;
                 /** @description only tenants whose names begin with it */
                 prefix?: string;
