@@ -54,6 +54,7 @@ func TestEachConditionHoldsAndFails(t *testing.T) {
 		"role":           {"editor"},
 		"attribute.dept": {"y", "x,z"},
 		"address":        {"10.0.0.0/8", "10.1.2.3", "::1,10.1.0.0/16", "::ffff:10.1.2.3"},
+		"tenant":         {"acme", "*"},
 		"listener":       {"*:8883", `"*:8883"`},
 		"port":           {"8883", "1883,8000..9000", "8883..", "..8883"},
 		"tls":            {"yes"},
@@ -79,6 +80,7 @@ func TestEachConditionHoldsAndFails(t *testing.T) {
 		"attribute.dept": {"z", "xy"},
 		"attribute.no":   {"*"},
 		"address":        {"11.0.0.0/8", "10.1.2.4", "::/0"},
+		"tenant":         {"other", "ac"},
 		"listener":       {"*:1883"},
 		"port":           {"1883", "8884..", "..8882"},
 		"tls":            {"no"},
@@ -106,6 +108,7 @@ func TestEachConditionHoldsAndFails(t *testing.T) {
 						Client: ann(), Action: broker.ActionPublish, Topic: []byte("t"), QoS: 1,
 						Retain: true, Dup: true, Size: 100,
 					}
+					q.Client.Tenant, q.Topic = &broker.Tenant{Name: "acme"}, []byte("$tenant/acme/t")
 					if got := New(Options{
 						Rules: []*Rules{mustParseRules(t, text).Compile()},
 					}).Authorize(q); got != (want == (op == "=")) {
