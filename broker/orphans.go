@@ -111,7 +111,8 @@ func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 	}()
 	if b.expired(d.Message, bt.date) {
 		tenant, _ := SplitTenant(d.Message.Topic)
-		loseFrom(b, store.Key("", TenantPrefix(tenant)), DropExpired, d.Message.Topic, d.Message.ClientID)
+		loseFrom(b, store.Key("", TenantPrefix(tenant)), DropExpired, d.Message.Topic,
+			d.Message.ClientID)
 		return
 	}
 	b.mode.passOn(bt, ref, d)

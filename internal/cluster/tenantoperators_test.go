@@ -51,7 +51,8 @@ func TestTheOperatorOfATenantKeepsToItOnAllMachines(t *testing.T) {
 	foreign := regexp.MustCompile(`zebra|\$tenant|"(node|listener|mount_point)"`)
 	for address, want := range map[string]string{
 		"/clients": `"total":1,`, "/client?id=x": "acme-filter", "/top": `"id":"x"`,
-		"/subscriptions": "acme-filter", "/subscriptions/clients?filter=acme-filter": `"client":"x"`,
+		"/subscriptions": "acme-filter",
+		"/subscriptions/clients?filter=acme-filter": `"client":"x"`,
 		"/topics": "acme-topic", "/topics/find?text=topic": "acme-topic", "/retained": "acme-topic",
 		"/traces": `"client":"x"`, fmt.Sprintf("/traces/%d/records?format=json", info.ID): "acme-topic",
 	} {

@@ -114,7 +114,8 @@ func (l *Limiter) acquire(key uint64, limit *acl.Limit, in pool) *bucket {
 	b := l.buckets[key]
 	if b == nil {
 		b = &bucket{
-			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate, pool: in,
+			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate,
+			pool:   in,
 			shared: limit.Per != acl.PerClient, at: time.Now(), share: fairShare(l.elsewhere(key)),
 		}
 		l.buckets[key] = b

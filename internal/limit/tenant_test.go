@@ -139,7 +139,8 @@ func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 					if random.IntN(1000) >= demand[i] {
 						continue
 					}
-					if _, err := clients[i].Take(broker.ActionPublish, 1, now, broker.NoWait); err == nil {
+					if _, err := clients[i].Take(broker.ActionPublish, 1, now,
+						broker.NoWait); err == nil {
 						sent++
 					}
 				}
