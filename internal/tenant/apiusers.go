@@ -72,6 +72,9 @@ func (n *NamedUser) check(ctx context.Context) error {
 	if err := auth.CheckName(n.User); err != nil {
 		return admin.Invalid("path.user", err.Error())
 	}
+	if n.User == "." || n.User == ".." { // a browser would send its requests to the tenant
+		return admin.Invalid("path.user", "expected another name than . or ..")
+	}
 	return n.Named.check(ctx)
 }
 

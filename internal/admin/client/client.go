@@ -109,7 +109,7 @@ func overSocket(path, authorization string) *Client {
 		},
 		ResponseHeaderTimeout: headerTimeout,
 	}
-	return &Client{&http.Client{Transport: t}, "http://unio", authorization}
+	return &Client{&http.Client{Transport: t, CheckRedirect: stay}, "http://unio", authorization}
 }
 
 func overTCP(o Options) (*Client, error) {
@@ -129,14 +129,14 @@ func overTCP(o Options) (*Client, error) {
 			return nil, fmt.Errorf("%w in %s", err, o.CAFile)
 		}
 	}
-	stay := func(*http.Request, []*http.Request) error { // another server must not get the key
-		return http.ErrUseLastResponse
-	}
 	return &Client{
 		&http.Client{Transport: t, CheckRedirect: stay}, strings.TrimSuffix(o.URL, "/"),
 		o.authorization(),
 	}, nil
 }
+
+// stay follows no redirect: another server must not get the key, nor another path the request.
+func stay(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // Problem is an error that the broker has answered.
 type Problem struct {
@@ -217,6 +217,9 @@ func (c *Client) Open(
 			return nil, err
 		}
 		body = bytes.NewReader(text)
+	}
+	if strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
+		return nil, errors.New("expected another name than . or ..: it would select something else")
 	}
 	at := c.base + "/api/v1" + path
 	if len(query) > 0 {

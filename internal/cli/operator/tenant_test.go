@@ -23,6 +23,7 @@ func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	if out, err := set.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	s.fail(exit.Failure, "tenant", "user", "delete", "acme", "..", "-c", s.conf)
 	shows(t, s.ask("tenant", "user", "list", "acme"), `^ann$`)
 	publish := []string{"-u", "ann@acme", "-P", "secret", "-q", "1", "-t", "a", "-m", "12345"}
 	s.run("pub", publish...)
