@@ -7,7 +7,7 @@ import (
 )
 
 // Marks follow the listener's name in retained messages and wills, which are checked again when the
-// connection may have ended.
+// connection may have ended, and in messages that a Quota has accepted (wasCharged).
 const (
 	tenantMark  = " +tenant" // the client belongs to the tenant of the topic
 	grantedMark = " +acl"    // Client.Granted

@@ -173,7 +173,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		from: c.sub, clientID: c.client.ID, username: c.client.Username,
 		listener: c.client.Listener, publisher: c.client,
 	}
-	if p.Retain {
+	if p.Retain || c.client.Tenant != nil && c.chargesAhead() {
 		bt.message.listener = c.client.StoredListener()
 	}
 	bt.load(p)

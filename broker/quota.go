@@ -198,10 +198,27 @@ func (bt *batch) quotaOf(sub *subscriber) Quota {
 	return own
 }
 
+// chargesAhead reports whether the Quota accepts the client's messages on this broker, while
+// another one may queue them.
+func (c *conn) chargesAhead() bool {
+	a := c.sub.allowed.Load()
+	return a != nil && a.quota != nil && c.b.mode.sharesStore()
+}
+
+// wasCharged reports whether bt.message has come from a broker that has acknowledged it within the
+// Quota of its tenant. That broker's counts lag, but the message must not be lost for it.
+func (bt *batch) wasCharged() bool {
+	if m := &bt.message; bt.arrival == nil || m.qos == 0 || m.origin != store.OriginClient {
+		return false
+	}
+	_, tenant, _ := listenerOf(bt.kept())
+	return tenant != ""
+}
+
 // refusesDelivery reports whether the Quota of a session has no room for bt.message.
 func (bt *batch) refusesDelivery(sub *subscriber) bool {
 	q := bt.quotaOf(sub)
-	if q == nil {
+	if q == nil || bt.wasCharged() {
 		return false
 	}
 	err := q.Take(Demand{Queued: bt.message.size()})

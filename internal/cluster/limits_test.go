@@ -89,6 +89,22 @@ func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
 	}
 }
 
+func TestNodesDropNothingThatStoredHasAccepted(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, withTenants...)
+	a.addTenant("acme", "limit per=tenant stored=10k")
+	for i := range 4 {
+		b.offline("acme", fmt.Sprint("stored", i))
+	}
+	pub, accepted := a.member("acme", mqtt.Connect{ClientID: "pub"}), int64(0)
+	for pub.Publish("q", strings.Repeat("x", 1000-prefixSize-1), 1) != mqtt.QuotaExceeded {
+		if accepted++; accepted == 100 { // far beyond the limit, and below max_queued_messages
+			break
+		}
+	}
+	awaitStored(t, "acme", 4*1000*accepted, a, b, c)
+}
+
 func TestNodesCountTheConnectionsOfATenant(t *testing.T) {
 	t.Parallel()
 	a, b, _ := three(t, withTenants...)
