@@ -22,8 +22,16 @@ func TestAChosenTenantNeedsOneOfItsOwnUsers(t *testing.T) {
 	s.connect("a", "x")
 	s.at(0, login("x", "bob", "secret"), mqtt.Success) // without a tenant
 	for _, wrong := range [][2]string{
-		{"ann@a", "b"}, {"ann@a", ""}, {"ann@a", "secret"}, {"bob@a", "secret"}, {"@a", ""},
-		{"ann@c", "a"}, {"ann@A", "a"}, {"ann@a/", "a"}, {"ann@#", "a"}, {"ann", "a"},
+		{"ann@a", "b"},
+		{"ann@a", ""},
+		{"ann@a", "secret"},
+		{"bob@a", "secret"},
+		{"@a", ""},
+		{"ann@c", "a"},
+		{"ann@A", "a"},
+		{"ann@a/", "a"},
+		{"ann@#", "a"},
+		{"ann", "a"},
 	} {
 		s.at(0, login("x", wrong[0], wrong[1]), mqtt.NotAuthorized)
 	}
@@ -38,7 +46,7 @@ func TestABackendMustConfirmAChosenTenant(t *testing.T) {
 		}
 		attributes := map[string]string{
 			"echo": `{"tenant":"` + q.Tenant + `"}`, "of-a": `{"tenant":"a"}`, "org": `{"org":"b"}`,
-			"silent": `{}`, "unknown": `{"org":"c"}`,
+			"silent": `{}`, "unknown": `{"org":"c"}`, "both": `{"org":"b","tenant":"a"}`,
 		}
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprintf(w, `{"result":"allow","client_attrs":%s}`, attributes[q.Password])
@@ -54,11 +62,22 @@ func TestABackendMustConfirmAChosenTenant(t *testing.T) {
 		user, password string
 		tenant         string // "-": refused
 	}{
-		{0, "joe@b", "echo", "b"}, {0, "joe@a", "of-a", "a"}, {0, "joe@b", "of-a", "-"},
-		{0, "joe@b", "silent", "-"}, {0, "joe@c", "echo", "-"}, {0, "joe", "of-a", "-"},
-		{1, "joe", "org", "b"}, {1, "joe", "silent", "-"}, {1, "joe", "unknown", "-"},
-		{2, "joe", "silent", "b"}, {2, "ann", "b", "b"}, {2, "joe", "of-a", "-"},
-		{3, "joe", "silent", ""}, {3, "joe", "org", "-"}, {3, "joe", "of-a", "-"},
+		{0, "joe@b", "echo", "b"},
+		{0, "joe@a", "of-a", "a"},
+		{0, "joe@b", "of-a", "-"},
+		{0, "joe@b", "silent", "-"},
+		{0, "joe@c", "echo", "-"},
+		{0, "joe", "of-a", "-"},
+		{1, "joe", "org", "b"},
+		{1, "joe", "silent", "-"},
+		{1, "joe", "unknown", "-"},
+		{1, "joe", "both", "-"},
+		{2, "joe", "silent", "b"},
+		{2, "ann", "b", "b"},
+		{2, "joe", "of-a", "-"},
+		{3, "joe", "silent", ""},
+		{3, "joe", "org", "-"},
+		{3, "joe", "of-a", "-"},
 	} {
 		p := login(fmt.Sprint(i), c.user, c.password)
 		if c.tenant == "-" {

@@ -108,7 +108,8 @@ func TestEachConditionHoldsAndFails(t *testing.T) {
 						Client: ann(), Action: broker.ActionPublish, Topic: []byte("t"), QoS: 1,
 						Retain: true, Dup: true, Size: 100,
 					}
-					q.Client.Tenant, q.Topic = &broker.Tenant{Name: "acme"}, []byte("$tenant/acme/t")
+					q.Client.Tenant = &broker.Tenant{Name: "acme"}
+					q.Topic = []byte("$tenant/acme/t")
 					if got := New(Options{
 						Rules: []*Rules{mustParseRules(t, text).Compile()},
 					}).Authorize(q); got != (want == (op == "=")) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
@@ -46,6 +47,7 @@ type Decision struct {
 
 	answer Answer
 	proof  proof
+	who    string // begins the text of a Refusal: client ids do not tell tenants apart
 }
 
 // String returns the answers of all backends that were asked.
@@ -77,7 +79,7 @@ func (r *Refusal) Error() string {
 		said = said[1:] // it has nothing to do with the refusal
 	}
 	code := ": " + r.Decision.Code.String() // the error of a backend may end with it
-	return strings.TrimSuffix((&Decision{Said: said}).String(), code) + code
+	return r.Decision.who + strings.TrimSuffix((&Decision{Said: said}).String(), code) + code
 }
 
 // Unwrap returns the reason code for the client, in a broker.OptionError if an option refuses it.
@@ -256,7 +258,9 @@ func (g *generation) judge(
 	if d.Allowed {
 		g.fetchACL(ctx, c, d)
 	}
-	d.Took = time.Since(start)
+	if d.Took = time.Since(start); !d.Allowed && c.Tenant != nil {
+		d.who = fmt.Sprintf("as %.200q: ", Qualified(c, c.Username))
+	}
 	var wait time.Duration
 	switch {
 	case g.Guard == nil:

@@ -74,7 +74,7 @@ func (g *generation) tenantOf(c *broker.Client, d *Decision) (name, why string) 
 	case len(c.Attributes[s.Value]) > 1:
 		return "", "the login names several tenants"
 	default:
-		return c.Attributes[s.Value][0], ""
+		name = c.Attributes[s.Value][0]
 	}
 	confirmed := d.answer.OfTenant || c.Tenant == nil || c.Tenant.Proven
 	for _, attribute := range g.TenantAttributes {
@@ -89,6 +89,18 @@ func (g *generation) tenantOf(c *broker.Client, d *Decision) (name, why string) 
 		return "", "the login does not prove the tenant that the client has named"
 	}
 	return name, ""
+}
+
+// KeepsTenant reports whether the attributes that have named the tenant of a client still do.
+func KeepsTenant(c *broker.Client, now map[string][]string) bool {
+	name := c.TenantName()
+	for attribute, before := range c.Attributes {
+		if name != "" && attribute != broker.AttributeGroup && attribute != broker.AttributeRole &&
+			slices.Contains(before, name) && !slices.Contains(now[attribute], name) {
+			return false
+		}
+	}
+	return true
 }
 
 // Qualified returns a username or client id as bans know it: with @ and the tenant, if the client

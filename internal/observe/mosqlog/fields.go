@@ -14,7 +14,7 @@ import (
 func (o *Observer) event(
 	level slog.Level, c *broker.Client, r *reason.Reason, topic, line string,
 ) {
-	attrs := append(make([]slog.Attr, 0, 11), field("event", string(r.Event)))
+	attrs := append(make([]slog.Attr, 0, 12), field("event", string(r.Event)))
 	known := describe(c)
 	if r.Cause == "" {
 		attrs = appendKnown(attrs, known[:]...)
@@ -30,7 +30,7 @@ func (o *Observer) event(
 }
 
 // describe returns the fields that say who a client is.
-func describe(c *broker.Client) [4]slog.Attr {
+func describe(c *broker.Client) [5]slog.Attr {
 	if c == nil {
 		c = &broker.Client{}
 	}
@@ -40,7 +40,7 @@ func describe(c *broker.Client) [4]slog.Attr {
 	}
 	return [...]slog.Attr{
 		field("client", c.ID), field("user", c.Username), field("address", address),
-		field("listener", c.Listener),
+		field("listener", c.Listener), field("tenant", c.TenantName()),
 	}
 }
 

@@ -112,19 +112,26 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if err != nil || a.Verdict != auth.Allow {
 		return a, err
 	}
-	a.Attributes, a.OfTenant = map[string][]string{}, b.key.Has('t') && !b.goAuth
+	a.Attributes, a.OfTenant = b.attributes(values), b.key.Has('t') && !b.goAuth
+	return a, nil
+}
+
+// attributes returns those among the values of a user.
+func (b *Backend) attributes(values []string) map[string][]string {
+	all := map[string][]string{}
 	for i, field := range b.fields[1:] {
 		if list := auth.SplitList(values[i+1]); len(list) > 0 {
-			a.Attributes[field] = list
+			all[field] = list
 		}
 	}
-	return a, nil
+	return all
 }
 
 // Recheck reports whether the user still exists with the hash that the password matched.
 func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (bool, error) {
 	values, err := b.user(ctx, c)
-	return err == nil && values[0] != "" && proof == values[0], err
+	return err == nil && values[0] != "" && proof == values[0] &&
+		auth.KeepsTenant(c, b.attributes(values)), err
 }
 
 // user returns the values of the user's fields. The value of a missing field is empty.

@@ -124,11 +124,11 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 	if b.users == nil {
 		return false, nil
 	}
-	text, _, err := b.user(ctx, c)
+	text, attributes, err := b.user(ctx, c)
 	if errors.Is(err, sql.ErrNoRows) {
 		return false, nil
 	}
-	return err == nil && proof == text, err
+	return err == nil && proof == text && auth.KeepsTenant(c, attributes), err
 }
 
 // user returns the hash and the attributes of a user. The error is sql.ErrNoRows if the user is
