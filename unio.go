@@ -192,8 +192,8 @@ func (s *Server) make() {
 	s.machines.ShareSessions()
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
-		Machines: s.machines,
-		Values:   sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
+		Machines: s.machines, Disown: s.admin.DeleteTenant,
+		Values: sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
 	})
 	s.access.Tenants = s.tenants
 	s.features = newFeatures(&services{

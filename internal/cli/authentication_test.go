@@ -47,6 +47,7 @@ auth_ban_exempt 192.0.2.0/24 2001:db8::1
 auth_ban_time 60
 auth_hash_memory 16777216
 auth_ban_window 60
+auth_acl_refresh 60
 auth_cache_size 10
 auth_cache_time 10
 auth_cache_time_failed 1

@@ -14,7 +14,7 @@ var groups = []struct {
 	{"Get started:", []string{"init", "console", "home-assistant"}},
 	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
-		"cluster", "signal", "health", "status", "reload",
+		"tenant", "cluster", "signal", "health", "status", "reload",
 	}},
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Passwords, certificates, rules and stored data:", []string{

@@ -104,8 +104,12 @@ func (ts *Tenants) Routes(a *admin.API) {
 	admin.Add(a, accounts.WriteAccess, admin.ForTenants(describe(http.MethodPut, one+"/rules",
 		"set-tenant-rules", "Replace a tenant's rules. What they deny is ended", 0)), ts.putRules)
 	ts.userRoutes(a)
-	admin.Add(a, accounts.ReadClients, admin.ForTenants(describe(http.MethodGet, "/usage",
-		"get-usage", "Get the usage of tenants, as JSON or CSV", 0)), ts.report)
+	op := describe(http.MethodGet, "/usage", "get-usage", "Get the usage of tenants", 0)
+	op.Responses = map[string]*huma.Response{"200": {
+		Description: "OK",
+		Content:     map[string]*huma.MediaType{"application/json": {}, "text/csv": {}},
+	}}
+	admin.Add(a, accounts.ReadClients, admin.ForTenants(op), ts.report)
 }
 
 // check returns an error unless the caller may know the tenant.
@@ -132,7 +136,8 @@ func problem(err error) error {
 		return admin.NewProblem(http.StatusConflict, "newer_format", err.Error())
 	case errors.Is(err, sharded.ErrUnavailable): // its details may name nodes and files
 		return admin.NewProblem(http.StatusServiceUnavailable, "store_unavailable",
-			"the store is full, or a shard has no quorum; a change may have taken effect: try again")
+			"the store is full, or a shard has no quorum: try again. If this was a change, it may "+
+				"have taken effect")
 	}
 	return cmp.Or(admin.Disagreement(err), err)
 }

@@ -25,6 +25,9 @@ func (ts *Tenants) create(ctx context.Context, name string, r record) (record, e
 	r.ID, r.State, r.Created = rand.Text(), active, clock.Now().UTC().Truncate(time.Second)
 	return r, ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
 		if old == nil {
+			if err := ts.o.Disown(name); err != nil {
+				return nil, err
+			}
 			return format.Tenant.Marshal(r)
 		}
 		if there, err := decodeRecord(name, old); err == nil && there.State == deleting {

@@ -35,7 +35,7 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 		ts := New(Options{
 			Log: slog.New(slog.DiscardHandler), Broker: b, Machines: m,
 			Values:   sharded.New(b, m, func(string) string { return "" }),
-			Upgraded: func() error { return nil },
+			Upgraded: func() error { return nil }, Disown: func(string) error { return nil },
 		})
 		ts.inForce.Store(new(config.Config))
 		if err := errors.Join(b.Start(broker.Options{}), ts.Start()); err != nil {

@@ -44,6 +44,9 @@ type Options struct {
 	Values     *sharded.Values
 	// Upgraded returns an error while a node of the cluster knows no tenants.
 	Upgraded func() error
+	// Disown deletes the operators and keys of a name. They are not in the store, so they may be
+	// left from a tenant that a restore has removed.
+	Disown func(name string) error
 }
 
 // Tenants is the part of a server with the tenants.

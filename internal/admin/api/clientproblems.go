@@ -46,7 +46,7 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	var all []Finding
 	for _, c := range page.Body.Items {
 		all = append(all, Finding{
-			Kind: "slow", Client: c.ID, Count: c.Queued,
+			Kind: "slow", Client: c.ID, Tenant: c.Tenant, Count: c.Queued,
 			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
 		})
 	}
@@ -64,8 +64,8 @@ func (o *Operations) unrest() []Finding {
 	return all
 }
 
-// eventGroups has events by client and cause, newest first.
-type eventGroups map[[2]string][]timeline.Event
+// eventGroups has events by tenant, client and cause, newest first.
+type eventGroups map[[3]string][]timeline.Event
 
 // recent returns the events of the last minutes.
 func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups {
@@ -75,7 +75,7 @@ func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups 
 	}
 	for _, e := range o.Timeline.Events(timeline.Filter{Events: events}, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
-			key := [2]string{e.Client, e.Cause}
+			key := [3]string{e.Tenant, e.Client, e.Cause}
 			all[e.Event][key] = append(all[e.Event][key], e)
 		}
 	}
@@ -87,7 +87,7 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 		e := &events[0]
 		f := Finding{
 			Kind: string(e.Event), Severity: o.severityOf(e), Client: e.Client, Cause: e.Cause,
-			Text: e.Reason, Last: e.Time,
+			Text: e.Reason, Last: e.Time, Tenant: e.Tenant,
 		}
 		for i := range events {
 			f.Count += int(events[i].Count)
@@ -108,12 +108,12 @@ func (o *Operations) severityOf(e *timeline.Event) string {
 }
 
 func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
-	byClient := map[string]Finding{}
+	byClient := map[[2]string]Finding{}
 	add := func(events []timeline.Event, text string) {
 		e := &events[0]
-		byClient[e.Client] = Finding{
+		byClient[[2]string{e.Tenant, e.Client}] = Finding{
 			Kind: "flapping", Client: e.Client, Cause: e.Cause, Text: text, Count: len(events),
-			Last: e.Time,
+			Last: e.Time, Tenant: e.Tenant,
 		}
 	}
 	for _, events := range connects {

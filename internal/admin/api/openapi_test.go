@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"bytes"
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -38,7 +39,17 @@ func checkAnswer(t *testing.T, o *operation, schemas map[string]schema, a *http.
 	if !ok {
 		described = o.Responses["default"]
 	}
+	if _, may := described.Content["text/csv"]; may &&
+		strings.HasPrefix(a.Header.Get("Content-Type"), "text/csv") {
+		if _, err := csv.NewReader(a.Body).ReadAll(); err != nil {
+			t.Errorf("%s: %s answers no CSV: %v", o.ID, a.Status, err)
+		}
+		return
+	}
 	for kind, c := range described.Content {
+		if kind == "text/csv" {
+			continue
+		}
 		var value any
 		if err := json.NewDecoder(a.Body).Decode(&value); err != nil {
 			t.Errorf("%s: %s answers no %s: %v", o.ID, a.Status, kind, err)

@@ -20,6 +20,7 @@ type Finding struct {
 	Severity string    `json:"severity" enum:"error,warning,info"`
 	Name     string    `json:"name,omitempty" doc:"of the bridge or the flow"`
 	Client   string    `json:"client,omitempty"`
+	Tenant   string    `json:"tenant,omitempty" doc:"of the client"`
 	Cause    string    `json:"cause,omitempty" doc:"as in the timeline"`
 	Text     string    `json:"text"`
 	Count    int       `json:"count" doc:"how often, or how many messages are queued"`

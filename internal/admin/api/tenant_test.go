@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -315,4 +316,34 @@ func TestOperatorsEndWithTheirTenant(t *testing.T) {
 	if text, _ := os.ReadFile(d.file); !strings.Contains(string(text), `"version": 2`) {
 		t.Errorf("with a key of a tenant: %s", text)
 	}
+}
+
+func TestProblemsTellTheClientsOfTenantsApart(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	for range 3 {
+		d.enter("1", "ann@acme")
+		d.enter("1", "ann@zebra")
+	}
+	d.enter("1", "ann@acme")
+	testenv.Eventually(t, func() error {
+		var all struct{ Items []api.Finding }
+		d.do("GET", "/problems", nil, &all)
+		for _, f := range all.Items {
+			if f.Kind == "flapping" && f.Tenant == "acme" && f.Count == 4 { // the takeovers
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", all.Items)
+	})
+}
+
+// The store may be from a backup, or not persistent, while the accounts are in their own file.
+func TestANewTenantInheritsNoKeyOfOneThatHasVanished(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	d.desk = startWith(t, servertest.Configure(t, "tenant_from user:@", "admin_file "+d.file), nil,
+		nil)
+	d.do("POST", "/tenants", map[string]any{"name": "acme"}, nil)
+	d.asks("GET", "/retained", "", http.StatusUnauthorized)
 }

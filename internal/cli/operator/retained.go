@@ -30,8 +30,9 @@ func (t *target) retained() *cobra.Command {
 			"  unio retained FILTER --delete [--yes] [--per-second N]\n" +
 			"  unio retained {--deletions | --undo ID}",
 		Short: "Show, delete and restore retained messages",
-		Long: `Retained lists the retained messages that match a topic filter, or all except those
-under $SYS. With --delete it deletes them after confirmation. They can be restored for a day.`,
+		Long: `Retained lists the retained messages that match a topic filter, or all whose topics do
+not begin with $. Those of tenants are below '$tenant/#'. With --delete it deletes them after
+confirmation. They can be restored for a day.`,
 		Example: `  unio retained 'home/+/state'
   unio retained 'old/#' --delete`,
 		Args: exit.AtMost(1),

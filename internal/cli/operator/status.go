@@ -99,6 +99,9 @@ func (s *summary) print(cmd *cobra.Command) error {
 		if p.Kind == "machine" {
 			p.Kind = "cluster"
 		}
+		if p.Tenant != "" {
+			p.Client += "@" + p.Tenant
+		}
 		tab.add(text(p.Severity), text(p.Kind), text(cmp.Or(p.Name, p.Client)),
 			number(count(p.Count)), text(p.Text))
 	}

@@ -97,31 +97,42 @@ func (t *target) listTenants() *cobra.Command {
 	}
 }
 
-// listPages prints a list that the broker may send in pages.
-func listPages[T any](
-	t *target, cmd *cobra.Command, c *client.Client, path string, query url.Values, names []string,
-	row func(*T) []cell,
-) error {
-	tab := table{names: names}
-	var all []T
-	for more := true; more; {
+// readPages returns a list that the broker may send in pages. It warns of nodes that are missing.
+func readPages[T any](
+	cmd *cobra.Command, c *client.Client, path string, query url.Values,
+) (all []T, _ error) {
+	for {
 		var page struct {
 			Items   []T
 			Next    string
 			Missing []string
 		}
 		if err := c.Do(cmd.Context(), http.MethodGet, path, query, nil, &page); err != nil {
-			return err
+			return nil, err
 		}
 		if len(page.Missing) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), silent(page.Missing))
 		}
-		all, more = append(all, page.Items...), page.Next != ""
+		if all = append(all, page.Items...); page.Next == "" {
+			return all, nil
+		}
 		query.Set("after", page.Next)
+	}
+}
+
+// listPages prints the result of readPages.
+func listPages[T any](
+	t *target, cmd *cobra.Command, c *client.Client, path string, query url.Values, names []string,
+	row func(*T) []cell,
+) error {
+	all, err := readPages[T](cmd, c, path, query)
+	if err != nil {
+		return err
 	}
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
+	tab := table{names: names}
 	for i := range all {
 		tab.add(row(&all[i])...)
 	}

@@ -2,8 +2,6 @@ package operator
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -30,14 +28,11 @@ func (t *target) usage() *cobra.Command {
 					"STORED", "RESULTS", "REFUSALS",
 				}, usageRow)
 			}
-			query.Set("format", "csv")
-			answer, err := c.Open(cmd.Context(), http.MethodGet, "/usage", query, nil)
+			all, err := readPages[usage.Usage](cmd, c, "/usage", query)
 			if err != nil {
 				return err
 			}
-			defer answer.Close()
-			_, err = io.Copy(cmd.OutOrStdout(), answer)
-			return err
+			return usage.WriteCSV(cmd.OutOrStdout(), all)
 		}),
 	}
 	fs := cmd.Flags()

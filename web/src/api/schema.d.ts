@@ -1632,7 +1632,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Get the usage of tenants, as JSON or CSV */
+        /** Get the usage of tenants */
         get: operations["get-usage"];
         put?: never;
         post?: never;
@@ -2344,6 +2344,8 @@ export interface components {
             node?: string;
             /** @enum {string} */
             severity: "error" | "warning" | "info";
+            /** @description of the client */
+            tenant?: string;
             text: string;
         };
         FindingList: {
@@ -10186,6 +10188,7 @@ export interface operations {
                 };
                 content: {
                     "application/json": unknown;
+                    "text/csv": unknown;
                 };
             };
             /** @description Unauthorized */

@@ -1,6 +1,7 @@
 import { Link } from '@tanstack/react-router'
 import { exact, secondsSince, span } from '../../format/number'
 import { State } from '../../ui/state'
+import { mountOf } from '../tenants/mount'
 import { marks, titleOf, type Finding } from './query'
 
 const withEvents = new Set<Finding['kind']>(['flapping', 'denied', 'dropped', 'refused', 'limited'])
@@ -10,7 +11,7 @@ export function FindingRow({ of: p }: { of: Finding }) {
     <tr>
       <td><State kind={marks[p.severity]}>{titleOf(p)}</State></td>
       <td className="break">
-        {p.client && <Link className="mono" to="/clients/client" search={{ id: p.client }}>{p.client}</Link>}
+        {p.client && <Link className="mono" to="/clients/client" search={{ id: p.client, mount: mountOf(p.tenant) }}>{p.client}{p.tenant && `@${p.tenant}`}</Link>}
         {p.kind === 'bridge' && <Link to="/bridges">{p.name}</Link>}
         {p.kind === 'flow' && p.name && <Link to="/flows/flow" search={{ name: p.name }}>{p.name}</Link>}
       </td>
