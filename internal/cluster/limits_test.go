@@ -76,7 +76,7 @@ func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
 				func() bool { return !pub.Publish("q", payload, 1).Failed() })
 			var stored int64 // each session that lacks the message has counted a drop
 			for _, m := range []*machine{a, b, c} {
-				stored -= 1000 * int64(m.Broker().Stats().Dropped[broker.DropQueueFull])
+				stored -= 1000 * m.Broker().Stats().Dropped[broker.DropQueueFull]
 			}
 			awaitStored(t, "acme", stored+10_000, a, b, c)
 			c.stop()

@@ -59,7 +59,7 @@ func TestTheOperatorOfATenantKeepsToItOnAllMachines(t *testing.T) {
 		u, _ := url.Parse(address)
 		testenv.Eventually(t, func() error {
 			for name, conn := range conns {
-				conn.PublishPacket(mqtt.Publish{
+				_ = conn.PublishPacket(mqtt.Publish{
 					Topic: []byte(name + "-topic"), Payload: []byte("1"), QoS: 1, Retain: true,
 				})
 			}

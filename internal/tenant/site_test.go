@@ -165,7 +165,8 @@ func (s *site) file(name, text string) {
 	testenv.WriteFile(s.TB, filepath.Join(s.dir, name), text)
 }
 
-func retain(c *servertest.Client, topic, payload string) mqtt.ReasonCode {
-	return c.PublishPacket(
-		mqtt.Publish{Topic: []byte(topic), Payload: []byte(payload), QoS: 1, Retain: true})
+func (s *site) retain(c *servertest.Client, topic, payload string) {
+	s.Helper()
+	p := mqtt.Publish{Topic: []byte(topic), Payload: []byte(payload), QoS: 1, Retain: true}
+	s.equal("refused", c.PublishPacket(p).Failed(), false)
 }

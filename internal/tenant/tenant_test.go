@@ -79,7 +79,7 @@ func TestTheRulesOfBrokerAndTenantMustBothAllow(t *testing.T) {
 	s.equal("the subscription has ended", a.Publish("own", "", 1), mqtt.NoMatchingSubscribers)
 
 	// A retained message is checked again with the tenant of its publisher, who has left.
-	retain(a, "kept", "1")
+	s.retain(a, "kept", "1")
 	s.restart()
 	reader := s.connect("a", "reader")
 	reader.Subscribe("#", 1)
@@ -132,9 +132,9 @@ func TestADeletedTenantLeavesNothingToTheNextOne(t *testing.T) {
 			p.Will.Properties.SetWillDelay(3600)
 			c := s.at(0, p, mqtt.Success)
 			for i := range 300 {
-				retain(c, fmt.Sprint("many/", i), "old")
+				s.retain(c, fmt.Sprint("many/", i), "old")
 			}
-			retain(c, "$x", "old")
+			s.retain(c, "$x", "old")
 			c.Subscribe("t", 1)
 		}
 		s.do("DELETE", "/tenants/a", nil, nil)

@@ -58,7 +58,7 @@ func startTenants(t *testing.T) *tenants {
 }
 
 func retain(c *servertest.Client, topic, payload string) {
-	c.PublishPacket(mqtt.Publish{
+	_ = c.PublishPacket(mqtt.Publish{ // it fails the test itself
 		Topic: []byte(topic), Payload: []byte(payload), QoS: 1, Retain: true,
 	})
 }
