@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -30,9 +31,8 @@ func TestPanicInSentEndsOnlyItsConnection(t *testing.T) {
 		if m, ok := sub.read().(*mqtt.Publish); !ok || string(m.Payload) != "x" {
 			t.Error("the subscriber was never flushed")
 		}
-		if n := b.Stats().Panics; n != 1 {
-			t.Errorf("%d panics", n)
-		}
+		// It is counted after the flush.
+		testenv.Until(t, "one panic is counted", func() bool { return b.Stats().Panics == 1 })
 	})
 }
 

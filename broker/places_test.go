@@ -159,12 +159,23 @@ func TestTakeoverThroughAFullListenerIsRefused(t *testing.T) {
 	})
 }
 
+// holdsOne makes only the client "waits" wait.
+type holdsOne struct{ *together }
+
+func (a holdsOne) Authenticate(ctx context.Context, c *broker.Client, password []byte) error {
+	if c.ID != "waits" {
+		return nil
+	}
+	return a.together.Authenticate(ctx, c, password)
+}
+
 // TestLoginInProgressDoesNotCountAsAConnection has a client that still waits for the Authenticator.
 // Another client must be accepted meanwhile.
 func TestLoginInProgressDoesNotCountAsAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		auth := waitFor(3) // only the test lets the first one go
 		b, _ := serve(t,
-			broker.Options{Authenticator: waitFor(2), Limits: broker.Limits{MaxConnections: 1}})
+			broker.Options{Authenticator: holdsOne{auth}, Limits: broker.Limits{MaxConnections: 1}})
 		l := listenWith(t, b, broker.ListenerOptions{MaxConnections: 1})
 		waits := dial(t, l, mqtt.V5)
 		p := clean("waits")
@@ -173,6 +184,7 @@ func TestLoginInProgressDoesNotCountAsAConnection(t *testing.T) {
 		if _, ack := connect(t, l, clean("c")); ack.Reason != mqtt.Success {
 			t.Errorf("the second got %v", ack.Reason)
 		}
+		close(auth.all)
 		if a, ok := waits.read().(*mqtt.Connack); !ok || a.Reason != mqtt.ServerBusy {
 			t.Errorf("the first got %+v", a)
 		}
