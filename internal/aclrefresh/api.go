@@ -37,8 +37,8 @@ func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
 
 // Problems reports a refresh that has failed.
 func (p *Part) Problems(*admin.Caller) []api.Finding {
-	r := p.last.Load()
-	if r == nil || r.Failed == 0 {
+	r := p.staleClients()
+	if r.Failed == 0 {
 		return nil
 	}
 	return []api.Finding{{

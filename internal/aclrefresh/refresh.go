@@ -33,7 +33,7 @@ type Part struct {
 	reloaded chan struct{}
 	running  sync.WaitGroup
 	failures atomic.Int64
-	last     atomic.Pointer[Refreshed] // the last round of all clients
+	stale    sync.Map // *broker.Client to the error text of its last refresh
 }
 
 // New returns the Part for the clients of a broker.
@@ -92,8 +92,10 @@ type Selection struct {
 }
 
 func (s Selection) has(c *broker.Client) bool {
-	return (s.User == "" || s.User == c.Username) && (s.Client == "" || s.Client == c.ID) &&
-		auth.HasFetchedACL(c)
+	names := func(asked, own string) bool {
+		return asked == "" || asked == own || asked == auth.Qualified(c, own)
+	}
+	return names(s.User, c.Username) && names(s.Client, c.ID) && auth.HasFetchedACL(c)
 }
 
 // Refreshed is the result on one node.
@@ -121,9 +123,12 @@ func (p *Part) round(which Selection) (r Refreshed) {
 			if r.Clients++; differs {
 				changed[c] = true
 			}
-			if err != nil {
-				r.Failed, r.Error = r.Failed+1, fmt.Sprintf("client %.100q: %v", c.ID, err)
-				p.last.Store(new(r)) // a round of timeouts is long
+			if err == nil {
+				p.stale.Delete(c)
+			} else {
+				r.Failed++
+				r.Error = fmt.Sprintf("client %.100q: %v", auth.Qualified(c, c.ID), err)
+				p.stale.Store(c, r.Error)
 			}
 			return err
 		})
@@ -135,8 +140,25 @@ func (p *Part) round(which Selection) (r Refreshed) {
 	if len(changed) > 0 {
 		p.broker.Recheck(func(c *broker.Client) bool { return changed[c] })
 	}
-	if which == (Selection{}) {
-		p.last.Store(new(r))
+	p.staleClients()
+	return r
+}
+
+// staleClients counts the connected clients whose last refresh has failed, and forgets the others.
+func (p *Part) staleClients() (r Refreshed) {
+	var connected map[*broker.Client]bool
+	for c, text := range p.stale.Range {
+		if connected == nil {
+			connected = make(map[*broker.Client]bool)
+			for _, c := range p.broker.Clients() {
+				connected[c] = true
+			}
+		}
+		if connected[c.(*broker.Client)] {
+			r.Failed, r.Error = r.Failed+1, max(r.Error, text.(string))
+		} else {
+			p.stale.Delete(c)
+		}
 	}
 	return r
 }
