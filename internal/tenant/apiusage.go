@@ -74,9 +74,7 @@ func (ts *Tenants) query(ctx context.Context, in *usageQuery) (q usage.Query, er
 	}
 	if own != "" {
 		r, err := ts.read(ctx, own)
-		if r.Created.After(q.From) {
-			q.From = r.Created
-		}
+		q.ID, q.Created = r.ID, r.Created
 		return q, problem(err)
 	}
 	return q, nil

@@ -25,14 +25,17 @@ func (m *meter) set(connections int, now time.Time) {
 
 // account moves what a tenant has used to the usage of a date's hour. mu is held.
 func (ts *Tenants) account(l *live, date time.Time) {
-	m := &l.meter
+	m, t := &l.meter, l.loaded.Load()
+	if t == nil { // it is unknown, and has had no clients
+		return
+	}
 	m.set(m.connections, time.Now())
 	take := func(u broker.Use) int64 {
 		before := m.accounted[u]
 		m.accounted[u] = l.Used(u)
 		return m.accounted[u] - before
 	}
-	ts.usage.Add(l.Name, date, usage.Figures{
+	ts.usage.Add(usage.Tenant{Name: l.Name, ID: t.ID}, date, usage.Figures{
 		ConnectionMinutes: m.connected.Minutes(), PeakConnections: int64(m.peak),
 		MessagesIn: take(broker.UseReceived), BytesIn: take(broker.UseReceivedBytes),
 		MessagesOut: take(broker.UseSent), BytesOut: take(broker.UseSentBytes),
@@ -63,8 +66,13 @@ func (ts *Tenants) flush(ctx context.Context, name string, date time.Time) error
 func (ts *Tenants) closeMinute(ctx context.Context) {
 	date := clock.Now().Add(-time.Minute / 2)
 	if ts.inForce.Load().HasTenants() {
+		ids := make(map[string]string)
+		for _, l := range ts.held() {
+			ids[l.Name] = l.loaded.Load().ID
+		}
 		for name, bytes := range ts.o.Broker.StoredByTenant() {
-			ts.usage.Add(name, date, usage.Figures{StoredBytes: bytes})
+			ts.usage.Add(usage.Tenant{Name: name, ID: ids[name]}, date,
+				usage.Figures{StoredBytes: bytes})
 		}
 	}
 	_ = ts.flush(ctx, "", date)

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	pathpkg "path"
 	"os"
 	"path/filepath"
 	"strings"
@@ -218,8 +219,8 @@ func (c *Client) Open(
 		}
 		body = bytes.NewReader(text)
 	}
-	if strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
-		return nil, errors.New("expected another name than . or ..: it would select something else")
+	if route, _, _ := strings.Cut(path, "?"); route != pathpkg.Clean(route) {
+		return nil, errors.New(`expected a name other than "", "." and ".."`) // it has another route
 	}
 	at := c.base + "/api/v1" + path
 	if len(query) > 0 {

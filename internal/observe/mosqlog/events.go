@@ -108,6 +108,9 @@ func (o *Observer) connected(c *broker.Client) {
 	if c.HasUsername {
 		user = ", u'" + c.Username + "'"
 	}
+	if c.Tenant != nil {
+		user = ", u'" + c.Username + "@" + c.Tenant.Name + "'"
+	}
 	o.event(LevelNotice, c, &reason.Reason{Event: reason.Connected}, "", fmt.Sprintf(
 		"New client connected from %s as %s (p%d, c%d, k%d%s).",
 		peer(c.RemoteAddr), c.ID, c.Version, bit(c.CleanStart), c.KeepAlive, user))

@@ -34,6 +34,10 @@ type Query struct {
 	Prefix   string
 	From, To time.Time // the hours that overlap this time
 	By       string    // hour, day or month
+	// ID, if it is set, leaves out other tenants that have had the name. Created is when this one
+	// began.
+	ID      string
+	Created time.Time
 }
 
 // Report returns the stored usage, by tenant and then by time. Periods without use have no row.
@@ -41,7 +45,7 @@ func (l *Log) Report(ctx context.Context, q Query) ([]Usage, error) {
 	if q.Tenant != "" {
 		q.Prefix = q.Tenant + "/"
 	}
-	r := report{by: q.By, rows: []Usage{}, nodes: make(map[string]Figures)}
+	r := report{Query: q, rows: []Usage{}, nodes: make(map[string]Figures)}
 	err := walk(ctx, l.values.Scan, q.Prefix, q.From, q.To.Add(time.Hour-1),
 		func(some []store.Value) error {
 			for _, v := range some {
@@ -63,7 +67,7 @@ func (l *Log) Report(ctx context.Context, q Query) ([]Usage, error) {
 
 // report adds up rows that come in the order of their keys.
 type report struct {
-	by    string
+	Query
 	rows  []Usage
 	hour  Usage              // without figures
 	nodes map[string]Figures // of that hour
@@ -79,6 +83,9 @@ func (r *report) add(v store.Value) error {
 	var s stored
 	if err := format.Usage.Unmarshal(v.Data, &s); err != nil {
 		return err
+	}
+	if r.ID != "" && s.ID != r.ID && (s.ID != "" || hour.Before(r.Created)) {
+		return nil
 	}
 	if now := (Usage{Tenant: tenant, Time: hour}); now != r.hour {
 		r.closeHour()
@@ -98,7 +105,7 @@ func (r *report) closeHour() {
 		u.addBeside(f)
 	}
 	clear(r.nodes)
-	switch year, month, day := u.Time.Date(); r.by {
+	switch year, month, day := u.Time.Date(); r.By {
 	case "day":
 		u.Time = time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
 	case "month":

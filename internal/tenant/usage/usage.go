@@ -59,12 +59,19 @@ func (f *Figures) addBeside(o Figures) {
 // stored is a value of format.UsageTable. Its key is TENANT/HOUR/RUN.
 type stored struct {
 	Node string `json:"node,omitempty"`
+	ID   string `json:"id,omitempty"` // see Tenant
 	Figures
 }
 
+// Tenant names whose usage it is.
+type Tenant struct {
+	Name string
+	ID   string // tells it from other tenants that have had the name; empty: not known
+}
+
 type slot struct {
-	tenant string
-	hour   int64 // since 1970
+	Tenant
+	hour int64 // since 1970
 }
 
 type total struct {
@@ -91,7 +98,7 @@ func New(v *sharded.Values, node func() string) *Log {
 }
 
 // Add counts for the hour of a date. It does not wait.
-func (l *Log) Add(tenant string, date time.Time, f Figures) {
+func (l *Log) Add(tenant Tenant, date time.Time, f Figures) {
 	if f == (Figures{}) {
 		return
 	}
@@ -118,11 +125,11 @@ func (l *Log) Flush(ctx context.Context, tenant string) error {
 	taken := l.take(tenant)
 	rows, node := make([]store.Value, 0, len(taken)), l.node()
 	for s, t := range taken {
-		data, err := format.Usage.Marshal(stored{node, t.Figures})
+		data, err := format.Usage.Marshal(stored{node, s.ID, t.Figures})
 		if err != nil {
 			return err
 		}
-		key := keyOf(s.tenant, time.Unix(s.hour*3600, 0)) + "/" + t.run
+		key := keyOf(s.Name, time.Unix(s.hour*3600, 0)) + "/" + t.run
 		rows = append(rows, store.Value{Table: format.UsageTable, Key: key, Data: data})
 	}
 	err = l.values.Put(ctx, rows)
@@ -144,7 +151,7 @@ func (l *Log) take(tenant string) map[slot]total {
 	taken := make(map[slot]total)
 	for s, t := range l.totals {
 		switch {
-		case t.dirty && (tenant == "" || s.tenant == tenant):
+		case t.dirty && (tenant == "" || s.Name == tenant):
 			taken[s], t.dirty = *t, false
 		case !t.dirty && !t.used:
 			delete(l.totals, s)

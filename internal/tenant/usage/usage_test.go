@@ -44,7 +44,7 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 		l = New(values, func() string { return node })
 		for hour := day(1, 28); hour.Before(day(2, 4)); hour = hour.Add(time.Hour) {
 			for _, tenant := range []string{"a", "a-b"} {
-				l.Add(tenant, hour, Figures{MessagesIn: 1, PeakConnections: 5})
+				l.Add(Tenant{tenant, "old"}, hour, Figures{MessagesIn: 1, PeakConnections: 5})
 			}
 		}
 		check(l.Flush(t.Context(), ""))
@@ -71,6 +71,11 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 		"a-b 02-02T00 72 10; a 02-02T00 72 10; ")
 	expect(Query{Prefix: "a-", From: day(2, 1).Add(-time.Minute), To: day(2, 1).Add(time.Minute)},
 		"a-b 01-31T23 3 10; a-b 02-01T00 3 10; ")
+	l.Add(Tenant{"a", "new"}, day(2, 3), Figures{MessagesIn: 7})
+	l.Add(Tenant{"a", ""}, day(2, 3), Figures{PeakConnections: 1}) // either of them
+	check(l.Flush(t.Context(), ""))
+	expect(Query{Tenant: "a", To: day(12, 1), ID: "new", Created: day(2, 3).Add(time.Minute)},
+		"a 02-03T00 7 0; ")
 	check(l.Expire(t.Context(), day(2, 2).Add(Retention)))
-	expect(months, "a 02-01T00 144 10; ")
+	expect(months, "a 02-01T00 151 10; ")
 }
