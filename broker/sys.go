@@ -45,7 +45,8 @@ func isBridgeState(topic []byte) bool {
 //   - $share and all names below it: they are not topics, but mark shared subscriptions. No client
 //     could subscribe to them.
 func Reserved(topic []byte) bool {
-	return isSys(topic) && !isBridgeState(topic) || isBelow(shareTopic, topic)
+	return len(topic) > 0 && topic[0] == '$' &&
+		(isSys(topic) && !isBridgeState(topic) || isBelow(shareTopic, topic))
 }
 
 // IsControl reports whether messages to a topic are requests to the broker. This is so for $CONTROL

@@ -37,7 +37,7 @@ func New(o Options) *Authorizer {
 // Set replaces all options. The new options apply from the next message on. They also apply to
 // connected clients and to messages that wait for delivery.
 func (a *Authorizer) Set(o Options) {
-	in := &inForce{Options: o}
+	in := &inForce{Options: o, open: len(o.Rules)+len(o.Listeners) == 0 && !o.Tenants}
 	in.none.options = in
 	a.options.Store(in)
 	if len(a.Limits()) > 0 {
@@ -48,6 +48,7 @@ func (a *Authorizer) Set(o Options) {
 // inForce holds the options of the last Set.
 type inForce struct {
 	Options
+	open bool   // there are neither rules nor tenants
 	none rights // shared by all clients without rules
 }
 
@@ -84,14 +85,12 @@ func (r *Rules) setOf(c *broker.Client) set {
 }
 
 func (a *Authorizer) rightsOf(c *broker.Client) *rights {
-	o := a.options.Load()
+	o, own := a.options.Load(), tenantRulesOf(c)
 	if p := c.Rights.Load(); p != nil {
-		if r, ok := (*p).(*rights); ok && r.options == o && r.granted.current() &&
-			r.tenant == tenantRulesOf(c) {
+		if r, ok := (*p).(*rights); ok && r.options == o && r.granted.current() && r.tenant == own {
 			return r
 		}
 	}
-	own := tenantRulesOf(c)
 	all := own.after(o.rules(c.Listener))
 	if len(all) == 0 && !c.Granted {
 		return &o.none
@@ -108,6 +107,9 @@ func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 
 // Authorize reports whether the client may do what q describes.
 func (a *Authorizer) Authorize(q broker.Access) bool {
+	if a.options.Load().open && !q.Client.Granted && q.Client.Tenant == nil {
+		return broker.WithoutRules(q)
+	}
 	r := a.rightsOf(q.Client)
 	if (r.options.Tenants || q.Client.Tenant != nil) && r.wall(&q) != "" {
 		return false
