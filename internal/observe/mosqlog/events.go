@@ -301,17 +301,21 @@ func (o *Observer) throttled(c *broker.Client, a broker.Action, cause error) {
 const dropPeriod = 10 * time.Minute
 
 func (o *Observer) dropped(clientID string, cause broker.DropCause, topic string) {
+	log := func(level slog.Level, line string) {
+		tenant, why := o.find.Dropped(clientID, cause, topic)
+		o.event(level, &broker.Client{ID: clientID, Tenant: tenant}, why, topic, line)
+	}
 	if cause == broker.DropQueueFull && o.takes(LevelNotice) {
-		if ok, _ := o.drops.enter(time.Now(), denial{client: clientID}); ok {
-			o.event(LevelNotice, &broker.Client{ID: clientID}, o.find.OfDropFor(clientID, cause),
-				topic,
-				"Outgoing messages are being dropped for client "+clientID+".")
+		who := clientID
+		if tenant := o.find.TenantOfDrop(clientID, topic); tenant != "" {
+			who += "@" + tenant
+		}
+		if ok, _ := o.drops.enter(time.Now(), denial{client: who}); ok {
+			log(LevelNotice, "Outgoing messages are being dropped for client "+who+".")
 		}
 	}
 	if o.takes(LevelDebug) {
-		o.event(LevelDebug, &broker.Client{ID: clientID}, o.find.OfDropFor(clientID, cause),
-			topic,
-			fmt.Sprintf("Dropped message for %s ('%s'): %s", clientID, topic, cause))
+		log(LevelDebug, fmt.Sprintf("Dropped message for %s ('%s'): %s", clientID, topic, cause))
 	}
 }
 

@@ -76,6 +76,25 @@ func (f *Finder) OfDropFor(clientID string, cause broker.DropCause) *Reason {
 	return f.OfDrop(cause)
 }
 
+// Dropped returns the tenant, which may be nil, and the reason for broker.Events.Dropped.
+func (f *Finder) Dropped(
+	clientID string, cause broker.DropCause, topic string,
+) (*broker.Tenant, *Reason) {
+	name := f.TenantOfDrop(clientID, topic)
+	switch {
+	case name == "":
+		return nil, f.OfDropFor(clientID, cause)
+	case cause == broker.DropQueueFull:
+		return &broker.Tenant{Name: name}, &tenantFull
+	}
+	return &broker.Tenant{Name: name}, f.OfDrop(cause)
+}
+
+var tenantFull = Reason{
+	Event: Dropped, Cause: Word(broker.DropQueueFull),
+	Text: "the queue of the client is full, or its tenant has reached the limit stored",
+}
+
 // TenantOfDrop returns the tenant of the client that broker.Events.Dropped names. That is the
 // tenant of the topic, unless a client of the broker itself uses it.
 func (f *Finder) TenantOfDrop(clientID, topic string) string {

@@ -102,3 +102,16 @@ func TestReasonsOfErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDropOfATenantNamesItsLimit(t *testing.T) {
+	t.Parallel()
+	find := New(config.Default())
+	tenant, why := find.Dropped("c", broker.DropQueueFull, "$tenant/acme/t")
+	if tenant.Name != "acme" || !strings.Contains(why.Text, "stored") {
+		t.Errorf("%+v, %+v", tenant, why)
+	}
+	if tenant, why := find.Dropped("c", broker.DropQueueFull, "t"); tenant != nil ||
+		why.Option == "" {
+		t.Errorf("without a tenant: %+v, %+v", tenant, why)
+	}
+}

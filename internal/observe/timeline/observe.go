@@ -31,11 +31,8 @@ func (t *Timeline) Observe(
 			t.note(c, find.OfThrottling(a, cause), "")
 		},
 		Dropped: func(clientID string, cause broker.DropCause, topic string) {
-			c := broker.Client{ID: clientID}
-			if name := find.TenantOfDrop(clientID, topic); name != "" {
-				c.Tenant = &broker.Tenant{Name: name}
-			}
-			t.note(&c, find.OfDropFor(clientID, cause), topic)
+			tenant, why := find.Dropped(clientID, cause, topic)
+			t.note(&broker.Client{ID: clientID, Tenant: tenant}, why, topic)
 		},
 		Denied: func(a broker.Access) { t.denied(a, why) },
 		Panicked: func(c *broker.Client, _ any, _, _ []byte) {
