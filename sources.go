@@ -29,7 +29,7 @@ func (s *Server) sources() api.Sources {
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
-		Redact:       s.redact, Reserved: s.reserved,
+		Redact:       s.redact, Reserved: s.reserved, TenantClient: s.tenantClientOf,
 		Log: func(after uint64, limit int) []logs.Line {
 			return logs.Recent(s.log, after, limit)
 		},

@@ -94,6 +94,21 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 	return done
 }
 
+// Charge counts a message against the client's rates, for a caller that publishes it in another
+// way. It returns an error if the message is beyond a rate, or too large.
+func (v Visit) Charge(m *store.Message) error {
+	a := v.b.allowance(v.client, TenantPrefix(v.client.TenantName()))
+	if a == nil {
+		return nil
+	}
+	defer a.End()
+	if a.exceeds(CapPacketSize, m.Size()) {
+		return a.Exceeded(CapPacketSize)
+	}
+	_, err := a.Take(ActionPublish, len(m.Payload), time.Now(), NoWait)
+	return err
+}
+
 // Retained returns what a subscription to a topic would get, or nil.
 func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err error) {
 	q := Access{Action: ActionSubscribe, Topic: []byte(name)}

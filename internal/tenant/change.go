@@ -23,7 +23,7 @@ func (ts *Tenants) create(ctx context.Context, name string, r record) (record, e
 		return r, err
 	}
 	r.ID, r.State, r.Created = rand.Text(), active, clock.Now().UTC().Truncate(time.Second)
-	return r, ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
+	err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
 		if old == nil {
 			if err := ts.o.Disown(name); err != nil {
 				return nil, err
@@ -35,6 +35,10 @@ func (ts *Tenants) create(ctx context.Context, name string, r record) (record, e
 		}
 		return nil, errExists
 	})
+	if err == nil {
+		ts.announce(ctx, name) // a node may still hold the last tenant of that name
+	}
+	return r, err
 }
 
 // update changes the record of a tenant. When it returns, the nodes that respond have applied it.

@@ -44,7 +44,10 @@ func (ts *Tenants) Check(ctx context.Context, r *auth.Request) (auth.Answer, err
 		l, err = ts.holdDuring(ctx, c.Tenant.Name)
 	}
 	switch {
-	case errors.Is(err, ErrUnknown), err == nil && l.loaded.Load().Room != nil && !rooms:
+	case err == nil && l.loaded.Load().Room != nil && !rooms:
+		_, err := ts.decoy.Unknown(ctx, ts.o.Gate, r)
+		return auth.Denied("it is a room, and the listener has no tenant_create"), err
+	case errors.Is(err, ErrUnknown):
 		_, err := ts.decoy.Unknown(ctx, ts.o.Gate, r)
 		return auth.Unknown(ErrUnknown.Error()), err
 	case err != nil:

@@ -58,6 +58,8 @@ type Sources struct {
 	Certificates    func() []transport.Certificate
 	// Redact removes from a line of the log what may quote a payload.
 	Redact func(line string) string
+	// TenantClient returns a client of a tenant, for its limits.
+	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	// Reserved reports whether only a feature may publish to a topic.
 	Reserved func(topic string) bool
 	// Log returns the last lines of the log after the one with a number, at most limit of them.

@@ -88,12 +88,19 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	if b.Expiry > 0 {
 		m.Expires = clock.Now().Add(time.Duration(b.Expiry) * time.Second).UnixMilli()
 	}
+	t := admin.CallerOf(ctx).Held()
+	if t != nil {
+		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
+			return nil, admin.NewProblem(http.StatusTooManyRequests, "limited",
+				"the message is beyond the tenant's rate or packet size")
+		}
+	}
 	err := s.Broker.Publish(m)
 	if code, refused := errors.AsType[mqtt.ReasonCode](err); refused {
 		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
 			code.Error())
 	}
-	if t := admin.CallerOf(ctx).Held(); err == nil {
+	if err == nil {
 		t.Add(broker.UseReceived, 1)
 		t.Add(broker.UseReceivedBytes, int64(len(payload)))
 	}

@@ -347,3 +347,12 @@ func TestANewTenantInheritsNoKeyOfOneThatHasVanished(t *testing.T) {
 	d.do("POST", "/tenants", map[string]any{"name": "acme"}, nil)
 	d.asks("GET", "/retained", "", http.StatusUnauthorized)
 }
+
+func TestTheKeyOfATenantPublishesWithinItsRate(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	d.do("PATCH", "/tenants/acme", map[string]any{"limits": "limit per=tenant messages=2/h"}, nil)
+	d.acme.Publish("x", "", 1)
+	d.asks("POST", "/publish", `{"topic":"x"}`, http.StatusNoContent)
+	d.asks("POST", "/publish", `{"topic":"x"}`, http.StatusTooManyRequests)
+}
