@@ -64,16 +64,9 @@ func New(b *broker.Broker, m *fanout.Machines, home func(key string) string) *Va
 func (v *Values) Owned() store.ShardSet {
 	set, version := v.broker.Shards()
 	if version == 0 {
-		return allShards()
+		return store.AllShards
 	}
 	return set
-}
-
-func allShards() (all store.ShardSet) {
-	for shard := range store.Shards {
-		all.Add(byte(shard))
-	}
-	return all
 }
 
 // Complete reports whether the sets have all shards between them.
@@ -84,7 +77,7 @@ func Complete(sets ...store.ShardSet) bool {
 			union[i] |= set[i]
 		}
 	}
-	return union == allShards()
+	return union == store.AllShards
 }
 
 // A Question is a function that the owner of a shard answers, about several items at once.
