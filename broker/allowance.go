@@ -28,8 +28,8 @@ type Limiter interface {
 // for the client.
 type Allowance interface {
 	// Enter counts the connection and the session, or refuses them. old is the Allowance that it
-	// replaces, or nil. With force, the client was accepted before.
-	Enter(old Allowance, force bool) error
+	// replaces, or nil.
+	Enter(old Allowance, e Entry) error
 	// Leave says that the connection has ended, and End that the Allowance has, with or without
 	// Enter.
 	Leave()
@@ -42,6 +42,16 @@ type Allowance interface {
 	Cap(Cap) int64
 	Exceeded(Cap) error
 }
+
+// Entry says what an Allowance must not refuse.
+type Entry uint8
+
+// The kinds of Entry.
+const (
+	NewSession      Entry = iota
+	ExistingSession       // which may be from before a restart, and not counted yet
+	AcceptedBefore        // the connection, too
+)
 
 // Patience says what can happen to a request beyond a rate.
 type Patience uint8
@@ -117,14 +127,14 @@ func (a *allowed) expire(has *bool, expiry *uint32) {
 }
 
 // enter is Enter in place of the session's Allowance. a may be nil. The caller holds sub.
-func (a *allowed) enter(sub *subscriber, force bool) error {
+func (a *allowed) enter(sub *subscriber, e Entry) error {
 	if a == nil {
 		return nil
 	}
 	if old := sub.allowed.Load(); old != nil {
-		return a.Enter(old.Allowance, force)
+		return a.Enter(old.Allowance, e)
 	}
-	return a.Enter(nil, force)
+	return a.Enter(nil, e)
 }
 
 // allow replaces the Allowance of the session by a, which may be nil. The caller holds s.
@@ -203,7 +213,7 @@ func (b *Broker) recheckLimits(sub *subscriber) {
 		if a.caps[CapPacketSize] = 0; old != nil {
 			a.caps[CapPacketSize] = old.caps[CapPacketSize]
 		}
-		_ = a.enter(sub, true) // which refuses nothing
+		_ = a.enter(sub, AcceptedBefore) // which refuses nothing
 		if c == nil {
 			a.Leave()
 		}

@@ -39,7 +39,12 @@ func (b *Broker) attach(
 		return err
 	}
 	sub, fresh, replaced, err := b.ownSession(ctx, c, clean,
-		func(sub *subscriber) error { return a.enter(sub, in.ticket != nil) })
+		func(sub *subscriber, e Entry) error {
+			if in.ticket != nil {
+				e = AcceptedBefore
+			}
+			return a.enter(sub, e)
+		})
 	if err != nil {
 		c.b.mode.release(c)
 		return err
@@ -141,7 +146,7 @@ var errSessionLost = fmt.Errorf("the store has lost the session: %w", mqtt.Unspe
 // fresh reports that the session is new. replaced reports that the store still has an old session
 // that the new one replaces. [MQTT-3.1.2-5, -6, MQTT-3.1.4-2, -4]
 func (b *Broker) ownSession(
-	ctx context.Context, c *conn, clean bool, enter func(*subscriber) error,
+	ctx context.Context, c *conn, clean bool, enter func(*subscriber, Entry) error,
 ) (sub *subscriber, fresh, replaced bool, err error) {
 	sub, fresh, err = b.registry.acquire(ctx, c.sessionKey())
 	if err != nil {
@@ -158,8 +163,11 @@ func (b *Broker) ownSession(
 		b.registry.release(sub)
 		return nil, false, false, err
 	}
-	old := sub.conn.Load()
-	if err = enter(sub); err == nil {
+	old, entry := sub.conn.Load(), ExistingSession
+	if fresh {
+		entry = NewSession
+	}
+	if err = enter(sub, entry); err == nil {
 		err = c.takePlace(old)
 	}
 	switch {

@@ -7,10 +7,11 @@ import (
 )
 
 // Marks follow the listener's name in retained messages and wills, which are checked again when the
-// connection may have ended, and in messages that a Quota has accepted (wasCharged).
+// connection may have ended, and in the messages of tenants in a cluster.
 const (
 	tenantMark  = " +tenant" // the client belongs to the tenant of the topic
 	grantedMark = " +acl"    // Client.Granted
+	freeMark    = " +free"   // no Quota has accepted the message (wasCharged)
 )
 
 // StoredListener returns store.Message.Listener for a retained message or a will of the client.
@@ -27,7 +28,7 @@ func (c *Client) StoredListener() string {
 
 // listenerOf is the reverse of StoredListener.
 func listenerOf(m *store.Message) (name, tenant string, granted bool) {
-	name, granted = strings.CutSuffix(m.ListenerName(), grantedMark)
+	name, granted = strings.CutSuffix(strings.TrimSuffix(m.ListenerName(), freeMark), grantedMark)
 	name, marked := strings.CutSuffix(name, tenantMark)
 	if marked {
 		tenant, _ = SplitTenant(m.Topic)

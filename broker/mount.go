@@ -77,6 +77,12 @@ func (b *Broker) sessionOf(m *store.Message) string {
 	return m.ClientID
 }
 
+// hasPublished is sessionOf for a message from another broker, whose listeners may differ.
+func (s *subscriber) hasPublished(m *store.Message) bool {
+	_, tenant, _ := listenerOf(m)
+	return s.clientID() == m.ClientID && s.tenant() == tenant
+}
+
 // tooLong reports whether a topic name or filter of the client becomes too long for a packet when
 // the mount point is added. The client's packet is still well-formed. A v5 client gets a reason
 // code that refuses it. Older versions have no such code, so an older client is disconnected.

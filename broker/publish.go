@@ -173,8 +173,10 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		from: c.sub, clientID: c.client.ID, username: c.client.Username,
 		listener: c.client.Listener, publisher: c.client,
 	}
-	if p.Retain || c.client.Tenant != nil && c.chargesAhead() {
+	if p.Retain {
 		bt.message.listener = c.client.StoredListener()
+	} else if c.client.Tenant != nil && c.b.mode.sharesStore() {
+		bt.message.listener = c.listenerInCluster()
 	}
 	bt.load(p)
 	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -153,7 +154,7 @@ func (bt *batch) limitWill(c *Client) {
 	}
 	if err := q.Take(d); err != nil {
 		m.Retain = false
-		lose(b, c.ID, DropRefused, m.Topic)
+		lose(b, c.tenantKey(), DropRefused, m.Topic)
 		if event := bt.o.Events.Throttled; event != nil {
 			event(c, ActionPublish, err)
 		}
@@ -198,11 +199,13 @@ func (bt *batch) quotaOf(sub *subscriber) Quota {
 	return own
 }
 
-// chargesAhead reports whether the Quota accepts the client's messages on this broker, while
-// another one may queue them.
-func (c *conn) chargesAhead() bool {
-	a := c.sub.allowed.Load()
-	return a != nil && a.quota != nil && c.b.mode.sharesStore()
+// listenerInCluster returns store.Message.Listener for the client of a tenant. Its Quota accepts a
+// message on this broker, while another one may queue it.
+func (c *conn) listenerInCluster() string {
+	if a := c.sub.allowed.Load(); a == nil || a.quota == nil {
+		return c.client.StoredListener() + freeMark
+	}
+	return c.client.StoredListener()
 }
 
 // wasCharged reports whether bt.message has come from a broker that has acknowledged it within the
@@ -212,7 +215,7 @@ func (bt *batch) wasCharged() bool {
 		return false
 	}
 	_, tenant, _ := listenerOf(bt.kept())
-	return tenant != ""
+	return tenant != "" && !strings.HasSuffix(bt.kept().ListenerName(), freeMark)
 }
 
 // refusesDelivery reports whether the Quota of a session has no room for bt.message.

@@ -331,7 +331,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	switch {
 	case bt.arrival != nil:
-		if bt.excludes(sub) || o.NoLocal() && sub.clientID() == m.clientID {
+		if bt.excludes(sub) || o.NoLocal() && sub.hasPublished(bt.kept()) {
 			return skipped
 		}
 	case bt.parcel != nil && bt.collects(sub):

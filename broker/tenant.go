@@ -17,6 +17,8 @@ const TenantRoot = "$tenant/"
 // one Tenant, which counts what they use.
 type Tenant struct {
 	Name string
+	// ID tells it from earlier tenants of this name. Like Owner, it may be missing.
+	ID string
 	// Proven is for ListenerOptions.TenantOf to say that the client could not choose the name.
 	Proven bool
 	// Owner is for the Authenticator that has made the Tenant. It is nil before the login has

@@ -124,6 +124,8 @@ type Config struct {
 	FlowFile string
 	// FlowAllowHosts are the private hosts that connectors from the API may reach.
 	FlowAllowHosts []string
+	// TenantAllowHosts replaces it for the connectors of tenants.
+	TenantAllowHosts []string
 	// FlowKeyFile has the keys that encrypt the connectors from the API: see FlowKey.
 	FlowKeyFile string
 	// SparkplugAware keeps the birth messages of Sparkplug below $sparkplug/certificates.

@@ -367,6 +367,13 @@ var globalOptions = []Option{
 			return nil
 		},
 	},
+	{
+		Name: "tenant_allow_hosts", Kind: Fields, Repeated: true,
+		Syntax: "names, addresses, networks",
+		Doc: "The local and private hosts that the connectors of tenants may reach. " +
+			"flow_allow_hosts does not apply to them.",
+		set: setWords(func(c *Config) *[]string { return &c.TenantAllowHosts }),
+	},
 	brokerBool("upgrade_outgoing_qos", "false", "Delivers a message with the QoS of the "+
 		"subscription, even if it was published with a lower one. MQTT does not allow this.",
 		func(c *Config) *bool { return &c.UpgradeOutgoingQoS }),

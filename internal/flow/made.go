@@ -123,7 +123,7 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		if err := m.checkKeys(name); err != nil { // nobody could check its actions
 			return Mistake{err}
 		}
-		from, err := m.compile(name, file, nil)
+		from, err := m.compile(name, file, allowedHosts{})
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,8 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		if file.Types[name] != "" {
 			return ErrInFile
 		}
-		alone, err := file.extend(Keys{"connector": Keys{shortName(name): keys}}, nil)
+		alone, err := file.extend(Keys{"connector": Keys{shortName(name): keys}},
+			sink.Reach{Confined: true})
 		if err != nil {
 			return err
 		}
@@ -245,7 +246,7 @@ func (m *made) users(connector string) []string {
 }
 
 // compile reads a flow with its connectors, in the same way as those of a file.
-func (m *made) compile(name string, file *source, hosts []string) (*source, error) {
+func (m *made) compile(name string, file *source, hosts allowedHosts) (*source, error) {
 	tenant, short := split(name)
 	if file = file.baseOf(tenant); file.Flows[name] != nil {
 		return nil, ErrInFile
@@ -264,7 +265,8 @@ func (m *made) compile(name string, file *source, hosts []string) (*source, erro
 			connectors[shortName(id)] = keys
 		}
 	}
-	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{short: d.table()}}, hosts)
+	reach := hosts.of(tenant)
+	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{short: d.table()}}, reach)
 	if err == nil && tenant != "" {
 		if err := checkForTenant(from.Flows[short]); err != nil {
 			from.Close()
@@ -272,14 +274,14 @@ func (m *made) compile(name string, file *source, hosts []string) (*source, erro
 		}
 	}
 	if err == nil {
-		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, hosts, d.User,
+		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, reach.Hosts, d.User,
 			m.schemasIn(d)))
 	}
 	return from, err
 }
 
 func (m *made) check(name string, file *source) error {
-	from, err := m.compile(name, file, nil)
+	from, err := m.compile(name, file, allowedHosts{})
 	if err == nil {
 		from.Close()
 	}
@@ -287,12 +289,12 @@ func (m *made) check(name string, file *source) error {
 }
 
 // extend reads tables that an operator has made. They may use what the file has.
-func (s *source) extend(tables Keys, hosts []string) (*source, error) {
+func (s *source) extend(tables Keys, reach sink.Reach) (*source, error) {
 	text, err := toml.Marshal(withIntegers(tables))
 	if err != nil {
 		return nil, Mistake{err}
 	}
-	f, err := s.Extend("", text, Kinds, sink.Reach{Confined: true, Hosts: hosts})
+	f, err := s.Extend("", text, Kinds, reach)
 	if all, ok := errors.AsType[config.Errors](err); ok {
 		var texts []string
 		for _, m := range all { // without the lines, which nobody has written

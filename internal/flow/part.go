@@ -89,9 +89,9 @@ type Flows struct {
 // inForce is everything that runs. It is never changed, but replaced.
 type inForce struct {
 	file       *source
-	base       *source  // the file, with the schemas of the API
-	broken     []error  // about schemas and validations of the API
-	hosts      []string // of flow_allow_hosts
+	base       *source // the file, with the schemas of the API
+	broken     []error // about schemas and validations of the API
+	hosts      allowedHosts
 	made       *made
 	flows      map[string]*running
 	runners    map[string]*runner // by the ids of their mailboxes
@@ -158,7 +158,8 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 				s.clustered, s.presence = cfg.Cluster.Name != "", cfg.Presence
 				s.secrets.keys.Clustered.Store(s.clustered)
 			}
-			if next.hosts = cfg.FlowAllowHosts; file.sum == next.file.sum {
+			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
+			if file.sum == next.file.sum {
 				file.Close()
 			} else {
 				next.file = file

@@ -80,7 +80,7 @@ func (s *Flows) TestConnector(
 	const name = "test"
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
-	allowed := s.current.Load().hosts
+	allowed := s.current.Load().hosts.of(tenant)
 	empty := &source{File: new(flowfile.File), tenant: tenant}
 	from, err := empty.extend(Keys{"connector": Keys{name: keys}}, allowed)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Flows) TestConnector(
 const testTimeout = 8 * time.Second
 
 // checkHosts tells early what the dialer would refuse.
-func checkHosts(ctx context.Context, keys Keys, allowed []string) error {
+func checkHosts(ctx context.Context, keys Keys, reach sink.Reach) error {
 	keyOf := map[string]string{textOf(keys, "url"): "url", textOf(keys, "proxy"): "proxy"}
 	servers, _ := keys["servers"].([]any)
 	for _, server := range servers {
@@ -115,10 +115,20 @@ func checkHosts(ctx context.Context, keys Keys, allowed []string) error {
 		if err != nil || u.Host == "" {
 			continue
 		}
-		reach := sink.Reach{Confined: true, Hosts: allowed}
 		if err := reach.Foresee(ctx, u.Hostname()); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return nil
+}
+
+// allowedHosts are the options flow_allow_hosts and tenant_allow_hosts.
+type allowedHosts struct{ broker, tenants []string }
+
+// of returns where the connectors of a tenant, or of "", may connect.
+func (h allowedHosts) of(tenant string) sink.Reach {
+	if tenant == "" {
+		return sink.Reach{Confined: true, Hosts: h.broker}
+	}
+	return sink.Reach{Confined: true, Hosts: h.tenants, OfTenant: true}
 }

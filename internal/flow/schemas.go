@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/hook"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
+	"github.com/uniomq/unio/internal/flow/sink"
 )
 
 // SchemaDefinition is a schema that an operator has made.
@@ -116,7 +117,7 @@ func (m *made) validation(name string, base *source) (*source, error) {
 		return nil, ErrInFile
 	}
 	d := m.Validations[name]
-	from, err := base.extend(Keys{"validation": Keys{name: d}}, nil)
+	from, err := base.extend(Keys{"validation": Keys{name: d}}, sink.Reach{Confined: true})
 	if err == nil {
 		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, base.sum, m.schemasIn(d)))
 	}

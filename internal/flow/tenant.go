@@ -43,6 +43,9 @@ func split(qualified string) (tenant, name string) {
 	return "", qualified
 }
 
+// OfTenant reports whether a result of Qualified has a tenant.
+func OfTenant(qualified string) bool { return ownerOf(qualified) != "" }
+
 func ownerOf(qualified string) string {
 	tenant, _ := split(qualified)
 	return tenant

@@ -62,7 +62,8 @@ func (l *Limiter) Allowance(c *broker.Client, mountPoint string) broker.Allowanc
 }
 
 // Enter implements broker.Allowance. A takeover always fits.
-func (a *allowance) Enter(old broker.Allowance, force bool) error {
+func (a *allowance) Enter(old broker.Allowance, e broker.Entry) error {
+	force := e == broker.AcceptedBefore
 	if !force {
 		if _, err := a.Take(broker.ActionConnect, 0, time.Now(), broker.NoWait); err != nil {
 			return err
@@ -74,7 +75,8 @@ func (a *allowance) Enter(old broker.Allowance, force bool) error {
 		if m.Of != acl.Connections && m.Of != acl.Sessions {
 			continue
 		}
-		if !force && !before.counts(m.bucket) {
+		uncounted := m.Of == acl.Sessions && e == broker.ExistingSession && before == nil
+		if !force && !uncounted && !before.counts(m.bucket) {
 			most = a.limiter.room(m.bucket)
 		}
 		if m.counted = m.bucket.add(1, most); !m.counted {
@@ -134,59 +136,57 @@ func (a *allowance) Take(
 ) (wait time.Duration, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	patient, waited := p != broker.NoWait, false
 	for i := range a.meters {
 		m := &a.meters[i]
 		if m.action != action {
 			continue
 		}
-		if !a.pay(m, size, now, p) {
-			settle(a.meters[:i], action, size, p, true)
-			return 0, m.err
+		if n := m.cost(size); patient && m.paid > 0 {
+			m.bucket.refund(m.paid - n) // another delivery may have come first
+			waited = true
+		} else if turn, ok := m.bucket.take(n, now, m.waits(p)); !ok {
+			if a.hit(m, !m.waits(p)); !m.waits(p) {
+				a.refund(i, action, size, patient)
+				return 0, m.err
+			}
+			m.turn = turn
 		}
-		if m.turn > 0 && p != broker.NoWait {
+		if patient && m.turn > 0 {
+			waited = true
 			if d := m.bucket.until(m.turn, now); d > wait {
 				wait, err = d, m.err
 			}
 		}
 	}
-	if wait == 0 {
-		settle(a.meters, action, size, p, false)
+	if waited {
+		a.settle(action, size, wait > 0)
 	}
 	return wait, err
 }
 
-// pay charges a meter, unless the request that waits has paid. It reports false for a refusal.
-func (a *allowance) pay(m *meter, size int, now time.Time, p broker.Patience) bool {
-	n, patient := m.cost(size), p != broker.NoWait
-	if patient && m.paid > 0 {
-		m.bucket.refund(m.paid - n) // another delivery may have come first
-		m.paid = n
-		return true
-	}
-	waits := patient && m.Over == acl.Wait || p == broker.MustWait && m.Over == acl.Refuse
-	turn, ok := m.bucket.take(n, now, waits)
-	if !ok {
-		if a.hit(m, !waits); !waits {
-			return false
-		}
-		m.turn = turn
-	}
-	if patient {
-		m.paid = n
-	}
-	return true
+func (m *meter) waits(p broker.Patience) bool {
+	return p != broker.NoWait && m.Over == acl.Wait || p == broker.MustWait && m.Over == acl.Refuse
 }
 
-// settle ends a request. A refused one gets back what it has paid.
-func settle(
-	meters []meter, action broker.Action, size int, p broker.Patience, refused bool,
-) {
-	for i := range meters {
-		if m := &meters[i]; m.action == action {
-			if refused {
-				m.bucket.refund(m.cost(size))
-			}
-			if p != broker.NoWait {
+// settle notes what a request that waits has paid, or that it waits no longer.
+func (a *allowance) settle(action broker.Action, size int, waits bool) {
+	for i := range a.meters {
+		switch m := &a.meters[i]; {
+		case m.action != action:
+		case waits:
+			m.paid = m.cost(size)
+		default:
+			m.paid, m.turn = 0, 0
+		}
+	}
+}
+
+// refund gives a refused request back what it has paid to the first n meters.
+func (a *allowance) refund(n int, action broker.Action, size int, patient bool) {
+	for i := range n {
+		if m := &a.meters[i]; m.action == action {
+			if m.bucket.refund(m.cost(size)); patient {
 				m.paid, m.turn = 0, 0
 			}
 		}

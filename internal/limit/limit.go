@@ -103,6 +103,9 @@ func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 			owner += c.TenantName() // such as the flows of a tenant
 		}
 	}
+	if limit.Rate > 0 && poolOf(limit, c).tenant != "" {
+		owner += "\x00" + c.Tenant.ID // the next tenant of this name starts with full buckets
+	}
 	sum := sha256.Sum256([]byte(limit.ID + "\x00" + owner))
 	return binary.BigEndian.Uint64(sum[:])
 }

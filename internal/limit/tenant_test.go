@@ -63,7 +63,7 @@ func TestATenantsClientsShareItsLimits(t *testing.T) {
 			}
 		}
 		a, b := allowanceOf(l, tenant, "a"), allowanceOf(l, tenant, "b")
-		if a.Enter(nil, false) != nil || b.Enter(nil, false) == nil {
+		if a.Enter(nil, broker.NewSession) != nil || b.Enter(nil, broker.NewSession) == nil {
 			t.Errorf("%s: want one connection", tenant.Name)
 		}
 		if wait, _ := a.Take(broker.ActionPublish, 1, time.Now(), broker.MayWait); wait == 0 {
@@ -83,7 +83,7 @@ func TestATenantDisplacesOnlyItsOwnBuckets(t *testing.T) {
 	enters := func(tenant *broker.Tenant) bool {
 		a := allowanceOf(l, tenant, "c")
 		defer a.End()
-		return a.Enter(nil, false) == nil
+		return a.Enter(nil, broker.NewSession) == nil
 	}
 	accepted := func() []bool {
 		return []bool{

@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // UserOfTenant is a user of a tenant's MQTT clients.
@@ -85,8 +87,11 @@ func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, 
 	}
 	from := &broker.Client{RemoteAddr: admin.AddressOf(ctx)}
 	hash, err := ts.o.Gate.NewHash(ctx, from, auth.PBKDF2, []byte(in.Body.Password))
-	if err != nil {
+	if errors.Is(err, mqtt.ServerBusy) {
 		return nil, admin.NewProblem(http.StatusServiceUnavailable, "busy", err.Error())
+	}
+	if err != nil {
+		return nil, admin.Invalid("body.password", err.Error())
 	}
 	return nil, problem(ts.setUser(ctx, in.Name, in.User, hash.String()))
 }

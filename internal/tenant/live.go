@@ -176,6 +176,9 @@ func (ts *Tenants) load(ctx context.Context, l *live, again bool) error {
 	if err != nil {
 		return err
 	}
+	if old == nil {
+		l.ID = next.ID
+	}
 	if l.loaded.Store(next); old == nil {
 		return nil
 	}

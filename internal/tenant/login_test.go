@@ -2,12 +2,14 @@ package tenant_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -161,4 +163,14 @@ func TestAWrongTenantOptionNamesItsLine(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", lines, err, want)
 		}
 	}
+}
+
+func TestAPasswordThatCannotBeHashedIsBadInput(t *testing.T) {
+	t.Parallel()
+	s := start(t, "tenant_create true")
+	err := s.try("PUT", "/tenants/a/users/bob", object{"password": "x\x00"}, nil)
+	if p, ok := errors.AsType[*client.Problem](err); !ok || p.Status != 422 {
+		t.Errorf("got %#v, want the status 422", err)
+	}
+	s.at(0, login("c", "bob@room", "x\x00"), mqtt.NotAuthorized)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -49,8 +50,11 @@ func (ts *Tenants) createRoom(ctx context.Context, r *auth.Request) (why string,
 		return "", err
 	}
 	hash, err := ts.o.Gate.NewHash(ctx, c, auth.PBKDF2, r.Password)
-	if err != nil {
+	if errors.Is(err, mqtt.ServerBusy) {
 		return "", err
+	}
+	if err != nil {
+		return err.Error(), nil //nolint:nilerr // a refusal, not a failure
 	}
 	if err := ts.countRoom(ctx, auth.Network(c.IP()).String(), c.Tenant.Name); err != nil {
 		if errors.Is(err, errRooms) {

@@ -235,3 +235,28 @@ func TestTenantsAreListedInPages(t *testing.T) {
 		s.equal(query, strings.Join(append(got, ">"+page.Next), " "), want)
 	}
 }
+
+func TestANewTenantOfAnOldNameHasItsOwnRate(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	for range 2 {
+		s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant messages=1/d over=refuse"}, nil)
+		c := s.connect("a", "c")
+		s.equal("the first refused", c.Publish("t", "x", 1).Failed(), false)
+		s.equal("the second", c.Publish("t", "x", 1), mqtt.QuotaExceeded)
+		s.do("DELETE", "/tenants/a", nil, nil)
+		testenv.Until(t, "a is gone", func() bool { return s.try("GET", "/tenants/a", nil, nil) != nil })
+		s.add("a")
+	}
+}
+
+func TestASessionFromBeforeARestartAlwaysFits(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant sessions=1"}, nil)
+	s.connect("a", "old")
+	s.restart()
+	s.connect("a", "new")
+	s.connect("a", "old")
+	s.at(0, login("third", "ann@a", "a"), mqtt.QuotaExceeded)
+}

@@ -163,7 +163,7 @@ func (p *permissions) Consult(ctx context.Context, q broker.Access) error {
 	return &broker.OptionError{
 		Option: "auth_http_acl_url",
 		// not wrapped: an EOF or a timeout would be blamed on the client
-		Err: fmt.Errorf("the ACL service failed: %s: %w", err.Error(), mqtt.ServerUnavailable),
+		Err: fmt.Errorf("the ACL service failed: %s: %w", err.Error(), mqtt.ServerBusy),
 	}
 }
 

@@ -99,7 +99,8 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 
 func (o *Operations) severityOf(e *timeline.Event) string {
 	switch {
-	case e.Cause == reason.Word(broker.DropQueueFull), e.Cause == reason.Word(broker.DropStoreFull):
+	case e.Cause == reason.Word(broker.DropQueueFull) && e.Tenant == "",
+		e.Cause == reason.Word(broker.DropStoreFull):
 		return SeverityError
 	case e.Event == reason.Refused && (lastseen.IsProbe(e) || o.LastSeen.Returned(e)):
 		return SeverityInfo

@@ -24,7 +24,8 @@ func flowTenants(t *testing.T, file string, lines ...string) *tenants {
 	path := func(name, text string) string {
 		return testenv.WriteFile(t, filepath.Join(dir, name), text)
 	}
-	cfg := servertest.Configure(t, append(lines, "tenant_from user:@", "flow_allow_hosts 127.0.0.1",
+	cfg := servertest.Configure(t, append(lines, "tenant_from user:@",
+		"flow_allow_hosts 127.0.0.0/8", "tenant_allow_hosts 127.0.0.1",
 		"flow_file "+path("flows", file), "flow_key_file "+filepath.Join(dir, "key"),
 		"listener 0 "+filepath.Join(dir, "own"))...)
 	cfg.Listeners[1].AllowAnonymous = true
@@ -353,4 +354,14 @@ func TestFlowsFollowTheStateOfTheirTenant(t *testing.T) {
 	d.enter("1", "ann@acme").Publish("in", "new", 1)
 	d.posted(got, `{"payload":"new"}`)
 	d.await("/flows", `"dead_letters":0`)
+}
+
+func TestATenantsFlowReachesOnlyItsHostsAndIsNoErrorOfTheBroker(t *testing.T) {
+	t.Parallel()
+	d := flowTenants(t, "")
+	d.do("PUT", "/connectors/web", flow.Keys{"type": "http", "url": "http://127.0.0.2:1"}, nil,
+		"tenant", "acme")
+	d.flowOf("acme", "f", `SELECT * FROM "t"`, flow.Keys{"connector": "web"})
+	d.enter("c", "ann@acme").Publish("t", "{}", 1)
+	d.awaitProblem("flow", "warning", "unless tenant_allow_hosts has it")
 }

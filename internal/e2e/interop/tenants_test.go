@@ -10,7 +10,10 @@ import (
 	"os/user"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
@@ -299,4 +302,57 @@ func TestMQTTJSWithTokensOfTwoTenantsAtThreeNodes(t *testing.T) {
 	tell("new")
 	p.await("ok")
 	p.wait()
+}
+
+// The nodes need some seconds to learn each other's demand.
+func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
+	t.Parallel()
+	h := startHost(t, 3, "tenant_from user:@")
+	h.do("PATCH", "/tenants/a", map[string]string{"limits": "limit per=tenant messages=60/s"}, nil)
+	var sent atomic.Int64
+	var publishers sync.WaitGroup
+	defer publishers.Wait()
+	for _, a := range newCast(t, h.addresses, "ann@a", "a")[:3] {
+		a.login.Properties = mqtt.Properties{} // a stored session would move to its owner
+		a.connect(true)
+		conn := a.conn
+		defer a.leave()
+		publishers.Go(func() {
+			for p := (mqtt.Publish{Topic: []byte("$none/t"), QoS: 1}); ; sent.Add(1) {
+				if _, err := conn.TryPublish(p); err != nil {
+					return
+				}
+			}
+		})
+	}
+	testenv.Eventually(t, func() error {
+		before, began := sent.Load(), time.Now()
+		testenv.Until(t, "200 are sent", func() bool { return sent.Load() >= before+200 })
+		rate := float64(sent.Load()-before) / time.Since(began).Seconds()
+		if t.Logf("%.0f/s", rate); rate < 48 || rate > 72 {
+			return fmt.Errorf("%.0f messages a second, want 60", rate)
+		}
+		return nil
+	})
+}
+
+func TestNoLocalTellsABackendFromATenantsClientWithItsID(t *testing.T) {
+	t.Parallel()
+	h := startHost(t, 3, "tenant_from user:@", "allow_anonymous true", fileOption(t, "rules_file",
+		"default allow\nallow read,write tenant!=* topic=$tenant/#"))
+	p := mqtt.Connect{Version: mqtt.V5, ClientID: "twin", CleanStart: true}
+	backend, _ := servertest.Connect(t, servertest.Addr(h.addresses[0]), p)
+	const noLocal = 4
+	backend.Subscribe("$tenant/a/#", 1|noLocal)
+	p.Username, p.HasUsername, p.Password, p.HasPassword = "ann@a", true, []byte("a"), true
+	device, _ := servertest.Connect(t, servertest.Addr(h.addresses[1]), p)
+	device.Subscribe("t", 1|noLocal)
+	device.Publish("t", "x", 1)
+	if got := string(backend.Message().Payload); got != "x" {
+		t.Errorf("the backend got %s", got)
+	}
+	backend.Publish("$tenant/a/t", "y", 1)
+	if got := string(device.Message().Payload); got != "y" {
+		t.Errorf("the device got %s", got)
+	}
 }

@@ -38,6 +38,9 @@ func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.F
 			hideQuotes(&s)
 		}
 		add := func(severity string, count int, text string) {
+			if c.Tenant == "" && flow.OfTenant(s.Name) { // only its tenant can mend it
+				severity = adminapi.SeverityWarning
+			}
 			all = append(all, adminapi.Finding{
 				Kind: "flow", Name: s.Name, Severity: severity, Count: count, Text: text,
 			})

@@ -20,6 +20,14 @@ type Policy struct {
 	// machine and private networks only as far as Hosts has them.
 	Confined bool
 	Hosts    []string // names, addresses and networks
+	OfTenant bool     // Hosts is tenant_allow_hosts
+}
+
+func (r Policy) option() string {
+	if r.OfTenant {
+		return "tenant_allow_hosts"
+	}
+	return "flow_allow_hosts"
 }
 
 var errForbidden = errors.New("flows and bridges do not connect to this address")
@@ -50,8 +58,8 @@ func (r Policy) Foresee(ctx context.Context, host string) error {
 	case !reaches(Policy{}):
 		return fmt.Errorf("%s: %w", host, errForbidden)
 	}
-	return fmt.Errorf("%s is a private host. Add 'flow_allow_hosts %[1]s' to the broker's "+
-		"configuration, and reload", host)
+	return fmt.Errorf("%s is a private host. Add '%s %[1]s' to the broker's "+
+		"configuration, and reload", host, r.option())
 }
 
 // judge is Check for a machine whose interfaces have the addresses own.
@@ -75,7 +83,7 @@ func (r Policy) judge(host string, ip netip.Addr, own []net.Addr) error {
 	inner := ip.IsLoopback() || ip.IsPrivate() || slices.ContainsFunc(local, has) ||
 		slices.ContainsFunc(own, is)
 	if r.Confined && inner && !slices.ContainsFunc(r.Hosts, allows) {
-		return fmt.Errorf("%s: %w, unless flow_allow_hosts has it", ip, errForbidden)
+		return fmt.Errorf("%s: %w, unless %s has it", ip, errForbidden, r.option())
 	}
 	return nil
 }

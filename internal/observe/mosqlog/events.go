@@ -208,6 +208,9 @@ func name(c *broker.Client) string {
 	if c == nil || c.ID == "" {
 		return "<unknown>"
 	}
+	if c.Tenant != nil {
+		return c.ID + "@" + c.Tenant.Name
+	}
 	return c.ID
 }
 
