@@ -105,6 +105,8 @@ type Config struct {
 
 	// Presence publishes which clients are connected.
 	Presence bool
+	// Things enables the device services of AWS IoT.
+	Things bool
 	// MessageTimestamp tells subscribers when the broker has accepted a message.
 	MessageTimestamp bool
 	// DropOldest makes a full queue drop its oldest message, not the new one.

@@ -374,6 +374,9 @@ var globalOptions = []Option{
 			"flow_allow_hosts does not apply to them.",
 		set: setWords(func(c *Config) *[]string { return &c.TenantAllowHosts }),
 	},
+	brokerBool("things", "false", "Enables the device services of AWS IoT: registry, policies, "+
+		"shadows, jobs and provisioning. See docs/things.md.",
+		func(c *Config) *bool { return &c.Things }).fixed(),
 	brokerBool("upgrade_outgoing_qos", "false", "Delivers a message with the QoS of the "+
 		"subscription, even if it was published with a lower one. MQTT does not allow this.",
 		func(c *Config) *bool { return &c.UpgradeOutgoingQoS }),

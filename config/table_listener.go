@@ -159,9 +159,10 @@ var listenerOptions = []Option{
 		Fixed: true,
 	},
 	{
-		Name: "protocol", Kind: Word, Words: []string{"mqtt", "websockets", "http_api"},
-		Default: "mqtt", Scope: PerListener,
-		Doc: "The protocol of the listener: MQTT, MQTT over WebSocket, or the HTTP API, which has no MQTT.",
+		Name: "protocol", Kind: Word, Default: "mqtt", Scope: PerListener,
+		Words: []string{"mqtt", "websockets", "http_api", "aws_api"},
+		Doc: "The protocol of the listener: MQTT, MQTT over WebSocket, Mosquitto's HTTP API, or " +
+			"the HTTP APIs of AWS IoT (see docs/things.md).",
 		set: setProtocol, Fixed: true,
 	},
 	listenerBool("proxy_protocol_v2_require_tls", "false",

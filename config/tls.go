@@ -14,6 +14,7 @@ const (
 	WebSockets
 	HTTPAPI  // the HTTP API of Mosquitto, without MQTT
 	AdminAPI // of admin_listener; protocol cannot choose it
+	AWSAPI   // the HTTP APIs of AWS IoT
 )
 
 // TLS holds the options of a listener about certificates and keys.
@@ -81,6 +82,8 @@ func (p *parser) checkListeners(cfg *Config) {
 			)},
 			{l.HTTPTopics && (l.Protocol != HTTPAPI || l.MountPoint != ""), "http_topics", expected(
 				"a listener with protocol http_api, and without mount_point")},
+			{l.Protocol == AWSAPI && (!cfg.Things || l.MountPoint != ""), "protocol", expected(
+				"'things true' as well, and no mount_point")},
 			{t.PSKHint != "" && l.Protocol >= HTTPAPI, "psk_hint", expected(
 				"certfile and keyfile: no HTTP client speaks TLS with pre-shared keys")},
 			{l.Protocol == AdminAPI && l.ProxyProtocol != 0, "enable_proxy_protocol", expected(
@@ -192,6 +195,8 @@ func setProtocol(t *target, v value) error {
 		t.section.Protocol = MQTT
 	case "websockets":
 		t.section.Protocol = WebSockets
+	case "aws_api":
+		t.section.Protocol = AWSAPI
 	default:
 		t.section.Protocol = HTTPAPI
 	}

@@ -76,6 +76,8 @@ func placeOf(l *config.Listener) string {
 		kinds = append(kinds, "WebSocket")
 	case config.HTTPAPI:
 		kinds = append(kinds, "HTTP API")
+	case config.AWSAPI:
+		kinds = append(kinds, "AWS API")
 	}
 	if l.TLS.On() {
 		kinds = append(kinds, "TLS")

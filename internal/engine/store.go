@@ -121,7 +121,7 @@ func CheckSpace(cfg *config.Config) []config.Warning {
 func MountPoints(cfg *config.Config) disk.MountPoints {
 	m := disk.MountPoints{Listeners: make(map[string]string)}
 	for i := range cfg.Listeners {
-		if l := &cfg.Listeners[i]; l.Protocol != config.HTTPAPI {
+		if l := &cfg.Listeners[i]; l.Protocol < config.HTTPAPI {
 			m.Listeners[l.Name()] = l.MountPoint
 		}
 	}

@@ -22,7 +22,7 @@ import (
 // Listener is an address on which the broker serves clients.
 type Listener struct {
 	Name      string           `json:"name"`
-	Protocol  string           `json:"protocol" enum:"mqtt,websockets,http_api"`
+	Protocol  string           `json:"protocol" enum:"mqtt,websockets,http_api,aws_api"`
 	TLS       bool             `json:"tls"`
 	Anonymous bool             `json:"allow_anonymous"`
 	Clients   map[string]int64 `json:"clients" doc:"connected clients, by MQTT version"`
@@ -32,6 +32,7 @@ type Listener struct {
 
 var protocols = map[config.Protocol]string{
 	config.MQTT: "mqtt", config.WebSockets: "websockets", config.HTTPAPI: "http_api",
+	config.AWSAPI: "aws_api",
 }
 
 // mountSetup adds what the broker consists of, and how it is set up.

@@ -43,6 +43,7 @@ type listenerInfo struct {
 // protocols are the names in Mosquitto's API. They differ from those in its configuration file.
 var protocols = map[config.Protocol]string{
 	config.MQTT: "mqtt", config.WebSockets: "websockets", config.HTTPAPI: "httpapi",
+	config.AWSAPI: "aws_api",
 }
 
 // SysTree returns Mosquitto's endpoint for the broker's counters. read returns them by their
