@@ -134,11 +134,24 @@ func seesDollar[S string | []byte](point string, name S) bool {
 	return point != "" && len(name) > len(point) && name[len(point)] == '$'
 }
 
+// isBlank reports whether nothing is left of a matching topic name for the clients of a mount point.
+// [MQTT-4.7.3-1]
+func isBlank[S string | []byte](point string, name S) bool {
+	return len(name) == len(point) || len(name) < len(point) && strings.HasPrefix(point, TenantRoot)
+}
+
+// mayBeBlank reports whether isBlank may be true for some mount point.
+func (b *Broker) mayBeBlank(name []byte) bool {
+	tenant, rest := SplitTenant(name)
+	return len(rest) == 0 || len(tenant) == 0 && bytes.HasPrefix(name, []byte(TenantRoot)) ||
+		slices.ContainsFunc(b.mounts.load(), func(m mounted) bool { return m.point == string(name) })
+}
+
 // hides reports whether a filter that matches a topic name does not match it for the clients of a
 // mount point: they see a wildcard at the start of one, and $ at that of the other. [MQTT-4.7.2-1]
 func hides[S string | []byte](point, filter string, name S) bool {
 	if !seesDollar(point, name) {
-		return false
+		return isBlank(point, name)
 	}
 	_, rest, _ := topic.SplitShare(filter)
 	return !seesDollar(point, rest)
@@ -156,13 +169,13 @@ func (b *Broker) match(bt *batch) {
 	bt.matches.Marks = &b.matched
 	b.index.Match(name, &bt.matches)
 	if b.mounts.all.Load() == nil && name[0] != TenantRoot[0] ||
-		!bytes.Contains(name, []byte("/$")) {
+		!bytes.Contains(name, []byte("/$")) && !b.mayBeBlank(name) {
 		return
 	}
 	// A match does not tell its filter, so those of the sessions in question are found again.
 	again := make(map[*subscriber]bool)
 	subs := slices.DeleteFunc(bt.matches.Subs, func(s topic.Subscription[*subscriber]) bool {
-		if seesDollar(s.Key.mountPoint(), name) {
+		if point := s.Key.mountPoint(); seesDollar(point, name) || isBlank(point, name) {
 			again[s.Key] = true
 		}
 		return again[s.Key]

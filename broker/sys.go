@@ -28,9 +28,9 @@ func inTenant(topic []byte) []byte {
 }
 
 // isBridgeState reports whether a topic has the form $SYS/broker/connection/ID/state. There the
-// bridge of another broker publishes its state.
+// bridge of another broker publishes its state. A tenant has no such topics.
 func isBridgeState(topic []byte) bool {
-	id, ok := bytes.CutPrefix(inTenant(topic), bridgeConnection)
+	id, ok := bytes.CutPrefix(topic, bridgeConnection)
 	if !ok {
 		return false
 	}

@@ -47,7 +47,9 @@ func TestOnlyARuleThatNamesTheTenantsReachesThem(t *testing.T) {
 		backend.Publish("$tenant/a/down", "2", 1)
 		ann.Publish("$x/hidden", "3", 1)
 		s.gets(ann, "down=2")
-		for _, topic := range []string{"$SYS/x", "$CONTROL/broker/v1"} {
+		for _, topic := range []string{
+			"$SYS/x", "$SYS/broker/connection/x/state", "$CONTROL/broker/v1",
+		} {
 			s.equal(topic, ann.Publish(topic, "no", 1), mqtt.NotAuthorized)
 		}
 	}
@@ -259,4 +261,27 @@ func TestASessionFromBeforeARestartAlwaysFits(t *testing.T) {
 	s.connect("a", "new")
 	s.connect("a", "old")
 	s.at(0, login("third", "ann@a", "a"), mqtt.QuotaExceeded)
+}
+
+func TestNoClientGetsAnEmptyTopic(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "allow_anonymous true", "rules_file DIR/rules", "listener 0 DIR/mounted",
+		"mount_point m/")
+	s.file("rules", "default allow\nallow write tenant!=* topic=$tenant/#")
+	s.run()
+	s.add("a")
+	backend := s.at(0, login("backend", "", ""), mqtt.Success)
+	for c, topics := range map[*servertest.Client][]string{
+		s.connect("a", "c"):                       {"$tenant/a", "$tenant/a/", "$tenant/a/t"},
+		s.at(1, login("c", "", ""), mqtt.Success): {"m/", "m/t"},
+	} {
+		c.Subscribe("#", 1)
+		c.Subscribe("$share/g/#", 1)
+		for _, topic := range topics {
+			s.retain(backend, topic, "x")
+		}
+		s.gets(c, "t=x", "t=x")
+		c.Subscribe("#", 1)
+		s.gets(c, "t=x")
+	}
 }
