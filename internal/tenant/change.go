@@ -23,9 +23,14 @@ func (ts *Tenants) create(ctx context.Context, name string, r record) (record, e
 		return r, err
 	}
 	r.ID, r.State, r.Created = rand.Text(), active, clock.Now().UTC().Truncate(time.Second)
+	began := clock.Now().UnixMilli() // what is later may be of a request that was faster
 	err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
 		if old == nil {
-			if err := ts.o.Disown(name); err != nil {
+			found, err := ts.deleteRetained(ctx, name, began) // by a backend, for an earlier tenant
+			if found {
+				ts.o.Log.Info("The retained messages from before the tenant " + name + " are deleted.")
+			}
+			if err = errors.Join(err, ts.o.Disown(name)); err != nil {
 				return nil, err
 			}
 			return format.Tenant.Marshal(r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -150,7 +151,7 @@ func (ts *Tenants) pass(ctx context.Context, name string, last bool) (done bool,
 			return false, err
 		}
 	}
-	if found, err := ts.deleteRetained(ctx, name); err != nil || found || !last {
+	if found, err := ts.deleteRetained(ctx, name, math.MaxInt64); err != nil || found || !last {
 		return false, err
 	}
 	if err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
@@ -172,7 +173,10 @@ func (ts *Tenants) deleteUsers(ctx context.Context, name string) error {
 		func(some []store.Value) (string, error) { return "", v.Delete(ctx, some) })
 }
 
-func (ts *Tenants) deleteRetained(ctx context.Context, name string) (found bool, _ error) {
+// deleteRetained deletes the messages that were accepted until a time, in milliseconds since 1970.
+func (ts *Tenants) deleteRetained(
+	ctx context.Context, name string, until int64,
+) (found bool, _ error) {
 	var incomplete error
 	retained := ts.o.Broker.Retained()
 	for after := ""; ctx.Err() == nil; found = true {
@@ -186,6 +190,7 @@ func (ts *Tenants) deleteRetained(ctx context.Context, name string) (found bool,
 			return found, incomplete
 		}
 		after = some[len(some)-1].Topic
+		some = slices.DeleteFunc(some, func(m *store.Message) bool { return m.Accepted > until })
 		if _, err := retained.Delete(some); err != nil {
 			return true, err
 		}

@@ -285,3 +285,17 @@ func TestNoClientGetsAnEmptyTopic(t *testing.T) {
 		s.gets(c, "t=x")
 	}
 }
+
+func TestANewTenantGetsNothingThatWasRetainedBeforeIt(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "allow_anonymous true", "rules_file DIR/rules")
+	s.file("rules", "default allow\nallow write tenant!=* topic=$tenant/#")
+	s.run()
+	backend := s.at(0, login("backend", "", ""), mqtt.Success)
+	s.retain(backend, "$tenant/a/old", "x")
+	s.add("a")
+	s.retain(backend, "$tenant/a/new", "x")
+	c := s.connect("a", "c")
+	c.Subscribe("#", 1)
+	s.gets(c, "new=x")
+}

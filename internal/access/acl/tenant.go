@@ -120,12 +120,18 @@ func (r *rights) spells(q *broker.Access) bool {
 	switch {
 	case q.Action == broker.ActionUnsubscribe:
 		return true
-	case q.Client.Partial && q.Client.Granted:
+	case q.Client.Partial && (q.Client.Granted || r.options.lacks(q.Client.Listener)):
 		return true // it was allowed when the broker accepted the message
 	case r.granted != nil && r.granted.spells(r.granted.asks(*q)):
 		return true
 	}
 	return slices.ContainsFunc(r.sets, func(s set) bool { return s.spells(q) })
+}
+
+// lacks reports whether the rules of a listener are unknown, as of one at another node.
+func (o *inForce) lacks(listener string) bool {
+	_, known := o.Listeners[listener]
+	return !known && len(o.Listeners) > 0
 }
 
 func (s *set) spells(q *broker.Access) bool {
