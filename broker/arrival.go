@@ -55,6 +55,9 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		}
 		return true
 	})
+	if len(bt.o.Services) > 0 {
+		b.postponeRequests(bt.o, a, &missing)
+	}
 	bt.use(a.Message)
 	bt.arrival, bt.numbered = a, store.ShardSet{}
 	defer func() { bt.arrival = nil }()

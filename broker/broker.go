@@ -348,17 +348,25 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // Unlike Disconnect, it does not close a later connection that has the same client id. The cause is
 // as for Disconnect.
 func (b *Broker) DisconnectClient(client *Client, cause error) bool {
+	c := b.connOfClient(client)
+	if c != nil {
+		c.Close(administrative(cause))
+	}
+	return c != nil
+}
+
+// connOfClient returns nil if the client is not connected any more.
+func (b *Broker) connOfClient(client *Client) *conn {
 	conns := b.connsOf(client.ID)
 	if t := client.Tenant; t != nil {
 		conns = []*conn{b.connOf(store.Key(client.ID, TenantPrefix(t.Name)))}
 	}
 	for _, c := range conns {
 		if c != nil && c.client == client {
-			c.Close(administrative(cause))
-			return true
+			return c
 		}
 	}
-	return false
+	return nil
 }
 
 // Disconnect closes the connection with this client id, and reports whether there was one. If

@@ -36,6 +36,15 @@ type LayeredConn interface {
 	TryClose(sock io.Writer)
 }
 
+// Offer is what a client has sent below MQTT, and no layer has verified. A listener keeps only what
+// it has a use for.
+type Offer struct {
+	ServerName string `json:",omitempty"` // that the client has asked for by TLS (SNI)
+	// Certificate is the fingerprint of a certificate whose key the client has. Its issuer is unknown.
+	Certificate string `json:",omitempty"`
+	Signature   string `json:",omitempty"` // of the WebSocket request (SigV4), for the Authenticator
+}
+
 // Transport is what the layers below MQTT know about a client.
 type Transport struct {
 	TLS         string // version, such as "TLSv1.3"; empty: no TLS
@@ -45,7 +54,7 @@ type Transport struct {
 	Names       []string
 	Fingerprint string // of the certificate, SHA-256 in hexadecimal
 	PSKIdentity string
-	ServerName  string `json:",omitempty"` // that the client has asked for by TLS (SNI)
+	Offer       *Offer `json:",omitempty"` // may be nil
 	// Forwarded says that there may be a proxy between the client and the broker that sends no
 	// PROXY header. The client's address is then from an HTTP header, or it is the address of the
 	// proxy.

@@ -393,7 +393,8 @@ func raise(n *atomic.Uint64, to uint64) {
 // overflows reports whether bt.message would go to a full mailbox that refuses messages. The check
 // is as expensive as publishing, so the caller only asks while there are full mailboxes.
 func (b *Broker) overflows(bt *batch) bool {
-	if b.overflowsElsewhere(bt) {
+	id, _ := bt.o.request(bt.message.topic)
+	if b.overflowsElsewhere(bt) || id != "" && bt.message.qos > 0 && b.isRefusing(id) {
 		return true
 	}
 	bt.matches.Reset()

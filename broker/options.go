@@ -58,6 +58,8 @@ type Options struct {
 	// SharedStrategies has ShareByTopic or ShareByClient by share name, or by * for all others.
 	// With any other value, the members take turns.
 	SharedStrategies map[string]string
+	// Services get requests in the mailbox of a shard.
+	Services []*Service
 
 	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
 	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes

@@ -182,6 +182,9 @@ func (b *Broker) spread(bt *batch, clientID string) int {
 	for i := range bt.matches.Subs {
 		b.deliver(bt, &bt.matches.Subs[i])
 	}
+	if len(bt.o.Services) > 0 && clientID == "" && b.serve(bt) {
+		return len(bt.matches.Subs) + 1
+	}
 	return len(bt.matches.Subs)
 }
 
@@ -202,7 +205,8 @@ func (b *Broker) mustStore(bt *batch) bool {
 	if m.retain && len(m.payload) > 0 && !isSys(m.topic) {
 		return true
 	}
-	return b.hasStoredMatch(bt, func(*subscriber) bool { return true })
+	id, _ := bt.o.request(m.topic)
+	return id != "" || b.hasStoredMatch(bt, func(*subscriber) bool { return true })
 }
 
 // hasStoredMatch reports whether bt.message would be queued for a stored session that counts.

@@ -37,6 +37,8 @@ type Access struct {
 
 	// Tenants must be set before a configuration with tenants is used.
 	Tenants auth.Tenants
+	// Policies is nil without things: see UsePolicies.
+	Policies Policies
 	// Imposed has the bans by operators. Nobody reads it before the broker has started.
 	Imposed *guard.List
 
@@ -143,7 +145,7 @@ func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
 	a.program.ask(&s.auth)
-	s.auth.Extra, s.auth.Tenants = a.extra, a.Tenants
+	s.auth.Extra, s.auth.Tenants, s.auth.Policies = a.extra, a.Tenants, a.Policies
 	a.takesExtra.Store(s.offerExtra())
 	for _, g := range a.guards() {
 		s.bans.Banned = func(b guard.Ban) { a.banned(g, b) }

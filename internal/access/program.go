@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/uniomq/unio/broker"
@@ -62,7 +63,11 @@ func (p *program) allows(q broker.Access) bool {
 // Why returns the reason why something was denied.
 func (a *Access) Why(q broker.Access) *reason.Reason {
 	if len(a.program.authorizers) > 0 && a.Authorizer.Authorize(q) {
-		return reason.OfDenial(q.Action, "the program denies it", "", "")
+		why := ""
+		if a.Policies != nil {
+			why = a.Policies.Denial(q)
+		}
+		return reason.OfDenial(q.Action, cmp.Or(why, "the program denies it"), "", "")
 	}
 	text, option, file := a.Authorizer.Denial(q)
 	if f := a.loaded.Load().byPath[file]; f != nil && f.stale.Load() {

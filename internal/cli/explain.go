@@ -206,6 +206,9 @@ func (e *explanation) text(a *unio.Answer) string {
 			}
 		}
 	}
+	if a.Policy != "" {
+		fmt.Fprintf(&b, "Policies: %s.\n", a.Policy)
+	}
 	if len(a.Limits) > 0 {
 		fmt.Fprintf(&b, "Its limits:\n  %s\n", strings.Join(a.Limits, "\n  "))
 	}

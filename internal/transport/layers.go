@@ -240,6 +240,11 @@ func certOptions(cfg *config.Config, l config.Listener, keyLog io.Writer) certs.
 	if l.Protocol == config.WebSockets || l.Protocol == config.HTTPAPI {
 		o.ALPN = []string{"http/1.1"}
 	}
+	if cfg.Things && l.Protocol == config.MQTT {
+		o.ALPN, o.AskCertificate = append(o.ALPN, "x-amzn-mqtt-ca"), true
+	} else if l.Protocol == config.AWSAPI {
+		o.ALPN, o.AskCertificate = []string{"http/1.1", "x-amzn-http-ca"}, true
+	}
 	if a := &t.ACME; len(a.Domains) > 0 {
 		o.ACME = &certs.ACME{
 			Domains: a.Domains, Email: a.Email, CacheDir: ACMECache(cfg, l),
@@ -288,7 +293,7 @@ func (ls *layerStack) wrap(
 	if conf.Protocol == config.WebSockets {
 		return websocket.New(l, websocket.Options{
 			Origins: conf.WebSocketOrigins, HTTPDir: conf.HTTPDir,
-			HandshakeTimeout: cfg.ConnectTimeout,
+			HandshakeTimeout: cfg.ConnectTimeout, Signatures: cfg.Things,
 			MaxFrame:         int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
 			UntrustedProxy: func(peer net.Addr) {
 				log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
@@ -328,11 +333,14 @@ func (ls *layerStack) identify(conn net.Conn) (*broker.Transport, error) {
 			t.TLS, t.Cipher, t.PSKIdentity =
 				tls.VersionName(s.Version), s.Suite.String(), s.Identity
 		case *tlsconn.Conn:
-			if err := describeTLS(t, c.ConnectionState()); err != nil {
+			if err := describeTLS(t, conf, c.ConnectionState()); err != nil {
 				return t, err
 			}
 		case *websocket.Conn:
 			t.Forwarded = c.Forwarded()
+			if signature := c.Signature(); signature != "" {
+				offer(t).Signature = signature
+			}
 		case *proxyproto.Conn:
 			if err := checkProxied(conf, c.Header()); err != nil {
 				// a reload may have changed the requirements since the header was read
@@ -446,13 +454,19 @@ var errNoIdentity = fmt.Errorf("no certificate to take the user name from: %w",
 	mqtt.BadUserNameOrPassword)
 
 // describeTLS sets what the TLS handshake has shown about the client.
-func describeTLS(t *broker.Transport, s tls.ConnectionState) (err error) {
+func describeTLS(t *broker.Transport, l *config.Listener, s tls.ConnectionState) (err error) {
 	t.TLS, t.Cipher = tls.VersionName(s.Version), tls.CipherSuiteName(s.CipherSuite)
-	t.ServerName = s.ServerName
+	if l.Tenants.Kind == config.TenantByHost {
+		offer(t).ServerName = s.ServerName
+	}
 	if len(s.PeerCertificates) == 0 {
 		return nil
 	}
 	cert := s.PeerCertificates[0]
+	if len(s.VerifiedChains) == 0 && (!l.TLS.RequireCertificate || !l.TLS.NoDateChecks) {
+		offer(t).Certificate = certs.Fingerprint(cert)
+		return nil
+	}
 	// an error means that the certificate has only other names, which is fine
 	t.CommonName, _ = certs.CommonName(cert)
 	t.Fingerprint = certs.Fingerprint(cert)

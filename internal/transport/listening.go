@@ -37,6 +37,8 @@ type Options struct {
 	Endpoints func() []httpapi.Endpoint
 	// Admin returns the server for an admin listener.
 	Admin func(l config.Listener) HTTPServer
+	// AWS returns the server for a listener with protocol aws_api. identify is as in httpapi.Options.
+	AWS func(l config.Listener, identify func(net.Conn) (*broker.Transport, error)) HTTPServer
 	// Failed is called with the error of a listener that stopped before Close.
 	Failed func(error)
 	// Shared has the files that all machines of a cluster share; nil: there are none.
@@ -192,6 +194,8 @@ func (s *Listening) newAPI(
 	switch l.Protocol {
 	case config.AdminAPI:
 		return s.o.Admin(l), nil
+	case config.AWSAPI:
+		return s.o.AWS(l, ls.identify), nil
 	case config.HTTPAPI:
 	default:
 		return nil, nil

@@ -24,6 +24,9 @@ func listenerOptions(cfg *config.Config, l config.Listener) broker.ListenerOptio
 		Reference:           l.ServerReference,
 	}
 	o.TenantOf, o.TenantFromLogin = TenantOf(l.Tenants), l.Tenants.Kind == config.TenantByAttribute
+	if cfg.Things {
+		o.TenantOf = withoutSDK(o.TenantOf)
+	}
 	o.Order = 1 + slices.IndexFunc(cfg.Listeners, func(other config.Listener) bool {
 		return other.Name() == o.Name
 	})

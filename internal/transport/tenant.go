@@ -32,10 +32,10 @@ func tenantName(s config.TenantSource, c *broker.Client) (name string, proven bo
 			name, c.Username, c.HasUsername = c.Username[i+len(s.Value):], c.Username[:i], i > 0
 		}
 		return name, t != nil && t.Username != ""
-	case t == nil:
+	case t == nil, s.Kind == config.TenantByHost && t.Offer == nil:
 		return "", false
 	case s.Kind == config.TenantByHost:
-		name, _, _ = strings.Cut(strings.ToLower(t.ServerName), ".")
+		name, _, _ = strings.Cut(strings.ToLower(t.Offer.ServerName), ".")
 		return name, false
 	case s.Value == "CN":
 		return t.CommonName, true

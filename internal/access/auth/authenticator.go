@@ -40,6 +40,8 @@ type Options struct {
 
 	// Tenants may be nil if no listener has any.
 	Tenants Tenants
+	// Policies is nil without things.
+	Policies Policies
 	// TenantAttributes name a tenant at any listener. Such a login counts only for that tenant.
 	TenantAttributes []string
 	// Gate limits how many hashes of password files are computed at the same time. If it is nil,
@@ -161,7 +163,7 @@ func (a *Authenticator) Valid(c *broker.Client) bool {
 	g := a.use()
 	defer g.users.Done()
 	l := g.listenerOf(c)
-	p, _ := c.Auth.(proof)
+	p := proofOf(c)
 	if !p.fits(l) || c.Tenant != nil && (l.Tenants.Kind == "" || !g.Tenants.Active(c.Tenant)) {
 		return false
 	}
@@ -182,7 +184,7 @@ func (a *Authenticator) Valid(c *broker.Client) bool {
 func (a *Authenticator) Recheck(ctx context.Context, c *broker.Client) (bool, error) {
 	g := a.use()
 	defer g.users.Done()
-	p, _ := c.Auth.(proof)
+	p := proofOf(c)
 	if b, ok := g.listenerOf(c).link(p.backend).(Rechecker); ok {
 		return b.Recheck(ctx, c, p.value)
 	}

@@ -101,7 +101,7 @@ func (l *Listener) needsNone(c *broker.Client) bool {
 		return true
 	}
 	for _, b := range l.Chain {
-		if b.Name() != TransportName {
+		if b.Name() != TransportName && b.Name() != PoliciesName {
 			return false
 		}
 	}
@@ -149,7 +149,9 @@ func (d *Decision) add(backend string, a Answer, err error) bool {
 	if err == nil && a.Verdict == Allow && !a.Expires.IsZero() && !time.Now().Before(a.Expires) {
 		a = Denied("expired")
 	}
-	d.Said = append(d.Said, Said{backend, a, err})
+	if backend != PoliciesName || a.Reason != "" || err != nil { // or the client has no certificate
+		d.Said = append(d.Said, Said{backend, a, err})
+	}
 	switch {
 	case err != nil:
 		d.Code = reasonOf(err)
@@ -168,7 +170,8 @@ func (d *Decision) add(backend string, a Answer, err error) bool {
 // have the same name or none: limits and client identifiers may depend on the name in CONNECT.
 func (d *Decision) settle(c *broker.Client) {
 	a := &d.answer
-	if name := a.Username; name != "" && c.HasUsername && c.Username != "" && c.Username != name {
+	if name := a.Username; name != "" && c.HasUsername && c.Username != "" && c.Username != name &&
+		d.proof.backend != PoliciesName { // AWS IoT ignores the username
 		d.Allowed, d.Code = false, mqtt.NotAuthorized
 		d.Said = append(d.Said,
 			Said{chainName, Denied("the user name is not the one that was proved"), nil})
@@ -257,6 +260,9 @@ func (g *generation) judge(
 	}
 	if d.Allowed {
 		g.fetchACL(ctx, c, d)
+	}
+	if d.Allowed && g.Policies != nil {
+		g.govern(ctx, c, d)
 	}
 	if d.Took = time.Since(start); !d.Allowed && c.Tenant != nil {
 		d.who = fmt.Sprintf("as %.200q: ", Qualified(c, c.Username))

@@ -190,13 +190,13 @@ func (p *permissions) ask(ctx context.Context, q broker.Access) (says acl.Say, e
 
 // HasFetchedACL reports whether a client has permissions from a Source.
 func HasFetchedACL(c *broker.Client) bool {
-	p, _ := c.Auth.(proof)
+	p := proofOf(c)
 	return p.permissions != nil
 }
 
 // RefreshACL fetches the permissions of such a client again. After an error it keeps the old ones.
 func RefreshACL(ctx context.Context, c *broker.Client) (changed bool, err error) {
-	p := c.Auth.(proof).permissions
+	p := proofOf(c).permissions
 	g := p.by.use()
 	defer g.users.Done()
 	l := g.listener(c.Listener)
@@ -218,7 +218,7 @@ func RefreshACL(ctx context.Context, c *broker.Client) (changed bool, err error)
 // connected one. The topic has no mount point.
 func (a *Authenticator) Suppose(ctx context.Context, q broker.Access) error {
 	c, d := q.Client, &Decision{Allowed: true}
-	d.proof, _ = c.Auth.(proof)
+	d.proof = proofOf(c)
 	if d.proof.permissions != nil && (q.Action == broker.ActionReceive || d.proof.Knows(q)) {
 		return nil
 	}

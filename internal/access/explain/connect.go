@@ -70,7 +70,7 @@ func forbidden(option string, limit any, format string, args ...any) error {
 func mayConnect(
 	cfg *config.Config, l *config.Listener, by *access.Access, c *broker.Client,
 ) error {
-	if l.Protocol == config.HTTPAPI || l.Protocol == config.AdminAPI {
+	if l.Protocol >= config.HTTPAPI {
 		return nil // its clients do not connect, but send requests
 	}
 	if err := identity(cfg, l, c); err != nil {

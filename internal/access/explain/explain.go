@@ -68,6 +68,8 @@ type Answer struct {
 	// Files are the decisions of acl_file, rules_file and dynamic security, as far as the listener
 	// uses them. All of them must allow the request.
 	Files []acl.Explanation `json:"files,omitempty"`
+	// Policy names the statement that decides, with things. It must allow the request, too.
+	Policy string `json:"policy,omitempty"`
 	// Limits are those of the client, with their places. Allow does not depend on their use.
 	Limits []string `json:"limits,omitempty"`
 }
@@ -143,6 +145,15 @@ func WithRules(
 		}
 	}
 	answer.judge(rules, a)
+	if by.Policies != nil {
+		allow, why, err := by.Policies.Explain(context.Background(), a)
+		if err != nil {
+			return nil, err
+		}
+		answer.Allow, answer.Policy = answer.Allow && allow, why
+	} else if cfg.Things {
+		return nil, errors.New("things have policies in the store, so only a running broker can tell")
+	}
 	for _, limit := range rules.LimitsOf(a.Client) {
 		answer.Limits = append(answer.Limits, limit.String())
 	}

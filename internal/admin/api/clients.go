@@ -155,7 +155,7 @@ type Transport struct {
 	Names       []string `json:"names,omitempty" doc:"the alternative names of the certificate"`
 	Fingerprint string   `json:"fingerprint,omitempty" doc:"of the certificate, SHA-256"`
 	PSKIdentity string   `json:"psk_identity,omitempty" doc:"of the pre-shared key"`
-	ServerName  string   `json:"server_name,omitempty" doc:"that the client has asked for by TLS (SNI)"`
+	Offer *broker.Offer `json:"-"`
 	Forwarded   bool     `json:"forwarded,omitempty" doc:"the address was reported by a proxy, or is that of a proxy"`
 	Username    string   `json:"username,omitempty" doc:"the username from the certificate or the key"`
 }

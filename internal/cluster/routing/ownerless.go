@@ -147,7 +147,7 @@ func (n *Node) spares(shard byte, f *flight) bool {
 	wants := func(m *store.Message) (found bool) {
 		n.match([]byte(m.Topic), func(to *place) { found = found || to == &n.shards[shard].place },
 			func(*topic.Group[*place]) {})
-		return found
+		return found || n.b.IsRequest(m.Topic, shard)
 	}
 	return !wants(p.Message) && !slices.ContainsFunc(f.more, wants)
 }

@@ -40,6 +40,9 @@ const (
 
 	UsageTable = "tenant/usage"
 	Usage      = Version(1)
+
+	ThingTables = "things/" // begins their names
+	Things      = Version(1)
 )
 
 // Tables returns a check for the values of each table that a start reads. With them a store is

@@ -77,6 +77,8 @@ func (l *loader) load(o *Options, acme *acmeManager) (*state, error) {
 	}
 	if v != nil {
 		v.demand(config)
+	} else if o.AskCertificate {
+		config.ClientAuth = tls.RequestClientCert
 	}
 	st.withoutALPN = config.Clone()
 	st.withoutALPN.NextProtos = nil

@@ -45,6 +45,7 @@ type Conn struct {
 	out output
 
 	forwarded bool // see Forwarded
+	signature *string
 
 	mu       sync.Mutex // guards the following fields; held only for a moment
 	closing  bool       // the last frame in answers is a close frame, or one was written
@@ -56,6 +57,14 @@ func newConn(inner net.Conn, maxFrame int64) *Conn {
 	c := &Conn{inner: inner, in: decoder{max: maxFrame}}
 	c.layer, _ = inner.(layered)
 	return c
+}
+
+// Signature returns the sigv4.Signature of the request as JSON, or "": see Options.Signatures.
+func (c *Conn) Signature() string {
+	if c.signature == nil {
+		return ""
+	}
+	return *c.signature
 }
 
 // NetConn returns the underlying connection, for example to ask it about TLS. Reading from it,

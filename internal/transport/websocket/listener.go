@@ -23,6 +23,8 @@ const (
 
 // Options configures a [Listener]. The zero value is valid.
 type Options struct {
+	// Signatures keeps the signature of a request that has one in its query (SigV4).
+	Signatures bool
 	// Origins are the allowed values of the Origin header (websockets_origin), compared exactly. If
 	// it is empty, any value is allowed, and no value. Otherwise a connection whose request has
 	// another Origin or none is closed without an answer.

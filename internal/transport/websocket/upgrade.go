@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/sha1"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/transport/httpfiles"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -184,6 +186,11 @@ func (l *Listener) newConn(hc *httpConn, remote net.Addr) *Conn {
 
 // handOver answers the request, and waits until Accept has returned c.
 func (l *Listener) handOver(c *Conn, r *http.Request, protocol string, buffered *bufio.Reader) {
+	if l.o.Signatures && strings.Contains(r.URL.RawQuery, "X-Amz-") {
+		s, _ := sigv4.Read(r, nil) // a malformed one becomes null, which the login refuses
+		text, _ := json.Marshal(s) // it has only texts and a time of four digits
+		c.signature = new(string(text))
+	}
 	if err := c.answer(r, protocol, buffered, l.o.HandshakeTimeout); err != nil {
 		l.refused(c.RemoteAddr(), fmt.Errorf("upgrade: %w", err))
 		return

@@ -1,0 +1,134 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// A Service has one stored mailbox for each shard, and gets requests by their topics, without a
+// subscription. A request is stored in one mailbox before it is acknowledged, also at QoS 0, and
+// goes to subscribers as usual. So a [Consumer] of that mailbox can keep its state in the same
+// shard, and change it in a [Unit].
+//
+// Open each mailbox with Stored and Refuse, in [Broker.RunOnOne]. All brokers of a cluster need the
+// same Services. There a request waits until its mailbox has been opened once. Without a cluster it
+// is dropped before that.
+type Service struct {
+	shardOf   func(topic []byte) (byte, bool)
+	mailboxes [store.Shards]string
+}
+
+// NewService returns a Service for [Options.Services]. shardOf is asked about the topics that begin
+// with $, and must be fast.
+func NewService(name string, shardOf func(topic []byte) (shard byte, isRequest bool)) *Service {
+	s := &Service{shardOf: shardOf}
+	for i := range s.mailboxes {
+		s.mailboxes[i] = store.KeyIn(byte(i), "$service/"+name+"/")
+	}
+	return s
+}
+
+// Mailbox returns MailboxOptions.ID for a shard.
+func (s *Service) Mailbox(shard byte) string { return s.mailboxes[shard] }
+
+// request returns the mailbox that a message to a topic is for, or "".
+func (o *Options) request(topic []byte) (mailbox string, shard byte) {
+	if topic[0] == '$' {
+		for _, s := range o.Services {
+			if shard, ok := s.shardOf(topic); ok {
+				return s.mailboxes[shard], shard
+			}
+		}
+	}
+	return "", 0
+}
+
+// IsRequest reports whether a message to a topic is for the mailbox of a [Service] in a shard.
+func (b *Broker) IsRequest(topic string, shard byte) bool {
+	id, in := b.options.Load().request([]byte(topic))
+	return id != "" && in == shard
+}
+
+// serve passes bt.message to its Service, and reports whether it has one.
+func (b *Broker) serve(bt *batch) bool {
+	m := &bt.message
+	id, shard := bt.o.request(m.topic)
+	switch {
+	case id == "" || bt.arrival != nil && !bt.arrival.Shards.Has(shard):
+		return false
+	case bt.parcel != nil && !m.unstored:
+		bt.parcel.Shards.Add(shard)
+		return true
+	}
+	switch sub := b.registry.find(id); {
+	case m.unstored:
+		loseFrom(b, id, DropStoreFull, m.topic, m.clientID)
+	case sub == nil || sub.ref() == 0 || m.qos == 0 && b.isRefusing(id):
+		loseFrom(b, id, DropQueueFull, m.topic, m.clientID)
+	default:
+		bt.enqueue(sub, store.Delivery{Message: bt.kept(), QoS: 1}, ownLimit)
+	}
+	return true
+}
+
+// isRefusing reports whether this broker has a mailbox that is full and refuses messages.
+func (b *Broker) isRefusing(id string) bool {
+	sub := b.registry.find(id)
+	if sub == nil {
+		return false
+	}
+	box := sub.mailbox.Load()
+	return box != nil && box.full.Load()
+}
+
+// postponeRequests moves the shards of an Arrival to missing whose mailbox does not exist yet.
+func (b *Broker) postponeRequests(o *Options, a *Arrival, missing *store.ShardSet) {
+	for _, m := range slices.Concat([]*store.Message{a.Message}, a.more()) {
+		id, shard := o.request([]byte(m.Topic))
+		if id == "" || m.QoS == 0 || !a.Shards.Has(shard) {
+			continue
+		}
+		if sub := b.registry.find(id); sub == nil || sub.ref() == 0 {
+			a.Shards.Remove(shard)
+			missing.Add(shard)
+		}
+	}
+}
+
+// Answer sends a message at QoS 0 to one connection of this broker, which needs no subscription.
+// The topic has the mount point. The Authorizer decides, but no other hook and no trace gets the
+// payload, so it may be a secret. Answer reports whether it has sent the message.
+func (b *Broker) Answer(to *Client, topic string, payload []byte) bool {
+	c := b.connOfClient(to)
+	if c == nil {
+		return false
+	}
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	p := mqtt.Publish{Topic: c.unmount([]byte(topic)), Payload: payload}
+	c.Lock()
+	defer c.Unlock()
+	cause := DropUnauthorized
+	switch {
+	case c.phase != session.Live:
+		return false
+	case !c.mayReceive(bt, []byte(topic), len(payload), new(store.Delivery)):
+	case p.Size(c.version) > int(c.maxPacket):
+		cause = DropTooLarge
+	case c.Load() >= bt.maxBuffered():
+		cause = DropBufferFull
+	default:
+		out := c.Output()
+		out.End(p.Append(out.Begin(p.Size(c.version)), c.version))
+		bt.touch(c, mqtt.PUBLISH, p.Size(c.version))
+		c.countSent(bt, 0, len(payload))
+		p.Payload = nil
+		c.reportSent(&p)
+		return true
+	}
+	drop(b, c.sub, cause, topic, "")
+	return false
+}

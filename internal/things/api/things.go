@@ -1,0 +1,216 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/things/fleet"
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/registry"
+	"github.com/uniomq/unio/internal/things/search"
+	"github.com/uniomq/unio/internal/things/shadow"
+)
+
+// Thing is a thing in a list.
+type Thing struct {
+	Name       string            `json:"name"`
+	Type       string            `json:"type,omitempty"`
+	Groups     []string          `json:"groups,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	Connected  bool              `json:"connected" doc:"a client with its name as the client id is"`
+	Since      time.Time         `json:"since,omitzero" doc:"of the connection"`
+	HasDelta   bool              `json:"has_delta,omitempty" doc:"its classic shadow has one"`
+}
+
+func thingOf(t *fleet.Found) Thing {
+	return Thing{
+		t.Name, t.Type, t.Groups, t.Attributes, t.Since != 0, date(t.Since),
+		t.Shadow["hasDelta"] == true,
+	}
+}
+
+// ThingPage is a part of the things, in the order of their names. A search may return a page without
+// items that is not the last.
+type ThingPage struct {
+	Items []Thing `json:"items" nullable:"false"`
+	Next  string  `json:"next,omitempty" doc:"the parameter after for the next page"`
+}
+
+// ThingDetails is all that is known of a thing, but for the contents of its shadows.
+type ThingDetails struct {
+	Thing
+	Registered bool             `json:"registered" doc:"false: it has only shadows"`
+	Version    int64            `json:"version,omitempty"`
+	Shadows    []string         `json:"shadows" nullable:"false" doc:"their names; the classic one has the empty name"`
+	Principals []ThingPrincipal `json:"principals" nullable:"false" doc:"empty without the scope access:read"`
+	Policies   []ThingPolicy    `json:"policies" nullable:"false" doc:"of its principals and groups; empty without the scope access:read"`
+	Jobs       []JobExecution   `json:"jobs" nullable:"false"`
+}
+
+// ThingPrincipal is a certificate, an access key or a user that is attached to a thing.
+type ThingPrincipal struct {
+	ID       string    `json:"id" doc:"cert/ID, key/ID or user/NAME"`
+	Status   string    `json:"status" enum:"ACTIVE,INACTIVE,REVOKED,PENDING_ACTIVATION"`
+	Subject  string    `json:"subject,omitempty"`
+	Expires  time.Time `json:"expires,omitzero"`
+	Policies []string  `json:"policies,omitempty"`
+}
+
+// ThingPolicy is the default version of a policy.
+type ThingPolicy struct {
+	Name     string `json:"name"`
+	Document string `json:"document"`
+}
+
+type thingQuery struct {
+	Within
+	Paging
+	Query string `query:"query" maxLength:"1000" doc:"as in AWS IoT's fleet indexing, or a part of the name; fields of shadows need the scope payloads:read"`
+}
+
+// NamedThing are the parameters of an operation about one thing.
+type NamedThing struct {
+	Within
+	Name string `path:"name" maxLength:"128"`
+}
+
+type newThing struct {
+	Within
+	Body struct {
+		Name       string            `json:"name"`
+		Type       string            `json:"type,omitempty"`
+		Attributes map[string]string `json:"attributes,omitempty"`
+	}
+}
+
+// NamedShadow are the parameters of an operation about one shadow.
+type NamedShadow struct {
+	NamedThing
+	Shadow string `query:"shadow" maxLength:"64" doc:"the name; empty for the classic shadow"`
+}
+
+type shadowUpdate struct {
+	NamedShadow
+	Body json.RawMessage `doc:"as for the topic shadow/update"`
+}
+
+func (s *Sources) mountThings(a *admin.API) {
+	const all, one = "/things", "/things/{name}"
+	add(a, s, accounts.ReadClients, describe(http.MethodGet, all, "list-things",
+		"List or search the things"), s.list)
+	add(a, s, accounts.WriteAccess, describe(http.MethodPost, all, "create-thing",
+		"Register a thing"), s.create)
+	add(a, s, accounts.ReadClients, describe(http.MethodGet, one, "get-thing",
+		"Get a thing with its certificates, policies and jobs"), s.get)
+	add(a, s, accounts.WriteAccess, describe(http.MethodDelete, one, "delete-thing",
+		"Delete a thing without certificates. Its shadows stay"), s.delete)
+	add(a, s, accounts.ReadPayloads, describe(http.MethodGet, one+"/shadow", "get-shadow",
+		"Get a shadow"), func(c iot.Call, in *NamedShadow) (*response[json.RawMessage], error) {
+		return s.onShadow(c, in, shadow.Get, nil)
+	})
+	add(a, s, accounts.Publish, describe(http.MethodPost, one+"/shadow", "update-shadow",
+		"Update a shadow"), func(c iot.Call, in *shadowUpdate) (*response[json.RawMessage], error) {
+		return s.onShadow(c, &in.NamedShadow, shadow.Update, in.Body)
+	})
+	add(a, s, accounts.Publish, describe(http.MethodDelete, one+"/shadow", "delete-shadow",
+		"Delete a shadow"), func(c iot.Call, in *NamedShadow) (*response[json.RawMessage], error) {
+		return s.onShadow(c, in, shadow.Delete, nil)
+	})
+}
+
+func (s *Sources) onShadow(
+	c iot.Call, in *NamedShadow, operation string, payload []byte,
+) (*response[json.RawMessage], error) {
+	admin.Note(c, slog.String("thing", in.Name), slog.String("shadow", in.Shadow))
+	text, err := s.Shadows.Do(c,
+		shadow.Request{Thing: in.Name, Name: in.Shadow, Operation: operation, Payload: payload})
+	return &response[json.RawMessage]{text}, err
+}
+
+func (s *Sources) list(c iot.Call, in *thingQuery) (*response[ThingPage], error) {
+	q, err := search.Parse(cmp.Or(in.Query, "*"))
+	if err != nil {
+		return nil, err
+	}
+	if q.Shadow && !admin.CallerOf(c).May(accounts.ReadPayloads) {
+		return nil, iot.Forbidden.Errorf("a search in shadows requires the scope %s",
+			accounts.ReadPayloads)
+	}
+	all, next, err := s.Fleet.Search(c, q, in.page())
+	return &response[ThingPage]{ThingPage{iot.Map(all, thingOf), next}}, err
+}
+
+func (s *Sources) create(c iot.Call, in *newThing) (*struct{}, error) {
+	b := &in.Body
+	admin.Note(c, slog.String("thing", b.Name))
+	_, err := s.Registry.CreateThing(c, &registry.NewThing{
+		ThingName: registry.ThingName{Name: b.Name}, Type: b.Type,
+		Attributes: &registry.AttributePayload{Attributes: b.Attributes},
+	})
+	return nil, err
+}
+
+func (s *Sources) delete(c iot.Call, in *NamedThing) (*struct{}, error) {
+	admin.Note(c, slog.String("thing", in.Name))
+	_, err := registry.Things.Need(s.Shards, c, "thing", in.Name)
+	if err == nil {
+		_, err = s.Registry.DeleteThing(c,
+			&registry.ThingVersion{ThingName: registry.ThingName{Name: in.Name}})
+	}
+	return nil, err
+}
+
+func (s *Sources) get(c iot.Call, in *NamedThing) (*response[ThingDetails], error) {
+	if !iot.ThingName.Valid(in.Name) {
+		return nil, iot.Missing("thing", in.Name)
+	}
+	t, err := s.Fleet.Get(c, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	named, err := s.Shadows.Names(c, in.Name)
+	d := ThingDetails{
+		Thing: thingOf(t), Registered: t.ID != "", Version: t.Revision, Shadows: []string{},
+		Principals: []ThingPrincipal{}, Policies: []ThingPolicy{},
+	}
+	if t.Shadow != nil {
+		d.Shadows = []string{""}
+	}
+	if d.Shadows = append(d.Shadows, named...); err != nil || !d.Registered && len(d.Shadows) == 0 {
+		return nil, cmp.Or(err, iot.Missing("thing", in.Name))
+	}
+	if d.Jobs, err = s.jobsOf(c, in.Name); err == nil && admin.CallerOf(c).May(accounts.ReadAccess) {
+		err = s.addRights(c, t.Thing, &d)
+	}
+	return &response[ThingDetails]{d}, err
+}
+
+func (s *Sources) addRights(c iot.Call, t *registry.Thing, d *ThingDetails) error {
+	principals, err := registry.Principals.ReadAll(s.Shards, c, t.Principals...)
+	var attached []string
+	for i, p := range principals {
+		if p == nil {
+			continue
+		}
+		one := ThingPrincipal{ID: t.Principals[i], Status: p.Status, Policies: p.Policies}
+		if cert, err := registry.ParseCertificate(p.PEM); err == nil {
+			one.Subject, one.Expires = cert.Subject.String(), cert.NotAfter
+		}
+		d.Principals, attached = append(d.Principals, one), append(attached, p.Policies...)
+	}
+	groups, failed := s.Registry.WithAncestors(c, t.Groups)
+	for _, name := range registry.PoliciesOf(attached, groups) {
+		p, err := s.Registry.GetPolicy(c, &registry.VersionID{PolicyName: registry.PolicyName{Name: name}})
+		if document, ok := p["policyDocument"].(string); ok {
+			d.Policies = append(d.Policies, ThingPolicy{name, document})
+		} else if !iot.Is(err, iot.NotFound) {
+			return err
+		}
+	}
+	return cmp.Or(err, failed)
+}

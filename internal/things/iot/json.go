@@ -1,0 +1,34 @@
+package iot
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Decode reads JSON, and refuses members that to does not have.
+func Decode(text []byte, to any) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(to); err != nil {
+		return InvalidRequest.Errorf("%s", Mistake(err))
+	}
+	if !json.Valid(text) {
+		return InvalidRequest.Errorf("expected nothing after the JSON")
+	}
+	return nil
+}
+
+// Mistake describes an error of package json without the names of Go.
+func Mistake(err error) string {
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Sprintf("%.100s: a %.40s does not fit here",
+			"JSON "+e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)
+	}
+	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+		return fmt.Sprintf("Unio does not support %.100s: leave it out", name)
+	}
+	return fmt.Sprintf("expected JSON: %.200s", strings.TrimPrefix(err.Error(), "json: "))
+}

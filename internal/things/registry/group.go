@@ -1,0 +1,242 @@
+package registry
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/shard"
+)
+
+const (
+	maxDepth    = 7
+	groupPrefix = "thinggroup/"
+)
+
+// Group is the record of a thing group.
+type Group struct {
+	ID          string            `json:"id"`
+	Revision    int64             `json:"revision"`
+	Created     int64             `json:"created"`
+	Parents     []string          `json:"parents,omitempty"` // the root first
+	Description string            `json:"description,omitempty"`
+	Attributes  map[string]string `json:"attributes"`
+	Policies    []string          `json:"policies,omitempty"`
+}
+
+// GroupName is the input of the operations that need only the name of a group.
+type GroupName struct {
+	Name string `json:"thingGroupName"`
+}
+
+// GroupProperties describe a group.
+type GroupProperties struct {
+	Description string            `json:"thingGroupDescription,omitempty"`
+	Attributes  *AttributePayload `json:"attributePayload,omitempty"`
+}
+
+// NewGroup is the input of CreateThingGroup.
+type NewGroup struct {
+	GroupName
+	Parent     string          `json:"parentGroupName"`
+	Properties GroupProperties `json:"thingGroupProperties"`
+}
+
+// GroupVersion is the input of DeleteThingGroup.
+type GroupVersion struct {
+	GroupName
+	Expected *int64 `json:"expectedVersion"`
+}
+
+// GroupChange is the input of UpdateThingGroup.
+type GroupChange struct {
+	GroupVersion
+	Properties GroupProperties `json:"thingGroupProperties"`
+}
+
+type groupOps struct {
+	createGroup *shard.Op[*Group, *Group]
+	updateGroup *shard.Op[*GroupChange, int64]
+	deleteGroup shard.Change[struct{}]
+	join        *shard.Op[link, *Thing]
+}
+
+func (r *Registry) addGroups() {
+	r.createGroup = shard.NewOp(r.s, "create-group", func(tx *shard.Tx, in *Group) (*Group, error) {
+		in.ID, in.Revision, in.Created = NewID(), 1, tx.Now.Unix()
+		g := cmp.Or(Groups.Get(tx), in)
+		if g.Description != in.Description || !slices.Equal(g.Parents, in.Parents) ||
+			!maps.Equal(g.Attributes, in.Attributes) {
+			return nil, iot.Exists.Errorf("the group %s exists with other properties", tx.Key)
+		}
+		Groups.Put(tx, g)
+		return g, nil
+	})
+	r.updateGroup = shard.NewOp(r.s, "update-group", updateGroup)
+	r.deleteGroup = shard.NewChange(r.s, "delete-group", func(tx *shard.Tx, _ struct{}) error {
+		Groups.Put(tx, nil)
+		return nil
+	})
+	r.join = shard.NewOp(r.s, "join", join)
+}
+
+func updateGroup(tx *shard.Tx, in *GroupChange) (version int64, err error) {
+	g := Groups.Get(tx)
+	if g == nil {
+		return 0, iot.Missing("group", tx.Key)
+	}
+	g.Attributes, err = in.Properties.Attributes.apply(g.Attributes)
+	err = cmp.Or(err, iot.CheckVersion(in.Expected, g.Revision))
+	g.Description, g.Revision = cmp.Or(in.Properties.Description, g.Description), g.Revision+1
+	Groups.Put(tx, g)
+	return g.Revision, err
+}
+
+// CreateThingGroup succeeds if the group exists as requested.
+func (r *Registry) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error) {
+	attributes, err := in.Properties.Attributes.apply(nil)
+	if err = cmp.Or(iot.GroupName.Check(in.Name), err); err != nil {
+		return nil, err
+	}
+	g := &Group{Description: in.Properties.Description, Attributes: attributes}
+	if in.Parent != "" {
+		parent, err := Groups.Need(r.s, c, "group", in.Parent)
+		if err != nil {
+			return nil, err
+		}
+		if g.Parents = append(parent.Parents, in.Parent); len(g.Parents) >= maxDepth {
+			return nil, iot.InvalidRequest.Errorf("expected at most %d levels of groups", maxDepth)
+		}
+	}
+	if g, err = r.createGroup.Do(c, in.Name, g); err != nil {
+		return nil, err
+	}
+	return g.describe(in.Name), nil
+}
+
+func nameAndARN(group string) iot.Object {
+	return iot.Object{"groupName": group, "groupArn": iot.ARN(groupPrefix + group)}
+}
+
+func (g *Group) parent() string {
+	if len(g.Parents) == 0 {
+		return ""
+	}
+	return g.Parents[len(g.Parents)-1]
+}
+
+func (g *Group) describe(name string) iot.Object {
+	properties := GroupProperties{g.Description, &AttributePayload{Attributes: g.Attributes}}
+	return iot.Object{
+		"thingGroupName": name, "thingGroupId": g.ID, "thingGroupArn": iot.ARN(groupPrefix + name),
+		"version": g.Revision, "thingGroupProperties": properties,
+		"thingGroupMetadata": iot.Object{
+			"creationDate": g.Created, "rootToParentThingGroups": iot.Map(g.Parents, nameAndARN),
+		}.With("parentGroupName", g.parent()),
+	}
+}
+
+// DescribeThingGroup returns a group.
+func (r *Registry) DescribeThingGroup(c iot.Call, in *GroupName) (iot.Object, error) {
+	g, err := Groups.Need(r.s, c, "group", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	return g.describe(in.Name), nil
+}
+
+// UpdateThingGroup changes the description and the attributes.
+func (r *Registry) UpdateThingGroup(c iot.Call, in *GroupChange) (iot.Object, error) {
+	version, err := r.updateGroup.Do(c, in.Name, in)
+	return iot.Object{"version": version}, err
+}
+
+// DeleteThingGroup removes the members of a group without children and policies, and then the
+// group.
+func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, error) {
+	g, err := Groups.Read(r.s, c, in.Name)
+	if g == nil {
+		return nil, err
+	}
+	family, err := r.WithDescendants(c, in.Name)
+	switch err = cmp.Or(err, iot.CheckVersion(in.Expected, g.Revision)); {
+	case err != nil:
+		return nil, err
+	case len(family) > 1:
+		return nil, iot.InvalidRequest.Errorf("the group has the child %s", family[1])
+	case len(g.Policies) > 0:
+		return nil, iot.InvalidRequest.Errorf("the group has the policy %s: detach it first",
+			g.Policies[0])
+	}
+	if err := Members.Of(in.Name).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
+		_, err := r.join.DoAll(c, shard.Keys(page), link{Name: in.Name})
+		for i := 0; i < len(page) && err == nil; i++ {
+			err = r.Regrouped(c, page[i].Key)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	if err := r.deleteGroup.Do(c, in.Name, struct{}{}); err != nil {
+		return nil, err
+	}
+	return nil, r.Changed(c, groupPrefix+in.Name)
+}
+
+// WithDescendants returns a group, and then all that are below it.
+func (r *Registry) WithDescendants(c iot.Call, name string) ([]string, error) {
+	if _, err := Groups.Need(r.s, c, "group", name); err != nil {
+		return nil, err
+	}
+	all := []string{name}
+	err := Groups.Each(r.s, c, "", func(page []shard.Entry[Group]) error {
+		for _, e := range page {
+			if slices.Contains(e.Record.Parents, name) {
+				all = append(all, e.Key)
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+// WithAncestors returns the groups that exist, and all that are above them, by name.
+func (r *Registry) WithAncestors(c iot.Call, names []string) (map[string]*Group, error) {
+	all := make(map[string]*Group)
+	for range 2 {
+		groups, err := Groups.ReadAll(r.s, c, names...)
+		if err != nil {
+			return nil, err
+		}
+		var parents []string
+		for i, g := range groups {
+			if g != nil {
+				all[names[i]], parents = g, append(parents, g.Parents...)
+			}
+		}
+		names = parents
+	}
+	return all, nil
+}
+
+// GroupQuery is the input of ListThingGroups.
+type GroupQuery struct {
+	iot.Page
+	Parent    string `json:"parentGroup"`
+	Prefix    string `json:"namePrefixFilter"`
+	Recursive *bool  `json:"recursive"`
+}
+
+// ListThingGroups returns groups in the order of their names.
+func (r *Registry) ListThingGroups(c iot.Call, in *GroupQuery) (iot.Object, error) {
+	recursive := *cmp.Or(in.Recursive, new(true))
+	return list(r, c, Groups, in.Prefix, in.Page, "thingGroups", "nextToken",
+		func(name string, g *Group) any {
+			if g.parent() == in.Parent ||
+				recursive && (in.Parent == "" || slices.Contains(g.Parents, in.Parent)) {
+				return nameAndARN(name)
+			}
+			return nil
+		})
+}

@@ -1,0 +1,106 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/shard"
+)
+
+// Member says since when a thing is in a group, or a policy has a target.
+type Member struct {
+	Since int64 `json:"since"` // milliseconds since 1970
+}
+
+// Membership is the input of AddThingToThingGroup and RemoveThingFromThingGroup.
+type Membership struct {
+	Thing string `json:"thingName"`
+	Group string `json:"thingGroupName"`
+}
+
+// join returns nil if a thing that does not exist leaves.
+func join(tx *shard.Tx, l link) (*Thing, error) {
+	t, members := Things.Get(tx), Members.Of(l.Name)
+	switch {
+	case t == nil && l.Add:
+		return nil, iot.Missing("thing", tx.Key)
+	case t == nil:
+		return nil, nil
+	case l.Add:
+		members.Put(tx, cmp.Or(members.Get(tx), &Member{tx.Now.UnixMilli()}))
+	default:
+		members.Put(tx, nil)
+	}
+	err := l.apply(&t.Groups, maxGroups, "groups of a thing")
+	Things.Put(tx, t)
+	return t, err
+}
+
+// AddThingToThingGroup succeeds if the thing is a member already.
+func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
+	if _, err := Groups.Need(r.s, c, "group", in.Group); err != nil {
+		return nil, err
+	}
+	return nil, r.regroup(c, in, true)
+}
+
+// RemoveThingFromThingGroup succeeds if the thing is no member.
+func (r *Registry) RemoveThingFromThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
+	return nil, r.regroup(c, in, false)
+}
+
+func (r *Registry) regroup(c iot.Call, in *Membership, add bool) error {
+	if err := cmp.Or(iot.ThingName.Check(in.Thing), iot.GroupName.Check(in.Group)); err != nil {
+		return err
+	}
+	t, err := r.join.Do(c, in.Thing, link{in.Group, add})
+	if t == nil {
+		return cmp.Or(err, iot.Missing("thing", in.Thing))
+	}
+	if len(t.Principals) > 0 {
+		err = r.Changed(c, "thing/"+in.Thing)
+	}
+	return cmp.Or(err, r.Regrouped(c, in.Thing))
+}
+
+// MemberQuery is the input of ListThingsInThingGroup.
+type MemberQuery struct {
+	iot.Page
+	GroupName
+	Recursive bool `json:"recursive"`
+}
+
+// ListThingsInThingGroup returns the names of members, in order.
+func (r *Registry) ListThingsInThingGroup(c iot.Call, in *MemberQuery) (iot.Object, error) {
+	family, err := r.WithDescendants(c, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	if !in.Recursive || len(family) == 1 {
+		return list(r, c, Members.Of(in.Name), "", in.Page, "things", "nextToken",
+			func(name string, _ *Member) any { return name })
+	}
+	return list(r, c, Things, "", in.Page, "things", "nextToken", func(name string, t *Thing) any {
+		if slices.ContainsFunc(t.Groups, func(g string) bool { return slices.Contains(family, g) }) {
+			return name
+		}
+		return nil
+	})
+}
+
+// ThingPage is the input of the lists about one thing.
+type ThingPage struct {
+	iot.Page
+	ThingName
+}
+
+// ListThingGroupsForThing returns the groups of which a thing is a direct member.
+func (r *Registry) ListThingGroupsForThing(c iot.Call, in *ThingPage) (iot.Object, error) {
+	t, err := Things.Need(r.s, c, "thing", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	page, next := Slice(t.Groups, in.Page)
+	return iot.Object{"thingGroups": iot.Map(page, nameAndARN)}.With("nextToken", next), nil
+}

@@ -1,0 +1,214 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/policy"
+	"github.com/uniomq/unio/internal/things/shard"
+)
+
+const maxVersions = 5
+
+type storedPolicy struct {
+	Versions []policyVersion `json:"versions"`
+	Default  string          `json:"default"`
+	Last     int             `json:"last"` // the id of the newest version, which may be deleted
+}
+
+type policyVersion struct {
+	ID       string `json:"id"`
+	Document string `json:"document"`
+	Created  int64  `json:"created"`
+}
+
+// PolicyName is the input of the operations that need only the name of a policy.
+type PolicyName struct {
+	Name string `json:"policyName"`
+}
+
+// NewPolicy is the input of CreatePolicy and CreatePolicyVersion.
+type NewPolicy struct {
+	PolicyName
+	Document  string `json:"policyDocument"`
+	AsDefault bool   `json:"setAsDefault"`
+}
+
+// VersionID is the input of the operations about one version.
+type VersionID struct {
+	PolicyName
+	ID string `json:"policyVersionId"`
+}
+
+type policyOps struct {
+	createPolicy, addVersion  *shard.Op[*NewPolicy, *storedPolicy]
+	setDefault, deleteVersion shard.Change[string]
+	deletePolicy              shard.Change[struct{}]
+	linkTarget                shard.Change[link]
+	linkPolicy                *shard.Op[link, bool]
+}
+
+func (r *Registry) addPolicies() {
+	r.createPolicy = shard.NewOp(r.s, "create-policy",
+		func(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
+			if policies.Get(tx) != nil {
+				return nil, iot.Exists.Errorf("the policy %s exists", tx.Key)
+			}
+			policies.Put(tx, &storedPolicy{Default: "1"})
+			return addVersion(tx, in)
+		})
+	r.addVersion = shard.NewOp(r.s, "add-version", addVersion)
+	r.setDefault = shard.NewChange(r.s, "set-default", func(tx *shard.Tx, id string) error {
+		return changeVersion(tx, id, func(p *storedPolicy, _ int) { p.Default = id })
+	})
+	r.deleteVersion = shard.NewChange(r.s, "delete-version", func(tx *shard.Tx, id string) error {
+		return changeVersion(tx, id, func(p *storedPolicy, i int) {
+			if p.Versions = slices.Delete(p.Versions, i, i+1); id == p.Default {
+				tx.Fail(iot.DeleteConflict.Errorf("the default version cannot be deleted"))
+			}
+		})
+	})
+	r.deletePolicy = shard.NewChange(r.s, "delete-policy", func(tx *shard.Tx, _ struct{}) error {
+		policies.Put(tx, nil)
+		return nil
+	})
+	r.addAttachments()
+}
+
+func addVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
+	p := policies.Get(tx)
+	if p == nil {
+		return nil, iot.Missing("policy", tx.Key)
+	}
+	if len(p.Versions) >= maxVersions {
+		return nil, iot.VersionsExceeded.Errorf("a policy has at most %d versions", maxVersions)
+	}
+	p.Last++
+	v := policyVersion{strconv.Itoa(p.Last), in.Document, tx.Now.Unix()}
+	if p.Versions = append(p.Versions, v); in.AsDefault {
+		p.Default = v.ID
+	}
+	policies.Put(tx, p)
+	return p, nil
+}
+
+func changeVersion(tx *shard.Tx, id string, change func(p *storedPolicy, i int)) error {
+	p := policies.Get(tx)
+	if p == nil || p.index(id) < 0 {
+		return iot.Missing("policy version", tx.Key+"/"+id)
+	}
+	change(p, p.index(id))
+	policies.Put(tx, p)
+	return nil
+}
+
+func (p *storedPolicy) index(id string) int {
+	return slices.IndexFunc(p.Versions, func(v policyVersion) bool { return v.ID == id })
+}
+
+func (p *storedPolicy) document() string { return p.Versions[p.index(p.Default)].Document }
+
+func policyARN(name string) iot.Object {
+	return iot.Object{"policyName": name, "policyArn": iot.ARN("policy/" + name)}
+}
+
+func (p *storedPolicy) describe(name string, i int) iot.Object {
+	v := p.Versions[i]
+	return policyARN(name).With("policyDocument", v.Document).With("policyVersionId", v.ID).
+		With("isDefaultVersion", v.ID == p.Default).With("defaultVersionId", p.Default).
+		With("creationDate", v.Created).With("lastModifiedDate", v.Created)
+}
+
+func (r *Registry) addPolicy(
+	c iot.Call, op *shard.Op[*NewPolicy, *storedPolicy], in *NewPolicy,
+) (iot.Object, error) {
+	_, err := policy.Parse(in.Name, in.Document)
+	if err = cmp.Or(iot.PolicyName.Check(in.Name), err); err != nil {
+		return nil, err
+	}
+	p, err := op.Do(c, in.Name, in)
+	if err != nil {
+		return nil, err
+	}
+	if in.AsDefault {
+		err = r.Changed(c, "policy/"+in.Name)
+	}
+	return p.describe(in.Name, len(p.Versions)-1), err
+}
+
+// CreatePolicy refuses a document with anything that Unio does not evaluate.
+func (r *Registry) CreatePolicy(c iot.Call, in *NewPolicy) (iot.Object, error) {
+	return r.addPolicy(c, r.createPolicy, in)
+}
+
+// CreatePolicyVersion is CreatePolicy for a further version.
+func (r *Registry) CreatePolicyVersion(c iot.Call, in *NewPolicy) (iot.Object, error) {
+	return r.addPolicy(c, r.addVersion, in)
+}
+
+// GetPolicy returns a version, or else the default one.
+func (r *Registry) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
+	p, err := policies.Need(r.s, c, "policy", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	if i := p.index(cmp.Or(in.ID, p.Default)); i >= 0 {
+		return p.describe(in.Name, i), nil
+	}
+	return nil, iot.Missing("policy version", in.Name+"/"+in.ID)
+}
+
+// ListPolicies returns policies in the order of their names.
+func (r *Registry) ListPolicies(c iot.Call, in *iot.Page) (iot.Object, error) {
+	return list(r, c, policies, "", *in, "policies", "nextMarker",
+		func(name string, _ *storedPolicy) any { return policyARN(name) })
+}
+
+// ListPolicyVersions returns the oldest one first.
+func (r *Registry) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, error) {
+	p, err := policies.Need(r.s, c, "policy", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	return iot.Object{"policyVersions": iot.Map(p.Versions, func(v policyVersion) iot.Object {
+		return iot.Object{
+			"versionId": v.ID, "isDefaultVersion": v.ID == p.Default, "createDate": v.Created,
+		}
+	})}, nil
+}
+
+// SetDefaultPolicyVersion applies a version to the connected clients.
+func (r *Registry) SetDefaultPolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
+	if err := r.setDefault.Do(c, in.Name, in.ID); err != nil {
+		return nil, err
+	}
+	return nil, r.Changed(c, "policy/"+in.Name)
+}
+
+// DeletePolicyVersion deletes a version that is not the default.
+func (r *Registry) DeletePolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
+	return nil, r.deleteVersion.Do(c, in.Name, in.ID)
+}
+
+// DeletePolicy deletes a policy that has one version and no targets.
+func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) {
+	p, err := policies.Need(r.s, c, "policy", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	if len(p.Versions) > 1 {
+		return nil, iot.DeleteConflict.Errorf("delete the versions other than the default first")
+	}
+	if err := targets.Of(in.Name).Purge(r.s, c, func(target string, _ *Member) error {
+		attached, err := r.attachedTo(c, target)
+		if slices.Contains(attached, in.Name) {
+			return iot.DeleteConflict.Errorf("the policy is attached to %s", target)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return nil, r.deletePolicy.Do(c, in.Name, struct{}{})
+}

@@ -1,0 +1,238 @@
+// Package shard runs the changes of things on the owners of their shards. See ADR 108.
+//
+// Each shard has one goroutine, which takes MQTT requests from its mailbox and calls of an [Op]. It
+// runs them in turn, and commits their changes, their messages and the end of the requests in one
+// broker.Unit. So all state with one key changes atomically, and needs no lock.
+package shard
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+const (
+	maxBatch   = 64     // requests in one commit
+	maxWaiting = 10_000 // requests in one mailbox; further ones are refused
+	retryTime  = 100 * time.Millisecond
+)
+
+// Service has the goroutines of the shards that this node owns.
+type Service struct {
+	log    *slog.Logger
+	broker *broker.Broker
+	values *sharded.Values
+	ask    *sharded.Question[request, result]
+	ops    map[string]func(*Tx, json.RawMessage) (any, error)
+	timers []*Timer
+	idle   *Op[struct{}, bool]
+
+	calls   []chan *call // by shard
+	faults  sync.Map     // by shard or timer: the last error
+	running sync.WaitGroup
+	stop    context.CancelFunc
+
+	// Requests counts what has been taken from the mailboxes.
+	Requests atomic.Int64
+}
+
+// New returns a Service without operations.
+func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
+	s := &Service{
+		log: log, broker: b, values: v, stop: func() {},
+		ops: make(map[string]func(*Tx, json.RawMessage) (any, error)),
+	}
+	s.ask = sharded.Add(v, "things", func(r request) string { return r.Key }, s.answer)
+	s.idle = NewOp(s, "idle", func(tx *Tx, _ struct{}) (bool, error) { return tx.idle, nil })
+	return s
+}
+
+// A Handler answers a request from a mailbox. It sets the tenant and the key of tx.
+type Handler func(tx *Tx, m *store.Message)
+
+// Start returns when the shards that this node owns take requests, or have failed once.
+func (s *Service) Start(mailboxes *broker.Service, handle Handler) {
+	var ctx context.Context
+	ctx, s.stop = context.WithCancel(context.Background())
+	var opening sync.WaitGroup
+	_, clustered := s.broker.Shards()
+	s.calls = make([]chan *call, store.Shards)
+	for i := range s.calls {
+		s.calls[i] = make(chan *call)
+		w := &worker{s: s, id: mailboxes.Mailbox(byte(i)), calls: s.calls[i], handle: handle}
+		if w.opened = func() {}; clustered == 0 { // in a cluster, requests wait for the mailbox
+			opening.Add(1)
+			w.opened = sync.OnceFunc(opening.Done)
+		}
+		s.running.Go(func() { s.broker.RunOnOne(ctx, w.id, w.run) })
+	}
+	opening.Wait()
+	for _, t := range s.timers {
+		s.running.Go(func() { t.run(ctx) })
+	}
+}
+
+// Close waits for the goroutines.
+func (s *Service) Close() {
+	s.stop()
+	s.running.Wait()
+}
+
+// Faults returns how many shards and timers fail, and one of their errors.
+func (s *Service) Faults() (n int, one error) {
+	for _, err := range s.faults.Range {
+		n, one = n+1, err.(error)
+	}
+	return n, one
+}
+
+func (s *Service) note(who string, err error) {
+	if err == nil {
+		s.faults.Delete(who)
+	} else if _, known := s.faults.Swap(who, err); !known {
+		s.log.Warn("things: work is retried", slog.String("part", who), slog.Any("error", err))
+	}
+}
+
+// Drained returns an error unless each shard has handled all requests that it had before the call.
+func (s *Service) Drained(ctx context.Context) error {
+	keys := make([]string, store.Shards)
+	for i := range keys {
+		keys[i] = store.KeyIn(byte(i), "")
+	}
+	all, err := s.idle.DoAll(iot.Call{Context: ctx}, keys, struct{}{})
+	for _, idle := range all {
+		if !idle {
+			return errors.New("requests to shadows are waiting")
+		}
+	}
+	return err
+}
+
+type worker struct {
+	s      *Service
+	id     string
+	calls  chan *call
+	handle Handler
+	opened func()
+}
+
+// run works while this node owns the shard. After an error, the mailbox is opened again, so the
+// requests that were not settled come again.
+func (w *worker) run(ctx context.Context) {
+	defer w.s.note(w.id, nil)
+	for {
+		c, err := w.s.broker.Consume(ctx, broker.MailboxOptions{
+			ID: w.id, Stored: true, Refuse: true, MaxMessages: maxWaiting, MaxBytes: broker.None,
+		})
+		if w.opened(); err == nil {
+			w.s.note(w.id, nil)
+			err = w.consume(ctx, c)
+			c.Close(false)
+		}
+		if !clock.Sleep(ctx, retryTime) {
+			return
+		}
+		w.s.note(w.id, err)
+	}
+}
+
+func (w *worker) consume(ctx context.Context, c *broker.Consumer) error {
+	buffer := make([]store.Delivery, 0, 4)
+	for ctx.Err() == nil {
+		requests, calls := c.Next(buffer), w.waiting(nil)
+		if len(requests)+len(calls) == 0 {
+			select {
+			case <-ctx.Done():
+				continue
+			case <-c.Ready():
+				continue
+			case first := <-w.calls:
+				requests, calls = c.Next(buffer), w.waiting([]*call{first})
+			}
+		}
+		b := &batch{Service: w.s, ctx: ctx, idle: len(requests) < cap(buffer)}
+		for i := range requests {
+			w.serve(b, requests[i].Message)
+		}
+		for _, one := range calls {
+			one.run(b)
+		}
+		err := w.commit(ctx, c, b.unit(requests))
+		for _, one := range calls {
+			one.done <- err
+		}
+		if clear(requests); err != nil {
+			return err
+		}
+		w.s.Requests.Add(int64(len(requests)))
+		if !b.idle && cap(buffer) < maxBatch {
+			buffer = make([]store.Delivery, 0, 2*cap(buffer))
+		}
+	}
+	return ctx.Err()
+}
+
+func (w *worker) waiting(calls []*call) []*call {
+	for len(calls) < maxBatch {
+		select {
+		case c := <-w.calls:
+			calls = append(calls, c)
+		default:
+			return calls
+		}
+	}
+	return calls
+}
+
+func (w *worker) serve(b *batch, m *store.Message) {
+	_ = b.run("", "", func(tx *Tx) error { // the handler answers errors, and run logs a panic
+		tx.hops, tx.accepted = m.Hops, true
+		w.handle(tx, m)
+		return nil
+	})
+}
+
+// commit waits while a receiver has no room for a message of the unit.
+func (w *worker) commit(ctx context.Context, c *broker.Consumer, u broker.Unit) error {
+	if len(u.Settle)+len(u.Publish)+len(u.Put)+len(u.Delete) == 0 {
+		return nil
+	}
+	var apart []*store.Message
+	for done := make(chan error, 1); ; {
+		err := c.Commit(u, func(err error) { done <- err })
+		switch {
+		case err == nil:
+			select {
+			case err = <-done:
+			case <-ctx.Done():
+				err = ctx.Err()
+			}
+			for i := 0; i < len(apart) && err == nil; i++ {
+				_ = w.s.broker.Publish(apart[i]) // the broker counts a refusal
+			}
+			w.s.note(w.id, nil)
+			return err
+		case errors.Is(err, mqtt.QuotaExceeded):
+			if w.s.note(w.id, fmt.Errorf("a response waits: %w", err)); !clock.Sleep(ctx, retryTime) {
+				return ctx.Err()
+			}
+		case errors.Is(err, broker.ErrMailboxClosed) || len(u.Publish) == 0:
+			return err
+		default: // a validation refuses a message, which must not stop the shard
+			apart, u.Publish = u.Publish, nil
+		}
+	}
+}

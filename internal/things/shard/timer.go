@@ -1,0 +1,96 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/store"
+)
+
+// A Timer calls a function for each key that is due, until a Tx sets another time. The times are in
+// one table for all tenants, which the owner of each shard polls.
+type Timer struct {
+	s      *Service
+	table  string
+	period time.Duration
+	fire   func(c iot.Call, key string) (busy bool, _ error)
+}
+
+// due has the times of one key, in seconds since 1970 by tenant.
+type due struct {
+	At map[string]int64 `json:"at"`
+}
+
+// NewTimer adds a Timer that polls once in a period, and takes a tenth of the time at most. If fire
+// reports that it is busy, the next call comes at once. Call NewTimer before Start.
+func NewTimer(
+	s *Service, name string, period time.Duration, fire func(iot.Call, string) (bool, error),
+) *Timer {
+	t := &Timer{s, format.ThingTables + "$due/" + name, period, fire}
+	s.timers = append(s.timers, t)
+	return t
+}
+
+// NewTxTimer is NewTimer for a function that runs in the shard.
+func NewTxTimer(s *Service, name string, period time.Duration, fire func(*Tx)) *Timer {
+	op := NewChange(s, name, func(tx *Tx, _ struct{}) error {
+		fire(tx)
+		return nil
+	})
+	return NewTimer(s, name, period,
+		func(c iot.Call, key string) (bool, error) { return true, op.Do(c, key, struct{}{}) })
+}
+
+// Set sets the time for the key of tx, in seconds since 1970. 0 means never.
+func (t *Timer) Set(tx *Tx, at int64) {
+	d, err := decode[due](tx.load(t.table, tx.Key))
+	tx.Fail(err)
+	if d = cmp.Or(d, &due{map[string]int64{}}); d.At[tx.Tenant] == at {
+		return
+	}
+	if d.At[tx.Tenant] = at; at == 0 {
+		delete(d.At, tx.Tenant)
+	}
+	if len(d.At) == 0 {
+		d = nil
+	}
+	tx.store(t.table, tx.Key, encode(tx, d))
+}
+
+func (t *Timer) run(ctx context.Context) {
+	for pause := min(t.period, time.Minute); clock.Sleep(ctx, pause); {
+		began := time.Now()
+		busy, err := t.poll(ctx)
+		if ctx.Err() == nil {
+			t.s.note(t.table, err)
+		}
+		if pause = max(t.period, 9*time.Since(began)); err != nil {
+			pause = t.period
+		} else if busy {
+			pause = 0
+		}
+	}
+}
+
+func (t *Timer) poll(ctx context.Context) (busy bool, failed error) {
+	err := sharded.Scanner(t.s.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
+		func(some []store.Value) (string, error) {
+			for _, v := range some {
+				d, err := decode[due](v.Data)
+				failed = cmp.Or(failed, err)
+				for tenant, at := range cmp.Or(d, new(due)).At {
+					if at <= clock.Now().Unix() {
+						more, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+						busy, failed = busy || more, cmp.Or(failed, err)
+					}
+				}
+			}
+			return "", ctx.Err()
+		})
+	return busy, cmp.Or(err, failed)
+}
