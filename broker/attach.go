@@ -133,8 +133,13 @@ func (c *conn) take(sub *subscriber, state *session.Session) {
 		state.Resume(away.tally.Load())
 	}
 	c.sub, c.sess = sub, state
-	now := clock.Now().UnixMilli()
-	c.client.connected, c.client.millis = uint32(now/1000), uint16(now%1000)
+	now, serial := clock.Now(), c.claim()
+	if serial == 0 { // the broker is alone
+		raise(&c.b.clientSerial, uint64(max(now.UnixMicro(), 0)))
+		serial = c.b.clientSerial.Add(1)
+	}
+	c.client.connected = uint32(now.Unix())
+	c.client.stamp = serial<<milliBits | uint64(now.Nanosecond()/1e6)
 }
 
 // errSessionLost is the error if the store no longer has a session that the broker has not ended.

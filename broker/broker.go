@@ -59,6 +59,7 @@ type Broker struct {
 	mostRoom      atomic.Int64                  // the most that room has been; 0: there is no limit
 	nextRoom      atomic.Pointer[chan struct{}] // closed by the next SetRoom; nil: none was given
 	mounts        mounts
+	clientSerial  atomic.Uint64 // the newest Client.Serial, if the broker is alone
 	rechecks      atomic.Uint64 // number of calls of Recheck and RecheckLogins
 
 	tracing sync.Mutex // held while options is replaced, and while a trace begins or ends

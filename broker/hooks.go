@@ -28,8 +28,16 @@ type Client struct {
 	LoggedIn bool
 	// Trusted says that the client is a part of the program, which may do everything. The
 	// Authorizer is not asked about it.
-	Trusted    bool
+	Trusted bool
+	// Partial says that only ID, Username, Listener and the name of the Tenant are known. Examples
+	// are the publisher of a retained message that is no longer connected, and the client of a will
+	// after a restart.
+	Partial bool
+	// Granted says that rights came with the login, for example in a token. The Authenticator sets
+	// it. It is also known of a Partial client, though the rights are not.
+	Granted    bool
 	KeepAlive  uint16 // seconds; the value that applies, which may differ from that in CONNECT
+	connected  uint32 // time of CONNACK, in seconds since 1970
 	RemoteAddr net.Addr
 	LocalAddr  net.Addr
 	Listener   string     // the name given in ListenerOptions
@@ -44,15 +52,7 @@ type Client struct {
 	// claims of a token. The Authenticator sets them during authentication. They do not change
 	// after that.
 	Attributes map[string][]string
-	// Partial says that only ID, Username, Listener and the name of the Tenant are known. Examples
-	// are the publisher of a retained message that is no longer connected, and the client of a will
-	// after a restart.
-	Partial bool
-	// Granted says that rights came with the login, for example in a token. The Authenticator sets
-	// it. It is also known of a Partial client, though the rights are not.
-	Granted   bool
-	millis    uint16 // after connected
-	connected uint32 // time of CONNACK, in seconds since 1970
+	stamp      uint64 // Serial, and in the low milliBits the milliseconds after connected
 	// Rights is for the Authorizer, which may keep there what it has computed about the client. Any
 	// goroutine may use it. It is nil at first.
 	Rights atomic.Pointer[any]
@@ -66,7 +66,15 @@ func (c *Client) ConnectedAt() time.Time { return time.Unix(int64(c.connected), 
 
 // ConnectedAtMilli returns when the client was accepted, in milliseconds since 1970. It is 0 before
 // that.
-func (c *Client) ConnectedAtMilli() int64 { return int64(c.connected)*1000 + int64(c.millis) }
+func (c *Client) ConnectedAtMilli() int64 {
+	return int64(c.connected)*1000 + int64(c.stamp%(1<<milliBits))
+}
+
+const milliBits = 10
+
+// Serial returns a number that is higher for each later connection with this client id, also in a
+// cluster. It is close to the microseconds since 1970, and 0 before the client was accepted.
+func (c *Client) Serial() int64 { return int64(c.stamp >> milliBits) }
 
 // IP returns the IP address of the client, without a zone. It is not valid if the client has none.
 func (c *Client) IP() netip.Addr {

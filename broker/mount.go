@@ -155,6 +155,10 @@ func (b *Broker) match(bt *batch) {
 	name := bt.message.topic
 	bt.matches.Marks = &b.matched
 	b.index.Match(name, &bt.matches)
+	if ids := bt.audience(); ids != "" {
+		bt.keepAudience(ids)
+		return
+	}
 	if b.mounts.all.Load() == nil && name[0] != TenantRoot[0] ||
 		!bytes.Contains(name, []byte("/$")) {
 		return

@@ -58,6 +58,10 @@ type Options struct {
 	// SharedStrategies has ShareByTopic or ShareByClient by share name, or by * for all others.
 	// With any other value, the members take turns.
 	SharedStrategies map[string]string
+	// Audience returns "" for an ordinary topic. Otherwise only sessions whose client ids begin
+	// with the result get messages to the topic, once each, and no shared subscription does. It
+	// must not wait, and may be nil.
+	Audience func(topic []byte) string
 
 	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
 	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes

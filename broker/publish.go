@@ -191,6 +191,10 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 	if c.b.publish(bt) > 0 {
 		return mqtt.Success
 	}
+	if bt.audience() != "" { // its sessions do not exist yet
+		c.dismiss(DropRefused, bt.message.topic)
+		return mqtt.ImplementationSpecificError
+	}
 	bt.count(unrouted, 1)
 	return mqtt.NoMatchingSubscribers
 }

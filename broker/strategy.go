@@ -55,6 +55,9 @@ func (bt *batch) pickMember(
 
 // placeByKey returns the Parcel for the place that the group's strategy asks for, or else p.
 func (bt *batch) placeByKey(p *Parcel) *Parcel {
+	if bt.audience() != "" {
+		return new(Parcel) // it has no place
+	}
 	if key, ok := bt.shareKey(p.Group); ok && bt.b.cluster.keyed != nil {
 		return cmp.Or(bt.b.cluster.keyed.MemberFor(p.Group, key, bt.message.qos), p)
 	}

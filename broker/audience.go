@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/topic"
+)
+
+// audience returns Options.Audience for bt.message.
+func (bt *batch) audience() string {
+	if bt.o.Audience == nil {
+		return ""
+	}
+	return bt.o.Audience(bt.message.topic)
+}
+
+// keepAudience keeps one match for each session whose client id begins with ids, and no other.
+func (bt *batch) keepAudience(ids string) {
+	m := &bt.matches
+	m.Groups = slices.Delete(m.Groups, 0, len(m.Groups))
+	kept := m.Subs[:0]
+	for _, s := range m.Subs {
+		same := func(k topic.Subscription[*subscriber]) bool { return k.Key == s.Key }
+		if strings.HasPrefix(s.Key.clientID(), ids) && !slices.ContainsFunc(kept, same) {
+			kept = append(kept, s)
+		}
+	}
+	m.Subs = slices.Delete(m.Subs, len(kept), len(m.Subs))
+}
