@@ -342,8 +342,12 @@ func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(),
 
 // filters returns the topic filters of the action's mailbox.
 func (r *runner) filters() []string {
-	if r.births == nil {
-		return r.f.source.mounted(r.f.Statement.Topics())
+	all := r.f.Statement.Topics()
+	if r.births != nil {
+		all = sparkplug.WithBirths(all)
 	}
-	return r.f.source.mounted(sparkplug.WithBirths(r.f.Statement.Topics()))
+	if all = r.f.source.mounted(all); r.f.ingest != "" && !slices.Contains(all, r.f.ingest) {
+		all = append(slices.Clip(all), r.f.ingest)
+	}
+	return all
 }

@@ -52,9 +52,6 @@ var eventNames = [kinds]struct{ topic, name string }{
 	invalid:      {"$events/schema_validation/failed", "schema.validation_failed"},
 }
 
-// awsTopics is how the topics of the events of AWS IoT begin.
-const awsTopics = "$aws/events/"
-
 // event is what will be published.
 type event struct {
 	topic  string
@@ -183,15 +180,6 @@ func (e *events) tellIn(tenant string, k kind, c *broker.Client, fields Keys) {
 		}
 	}
 	e.put(broker.TenantPrefix(tenant)+eventNames[k].topic, fields)
-}
-
-// tellAWS adds an event in the form of AWS IoT, if a flow asks for such events.
-func (e *events) tellAWS(group, name string, c *broker.Client, fields Keys) {
-	if e.wanted().asks(ofAWS, c.TenantName()) && !strings.ContainsAny(c.ID, "+#") {
-		fields["clientId"], fields["principalIdentifier"] = c.ID, c.Username
-		fields["eventType"] = name
-		e.put(broker.TenantPrefix(c.TenantName())+awsTopics+group+"/"+name+"/"+c.ID, fields)
-	}
 }
 
 func (e *events) wanted() *wanted { return e.s.current.Load().wanted }

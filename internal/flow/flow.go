@@ -28,6 +28,8 @@ type running struct {
 	tenant, mount  string // "": the flow is the broker's own
 	source         *source
 	definition     *Definition // nil: the flow is one of flow_file
+	ingest         string      // the filter of its topics of Basic Ingest; "": it has none
+	shadows        bool        // it reads some
 	problem        error       // why it cannot run; its messages wait meanwhile
 	// whose rights the flow has; nil: it may do everything, or its tenant is not known yet
 	user    atomic.Pointer[user]
@@ -47,6 +49,9 @@ func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 			s: s, flow: name, id: mailboxIDs + name,
 			topic: from.mount + deadTopics + shortName(name),
 		},
+	}
+	if f.shadows = f.NeedsShadows(); s.current.Load().things && !f.readsEvents() {
+		f.ingest = f.mount + lang.IngestTopics + shortName(name) + "/#"
 	}
 	if d != nil && f.tenant == "" {
 		f.login()

@@ -123,7 +123,7 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		if err := m.checkKeys(name); err != nil { // nobody could check its actions
 			return Mistake{err}
 		}
-		from, err := m.compile(name, file, allowedHosts{})
+		from, err := s.compile(m, name, file, allowedHosts{})
 		if err != nil {
 			return err
 		}
@@ -278,6 +278,19 @@ func (m *made) compile(name string, file *source, hosts allowedHosts) (*source, 
 			m.schemasIn(d)))
 	}
 	return from, err
+}
+
+// compile is made.compile for a flow that this broker is to run.
+func (s *Flows) compile(m *made, name string, file *source, hosts allowedHosts) (*source, error) {
+	from, err := m.compile(name, file, hosts)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkShadows(from, s.current.Load().things); err != nil {
+		from.Close()
+		return nil, Mistake{err}
+	}
+	return from, nil
 }
 
 func (m *made) check(name string, file *source) error {

@@ -44,21 +44,19 @@ func (e *events) connected(c *broker.Client) {
 		"proto_name": "MQTT", "proto_ver": int(c.Version), "keepalive": c.KeepAlive,
 		"clean_start": c.CleanStart, "is_bridge": c.Bridge,
 	})
-	e.tellAWS("presence", "connected", c, Keys{"ipAddress": c.IP()})
+	e.connectedAWS(c)
 }
 
 func (e *events) refused(c *broker.Client, cause error) {
 	why := e.s.o.Reasons.OfRefusal(cause).Cause
 	e.tell(connack, c, Keys{"reason_code": why})
-	e.tellAWS("presence", "connect_failed", c,
-		Keys{"ipAddress": c.IP(), "connectFailureReason": why})
+	e.refusedAWS(c, cause, why)
 }
 
 func (e *events) disconnected(c *broker.Client, cause error) {
 	why := e.s.o.Reasons.OfEnd(cause).Cause
 	e.tell(disconnected, c, Keys{"reason": why, "disconnected_at": clock.Now().UnixMilli()})
-	e.tellAWS("presence", "disconnected", c,
-		Keys{"clientInitiatedDisconnect": cause == nil, "disconnectReason": why})
+	e.disconnectedAWS(c, cause, why)
 }
 
 func (e *events) subscribed(c *broker.Client, filter string, qos byte) {

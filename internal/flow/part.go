@@ -13,6 +13,9 @@
 // encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
 // validates messages before the broker routes them (validate.go). Only a few messages at a time may
 // cause long work (seats.go). Tenants have flows of their own (tenant.go, tenancy.go).
+//
+// With the option things, all subscribers get the events of AWS IoT (lifecycle.go), devices can
+// address one flow (ingest.go), and flows can read shadows (shadows.go).
 package flow
 
 import (
@@ -58,6 +61,9 @@ type Options struct {
 	Tenants      Tenants
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	Allowance    func(c *broker.Client, mountPoint string) broker.Allowance
+	// Shadow returns the document of a thing's shadow, or nil if there is none. tenant and name
+	// may be empty. It may wait. After an error it is called again. nil: flows cannot read shadows.
+	Shadow func(ctx context.Context, tenant, thing, name string) (document []byte, _ error)
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error
 	// Changed is called when AddHooks would add other hooks than before.
@@ -97,6 +103,7 @@ type inForce struct {
 	runners    map[string]*runner // by the ids of their mailboxes
 	validators []*validator
 	wanted     *wanted
+	things     bool // the option; it cannot change after the start
 }
 
 // source is a text with flows that was read.
@@ -130,6 +137,14 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	if err != nil {
 		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
 	}
+	things := cfg.Things
+	if now.flows != nil { // the flows have started
+		things = now.things
+	}
+	if err := s.checkShadows(file, things); err != nil {
+		file.Close()
+		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
+	}
 	if file.sum != now.file.sum {
 		if err := now.breaks(now.made, file); err != nil {
 			file.Close()
@@ -159,6 +174,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 				s.secrets.keys.Clustered.Store(s.clustered)
 			}
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
+			next.things = things
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {
@@ -290,7 +306,7 @@ func (s *Flows) plan(next *inForce) {
 			continue
 		}
 		f := before[name]
-		switch from, err := next.made.compile(name, next.base, next.hosts); {
+		switch from, err := s.compile(next.made, name, next.base, next.hosts); {
 		case err != nil:
 			s.o.Log.Error("Flow " + name + " is not running: " + err.Error() + ".")
 			f = &running{s: s, name: name, tenant: ownerOf(name), definition: &d, problem: err}
@@ -310,6 +326,10 @@ func (s *Flows) plan(next *inForce) {
 		}
 	}
 	next.wanted = wantedBy(next.flows)
+	if next.things {
+		next.wanted.add("", 1<<ofAWS)
+		next.wanted.add(allTenants, 1<<ofAWS)
+	}
 	if s.presence {
 		next.wanted.add("", 1<<connected|1<<disconnected)
 		next.wanted.add(allTenants, 1<<connected|1<<disconnected)
@@ -321,6 +341,12 @@ func (s *Flows) AddHooks(o *broker.Options) {
 	now := s.current.Load()
 	for _, v := range now.validators {
 		o.Interceptors = append(o.Interceptors, v)
+	}
+	if now.wanted.some.has(ofAWS) {
+		o.Interceptors = append(o.Interceptors, lifecycleGuard{s.events})
+	}
+	if now.things { // after the validations, which may change a topic
+		o.Interceptors, o.Audience = append(o.Interceptors, ingestGuard{s}), ingestAudience
 	}
 	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
 	for _, f := range now.flows {

@@ -65,12 +65,13 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 	})
 }
 
-// mayRead reports whether the flow may get a message. It asks the rules of now.
+// mayRead reports whether the flow may get a message. It asks the rules of now. Basic Ingest
+// needs no right, because its publisher has chosen the flow.
 func (f *running) mayRead(m *store.Message) bool {
 	if isMadeUp(m) {
 		return false
 	}
-	return f.definition == nil || f.may(broker.ActionReceive, m) &&
+	return f.definition == nil || f.ingests(m.Topic) || f.may(broker.ActionReceive, m) &&
 		slices.ContainsFunc(f.Statement.Topics(), func(filter string) bool {
 			return topic.Match(filter, strings.TrimPrefix(m.Topic, f.mount)) &&
 				f.may(broker.ActionSubscribe, &store.Message{Topic: f.mount + filter})

@@ -140,12 +140,13 @@ func subscriptions(filters ...string) (all []store.Subscription) {
 
 // match reports whether the flow is about a message. The broker calls it while it routes. If the
 // condition has an error, the flow takes the message, so that its error action gets it. It
-// also does if the conditions of all flows together are not brief: then a worker decides.
+// also does if the conditions of all flows together are not brief, or this one needs a shadow: then
+// a worker decides.
 func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.isRetry(m) {
 		return true
 	}
-	if r.f.source.hides(r.f.Statement, m.Topic) {
+	if r.f.source.hides(r.f.Statement, m.Topic) && !r.f.ingests(m.Topic) {
 		return false
 	}
 	r.status.matched.Add(1)
@@ -186,7 +187,7 @@ func (r *runner) decode(m *store.Message, memo *broker.Memo) *lang.Message {
 	}
 	if !v.filled {
 		v.filled = true
-		r.f.source.fill(v.message, m, "")
+		r.f.fill(v.message, m, "")
 	}
 	return v.message
 }
@@ -293,7 +294,7 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 	if in.r.a.OrderBy != nil {
 		// after an error the key is the client id
 		_ = in.r.f.s.seats.evaluate(ctx, &in.message, func() error {
-			in.r.f.source.fill(&in.message, j.m, j.id)
+			in.r.f.fill(&in.message, j.m, j.id)
 			in.r.births.use(&in.message)
 			v, err := in.r.a.OrderBy.Eval(&in.message)
 			text, also := v.AppendJSON(nil)

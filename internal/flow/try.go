@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/store"
@@ -25,34 +27,34 @@ type Step struct {
 	Error    string   `json:"error,omitempty"`
 }
 
-// explain applies a statement to a message.
-func (s *Flows) explain(
-	ctx context.Context, from *source, statement *lang.Statement, m *store.Message, id string,
-	known *births,
-) Step {
+// explainTimeout is how long explain waits for a shadow.
+const explainTimeout = 5 * time.Second
+
+// explain applies the statement to a message.
+func (f *running) explain(ctx context.Context, m *store.Message, id string, known *births) Step {
 	step := Step{
-		Topic: strings.TrimPrefix(m.Topic, from.mount), ClientID: m.ClientID,
+		Topic: strings.TrimPrefix(m.Topic, f.mount), ClientID: m.ClientID,
 		Payload: fmt.Sprintf("%.4096s", m.Payload),
 		Outcome: "other_topic", Results: []string{},
 	}
-	if !from.takes(statement, m.Topic) {
+	if !f.takes(m.Topic) {
 		return step
 	}
 	var decoded lang.Message
-	err := s.seats.evaluate(ctx, &decoded, func() error {
-		from.fill(&decoded, m, id)
+	err := f.evaluate(ctx, &decoded, func() error {
+		f.fill(&decoded, m, id)
 		known.use(&decoded)
-		passes, err := statement.Check(&decoded)
+		passes, err := f.Statement.Check(&decoded)
 		if step.Outcome = "filtered"; !passes {
 			return err
 		}
-		all, err := statement.Results(&decoded)
+		all, err := f.Statement.Results(&decoded)
 		step.Outcome, step.Results = "passed", step.Results[:0]
 		for _, text := range all[:min(len(all), 20)] {
 			step.Results = append(step.Results, fmt.Sprintf("%.4096s", text))
 		}
 		return err
-	})
+	}, func(id shadowID) (string, error) { return f.readShadow(ctx, id, explainTimeout) })
 	if err != nil {
 		step.Outcome, step.Error = "failed", err.Error()
 	}
@@ -70,9 +72,16 @@ func (s *Flows) Try(
 		return nil, Mistake{err}
 	}
 	file := s.current.Load().base.baseOf(tenant)
+	f := &running{
+		Flow: &flowfile.Flow{Statement: statement}, s: s, source: file, tenant: tenant,
+		mount: file.mount, shadows: statement.NeedsShadows(),
+	}
+	if err := s.whyNoShadows(s.current.Load().things); f.shadows && err != nil {
+		return nil, Mistake{err}
+	}
 	if m != nil {
 		m.Topic = file.mount + m.Topic
-		return []Step{s.explain(ctx, file, statement, m, "0", nil)}, nil
+		return []Step{f.explain(ctx, m, "0", nil)}, nil
 	}
 	left := new(atomic.Int64)
 	left.Store(int64(n))
@@ -93,7 +102,7 @@ func (s *Flows) Try(
 		case <-ctx.Done():
 		}
 		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
-			all = append(all, s.explain(ctx, file, statement, d.Message, "0", nil))
+			all = append(all, f.explain(ctx, d.Message, "0", nil))
 			if ctx.Err() != nil {
 				break
 			}
@@ -131,7 +140,7 @@ func (w *worker) traced(outcome string, cause error, all ...*job) {
 		return
 	}
 	for _, j := range all {
-		step := r.f.s.explain(w.ctx, r.f.source, r.f.Statement, j.m, j.id, r.births)
+		step := r.f.explain(w.ctx, j.m, j.id, r.births)
 		if step.Action, step.Outcome = r.a.Name, outcome; cause != nil {
 			step.Error = r.f.tell(cause).Error()
 		}

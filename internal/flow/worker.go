@@ -148,6 +148,8 @@ func (w *worker) prepare(j *job) bool {
 	}
 	switch err := w.evaluate(j, func() error { return w.apply(j) }); {
 	case w.ctx.Err() != nil: // the message stays in the mailbox
+	case errors.Is(err, errTooOld):
+		w.giveUp(j, byAge, err)
 	case err != nil:
 		w.giveUp(j, byStatement, err)
 	case len(j.records) == 0:
@@ -172,7 +174,9 @@ func (w *worker) retryLater(err error) {
 
 // evaluate calls a function that makes the records of a job from w.message.
 func (w *worker) evaluate(j *job, work func() error) error {
-	err := w.r.f.s.seats.evaluate(w.ctx, &w.message, work)
+	err := w.r.f.evaluate(w.ctx, &w.message, work, func(id shadowID) (string, error) {
+		return w.awaitShadow(j, id)
+	})
 	if err != nil {
 		j.records = nil
 	}
@@ -188,13 +192,13 @@ func (w *worker) apply(j *job) error {
 	if isMadeUp(j.m) {
 		return nil
 	}
-	if !f.source.takes(f.Statement, j.m.Topic) {
+	if !f.takes(j.m.Topic) {
 		return w.r.excluded(j.m)
 	}
 	if !f.mayRead(j.m) {
 		return errUnread
 	}
-	f.source.fill(&w.message, j.m, j.id)
+	f.fill(&w.message, j.m, j.id)
 	w.r.births.use(&w.message)
 	if passes, err := f.Statement.Check(&w.message); !passes {
 		return cmp.Or(err, w.r.excluded(j.m))

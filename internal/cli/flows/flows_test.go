@@ -141,6 +141,10 @@ func TestRulesOfOthersAreImported(t *testing.T) {
 		{republish(`"user_properties": "${pub_props.'User-Property'}"`), "", "args.user_properties is not"},
 		{republish(`"user_properties": "${user_properties}", "direct_dispatch": false`), `payload = "${payload}"`, ""},
 		{ofAWS(`"republish": {"topic": "b/${topic(2)}", "roleArn": "r"}`), `profile = "aws"`, ""},
+		{
+			`{"sql": "SELECT get_thing_shadow(clientid(), 'arn').state AS s FROM 'a'",
+			"actions": [{"republish": {"topic": "b"}}]}`, "get_thing_shadow", "",
+		},
 		{`{"ruleName": "r", "topicRulePayload": {"sql": "SELECT a"}}`, "[flow.r]", ""},
 		{ofAWS(`"republish": {"topic": "b", "headers": {"userProperties": [{"key": "k", "value": "${v}"}]}}`), `k = "${v}"`, ""},
 		{ofAWS(`"republish": {"topic": "b", "headers": {"messageExpiry": "5"}}`), "", "headers.messageExpiry is not"},

@@ -84,7 +84,7 @@ func (f Feature) Metrics() []metrics.Metric {
 			Name: "unio_flow_events_lost_total", Kind: metrics.Counter,
 			Help: "Events dropped for flows because there was no room for them.",
 		}, func(all []flow.Status, add metrics.Adder) {
-			if len(all) > 0 {
+			if len(all) > 0 || f.LostEvents() > 0 {
 				add(float64(f.LostEvents()))
 			}
 		}),

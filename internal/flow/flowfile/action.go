@@ -33,6 +33,7 @@ type Action struct {
 	Timeout   time.Duration // for one attempt
 	// NeedsBirths says that the statement or a template decodes Sparkplug B.
 	NeedsBirths bool
+	shadows     bool // a template reads a shadow
 }
 
 // actionOptions are the keys that all actions have.
@@ -128,6 +129,8 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		var err error
 		if a.OrderBy, err = lang.ParseExpression(o.OrderBy, f.Statement.Profile()); err != nil {
 			r.wrongText(name+".order_by", err)
+		} else if a.OrderBy.NeedsShadows() {
+			t.Wrong("order_by", "expected an expression without get_thing_shadow")
 		}
 	}
 	c := cmp.Or(r.file.Connectors[o.Connector], r.base.Connectors[o.Connector])
@@ -143,6 +146,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		return a
 	}
 	a.Action = c.Action(t)
+	a.shadows = t.shadows
 	a.NeedsBirths = t.births || f.Statement != nil && f.Statement.NeedsBirths()
 	return a
 }

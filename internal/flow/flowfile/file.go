@@ -58,6 +58,12 @@ type Flow struct {
 	Failed *Action
 }
 
+// NeedsShadows reports whether the statement or a template reads a shadow.
+func (f *Flow) NeedsShadows() bool {
+	reads := func(a *Action) bool { return a != nil && a.shadows }
+	return f.Statement.NeedsShadows() || reads(f.Failed) || slices.ContainsFunc(f.Actions, reads)
+}
+
 // Close closes the connectors.
 func (f *File) Close() {
 	for _, c := range f.Connectors {

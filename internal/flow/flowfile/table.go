@@ -23,6 +23,7 @@ type table struct {
 	options   toml.Primitive
 	known     map[string]bool // keys that somebody has decoded
 	births    bool            // a template decodes Sparkplug
+	shadows   bool            // a template reads a shadow
 	free      bool            // all keys are allowed, because nobody knows them
 }
 
@@ -94,7 +95,7 @@ func (t *table) Template(key, text string) *lang.Template {
 		t.r.wrongText(t.name+"."+key, err)
 		return nil
 	}
-	t.births = t.births || template.NeedsBirths()
+	t.births, t.shadows = t.births || template.NeedsBirths(), t.shadows || template.NeedsShadows()
 	return template
 }
 

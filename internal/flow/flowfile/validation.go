@@ -101,6 +101,9 @@ func (r *reader) validation(id string, options toml.Primitive) *Validation {
 	if v.Statement != nil && !v.Statement.HasFrom() {
 		t.Wrong("sql", "expected FROM with the topics to check")
 	}
+	if v.Statement != nil && v.Statement.NeedsShadows() {
+		t.Wrong("sql", "a validation cannot use get_thing_shadow")
+	}
 	if name := t.Text("schema"); name != "" {
 		v.Schema = r.findSchema(t.name+".schema", name)
 	}

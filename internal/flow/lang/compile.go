@@ -31,6 +31,7 @@ type compiler struct {
 	topics     []string // of FROM; nil outside of a statement
 	warnings   []error
 	sparkplug  bool // a call decodes Sparkplug B
+	shadows    bool // a call reads a shadow
 	attributes bool // a name is client_attrs of a message
 }
 
@@ -59,7 +60,7 @@ func Parse(text string, profile Profile) (_ *Statement, err error) {
 		return nil, c.err
 	}
 	s.schemas, s.warnings, s.sparkplug = c.schemas, c.warnings, c.sparkplug
-	s.attributes = c.attributes
+	s.attributes, s.shadows = c.attributes, c.shadows
 	return s, nil
 }
 
@@ -98,7 +99,7 @@ func (c *compiler) statement(tree *syntax.Statement) *Statement {
 	s := &Statement{profile: c.profile, text: c.text, variables: c.variables}
 	c.from(tree.From)
 	if s.topics, s.ingests = c.topics, tree.From == nil; s.ingests {
-		s.topics = []string{"#", ingestTopics + "#"} // until it has a name
+		s.topics = []string{"#", IngestTopics + "#"} // until it has a name
 	}
 	for _, a := range tree.Set {
 		c.variables[a.Name] = c.keep(a.Expr)
@@ -416,7 +417,7 @@ func (c *compiler) call(x *syntax.Call) expression {
 	case f.Random:
 		c.refuseRandom(x.Pos(), "the result of "+f.Name)
 	}
-	c.sparkplug = c.sparkplug || f.Births
+	c.sparkplug, c.shadows = c.sparkplug || f.Births, c.shadows || f.Shadows
 	args := make([]expression, len(x.Args))
 	var prepared any
 	for i, arg := range x.Args {

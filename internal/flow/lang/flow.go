@@ -44,6 +44,7 @@ type Statement struct {
 	warnings   []error
 	ingests    bool // it has no FROM
 	sparkplug  bool
+	shadows    bool
 	attributes bool
 	where      condition // nil: all messages match
 	variables  map[string]variable
@@ -62,8 +63,8 @@ type Statement struct {
 // Topics returns the topic filters of FROM.
 func (s *Statement) Topics() []string { return s.topics }
 
-// ingestTopics is how the topics of Basic Ingest begin in AWS IoT. The name of a rule follows.
-const ingestTopics = "$aws/rules/"
+// IngestTopics is how the topics of Basic Ingest begin in AWS IoT. The name of a rule follows.
+const IngestTopics = "$aws/rules/"
 
 // HasFrom reports whether the statement has a FROM.
 func (s *Statement) HasFrom() bool { return !s.ingests }
@@ -75,7 +76,7 @@ func (s *Statement) Named(flow string) *Statement {
 		return s
 	}
 	named := *s
-	named.topics = []string{ingestTopics + flow + "/#"}
+	named.topics = []string{IngestTopics + flow + "/#"}
 	return &named
 }
 
@@ -84,6 +85,9 @@ func (s *Statement) Warnings() []error { return s.warnings }
 
 // NeedsBirths reports whether the statement decodes Sparkplug B: see [Message.Birth].
 func (s *Statement) NeedsBirths() bool { return s.sparkplug }
+
+// NeedsShadows reports whether the statement reads shadows: see [Message.Shadow].
+func (s *Statement) NeedsShadows() bool { return s.shadows }
 
 // NeedsClientAttrs reports whether the statement reads [Message.ClientAttrs].
 func (s *Statement) NeedsClientAttrs() bool { return s.attributes }
@@ -237,9 +241,14 @@ func ParseExpression(text string, profile Profile) (_ *Expression, err error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	x.statement = Statement{profile: profile, text: text, needs: c.needs, attributes: c.attributes}
+	x.statement = Statement{
+		profile: profile, text: text, needs: c.needs, attributes: c.attributes, shadows: c.shadows,
+	}
 	return x, nil
 }
+
+// NeedsShadows is like [Statement.NeedsShadows].
+func (x *Expression) NeedsShadows() bool { return x.statement.shadows }
 
 // NeedsClientAttrs is like [Statement.NeedsClientAttrs].
 func (x *Expression) NeedsClientAttrs() bool { return x.statement.attributes }

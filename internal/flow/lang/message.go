@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"time"
@@ -38,6 +39,9 @@ type Message struct {
 	// Birth returns the birth of Sparkplug that applies to a message, which is empty if none is
 	// known. It may be nil. Reset clears it.
 	Birth func(m *Message) schema.Birth
+	// Shadow returns the document of a shadow, or "" if there is none. An error ends the work. It
+	// may be nil.
+	Shadow func(thing, name string) (string, error)
 	// Budget counts the work since Reset.
 	Budget value.Budget
 
@@ -129,6 +133,23 @@ func (m *Message) FindBirth() (birth schema.Birth, kept bool) {
 		return nil, false
 	}
 	return m.Birth(m), true
+}
+
+var errNoShadows = errors.New("get_thing_shadow works only in a running broker")
+
+// FindShadow returns the result of Shadow. Without that function, brief work ends with
+// value.ErrBrief, so that somebody who may wait does it again.
+func (m *Message) FindShadow(thing, name string) (document string) {
+	err := errNoShadows
+	if m.Shadow != nil {
+		document, err = m.Shadow(thing, name)
+	} else if m.Budget.Brief {
+		err = value.ErrBrief
+	}
+	if err != nil {
+		m.Budget.End(err)
+	}
+	return document
 }
 
 // Schema returns the schema with a name, or nil.
@@ -257,7 +278,7 @@ func known(s string) value.Value {
 
 // topic leaves out $aws/rules/NAME for a statement without FROM, as AWS IoT does.
 func (m *Message) topic() value.Value {
-	if rest, ok := strings.CutPrefix(m.Topic, ingestTopics); ok && m.ingested {
+	if rest, ok := strings.CutPrefix(m.Topic, IngestTopics); ok && m.ingested {
 		m.Budget.Scan(rest)
 		_, rest, _ = strings.Cut(rest, "/")
 		return known(rest)

@@ -23,6 +23,7 @@ type Template struct {
 	parts   []part
 	needs   needs
 	births  bool
+	shadows bool
 	lone    bool
 	syntax  *escape.Syntax // nil: values are inserted as they are
 }
@@ -72,7 +73,7 @@ func parseTemplate(
 		}
 		t.parts, at = append(t.parts, p), end
 	}
-	t.needs, t.births = c.needs, c.sparkplug
+	t.needs, t.births, t.shadows = c.needs, c.sparkplug, c.shadows
 	t.outline()
 	return t, nil
 }
@@ -103,6 +104,9 @@ func (t *Template) As(s *escape.Syntax) *Template {
 
 // NeedsBirths is like [Statement.NeedsBirths].
 func (t *Template) NeedsBirths() bool { return t.births }
+
+// NeedsShadows is like [Statement.NeedsShadows].
+func (t *Template) NeedsShadows() bool { return t.shadows }
 
 // Lone reports whether the template is one placeholder and nothing else. t may be nil.
 func (t *Template) Lone() bool { return t != nil && t.lone }

@@ -32,7 +32,8 @@ type Function struct {
 	Only   Only // the profile that knows the function, if not all do
 	Random bool // it returns something else each time, so a condition cannot use it
 
-	Births bool // it needs the births of Sparkplug
+	Births  bool // it needs the births of Sparkplug
+	Shadows bool // it reads the shadow of a thing
 
 	// A call counts as one pass over its arguments, a copy of them, and its result. effort says how
 	// many times as much the texts among the arguments cost; 0 is 1. A function whose work grows
@@ -95,6 +96,7 @@ var Groups = sync.OnceValue(func() []Group {
 		{"Time", timeFunctions},
 		{"Encodings and hashes", encodingFunctions},
 		{"Binary formats", schemaFunctions},
+		{"Things", thingFunctions},
 		{"Bits", bitFunctions},
 		{"Random values", randomFunctions},
 	}
@@ -149,6 +151,8 @@ type Source interface {
 	NoFields() string
 	// FindBirth returns the birth of Sparkplug that applies. kept is false if nobody keeps births.
 	FindBirth() (birth schema.Birth, kept bool)
+	// FindShadow returns the document of a shadow, or "" if there is none. It may end the work.
+	FindShadow(thing, name string) string
 }
 
 // Env is what a function can use besides its arguments.

@@ -25,6 +25,9 @@ func message() *lang.Message {
 		ClientID: "sensor-7", Username: "ann", Peer: netip.MustParseAddr("192.0.2.7"),
 		Properties: p.AppendForwarded(nil), Schemas: map[string]*schema.Schema{"reading": reading},
 		Timestamp: time.Date(2024, 2, 23, 15, 56, 30, 870e6, time.UTC),
+		Shadow: func(_, _ string) (string, error) {
+			return `{"state":{"desired":{"temp":20}}}`, nil
+		},
 	}
 }
 

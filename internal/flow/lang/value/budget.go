@@ -88,6 +88,9 @@ func Caught(p any) error {
 		fmt.Sprint(p), path.Base(f.File), f.Line)
 }
 
+// End ends the work with an error, as a limit does.
+func (*Budget) End(err error) { panic(ended{err}) }
+
 // Reset forgets what was spent.
 func (b *Budget) Reset() { b.steps, b.bytes, b.polled = 0, 0, 0 }
 
