@@ -60,6 +60,10 @@ type Options struct {
 	SharedStrategies map[string]string
 	// Services get requests in the mailbox of a shard.
 	Services []*Service
+	// Audience returns "" for an ordinary topic. Otherwise only sessions whose client ids begin
+	// with the result get messages to the topic, once each, and no shared subscription does. It
+	// must not wait, and may be nil.
+	Audience func(topic []byte) string
 
 	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
 	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes
