@@ -27,6 +27,7 @@ import (
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/presence"
 	"github.com/uniomq/unio/internal/tenant"
+	"github.com/uniomq/unio/internal/things"
 )
 
 // services are what a server offers its features. CheckFiles only calls Prepare, and offers none.
@@ -46,10 +47,17 @@ type services struct {
 
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
+	things       *things.Things
 }
 
 // features lists the features, in the order in which they start. Tests add one.
 var features = []func(*services) part.Part{
+	func(v *services) part.Part {
+		if v.things == nil {
+			return part.List{}
+		}
+		return v.things // before those that may publish requests
+	},
 	func(v *services) part.Part {
 		return bridges.New(bridge.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
@@ -61,7 +69,7 @@ var features = []func(*services) part.Part{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys,
-			Tenants: v.tenants, TenantClient: v.tenantClient,
+			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)
 			},

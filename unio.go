@@ -50,6 +50,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/tenant"
+	"github.com/uniomq/unio/internal/things"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpapi"
 	"github.com/uniomq/unio/store/disk"
@@ -190,17 +191,22 @@ func (s *Server) make() {
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
+	values, keys := sharded.New(b, s.machines, s.cluster.Home), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
 		Machines: s.machines, Disown: s.admin.DeleteTenant,
-		Values: sharded.New(b, s.machines, s.cluster.Home), Upgraded: s.cluster.Upgraded,
+		Values: values, Upgraded: s.cluster.Upgraded,
 	})
 	s.access.Tenants = s.tenants
+	devices := things.New(things.Options{
+		On: s.first.Things, Log: log, Broker: b, Access: s.access, Machines: s.machines,
+		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
+	})
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
-		keys: &keyring.Ring{Cluster: s.cluster}, tenants: s.tenants, tenantClient: s.tenantClientOf,
+		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
@@ -224,6 +230,7 @@ func (s *Server) make() {
 	}}
 	s.listening = transport.New(transport.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
+		AWS: devices.Server,
 		API: httpapi.Options{
 			Authenticator: s.access.Authenticator, Authorizer: s.access.Authorizer,
 			Vouched: auth.Vouched, Log: log, Broker: b,

@@ -116,16 +116,18 @@ func (ts *Tenants) Routes(a *admin.API) {
 func (n *Named) check(ctx context.Context) error {
 	admin.Note(ctx, slog.String("tenant", n.Name))
 	if own := admin.TenantOf(ctx); !broker.ValidTenant(n.Name) || own != "" && own != n.Name {
-		return problem(ErrUnknown)
+		return Problem(ErrUnknown)
 	}
 	return nil
 }
 
-// problem returns an error as the API sends it.
-func problem(err error) error {
+// Problem returns an error as the API sends it.
+func Problem(err error) error {
 	switch {
 	case errors.Is(err, ErrUnknown):
 		return admin.NotFound("unknown_tenant", err.Error())
+	case errors.Is(err, ErrSuspended):
+		return admin.NewProblem(http.StatusConflict, "tenant_suspended", err.Error())
 	case errors.Is(err, errNoUser):
 		return admin.NotFound("unknown_user", err.Error())
 	case errors.Is(err, errExists):
@@ -154,7 +156,7 @@ func (ts *Tenants) scan(
 	if len(all) > p.Limit {
 		all, next = all[:p.Limit], all[p.Limit-1].Key
 	}
-	return all, next, problem(err)
+	return all, next, Problem(err)
 }
 
 func (ts *Tenants) list(ctx context.Context, in *Paging) (*struct{ Body TenantPage }, error) {
@@ -166,7 +168,7 @@ func (ts *Tenants) list(ctx context.Context, in *Paging) (*struct{ Body TenantPa
 	for i, v := range all {
 		r, err := decodeRecord(v.Key, v.Data)
 		if err != nil {
-			return nil, problem(err)
+			return nil, Problem(err)
 		}
 		page.Items[i] = r.describe(v.Key)
 	}
@@ -178,7 +180,7 @@ func (ts *Tenants) get(ctx context.Context, in *Named) (*oneTenant, error) {
 		return nil, err
 	}
 	r, err := ts.read(ctx, in.Name)
-	return &oneTenant{r.describe(in.Name)}, problem(err)
+	return &oneTenant{r.describe(in.Name)}, Problem(err)
 }
 
 // checkTexts returns the warnings about limits and rules, or their mistakes.
@@ -215,7 +217,7 @@ func (ts *Tenants) post(ctx context.Context, in *newTenant) (*oneTenant, error) 
 	r, err := ts.create(ctx, b.Name, record{Limits: b.Limits, Rules: b.Rules})
 	out := &oneTenant{r.describe(b.Name)}
 	out.Body.Warnings = warnings
-	return out, problem(err)
+	return out, Problem(err)
 }
 
 // edit changes a tenant for a request. limits and rules are the texts that it has brought.
@@ -235,7 +237,7 @@ func (ts *Tenants) edit(
 	})
 	out := &oneTenant{r.describe(n.Name)}
 	out.Body.Warnings = warnings
-	return out, problem(err)
+	return out, Problem(err)
 }
 
 func (ts *Tenants) patch(ctx context.Context, in *tenantChange) (*oneTenant, error) {

@@ -57,7 +57,7 @@ func (ts *Tenants) query(ctx context.Context, in *usageQuery) (q usage.Query, er
 	own, now := admin.TenantOf(ctx), clock.Now()
 	q = usage.Query{Tenant: cmp.Or(in.Tenant, own), Prefix: in.Prefix, By: in.By}
 	if q.Tenant != "" && !broker.ValidTenant(q.Tenant) || own != "" && q.Tenant != own {
-		return q, problem(ErrUnknown)
+		return q, Problem(ErrUnknown)
 	}
 	if q.To, err = parseDate("to", in.To, now); err != nil {
 		return q, err
@@ -75,7 +75,7 @@ func (ts *Tenants) query(ctx context.Context, in *usageQuery) (q usage.Query, er
 	if own != "" {
 		r, err := ts.read(ctx, own)
 		q.ID, q.Created = r.ID, r.Created
-		return q, problem(err)
+		return q, Problem(err)
 	}
 	return q, nil
 }
@@ -97,7 +97,7 @@ func (ts *Tenants) report(ctx context.Context, in *usageQuery) (*usageAnswer, er
 		return nil, admin.Invalid("query", err.Error())
 	}
 	if err != nil {
-		return nil, problem(err)
+		return nil, Problem(err)
 	}
 	out := &usageAnswer{Missing: strings.Join(r.Missing, ", "), Body: r}
 	if in.Format == "csv" {

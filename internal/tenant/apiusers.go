@@ -93,12 +93,12 @@ func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, 
 	if err != nil {
 		return nil, admin.Invalid("body.password", err.Error())
 	}
-	return nil, problem(ts.setUser(ctx, in.Name, in.User, hash.String()))
+	return nil, Problem(ts.setUser(ctx, in.Name, in.User, hash.String()))
 }
 
 func (ts *Tenants) deleteUser(ctx context.Context, in *NamedUser) (*struct{}, error) {
 	if err := in.check(ctx); err != nil {
 		return nil, err
 	}
-	return nil, problem(ts.setUser(ctx, in.Name, in.User, ""))
+	return nil, Problem(ts.setUser(ctx, in.Name, in.User, ""))
 }

@@ -111,6 +111,4 @@ func date(milliseconds int64) time.Time {
 	return time.UnixMilli(milliseconds).UTC()
 }
 
-func same[T any](v T) T { return v }
-
 func items[T any](all []any) []T { return iot.Map(all, func(v any) T { return v.(T) }) }

@@ -206,3 +206,10 @@ func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 		return d
 	})}.With("nextToken", next), err
 }
+
+// Get returns what is known of a thing. If it is not registered, its record is empty.
+func (f *Fleet) Get(c iot.Call, name string) (*Found, error) {
+	t, err := registry.Things.Read(f.s, c, name)
+	found := &Found{Name: name, Thing: cmp.Or(t, new(registry.Thing))}
+	return found, cmp.Or(err, f.complete(c, []*Found{found}, true, true))
+}

@@ -70,7 +70,12 @@ func New(s *shard.Service, r *registry.Registry) *Jobs {
 // Purge removes the jobs of a tenant. It first ends their rollouts.
 func (j *Jobs) Purge(c iot.Call) error {
 	return cmp.Or(Records.Purge(j.s, c, func(id string, _ *Job) error {
-		return cmp.Or(j.remove.Do(c, id, true), executions.Of(id).Purge(j.s, c, nil),
+		if j.s.Started() {
+			if err := j.remove.Do(c, id, true); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(executions.Of(id).Purge(j.s, c, nil),
 			tallies.Of(id).Purge(j.s, c, nil))
 	}), documents.Purge(j.s, c, nil), continuous.Purge(j.s, c, nil), queues.Purge(j.s, c, nil))
 }

@@ -106,7 +106,7 @@ func (c *call) run(b *batch) {
 }
 
 func (s *Service) answer(ctx context.Context, requests []request) ([]result, error) {
-	if s.calls == nil {
+	if !s.Started() {
 		return nil, errors.New("a node lacks 'things true'")
 	}
 	if err := s.broker.Stalled(); err != nil {

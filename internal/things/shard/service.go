@@ -40,6 +40,7 @@ type Service struct {
 	idle   *Op[struct{}, bool]
 
 	calls   []chan *call // by shard
+	started atomic.Bool
 	faults  sync.Map     // by shard or timer: the last error
 	running sync.WaitGroup
 	stop    context.CancelFunc
@@ -62,8 +63,9 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 // A Handler answers a request from a mailbox. It sets the tenant and the key of tx.
 type Handler func(tx *Tx, m *store.Message)
 
-// Start returns when the shards that this node owns take requests, or have failed once.
-func (s *Service) Start(mailboxes *broker.Service, handle Handler) {
+// Start returns when the shards that this node owns take requests, or have failed once. In a
+// cluster nothing is stored while ready returns an error.
+func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() error) {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	var opening sync.WaitGroup
@@ -76,13 +78,22 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler) {
 			opening.Add(1)
 			w.opened = sync.OnceFunc(opening.Done)
 		}
-		s.running.Go(func() { s.broker.RunOnOne(ctx, w.id, w.run) })
+		s.running.Go(func() {
+			for ready() != nil && clock.Sleep(ctx, time.Second) {
+				continue
+			}
+			s.broker.RunOnOne(ctx, w.id, w.run)
+		})
 	}
+	s.started.Store(true)
 	opening.Wait()
 	for _, t := range s.timers {
 		s.running.Go(func() { t.run(ctx) })
 	}
 }
+
+// Started reports whether Start was called.
+func (s *Service) Started() bool { return s.started.Load() }
 
 // Close waits for the goroutines.
 func (s *Service) Close() {
