@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/advise"
 	"github.com/uniomq/unio/internal/cli/bridges"
 	"github.com/uniomq/unio/internal/cli/cert"
 	"github.com/uniomq/unio/internal/cli/clients"
@@ -33,7 +34,7 @@ func Command(version string) *cobra.Command {
 		signalCommand(), serviceCommand(version))
 	root.AddCommand(topics()...)
 	root.SetHelpCommand(helpCommand())
-	root.AddCommand(versionCommand(version), healthCommand())
+	root.AddCommand(versionCommand(version), healthCommand(), advise.Command())
 	root.AddCommand(clients.Commands(version)...)
 	root.AddCommand(stored.Commands(load)...)
 	root.AddCommand(bridges.Command(load), flows.Command(), setup.Command())

@@ -17,6 +17,7 @@ var groups = []struct {
 		"tenant", "cluster", "signal", "health", "status", "reload",
 	}},
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
+	{"Test a device:", []string{"advise"}},
 	{"Passwords, certificates, rules and stored data:", []string{
 		"passwd", "cert", "explain", "flow", "migrate", "db",
 	}},
