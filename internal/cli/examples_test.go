@@ -19,6 +19,7 @@ import (
 
 // onlyParsed says why the examples that contain a text are not run.
 var onlyParsed = map[string]string{
+	"unio advise":  "waits for a device",
 	"unio bench":   "loads the default port for a long time",
 	"unio trace":   "runs until it is interrupted",
 	"unio init\n":  "asks on a terminal",

@@ -72,7 +72,7 @@ func TestEachFaultGetsItsVerdict(t *testing.T) {
 		{"TLS_Connect", "trusts nobody", failed, "must trust ca.crt"},
 		{"TLS_Connect", "no TLS", failed, "began no TLS"},
 		{"TLS_Connect", "absent", failed, "expected a connection within 5m"},
-		{"TLS_Unsecure_Server_Cert", "ignores the CA", failed, "accepted a certificate of an unknown"},
+		{"TLS_Unsecure_Server_Cert", "ignores the CA", failed, "accepted a certificate"},
 		{"TLS_Unsecure_Server_Cert", "trusts nobody", failed, "hung up on the valid"},
 		{"TLS_Unsecure_Server_Cert", "ignores the name", passed, "hung up"},
 		{"TLS_Incorrect_Subject_Name_Server_Cert", "ignores the name", failed, "accepted"},

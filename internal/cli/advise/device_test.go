@@ -66,7 +66,8 @@ func (d *device) config() *tls.Config {
 	return &tls.Config{
 		InsecureSkipVerify: true, // VerifyConnection does it, with the device's faults
 		VerifyConnection: func(s tls.ConnectionState) error {
-			leaf, o := s.PeerCertificates[0], x509.VerifyOptions{Roots: d.roots, DNSName: "localhost"}
+			leaf := s.PeerCertificates[0]
+			o := x509.VerifyOptions{Roots: d.roots, DNSName: "localhost"}
 			switch {
 			case d.has("trusts nobody"):
 				o.Roots = x509.NewCertPool()

@@ -35,7 +35,7 @@ func repeats(t *trial, kind string, idOf func(mqtt.Packet) uint16) (outcome, err
 		return outcome{}, err
 	}
 	if t.hello.Version == mqtt.V5 {
-		return skip("MQTT 5.0 forbids repeating a packet on a connection [MQTT-4.4.0-1]"), nil
+		return skip("MQTT 5.0 forbids repeating a packet on a connection"), nil
 	}
 	var original, repeat mqtt.Packet
 	t.withhold = func(p mqtt.Packet) bool { return idOf(p) != 0 }
@@ -56,7 +56,7 @@ func repeats(t *trial, kind string, idOf func(mqtt.Packet) uint16) (outcome, err
 	if err != nil && !errors.Is(err, errLost) {
 		return outcome{}, err
 	}
-	if !soon { // 3.1.1 demands a repeat only in a resumed session [MQTT-4.4.0-1]
+	if !soon { // 3.1.1 demands a repeat only in a resumed session
 		if resumed, err := t.reconnect(); !resumed {
 			return fail("expected %s within %v, or in a persistent session", what, t.hold), err
 		}
@@ -79,11 +79,11 @@ func compare(original, repeat mqtt.Packet, sameConnection bool) outcome {
 	}
 	switch {
 	case !same:
-		return fail("the device used the packet id for another %v [MQTT-2.3.1-2]", repeat.Type())
+		return fail("the device used the packet id for another %v", repeat.Type())
 	case !sameConnection:
 		return warn("the device repeated %v only after a reconnect", repeat.Type())
 	case !dup:
-		return warn("the device repeated PUBLISH without the DUP flag [MQTT-3.3.1-1]")
+		return warn("the device repeated PUBLISH without the DUP flag")
 	}
 	return pass("the device repeated %v with the same packet id", repeat.Type())
 }

@@ -31,7 +31,7 @@ func (t *trial) greet() error {
 	}
 	t.want = "CONNECT"
 	if first := mqtt.Type(t.input[0] >> 4); first != mqtt.CONNECT {
-		return fmt.Errorf("the device began with %.20q, not with CONNECT [MQTT-3.1.0-1]", t.input)
+		return fmt.Errorf("the device began with %.20q, not with CONNECT", t.input)
 	}
 	p, err := t.read()
 	if hello, ok := p.(*mqtt.Connect); ok {
@@ -160,7 +160,7 @@ func (t *trial) trigger() (name string, err error) {
 }
 
 // publish sends a message as JSON. It returns false if the message is above the device's Maximum
-// Packet Size [MQTT-3.1.2-24].
+// Packet Size.
 func (t *trial) publish(name string, qos byte, message fields) bool {
 	payload, _ := json.Marshal(message) // fields has only what JSON can express
 	p := mqtt.Publish{Topic: []byte(name), QoS: qos, Payload: payload}

@@ -74,7 +74,7 @@ func (t *trial) open(f flaw) error {
 			t.want = fmt.Sprintf("data or a hang-up after %s", f)
 			return err
 		default:
-			return fmt.Errorf("%w on %s (%.100q)", errRefused, f, cause(err))
+			return fmt.Errorf("%w on %s (%.100q)", errRefused, f, cause(err).Error())
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (t *trial) read() (mqtt.Packet, error) {
 		}
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("the device sent an invalid packet: %.200q", err)
+			return nil, fmt.Errorf("the device sent an invalid packet: %.200q", err.Error())
 		case p != nil && p.Type() == mqtt.DISCONNECT:
 			return nil, errLost
 		case p != nil:
@@ -182,7 +182,7 @@ func (t *trial) await(what string, done func(mqtt.Packet) bool) error {
 			return err
 		}
 		if p.Type() == mqtt.CONNECT {
-			return errors.New("the device sent a second CONNECT on a connection [MQTT-3.1.0-2]")
+			return errors.New("the device sent a second CONNECT on a connection")
 		}
 		if t.withhold == nil || !t.withhold(p) {
 			if err := t.answer(p); err != nil {
