@@ -294,7 +294,7 @@ func (ls *layerStack) wrap(
 		return websocket.New(l, websocket.Options{
 			Origins: conf.WebSocketOrigins, HTTPDir: conf.HTTPDir,
 			HandshakeTimeout: cfg.ConnectTimeout, Signatures: cfg.Things,
-			MaxFrame:         int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
+			MaxFrame: int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
 			UntrustedProxy: func(peer net.Addr) {
 				log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
 					"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+

@@ -148,16 +148,16 @@ type ClientDetail struct {
 
 // Transport is what TLS or a proxy says about a client, as in broker.Transport.
 type Transport struct {
-	TLS         string   `json:"tls,omitempty" doc:"the version, such as TLSv1.3"`
-	Cipher      string   `json:"cipher,omitempty"`
-	CommonName  string   `json:"common_name,omitempty" doc:"of the client's certificate"`
-	Subject     string   `json:"subject,omitempty" doc:"of the certificate"`
-	Names       []string `json:"names,omitempty" doc:"the alternative names of the certificate"`
-	Fingerprint string   `json:"fingerprint,omitempty" doc:"of the certificate, SHA-256"`
-	PSKIdentity string   `json:"psk_identity,omitempty" doc:"of the pre-shared key"`
-	Offer *broker.Offer `json:"-"`
-	Forwarded   bool     `json:"forwarded,omitempty" doc:"the address was reported by a proxy, or is that of a proxy"`
-	Username    string   `json:"username,omitempty" doc:"the username from the certificate or the key"`
+	TLS         string        `json:"tls,omitempty" doc:"the version, such as TLSv1.3"`
+	Cipher      string        `json:"cipher,omitempty"`
+	CommonName  string        `json:"common_name,omitempty" doc:"of the client's certificate"`
+	Subject     string        `json:"subject,omitempty" doc:"of the certificate"`
+	Names       []string      `json:"names,omitempty" doc:"the alternative names of the certificate"`
+	Fingerprint string        `json:"fingerprint,omitempty" doc:"of the certificate, SHA-256"`
+	PSKIdentity string        `json:"psk_identity,omitempty" doc:"of the pre-shared key"`
+	Offer       *broker.Offer `json:"-"`
+	Forwarded   bool          `json:"forwarded,omitempty" doc:"the address was reported by a proxy, or is that of a proxy"`
+	Username    string        `json:"username,omitempty" doc:"the username from the certificate or the key"`
 }
 
 // Subscription is a subscription of a client.

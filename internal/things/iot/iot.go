@@ -46,7 +46,7 @@ const (
 	LimitExceeded     Kind = "LimitExceeded"
 	VersionsExceeded  Kind = "VersionsLimitExceeded"
 	UnknownOperation  Kind = "UnknownOperation"
-	BadToken Kind = "InvalidCertificateOwnershipToken"
+	BadToken          Kind = "InvalidCertificateOwnershipToken"
 	TooLarge          Kind = "RequestEntityTooLarge"
 	BadEncoding       Kind = "UnsupportedDocumentEncoding"
 	Throttling        Kind = "Throttling"

@@ -58,8 +58,8 @@ func (b *body) plan(values map[string]string) (*plan, error) {
 			p.certificate, p.resource = texts(has), name
 		case aThing:
 			p.thing = &registry.NewThing{
-				ThingName: registry.ThingName{Name: e.text(has["ThingName"])},
-				Type:      e.text(has["ThingTypeName"]),
+				ThingName:  registry.ThingName{Name: e.text(has["ThingName"])},
+				Type:       e.text(has["ThingTypeName"]),
 				Attributes: &registry.AttributePayload{Attributes: texts(has["AttributePayload"])},
 			}
 			p.groups, p.overrides = iot.Map(e.list(has["ThingGroups"]), e.text), r.OverrideSettings

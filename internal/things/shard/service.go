@@ -41,7 +41,7 @@ type Service struct {
 
 	calls   []chan *call // by shard
 	started atomic.Bool
-	faults  sync.Map     // by shard or timer: the last error
+	faults  sync.Map // by shard or timer: the last error
 	running sync.WaitGroup
 	stop    context.CancelFunc
 
