@@ -1,8 +1,11 @@
 // Drives a browser through the console, and collects what goes wrong on its pages.
 import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import { chromium } from 'playwright-core'
 
+const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const names = ['chromium', 'chromium-browser', 'google-chrome']
 
 function findBrowser() {
@@ -55,4 +58,39 @@ export async function shoot(page, name) {
     await page.waitForTimeout(500)
     await page.screenshot({ path: join(process.env.SHOTS, `${name}-${colorScheme}.png`) })
   }
+}
+
+/**
+ * flawsOf returns what is too wide or not accessible on a page that was opened with bypassCSP.
+ * @param {import('playwright-core').Page} page @param {string} name @returns {Promise<string[]>}
+ */
+export async function flawsOf(page, name) {
+  const found = []
+  const wide = await page.evaluate(() => Math.max(
+    ...[document.documentElement, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth),
+  ))
+  if (wide > 0) {
+    found.push(`${name}: ${wide} px too wide`)
+  }
+  await page.evaluate(axe)
+  const { violations } = await page.evaluate(() => globalThis.axe.run())
+  for (const v of violations.filter((v) => v.impact === 'serious' || v.impact === 'critical')) {
+    found.push(`${name}: ${v.id}: ${v.nodes.slice(0, 3).map((n) => n.html).join('\n   ')}`)
+  }
+  return found
+}
+
+/**
+ * call posts to the admin API as the operator of a page.
+ * @param {import('playwright-core').Page} page @param {string} path @param {object} body
+ */
+export function call(page, path, body) {
+  return page.evaluate(async ([path, body]) => {
+    const answer = await fetch('api/v1/' + path, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
+    const text = await answer.text()
+    if (!answer.ok) {
+      throw new Error(`${path}: ${text}`)
+    }
+    return text && JSON.parse(text)
+  }, [path, JSON.stringify(body)])
 }

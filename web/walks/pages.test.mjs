@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
-import { readFile, mkdir } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { createServer, request } from 'node:http'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { Broker } from './broker.mjs'
-import { launch, login, openPage } from './browser.mjs'
+import { flawsOf, launch, login, openPage } from './browser.mjs'
 import { furnish } from './home.mjs'
 
 // Each page is looked at in both themes, on a desk and on a phone. With SHOTS=FOLDER the pictures are
@@ -18,10 +17,9 @@ const pages = {
   groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
   simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',
   operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', nodes: 'nodes',
-  tenants: 'tenants', settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
+  things: 'things', tenants: 'tenants', settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
 }
 
-const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const shots = process.env.SHOTS
 let broker, browser, leave
 
@@ -60,17 +58,7 @@ for (const colorScheme of ['dark', 'light']) {
           await page.waitForTimeout(1500) // so that charts have something to draw
           await page.screenshot({ path: join(shots, `${name}-${colorScheme}-${device}.png`) })
         }
-        const wide = await page.evaluate(() => Math.max(
-          ...[document.documentElement, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth),
-        ))
-        if (wide > 0) {
-          found.push(`${name}: ${wide} px too wide`)
-        }
-        await page.evaluate(axe)
-        const { violations } = await page.evaluate(() => globalThis.axe.run())
-        for (const v of violations.filter((v) => v.impact === 'serious' || v.impact === 'critical')) {
-          found.push(`${name}: ${v.id}: ${v.nodes.slice(0, 3).map((n) => n.html).join('\n   ')}`)
-        }
+        found.push(...await flawsOf(page, name))
       }
       assert.deepEqual(found, [])
       assert.deepEqual(page.troubles, [])

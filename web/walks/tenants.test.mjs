@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { Broker, freePort } from './broker.mjs'
-import { launch, login, openPage, shoot } from './browser.mjs'
+import { call, launch, login, openPage, shoot } from './browser.mjs'
 
 let broker, browser, port
 
 before(async () => {
   port = await freePort()
-  broker = await Broker.start(`listener ${port} 127.0.0.1\ntenant_from user:@`)
+  broker = await Broker.start(`things true\nlistener ${port} 127.0.0.1\ntenant_from user:@`)
   broker.addOperator()
   browser = await launch()
 })
@@ -38,7 +38,18 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
     const client = await broker.connect('sensor', { port, username: `${tenant}-user@${tenant}`, password: 'secret' })
     await client.subscribeAsync(tenant + '-filter')
     await client.publishAsync(tenant + '-topic', tenant, { qos: 1, retain: true })
+    for (const name of ['sensor', tenant + '-thing']) {
+      await call(root, `things?tenant=${tenant}`, { name, attributes: { owner: tenant } })
+    }
+    await call(root, `things/sensor/shadow?tenant=${tenant}`, { state: { desired: { greeting: tenant + '-shadow' } } })
   }
+  await root.getByRole('main').getByRole('link', { name: 'Things' }).click()
+  await root.getByRole('link', { name: 'zebra-thing' }).waitFor()
+  await root.getByRole('link', { name: 'sensor' }).click()
+  await root.getByRole('link', { name: 'Client', exact: true }).click()
+  await root.getByText('zebra-filter').first().waitFor()
+  await root.getByRole('link', { name: 'Thing', exact: true }).click()
+  await root.getByText('zebra-shadow').waitFor()
   await root.goto(broker.url + '#/tenants')
   await root.getByRole('link', { name: 'zebra' }).waitFor()
   await shoot(root, 'tenants')
@@ -57,13 +68,14 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
   await page.getByRole('heading', { name: 'Clients' }).waitFor()
   assert.deepEqual(
     await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts(),
-    ['Clients', 'Topics', 'Retained', 'Subscriptions', 'Live trace', 'Tenant', 'Flows'],
+    ['Clients', 'Things', 'Topics', 'Retained', 'Subscriptions', 'Live trace', 'Tenant', 'Flows'],
   )
   for (const [address, text] of Object.entries({
     'clients?q=sensor': 'acme-user', 'clients/client?id=sensor': 'acme-filter', 'topics?topic=acme-topic': 'Retained since',
     'retained': 'acme-topic', 'subscriptions': 'acme-filter', 'traces': 'No traces', 'flows': 'No flows',
     'flows/flow': 'New flow', 'tenant': 'acme-user', 'tenant?part=rules': 'As in a rules file',
     'tenant?part=usage': 'Messages in', 'tenant?part=operators': 'admin of acme', 'tenant?part=keys': 'No API keys',
+    'things?tenant=other': 'acme-thing', 'things/thing?id=sensor': 'acme-shadow', 'things?part=jobs': 'No jobs',
     'tenants': 'Top talkers',
   })) {
     await page.goto(broker.url + '#/' + address)

@@ -19,6 +19,7 @@ export const groups: readonly PageGroup[] = [
     name: 'Monitor',
     pages: [
       { name: 'Clients', to: '/clients', about: 'connections, sessions and disconnect reasons', quick: true },
+      { name: 'Things', to: '/things', about: 'registered devices, their shadows and jobs' },
       { name: 'Topics', to: '/topics', about: 'live messages by topic', quick: true },
       { name: 'Retained', to: '/retained', about: 'the last retained message of each topic', count: 'retained_user_messages' },
       { name: 'Subscriptions', to: '/subscriptions', about: 'topic filters and their subscribers', count: 'subscriptions' },
@@ -51,7 +52,7 @@ export const groups: readonly PageGroup[] = [
 
 export const pages = groups.flatMap((g) => g.pages)
 
-const forTenants = ['/clients', '/topics', '/retained', '/subscriptions', '/traces', '/flows', '/tenant']
+const forTenants = ['/clients', '/things', '/topics', '/retained', '/subscriptions', '/traces', '/flows', '/tenant']
 
 // isFor reports whether a page works for an operator.
 export const isFor = (me: Schemas['Me'], p: PageInfo): boolean =>

@@ -19,6 +19,9 @@ import { Settings } from '../pages/settings/settings'
 import { Subscriptions } from '../pages/subscriptions/subscriptions'
 import { OwnTenant } from '../pages/tenants/tenant'
 import { Tenants } from '../pages/tenants/tenants'
+import { JobPage } from '../pages/things/job'
+import { ThingPage } from '../pages/things/thing'
+import { Things } from '../pages/things/things'
 import { Topics } from '../pages/topics/topics'
 import { Traces } from '../pages/traces/traces'
 import { Failed } from '../ui/failed'
@@ -54,6 +57,9 @@ const tree = root.addChildren([
     page('/', Overview),
     page('/clients', Clients),
     page('/clients/client', ClientPage),
+    page('/things', Things),
+    page('/things/thing', ThingPage),
+    page('/things/job', JobPage),
     page('/topics', Topics),
     page('/retained', RetainedPage),
     page('/subscriptions', Subscriptions),

@@ -15,7 +15,7 @@ import { useAddress } from './where'
 
 export function Top({ now, page, search }: { now: Now; page: PageInfo; search: () => void }) {
   const { pathname } = useLocation()
-  const [{ id }] = useAddress()
+  const [{ id, tenant: chosen }] = useAddress()
   const within = pathname === page.to ? undefined : id // such as the client below Clients
   const tenant = useTenant()
   const { missing } = useCluster()
@@ -32,7 +32,7 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
       <span className="crumb">
         {node} / {within === undefined
           ? <b>{page.name}</b>
-          : <><Go to={page.to}>{page.name}</Go> / <b className="mono">{within || '(empty)'}</b></>}
+          : <><Go to={page.to} search={{ tenant: chosen }}>{page.name}</Go> / <b className="mono">{within || '(empty)'}</b></>}
       </span>
       {missing.length > 0 && (
         <Link to="/nodes" className="warn" role="status">Not responding: {missing.join(', ')}</Link>

@@ -15,6 +15,7 @@ import { useClientActs } from '../clients/acts'
 import { ClientState } from '../clients/columns'
 import { LastSeen } from '../clients/lastseen'
 import { tenantAt } from '../tenants/mount'
+import { ThingOfClient } from '../things/links'
 import { Queue } from './queue'
 import { Left } from './left'
 import { Subscriptions } from './subscriptions'
@@ -46,7 +47,7 @@ export function ClientPage() {
   })
   if (Problem.is(found.error, 'unknown_client')) {
     return (
-      <Page title={id}>
+      <Page title={id} actions={<ThingOfClient id={id} mount={mount} />}>
         {!own && <LastSeen text={id} tenant={tenant} exactly />}
         <Panel><Empty title="No session">{!own && 'Its recent events are below.'}</Empty></Panel>
         {!own && <Panel title="Timeline"><Events filter={{ client: id, tenant }} /></Panel>}
@@ -70,6 +71,7 @@ export function ClientPage() {
       title={<span className="mono">{id || '(empty)'}</span>} note={found.data && <ClientState of={found.data} />}
       actions={found.data && (
         <>
+          <ThingOfClient id={id} mount={mount} />
           <Link className="button" to="/traces" search={{ client: id }}>Trace</Link>
           {!found.data.tenant && (
             <Link

@@ -15,7 +15,7 @@ import { CertificateEnd } from './certificateend'
 import { ListenerDialog } from './listenerdialog'
 
 const protocols: Record<Schemas['Listener']['protocol'], string> = {
-  mqtt: 'MQTT', websockets: 'MQTT over WebSocket', http_api: 'HTTP API',
+  mqtt: 'MQTT', websockets: 'MQTT over WebSocket', http_api: 'HTTP API', aws_api: 'AWS IoT API',
 }
 
 export function Listeners() {

@@ -38,7 +38,12 @@ export function TenantPage({ name }: { name: string }) {
   return (
     <Page
       title={name} note={found.data?.state}
-      actions={!own && <Link className="button" to="/clients" search={{ q: 'tenant:' + name }}>Clients</Link>}
+      actions={!own && (
+        <>
+          <Link className="button" to="/clients" search={{ q: 'tenant:' + name }}>Clients</Link>
+          <Link className="button" to="/things" search={{ tenant: name }}>Things</Link>
+        </>
+      )}
     >
       <Tabs
         label="Parts of this page"
