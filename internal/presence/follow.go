@@ -73,6 +73,9 @@ func (p *Part) follow(ctx context.Context, node string) {
 			p.following.Store(node, true)
 		}
 		if !clock.Sleep(ctx, time.Second) {
+			if node == here { // the broker stops, and stored sessions must not keep the state 1
+				break
+			}
 			return
 		}
 	}

@@ -73,12 +73,22 @@ func (p *Part) Start() error {
 	return nil
 }
 
-// Close implements part.Part.
-func (p *Part) Close(context.Context) error {
-	if p.stop != nil {
-		p.stop()
+// Close implements part.Part. The broker disconnects its clients later, and that is published now.
+// In a cluster they may move to another node instead.
+func (p *Part) Close(ctx context.Context) error {
+	if p.stop == nil {
+		return nil
 	}
+	p.stop()
 	p.running.Wait()
+	if _, clustered := p.events.broker.Shards(); clustered == 0 {
+		for _, c := range p.events.broker.Clients() {
+			if hasTopics(c) && ctx.Err() == nil {
+				// the count of lost events ends with the broker
+				_ = p.events.publish("unio", event{c, false, mqtt.ServerShuttingDown, time.Now()})
+			}
+		}
+	}
 	return nil
 }
 
@@ -93,8 +103,12 @@ func (p *Part) AddHooks(o *broker.Options) {
 	}
 }
 
+func hasTopics(c *broker.Client) bool {
+	return len(c.ID) <= maxID && !strings.ContainsAny(c.ID, "+#")
+}
+
 func (p *Part) note(c *broker.Client, up bool, cause error) {
-	if len(c.ID) <= maxID && !strings.ContainsAny(c.ID, "+#") {
+	if hasTopics(c) {
 		p.roster.note(change{store.Key(c.ID, broker.TenantPrefix(c.TenantName())), up})
 		p.events.add(event{c, up, cause, time.Now()})
 	}

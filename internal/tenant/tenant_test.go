@@ -299,3 +299,17 @@ func TestANewTenantGetsNothingThatWasRetainedBeforeIt(t *testing.T) {
 	c.Subscribe("#", 1)
 	s.gets(c, "new=x")
 }
+
+func TestAStopIsPublishedAsPresence(t *testing.T) {
+	t.Parallel()
+	s := start(t, "presence true")
+	watcher := s.connect("a", "watcher")
+	watcher.Subscribe("$SYS/broker/connection/client/lamp/state", 1)
+	watcher.Subscribe("$SYS/brokers/+/clients/lamp/disconnected", 1)
+	s.connect("a", "lamp")
+	s.gets(watcher, "$SYS/broker/connection/client/lamp/state=1")
+	s.restart()
+	watcher = s.connect("a", "watcher")
+	s.equal("the state", string(watcher.Message().Payload), "0")
+	s.equal("the event", string(watcher.Message().Topic), "$SYS/brokers/unio/clients/lamp/disconnected")
+}

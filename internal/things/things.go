@@ -57,6 +57,8 @@ type Things struct {
 	mailboxes *broker.Service
 	inForce   atomic.Pointer[config.Config]
 	upgraded  atomic.Bool
+	enabled   *fanout.Question[struct{}, bool]
+	lack      atomic.Pointer[error] // see watchPeers
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 }
@@ -67,11 +69,13 @@ func New(o Options) *Things {
 	t, r, shadows := &Things{o: o, shards: s, stop: func() {}}, registry.New(s, o.Keys), shadow.New(s)
 	t.Services = awsapi.Services{
 		Log: o.Log, Audit: o.Access.Audit.Write, Authenticator: o.Access.Authenticator,
-		Broker: o.Broker, Ready: t.ready, Registry: r, Shadows: shadows, Jobs: jobs.New(s, r),
+		Broker: o.Broker, Ready: t.available, Registry: r, Shadows: shadows, Jobs: jobs.New(s, r),
 		Provisioning: provision.New(o.Log, s, r, t.reach),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
 	}
 	t.logins = login.New(o.Broker, s, r, o.Machines, t.ready)
+	t.enabled = fanout.Add(o.Machines, "things-enabled",
+		func(context.Context, struct{}) (bool, error) { return o.On, nil })
 	o.Tenants.OnDelete(t.purge)
 	if o.On {
 		t.mailboxes = broker.NewService("things", shadow.ShardOf)
@@ -123,6 +127,9 @@ func (t *Things) Start() error {
 		ctx, t.stop = context.WithCancel(context.Background())
 		t.shards.Start(t.mailboxes, t.Shadows.Handle, t.ready)
 		t.running.Go(func() { t.logins.Run(ctx) })
+		if _, clustered := t.o.Broker.Shards(); clustered != 0 {
+			t.running.Go(func() { t.watchPeers(ctx) })
+		}
 	}
 	return nil
 }
@@ -172,7 +179,7 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 			})
 		}
 	}
-	add(adminapi.SeverityError, 1, "things are not available", t.ready())
+	add(adminapi.SeverityError, 1, "things are not available", t.available())
 	n, err := t.shards.Faults()
 	add(adminapi.SeverityError, n, "shadows or jobs of some things wait", err)
 	n, err = t.logins.Stale()

@@ -53,7 +53,7 @@ func (g guard) Intercept(from broker.Source, p *mqtt.Publish) error {
 		return mqtt.NotAuthorized
 	case p.Retain: // it would be answered again, and could be anybody's
 		return mqtt.TopicNameInvalid
-	case g.ready() != nil:
+	case g.available() != nil:
 		return broker.ErrUndecided
 	}
 	return nil
@@ -96,7 +96,7 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if from.Client == nil || from.Client.Version == 0 || from.Origin != store.OriginClient {
 		return fmt.Errorf("no connection would get the response: %w", mqtt.NotAuthorized)
 	}
-	if !mayWait || r.ready() != nil {
+	if !mayWait || r.available() != nil {
 		return broker.ErrUndecided
 	}
 	ctx, cancel := context.WithTimeout(ctx, responseTime)

@@ -72,7 +72,7 @@ func add[I, O any, P interface {
 				"the device services are off: add 'things true' to the configuration, and restart")
 		}
 		if err := s.Ready(); err != nil {
-			return nil, admin.NewProblem(http.StatusConflict, "not_upgraded", err.Error())
+			return nil, admin.NewProblem(http.StatusConflict, "things_unavailable", err.Error())
 		}
 		if name != "" {
 			admin.Note(ctx, slog.String("tenant", name))

@@ -46,5 +46,5 @@ func Matches[S string | []byte](g Glob, text S) bool {
 			p, t = star, resume
 		}
 	}
-	return strings.Trim(string(g[p:]), anyText) == ""
+	return strings.Count(string(g[p:]), anyText) == len(g)-p
 }

@@ -1,0 +1,148 @@
+package things_test
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/internal/transport/pki"
+	"github.com/uniomq/unio/mqtt"
+)
+
+func selfSigned(s *site, name string, life time.Duration) *pki.Pair {
+	s.Helper()
+	pair, err := pki.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour),
+		NotAfter: time.Now().Add(life),
+	}, nil, nil)
+	s.check(err)
+	return pair
+}
+
+// register registers a certificate, and returns its key as a principal.
+func (s *site) register(pair *pki.Pair) string {
+	s.Helper()
+	s.script(`POST /certificate/register-no-ca {"status":"ACTIVE","certificatePem":` +
+		quote(string(pair.CertPEM())) + "}")
+	return "cert/" + certs.Fingerprint(pair.Cert)
+}
+
+func TestPoliciesFollowTheRegistry(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	pair, expired := selfSigned(s, "cn", time.Hour), selfSigned(s, "cn", -time.Minute)
+	logIn := func(with *pki.Pair, want mqtt.ReasonCode) *servertest.Client {
+		t.Helper()
+		return s.login(s.dial(secure, with), "lamp", "admin?SDK=Go", want)
+	}
+	logIn(pair, mqtt.NotAuthorized)
+	cert := s.register(pair)
+	logIn(pair, mqtt.NotAuthorized) // it has no policy
+	s.script(`POST /policies/p {"policyDocument":` + policy("Allow iot:Connect client/lamp",
+		"Allow iot:Publish topic/${iot:Certificate.Subject.CommonName}/*",
+		"Allow iot:Publish topic/floor/${iot:Connection.Thing.Attributes[floor]}") + `}
+		POST /policies/quiet {"policyDocument":` + policy("Deny iot:Publish topic/cn/loud") + `}
+		PUT /target-policies/p {"target":"` + cert + `"}
+		PUT /target-policies/p {"target":"` + s.register(expired) + `"}
+		POST /things/lamp {"attributePayload":{"attributes":{"floor":"1"}}}
+		POST /thing-groups/house
+		POST /thing-groups/hall {"parentGroupName":"house"}
+		PUT /thing-groups/addThingToThingGroup {"thingName":"lamp","thingGroupName":"hall"}`)
+	logIn(expired, mqtt.NotAuthorized)
+	c := logIn(pair, mqtt.Success)
+	s.has(s.get("/clients"), strings.TrimPrefix(cert, "cert/"))
+	if !c.PublishPacket(mqtt.Publish{Topic: []byte("cn/x"), QoS: 1, Retain: true}).Failed() {
+		t.Error("it retains without iot:RetainPublish")
+	}
+	for _, step := range []struct{ change, allowed, denied string }{
+		{"GET /things", "cn/loud", "floor/1"},
+		{"PUT /things/lamp/principals ^" + cert, "floor/1", "floor/2"},
+		{`PATCH /things/lamp {"attributePayload":{"attributes":{"floor":"2"}}}`, "floor/2", "floor/1"},
+		{`PUT /target-policies/quiet {"target":"thinggroup/house"}`, "cn/x", "cn/loud"},
+		{
+			`POST /policies/quiet/version?setAsDefault=true {"policyDocument":` +
+				policy("Deny * topic/cn/x") + "}", "cn/loud", "cn/x",
+		},
+	} {
+		s.script(step.change)
+		s.publishes(c, step.allowed, true)
+		s.publishes(c, step.denied, false)
+	}
+	s.has(s.get("/explain?action=publish&topic=cn/x&client=lamp"),
+		`"allow":false...statement 1 of the policy quiet denies iot:Publish on topic/cn/x`)
+	s.has(s.get("/things/lamp"), `"connected":true..."subject":"CN=cn"..."name":"quiet"`)
+	s.script("PUT /certificates/" + cert[5:] + "?newStatus=INACTIVE")
+	if code := servertest.Expect[*mqtt.Disconnect](c).Reason; code != mqtt.NotAuthorized {
+		t.Errorf("it is disconnected with %v", code)
+	}
+	logIn(pair, mqtt.NotAuthorized)
+}
+
+func TestTheAWSAPIAllowsWhatPoliciesAllow(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	pair := selfSigned(s, "cn", time.Hour)
+	s.has(s.send(pair, "GET /things/lamp/shadow"), "403")
+	s.script(`POST /policies/all {"policyDocument":` + policy("Allow iot:* *", "Deny * thing/x/n") + `}
+		POST /policies/lamp {"policyDocument":` + policy("Allow iot:*Thing thing/lamp") + `}
+		PUT /target-policies/all {"target":"` + s.register(pair) + `"}`)
+	s.has(s.send(pair, "POST /topics/a/b?qos=1 x"), "200")
+	s.has(s.send(pair, `POST /things/x/shadow {"state":{}}`), "200")
+	s.has(s.send(pair, "GET /things/x/shadow?name=n"), "403 ...statement 2 of the policy all")
+	s.has(s.send(pair, "POST /things/x"), "403 ...needs an access key")
+	s.has(s.send(pair, "POST /topics/$aws/things/x/shadow/update/delta x"), "403")
+
+	s.do("POST", "/thing-keys", object{"name": "k", "policies": []string{"lamp"}}, &s.key)
+	s.script(`POST /things/lamp
+		POST /things/other => 403 ForbiddenException ...no policy allows iot:CreateThing on thing/other
+		POST /things/lamp {"thingName":"other"} => "thingName":"lamp"
+		POST /things/lamp {"ThingName":"other"} => 400
+		iotdata POST /things/lamp => 403 ...for the service iot`)
+	s.restart()
+	s.script("GET /things/lamp")
+	s.do("DELETE", "/thing-keys/"+s.key.ID, nil, nil)
+	s.script("GET /things/lamp => 403")
+	s.key.ID = ""
+	s.script("GET /things/lamp => 403 ...expected a signature")
+}
+
+// The lines are those of the manual, with a file in place of the pool's URL.
+func TestAUserOfCognitoGetsAPolicy(t *testing.T) {
+	t.Parallel()
+	manual := string(testenv.ReadFile(t, "../../docs/things.md"))
+	_, lines, _ := strings.Cut(manual, "/.well-known/jwks.json\n")
+	lines, _, _ = strings.Cut(lines, "```")
+	s := newSite(t, "auth_jwt_jwks_file DIR/jwks", lines)
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	s.check(err)
+	s.file("jwks", fmt.Sprintf(`{"keys":[{"kty":"RSA","alg":"RS256","kid":"1","e":"AQAB","n":%q}]}`,
+		base64.RawURLEncoding.EncodeToString(key.N.Bytes())))
+	s.run()
+	s.do("POST", "/thing-keys", object{"name": "test", "admin": true}, &s.key)
+	token := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{
+		"iss": "https://cognito-idp.eu-west-1.amazonaws.com/POOL_ID", "aud": "APP_CLIENT_ID",
+		"token_use": "id", "cognito:username": "ann", "cognito:groups": []string{"owners"},
+		"exp": time.Now().Add(time.Hour).Unix(),
+	})
+	token.Header["kid"] = "1"
+	password, err := token.SignedString(key)
+	s.check(err)
+	c := s.connect("phone", "ann:"+password)
+	s.publishes(c, lampShadow+"get", false)
+	s.script(`POST /policies/app {"policyDocument":` +
+		policy("Allow iot:Connect *", "Allow iot:Publish topic/$aws/things/lamp/*") + `}
+		PUT /target-policies/app {"target":"user/ann"}`)
+	s.publishes(c, lampShadow+"get", true)
+	s.publishes(c, "other", false)
+}

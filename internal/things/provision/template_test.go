@@ -1,0 +1,49 @@
+package provision
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func evaluate(expression string) (string, error) {
+	b, err := parseBody(`{
+		"Parameters": {"Serial": {"Type": "String"}, "Site": {"Type": "String", "Default": "ulm"}},
+		"Mappings": {"Sites": {"ulm": {"Zone": "south"}}},
+		"DeviceConfiguration": {"x": ` + expression + `},
+		"Resources": {"c": {"Type": "AWS::IoT::Certificate"}}}`)
+	if err != nil {
+		return "", err
+	}
+	p, err := b.plan(map[string]string{"Serial": "a-7", "Undeclared": "x"})
+	return fmt.Sprint(p.configuration), err
+}
+
+func TestFunctionsOfTemplates(t *testing.T) {
+	t.Parallel()
+	grows := `"xxxxxxxx"`
+	for range 8 {
+		grows = `{"Fn::Sub": ["${x}${x}${x}${x}${x}${x}", {"x": ` + grows + `}]}`
+	}
+	for expression, want := range map[string]string{
+		`{"Ref": "Site"}`: "map[x:ulm]",
+		`{"Fn::Join": ["_", ["x", {"Ref": "Serial"}]]}`:                "map[x:x_a-7]",
+		`{"Fn::Select": [1, {"Fn::Split": ["-", {"Ref": "Serial"}]}]}`: "map[x:7]",
+		`{"Fn::Sub": "${Site}/${!Site}"}`:                              "map[x:ulm/${Site}]",
+		`{"Fn::FindInMap": ["Sites", {"Ref": "Site"}, "Zone"]}`:        "map[x:south]",
+		`{"Fn::FindInMap": ["Sites", "x", "Zone"]}`:                    "has no entry",
+		`{"Fn::Select": [2, ["a"]]}`:                                   "has no item",
+		`{"Fn::Sub": "${Undeclared}"}`:                                 "expected the parameter",
+		`{"Ref": "Undeclared"}`:                                        "among the Parameters",
+		`{"Fn::If": []}`:                                               "expected one of",
+		grows:                                                          "more than 64 KiB",
+	} {
+		got, err := evaluate(expression)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%.80s: got %.200s, want %s", expression, got, want)
+		}
+	}
+}
