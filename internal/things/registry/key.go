@@ -21,8 +21,11 @@ func (r *Registry) CreateKey(c iot.Call, name string, admin bool) (id, secret st
 		p.Sealed, err = keyring.Seal(key, id, secret)
 	}
 	if err != nil {
-		return "", "", iot.Unavailable.Errorf("the secret cannot be encrypted: check flow_key_file " +
-			"on all nodes")
+		if c.Tenant != "" { // the cause names files and nodes
+			err = errors.New("ask the broker's operator")
+		}
+		return "", "", iot.Unavailable.Errorf(
+			"the secret cannot be encrypted with the key in flow_key_file: %v", err)
 	}
 	return id, secret, r.createPrincipal.Do(c, Key+id, p)
 }

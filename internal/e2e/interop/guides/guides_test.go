@@ -34,6 +34,7 @@ func TestGuidesWorkAsTheySay(t *testing.T) {
 		testenv.Program(t, name, debianPackage)
 	}
 	testenv.File(t, streamModule, "libnginx-mod-stream")
+	testenv.File(t, "/usr/bin/aws", "awscli")
 	pages, err := filepath.Glob("../../../../docs/guides/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no guides: %v", err)
@@ -94,7 +95,7 @@ func newReader(t *testing.T) *reader {
 func (r *reader) notify() string { return filepath.Join(r.root, "run", "notify") }
 
 // port finds the ports that guides use.
-var port = regexp.MustCompile(`\b(80|443|188[3-5]|7883|8080|888[3-4]|9001)\b`)
+var port = regexp.MustCompile(`\b(80|443|188[3-5]|7883|8080|8443|888[3-4]|9001)\b`)
 
 // path finds paths of folders that belong to the reader's machine.
 var path = regexp.MustCompile(`(^|[^\w./-])/(config|data|etc|run|share|srv|var)\b`)
