@@ -40,7 +40,8 @@ type LayeredConn interface {
 // it has a use for.
 type Offer struct {
 	ServerName string `json:",omitempty"` // that the client has asked for by TLS (SNI)
-	// Certificate is the fingerprint of a certificate whose key the client has. Its issuer is unknown.
+	// Certificate is the fingerprint of a certificate whose key the client has. Its issuer is
+	// unknown.
 	Certificate string `json:",omitempty"`
 	Signature   string `json:",omitempty"` // of the WebSocket request (SigV4), for the Authenticator
 }

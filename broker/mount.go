@@ -134,8 +134,8 @@ func seesDollar[S string | []byte](point string, name S) bool {
 	return point != "" && len(name) > len(point) && name[len(point)] == '$'
 }
 
-// isBlank reports whether nothing is left of a matching topic name for the clients of a mount point.
-// [MQTT-4.7.3-1]
+// isBlank reports whether nothing is left of a matching topic name for the clients of a mount
+// point. [MQTT-4.7.3-1]
 func isBlank[S string | []byte](point string, name S) bool {
 	return len(name) == len(point) || len(name) < len(point) && strings.HasPrefix(point, TenantRoot)
 }
@@ -144,7 +144,9 @@ func isBlank[S string | []byte](point string, name S) bool {
 func (b *Broker) mayBeBlank(name []byte) bool {
 	tenant, rest := SplitTenant(name)
 	return len(rest) == 0 || len(tenant) == 0 && bytes.HasPrefix(name, []byte(TenantRoot)) ||
-		slices.ContainsFunc(b.mounts.load(), func(m mounted) bool { return m.point == string(name) })
+		slices.ContainsFunc(b.mounts.load(), func(m mounted) bool {
+			return m.point == string(name)
+		})
 }
 
 // hides reports whether a filter that matches a topic name does not match it for the clients of a

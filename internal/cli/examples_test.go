@@ -79,7 +79,7 @@ func shellWithBroker(t *testing.T) (shell func(*testing.T, string) string, port 
 	}
 	env := append(os.Environ(), "RUNTIME_DIRECTORY="+dir, "PATH="+filepath.Dir(clitest.Binary))
 	port = testenv.FreePort(t)
-	broker := exec.Command(clitest.Binary, "-c", clitest.File(t, "user root",
+	broker := exec.Command(clitest.Binary, "-c", clitest.File(t, "user root", "things true",
 		"allow_anonymous true", fmt.Sprintf("listener %d 127.0.0.1", port)))
 	broker.Env, broker.Dir = env, dir
 	clitest.Launch(t, broker).Await("running$")

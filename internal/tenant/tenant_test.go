@@ -242,12 +242,15 @@ func TestANewTenantOfAnOldNameHasItsOwnRate(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	for range 2 {
-		s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant messages=1/d over=refuse"}, nil)
+		s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant messages=1/d over=refuse"},
+			nil)
 		c := s.connect("a", "c")
 		s.equal("the first refused", c.Publish("t", "x", 1).Failed(), false)
 		s.equal("the second", c.Publish("t", "x", 1), mqtt.QuotaExceeded)
 		s.do("DELETE", "/tenants/a", nil, nil)
-		testenv.Until(t, "a is gone", func() bool { return s.try("GET", "/tenants/a", nil, nil) != nil })
+		testenv.Until(t, "a is gone", func() bool {
+			return s.try("GET", "/tenants/a", nil, nil) != nil
+		})
 		s.add("a")
 	}
 }
@@ -311,5 +314,6 @@ func TestAStopIsPublishedAsPresence(t *testing.T) {
 	s.restart()
 	watcher = s.connect("a", "watcher")
 	s.equal("the state", string(watcher.Message().Payload), "0")
-	s.equal("the event", string(watcher.Message().Topic), "$SYS/brokers/unio/clients/lamp/disconnected")
+	s.equal("the event", string(watcher.Message().Topic),
+		"$SYS/brokers/unio/clients/lamp/disconnected")
 }

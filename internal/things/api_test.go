@@ -40,7 +40,8 @@ func TestThingsTypesAndGroups(t *testing.T) {
 		GET /things?attributeName=k&attributeValue=v => "things":[]
 		GET /things?attributeName=k&attributeValue=v&usePrefixAttributeValue=true => "thingName":"a"
 		PATCH /things/a {"expectedVersion":2} => 409 VersionConflictException
-		PATCH /things/a {"expectedVersion":1,"attributePayload":{"attributes":{"l":"w"},"merge":true}}
+		PATCH /things/a \
+			{"expectedVersion":1,"attributePayload":{"attributes":{"l":"w"},"merge":true}}
 		GET /things/a => "attributes":{"k":"v1","l":"w"}..."version":2
 		POST /indices/search {"queryString":"attributes.l:W"} => "thingName":"a"
 		POST /indices/search {"queryString":"x:y"} => 400 InvalidQueryException
@@ -53,10 +54,12 @@ func TestThingsTypesAndGroups(t *testing.T) {
 		GET /thing-types/lamp => 404
 		POST /thing-groups/house
 		POST /thing-groups/hall {"parentGroupName":"house"}
-		PATCH /thing-groups/hall {"thingGroupProperties":{"thingGroupDescription":"x"}} => "version":2
+		PATCH /thing-groups/hall {"thingGroupProperties":{"thingGroupDescription":"x"}} \
+			=> "version":2
 		GET /thing-groups/hall => "parentGroupName":"house"
 		GET /thing-groups?recursive=false => [{"groupArn":...house","groupName":"house"}]
-		PUT /thing-groups/addThingToThingGroup {"thingArn":"arn:aws:iot:r:1:thing/a","thingGroupName":"hall"}
+		PUT /thing-groups/addThingToThingGroup \
+			{"thingArn":"arn:aws:iot:r:1:thing/a","thingGroupName":"hall"}
 		GET /thing-groups/house/things => "things":[]
 		GET /thing-groups/house/things?recursive=true => "things":["a"]
 		DELETE /thing-groups/house => 400 ...child hall
@@ -137,9 +140,11 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 	principal := s.register(claim)
 	s.script(`POST /policies/all {"policyDocument":` + policy("Allow * *") + `}
 		PUT /target-policies/all {"target":"` + principal + `"}
-		POST /provisioning-templates {"templateName":"t","templateBody":"{}"} => 400 ...one certificate
+		POST /provisioning-templates {"templateName":"t","templateBody":"{}"} \
+			=> 400 ...one certificate
 		POST /provisioning-templates {"templateName":"t","templateBody":` + quote(template) + `}
-		PATCH /provisioning-templates/t {"preProvisioningHook":{"targetArn":"http://127.0.0.1:1"}} => 400 ...flow_allow_hosts
+		PATCH /provisioning-templates/t \
+			{"preProvisioningHook":{"targetArn":"http://127.0.0.1:1"}} => 400 ...flow_allow_hosts
 		GET /provisioning-templates => "enabled":false`)
 	c := s.login(s.dial(secure, claim), "new", "", mqtt.Success)
 	ask := func(topic string, request object, want string) (response map[string]any) {
@@ -168,7 +173,8 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 	register(object{}, "rejected InvalidParameters")
 	s.has(register(object{"Floor": "1", "AWS::IoT::Certificate::Id": principal[5:]}, "accepted"),
 		`"status":"ACTIVE"`)
-	s.has(register(object{"Floor": "2"}, "rejected ResourceRegistrationFailure"), "PENDING_ACTIVATION")
+	s.has(register(object{"Floor": "2"}, "rejected ResourceRegistrationFailure"),
+		"PENDING_ACTIVATION")
 	byBackend := strings.NewReplacer("FAIL", "REPLACE", "AWS::IoT::Certificate::Id", "Id")
 	s.script(`GET /principals/things ^` + principal + ` => "things":[]
 		POST /things {"parameters":{"Floor":"3","Id":"` + principal[5:] + `"},"templateBody":` +
@@ -203,15 +209,18 @@ func stored(t *testing.T) []byte {
 		POST /policies/policy {"policyDocument":` + policy("Allow * *") + `}
 		PUT /target-policies/policy {"target":"user/ann"}
 		PUT /things/lamp/principals ^` + s.register(selfSigned(s, "cn", time.Hour)) + `
-		POST /provisioning-templates {"templateName":"template","templateBody":` + quote(template) + `}
-		PUT /jobs/job {"targets":["thinggroup/group"],"document":"{\"a\":1}","targetSelection":"CONTINUOUS","timeoutConfig":{"inProgressTimeoutInMinutes":10000}}
+		POST /provisioning-templates \
+			{"templateName":"template","templateBody":` + quote(template) + `}
+		PUT /jobs/job \
+			{"targets":["thinggroup/group"],"document":"{\"a\":1}","targetSelection":"CONTINUOUS",\
+			"timeoutConfig":{"inProgressTimeoutInMinutes":10000}}
 		GET /jobs/job ~> "numberOfQueuedThings":1
 		iotdata POST /things/lamp/shadow {"state":{"desired":{"on":true,"a":[1]}}}
 		iotdata POST /things/lamp/shadow?name=named {"state":{}}
 		iotdata POST /things/lamp/shadow?name=deleted {"state":{}}
 		iotdata DELETE /things/lamp/shadow?name=deleted`)
 	var lines []string
-	for _, table := range strings.Fields(`/type /thing /group /member/group /policy /target/policy
+	for table := range strings.FieldsSeq(`/type /thing /group /member/group /policy /target/policy
 		/principal /template /job /document /continuous /execution/job /tally/job /queue /shadow/
 		/shadow/named /shadow/deleted /shadows $due/shadows`) {
 		s.check(s.Broker().Store().Scan(store.Range{Table: "things/" + table},
@@ -234,7 +243,8 @@ func TestStoredThingsStayReadable(t *testing.T) {
 	s.check(state.Commit(s.Broker().Store(), func(tx *store.Tx) error {
 		for line := range strings.Lines(string(text) + newer) {
 			words := strings.SplitN(strings.TrimSpace(line), " ", 3)
-			if !json.Valid([]byte(words[2])) || tx.Put(words[0], words[1], []byte(words[2])) != nil {
+			if !json.Valid([]byte(words[2])) ||
+				tx.Put(words[0], words[1], []byte(words[2])) != nil {
 				t.Errorf("the line %s", line)
 			}
 		}
@@ -245,8 +255,10 @@ func TestStoredThingsStayReadable(t *testing.T) {
 		POST /policy-targets/policy => user/ann
 		GET /provisioning-templates/template => AWS::IoT::Thing
 		GET /jobs/job => "numberOfQueuedThings":1..."inProgressTimeoutInMinutes":10000
-		iot-jobs-data PUT /things/lamp/jobs/$next => "approximateSecondsBeforeTimedOut":600000..."jobDocument":"{\"a\":1}"
-		iotdata GET /things/lamp/shadow => "desired":{"a":[1],"on":true}..."on":{"timestamp":17..."version":1
+		iot-jobs-data PUT /things/lamp/jobs/$next \
+			=> "approximateSecondsBeforeTimedOut":600000..."jobDocument":"{\"a\":1}"
+		iotdata GET /things/lamp/shadow \
+			=> "desired":{"a":[1],"on":true}..."on":{"timestamp":17..."version":1
 		GET /things/newer => 500 ...a newer version of Unio
 		iotdata POST /things/newer/shadow {"state":{}} => 500 ...a newer version of Unio`)
 	s.has(s.get("/things/lamp"), `"type":"type","groups":["group"],"attributes":{"k":"v"}`+

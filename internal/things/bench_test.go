@@ -63,7 +63,8 @@ func BenchmarkUpdate(b *testing.B) {
 			for i := range clients {
 				all = append(all, s.connect(fmt.Sprint("c", i), "ann:x"))
 			}
-			watcher, next := s.connect("watcher", "ann:x", "$aws/things/+/shadow/update/accepted"), 0
+			watcher, next := s.connect("watcher", "ann:x",
+				"$aws/things/+/shadow/update/accepted"), 0
 			began := testenv.CPUTime(b)
 			for b.Loop() {
 				var sending sync.WaitGroup
@@ -77,7 +78,8 @@ func BenchmarkUpdate(b *testing.B) {
 				}
 				sending.Wait()
 			}
-			b.ReportMetric(float64((testenv.CPUTime(b)-began).Microseconds())/float64(next), "cpu-us/update")
+			b.ReportMetric(float64((testenv.CPUTime(b)-began).Microseconds())/float64(next),
+				"cpu-us/update")
 			b.ReportMetric(heap(), "heap-MB")
 		})
 	}

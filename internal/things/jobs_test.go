@@ -134,7 +134,8 @@ func (l *lab) after(d time.Duration, want string) {
 func TestARolloutKeepsItsRateAndItsSnapshot(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.create(`"jobExecutionsRolloutConfig":{"maximumPerMinute":4,"exponentialRate":{
-			"baseRatePerMinute":2,"incrementFactor":3,"rateIncreaseCriteria":{"numberOfSucceededThings":2}}}`)
+			"baseRatePerMinute":2,"incrementFactor":3,
+			"rateIncreaseCriteria":{"numberOfSucceededThings":2}}}`)
 		l.after(50*time.Second, "IN_PROGRESS QUEUED:2")
 		l.add("t99")
 		l.report(`"SUCCEEDED"`, "t0", "t1")
@@ -149,7 +150,8 @@ func TestARolloutKeepsItsRateAndItsSnapshot(t *testing.T) {
 func TestTimeoutsRetriesAndTheAbortThreshold(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.create(`"timeoutConfig":{"inProgressTimeoutInMinutes":3},
-			"jobExecutionsRetryConfig":{"criteriaList":[{"failureType":"FAILED","numberOfRetries":1}]},
+			"jobExecutionsRetryConfig":{"criteriaList":[{"failureType":"FAILED",
+			"numberOfRetries":1}]},
 			"abortConfig":{"criteriaList":[{"failureType":"ALL","action":"CANCEL",
 				"thresholdPercentage":30,"minNumberOfExecutedThings":5}]}`)
 		l.after(2*time.Second, "IN_PROGRESS QUEUED:10")

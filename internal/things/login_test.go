@@ -105,7 +105,8 @@ func TestTheAWSAPIAllowsWhatPoliciesAllow(t *testing.T) {
 
 	s.do("POST", "/thing-keys", object{"name": "k", "policies": []string{"lamp"}}, &s.key)
 	s.script(`POST /things/lamp
-		POST /things/other => 403 ForbiddenException ...no policy allows iot:CreateThing on thing/other
+		POST /things/other \
+			=> 403 ForbiddenException ...no policy allows iot:CreateThing on thing/other
 		POST /things/lamp {"thingName":"other"} => "thingName":"lamp"
 		POST /things/lamp {"ThingName":"other"} => 400
 		iotdata POST /things/lamp => 403 ...for the service iot`)

@@ -111,7 +111,9 @@ func TestThingsBelongToTheirTenantAndEndWithIt(t *testing.T) {
 	s.do("PATCH", "/tenants/a", object{"state": "suspended"}, nil)
 	s.script("GET /things => 403")
 	s.do("DELETE", "/tenants/a", nil, nil)
-	testenv.Until(t, "a is gone", func() bool { return s.try("GET", "/tenants/a", nil, nil) != nil })
+	testenv.Until(t, "a is gone", func() bool {
+		return s.try("GET", "/tenants/a", nil, nil) != nil
+	})
 	add("a")
 	s.script(empty)
 	s.key = old

@@ -140,15 +140,18 @@ func (s *site) get(path string) string {
 func (s *site) dial(listener int, pair *pki.Pair) net.Conn {
 	c := &tls.Config{InsecureSkipVerify: true}
 	if pair != nil {
-		c.Certificates = []tls.Certificate{{Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key}}
+		c.Certificates = []tls.Certificate{{
+			Certificate: [][]byte{pair.Cert.Raw},
+			PrivateKey:  pair.Key,
+		}}
 	}
 	conn, err := tls.Dial("unix", s.Addrs()[listener].String(), c)
 	s.check(err)
 	return conn
 }
 
-// send sends "[SERVICE] METHOD PATH [BODY]" to the AWS API, with a certificate or else with the key.
-// It returns "STATUS [ERROR TYPE] BODY".
+// send sends "[SERVICE] METHOD PATH [BODY]" to the AWS API, with a certificate or else with the
+// key. It returns "STATUS [ERROR TYPE] BODY".
 func (s *site) send(pair *pki.Pair, request string, headers ...string) string {
 	s.Helper()
 	service := "iot"
@@ -196,6 +199,7 @@ func (s *site) has(got, want string) {
 // otherwise it must succeed. After " ~> " it is repeated until it fits.
 func (s *site) script(text string) {
 	s.Helper()
+	text = strings.ReplaceAll(text, "\\\n\t\t\t", "") // a backslash continues a line
 	for line := range strings.Lines(strings.TrimSpace(text)) {
 		request, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
 		request, later, waits := strings.Cut(request, " ~> ")

@@ -66,7 +66,8 @@ type Things struct {
 // New returns the Things of a server. Call it before the Access prepares a configuration.
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
-	t, r, shadows := &Things{o: o, shards: s, stop: func() {}}, registry.New(s, o.Keys), shadow.New(s)
+	t := &Things{o: o, shards: s, stop: func() {}}
+	r, shadows := registry.New(s, o.Keys), shadow.New(s)
 	t.Services = awsapi.Services{
 		Log: o.Log, Audit: o.Access.Audit.Write, Authenticator: o.Access.Authenticator,
 		Broker: o.Broker, Ready: t.available, Registry: r, Shadows: shadows, Jobs: jobs.New(s, r),
@@ -201,7 +202,7 @@ func (t *Things) Metrics() []metrics.Metric {
 	return []metrics.Metric{
 		counter("unio_shadow_requests_total", "MQTT requests to shadows that this node has handled.",
 			&t.shards.Requests),
-		counter("unio_shadow_rejections_total", "Those of them that got an error.",
+		counter("unio_shadow_rejections_total", "Requests to shadows that got an error.",
 			&t.Shadows.Rejected),
 	}
 }

@@ -105,7 +105,8 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if tenant != from.Client.TenantName() {
 		return mqtt.NotAuthorized // a backend has no policy there
 	}
-	response, accepted := r.serve(iot.Call{Context: ctx, Tenant: tenant}, from.Client, topic, p.Payload)
+	response, accepted := r.serve(iot.Call{Context: ctx, Tenant: tenant}, from.Client, topic,
+		p.Payload)
 	suffix := "/rejected"
 	if accepted {
 		suffix = "/accepted"

@@ -37,7 +37,8 @@ type Options struct {
 	Endpoints func() []httpapi.Endpoint
 	// Admin returns the server for an admin listener.
 	Admin func(l config.Listener) HTTPServer
-	// AWS returns the server for a listener with protocol aws_api. identify is as in httpapi.Options.
+	// AWS returns the server for a listener with protocol aws_api. identify is as in
+	// httpapi.Options.
 	AWS func(l config.Listener, identify func(net.Conn) (*broker.Transport, error)) HTTPServer
 	// Failed is called with the error of a listener that stopped before Close.
 	Failed func(error)

@@ -22,7 +22,10 @@ func TestAListenerFindsTheNameOfTheTenant(t *testing.T) {
 		{"user:@", "ann@a", &layers{Username: "ann@a"}, "a true ann"},
 		{"user:@", "ann@", nil, "none ann@"},
 		{"user:::", "ann::a", nil, "a false ann"},
-		{"host", "ann", &layers{Offer: &broker.Offer{ServerName: "Acme.example.org"}}, "acme false ann"},
+		{
+			"host", "ann", &layers{Offer: &broker.Offer{ServerName: "Acme.example.org"}},
+			"acme false ann",
+		},
 		{"host", "ann", nil, "none ann"},
 		{"certificate:CN", "", &layers{CommonName: "a"}, "a true "},
 		{"certificate:O", "", &layers{Subject: "CN=x,OU=b,O=a"}, "a true "},

@@ -48,7 +48,8 @@ func (t *thingTarget) list() *cobra.Command {
 			query := t.query()
 			query["query"], query["limit"] = args, []string{"250"}
 			return listPages(t.target, cmd, c, "/things", query,
-				[]string{"NAME", "TYPE", "CONNECTED", "SHADOW", "GROUPS"}, func(x *things.Thing) []cell {
+				[]string{"NAME", "TYPE", "CONNECTED", "SHADOW", "GROUPS"},
+				func(x *things.Thing) []cell {
 					delta := map[bool]string{true: "has a delta"}[x.HasDelta]
 					return []cell{
 						text(x.Name), text(x.Type), age(x.Since), text(delta),
@@ -130,7 +131,8 @@ func (t *thingTarget) deleteEach(argument, path, short string) *cobra.Command {
 				if strings.Trim(name, ".") == "" { // it would be a part of the path
 					return errors.New("expected another name")
 				}
-				return c.Do(cmd.Context(), http.MethodDelete, path+url.PathEscape(name), t.query(), nil, nil)
+				return c.Do(cmd.Context(), http.MethodDelete, path+url.PathEscape(name), t.query(),
+					nil, nil)
 			})
 		}),
 	}
@@ -147,7 +149,8 @@ func (t *thingTarget) shadow() *cobra.Command {
 			method, body, query := http.MethodGet, any(nil), t.query()
 			switch query.Set("shadow", name); {
 			case len(args) == 2 && (remove || !json.Valid([]byte(args[1]))):
-				return exit.Usage(exit.Invalid, errors.New("expected an UPDATE in JSON, or --delete"))
+				return exit.Usage(exit.Invalid,
+					errors.New("expected an UPDATE in JSON, or --delete"))
 			case len(args) == 2:
 				method, body = http.MethodPost, json.RawMessage(args[1])
 			case remove:
@@ -174,11 +177,15 @@ func (t *thingTarget) jobs() *cobra.Command {
 			if len(args) == 0 {
 				return listPages(t.target, cmd, c, "/thing-jobs", t.query(),
 					[]string{"ID", "STATUS", "SINCE", "THINGS"}, func(x *things.ThingJob) []cell {
-						return []cell{text(x.ID), text(x.Status), day(x.Created), text(pairs(x.Counts))}
+						return []cell{
+							text(x.ID), text(x.Status), day(x.Created),
+							text(pairs(x.Counts)),
+						}
 					})
 			}
 			return listPages(t.target, cmd, c, "/thing-jobs/"+url.PathEscape(args[0])+"/executions",
-				t.query(), []string{"THING", "STATUS", "DETAILS"}, func(x *things.JobExecution) []cell {
+				t.query(), []string{"THING", "STATUS", "DETAILS"},
+				func(x *things.JobExecution) []cell {
 					return []cell{text(x.Thing), text(x.Status), text(pairs(x.Details))}
 				})
 		}),
@@ -216,7 +223,8 @@ func (t *thingTarget) listKeys() *cobra.Command {
 		Use: "list", Short: "List the access keys", Args: cobra.NoArgs,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return listPages(t.target, cmd, c, "/thing-keys", t.query(),
-				[]string{"ID", "NAME", "ADMIN", "POLICIES", "SINCE"}, func(x *things.AccessKey) []cell {
+				[]string{"ID", "NAME", "ADMIN", "POLICIES", "SINCE"},
+				func(x *things.AccessKey) []cell {
 					return []cell{
 						text(x.ID), text(x.Name), text(fmt.Sprint(x.Admin)),
 						text(strings.Join(x.Policies, " ")), day(x.Created),

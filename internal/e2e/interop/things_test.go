@@ -28,10 +28,12 @@ func TestTheSDKsOfAWSWorkUnmodified(t *testing.T) {
 			t.Parallel()
 			testenv.NPM(t, "aws")
 			dir := t.TempDir()
-			if status, _, errs := clitest.Unio("cert", "server", "127.0.0.1", "-d", dir); status != 0 {
+			status, _, errs := clitest.Unio("cert", "server", "127.0.0.1", "-d", dir)
+			if status != 0 {
 				t.Fatal(errs)
 			}
-			tls := fmt.Sprintf("certfile %s.crt\nkeyfile %[1]s.key", filepath.Join(dir, "127.0.0.1"))
+			tls := fmt.Sprintf("certfile %s.crt\nkeyfile %[1]s.key",
+				filepath.Join(dir, "127.0.0.1"))
 			ws, api := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t))
 			s := startSite(t, tls, "things true", "flow_allow_hosts 127.0.0.1",
 				"listener "+ws+" 127.0.0.1", "protocol websockets", tls,
@@ -63,7 +65,8 @@ func (u *updater) run(t *testing.T, addresses []string, total *atomic.Int64, eno
 		p := mqtt.Connect{Version: mqtt.V5, ClientID: u.thing, CleanStart: true}
 		if err := testenv.Poll(testenv.Patience, func() (err error) {
 			attempt++
-			c, _, err = servertest.TryConnect(t, servertest.Addr(addresses[attempt%len(addresses)]), p)
+			c, _, err = servertest.TryConnect(t, servertest.Addr(addresses[attempt%len(addresses)]),
+				p)
 			return err
 		}); err != nil {
 			t.Error(err)
@@ -101,7 +104,11 @@ func TestEachAcknowledgedUpdateCountsOnceWhenANodeIsKilled(t *testing.T) {
 				u := &all[i]
 				u.thing = fmt.Sprint("thing", i)
 				addresses := append(h.addresses[i%nodes:nodes:nodes], h.addresses[:i%nodes]...)
-				running.Go(func() { u.run(t, addresses, &total, func() bool { return u.acked == each }) })
+				running.Go(func() {
+					u.run(t, addresses, &total, func() bool {
+						return u.acked == each
+					})
+				})
 			}
 			testenv.Until(t, "there is load", func() bool { return total.Load() > devices*each/4 })
 			h.nodes[nodes-1].Kill()

@@ -34,7 +34,8 @@ func signed(t testing.TB, r *rand.Rand) []byte {
 		query.Set(word(), word())
 	}
 	request, err := http.NewRequest(http.MethodPost,
-		"http://host:8443/topics/"+url.PathEscape(word())+"?"+query.Encode(), strings.NewReader(body))
+		"http://host:8443/topics/"+url.PathEscape(word())+"?"+query.Encode(),
+		strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,8 @@ func add[I, O any, P interface {
 	*I
 	within() string
 }](
-	a *admin.API, s *Sources, scope accounts.Scope, op huma.Operation, fn func(iot.Call, P) (*O, error),
+	a *admin.API, s *Sources, scope accounts.Scope, op huma.Operation,
+	fn func(iot.Call, P) (*O, error),
 ) {
 	admin.Add(a, scope, op, func(ctx context.Context, in *I) (*O, error) {
 		name, err := admin.Within(ctx, P(in).within(), "query.tenant")

@@ -34,8 +34,8 @@ func thingOf(t *fleet.Found) Thing {
 	}
 }
 
-// ThingPage is a part of the things, in the order of their names. A search may return a page without
-// items that is not the last.
+// ThingPage is a part of the things, in the order of their names. A search may return a page
+// without items that is not the last.
 type ThingPage struct {
 	Items []Thing `json:"items" nullable:"false"`
 	Next  string  `json:"next,omitempty" doc:"the parameter after for the next page"`
@@ -184,7 +184,8 @@ func (s *Sources) get(c iot.Call, in *NamedThing) (*response[ThingDetails], erro
 	if d.Shadows = append(d.Shadows, named...); err != nil || !d.Registered && len(d.Shadows) == 0 {
 		return nil, cmp.Or(err, iot.Missing("thing", in.Name))
 	}
-	if d.Jobs, err = s.jobsOf(c, in.Name); err == nil && admin.CallerOf(c).May(accounts.ReadAccess) {
+	if d.Jobs, err = s.jobsOf(c, in.Name); err == nil &&
+		admin.CallerOf(c).May(accounts.ReadAccess) {
 		err = s.addRights(c, t.Thing, &d)
 	}
 	return &response[ThingDetails]{d}, err
@@ -205,7 +206,8 @@ func (s *Sources) addRights(c iot.Call, t *registry.Thing, d *ThingDetails) erro
 	}
 	groups, failed := s.Registry.WithAncestors(c, t.Groups)
 	for _, name := range registry.PoliciesOf(attached, groups) {
-		p, err := s.Registry.GetPolicy(c, &registry.VersionID{PolicyName: registry.PolicyName{Name: name}})
+		p, err := s.Registry.GetPolicy(c,
+			&registry.VersionID{PolicyName: registry.PolicyName{Name: name}})
 		if document, ok := p["policyDocument"].(string); ok {
 			d.Policies = append(d.Policies, ThingPolicy{name, document})
 		} else if !iot.Is(err, iot.NotFound) {

@@ -90,7 +90,8 @@ func (v *Services) publish(r *request, in *publication) (any, error) {
 	}
 	properties, wrong := in.properties(r)
 	if err != nil || wrong != nil {
-		return nil, cmp.Or(err, iot.InvalidRequest.Errorf("the properties of the message: %v", wrong))
+		return nil, cmp.Or(err, iot.InvalidRequest.Errorf("the properties of the message: %v",
+			wrong))
 	}
 	m := store.Message{
 		Topic: name, Payload: r.body, Properties: properties, QoS: byte(in.QoS), Retain: in.Retain,

@@ -151,8 +151,12 @@ func (r *route) bind(q *request, p params) error {
 	if principal := q.http.Header.Get("X-Amzn-Principal"); principal != "" {
 		more.set("principal", principal)
 	}
-	for arn, name := range map[string]string{"thingArn": "thingName", "thingGroupArn": "thingGroupName"} {
-		if _, resource, ok := strings.Cut(iot.Resource(more.text(arn)), "/"); ok && more[name] == nil {
+	for arn, name := range map[string]string{
+		"thingArn":      "thingName",
+		"thingGroupArn": "thingGroupName",
+	} {
+		if _, resource, ok := strings.Cut(iot.Resource(more.text(arn)), "/"); ok &&
+			more[name] == nil {
 			more.set(name, resource)
 		}
 		delete(more, arn)

@@ -215,7 +215,10 @@ func (v *Services) fleetRoutes() []route {
 			template, control, of(p.DeleteProvisioningTemplate),
 		},
 		{"RegisterThing", "POST /things", all, control, of(p.RegisterThing)},
-		{"SearchIndex", "POST /indices/search", "index/AWS_Things", control, of(v.Fleet.SearchIndex)},
+		{
+			"SearchIndex", "POST /indices/search", "index/AWS_Things", control,
+			of(v.Fleet.SearchIndex),
+		},
 		{"DescribeEndpoint", "GET /endpoint", all, control, with(describeEndpoint)},
 	}
 }
@@ -238,7 +241,10 @@ func (v *Services) dataRoutes() []route {
 			"DeleteConnection", "DELETE /connections/{clientId}", "client/{clientId}", data,
 			of(v.Fleet.DeleteConnection),
 		},
-		{"GetPendingJobExecutions", "GET" + executions, thing, jobsData, of(j.GetPendingJobExecutions)},
+		{
+			"GetPendingJobExecutions", "GET" + executions, thing, jobsData,
+			of(j.GetPendingJobExecutions),
+		},
 		{
 			"StartNextPendingJobExecution", "PUT" + executions + "/$next", thing, jobsData,
 			of(j.StartNextPendingJobExecution),

@@ -1,5 +1,5 @@
-// Package awsapi serves the HTTP APIs of AWS IoT: control plane, data plane and jobs. Callers log in
-// like MQTT clients, with a signature or a certificate, and their policies decide.
+// Package awsapi serves the HTTP APIs of AWS IoT: control plane, data plane and jobs. Callers log
+// in like MQTT clients, with a signature or a certificate, and their policies decide.
 package awsapi
 
 import (

@@ -100,7 +100,8 @@ func (f *Fleet) DeleteConnection(c iot.Call, in *Disconnection) (iot.Object, err
 	if in.NoWill || strings.ContainsRune(in.ID, 0) {
 		return nil, iot.InvalidRequest.Errorf("expected a client id, and no preventWillMessage")
 	}
-	found, err := f.disconnect.Ask(sharded.AsNode(c), clients{c.Tenant, []string{in.ID}, in.Clean}, "")
+	found, err := f.disconnect.Ask(sharded.AsNode(c), clients{c.Tenant, []string{in.ID}, in.Clean},
+		"")
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +129,9 @@ func (f *Fleet) Search(c iot.Call, q *search.Query, p iot.Page) ([]*Found, strin
 	items, next, err := registry.Things.List(f.s, c, "", p,
 		func(page []shard.Entry[registry.Thing]) ([]any, error) {
 			all := iot.Map(page,
-				func(e shard.Entry[registry.Thing]) *Found { return &Found{Name: e.Key, Thing: e.Record} })
+				func(e shard.Entry[registry.Thing]) *Found {
+					return &Found{Name: e.Key, Thing: e.Record}
+				})
 			err := f.complete(c, all, q.Shadow, q.Connectivity)
 			return iot.Map(all, func(t *Found) any {
 				if !q.Matches(t.document()) {

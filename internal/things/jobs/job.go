@@ -144,7 +144,8 @@ func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
 		if all, err := continuous.Scan(j.s, c, "", "", maxContinuous); err != nil {
 			return nil, err
 		} else if len(all) == maxContinuous {
-			return nil, iot.LimitExceeded.Errorf("expected at most %d continuous jobs", maxContinuous)
+			return nil, iot.LimitExceeded.Errorf("expected at most %d continuous jobs",
+				maxContinuous)
 		}
 	}
 	return job.name(in.ID), j.create.Do(c, in.ID, creation{job, in.Document})

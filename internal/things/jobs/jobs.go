@@ -137,7 +137,9 @@ func count(tx *shard.Tx, id, from, to string) {
 		t := cmp.Or(tallies.Of(id).Get(tx), &tally{Counts{}})
 		t.Counts[from]--
 		t.Counts[to]++
-		maps.DeleteFunc(t.Counts, func(status string, n int64) bool { return status == "" || n <= 0 })
+		maps.DeleteFunc(t.Counts, func(status string, n int64) bool {
+			return status == "" || n <= 0
+		})
 		if len(t.Counts) == 0 {
 			t = nil
 		}

@@ -40,7 +40,8 @@ type Logins struct {
 
 // New returns the Logins of a node. ready returns an error while there can be no registry.
 func New(
-	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Machines, ready func() error,
+	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Machines,
+	ready func() error,
 ) *Logins {
 	l := &Logins{broker: b, s: s, registry: r, ready: ready}
 	l.addFollower(m)

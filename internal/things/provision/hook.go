@@ -35,7 +35,8 @@ func (p *Provisioning) askHook(
 		if e, ok := errors.AsType[*url.Error](err); ok {
 			err = e.Err // the URL may have a secret
 		}
-		p.log.Warn("things: a provisioning hook has failed", slog.Any("template", event["templateArn"]),
+		p.log.Warn("things: a provisioning hook has failed",
+			slog.Any("template", event["templateArn"]),
 			slog.String("tenant", c.Tenant), slog.Any("error", err))
 		return nil, iot.Internal.Errorf("the hook has failed: try again")
 	}
@@ -56,8 +57,13 @@ func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict,
 	}
 	r.Header.Set("Content-Type", "application/json")
 	client := http.Client{
-		Transport:     &http.Transport{DialContext: p.reach(c.Tenant).Dial, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &http.Transport{
+			DialContext:       p.reach(c.Tenant).Dial,
+			DisableKeepAlives: true,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 	response, err := client.Do(r)
 	if err != nil {

@@ -111,7 +111,8 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 		return nil, err
 	}
 	if !t.Enabled {
-		return nil, iot.Kind("TemplateDisabled").Errorf("the template %s is not enabled", r.template)
+		return nil, iot.Kind("TemplateDisabled").Errorf("the template %s is not enabled",
+			r.template)
 	}
 	id, _, _ := strings.Cut(in.Token, ".")
 	principal, err := p.registry.Claim(c, id, in.Token, "", "")

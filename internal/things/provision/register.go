@@ -217,7 +217,10 @@ func (p *Provisioning) certificateOf(c iot.Call, has map[string]string) (id stri
 	default:
 		if cert, err = registry.ParseCertificate(text); err == nil {
 			_, err = p.registry.RegisterCertificate(c,
-				&registry.Registration{PEM: text, CA: has["CACertificatePem"], Status: registry.Pending})
+				&registry.Registration{
+					PEM: text, CA: has["CACertificatePem"],
+					Status: registry.Pending,
+				})
 		}
 	}
 	if err != nil && !iot.Is(err, iot.Exists) {

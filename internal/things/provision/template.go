@@ -29,9 +29,12 @@ const (
 
 // properties has those that each type of resource may have.
 var properties = map[string][]string{
-	aThing:       {"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups"},
-	aCertificate: {"CertificateId", "CertificateSigningRequest", "CertificatePem", "CACertificatePem", "Status"},
-	aPolicy:      {"PolicyName", "PolicyDocument"},
+	aThing: {"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups"},
+	aCertificate: {
+		"CertificateId", "CertificateSigningRequest", "CertificatePem",
+		"CACertificatePem", "Status",
+	},
+	aPolicy: {"PolicyName", "PolicyDocument"},
 }
 
 // body is the text of a template.
@@ -71,7 +74,8 @@ func (b *body) check() error {
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
 		r := b.Resources[name]
 		if counts[r.Type]++; properties[r.Type] == nil {
-			return fmt.Errorf("%s: expected the Type %s, %s or %s", name, aThing, aCertificate, aPolicy)
+			return fmt.Errorf("%s: expected the Type %s, %s or %s", name, aThing, aCertificate,
+				aPolicy)
 		}
 		for property, value := range r.Properties {
 			if !slices.Contains(properties[r.Type], property) {
@@ -107,7 +111,8 @@ func (b *body) checkFunctions(v any) (err error) {
 		for key, item := range v {
 			_, declared := b.Parameters[fmt.Sprint(item)]
 			if strings.HasPrefix(key, "Fn::") && !slices.Contains(functions, key) {
-				return fmt.Errorf("expected one of %s, not %.40q", strings.Join(functions, ", "), key)
+				return fmt.Errorf("expected one of %s, not %.40q", strings.Join(functions, ", "),
+					key)
 			} else if key == "Ref" && !declared && item != certificateID {
 				return fmt.Errorf("expected %.60q among the Parameters", item)
 			}

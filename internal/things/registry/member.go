@@ -82,7 +82,8 @@ func (r *Registry) ListThingsInThingGroup(c iot.Call, in *MemberQuery) (iot.Obje
 			func(name string, _ *Member) any { return name })
 	}
 	return list(r, c, Things, "", in.Page, "things", "nextToken", func(name string, t *Thing) any {
-		if slices.ContainsFunc(t.Groups, func(g string) bool { return slices.Contains(family, g) }) {
+		related := func(g string) bool { return slices.Contains(family, g) }
+		if slices.ContainsFunc(t.Groups, related) {
 			return name
 		}
 		return nil

@@ -46,7 +46,8 @@ func (p *AttributePayload) apply(old map[string]string) (map[string]string, erro
 		if all[name] = value; value == "" {
 			delete(all, name)
 		} else if len(value) > 800 {
-			return nil, iot.InvalidRequest.Errorf("the attribute %s: expected at most 800 bytes", name)
+			return nil, iot.InvalidRequest.Errorf("the attribute %s: expected at most 800 bytes",
+				name)
 		}
 	}
 	if len(all) > maxAttributes {

@@ -29,7 +29,8 @@ type matcher = func(Document) bool
 func (q *Query) pathOf(field string) ([]string, error) {
 	path := strings.Split(field, ".")
 	switch {
-	case slices.Contains([]string{"thingName", "thingId", "thingTypeName", "thingGroupNames"}, field):
+	case slices.Contains([]string{"thingName", "thingId", "thingTypeName", "thingGroupNames"},
+		field):
 	case path[0] == "attributes" && len(path) > 1:
 		path = strings.SplitN(field, ".", 2)
 	case field == "connectivity.connected":

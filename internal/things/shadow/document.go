@@ -44,7 +44,8 @@ func decode(data []byte) (d document, _ error) {
 			cmp.Or(format.Things.Check(data), fmt.Errorf("it is damaged: %.40q", data)))
 	}
 	all, _ := parse(data)
-	d.state, d.version = *cmp.Or(all.get(stateName), &emptyObject), number(all.get([]byte(`"revision"`)))
+	d.state = *cmp.Or(all.get(stateName), &emptyObject)
+	d.version = number(all.get([]byte(`"revision"`)))
 	d.deleted = number(all.get([]byte(`"deleted"`)))
 	times := cmp.Or(all.get([]byte(`"times"`)), &emptyObject).items
 	d.state.leaves(func(leaf *value) {

@@ -237,7 +237,8 @@ func (w *worker) commit(ctx context.Context, c *broker.Consumer, u broker.Unit) 
 			w.s.note(w.id, nil)
 			return err
 		case errors.Is(err, mqtt.QuotaExceeded):
-			if w.s.note(w.id, fmt.Errorf("a response waits: %w", err)); !clock.Sleep(ctx, retryTime) {
+			w.s.note(w.id, fmt.Errorf("a response waits: %w", err))
+			if !clock.Sleep(ctx, retryTime) {
 				return ctx.Err()
 			}
 		case errors.Is(err, broker.ErrMailboxClosed) || len(u.Publish) == 0:

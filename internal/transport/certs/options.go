@@ -25,7 +25,8 @@ type Options struct {
 	CRLFile string
 	// RequireCertificate [require_certificate] makes clients show a certificate.
 	RequireCertificate bool
-	// AskCertificate, without RequireCertificate, takes any certificate or none, and verifies nothing.
+	// AskCertificate, without RequireCertificate, takes any certificate or none, and verifies
+	// nothing.
 	AskCertificate bool
 	// DisableClientDateChecks [disable_client_cert_date_checks] accepts certificates of clients,
 	// and of their authorities, that have expired or are not valid yet. The dates of revocation
