@@ -283,8 +283,9 @@ func (s *Server) observe(cfg *config.Config) {
 func (s *Server) hooks(cfg *config.Config) broker.Options {
 	o := broker.Options{
 		Authenticator: s.access.Authenticator, Authorizer: s.access.Judge(), HoldLogin: s.HoldLogin,
-		Interceptors:  []broker.Interceptor{s.unserved.Beside(s.control)},
-		Follower:      s.spans.Follower(),
+		Interceptors: []broker.Interceptor{s.unserved.Beside(s.control)},
+		Follower:     s.spans.Follower(),
+		HoldTenant:   s.tenants.HoldForWill, Restored: s.console.Load,
 		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
 			broker.Events{

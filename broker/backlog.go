@@ -321,7 +321,7 @@ func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos by
 	if qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, o)); !ok || cur.unqueued && qos > 0 {
 		return 0, false
 	}
-	if !bt.mayStillPublish(m) {
+	if !bt.mayStillPublish(m, c.client) {
 		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return 0, false
 	}

@@ -140,6 +140,11 @@ func (b *Broker) Start(o Options) error {
 		if len(pending) > 0 {
 			b.catchUp(pending)
 		}
+		if o.Restored != nil {
+			if err := o.Restored(); err != nil {
+				return err
+			}
+		}
 	}
 	b.MeasureQueues()
 	b.wg.Add(4)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"net"
 	"time"
@@ -58,6 +59,12 @@ type Options struct {
 	// SharedStrategies has ShareByTopic or ShareByClient by share name, or by * for all others.
 	// With any other value, the members take turns.
 	SharedStrategies map[string]string
+	// HoldTenant returns a tenant as it is now, for a will whose client is long gone. It may wait.
+	// If it returns nil, or is nil, the will keeps the Tenant that it has.
+	HoldTenant func(ctx context.Context, name string) (_ *Tenant, release func())
+	// Restored is called by Start when the store can be read, before any stored will is published.
+	// It is not called in a cluster, and may be nil. Start returns its error.
+	Restored func() error
 	// Services get requests in the mailbox of a shard.
 	Services []*Service
 	// Audience returns "" for an ordinary topic. Otherwise only sessions whose client ids begin

@@ -36,6 +36,15 @@ func (b *Broker) Recheck(which func(*Client) bool) (ended int) {
 	return ended
 }
 
+// RecheckClient is Recheck for one client. It does not look at the others.
+func (b *Broker) RecheckClient(client *Client) (ended int) {
+	b.rechecks.Add(1)
+	if c := b.connOfClient(client); c != nil && c.accepted() && c.sub.conn.Load() == c {
+		return b.recheckOne(c)
+	}
+	return 0
+}
+
 func (b *Broker) recheckOne(c *conn) int {
 	bt := b.newBatch()
 	defer bt.finish(nil)

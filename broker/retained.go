@@ -141,12 +141,17 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 
 // mayStillPublish reports whether the client that published a retained message may still publish it
 // now. It returns true for messages that no client has published, and if CheckRetainSource is off.
-func (bt *batch) mayStillPublish(m *store.Message) bool {
+// reader is the client that would get it.
+func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
 	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
 		return true
 	}
+	source := bt.b.source(m)
+	if source.Partial && source.TenantName() == reader.TenantName() {
+		source.Tenant = reader.Tenant // it has the tenant's rules
+	}
 	return bt.judged(ActionPublish, bt.o.may(&Access{
-		Client: bt.b.source(m), Action: ActionPublish, Topic: []byte(m.Topic),
+		Client: source, Action: ActionPublish, Topic: []byte(m.Topic),
 		QoS: m.QoS, Retain: true, Size: len(m.Payload), Source: true,
 	}))
 }

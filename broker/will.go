@@ -127,11 +127,17 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	publish(bt)
 }
 
-// mayBlockOn reports whether an Interceptor or the Limiter may wait when it is asked about a will.
+// mayBlockOn reports whether a hook may wait when it is asked about a will.
 func (b *Broker) mayBlockOn(w *will) bool {
 	m := w.Message
 	return b.options.Load().mayBlock([]byte(m.Topic), len(m.Payload)+len(m.Properties)) ||
-		b.quotaMayWait(w)
+		b.quotaMayWait(w) || b.outlivesTenant(w)
+}
+
+// outlivesTenant reports whether the Tenant of a will's client may be out of date.
+func (b *Broker) outlivesTenant(w *will) bool {
+	c := w.client
+	return c.Tenant != nil && (c.Partial || w.Delay > 0) && b.options.Load().HoldTenant != nil
 }
 
 // acceptWill asks the hooks about a will, which may be nil. It returns the message that must be
@@ -147,6 +153,15 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	a := Access{
 		Client: w.client, Action: ActionWill, Topic: []byte(m.Topic), QoS: m.QoS, Retain: m.Retain,
 		Size: len(m.Payload),
+	}
+	if b.outlivesTenant(w) {
+		if t, release := bt.o.HoldTenant(b.ctx, w.client.Tenant.Name); t != nil {
+			defer release()
+			if t != w.client.Tenant {
+				a.Client = storedWill(&w.Will).client
+				a.Client.Tenant = t
+			}
+		}
 	}
 	if Reserved(a.Topic) || IsControl(a.Topic) ||
 		!bt.judged(a.Action, bt.o.may(&a)) {

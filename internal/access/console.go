@@ -78,9 +78,13 @@ func (c *Console) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	}}, err
 }
 
-// Start implements part.Part.
-func (c *Console) Start() error {
-	var text []byte
+// Load puts the Document of a single broker in force. Stored wills need it before Start.
+func (c *Console) Load() error {
+	_, err := c.load()
+	return err
+}
+
+func (c *Console) load() (text []byte, _ error) {
 	err := c.alone(func() (err error) {
 		if c.document.Shared() {
 			return nil
@@ -94,6 +98,12 @@ func (c *Console) Start() error {
 		}
 		return err
 	})
+	return text, err
+}
+
+// Start implements part.Part.
+func (c *Console) Start() error {
+	text, err := c.load()
 	if err == nil && len(text) > 0 { // the broker may have been alone before
 		if err := c.document.Share(); err != nil {
 			c.review.log.Warn("Other nodes lack the console's users and rules: " + err.Error())

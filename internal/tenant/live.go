@@ -65,6 +65,25 @@ func (ts *Tenants) Hold(
 	return &l.Tenant, sync.OnceFunc(func() { ts.release(l) }), nil
 }
 
+// HoldForWill is broker.Options.HoldTenant. After a failure it gives up at once for a while, since
+// the wills of a lost node wait for each other.
+func (ts *Tenants) HoldForWill(ctx context.Context, name string) (*broker.Tenant, func()) {
+	if failed := ts.unreadable.Load(); failed != nil && time.Since(*failed) < pollTime {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
+	l, err := ts.hold(ctx, name)
+	if err != nil {
+		if !errors.Is(err, ErrUnknown) && ctx.Err() == nil {
+			ts.unreadable.Store(new(time.Now()))
+			ts.o.Log.Warn("Wills are published without the rules of their tenants: " + err.Error())
+		}
+		return nil, nil
+	}
+	return &l.Tenant, func() { ts.release(l) }
+}
+
 // Active reports whether a tenant that is held is neither suspended nor deleted. It does no I/O.
 func (*Tenants) Active(t *broker.Tenant) bool {
 	l := liveOf(t)

@@ -60,6 +60,8 @@ type Tenants struct {
 	flushing *fanout.Question[string, struct{}]
 	onDelete []func(context.Context, string) error
 
+	unreadable atomic.Pointer[time.Time] // when HoldForWill has last failed
+
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	sysWake chan struct{}

@@ -6,8 +6,10 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio"
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/tenant/usage"
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -316,4 +318,59 @@ func TestAStopIsPublishedAsPresence(t *testing.T) {
 	s.equal("the state", string(watcher.Message().Payload), "0")
 	s.equal("the event", string(watcher.Message().Topic),
 		"$SYS/brokers/unio/clients/lamp/disconnected")
+}
+
+func TestRulesOfATenantApplyToWhatAbsentClientsHaveLeft(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		s := start(t)
+		w := s.connect("a", "watcher")
+		w.Subscribe("+/will", 1)
+		s.check(w.Close())
+		for _, id := range []string{"secret", "open"} {
+			p := login(id, "ann@a", "a")
+			p.Will = &mqtt.Will{Topic: id + "/will", Payload: []byte("w"), QoS: 1}
+			p.Will.Properties.SetWillDelay(3600)
+			c := s.at(0, p, mqtt.Success)
+			s.retain(c, id+"/state", "r")
+			s.check(c.Close())
+		}
+		testenv.Until(t, "all have left", func() bool { return s.Broker().Stats().Connections == 0 })
+		s.do("PUT", "/tenants/a/rules", object{"rules": "default allow\ndeny write topic=secret/#"}, nil)
+		if restart {
+			s.restart()
+		}
+		for _, id := range []string{"secret", "open"} { // the end of a session publishes its will
+			p := login(id, "ann@a", "a")
+			p.CleanStart = true
+			s.at(0, p, mqtt.Success)
+		}
+		testenv.Until(t, "a will is dropped", func() bool {
+			return s.Broker().Stats().Dropped[broker.DropUnauthorized] == 1
+		})
+		w = s.connect("a", "watcher")
+		s.gets(w, "open/will=w")
+		s.restart()
+		w = s.connect("a", "reader")
+		w.Subscribe("+/state", 0)
+		s.gets(w, "open/state=r")
+	}
+}
+
+func TestRulesOfTheConsoleAreInForceBeforeStoredWills(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "allow_anonymous true")
+	s.run()
+	p := login("lamp", "", "")
+	p.Will = &mqtt.Will{Topic: "secret", Payload: []byte("w"), QoS: 1}
+	p.Will.Properties.SetWillDelay(1)
+	s.at(0, p, mqtt.Success)
+	s.do("PUT", "/rules/console", object{"text": "default allow\ndeny write topic=secret"}, nil)
+	s.check(s.Shutdown(s.Context()))
+	due := time.Now().Add(time.Second)
+	testenv.Until(t, "the will is due", func() bool { return time.Now().After(due) })
+	s.run()
+	testenv.Until(t, "the will is dropped", func() bool {
+		return s.Broker().Stats().Dropped[broker.DropUnauthorized] == 1
+	})
 }

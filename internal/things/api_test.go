@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -161,9 +162,10 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 	const create, provision = "$aws/certificates/create-from-csr/cbor",
 		"$aws/provisioning-templates/t/provision/cbor"
 	ask(create, object{"certificateSigningRequest": "x"}, "rejected InvalidCSR")
+	var made object
 	register := func(parameters object, want string) string {
 		t.Helper()
-		made := ask(create, object{"certificateSigningRequest": s.csr()}, "accepted")
+		made = ask(create, object{"certificateSigningRequest": s.csr()}, "accepted")
 		made["parameters"] = parameters
 		ask(provision, made, want)
 		return s.send(nil, "GET /certificates/"+made["certificateId"].(string))
@@ -173,6 +175,12 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 	register(object{}, "rejected InvalidParameters")
 	s.has(register(object{"Floor": "1", "AWS::IoT::Certificate::Id": principal[5:]}, "accepted"),
 		`"status":"ACTIVE"`)
+	device := "cert/" + made["certificateId"].(string)
+	s.script(`POST /target-policies/all {"target":"` + device + `"}`)
+	ask(provision, made, "accepted")
+	s.script("POST /attached-policies/" + url.PathEscape(device) + ` => "policies":[]`)
+	s.script("DELETE /things/lamp/principals ^" + device)
+	ask(provision, made, "rejected InvalidCertificateOwnershipToken")
 	s.has(register(object{"Floor": "2"}, "rejected ResourceRegistrationFailure"),
 		"PENDING_ACTIVATION")
 	byBackend := strings.NewReplacer("FAIL", "REPLACE", "AWS::IoT::Certificate::Id", "Id")

@@ -7,7 +7,9 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -146,4 +148,70 @@ func TestAUserOfCognitoGetsAPolicy(t *testing.T) {
 		PUT /target-policies/app {"target":"user/ann"}`)
 	s.publishes(c, lampShadow+"get", true)
 	s.publishes(c, "other", false)
+}
+
+func TestAPolicyEndsSubscriptionsAndCoversWhatARequestNames(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	pair := selfSigned(s, "cn", time.Hour)
+	s.script(`POST /policies/all {"policyDocument":` + policy("Allow * *") + `}
+		POST /policies/no {"policyDocument":` + policy("Deny * topicfilter/a", "Deny * thing/x") + `}
+		PUT /target-policies/all {"target":"` + s.register(pair) + `"}
+		POST /things/x
+		POST /thing-groups/g`)
+	c := s.login(s.dial(secure, pair), "lamp", "", mqtt.Success)
+	c.Subscribe("a", 0)
+	c.Subscribe("$share/g/a", 0)
+	c.Subscribe("b", 0)
+	s.script(`PUT /target-policies/no {"target":"cert/` + certs.Fingerprint(pair.Cert) + `"}`)
+	s.publishes(c, "a", true)
+	c.Publish("b", "last", 0)
+	s.gets(c, "b last")
+
+	s.do("POST", "/thing-keys", object{"name": "k", "policies": []string{"all", "no"}}, &s.key)
+	s.script(`PUT /thing-groups/addThingToThingGroup {"thingName":"x","thingGroupName":"g"} => 403
+		PUT /jobs/j {"targets":["arn:aws:iot:r:1:thing/x"],"document":"{}"} => 403
+		PUT /jobs/j {"targets":["thinggroup/g"],"document":"{}"}`)
+}
+
+func TestConcurrentChangesLeaveNoHalfOfARelation(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	cert := s.register(selfSigned(s, "cn", time.Hour))
+	const join = `PUT /thing-groups/addThingToThingGroup {"thingName":"x","thingGroupName":"g"}`
+	target := `/target-policies/p {"target":"` + cert + `"}`
+	together := func(requests ...string) {
+		var running sync.WaitGroup
+		for _, request := range requests {
+			request, principal, _ := strings.Cut(request, " ^")
+			running.Go(func() { s.send(nil, request, strings.Fields(principal)...) })
+		}
+		running.Wait()
+	}
+	agree := func(a, inA, b, inB string) {
+		t.Helper()
+		a, b = s.send(nil, a), s.send(nil, b)
+		if strings.Contains(a, inA) && !strings.Contains(b, inB) {
+			t.Fatalf("%s\n%s", a, b)
+		}
+	}
+	attached := "POST /attached-policies/" + url.PathEscape(cert)
+	for range 25 {
+		together(`POST /policies/p {"policyDocument":`+policy("Allow * *")+"}",
+			"POST /thing-groups/g", "POST /things/x")
+		together("PUT "+target, "POST "+target,
+			"PUT /things/x/principals ^"+cert, "DELETE /things/x/principals ^"+cert)
+		s.has(s.send(nil, attached), "200")
+		targets := s.send(nil, "POST /policy-targets/p")
+		if strings.Contains(s.send(nil, attached), `"p"`) != strings.Contains(targets, cert) {
+			t.Fatalf("the certificate disagrees with %s", targets)
+		}
+		if strings.Contains(s.send(nil, "GET /things/x/principals"), cert) {
+			s.script("GET /principals/things ^" + cert + ` => "x"`)
+		}
+		together("POST "+target, "DELETE /things/x/principals ^"+cert)
+		together("PUT "+target, "DELETE /policies/p", join, "DELETE /thing-groups/g")
+		agree(attached, `"p"`, "GET /policies/p", "200 ")
+		agree("GET /things/x/thing-groups", `"g"`, "GET /thing-groups/g", "200 ")
+	}
 }

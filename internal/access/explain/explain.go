@@ -111,7 +111,7 @@ func WithRules(
 		defer release()
 		a.Client.Tenant = held
 	} else if t != nil {
-		return nil, errors.New("tenants have rules in the store, so only a running broker can tell")
+		return nil, errors.New("tenants have rules in the store" + askTheBroker)
 	}
 	if err := mayConnect(cfg, l, by, a.Client); err != nil {
 		answer.Login = "it cannot connect: " + reason.Details(err)
@@ -135,7 +135,7 @@ func WithRules(
 	}
 	if l.Auth.HasACL() {
 		if b == nil {
-			return nil, errors.New("a backend has the ACLs, so only a running broker can tell")
+			return nil, errors.New("a backend has the ACLs" + askTheBroker)
 		}
 		seen := a
 		seen.Topic = bytes.TrimPrefix(a.Topic, []byte(mountPoint(l, a.Client)))
@@ -152,7 +152,7 @@ func WithRules(
 		}
 		answer.Allow, answer.Policy = answer.Allow && allow, why
 	} else if cfg.Things {
-		return nil, errors.New("things have policies in the store, so only a running broker can tell")
+		return nil, errors.New("things have policies in the store" + askTheBroker)
 	}
 	for _, limit := range rules.LimitsOf(a.Client) {
 		answer.Limits = append(answer.Limits, limit.String())
@@ -307,3 +307,5 @@ func (q *Question) findListener(cfg *config.Config) (*config.Listener, error) {
 	return nil, fmt.Errorf("expected a listener of the configuration, which has %s, not %q",
 		strings.Join(names, ", "), q.Listener)
 }
+
+const askTheBroker = ", so only a running broker can tell: give --socket or --url"

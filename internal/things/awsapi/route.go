@@ -210,6 +210,18 @@ func (r *route) resourceOf(p params) string {
 	return strings.Join(levels, "/")
 }
 
+// mentions returns the thing and the job targets that a request of the control plane names.
+func (r *route) mentions(p params) (all []string) {
+	if r.plane != control {
+		return nil
+	}
+	_ = json.Unmarshal(p["targets"], &all) // the handler reports another type
+	if name := p.text("thingName"); name != "" {
+		all = append(all, "thing/"+name)
+	}
+	return iot.Map(all, iot.Resource)
+}
+
 // actions returns the names of the operation in policies.
 func (r *route) actions() []string {
 	if r.plane == jobsData {

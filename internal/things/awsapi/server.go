@@ -138,7 +138,8 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	}
 	resource := route.resourceOf(params)
 	var out any
-	if err = login.MayCall(c, resource, route.actions()...); err == nil {
+	resources := append([]string{resource}, route.mentions(params)...)
+	if err = login.MayCall(c, resources, route.actions()...); err == nil {
 		out, err = route.handle(q, params)
 	}
 	if route.plane == control && !route.reads() || iot.Is(err, iot.Forbidden) {

@@ -49,11 +49,15 @@ func (*Logins) Denial(q broker.Access) string {
 	return ""
 }
 
-// MayCall returns an error unless the client of an HTTP request may call an operation.
-func MayCall(c *broker.Client, resource string, names ...string) error {
+// MayCall returns an error unless the client of an HTTP request may call an operation. Its
+// first resource must be allowed, and the others must not be denied.
+func MayCall(c *broker.Client, resources []string, names ...string) error {
 	s := loginOf(c).state.Load()
-	if v := s.Rights.DecideOperation(resource, names...); !v.Allow && (!s.admin || v.By != "") {
-		return iot.Forbidden.Errorf("%.400s", v.Describe(names[0], resource))
+	for i, resource := range resources {
+		v := s.Rights.DecideOperation(resource, names...)
+		if !v.Allow && (i == 0 && !s.admin || v.By != "") {
+			return iot.Forbidden.Errorf("%.400s", v.Describe(names[0], resource))
+		}
 	}
 	return nil
 }
@@ -85,7 +89,7 @@ func (s *state) decide(q *broker.Access, explain bool) (allow bool, why string) 
 		action = policy.Receive
 	case broker.ActionSubscribe:
 		action, resource = policy.Subscribe, append(room[:0], "topicfilter/"...)
-		if q.Share != "" {
+		if q.Share != "" && !s.denies(action, append(resource, topic...)) {
 			resource = append(resource, "$share/"+q.Share+"/"...)
 		}
 		resource = append(resource, topic...)
@@ -99,6 +103,12 @@ func (s *state) decide(q *broker.Access, explain bool) (allow bool, why string) 
 		why = v.Describe(action.String(), string(resource))
 	}
 	return v.Allow, why
+}
+
+// denies reports whether a statement says so.
+func (s *state) denies(a policy.Action, resource []byte) bool {
+	v := s.Rights.Decide(a, resource)
+	return !v.Allow && v.By != ""
 }
 
 func (s *state) judge(a policy.Action, resource []byte) policy.Verdict {

@@ -234,6 +234,8 @@ func (l *Logins) reload(ctx context.Context, one *login) error {
 	one.turn.Unlock()
 	if why := l.Denial(broker.Access{Client: one.client, Action: broker.ActionConnect}); why != "" {
 		l.broker.DisconnectClient(one.client, fmt.Errorf("%s: %w", why, mqtt.NotAuthorized))
+	} else {
+		l.broker.RecheckClient(one.client)
 	}
 	return nil
 }

@@ -146,10 +146,11 @@ func (p *Provisioning) claim(c iot.Call, todo *plan, id, token string) (iot.Obje
 			certificateID)
 	}
 	thing := cmp.Or(todo.thing, new(registry.NewThing)).Name
-	if err == nil {
-		_, err = p.registry.Claim(c, id, token, thing, "")
+	var principal *registry.Principal
+	if err = cmp.Or(err, p.check(c, todo)); err == nil {
+		principal, err = p.registry.Claim(c, id, token, thing, "")
 	}
-	if err == nil {
+	if err == nil && !principal.Claimed { // otherwise the device has only missed the response
 		err = p.apply(c, todo, id)
 	}
 	if err == nil {

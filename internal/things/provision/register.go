@@ -94,6 +94,21 @@ func (p *plan) status() (string, error) {
 	return status, nil
 }
 
+// check finds what a plan lacks before anything is changed.
+func (p *Provisioning) check(c iot.Call, todo *plan) (err error) {
+	for _, group := range todo.groups {
+		_, missing := registry.Groups.Need(p.s, c, "group", group)
+		err = cmp.Or(err, missing)
+	}
+	for _, policy := range todo.policies {
+		if policy.Document == "" {
+			_, missing := p.registry.GetPolicy(c, &registry.VersionID{PolicyName: policy.PolicyName})
+			err = cmp.Or(err, missing)
+		}
+	}
+	return err
+}
+
 // apply does all but the activation of the certificate. It can be repeated.
 func (p *Provisioning) apply(c iot.Call, todo *plan, certificate string) (err error) {
 	r, key := p.registry, registry.Certificate+certificate
@@ -183,7 +198,7 @@ func (p *Provisioning) RegisterThing(c iot.Call, in *Registration) (iot.Object, 
 		return nil, iot.InvalidRequest.Errorf("%v", err)
 	}
 	status, err := todo.status()
-	if err != nil {
+	if err = cmp.Or(err, p.check(c, todo)); err != nil {
 		return nil, err
 	}
 	id, err := p.certificateOf(c, todo.certificate)

@@ -10,16 +10,13 @@ import (
 )
 
 func (r *Registry) addAttachments() {
-	r.linkTarget = shard.NewChange(r.s, "link-target", func(tx *shard.Tx, l link) error {
+	r.linkPolicy = shard.NewOp(r.s, "link-policy", func(tx *shard.Tx, l link) (bool, error) {
 		var m *Member
 		if l.Add {
 			m = &Member{tx.Now.UnixMilli()}
 		}
 		targets.Of(l.Name).Put(tx, m)
-		return nil
-	})
-	r.linkPolicy = shard.NewOp(r.s, "link-policy", func(tx *shard.Tx, l link) (bool, error) {
-		if strings.Contains(tx.Key, "/") { // no group has that in its name
+		if !isGroup(tx.Key) {
 			return changePrincipal(tx, l.Add,
 				func(p *Principal) error { return l.apply(&p.Policies, maxPolicies, "policies") })
 		}
@@ -39,13 +36,23 @@ type Target struct {
 	Target string `json:"target"`
 }
 
-// targetOf returns a principal or a group without the beginning of its ARN, and its key.
-func targetOf(text string) (target, key string, err error) {
+// targetKey returns the key of a principal or a group.
+func targetKey(text string) (string, error) {
 	if name, ok := strings.CutPrefix(iot.Resource(text), groupPrefix); ok {
-		return groupPrefix + name, name, iot.GroupName.Check(name)
+		return name, iot.GroupName.Check(name)
 	}
-	key, err = principalKey(text)
-	return key, key, err
+	return principalKey(text)
+}
+
+// isGroup tells the key of a group from that of a principal.
+func isGroup(key string) bool { return !strings.Contains(key, "/") }
+
+// targetName returns the end of the ARN for a result of targetKey.
+func targetName(key string) string {
+	if isGroup(key) {
+		return groupPrefix + key
+	}
+	return key
 }
 
 // AttachPolicy applies a policy to a principal or a group, and to their connected clients.
@@ -59,34 +66,32 @@ func (r *Registry) DetachPolicy(c iot.Call, in *Target) (iot.Object, error) {
 }
 
 func (r *Registry) attach(c iot.Call, in *Target, add bool) error {
-	target, key, err := targetOf(in.Target)
-	if err = cmp.Or(iot.PolicyName.Check(in.Name), err); err == nil {
-		_, err = policies.Need(r.s, c, "policy", in.Name)
-	}
-	if err == nil && add {
-		err = r.linkTarget.Do(c, target, link{in.Name, true})
-	}
-	if err != nil {
+	key, err := targetKey(in.Target)
+	exists := func() error {
+		_, err := policies.Need(r.s, c, "policy", in.Name)
 		return err
 	}
-	hasClients, err := r.linkPolicy.Do(c, key, link{in.Name, add})
-	if err == nil && hasClients {
-		err = r.Changed(c, target)
+	if err = cmp.Or(iot.PolicyName.Check(in.Name), err); err == nil {
+		err = exists()
 	}
-	if err == nil && !add {
-		err = r.linkTarget.Do(c, target, link{Name: in.Name})
+	if err == nil {
+		err = r.relink(c, key, link{in.Name, add})
+	}
+	if err != nil || !add {
+		return err
+	}
+	if err = exists(); iot.Is(err, iot.NotFound) {
+		err = cmp.Or(r.relink(c, key, link{Name: in.Name}), err)
 	}
 	return err
 }
 
-// attachedTo returns the policies of a target, which need not exist.
-func (r *Registry) attachedTo(c iot.Call, target string) ([]string, error) {
-	if name, ok := strings.CutPrefix(target, groupPrefix); ok {
-		g, err := Groups.Read(r.s, c, name)
-		return cmp.Or(g, new(Group)).Policies, err
+func (r *Registry) relink(c iot.Call, key string, l link) error {
+	hasClients, err := r.linkPolicy.Do(c, key, l)
+	if err == nil && hasClients {
+		err = r.Changed(c, targetName(key))
 	}
-	p, err := Principals.Read(r.s, c, target)
-	return cmp.Or(p, new(Principal)).Policies, err
+	return err
 }
 
 // TargetPage is the input of ListAttachedPolicies.
@@ -136,17 +141,9 @@ type PolicyPage struct {
 
 // ListTargetsForPolicy returns their ARNs.
 func (r *Registry) ListTargetsForPolicy(c iot.Call, in *PolicyPage) (iot.Object, error) {
-	_, failed := policies.Need(r.s, c, "policy", in.Name)
-	if failed != nil {
-		return nil, failed
+	if _, err := policies.Need(r.s, c, "policy", in.Name); err != nil {
+		return nil, err
 	}
-	out, err := list(r, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
-		func(target string, _ *Member) any {
-			attached, err := r.attachedTo(c, target)
-			if failed = cmp.Or(failed, err); slices.Contains(attached, in.Name) {
-				return iot.ARN(target)
-			}
-			return nil
-		})
-	return out, cmp.Or(err, failed)
+	return list(r, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
+		func(key string, _ *Member) any { return iot.ARN(targetName(key)) })
 }

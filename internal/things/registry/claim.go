@@ -25,7 +25,7 @@ func (r *Registry) addClaims() {
 	r.claim = shard.NewOp(r.s, "claim", func(tx *shard.Tx, in claim) (*Principal, error) {
 		p := Principals.Get(tx)
 		if p == nil || p.Claim != in.Hash || p.Created+claimTime <= tx.Now.Unix() ||
-			in.Thing != "" && len(p.Things) > 0 && !slices.Contains(p.Things, in.Thing) {
+			in.Thing != "" && (p.Claimed || len(p.Things) > 0) && !slices.Contains(p.Things, in.Thing) {
 			return nil, iot.BadToken.Errorf(
 				"the ownership token is unknown, has expired, or was used for another thing")
 		}
@@ -33,8 +33,10 @@ func (r *Registry) addClaims() {
 			p.Things = []string{in.Thing}
 			Principals.Put(tx, p)
 		}
-		if in.Status != "" && p.Status == Pending {
-			p.Status = in.Status
+		if in.Status != "" && !p.Claimed {
+			if p.Claimed = true; p.Status == Pending {
+				p.Status = in.Status
+			}
 			Principals.Put(tx, p)
 		}
 		return p, nil
@@ -44,7 +46,7 @@ func (r *Registry) addClaims() {
 		if r.unclaimed.Set(tx, 0); p == nil || p.Claim == "" {
 			return
 		}
-		if p.Claim = ""; p.Status == Pending && len(p.Things)+len(p.Policies) == 0 {
+		if p.Claim, p.Claimed = "", false; p.Status == Pending && len(p.Things)+len(p.Policies) == 0 {
 			p = nil
 		}
 		Principals.Put(tx, p)
@@ -52,7 +54,7 @@ func (r *Registry) addClaims() {
 }
 
 // Claim returns a certificate if the token is its own. A thing, if not empty, becomes the only one
-// that the token is good for. A status, if not empty, replaces PENDING_ACTIVATION.
+// that the token is good for. A status, if not empty, replaces PENDING_ACTIVATION, and uses it up.
 func (r *Registry) Claim(c iot.Call, id, token, thing, status string) (*Principal, error) {
 	return r.claim.Do(c, Certificate+id, claim{hashToken(token), thing, status})
 }

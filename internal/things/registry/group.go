@@ -75,8 +75,9 @@ func (r *Registry) addGroups() {
 	})
 	r.updateGroup = shard.NewOp(r.s, "update-group", updateGroup)
 	r.deleteGroup = shard.NewChange(r.s, "delete-group", func(tx *shard.Tx, _ struct{}) error {
+		g := Groups.Get(tx)
 		Groups.Put(tx, nil)
-		return nil
+		return g.checkDetached()
 	})
 	r.join = shard.NewOp(r.s, "join", join)
 }
@@ -112,7 +113,12 @@ func (r *Registry) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error
 	if g, err = r.createGroup.Do(c, in.Name, g); err != nil {
 		return nil, err
 	}
-	return g.describe(in.Name), nil
+	if in.Parent != "" {
+		if _, err = Groups.Need(r.s, c, "group", in.Parent); iot.Is(err, iot.NotFound) {
+			err = cmp.Or(r.deleteGroup.Do(c, in.Name, struct{}{}), err)
+		}
+	}
+	return g.describe(in.Name), err
 }
 
 func nameAndARN(group string) iot.Object {
@@ -159,29 +165,38 @@ func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, e
 	if g == nil {
 		return nil, err
 	}
-	family, err := r.WithDescendants(c, in.Name)
-	switch err = cmp.Or(err, iot.CheckVersion(in.Expected, g.Revision)); {
-	case err != nil:
-		return nil, err
-	case len(family) > 1:
-		return nil, iot.InvalidRequest.Errorf("the group has the child %s", family[1])
-	case len(g.Policies) > 0:
-		return nil, iot.InvalidRequest.Errorf("the group has the policy %s: detach it first",
-			g.Policies[0])
+	err = cmp.Or(r.checkChildless(c, in.Name), iot.CheckVersion(in.Expected, g.Revision),
+		g.checkDetached())
+	if err == nil {
+		err = r.removeMembers(c, in.Name)
 	}
-	if err := Members.Of(in.Name).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
-		_, err := r.join.DoAll(c, shard.Keys(page), link{Name: in.Name})
-		for i := 0; i < len(page) && err == nil; i++ {
-			err = r.Regrouped(c, page[i].Key)
-		}
-		return err
-	}); err != nil {
+	if err == nil {
+		err = r.deleteGroup.Do(c, in.Name, struct{}{})
+	}
+	if err != nil {
 		return nil, err
 	}
-	if err := r.deleteGroup.Do(c, in.Name, struct{}{}); err != nil {
-		return nil, err
+	if err := r.checkChildless(c, in.Name); err != nil {
+		_, failed := r.createGroup.Do(c, in.Name, g)
+		return nil, cmp.Or(failed, err)
 	}
-	return nil, r.Changed(c, groupPrefix+in.Name)
+	return nil, cmp.Or(r.removeMembers(c, in.Name), r.Changed(c, groupPrefix+in.Name))
+}
+
+// checkDetached returns an error if a group, which may be nil, has a policy.
+func (g *Group) checkDetached() error {
+	if g == nil || len(g.Policies) == 0 {
+		return nil
+	}
+	return iot.InvalidRequest.Errorf("the group has the policy %s: detach it first", g.Policies[0])
+}
+
+func (r *Registry) checkChildless(c iot.Call, name string) error {
+	below, err := r.descendants(c, name)
+	if len(below) > 0 {
+		return iot.InvalidRequest.Errorf("the group has the child %s", below[0])
+	}
+	return err
 }
 
 // WithDescendants returns a group, and then all that are below it.
@@ -189,7 +204,11 @@ func (r *Registry) WithDescendants(c iot.Call, name string) ([]string, error) {
 	if _, err := Groups.Need(r.s, c, "group", name); err != nil {
 		return nil, err
 	}
-	all := []string{name}
+	below, err := r.descendants(c, name)
+	return append([]string{name}, below...), err
+}
+
+func (r *Registry) descendants(c iot.Call, name string) (all []string, _ error) {
 	err := Groups.Each(r.s, c, "", func(page []shard.Entry[Group]) error {
 		for _, e := range page {
 			if slices.Contains(e.Record.Parents, name) {

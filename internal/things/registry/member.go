@@ -42,7 +42,14 @@ func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object,
 	if _, err := Groups.Need(r.s, c, "group", in.Group); err != nil {
 		return nil, err
 	}
-	return nil, r.regroup(c, in, true)
+	if err := r.regroup(c, in, true); err != nil {
+		return nil, err
+	}
+	_, err := Groups.Need(r.s, c, "group", in.Group)
+	if iot.Is(err, iot.NotFound) {
+		err = cmp.Or(r.regroup(c, in, false), err)
+	}
+	return nil, err
 }
 
 // RemoveThingFromThingGroup succeeds if the thing is no member.
@@ -62,6 +69,16 @@ func (r *Registry) regroup(c iot.Call, in *Membership, add bool) error {
 		err = r.Changed(c, "thing/"+in.Thing)
 	}
 	return cmp.Or(err, r.Regrouped(c, in.Thing))
+}
+
+func (r *Registry) removeMembers(c iot.Call, group string) error {
+	return Members.Of(group).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
+		_, err := r.join.DoAll(c, shard.Keys(page), link{Name: group})
+		for i := 0; i < len(page) && err == nil; i++ {
+			err = r.Regrouped(c, page[i].Key)
+		}
+		return err
+	})
 }
 
 // MemberQuery is the input of ListThingsInThingGroup.

@@ -46,7 +46,6 @@ type policyOps struct {
 	createPolicy, addVersion  *shard.Op[*NewPolicy, *storedPolicy]
 	setDefault, deleteVersion shard.Change[string]
 	deletePolicy              shard.Change[struct{}]
-	linkTarget                shard.Change[link]
 	linkPolicy                *shard.Op[link, bool]
 }
 
@@ -201,14 +200,21 @@ func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) 
 	if len(p.Versions) > 1 {
 		return nil, iot.DeleteConflict.Errorf("delete the versions other than the default first")
 	}
-	if err := targets.Of(in.Name).Purge(r.s, c, func(target string, _ *Member) error {
-		attached, err := r.attachedTo(c, target)
-		if slices.Contains(attached, in.Name) {
-			return iot.DeleteConflict.Errorf("the policy is attached to %s", target)
-		}
-		return err
-	}); err != nil {
+	eachTarget := func(do func(key string) error) error {
+		return targets.Of(in.Name).Each(r.s, c, "", func(page []shard.Entry[Member]) (err error) {
+			for i := 0; i < len(page) && err == nil; i++ {
+				err = do(page[i].Key)
+			}
+			return err
+		})
+	}
+	if err = eachTarget(func(key string) error {
+		return iot.DeleteConflict.Errorf("the policy is attached to %s", targetName(key))
+	}); err == nil {
+		err = r.deletePolicy.Do(c, in.Name, struct{}{})
+	}
+	if err != nil {
 		return nil, err
 	}
-	return nil, r.deletePolicy.Do(c, in.Name, struct{}{})
+	return nil, eachTarget(func(key string) error { return r.relink(c, key, link{Name: in.Name}) })
 }

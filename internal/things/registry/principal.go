@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -35,8 +36,9 @@ type Principal struct {
 	Policies []string `json:"policies,omitempty"`
 	Things   []string `json:"things,omitempty"`
 
-	PEM   string `json:"pem,omitempty"`
-	Claim string `json:"claim,omitempty"` // the hash of an ownership token
+	PEM     string `json:"pem,omitempty"`
+	Claim   string `json:"claim,omitempty"`   // the hash of an ownership token
+	Claimed bool   `json:"claimed,omitempty"` // that token is used
 
 	Name   string `json:"name,omitempty"`
 	Admin  bool   `json:"admin,omitempty"`  // it needs no policy
@@ -47,7 +49,7 @@ type Principal struct {
 type principalOps struct {
 	createPrincipal shard.Change[*Principal]
 	setStatus       shard.Change[string]
-	deletePrincipal *shard.Op[bool, []string]
+	deletePrincipal shard.Change[bool]
 	linkThing       shard.Change[link] // to a principal
 	linkPrincipal   shard.Change[link] // to a thing
 	claim           *shard.Op[claim, *Principal]
@@ -57,7 +59,7 @@ type principalOps struct {
 func (r *Registry) addPrincipals() {
 	r.createPrincipal = shard.NewChange(r.s, "create-principal", r.putPrincipal)
 	r.setStatus = shard.NewChange(r.s, "set-status", setStatus)
-	r.deletePrincipal = shard.NewOp(r.s, "delete-principal", deletePrincipal)
+	r.deletePrincipal = shard.NewChange(r.s, "delete-principal", deletePrincipal)
 	r.linkThing = shard.NewChange(r.s, "link-thing", func(tx *shard.Tx, l link) error {
 		_, err := changePrincipal(tx, l.Add, func(p *Principal) error {
 			return l.apply(&p.Things, maxThings, "things of a principal")
@@ -112,33 +114,31 @@ func changePrincipal(tx *shard.Tx, needed bool, change func(*Principal) error) (
 	return p.Status == Active, err
 }
 
-// deletePrincipal returns its policies.
-func deletePrincipal(tx *shard.Tx, force bool) ([]string, error) {
+func deletePrincipal(tx *shard.Tx, force bool) error {
 	switch p := Principals.Get(tx); {
 	case p == nil:
-		return nil, iot.Missing("principal", tx.Key)
+		return iot.Missing("principal", tx.Key)
 	case p.PEM != "" && p.Status == Active:
-		return nil, iot.CertificateState.Errorf("the certificate must be deactivated first")
+		return iot.CertificateState.Errorf("the certificate must be deactivated first")
 	case p.PEM != "" && len(p.Things) > 0:
-		return nil, iot.DeleteConflict.Errorf("it is attached to the thing %s", p.Things[0])
+		return iot.DeleteConflict.Errorf("it is attached to the thing %s", p.Things[0])
 	case len(p.Policies) > 0 && !force:
-		return nil, iot.DeleteConflict.Errorf("it has the policy %s", p.Policies[0])
+		return iot.DeleteConflict.Errorf("it has the policy %s", p.Policies[0])
 	default:
 		Principals.Put(tx, nil)
-		return p.Policies, nil
+		for _, policy := range p.Policies {
+			targets.Of(policy).Put(tx, nil)
+		}
+		return nil
 	}
 }
 
 func (r *Registry) remove(c iot.Call, key string, force bool) error {
-	attached, err := r.deletePrincipal.Do(c, key, force)
+	err := r.deletePrincipal.Do(c, key, force)
 	if err != nil && !iot.Is(err, iot.NotFound) { // an earlier request may have failed below
 		return err
 	}
-	err = cmp.Or(r.Changed(c, key), err)
-	for _, policy := range attached {
-		_ = r.linkTarget.Do(c, key, link{Name: policy}) // what is left counts for nothing
-	}
-	return err
+	return cmp.Or(r.Changed(c, key), err)
 }
 
 // principalKey returns the key of a principal, from itself or from its ARN.
@@ -172,7 +172,8 @@ func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object,
 		return nil, err
 	}
 	if err = r.linkPrincipal.Do(c, in.Name, link{key, true}); err == nil {
-		return nil, r.Changed(c, "thing/"+in.Name)
+		return nil, cmp.Or(r.Changed(c, "thing/"+in.Name),
+			r.linkThing.Do(c, key, link{in.Name, true})) // a detachment may have removed it
 	} else if !iot.Is(err, iot.Unavailable) {
 		_ = r.linkThing.Do(c, key, link{Name: in.Name}) // what is left counts for nothing
 	}
@@ -188,7 +189,12 @@ func (r *Registry) DetachThingPrincipal(c iot.Call, in *Attachment) (iot.Object,
 	if err != nil {
 		return nil, err
 	}
-	return nil, cmp.Or(r.Changed(c, "thing/"+in.Name), r.linkThing.Do(c, key, link{Name: in.Name}))
+	err = cmp.Or(r.Changed(c, "thing/"+in.Name), r.linkThing.Do(c, key, link{Name: in.Name}))
+	t, failed := Things.Read(r.s, c, in.Name)
+	if t != nil && slices.Contains(t.Principals, key) { // it is attached again
+		failed = r.linkThing.Do(c, key, link{in.Name, true})
+	}
+	return nil, cmp.Or(err, failed)
 }
 
 // ListThingPrincipals returns their ARNs.

@@ -1,9 +1,12 @@
 // Package registry keeps things, their types and groups, certificates, access keys and policies.
 //
-// A relation between two records is in both, and they may be in different shards. One side counts
-// for logins: the thing has its principals, and a principal or group has its policies. That side is
-// added last and removed first, so a request that fails in between grants nothing, and can be
-// repeated.
+// A member of a group and a target of a policy are stored in their own shards, together with their
+// entries in the group's or policy's list. A request that adds one checks afterwards that the group
+// or policy still exists, and a deletion looks for additions afterwards. So one of two concurrent
+// requests notices the other.
+//
+// An attachment is in both the thing and the principal. The thing's side counts for logins. It is
+// added last and removed first, so a request that fails in between grants nothing.
 package registry
 
 import (
