@@ -335,8 +335,11 @@ func TestRulesOfATenantApplyToWhatAbsentClientsHaveLeft(t *testing.T) {
 			s.retain(c, id+"/state", "r")
 			s.check(c.Close())
 		}
-		testenv.Until(t, "all have left", func() bool { return s.Broker().Stats().Connections == 0 })
-		s.do("PUT", "/tenants/a/rules", object{"rules": "default allow\ndeny write topic=secret/#"}, nil)
+		testenv.Until(t, "all have left", func() bool {
+			return s.Broker().Stats().Connections == 0
+		})
+		s.do("PUT", "/tenants/a/rules", object{"rules": "default allow\ndeny write topic=secret/#"},
+			nil)
 		if restart {
 			s.restart()
 		}

@@ -48,7 +48,7 @@ func heap() float64 {
 	return float64(m.HeapAlloc) / 1e6
 }
 
-// BenchmarkUpdate updates random shadows at QoS 1, and takes the responses. cpu-us/op is of the
+// BenchmarkUpdate updates random shadows at QoS 1, and takes the responses. cpu-us/update is of the
 // whole process, with the clients.
 func BenchmarkUpdate(b *testing.B) {
 	for _, n := range []int{100_000, 1_000_000} {

@@ -102,7 +102,8 @@ func (p *Provisioning) check(c iot.Call, todo *plan) (err error) {
 	}
 	for _, policy := range todo.policies {
 		if policy.Document == "" {
-			_, missing := p.registry.GetPolicy(c, &registry.VersionID{PolicyName: policy.PolicyName})
+			_, missing := p.registry.GetPolicy(c,
+				&registry.VersionID{PolicyName: policy.PolicyName})
 			err = cmp.Or(err, missing)
 		}
 	}

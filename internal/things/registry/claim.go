@@ -25,7 +25,8 @@ func (r *Registry) addClaims() {
 	r.claim = shard.NewOp(r.s, "claim", func(tx *shard.Tx, in claim) (*Principal, error) {
 		p := Principals.Get(tx)
 		if p == nil || p.Claim != in.Hash || p.Created+claimTime <= tx.Now.Unix() ||
-			in.Thing != "" && (p.Claimed || len(p.Things) > 0) && !slices.Contains(p.Things, in.Thing) {
+			in.Thing != "" && (p.Claimed || len(p.Things) > 0) &&
+				!slices.Contains(p.Things, in.Thing) {
 			return nil, iot.BadToken.Errorf(
 				"the ownership token is unknown, has expired, or was used for another thing")
 		}
@@ -46,7 +47,8 @@ func (r *Registry) addClaims() {
 		if r.unclaimed.Set(tx, 0); p == nil || p.Claim == "" {
 			return
 		}
-		if p.Claim, p.Claimed = "", false; p.Status == Pending && len(p.Things)+len(p.Policies) == 0 {
+		if p.Claim, p.Claimed = "", false; p.Status == Pending &&
+			len(p.Things)+len(p.Policies) == 0 {
 			p = nil
 		}
 		Principals.Put(tx, p)
