@@ -46,6 +46,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	}); err != nil {
 		return nil, err
 	}
+	w = new(*w) // a move repeats the CONNECT as it was sent
 	w.Topic = c.ns.MountPoint + w.Topic
 	a := Access{
 		Client: c.client, Action: ActionWill, Topic: []byte(w.Topic), QoS: w.QoS, Retain: w.Retain,

@@ -43,7 +43,7 @@ func (b *bucket) fill(now time.Time) {
 func (b *bucket) take(n float64, now time.Time, onCredit bool) (turn float64, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if now != b.at { //nolint:staticcheck // a batch has one time, and == is cheaper than Equal
+	if now != b.at { // a batch has one time, and != is cheaper than Equal
 		b.fill(now)
 	}
 	lack := min(n, b.max) - b.level

@@ -8,6 +8,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -171,7 +173,15 @@ func TestAPolicyEndsSubscriptionsAndCoversWhatARequestNames(t *testing.T) {
 	s.do("POST", "/thing-keys", object{"name": "k", "policies": []string{"all", "no"}}, &s.key)
 	s.script(`PUT /thing-groups/addThingToThingGroup {"thingName":"x","thingGroupName":"g"} => 403
 		PUT /jobs/j {"targets":["arn:aws:iot:r:1:thing/x"],"document":"{}"} => 403
-		PUT /jobs/j {"targets":["thinggroup/g"],"document":"{}"}`)
+		PUT /jobs/j {"targets":["thinggroup/g"],"document":"{}"}
+		POST /things {"parameters":{"Floor":"1","Id":"1"},"templateBody":` + quote(
+		strings.NewReplacer("lamp", "x", "AWS::IoT::Certificate::Id", "Id").Replace(template)) +
+		"} => 403")
+
+	s.check(os.Remove(filepath.Join(s.dir, "flow.key")))
+	s.restart()
+	s.script("GET /things => 403 ...flow_key_file")
+	s.has(s.get("/problems"), "flow_key_file")
 }
 
 func TestConcurrentChangesLeaveNoHalfOfARelation(t *testing.T) {

@@ -185,6 +185,9 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	add(adminapi.SeverityError, n, "shadows or jobs of some things wait", err)
 	n, err = t.logins.Stale()
 	add(adminapi.SeverityWarning, n, "clients keep their old policies for now", err)
+	if n := t.Registry.Locked(); n > 0 {
+		add(adminapi.SeverityError, n, "requests are refused", registry.ErrLocked)
+	}
 	return all
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -98,6 +99,28 @@ func TestOnlyAMoveThatFailsPublishesTheWill(t *testing.T) {
 			if got := len(watcher.messages()); got != wills || ended != (wills > 0) {
 				t.Fatalf("to node %d: %d wills, disconnected: %v", node, got, ended)
 			}
+		}
+	})
+}
+
+func TestAWillKeepsItsTopicBelowAMountPointAfterAMove(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var mounted process
+		for _, m := range w.nodes {
+			l := memnet.Listen()
+			o := broker.ListenerOptions{Name: "mounted", MountPoint: "m/"}
+			go func() { _ = m.p.b.ServeListener(l, o) }() // until the broker ends
+			mounted.l = l
+		}
+		pause(time.Second)
+		watcher := w.device(w.nodes[0].p, "watcher", false).subscribe("m/will", 1)
+		c := w.mortalAt(&mounted, "d", 0)
+		for _, m := range w.nodes {
+			w.handOver(store.Key("d", "m/"), m.p)
+		}
+		_ = c.Close()
+		if pause(15 * time.Second); len(watcher.messages()) != 1 {
+			t.Errorf("got %d wills", len(watcher.messages()))
 		}
 	})
 }

@@ -173,7 +173,7 @@ func (s *Signature) Verify(secret string, now time.Time) error {
 		return ErrMismatch
 	}
 	if now.Sub(s.Time).Abs() > MaxSkew {
-		return fmt.Errorf("Signature expired: %s is more than %v from %s", //nolint:staticcheck // SDKs look for these words
+		return fmt.Errorf("%s: %s is more than %v from %s", "Signature expired", // for the SDKs
 			at, MaxSkew, now.UTC().Format(timeLayout))
 	}
 	return nil

@@ -3,6 +3,8 @@ package awsapi
 import (
 	"slices"
 
+	"github.com/uniomq/unio/internal/things/login"
+	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/shadow"
 )
 
@@ -214,7 +216,7 @@ func (v *Services) fleetRoutes() []route {
 			"DeleteProvisioningTemplate", "DELETE /provisioning-templates/{templateName}",
 			template, control, of(p.DeleteProvisioningTemplate),
 		},
-		{"RegisterThing", "POST /things", all, control, of(p.RegisterThing)},
+		{"RegisterThing", "POST /things", all, control, with(v.registerThing)},
 		{
 			"SearchIndex", "POST /indices/search", "index/AWS_Things", control,
 			of(v.Fleet.SearchIndex),
@@ -258,4 +260,10 @@ func (v *Services) dataRoutes() []route {
 			of(j.UpdateJobExecution),
 		},
 	}
+}
+
+func (v *Services) registerThing(r *request, in *provision.Registration) (any, error) {
+	return v.Provisioning.RegisterThing(r.Call, in, func(thing string) error {
+		return login.MayCall(r.client, []string{all, "thing/" + thing}, "iot:RegisterThing")
+	})
 }

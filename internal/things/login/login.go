@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -134,7 +135,9 @@ func (l *Logins) verify(
 	call iot.Call, c *broker.Client, s *sigv4.Signature, p *registry.Principal,
 ) (why string, _ error) {
 	secret, err := l.registry.SecretOf(call, s.Key, p)
-	if err != nil {
+	if errors.Is(err, registry.ErrLocked) {
+		return err.Error(), nil
+	} else if err != nil {
 		return "", err
 	}
 	switch err := s.Verify(secret, clock.Now()); {

@@ -126,6 +126,12 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
+	if r.Certificate != "" { // it may have been revoked while the hook ran
+		claim, err := registry.Principals.Read(p.s, c, registry.Certificate+r.Certificate)
+		if claim == nil || claim.Status != registry.Active {
+			return nil, cmp.Or(err, iot.Forbidden.Errorf("the claim certificate is not active"))
+		}
+	}
 	values[certificateID] = id
 	b, err := parseBody(t.Body)
 	if err != nil {

@@ -188,8 +188,10 @@ type Registration struct {
 	Parameters map[string]string `json:"parameters"`
 }
 
-// RegisterThing applies a template for a backend.
-func (p *Provisioning) RegisterThing(c iot.Call, in *Registration) (iot.Object, error) {
+// RegisterThing applies a template for a backend. may returns an error if the thing is denied.
+func (p *Provisioning) RegisterThing(
+	c iot.Call, in *Registration, may func(thing string) error,
+) (iot.Object, error) {
 	b, err := parseBody(in.Body)
 	if err != nil {
 		return nil, err
@@ -199,6 +201,9 @@ func (p *Provisioning) RegisterThing(c iot.Call, in *Registration) (iot.Object, 
 		return nil, iot.InvalidRequest.Errorf("%v", err)
 	}
 	status, err := todo.status()
+	if todo.thing != nil {
+		err = cmp.Or(may(todo.thing.Name), err)
+	}
 	if err = cmp.Or(err, p.check(c, todo)); err != nil {
 		return nil, err
 	}

@@ -41,19 +41,33 @@ func (r *Registry) SecretOf(c iot.Call, id string, p *Principal) (secret string,
 	if p.Sealed == nil {
 		return p.Secret, nil
 	}
-	if keyring.Open(r.keys.All(), id, p.Sealed, &secret) {
-		return secret, nil
+	open := func() bool { return keyring.Open(r.keys.All(), id, p.Sealed, &secret) }
+	if !open() {
+		_, _, err := r.keys.Exchange(c) // this node may have missed a new key
+		if !open() {
+			r.locked.Store(id, true)
+			return "", cmp.Or(err, ErrLocked)
+		}
 	}
-	_, _, err := r.keys.Exchange(c) // this node may have missed a new key
-	if keyring.Open(r.keys.All(), id, p.Sealed, &secret) {
-		return secret, nil
+	r.locked.Delete(id)
+	return secret, nil
+}
+
+// ErrLocked is about an access key whose secret is lost.
+var ErrLocked = errors.New("flow_key_file cannot decrypt the secret of the access key: restore " +
+	"that file, or replace the access key")
+
+// Locked returns how many access keys have failed on this node for lack of their secrets.
+func (r *Registry) Locked() (n int) {
+	for range r.locked.Range {
+		n++
 	}
-	return "", errors.Join(errors.New("flow_key_file cannot decrypt the secret of the access key "+
-		id+": restore that file, or create a new access key"), err)
+	return n
 }
 
 // DeleteKey deletes an access key, disconnects its clients, and detaches its things.
 func (r *Registry) DeleteKey(c iot.Call, id string) error {
+	r.locked.Delete(id)
 	p, err := Principals.Read(r.s, c, Key+id)
 	if err = cmp.Or(err, r.remove(c, Key+id, true)); p == nil {
 		return err

@@ -45,7 +45,8 @@ type VersionID struct {
 type policyOps struct {
 	createPolicy, addVersion  *shard.Op[*NewPolicy, *storedPolicy]
 	setDefault, deleteVersion shard.Change[string]
-	deletePolicy              shard.Change[struct{}]
+	deletePolicy              *shard.Op[struct{}, *storedPolicy]
+	restorePolicy             shard.Change[*storedPolicy]
 	linkPolicy                *shard.Op[link, bool]
 }
 
@@ -69,10 +70,17 @@ func (r *Registry) addPolicies() {
 			}
 		})
 	})
-	r.deletePolicy = shard.NewChange(r.s, "delete-policy", func(tx *shard.Tx, _ struct{}) error {
-		policies.Put(tx, nil)
-		return nil
-	})
+	r.deletePolicy = shard.NewOp(r.s, "delete-policy",
+		func(tx *shard.Tx, _ struct{}) (*storedPolicy, error) {
+			p := policies.Get(tx)
+			policies.Put(tx, nil)
+			return p, nil
+		})
+	r.restorePolicy = shard.NewChange(r.s, "restore-policy",
+		func(tx *shard.Tx, p *storedPolicy) error {
+			policies.Put(tx, cmp.Or(policies.Get(tx), p))
+			return nil
+		})
 	r.addAttachments()
 }
 
@@ -200,21 +208,23 @@ func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) 
 	if len(p.Versions) > 1 {
 		return nil, iot.DeleteConflict.Errorf("delete the versions other than the default first")
 	}
-	eachTarget := func(do func(key string) error) error {
-		return targets.Of(in.Name).Each(r.s, c, "", func(page []shard.Entry[Member]) (err error) {
-			for i := 0; i < len(page) && err == nil; i++ {
-				err = do(page[i].Key)
-			}
-			return err
-		})
-	}
-	if err = eachTarget(func(key string) error {
-		return iot.DeleteConflict.Errorf("the policy is attached to %s", targetName(key))
-	}); err == nil {
-		err = r.deletePolicy.Do(c, in.Name, struct{}{})
+	if err = r.checkUnused(c, in.Name); err == nil {
+		p, err = r.deletePolicy.Do(c, in.Name, struct{}{})
 	}
 	if err != nil {
 		return nil, err
 	}
-	return nil, eachTarget(func(key string) error { return r.relink(c, key, link{Name: in.Name}) })
+	if err = r.checkUnused(c, in.Name); err != nil && p != nil {
+		err = cmp.Or(r.restorePolicy.Do(c, in.Name, p), r.Changed(c, "policy/"+in.Name), err)
+	}
+	return nil, err
+}
+
+func (r *Registry) checkUnused(c iot.Call, policy string) error {
+	return targets.Of(policy).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
+		if len(page) == 0 {
+			return nil
+		}
+		return iot.DeleteConflict.Errorf("the policy is attached to %s", targetName(page[0].Key))
+	})
 }

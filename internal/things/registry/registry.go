@@ -3,7 +3,7 @@
 // A member of a group and a target of a policy are stored in their own shards, together with their
 // entries in the group's or policy's list. A request that adds one checks afterwards that the group
 // or policy still exists, and a deletion looks for additions afterwards. So one of two concurrent
-// requests notices the other.
+// requests notices the other, and undoes its change. Both may fail.
 //
 // An attachment is in both the thing and the principal. The thing's side counts for logins. It is
 // added last and removed first, so a request that fails in between grants nothing.
@@ -14,6 +14,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -54,6 +55,7 @@ type Registry struct {
 	policyOps
 	authority authority
 	parsed    parsedPolicies
+	locked    sync.Map // has the ids of access keys: see Locked
 }
 
 // New adds the operations. keys encrypt the secrets of access keys.
