@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
@@ -72,7 +73,7 @@ var nasty = []string{
 // less. No answer may have a status of 500 or above, and each must be as described.
 func TestNoRequestIsAnErrorOfTheBroker(t *testing.T) {
 	t.Parallel()
-	d := start(t, nil)
+	d := start(t, func(c *config.Config) { c.Things = true })
 	conn := d.connect("a")
 	conn.Subscribe("a/#", 1)
 	all, schemas := d.describe()
