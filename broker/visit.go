@@ -131,7 +131,7 @@ func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err
 	}
 	bt := v.b.newBatch()
 	defer bt.finish(nil)
-	if !bt.mayStillPublish(m, q.Client) {
+	if !bt.mayStillPublish(m, v.client) {
 		return nil, nil
 	}
 	return m, nil
