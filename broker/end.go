@@ -132,7 +132,7 @@ func (c *conn) reportEnd() {
 // endCause returns why an accepted connection has ended. It is nil after DISCONNECT.
 func (c *conn) endCause() error {
 	if c.handedOver() {
-		return errHandedOver
+		return ErrHandedOver
 	}
 	cause := c.closeCause()
 	if errors.Is(cause, errDisconnect) || errors.Is(cause, errDisconnectWithWill) {

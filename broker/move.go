@@ -31,7 +31,9 @@ const (
 // proxy pause, the proxy sends it after its last packet, and the owner sends it before the ticket.
 const moveMarker = 0
 
-var errHandedOver = fmt.Errorf("the session moves to another node, and the connection follows: %w",
+// ErrHandedOver is the cause in Events.Disconnected if the client stays connected: the next owner
+// of its session reports it again.
+var ErrHandedOver = fmt.Errorf("the session moves to another node, and the connection follows: %w",
 	mqtt.UseAnotherServer)
 
 // movable is what a connection needs to move.
@@ -203,7 +205,7 @@ func (c *conn) tryMove() <-chan error {
 	c.takeBacklog() // the ticket has it
 	b.leave(c.sub, c)
 	if m.forwarded {
-		c.Close(errHandedOver)
+		c.Close(ErrHandedOver)
 	} else {
 		c.reportEnd()
 		b.wg.Go(func() { c.proxy().resume(t) })

@@ -141,7 +141,7 @@ func (p *proxy) pass(buffer []byte) (full bool, err error) {
 		}
 		if p.state == paused {
 			go p.follow(bytes.Clone(data[1:]))
-			return false, errHandedOver
+			return false, ErrHandedOver
 		}
 		if p.state == pausing { // the client has sent a marker itself
 			return false, mqtt.MalformedPacket
@@ -162,7 +162,7 @@ func (p *proxy) room() {
 
 // ended closes the client, which still gets what was written.
 func (p *proxy) ended(err error) {
-	if errors.Is(err, errHandedOver) {
+	if errors.Is(err, ErrHandedOver) {
 		return
 	}
 	if !p.answered && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {

@@ -10,6 +10,7 @@ package presence
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -26,6 +27,9 @@ import (
 
 // maxID is the length of the longest client id that gets topics.
 const maxID = 256
+
+// moveTime is how long a client stays in the roster after its session has moved to another node.
+const moveTime = 10 * time.Second
 
 // Part is the part of a server that publishes presence.
 type Part struct {
@@ -108,10 +112,16 @@ func hasTopics(c *broker.Client) bool {
 }
 
 func (p *Part) note(c *broker.Client, up bool, cause error) {
-	if hasTopics(c) {
-		p.roster.note(change{store.Key(c.ID, broker.TenantPrefix(c.TenantName())), up})
-		p.events.add(event{c, up, cause, time.Now()})
+	if !hasTopics(c) {
+		return
 	}
+	now := change{store.Key(c.ID, broker.TenantPrefix(c.TenantName())), up}
+	if errors.Is(cause, broker.ErrHandedOver) {
+		time.AfterFunc(moveTime, func() { p.roster.note(now) })
+	} else {
+		p.roster.note(now)
+	}
+	p.events.add(event{c, up, cause, time.Now()})
 }
 
 // guard keeps clients from making up events.

@@ -3,6 +3,8 @@ package presence
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -38,4 +40,18 @@ func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
 			t.Errorf("without node %d: %s", i, m.Payload)
 		}
 	}
+}
+
+func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := New(nil, nil), &broker.Client{ID: "a"}
+		p.note(c, true, nil)
+		p.note(c, false, broker.ErrHandedOver)
+		for _, want := range []int{1, 0} {
+			if all, _ := p.roster.take(new(reader)); len(all) != want {
+				t.Errorf("got %v, want %d clients", all, want)
+			}
+			time.Sleep(moveTime + time.Second)
+		}
+	})
 }

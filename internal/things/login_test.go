@@ -85,6 +85,8 @@ func TestPoliciesFollowTheRegistry(t *testing.T) {
 	}
 	s.has(s.get("/explain?action=publish&topic=cn/x&client=lamp"),
 		`"allow":false...statement 1 of the policy quiet denies iot:Publish on topic/cn/x`)
+	s.has(s.get("/explain?action=connect&client=lamp&listener="+url.QueryEscape(s.dir+"/mqtts")+
+		"&user="+cert[5:]), `"allow":true`)
 	s.has(s.get("/things/lamp"), `"connected":true..."subject":"CN=cn"..."name":"quiet"`)
 	s.script("PUT /certificates/" + cert[5:] + "?newStatus=INACTIVE")
 	if code := servertest.Expect[*mqtt.Disconnect](c).Reason; code != mqtt.NotAuthorized {

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 const (
@@ -34,10 +36,11 @@ var (
 
 // Signature is what a request claims.
 type Signature struct {
-	Key   string // the access key id
-	Scope string // DATE/REGION/SERVICE/aws4_request
-	Time  time.Time
-	Sum   []byte
+	Key      string // the access key id
+	Scope    string // DATE/REGION/SERVICE/aws4_request
+	Time     time.Time
+	Received time.Time // when Read was called
+	Sum      []byte
 	// Requests has the hash of the canonical request, and that without the port of the host, as
 	// aws-iot-device-sdk-v2 signs it.
 	Requests []string
@@ -56,7 +59,7 @@ func Read(r *http.Request, body []byte) (*Signature, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := new(Signature)
+	s := &Signature{Received: clock.Now()}
 	s.Key, s.Scope, _ = strings.Cut(fields["Credential"], "/")
 	if s.Time, err = time.Parse(timeLayout, fields["Date"]); err != nil {
 		return nil, fmt.Errorf("expected X-Amz-Date like %s", timeLayout)

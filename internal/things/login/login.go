@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -87,10 +88,12 @@ func offerOf(c *broker.Client) (certificate, signature string) {
 	return cmp.Or(t.Fingerprint, o.Certificate), o.Signature
 }
 
-// Foresee implements auth.Foreseer.
+var principalID = regexp.MustCompile(`^([0-9a-f]{64}|UNIO[A-Z2-7]{16}(\..+)?)$`)
+
+// Foresee implements auth.Foreseer. As for Explain, the username may stand for a principal.
 func (*Logins) Foresee(c *broker.Client) (auth.Answer, bool) {
 	certificate, signature := offerOf(c)
-	return auth.Answer{}, certificate+signature == ""
+	return auth.Answer{}, certificate+signature == "" && !principalID.MatchString(c.Username)
 }
 
 // Check implements auth.Backend. A certificate that is not registered is left to other backends.
@@ -140,7 +143,7 @@ func (l *Logins) verify(
 	} else if err != nil {
 		return "", err
 	}
-	switch err := s.Verify(secret, clock.Now()); {
+	switch err := s.Verify(secret, s.Received); { // a reload or a move checks it again later
 	case err == sigv4.ErrMismatch: //nolint:errorlint // it is not wrapped
 		return err.Error() + ", and its id", nil
 	case err != nil:
