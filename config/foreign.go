@@ -59,6 +59,7 @@ var counterparts = []struct{ options, instead string }{
 		"auth_http_url https://HOST:PORT/PATH",
 	},
 	{"redis_password", "auth_redis_password_file, a file that contains the password"},
+	{"redis_disable_superuser", "auth_redis_layout go-auth, and delete the keys USER:su in Redis"},
 	{"redis_*", "auth_redis_url redis://HOST:PORT/DATABASE"},
 	{
 		"mongo_* grpc_* js_* plugin_path",

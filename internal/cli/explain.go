@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -191,7 +192,7 @@ func (e *explanation) text(a *unio.Answer) string {
 		if f.Allow {
 			word = "allows"
 		}
-		fmt.Fprintf(&b, "%s %s it:\n  %s\n", f.File, word, f)
+		fmt.Fprintf(&b, "%s %s it:\n  %s\n", cmp.Or(f.File, "The broker"), word, f)
 		for _, p := range f.Placeholders {
 			fmt.Fprintf(&b, "    %s is %s\n", p.Placeholder, orNothing(p.Values))
 		}

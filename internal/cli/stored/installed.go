@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -123,6 +124,8 @@ func (t *takeover) check() {
 	t.cfg, err = config.Check(t.file)
 	_, wrong := unio.CheckFiles(t.cfg) // its warnings are not about what differs
 	t.mistakes = t.mistakes.Add(err, "", 0, "").Add(wrong, "", 0, "")
+	t.mistakes = slices.DeleteFunc(t.mistakes,
+		func(e *config.Error) bool { return t.plan.Replaces(e.File, e.Line) })
 	for _, w := range t.cfg.Warnings {
 		t.note(w.String())
 	}

@@ -74,3 +74,14 @@ func TestWhatHindersAMigrationHasItsRemedy(t *testing.T) {
 		t.Errorf("a folder that cannot be made: %s", got)
 	}
 }
+
+func TestACheckPassesAPluginThatIsConverted(t *testing.T) {
+	t.Parallel()
+	dir, conf := install(t, map[string]string{"mosquitto.conf": "listener 1883\n" +
+		"auth_plugin DIR/go-auth.so\nauth_opt_backends redis\nauth_opt_redis_host 127.0.0.1\n"})
+	got, _ := told(t, 0, "migrate", "--check", "--to", filepath.Join(filepath.Dir(dir), "unio"),
+		conf)
+	if !strings.Contains(got, "go-auth is converted") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -32,8 +32,9 @@ func (p *Plan) convertGoAuth(lines []string) (string, error) {
 		return "", nil
 	}
 	for i, comment := range comments {
-		lines[i] = comment
+		lines[i], p.replaced[place{p.file, p.line + i}] = comment, true
 	}
+	p.replaced[place{p.file, p.line}] = true
 	out := []string{"# " + word + " " + file}
 	for _, l := range converted {
 		if l.Secret {
@@ -51,3 +52,11 @@ func (p *Plan) convertGoAuth(lines []string) (string, error) {
 		"docs/permissions.md lists the other differences")
 	return strings.Join(out, "\n"), nil
 }
+
+type place struct {
+	file string
+	line int
+}
+
+// Replaces reports whether a line of Mosquitto's is about a plugin that is converted.
+func (p *Plan) Replaces(file string, line int) bool { return p.replaced[place{file, line}] }

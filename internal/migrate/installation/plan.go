@@ -59,20 +59,21 @@ type Plan struct {
 	Folders []string // folders for files that are included, possibly empty
 	Notes   []string
 
-	old    []string          // what Write renames before it creates the files
-	head   []string          // lines to add above the others
-	copies map[string]string // new paths, by the paths of Mosquitto's files
-	taken  map[string]bool   // the new paths
-	file   string            // the file that is being read
-	line   int
-	nested bool // the file is an included one
+	old      []string          // what Write renames before it creates the files
+	head     []string          // lines to add above the others
+	copies   map[string]string // new paths, by the paths of Mosquitto's files
+	taken    map[string]bool   // the new paths
+	replaced map[place]bool    // see Replaces
+	file     string            // the file that is being read
+	line     int
+	nested   bool // the file is an included one
 }
 
 // New plans what to create for the configuration of Mosquitto at path. The error is that of a file
 // that exists and cannot be read. Files that are missing have no copy.
 func New(path string, to Places) (*Plan, error) {
 	p := &Plan{To: to, copies: map[string]string{}, taken: map[string]bool{}}
-	p.taken[to.ConfigFile()] = true
+	p.taken[to.ConfigFile()], p.replaced = true, map[place]bool{}
 	if err := p.convert(path, to.ConfigFile()); err != nil {
 		return nil, err
 	}
