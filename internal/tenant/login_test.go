@@ -94,6 +94,21 @@ func TestABackendMustConfirmAChosenTenant(t *testing.T) {
 	}
 }
 
+func TestTheDefaultOfATenantsRulesOverridesAnACL(t *testing.T) {
+	t.Parallel()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"result":"allow","client_attrs":{"tenant":"a"},`,
+			`"acl":[{"permission":"allow","action":"all","topic":"#"}]}`)
+	}))
+	defer service.Close()
+	s := start(t, "auth_http_url "+service.URL)
+	s.do("PUT", "/tenants/a/rules", object{"rules": "allow write topic=ok"}, nil)
+	c := s.at(0, login("x", "joe@a", "x"), mqtt.Success)
+	s.equal("ok", c.Publish("ok", "", 1), mqtt.NoMatchingSubscribers)
+	s.equal("other", c.Publish("other", "", 1), mqtt.NotAuthorized)
+}
+
 func TestGuessingBansOnlyTheUserOfOneTenant(t *testing.T) {
 	t.Parallel()
 	s := start(t)

@@ -130,12 +130,15 @@ func (r *rights) denies(q *broker.Access) (by *set, rule *Rule) {
 		}
 	}
 	for i := range r.sets {
-		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || says != SaysYes) {
+		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || r.sets[i].binds(says)) {
 			return &r.sets[i], rule
 		}
 	}
 	return nil, nil
 }
+
+// binds reports whether the default of the rules counts after a Grant has said something.
+func (s *set) binds(says Say) bool { return says != SaysYes || s.rules.model.restricts }
 
 // Authorize decides by these rules alone. It stores nothing in the client.
 func (r *Rules) Authorize(q broker.Access) bool {
