@@ -46,7 +46,7 @@ func (ts *Tenants) Check(ctx context.Context, r *auth.Request) (auth.Answer, err
 	switch {
 	case err == nil && l.loaded.Load().Room != nil && !rooms:
 		_, err := ts.decoy.Unknown(ctx, ts.o.Gate, r)
-		return auth.Denied("it is a room, and the listener has no tenant_create"), err
+		return auth.Denied(noRooms), err
 	case errors.Is(err, ErrUnknown):
 		_, err := ts.decoy.Unknown(ctx, ts.o.Gate, r)
 		return auth.Unknown(ErrUnknown.Error()), err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/sharded"
@@ -39,6 +40,16 @@ func today() string { return clock.Now().UTC().Format(time.DateOnly) }
 func (ts *Tenants) takesRooms(listener string) bool {
 	return slices.ContainsFunc(ts.inForce.Load().Listeners,
 		func(l config.Listener) bool { return l.Tenants.Create && l.Name() == listener })
+}
+
+const noRooms = "it is a room, and the listener has no tenant_create"
+
+// Refuses implements auth.Tenants.
+func (ts *Tenants) Refuses(t *broker.Tenant, listener string) string {
+	if liveOf(t).loaded.Load().Room != nil && !ts.takesRooms(listener) {
+		return noRooms
+	}
+	return ""
 }
 
 var errRooms = fmt.Errorf("its address has created %d rooms today", roomsPerDay)

@@ -377,3 +377,22 @@ func TestRulesOfTheConsoleAreInForceBeforeStoredWills(t *testing.T) {
 		return s.Broker().Stats().Dropped[broker.DropUnauthorized] == 1
 	})
 }
+
+func TestExplainDeniesWhatTheBrokerReserves(t *testing.T) {
+	t.Parallel()
+	s := start(t, "presence true", "listener 0 DIR/rooms", "tenant_from user:@",
+		"tenant_create true")
+	s.at(1, login("x", "joe@room", "x"), mqtt.Success)
+	for question, want := range map[string]bool{
+		"ann@a t": true, "ann@a $events/client/connected": false, "joe@room t": false,
+		"ann@a $SYS/broker/connection/b/state": false,
+	} {
+		user, topic, _ := strings.Cut(question, " ")
+		var answer struct{ Allow bool }
+		s.do("GET", "/explain?"+url.Values{
+			"action": {"publish"}, "client": {"c"}, "user": {user}, "topic": {topic},
+			"listener": {s.dir + "/mqtt"},
+		}.Encode(), nil, &answer)
+		s.equal(question, answer.Allow, want)
+	}
+}

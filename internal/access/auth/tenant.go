@@ -21,6 +21,8 @@ type Tenants interface {
 	Enter(ctx context.Context, name string, a Answer) (t *broker.Tenant, why string, _ error)
 	// Hold returns a tenant with its rules, until release is called.
 	Hold(ctx context.Context, name string) (t *broker.Tenant, release func(), _ error)
+	// Refuses returns why a listener takes no client of a result of Hold, or "".
+	Refuses(t *broker.Tenant, listener string) string
 	// Active reports whether a result of Enter may still have clients. It does no I/O.
 	Active(*broker.Tenant) bool
 }

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -121,7 +122,10 @@ func exceeds(cfg *config.Config, l *config.Listener, a *broker.Access) error {
 	if a.Action != broker.ActionPublish && a.Action != broker.ActionWill {
 		return nil
 	}
+	_, inTenant := broker.SplitTenant(a.Topic)
 	switch {
+	case cfg.Presence && bytes.HasPrefix(inTenant, []byte("$events/client/")):
+		return forbidden("presence", true, "only the broker publishes these events")
 	case cfg.MessageSizeLimit > 0 && a.Size > int(cfg.MessageSizeLimit):
 		return forbidden("message_size_limit", cfg.MessageSizeLimit, "a payload of %d bytes",
 			a.Size)

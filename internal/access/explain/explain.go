@@ -109,6 +109,10 @@ func WithRules(
 			return answer, nil
 		}
 		defer release()
+		if why := by.Tenants.Refuses(held, l.Name()); why != "" {
+			answer.Refuse(errors.New(why))
+			return answer, nil
+		}
 		a.Client.Tenant = held
 	} else if t != nil {
 		return nil, errors.New("tenants have rules in the store" + askTheBroker)
@@ -189,7 +193,7 @@ func (a *Answer) judge(by *acl.Authorizer, q broker.Access) {
 	}
 	switch {
 	case (q.Action == broker.ActionPublish || q.Action == broker.ActionWill) &&
-		broker.Reserved(own):
+		(broker.Reserved(own) || broker.Reserved(q.Topic)):
 		a.Allow, a.Reason =
 			false, "no client publishes below $SYS or $share, whatever the rules say"
 		return
