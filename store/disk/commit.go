@@ -95,6 +95,7 @@ func (s *Store) commitAll() {
 			return
 		}
 		g.err = s.failed()
+		s.loseAll(g, g.err)
 		s.groups <- g
 		go s.commitAll()
 	}()
@@ -102,9 +103,7 @@ func (s *Store) commitAll() {
 	for {
 		g = &group{works: s.work.Take(nil)}
 		if len(g.works) == 0 {
-			for shard := range s.owned {
-				s.lose(g, byte(shard), store.ErrClosed)
-			}
+			s.loseAll(g, store.ErrClosed)
 			if s.o.Replicator != nil {
 				s.machine.changeAll()
 				s.fail(s.write(new(group)))
@@ -113,8 +112,10 @@ func (s *Store) commitAll() {
 			g = nil
 			return
 		}
-		g.err = s.write(g)
-		s.fail(g.err)
+		if g.err = s.write(g); g.err != nil {
+			s.fail(g.err)
+			s.loseAll(g, g.err) // no entry is applied any more
+		}
 		s.machine.cache.stored()
 		if unchecked += g.size; unchecked > int(s.o.Reserve/8) {
 			unchecked = 0

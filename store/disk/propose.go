@@ -49,6 +49,7 @@ type parted struct {
 // proposeTx adds the commands of a transaction to the next proposals of their shards.
 func (s *Store) proposeTx(g *group, tx *store.Tx) error {
 	p := &parted{tx: tx, left: 1} // this call
+	defer g.finish(p)
 	for i := range tx.Commands {
 		c := &tx.Commands[i]
 		own := s.owned[c.Shard()]
@@ -70,7 +71,6 @@ func (s *Store) proposeTx(g *group, tx *store.Tx) error {
 			own.heldAt = time.Now()
 		}
 	}
-	g.finish(p)
 	return nil
 }
 

@@ -131,13 +131,14 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 	if own == nil || own.epoch != epoch {
 		return s.applyUnits(g, &d, len(entry))
 	}
-	p := own.proposed[0] // the first one: only this process proposes in this epoch
-	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
-	for i := range p.units {
-		if err := s.applyOwn(g, &p.units[i]); err != nil {
+	// It is the first one: only this process proposes in this epoch. After an error, lose finds the
+	// units that are left.
+	for p := &own.proposed[0]; len(p.units) > 0; p.units = p.units[1:] {
+		if err := s.applyOwn(g, &p.units[0]); err != nil {
 			return err
 		}
 	}
+	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
 	if number == 0 {
 		s.open(g, shard, epoch)
 	}
@@ -147,8 +148,11 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 // applyOwn applies a unit that this process has proposed.
 func (s *Store) applyOwn(g *group, u *unit) error {
 	if u.attach != nil {
-		g.works = append(g.works, work{attach: u.attach})
-		return s.applyAttach(g, u.attach)
+		err := s.applyAttach(g, u.attach)
+		if err == nil {
+			g.works = append(g.works, work{attach: u.attach})
+		}
+		return err
 	}
 	if err := s.execute(g, u.commands, false, true); err != nil {
 		return err
@@ -227,6 +231,12 @@ func (s *Store) lose(g *group, shard byte, err error) {
 		sess.window = nil // another owner continues
 	}
 	g.then = append(g.then, func() { s.changes.Put(change{shard: shard, epoch: own.epoch}) })
+}
+
+func (s *Store) loseAll(g *group, err error) {
+	for shard := range s.owned {
+		s.lose(g, byte(shard), err)
+	}
 }
 
 func failUnits(g *group, units []unit, err error) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -172,5 +173,52 @@ func TestADamagedEntryStopsTheStore(t *testing.T) {
 		"malformed value; run 'unio db salvage'"
 	if err := <-failed; !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+// silent is a Replicator that loses all entries while it is on.
+type silent struct {
+	loopback
+	on atomic.Bool
+}
+
+func (l *silent) Propose(shard byte, entry []byte) {
+	if !l.on.Load() {
+		l.loopback.Propose(shard, entry)
+	}
+}
+
+func TestWhatWaitsForTheLogGetsTheErrorOfAFailedStore(t *testing.T) {
+	t.Parallel()
+	log := new(silent)
+	log.s = openWith(t, "store", disk.Options{FS: vfs.NewMem(), Replicator: log})
+	s := &onlyOwner{log.s, &log.loopback}
+	if err := s.Start(func([]any) {}, store.Recovery{}); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }() // it has failed
+	log.on.Store(true)
+	results := make(chan error, 2)
+	tx := &store.Tx{Wait: true, Done: func(err error) { results <- err }}
+	if err := tx.Put("table", "key", []byte("value")); err != nil {
+		t.Fatal(err)
+	}
+	s.Commit(tx)
+	s.Attach(t.Context(), store.Attach{ClientID: "c", Keep: true, Expiry: 60},
+		func(_ store.Attached, err error) { results <- err })
+	if err := s.Settle(); err != nil {
+		t.Fatal(err)
+	}
+
+	s.Apply(0, 100, []byte{byte(wire.Newest() + 1), 1, 0})
+	for range cap(results) {
+		select {
+		case err := <-results:
+			if _, failed := errors.AsType[wire.LevelError](err); !failed {
+				t.Errorf("got %v, want the failure of the store", err)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatal("a call still waits")
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -120,6 +121,14 @@ func (p *process) kill() error {
 	<-p.life.Ended()
 	p.showErrors()
 	return err
+}
+
+// abort ends a broker that hangs. It returns its log, which ends with the stacks of its goroutines.
+func (p *process) abort() string {
+	if p.life.Cmd.Process.Signal(syscall.SIGQUIT) == nil {
+		<-p.life.Ended()
+	}
+	return strings.Join(p.life.Since(p.began), "\n")
 }
 
 func (p *process) end(w *world) error {

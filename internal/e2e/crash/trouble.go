@@ -144,7 +144,7 @@ func (f *fleet) fill() error {
 	select {
 	case <-victim.life.Ended():
 	case <-time.After(stopTime):
-		return fmt.Errorf("machine %d still runs", victim.place)
+		return fmt.Errorf("machine %d still runs:\n%s", victim.place, victim.abort())
 	}
 	f.last(2 * time.Second)
 	return f.boot(victim)
