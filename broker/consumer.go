@@ -167,6 +167,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	accepted := make([]*store.Message, 0, len(u.Publish))
+	unrouted := make(map[string]int64)
 	for _, m := range u.Publish {
 		if err := topic.ValidName(m.Topic); err != nil {
 			return fmt.Errorf("topic %q: %w", m.Topic, err)
@@ -182,7 +183,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			return errNoRoomForMessage
 		}
 		if !taken {
-			if err := bt.limitProgram(); err != nil {
+			if err := bt.limitProgram(unrouted); err != nil {
 				// QuotaExceeded means to retry, which would make others wait for this tenant
 				return errors.New(err.Error())
 			}

@@ -127,7 +127,7 @@ func (bt *batch) publishFrom(from Source, m store.Message) error {
 		return errNoRoomForMessage
 	}
 	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
-		if err := bt.limitProgram(); err != nil {
+		if err := bt.limitProgram(nil); err != nil {
 			return err
 		}
 	}

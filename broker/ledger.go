@@ -295,10 +295,12 @@ func (b *Broker) measureQueue(sub *subscriber) {
 	l.mu.Lock()
 	q := l.queues[sub]
 	wrong := w.Bytes + before.staged - before.bytes
-	if q.bytes += wrong; err == nil {
-		l.setQueue(sub, q)
+	// Commits may have overlapped with the measurement. What they can explain is not corrected,
+	// and the measurement is repeated until it agrees.
+	overlap := before.staged + max(q.bytes-before.bytes, before.bytes-q.bytes)
+	if err == nil {
+		l.setQueue(sub, queued{q.bytes + wrong - min(max(wrong, -overlap), overlap), q.staged})
 	}
-	// Commits may have overlapped with the measurement, so it is repeated until it agrees.
 	if err != nil || wrong != 0 || q != before || q.staged != 0 {
 		put(&l.due, sub, true)
 	}

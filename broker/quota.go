@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -168,16 +169,43 @@ func (b *Broker) quotaMayWait(w *will) bool {
 		(w.client.Partial && w.client.Tenant != nil || b.lacksRetained(m.Topic))
 }
 
-// limitProgram charges the tenant for bt.message, which the program wants to retain in its topics.
-func (bt *batch) limitProgram() error {
-	name, _ := SplitTenant(bt.message.topic)
-	if len(name) == 0 || !bt.message.retain || bt.o.Limiter == nil {
+// limitProgram charges the tenant for bt.message, which the program publishes in its topics.
+// unrouted has the bytes that earlier messages of the same Unit will queue, by tenant. It may be
+// nil.
+func (bt *batch) limitProgram(unrouted map[string]int64) error {
+	m := &bt.message
+	name, _ := SplitTenant(m.topic)
+	if len(name) == 0 || bt.o.Limiter == nil || !m.retain && !m.isRefusable() {
 		return nil
 	}
-	if q, _ := bt.o.Limiter.TenantQuota(string(name), ""); q != nil {
-		return q.Take(bt.b.toRetain(bt.kept()))
+	q, _ := bt.o.Limiter.TenantQuota(string(name), "")
+	if q == nil {
+		return nil
 	}
-	return nil
+	var d Demand
+	if m.retain {
+		d = bt.b.toRetain(bt.kept())
+	}
+	if m.isRefusable() && d.queues(m) && bt.isQueued() {
+		if d.Queued = m.size() + unrouted[string(name)]; unrouted != nil {
+			unrouted[string(name)] = d.Queued
+		}
+	}
+	return q.Take(d)
+}
+
+// queues reports whether m, to which d belongs, needs room in queues. It does not if it clears a
+// retained message, or replaces one that is no smaller.
+func (d *Demand) queues(m *message) bool {
+	return !m.retain || len(m.payload) > 0 && (d.Old == nil || d.Old.Size() < m.size())
+}
+
+// isRefusable reports whether m is a message of the program that a tenant's full queues refuse.
+// Nobody could repeat the broker's own messages, whose topics begin with $.
+func (m *message) isRefusable() bool {
+	name, rest := SplitTenant(m.topic)
+	return (m.origin == store.OriginFlow || m.origin == store.OriginEmbedder) && m.qos > 0 &&
+		len(name) > 0 && !bytes.HasPrefix(rest, []byte("$"))
 }
 
 // quotaOf returns the Quota for the queue of a session, or nil.
@@ -211,8 +239,11 @@ func (c *conn) listenerInCluster() string {
 // wasCharged reports whether bt.message has come from a broker that has acknowledged it within the
 // Quota of its tenant. That broker's counts lag, but the message must not be lost for it.
 func (bt *batch) wasCharged() bool {
-	if m := &bt.message; bt.arrival == nil || m.qos == 0 || m.origin != store.OriginClient {
+	switch m := &bt.message; {
+	case bt.arrival == nil || m.qos == 0:
 		return false
+	case m.origin != store.OriginClient:
+		return m.isRefusable()
 	}
 	_, tenant, _ := listenerOf(bt.kept())
 	return tenant != "" && !strings.HasSuffix(bt.kept().ListenerName(), freeMark)

@@ -96,9 +96,9 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		}
 	}
 	err := s.Broker.Publish(m)
-	if code, refused := errors.AsType[mqtt.ReasonCode](err); refused {
+	if _, refused := errors.AsType[mqtt.ReasonCode](err); refused {
 		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
-			code.Error())
+			err.Error())
 	}
 	if err == nil {
 		t.Add(broker.UseReceived, 1)
