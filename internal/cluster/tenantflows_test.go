@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -141,4 +143,55 @@ func TestFlowsAndPresenceOfTenantsInACluster(t *testing.T) {
 	}
 	devs[1].Publish("in", "last", 1)
 	gets("zebra", "out zebra last")
+}
+
+func TestAFullTenantRefusesResultsOfFlowsAndOfTheAPI(t *testing.T) {
+	t.Parallel()
+	m := single(t, "default allow", withTenants...)
+	m.addTenant("acme", "limit per=tenant stored=1k")
+	m.offline("acme", "stored")
+	m.forTenant("acme", "PUT", "/flows/f", flow.Definition{
+		SQL: `SELECT payload FROM "in"`, Actions: []flow.Keys{{"topic": "q", "payload": "${payload}"}},
+	}, nil)
+	m.forTenant("acme", "POST", "/flows/f/pause", nil, nil) // so that the results share a unit
+	payload := strings.Repeat("x", 100-prefixSize-1)        // for 100 bytes
+	c := m.member("acme", mqtt.Connect{ClientID: "c"})
+	for range 15 {
+		c.Publish("in", payload, 1)
+	}
+	m.forTenant("acme", "POST", "/flows/f/resume", nil, nil)
+	testenv.Eventually(t, func() error {
+		var list struct{ Items []flow.Status }
+		m.forTenant("acme", "GET", "/flows", nil, &list)
+		if f := list.Items[0]; f.Actions[0].Sent != 10 || f.Letters != 5 {
+			return fmt.Errorf("the flow is %+v", f)
+		}
+		return nil
+	})
+	err := m.try("POST", "/publish",
+		map[string]any{"topic": "$tenant/acme/q", "payload": []byte(payload), "qos": 1}, nil)
+	if err == nil || !strings.Contains(err.Error(), "stored=1k") {
+		t.Errorf("publishing by the API: %v", err)
+	}
+	if n := m.Broker().Stats().Dropped[broker.DropQueueFull]; n != 0 {
+		t.Errorf("%d accepted messages were dropped", n)
+	}
+}
+
+func TestANewFlowGetsTheFirstMessageAfterItsRequest(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t)
+	in, out := b.guest("in"), c.guest("out")
+	out.Subscribe("out", 1)
+	for i := range 8 {
+		name := fmt.Sprint("f", i)
+		a.do("PUT", "/flows/"+name, flow.Definition{
+			SQL:     `SELECT payload FROM "` + name + `"`,
+			Actions: []flow.Keys{{"topic": "out", "payload": name}},
+		}, nil)
+		in.Publish(name, "x", 1)
+		if got := out.Message(); string(got.Payload) != name {
+			t.Fatalf("got %s, want %s", got.Payload, name)
+		}
+	}
 }

@@ -235,6 +235,14 @@ func (s *Flows) ListOf(tenant string) []Status {
 	return all
 }
 
+// Actions returns the actions of a flow with a qualified name, as List does.
+func (s *Flows) Actions(name string) []ActionStatus {
+	if now := s.current.Load(); now.flows[name] != nil {
+		return now.list([]string{name})[0].Actions
+	}
+	return nil
+}
+
 func (now *inForce) list(names []string) (all []Status) {
 	slices.Sort(names)
 	for _, name := range names {

@@ -43,6 +43,7 @@ type flowDefinition struct{ Body flow.Definition }
 // Routes adds the operations on flows, their connectors, and validations.
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	s := &routes{f.Flows, m}
+	awaitStart := s.starter()
 	const path, connector = "/flows/{id}", "/connectors/{id}"
 	addOwned(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",
 		flowsTag, "List flows, with the status of their actions"), s.listFlows())
@@ -54,7 +55,11 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
-		return changed(ctx, in.Name, s.Flows.SetFlow(in.Name, in.Body))
+		err := s.Flows.SetFlow(in.Name, in.Body)
+		if err == nil {
+			awaitStart(ctx, in.Name)
+		}
+		return changed(ctx, in.Name, err)
 	})
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, path, "delete-flow",
 		flowsTag, "Delete a flow with its queued messages and dead letters"),
