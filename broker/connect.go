@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -125,7 +126,7 @@ func (c *conn) connect(
 	connack := mqtt.Connack{}
 	ctx, cancel := context.WithDeadline(context.WithValue(c.b.ctx, loginKey{}, c), deadline)
 	defer cancel()
-	if err = c.accept(&p, &connack); err == nil {
+	if err = cmp.Or(c.accept(&p, &connack), c.unserved()); err == nil {
 		err = c.logIn(ctx, &in, &p, frame, &connack)
 	}
 	if err == nil {

@@ -32,6 +32,8 @@ type Forwarded struct {
 	Transport *Transport // what ListenerOptions.Identify has found out; nil: nothing
 	// Moved says that the connection comes from the last owner, and begins with its ticket.
 	Moved bool `json:",omitempty"`
+	// Services has the names of the node's Services. A broker that lacks one refuses the client.
+	Services []string `json:",omitempty"`
 }
 
 // Endpoint is a network address as text. It implements net.Addr.
@@ -147,6 +149,7 @@ func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.
 		Local:     endpoint(c.client.LocalAddr),
 		Transport: c.client.Transport,
 		Moved:     moved,
+		Services:  c.b.options.Load().serviceNames(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node that owns the session: %w: "+
@@ -213,6 +216,16 @@ func (c *conn) remains(ctx context.Context) error {
 	return nil
 }
 
+// unserved returns an error if the client has come to a broker with a Service that this one lacks.
+// Its requests would be acknowledged and ignored, and the service's access rules would not apply.
+func (c *conn) unserved() error {
+	if f, ok := c.Net().(*forwardedConn); ok && f.lacks != "" {
+		return fmt.Errorf("its session is on this node, which lacks the service %.40q: %w",
+			f.lacks, mqtt.ServerUnavailable)
+	}
+	return nil
+}
+
 var errLeft = errors.New("the client has left before its session was found")
 
 // forwardedConn is the connection of a client that another broker has accepted.
@@ -222,6 +235,7 @@ type forwardedConn struct {
 	node, number  uint64 // see Forwarded
 	moved         bool
 	transport     *Transport
+	lacks         string // one of Forwarded.Services that this broker does not have
 	closed        func() // may be nil
 }
 
@@ -250,6 +264,11 @@ func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 	c := &forwardedConn{
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
 		node: f.Node, number: f.Number, moved: f.Moved, closed: closed,
+	}
+	for _, name := range f.Services {
+		if !slices.Contains(b.options.Load().serviceNames(), name) {
+			c.lacks = name
+		}
 	}
 	if at := b.sameListener(f); at == nil || b.accept(c, at) == nil {
 		_ = c.Close()

@@ -17,6 +17,7 @@ import (
 // same Services. There a request waits until its mailbox has been opened once. Without a cluster it
 // is dropped before that.
 type Service struct {
+	name      string
 	shardOf   func(topic []byte) (byte, bool)
 	mailboxes [store.Shards]string
 }
@@ -24,7 +25,7 @@ type Service struct {
 // NewService returns a Service for [Options.Services]. shardOf is asked about the topics that begin
 // with $, and must be fast.
 func NewService(name string, shardOf func(topic []byte) (shard byte, isRequest bool)) *Service {
-	s := &Service{shardOf: shardOf}
+	s := &Service{name: name, shardOf: shardOf}
 	for i := range s.mailboxes {
 		s.mailboxes[i] = store.KeyIn(byte(i), "$service/"+name+"/")
 	}
@@ -33,6 +34,13 @@ func NewService(name string, shardOf func(topic []byte) (shard byte, isRequest b
 
 // Mailbox returns MailboxOptions.ID for a shard.
 func (s *Service) Mailbox(shard byte) string { return s.mailboxes[shard] }
+
+func (o *Options) serviceNames() (names []string) {
+	for _, s := range o.Services {
+		names = append(names, s.name)
+	}
+	return names
+}
 
 // request returns the mailbox that a message to a topic is for, or "".
 func (o *Options) request(topic []byte) (mailbox string, shard byte) {

@@ -5,6 +5,10 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"regexp"
@@ -16,7 +20,9 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -190,6 +196,38 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 		GET /things/lamp => "floor":"3"
 		DELETE /provisioning-templates/t
 		GET /provisioning-templates/t => 404`)
+}
+
+func TestAClaimThatIsRevokedWhileTheHookRunsProvisionsNothing(t *testing.T) {
+	t.Parallel()
+	s := start(t, "flow_allow_hosts 127.0.0.1")
+	revoked, valid := selfSigned(s, "a", time.Hour), selfSigned(s, "b", time.Hour)
+	first, answered := s.register(revoked), make(chan struct{}, 2)
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s.send(nil, "PUT /certificates/"+first[5:]+"?newStatus=INACTIVE")
+		_, _ = io.WriteString(w, `{"allowProvisioning":true}`) // the broker reports an error
+		answered <- struct{}{}
+	}))
+	defer hook.Close()
+	s.script(`POST /policies/all {"policyDocument":` + policy("Allow * *") + `}
+		PUT /target-policies/all {"target":"` + first + `"}
+		PUT /target-policies/all {"target":"` + s.register(valid) + `"}
+		POST /provisioning-templates {"templateName":"t","enabled":true,"templateBody":` +
+		quote(template) + `,"preProvisioningHook":{"targetArn":"` + hook.URL + `"}}`)
+	provision := func(claim *pki.Pair, floor string) *servertest.Client {
+		c := s.login(s.dial(secure, claim), "new"+floor, "", mqtt.Success)
+		c.Publish("$aws/certificates/create/json", "{}", 0)
+		var made object
+		s.check(json.Unmarshal(c.Message().Payload, &made))
+		c.Publish("$aws/provisioning-templates/t/provision/json",
+			fmt.Sprintf(`{"certificateOwnershipToken":%q,"parameters":{"Floor":%q}}`,
+				made["certificateOwnershipToken"], floor), 0)
+		<-answered
+		return c
+	}
+	provision(revoked, "1")
+	s.gets(provision(valid, "2"), "/accepted") // the template fails if the thing has another floor
+	s.script(`GET /things/lamp => "floor":"2"`)
 }
 
 func TestTheManualListsTheOperations(t *testing.T) {

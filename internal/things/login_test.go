@@ -3,10 +3,14 @@ package things_test
 import (
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -15,10 +19,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/things/login"
 	"github.com/uniomq/unio/internal/transport/certs"
 	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/mqtt"
@@ -226,4 +237,35 @@ func TestConcurrentChangesLeaveNoHalfOfARelation(t *testing.T) {
 		agree(attached, `"p"`, "GET /policies/p", "200 ")
 		agree("GET /things/x/thing-groups", `"g"`, "GET /thing-groups/g", "200 ")
 	}
+}
+
+// When a session moves, the next owner checks the signature of its client again.
+func TestASignedURLIsAsOldAsWhenItWasReceived(t *testing.T) {
+	inLab(t, func(l *lab) {
+		logins := login.New(nil, l.shards, l.registry, fanout.New(nil, nil),
+			func() error { return nil })
+		id, secret, err := l.registry.CreateKey(l.call, "app", true)
+		l.check(err)
+		address, _, err := v4.NewSigner().PresignHTTP(l.Context(),
+			aws.Credentials{AccessKeyID: id, SecretAccessKey: secret},
+			httptest.NewRequest(http.MethodGet, "ws://host/mqtt", nil),
+			fmt.Sprintf("%x", sha256.Sum256(nil)), login.WebSocketService, "any", time.Now())
+		l.check(err)
+		receive := func() *auth.Request {
+			signature, err := sigv4.Read(httptest.NewRequest(http.MethodGet, address, nil), nil)
+			l.check(err)
+			text, err := json.Marshal(signature)
+			l.check(err)
+			offer := &broker.Offer{Signature: string(text)}
+			return &auth.Request{Client: &broker.Client{Transport: &broker.Transport{Offer: offer}}}
+		}
+		early := receive()
+		<-time.After(time.Hour)
+		for _, r := range []*auth.Request{early, receive()} {
+			answer, err := logins.Check(l.Context(), r)
+			if l.check(err); (answer.Verdict == auth.Allow) != (r == early) {
+				l.Errorf("received early: %v, and the answer is %+v", r == early, answer)
+			}
+		}
+	})
 }

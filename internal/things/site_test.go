@@ -45,6 +45,7 @@ type site struct {
 	*unio.Server
 	dir   string
 	lines []string // of the plain listener; DIR is the folder
+	off   bool     // things are off
 	admin *client.Client
 	key   api.AccessKey // of the AWS API
 }
@@ -89,6 +90,9 @@ func (s *site) run() {
 		certfile DIR/crt
 		keyfile DIR/key`, "DIR", s.dir)))
 	s.check(err)
+	if s.off {
+		cfg.Things, cfg.Listeners = false, cfg.Listeners[:awsAPI]
+	}
 	server, err := unio.New(cfg, nil)
 	s.check(err)
 	s.check(server.Start())

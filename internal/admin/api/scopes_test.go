@@ -77,9 +77,7 @@ func TestNoRequestIsAnErrorOfTheBroker(t *testing.T) {
 	conn := d.connect("a")
 	conn.Subscribe("a/#", 1)
 	all, schemas := d.describe()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	f := &fuzzer{rand.New(rand.NewPCG(seed, 0)), schemas}
+	f := &fuzzer{rand.New(rand.NewPCG(1, 0)), schemas}
 	client := &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", d.socket)

@@ -143,7 +143,7 @@ func (l *Logins) verify(
 	} else if err != nil {
 		return "", err
 	}
-	switch err := s.Verify(secret, s.Received); { // a reload or a move checks it again later
+	switch err := s.Verify(secret, s.Received); { // a move of the session checks it again later
 	case err == sigv4.ErrMismatch: //nolint:errorlint // it is not wrapped
 		return err.Error() + ", and its id", nil
 	case err != nil:
