@@ -35,16 +35,15 @@ func (ts *Tenants) Check(ctx context.Context, r *auth.Request) (auth.Answer, err
 	if !broker.ValidTenant(c.Tenant.Name) { // no other backend may get such a name
 		return auth.Denied("expected a tenant of 1 to 63 of a-z, 0-9 and -"), nil
 	}
-	rooms := ts.takesRooms(c.Listener)
 	l, err := ts.holdDuring(ctx, c.Tenant.Name)
-	if errors.Is(err, ErrUnknown) && rooms && len(r.Password) > 0 {
+	if errors.Is(err, ErrUnknown) && ts.takesRooms(c.Listener) && len(r.Password) > 0 {
 		if why, err := ts.createRoom(ctx, r); why != "" || err != nil {
 			return auth.Denied(why), err
 		}
 		l, err = ts.holdDuring(ctx, c.Tenant.Name)
 	}
 	switch {
-	case err == nil && l.loaded.Load().Room != nil && !rooms:
+	case err == nil && ts.Refuses(&l.Tenant, c.Listener) != "":
 		_, err := ts.decoy.Unknown(ctx, ts.o.Gate, r)
 		return auth.Denied(noRooms), err
 	case errors.Is(err, ErrUnknown):

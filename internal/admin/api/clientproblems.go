@@ -91,6 +91,7 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 		}
 		for i := range events {
 			f.Count += int(events[i].Count)
+			f.Text = cmp.Or(f.Text, events[i].Reason) // denials that are counted together have none
 		}
 		all = append(all, f)
 	}

@@ -164,3 +164,17 @@ func TestOnlyFiltersThatNeverMatchedGetAHint(t *testing.T) {
 		t.Errorf("unmatched: %q", got.Unmatched)
 	}
 }
+
+func TestDenialsOnManyTopicsKeepTheirReason(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(c *config.Config) {
+		c.Listeners[0].ACLFile = testenv.WriteFile(t, filepath.Join(t.TempDir(), "acl"), "topic a")
+	})
+	c := d.connect("c")
+	for i := range 10 {
+		c.Publish(fmt.Sprint("no/", i), "x", 1)
+	}
+	if all := d.problems("denied"); len(all) != 1 || all[0].Count != 10 || all[0].Text == "" {
+		t.Errorf("the problems are %+v", all)
+	}
+}
