@@ -37,6 +37,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		Reserve: uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
 		Replicator: e.replicator, MountPoints: MountPoints(cfg),
 		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
+		ManyValues: cfg.Things,
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, "+

@@ -1,7 +1,9 @@
 package things_test
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,8 +19,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// populate stores n things with shadows in the group g, and restarts the server.
-func (s *site) populate(n int) {
+// populate stores n things with shadows in the group g, and restarts the server. It returns the
+// heap without a running server.
+func (s *site) populate(n int) float64 {
 	s.script(`POST /things/t
 		POST /thing-groups/g
 		PUT /thing-groups/addThingToThingGroup {"thingName":"t","thingGroupName":"g"}
@@ -38,7 +41,9 @@ func (s *site) populate(n int) {
 			}))
 		}
 	}
-	s.restart()
+	s.check(s.Shutdown(s.Context()))
+	defer s.run()
+	return heap()
 }
 
 func heap() float64 {
@@ -57,14 +62,14 @@ func BenchmarkUpdate(b *testing.B) {
 			s.file("users", users(s))
 			s.run()
 			s.do("POST", "/thing-keys", object{"name": "test", "admin": true}, &s.key)
-			s.populate(n)
+			empty := s.populate(n)
 			const clients, window = 8, 500
 			var all []*servertest.Client
 			for i := range clients {
-				all = append(all, s.connect(fmt.Sprint("c", i), "ann:x"))
+				all = append(all, buffer(s.connect(fmt.Sprint("c", i), "ann:x")))
 			}
-			watcher, next := s.connect("watcher", "ann:x",
-				"$aws/things/+/shadow/update/accepted"), 0
+			watcher, next := buffer(s.connect("watcher", "ann:x",
+				"$aws/things/+/shadow/update/accepted")), 0
 			began := testenv.CPUTime(b)
 			for b.Loop() {
 				var sending sync.WaitGroup
@@ -80,9 +85,23 @@ func BenchmarkUpdate(b *testing.B) {
 			}
 			b.ReportMetric(float64((testenv.CPUTime(b)-began).Microseconds())/float64(next),
 				"cpu-us/update")
-			b.ReportMetric(heap(), "heap-MB")
+			b.ReportMetric(heap()-empty, "heap-MB")
 		})
 	}
+}
+
+// buffered saves a client two system calls for each packet.
+type buffered struct {
+	net.Conn
+	r *bufio.Reader
+}
+
+func (b buffered) Read(p []byte) (int, error) { return b.r.Read(p) }
+
+func buffer(c *servertest.Client) *servertest.Client {
+	c.Conn, c.Timeout = buffered{c.Conn, bufio.NewReaderSize(c.Conn, 64<<10)}, 0
+	_ = c.SetDeadline(time.Now().Add(10 * time.Minute)) // if this fails, so does Read
+	return c
 }
 
 func update(c *servertest.Client, first, count, things int) {

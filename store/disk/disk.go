@@ -45,6 +45,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -55,6 +56,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/integrity"
@@ -113,6 +115,9 @@ type Options struct {
 	// MemoryLimit is how many bytes the whole process may use. The store takes an eighth of them
 	// for its memory tables and its cache, from 1 to 64 MiB. 0 means no limit, and 16 MiB.
 	MemoryLimit int64
+	// ManyValues says that tables are large, and often read by key. The files then get Bloom
+	// filters, and without a MemoryLimit the store takes 64 MiB.
+	ManyValues bool
 }
 
 // Store implements store.Store.
@@ -221,7 +226,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s.spool = spool.New(s.progress, dir, "store: "+dir, o.Log)
 	s.fs.FS = s.spool
-	s.db, err = s.spool.OpenDB(dir, &pebble.Options{
+	library, memory := &pebble.Options{
 		FS: s.fs, Lock: s.lock, Logger: (*logger)(s),
 		FormatMajorVersion: o.Sync.libraryFormat(),
 		MemTableSize:       v.memTableSize(),
@@ -230,7 +235,12 @@ func Open(dir string, o Options) (*Store, error) {
 		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
 			s.fail(damage(i))
 		}},
-	}, quota.Memory(o.MemoryLimit), s.fail)
+	}, quota.Memory(o.MemoryLimit)
+	if o.ManyValues {
+		library.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
+		memory = cmp.Or(memory, quota.Plenty)
+	}
+	s.db, err = s.spool.OpenDB(dir, library, memory, s.fail)
 	s.machine.db = s.db
 	if err == nil {
 		err = s.begin(l)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -50,5 +51,24 @@ func TestStoreWithOnlyValuesIsNotEmpty(t *testing.T) {
 	}
 	if err := disk.CheckEmpty(dir); !errors.Is(err, disk.ErrNotEmpty) {
 		t.Errorf("got %v, want ErrNotEmpty", err)
+	}
+}
+
+func TestAStoreWithBloomFiltersOpensWithoutManyValues(t *testing.T) {
+	t.Parallel()
+	fs, keys := vfs.NewMem(), []string{"a", "b", "c"}
+	for i, many := range []bool{true, false, true} {
+		s := openWith(t, "store", disk.Options{FS: fs, ManyValues: many})
+		startStore(t, s, store.Recovery{})
+		err := state.Commit(s, func(tx *store.Tx) error { return tx.Put("t", keys[i], []byte("v")) })
+		if err := errors.Join(err, s.Purge(t.Context(), "t", keys[i])); err != nil { // into a file
+			t.Fatal(err)
+		}
+		for j, key := range keys {
+			if _, found, err := s.Get("t", key); err != nil || found != (j <= i) {
+				t.Errorf("run %d, key %s: %v, %v", i, key, found, err)
+			}
+		}
+		closed(t, s)
 	}
 }

@@ -5,12 +5,15 @@ package quota
 // Memory is the value of memory_limit in bytes. 0 means no limit.
 type Memory int64
 
+// Plenty is the limit from which a database gets no larger.
+const Plenty Memory = 512 << 20
+
 // MemTable returns the size of a memtable of a Pebble database.
 func (m Memory) MemTable() int64 {
 	if m <= 0 {
 		return 4 << 20
 	}
-	return min(max(int64(m)/32, 256<<10), 16<<20)
+	return max(int64(min(m, Plenty))/32, 256<<10)
 }
 
 // Database returns the cache size of a Pebble database. Pebble counts its memtables against the
