@@ -39,6 +39,8 @@ type Access struct {
 	Tenants auth.Tenants
 	// Policies is nil without things: see UsePolicies.
 	Policies Policies
+	// Reserved reports whether the device services refuse a client's message. It may be nil.
+	Reserved func(topic []byte, retain bool) bool
 	// Imposed has the bans by operators. Nobody reads it before the broker has started.
 	Imposed *guard.List
 

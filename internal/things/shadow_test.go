@@ -2,6 +2,7 @@ package things_test
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -56,6 +57,13 @@ func TestAClientCannotForgeResponsesOrUseAnotherThing(t *testing.T) {
 		"$aws/events/thing/lamp/deleted",
 	} {
 		s.publishes(lamp, topic, false)
+	}
+	for topic, allow := range map[string]string{
+		"shadow/update/delta": "false", "shadow/get&retain=true": "false", "jobs/notify": "false",
+		"shadow/get": "true", "jobs/get": "true",
+	} {
+		s.has(s.get("/explain?action=publish&client=lamp&listener="+url.QueryEscape(s.dir+"/mqtt")+
+			"&topic=$aws/things/lamp/"+topic), `"allow":`+allow)
 	}
 	if code, _ := spy.TrySubscribe("$aws/things/+/shadow/#", 0); code != mqtt.NotAuthorized {
 		t.Errorf("a subscription to all things: %v", code)

@@ -81,6 +81,7 @@ func New(o Options) *Things {
 	if o.On {
 		t.mailboxes = broker.NewService("things", shadow.ShardOf)
 		o.Access.UsePolicies(t.logins)
+		o.Access.Reserved = refused
 	}
 	return t
 }

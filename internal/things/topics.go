@@ -31,6 +31,12 @@ func (t *Things) Reserves(topic string) bool {
 	return t.o.On && guard{}.Concerns([]byte(topic)) && !isRequest
 }
 
+// refused reports whether the responder leaves a client's message, and the guard refuses it.
+func refused(topic []byte, retain bool) bool {
+	_, isRequest := shadow.ShardOf(topic)
+	return guard{}.Concerns(topic) && !responder{}.Concerns(topic) && (!isRequest || retain)
+}
+
 // guard lets clients publish only requests to shadows, of all that the responder has left.
 type guard struct{ *Things }
 

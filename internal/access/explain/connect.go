@@ -118,7 +118,7 @@ func identity(cfg *config.Config, l *config.Listener, c *broker.Client) error {
 }
 
 // exceeds returns an error if a message is not allowed, whatever the rules say.
-func exceeds(cfg *config.Config, l *config.Listener, a *broker.Access) error {
+func exceeds(cfg *config.Config, l *config.Listener, by *access.Access, a *broker.Access) error {
 	if a.Action != broker.ActionPublish && a.Action != broker.ActionWill {
 		return nil
 	}
@@ -126,6 +126,9 @@ func exceeds(cfg *config.Config, l *config.Listener, a *broker.Access) error {
 	switch {
 	case cfg.Presence && bytes.HasPrefix(inTenant, []byte("$events/client/")):
 		return forbidden("presence", true, "only the broker publishes these events")
+	case by.Reserved != nil && by.Reserved(a.Topic, a.Retain):
+		return forbidden("things", true,
+			"clients publish only requests here, and shadow requests without the retain flag")
 	case cfg.MessageSizeLimit > 0 && a.Size > int(cfg.MessageSizeLimit):
 		return forbidden("message_size_limit", cfg.MessageSizeLimit, "a payload of %d bytes",
 			a.Size)

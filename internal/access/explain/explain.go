@@ -127,7 +127,7 @@ func WithRules(
 		a.Action == broker.ActionConnect {
 		answer.Login = decides + " decides whether it can connect"
 	}
-	if err := exceeds(cfg, l, &a); err != nil {
+	if err := exceeds(cfg, l, by, &a); err != nil {
 		answer.Refuse(err)
 		return answer, nil
 	}
