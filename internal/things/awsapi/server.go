@@ -159,7 +159,7 @@ func (s *server) audit(c *broker.Client, operation, resource string, err error) 
 }
 
 var errStranger = iot.Forbidden.Errorf("expected a signature with an access key, or an active " +
-	"certificate; 'unio thing key add' creates a key")
+	"certificate, and no suspended tenant; 'unio thing key add' creates a key")
 
 // logIn returns the client of a request. Its tenant is held until ctx ends. signature may be nil.
 func (s *server) logIn(

@@ -73,6 +73,9 @@ func word(text []rune, inValue bool) (t token, rest []rune, _ error) {
 	}
 	if keyword := keywords[t.text]; keyword != "" && plain && !inValue {
 		t = token{text: keyword, symbol: true}
+	} else if keyword = keywords[strings.ToUpper(t.text)]; keyword != "" && plain && !inValue &&
+		len(text) > 1 && unicode.IsSpace(text[0]) {
+		return t, nil, fmt.Errorf("expected %s in capitals, or %q in quotes", keyword, t.text)
 	}
 	return t, text, nil
 }

@@ -45,6 +45,7 @@ func TestAWrongQuerySaysWhatIsExpected(t *testing.T) {
 		"": "a value at its end", "name:x": "expected the field", "(a": ") or an operator",
 		"a)": "an operator", `"a`: "closing", "thingName:[1 2]": "TO", "a OR": "a value",
 		"thingName:": "a value", strings.Repeat("(", 1001): "at most 1000",
+		"a and b": "AND in capitals",
 	} {
 		_, err := search.Parse(query)
 		if !iot.Is(err, iot.InvalidQuery) || !strings.Contains(err.Error(), want) {

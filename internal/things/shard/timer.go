@@ -26,8 +26,8 @@ type due struct {
 	At map[string]int64 `json:"at"`
 }
 
-// NewTimer adds a Timer that polls once in a period, and takes a tenth of the time at most. If fire
-// reports that it is busy, the next call comes at once. Call NewTimer before Start.
+// NewTimer adds a Timer that polls once in a period. Its scans take a tenth of the time at most. If
+// fire reports that it is busy, the next call comes at once. Call NewTimer before Start.
 func NewTimer(
 	s *Service, name string, period time.Duration, fire func(iot.Call, string) (bool, error),
 ) *Timer {
@@ -62,14 +62,18 @@ func (t *Timer) Set(tx *Tx, at int64) {
 	tx.store(t.table, tx.Key, encode(tx, d))
 }
 
+// maxRest bounds the pause after slow calls of fire, which may only have waited for another node.
+const maxRest = 2 * time.Second
+
 func (t *Timer) run(ctx context.Context) {
 	for pause := min(t.period, time.Minute); clock.Sleep(ctx, pause); {
 		began := time.Now()
-		busy, err := t.poll(ctx)
+		busy, firing, err := t.poll(ctx)
 		if ctx.Err() == nil {
 			t.s.note(t.table, err)
 		}
-		if pause = max(t.period, 9*time.Since(began)); err != nil {
+		scanning := time.Since(began) - firing
+		if pause = max(t.period, 9*scanning, min(9*firing, maxRest)); err != nil {
 			pause = t.period
 		} else if busy {
 			pause = 0
@@ -77,7 +81,7 @@ func (t *Timer) run(ctx context.Context) {
 	}
 }
 
-func (t *Timer) poll(ctx context.Context) (busy bool, failed error) {
+func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, failed error) {
 	err := sharded.Scanner(t.s.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
 		func(some []store.Value) (string, error) {
 			for _, v := range some {
@@ -85,12 +89,14 @@ func (t *Timer) poll(ctx context.Context) (busy bool, failed error) {
 				failed = cmp.Or(failed, err)
 				for tenant, at := range cmp.Or(d, new(due)).At {
 					if at <= clock.Now().Unix() {
+						began := time.Now()
 						more, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+						firing += time.Since(began)
 						busy, failed = busy || more, cmp.Or(failed, err)
 					}
 				}
 			}
 			return "", ctx.Err()
 		})
-	return busy, cmp.Or(err, failed)
+	return busy, firing, cmp.Or(err, failed)
 }

@@ -1,0 +1,46 @@
+package shard_test
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/shard"
+)
+
+func TestATimerGoesOnSoonAfterACallThatHasWaited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, ended := broker.Make(), make(chan time.Time, 10)
+		s := shard.New(slog.New(slog.DiscardHandler), b,
+			sharded.New(b, fanout.New(nil, nil), func(string) string { return "" }))
+		const wait = 5 * time.Second // as for a silent node
+		timer := shard.NewTimer(s, "test", time.Second, func(iot.Call, string) (bool, error) {
+			<-time.After(wait)
+			ended <- time.Now()
+			return false, nil
+		})
+		set := shard.NewChange(s, "set", func(tx *shard.Tx, at int64) error {
+			timer.Set(tx, at)
+			return nil
+		})
+		if err := b.Start(broker.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		s.Start(broker.NewService("things", nil), nil, func() error { return nil })
+		if err := set.Do(iot.Call{Context: t.Context()}, "key", 1); err != nil {
+			t.Error(err)
+		} else if first := <-ended; (<-ended).Sub(first)-wait > 2*time.Second {
+			t.Errorf("the second call has ended %v after the first", time.Since(first))
+		}
+		s.Close()
+		if err := b.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
