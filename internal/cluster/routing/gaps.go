@@ -47,8 +47,8 @@ func (n *Node) Gaps() (clients, shared int64) {
 }
 
 // addUnknown adds the nodes to a Parcel that may have granted subscriptions of which this node has
-// not heard, and notes if it leaves out any.
-func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
+// not heard, and notes if it leaves out any. With stale, it trusts no feed.
+func (n *Node) addUnknown(topic []byte, p *broker.Parcel, stale bool) {
 	if _, rest := broker.SplitTenant(topic); bytes.HasPrefix(rest, []byte("$SYS/")) {
 		return
 	}
@@ -58,7 +58,7 @@ func (n *Node) addUnknown(topic []byte, p *broker.Parcel) {
 		n.gaps.routing.Unlock()
 	}
 	for id, v := range n.nodes {
-		if id == n.id || v.fed || slices.Contains(p.Nodes, id) {
+		if id == n.id || v.fed && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
 		if time.Since(v.gone) > n.o.Grace/2 { // after the end of a link, SUBACKs wait for Grace

@@ -256,6 +256,24 @@ func TestAPausedNodeRetainsNothingStale(t *testing.T) {
 	})
 }
 
+// The others may have acknowledged subscriptions meanwhile, while its links still look alive.
+func TestAPausedNodeDoesNotTrustItsRoutes(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		n := w.nodes[0].p.node
+		pause(2 * grace)
+		n.Stall(10 * grace)
+		var early, later broker.Parcel
+		n.Route([]byte("t"), 1, &early)
+		if early.Shards != store.AllShards || len(early.Nodes) != len(w.nodes)-1 {
+			t.Errorf("after the pause a message goes to %+v", early)
+		}
+		pause(2 * time.Second)
+		if n.Route([]byte("t"), 1, &later); !later.Empty() {
+			t.Errorf("later it goes to %+v", later)
+		}
+	})
+}
+
 func TestAPausedNodeRetainsWhatIsCurrent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		here := w.nodes[0].p

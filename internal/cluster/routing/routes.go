@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -127,10 +129,16 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 		}
 	})
 	if qos > 0 {
-		for i := range p.Shards {
-			p.Shards[i] |= ^(n.fed[i] | n.ownerless[i])
+		// After a pause the routes look current, although the others may have acknowledged
+		// subscriptions without this node.
+		fed, stale := n.fed, !n.caughtUp(time.Now())
+		if stale {
+			fed = store.ShardSet{}
 		}
-		n.addUnknown(name, p)
+		for i := range p.Shards {
+			p.Shards[i] |= ^(fed[i] | n.ownerless[i])
+		}
+		n.addUnknown(name, p, stale)
 	}
 	return groups
 }
