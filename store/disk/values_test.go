@@ -60,7 +60,9 @@ func TestAStoreWithBloomFiltersOpensWithoutManyValues(t *testing.T) {
 	for i, many := range []bool{true, false, true} {
 		s := openWith(t, "store", disk.Options{FS: fs, ManyValues: many})
 		startStore(t, s, store.Recovery{})
-		err := state.Commit(s, func(tx *store.Tx) error { return tx.Put("t", keys[i], []byte("v")) })
+		err := state.Commit(s, func(tx *store.Tx) error {
+			return tx.Put("t", keys[i], []byte("v"))
+		})
 		if err := errors.Join(err, s.Purge(t.Context(), "t", keys[i])); err != nil { // into a file
 			t.Fatal(err)
 		}

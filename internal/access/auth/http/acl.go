@@ -56,18 +56,20 @@ func (b *Backend) Ask(ctx context.Context, q broker.Access) (acl.Say, error) {
 
 // goAuthAnswer never denies: in go-auth, another backend may still allow.
 func goAuthAnswer(mode string, status int, body []byte) (auth.Answer, error) {
-	v := struct{ OK *bool }{new(mode == "status" || string(body) == "ok")}
+	ok := mode == "status" || string(body) == "ok"
 	switch {
 	case status/100 == 4 && status != 408 && status != 429:
 		return auth.Unknown(fmt.Sprintf("status %d", status)), nil
 	case status/100 != 2:
 		return auth.Answer{}, fmt.Errorf("status %d is no answer", status)
 	case mode == "json":
-		if v.OK = nil; json.Unmarshal(body, &v) != nil || v.OK == nil {
+		var v struct{ OK single[*bool] }
+		if json.Unmarshal(body, &v) != nil || v.OK.value == nil {
 			return auth.Answer{}, errors.New("expected a JSON object with ok")
 		}
+		ok = *v.OK.value
 	}
-	if !*v.OK {
+	if !ok {
 		return auth.Unknown("not ok"), nil
 	}
 	return auth.Answer{Verdict: auth.Allow, Reason: "ok"}, nil

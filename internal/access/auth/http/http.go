@@ -254,12 +254,28 @@ func (b *Backend) answer(res *http.Response, body []byte) (auth.Answer, error) {
 
 // reply is the JSON object of an answer. The names are those of EMQX.
 type reply struct {
-	Result    string          `json:"result"`
-	Superuser bool            `json:"is_superuser"`
+	Result    single[string]  `json:"result"`
+	Superuser single[bool]    `json:"is_superuser"`
 	Groups    []string        `json:"groups"`
 	Expires   json.Number     `json:"expire_at"` // seconds since 1970
 	Attrs     json.RawMessage `json:"client_attrs"`
 	ACL       json.RawMessage `json:"acl"`
+}
+
+// single is a member that an object may have only once, in any case of its name. Otherwise the last
+// one would win.
+type single[T any] struct {
+	value T
+	set   bool
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *single[T]) UnmarshalJSON(text []byte) error {
+	if s.set {
+		return errors.New("a member is there twice")
+	}
+	s.set = true
+	return json.Unmarshal(text, &s.value)
 }
 
 func parse(body []byte) (auth.Answer, error) {
@@ -271,7 +287,7 @@ func parse(body []byte) (auth.Answer, error) {
 		return auth.Answer{}, errors.New("expected a JSON object with result, is_superuser, " +
 			"groups, client_attrs, acl and expire_at")
 	}
-	switch r.Result {
+	switch r.Result.value {
 	case "deny":
 		return auth.Denied("result deny"), nil
 	case "ignore":
@@ -291,7 +307,7 @@ func parse(body []byte) (auth.Answer, error) {
 	if len(r.Groups) > 0 {
 		a.Attributes["groups"] = r.Groups
 	}
-	if r.Superuser {
+	if r.Superuser.value {
 		a.Attributes["superuser"] = []string{"true"}
 	} else {
 		var err error

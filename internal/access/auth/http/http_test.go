@@ -123,6 +123,7 @@ func TestStatusAndBodyDecide(t *testing.T) {
 		{"403", 403, "text/plain", ``, false, auth.Deny, ""},
 		{"401", 401, "text/plain", ``, false, auth.Deny, ""},
 		{"no result", 200, "application/json", `{}`, false, 0, "expected the result"},
+		{"two", 200, "application/json", `{"result":"deny","Result":"allow"}`, false, 0, "a JSON"},
 		{"a page", 200, "text/html", `{"result":"allow"}`, false, 0, "application/json"},
 		{"no JSON", 200, "application/json", `ok`, false, 0, "expected a JSON object"},
 		{

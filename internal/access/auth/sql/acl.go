@@ -56,8 +56,8 @@ func (b *Backend) HasACL() bool { return b.rules != nil || b.topics != nil }
 // FetchACL implements auth.Source.
 func (b *Backend) FetchACL(ctx context.Context, c *broker.Client, f *acl.Fetched) error {
 	err := b.superusers.each(ctx, c, func(_, row []string) error {
-		n, _ := strconv.Atoi(row[0]) // a count, or else a boolean
-		f.Superuser = f.Superuser || n > 0 || row[0] == "true"
+		n, _ := strconv.Atoi(row[0]) // a count, or else a boolean or MySQL's BIT(1)
+		f.Superuser = f.Superuser || n > 0 || row[0] == "true" || row[0] == "\x01"
 		return nil
 	})
 	if err != nil || f.Superuser {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/testkit/servers"
 )
@@ -40,5 +41,22 @@ func TestUsersAreReadFromPostgreSQL(t *testing.T) {
 
 func TestUsersAreReadFromMariaDB(t *testing.T) {
 	t.Parallel()
-	testServer(t, servers.MariaDB(t))
+	url := servers.MariaDB(t)
+	testServer(t, url)
+	b, err := New(Options{
+		URL: url, Password: servers.Password, Gate: auth.NewGate(), SuperuserQuery: "SELECT b'1'",
+		Query: "SELECT hash FROM users WHERE CONVERT(name USING latin1) = %u",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	a, err := b.Check(t.Context(), &auth.Request{Client: client("Иван"), Password: []byte("x")})
+	if err != nil || a.Verdict == auth.Allow {
+		t.Errorf("a name that the column cannot have: %v, %v", a.Verdict, err)
+	}
+	var f acl.Fetched
+	if err := b.FetchACL(t.Context(), client("joe"), &f); err != nil || !f.Superuser {
+		t.Errorf("a true BIT(1) gives %+v, %v", f, err)
+	}
 }

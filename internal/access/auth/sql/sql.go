@@ -93,7 +93,7 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 		return auth.Unknown("no user name"), nil
 	}
 	text, attributes, err := b.user(ctx, r.Client)
-	if errors.Is(err, sql.ErrNoRows) {
+	if errors.Is(err, sql.ErrNoRows) || isUnstorable(err, b.users, r.Client) {
 		return b.decoy.Unknown(ctx, b.gate, r)
 	}
 	if err != nil {
