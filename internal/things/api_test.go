@@ -13,6 +13,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,13 +199,17 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 		GET /provisioning-templates/t => 404`)
 }
 
-func TestAClaimThatIsRevokedWhileTheHookRunsProvisionsNothing(t *testing.T) {
+func TestAHookThatRevokesTheClaimOrFails(t *testing.T) {
 	t.Parallel()
 	s := start(t, "flow_allow_hosts 127.0.0.1")
 	revoked, valid := selfSigned(s, "a", time.Hour), selfSigned(s, "b", time.Hour)
 	first, answered := s.register(revoked), make(chan struct{}, 2)
+	var broken atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.send(nil, "PUT /certificates/"+first[5:]+"?newStatus=INACTIVE")
+		if broken.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
 		_, _ = io.WriteString(w, `{"allowProvisioning":true}`) // the broker reports an error
 		answered <- struct{}{}
 	}))
@@ -228,6 +233,15 @@ func TestAClaimThatIsRevokedWhileTheHookRunsProvisionsNothing(t *testing.T) {
 	provision(revoked, "1")
 	s.gets(provision(valid, "2"), "/accepted") // the template fails if the thing has another floor
 	s.script(`GET /things/lamp => "floor":"2"`)
+
+	broken.Store(true)
+	s.gets(provision(valid, "2"), "/rejected")
+	s.has(s.get("/problems"), "the provisioning hook of t fails: expected the status 200")
+	broken.Store(false)
+	s.gets(provision(valid, "2"), "/accepted")
+	if all := s.get("/problems"); strings.Contains(all, "provisioning hook") {
+		t.Errorf("the hook works, and the problems are %s", all)
+	}
 }
 
 func TestTheManualListsTheOperations(t *testing.T) {

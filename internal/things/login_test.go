@@ -269,3 +269,18 @@ func TestASignedURLIsAsOldAsWhenItWasReceived(t *testing.T) {
 		}
 	})
 }
+
+func TestExplainTakesAPrincipalAndSaysWhenItNeedsAnAddress(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	cert := s.register(selfSigned(s, "cn", time.Hour))
+	s.script(`POST /policies/p {"policyDocument":` + quote(`{"Statement":[{"Effect":"Allow",`+
+		`"Action":"*","Resource":"*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/8"}}}]}`) + `}
+		PUT /target-policies/p {"target":"` + cert + `"}`)
+	question := "/explain?action=publish&topic=t&client=c&listener=" +
+		url.QueryEscape(s.dir+"/mqtts")
+	for _, who := range []string{"&user=" + cert, "&fingerprint=" + cert[5:]} {
+		s.has(s.get(question+who), `"allow":false...the question has no address`)
+		s.has(s.get(question+who+"&address=10.0.0.1"), `"allow":true...allows iot:Publish on topic/t"`)
+	}
+}

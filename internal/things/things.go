@@ -189,6 +189,13 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	if n := t.Registry.Locked(); n > 0 {
 		add(adminapi.SeverityError, n, "requests are refused", registry.ErrLocked)
 	}
+	for _, f := range t.Provisioning.HookFaults() {
+		of := f.Template
+		if f.Tenant != "" {
+			of += " in the tenant " + f.Tenant
+		}
+		add(adminapi.SeverityWarning, f.Count, "the provisioning hook of "+of+" fails", f.Err)
+	}
 	return all
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -119,34 +120,44 @@ type ExplainQuery struct {
 	Listener    string   `query:"listener" doc:"by default the first one"`
 	TLS         bool     `query:"tls"`
 	CommonName  string   `query:"cn" doc:"of the client's certificate"`
+	Subject     string   `query:"subject" doc:"of the client's certificate"`
+	Names       []string `query:"san,explode" maxItems:"100" doc:"of the client's certificate"`
+	Fingerprint string   `query:"fingerprint" doc:"the SHA-256 of the client's certificate"`
+	PSK         string   `query:"psk" doc:"the identity of the pre-shared key"`
+	Attributes  []string `query:"attribute,explode" maxItems:"100" doc:"as NAME=VALUE"`
+	CleanStart  bool     `query:"clean-start"`
+	HasWill     bool     `query:"has-will"`
+	Dup         bool     `query:"dup"`
 	Groups      []string `query:"group,explode" maxItems:"100"`
 	Roles       []string `query:"role,explode" maxItems:"100"`
 	MQTTVersion string   `query:"mqtt-version" enum:"3.1,3.1.1,5"`
 }
 
 func (q *ExplainQuery) values() url.Values {
-	v := url.Values{"action": {q.Action}, "group": q.Groups, "role": q.Roles}
+	v := url.Values{
+		"action": {q.Action}, "group": q.Groups, "role": q.Roles, "san": q.Names,
+		"attribute": q.Attributes,
+	}
+	maps.DeleteFunc(v, func(_ string, values []string) bool { return len(values) == 0 })
 	for name, text := range map[string]string{
 		"topic": q.Topic, "client": q.Client, "user": q.User, "address": q.Address,
 		"listener": q.Listener, "cn": q.CommonName, "mqtt-version": q.MQTTVersion,
-		"tenant": q.Tenant,
+		"tenant": q.Tenant, "subject": q.Subject, "fingerprint": q.Fingerprint, "psk": q.PSK,
 	} {
 		if text != "" {
 			v.Set(name, text)
 		}
 	}
-	for name, on := range map[string]bool{"retain": q.Retain, "tls": q.TLS} {
+	for name, on := range map[string]bool{
+		"retain": q.Retain, "tls": q.TLS, "clean-start": q.CleanStart, "has-will": q.HasWill,
+		"dup": q.Dup,
+	} {
 		if on {
 			v.Set(name, "true")
 		}
 	}
 	v.Set("qos", strconv.Itoa(q.QoS))
 	v.Set("size", strconv.Itoa(q.Size))
-	for _, name := range []string{"group", "role"} {
-		if len(v[name]) == 0 {
-			v.Del(name)
-		}
-	}
 	return v
 }
 

@@ -128,7 +128,8 @@ var drops = [broker.DropCauses]struct {
 		text: "the rules do not allow the message", code: mqtt.NotAuthorized,
 	},
 	broker.DropRefused: {
-		text: "a validation, a limit or a hook has refused the message, or its topic is too long",
+		text: "a validation, a limit, a hook or a service has refused the message, or its topic " +
+			"is too long",
 		code: mqtt.NotAuthorized,
 	},
 	broker.DropOversize: {

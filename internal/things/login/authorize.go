@@ -134,18 +134,28 @@ func isOwn(id string, topic []byte) bool {
 }
 
 // Explain implements access.Policies. The principal is the client's certificate, or that of the
-// connected client with its id, or its username as the id of a certificate or a key, or as a user.
+// connected client with its id, or its username as the id of a certificate or a key, as a user, or as
+// a principal. Without an address, that of the connected client counts.
 func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why string, _ error) {
 	c, s := q.Client, new(state)
 	certificate, _ := offerOf(c)
 	keys := []string{registry.Certificate + certificate}
 	session, ok := l.broker.Session(c.ID, broker.TenantPrefix(c.TenantName()))
-	if ok && session.Client() != nil && !c.HasUsername && certificate == "" {
-		keys[0] = cmp.Or(PrincipalOf(session.Client()), keys[0])
+	var connected *broker.Client
+	if ok {
+		connected = session.Client()
+	}
+	if connected != nil {
+		if !c.HasUsername && certificate == "" {
+			keys[0] = cmp.Or(PrincipalOf(connected), keys[0])
+		}
+		if !c.IP().IsValid() {
+			c.RemoteAddr = connected.RemoteAddr
+		}
 	}
 	if c.HasUsername {
 		keys = append(keys, registry.Certificate+c.Username, registry.Key+c.Username,
-			registry.User+c.Username)
+			registry.User+c.Username, c.Username)
 	}
 	found, err := registry.Principals.ReadAll(l.s, iot.Call{Context: ctx, Tenant: c.TenantName()},
 		keys...)
@@ -158,6 +168,8 @@ func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why 
 	if err != nil {
 		return false, "", err
 	}
-	allow, why = s.decide(&q, true)
+	if allow, why = s.decide(&q, true); s.LacksAddress {
+		why += "; a statement depends on aws:SourceIp, and the question has no address"
+	}
 	return allow, why, nil
 }

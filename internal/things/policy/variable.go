@@ -21,6 +21,9 @@ type Facts struct {
 	// Thing is the client id if the thing of this name is attached to the client's principal.
 	Thing, ThingType string
 	Attributes       map[string]string
+
+	// LacksAddress is set by Bind if a statement needs Address, and there is none.
+	LacksAddress bool
 }
 
 // A variable returns its values. Empty ones count as missing.
@@ -40,6 +43,7 @@ var variables = func() map[string]variable {
 			return strconv.FormatBool(f.Thing != "")
 		}),
 		"aws:sourceip": one(func(f *Facts) string {
+			f.LacksAddress = !f.Address.IsValid()
 			text, _ := f.Address.MarshalText() // it never fails
 			return string(text)
 		}),

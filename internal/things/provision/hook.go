@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -24,19 +25,18 @@ type verdict struct {
 
 // askHook returns the parameters for the template. h may be nil.
 func (p *Provisioning) askHook(
-	c iot.Call, h *Hook, parameters map[string]string, event iot.Object,
+	c iot.Call, template string, h *Hook, parameters map[string]string, event iot.Object,
 ) (map[string]string, error) {
 	values := make(map[string]string)
 	if maps.Copy(values, parameters); h == nil {
 		return values, nil
 	}
 	v, err := p.post(c, h.URL, event.With("parameters", values))
-	if err != nil {
-		if e, ok := errors.AsType[*url.Error](err); ok {
-			err = e.Err // the URL may have a secret
-		}
-		p.log.Warn("things: a provisioning hook has failed",
-			slog.Any("template", event["templateArn"]),
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err // the URL may have a secret
+	}
+	if p.noteHook(c.Tenant, template, err); err != nil {
+		p.log.Warn("things: a provisioning hook has failed", slog.String("template", template),
 			slog.String("tenant", c.Tenant), slog.Any("error", err))
 		return nil, iot.Internal.Errorf("the hook has failed: try again")
 	}
@@ -45,6 +45,47 @@ func (p *Provisioning) askHook(
 	}
 	maps.Copy(values, v.Overrides)
 	return values, nil
+}
+
+// A HookFault is about a hook whose last call has failed.
+type HookFault struct {
+	Tenant, Template string
+	Count            int // calls in a row
+	Last             time.Time
+	Err              error
+}
+
+const (
+	faultTime = 10 * time.Minute // for which a fault is reported
+	maxFaults = 1000
+)
+
+func (p *Provisioning) noteHook(tenant, template string, err error) {
+	key := [2]string{tenant, template}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	count := p.faults[key].Count
+	if delete(p.faults, key); len(p.faults) == maxFaults {
+		p.forgetFaults()
+	}
+	if err != nil && len(p.faults) < maxFaults {
+		p.faults[key] = HookFault{tenant, template, count + 1, time.Now(), err}
+	}
+}
+
+// forgetFaults removes the old ones. mu is held.
+func (p *Provisioning) forgetFaults() {
+	maps.DeleteFunc(p.faults,
+		func(_ [2]string, f HookFault) bool { return time.Since(f.Last) > faultTime })
+}
+
+// HookFaults returns the hooks that have failed lately on this node, and have not worked since.
+func (p *Provisioning) HookFaults() []HookFault {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forgetFaults()
+	return slices.SortedFunc(maps.Values(p.faults),
+		func(a, b HookFault) int { return b.Last.Compare(a.Last) })
 }
 
 func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict, _ error) {

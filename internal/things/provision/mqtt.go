@@ -119,7 +119,7 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
-	values, err := p.askHook(c, t.Hook, in.Parameters, iot.Object{
+	values, err := p.askHook(c, r.template, t.Hook, in.Parameters, iot.Object{
 		"claimCertificateId": r.Certificate, "certificateId": id, "certificatePem": principal.PEM,
 		"templateArn": templateARN(r.template), "clientId": r.ClientID,
 	})

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"log/slog"
 	"net/url"
+	"sync"
 
 	"golang.org/x/time/rate"
 
@@ -70,6 +71,9 @@ type Provisioning struct {
 
 	put    shard.Change[*NewTemplate] // without a body it changes one
 	remove shard.Change[struct{}]
+
+	mu     sync.Mutex
+	faults map[[2]string]HookFault // by tenant and template
 }
 
 // New adds the operations. hosts says where the hooks of a tenant may be.
@@ -78,7 +82,8 @@ func New(
 ) *Provisioning {
 	return &Provisioning{
 		log: log, s: s, registry: r, reach: hosts, limiter: rate.NewLimiter(perSecond, perSecond),
-		put: shard.NewChange(s, "put-template", put),
+		faults: make(map[[2]string]HookFault),
+		put:    shard.NewChange(s, "put-template", put),
 		remove: shard.NewChange(s, "delete-template", func(tx *shard.Tx, _ struct{}) error {
 			if templates.Get(tx) == nil {
 				return iot.Missing("template", tx.Key)

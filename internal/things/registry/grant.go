@@ -14,6 +14,7 @@ type Grant struct {
 	Rights policy.Rights
 	// Policies and Groups are those that it depends on.
 	Policies, Groups []string
+	LacksAddress     bool // see policy.Facts
 }
 
 // GrantOf returns the Grant of a principal's client. It adds to the facts what the registry knows.
@@ -45,6 +46,7 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 		return Grant{}, err
 	}
 	g.Rights = policy.Bind(all, &f)
+	g.LacksAddress = f.LacksAddress
 	return g, nil
 }
 

@@ -6112,19 +6112,32 @@ export interface operations {
             query: {
                 action: "connect" | "publish" | "will" | "receive" | "subscribe" | "unsubscribe";
                 address?: string;
+                /** @description as NAME=VALUE */
+                attribute?: string[];
+                "clean-start"?: boolean;
                 /** @description the client id */
                 client?: string;
                 /** @description of the client's certificate */
                 cn?: string;
+                dup?: boolean;
+                /** @description the SHA-256 of the client's certificate */
+                fingerprint?: string;
                 group?: string[];
+                "has-will"?: boolean;
                 /** @description by default the first one */
                 listener?: string;
                 "mqtt-version"?: "3.1" | "3.1.1" | "5";
+                /** @description the identity of the pre-shared key */
+                psk?: string;
                 qos?: number;
                 retain?: boolean;
                 role?: string[];
+                /** @description of the client's certificate */
+                san?: string[];
                 /** @description of the payload, in bytes */
                 size?: number;
+                /** @description of the client's certificate */
+                subject?: string;
                 /** @description unless the listener finds it */
                 tenant?: string;
                 tls?: boolean;
@@ -8776,19 +8789,32 @@ export interface operations {
             query: {
                 action: "connect" | "publish" | "will" | "receive" | "subscribe" | "unsubscribe";
                 address?: string;
+                /** @description as NAME=VALUE */
+                attribute?: string[];
+                "clean-start"?: boolean;
                 /** @description the client id */
                 client?: string;
                 /** @description of the client's certificate */
                 cn?: string;
+                dup?: boolean;
+                /** @description the SHA-256 of the client's certificate */
+                fingerprint?: string;
                 group?: string[];
+                "has-will"?: boolean;
                 /** @description by default the first one */
                 listener?: string;
                 "mqtt-version"?: "3.1" | "3.1.1" | "5";
+                /** @description the identity of the pre-shared key */
+                psk?: string;
                 qos?: number;
                 retain?: boolean;
                 role?: string[];
+                /** @description of the client's certificate */
+                san?: string[];
                 /** @description of the payload, in bytes */
                 size?: number;
+                /** @description of the client's certificate */
+                subject?: string;
                 /** @description unless the listener finds it */
                 tenant?: string;
                 tls?: boolean;
