@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -30,6 +32,31 @@ type willKeeper interface {
 	// what has happened meanwhile, and fails if the cluster has ended the connection of a claim.
 	WasPaused() bool
 	Confirm(ctx context.Context, key string, claim uint64) error
+	// HasStaleRoutes reports whether this broker has stood still, and may not know all
+	// subscriptions yet. That ends within seconds.
+	HasStaleRoutes() bool
+}
+
+// routesCheck is how often a message asks whether it must still wait for the routes.
+const routesCheck = 50 * time.Millisecond
+
+func (m *member) mayRoute(c *conn, bt *batch) (hold bool, err error) {
+	if m.keeper == nil || !m.keeper.HasStaleRoutes() {
+		return false, nil
+	}
+	if bt.round != nil {
+		return true, nil
+	}
+	bt.settleUp(c)
+	bt.flush()
+	c.beginWait()
+	defer c.endWait()
+	for m.keeper.HasStaleRoutes() {
+		if !clock.Sleep(c.b.ctx, routesCheck) {
+			return false, mqtt.ServerShuttingDown
+		}
+	}
+	return false, nil
 }
 
 func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {

@@ -57,6 +57,8 @@ type routingMode interface {
 	// announce makes acknowledgements wait until the batch's subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
+	// mayRoute is called before a PUBLISH at QoS 1 or 2 is handled. It returns as throttle does.
+	mayRoute(c *conn, bt *batch) (hold bool, err error)
 	// mayRetain is called before a PUBLISH with RETAIN is handled. It returns as throttle does.
 	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
@@ -90,6 +92,7 @@ func (alone) sharesStore() bool                                    { return fals
 func (alone) endWill(c *conn, sub *subscriber, w *will)            { c.b.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                      { return nil, false }
 func (alone) announce(*batch, bool) bool                           { return false }
+func (alone) mayRoute(*conn, *batch) (bool, error)                 { return false, nil }
 func (alone) mayRetain(*conn, *batch, bool) (bool, error)          { return false, nil }
 func (alone) order(*conn, *batch, *mqtt.Publish)                   {}
 func (alone) committed(*commit)                                    {}

@@ -199,7 +199,7 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 	return mqtt.NoMatchingSubscribers
 }
 
-// throttle is called before each packet. Retained messages apart, it acts only on a QoS 1 PUBLISH
+// throttle is called before each packet. Apart from the mode, it acts only on a QoS 1 PUBLISH
 // that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker owes the
 // client. If some of them must wait for the store, throttle waits, too. An event loop must not
 // wait: there it returns hold, and the packet is handled later.
@@ -211,6 +211,11 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 	if frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 {
 		if hold, err := c.b.mode.mayRetain(c, bt, frame[0]&publishQoS == 0); hold || err != nil {
+			return hold, err
+		}
+	}
+	if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && frame[0]&publishQoS != 0 {
+		if hold, err := c.b.mode.mayRoute(c, bt); hold || err != nil {
 			return hold, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -60,9 +59,7 @@ func TestAStoreWithBloomFiltersOpensWithoutManyValues(t *testing.T) {
 	for i, many := range []bool{true, false, true} {
 		s := openWith(t, "store", disk.Options{FS: fs, ManyValues: many})
 		startStore(t, s, store.Recovery{})
-		err := state.Commit(s, func(tx *store.Tx) error {
-			return tx.Put("t", keys[i], []byte("v"))
-		})
+		err := <-putLater(t, s, keys[i])
 		if err := errors.Join(err, s.Purge(t.Context(), "t", keys[i])); err != nil { // into a file
 			t.Fatal(err)
 		}

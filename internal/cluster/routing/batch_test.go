@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
@@ -20,7 +21,7 @@ func sender(level int) *Node {
 		o: Options{Mesh: mute{}}, id: 1, level: level, links: map[uint64]*link{2: {}},
 		fed: store.AllShards, routes: topic.NewIndex[*place](), sent: make(map[uint64]*sentFrame),
 		waiting: make(map[*flight]struct{}), retaining: make(map[*flight]struct{}),
-		b: broker.Make(),
+		b: broker.Make(), ticked: time.Now().Add(time.Hour), // it has no ticker
 	}
 	for i := range n.shards {
 		n.shards[i].owner, n.shards[i].place.shard = 2, byte(i)

@@ -210,7 +210,7 @@ func (n *Node) ticks(now time.Time) {
 		n.trusts = now.Add(doubtTime)
 	}
 	if now.Sub(n.ticked) > pauseTime {
-		n.pause.woke, n.pause.behind, n.pause.rounds = now, true, -1
+		n.pause.woke, n.pause.behind, n.pause.unfed, n.pause.rounds = now, true, true, -1
 	}
 	if !now.Before(n.trusts) {
 		n.clock.running = n.clock.now() - uint64(time.Since(now).Microseconds())

@@ -61,7 +61,8 @@ func (n *Node) addUnknown(topic []byte, p *broker.Parcel, stale bool) {
 		if id == n.id || v.fed && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
-		if time.Since(v.gone) > n.o.Grace/2 { // after the end of a link, SUBACKs wait for Grace
+		// after the end of a link, SUBACKs wait for Grace
+		if stale || time.Since(v.gone) > n.o.Grace/2 {
 			p.Nodes = append(p.Nodes, id)
 		}
 	}

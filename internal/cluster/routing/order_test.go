@@ -274,6 +274,42 @@ func TestAPausedNodeDoesNotTrustItsRoutes(t *testing.T) {
 	})
 }
 
+func TestAMessageOfAPausedNodeReachesANewSharedSubscription(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		here, there := w.nodes[0].p, w.nodes[1].p
+		w.empty(there)
+		publisher := sensor{id: "publisher", noWill: true}.connect(t, there)
+		defer publisher.Close()
+		mend, got := w.isolate(there), make(chan struct{}, 1)
+		nc, err := here.l.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		member, err := client.Connect(t.Context(), nc, client.Options{
+			Connect:   mqtt.Connect{Version: mqtt.V5, ClientID: "member", CleanStart: true},
+			OnPublish: func(*mqtt.Publish) { got <- struct{}{} },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer member.Close()
+		if _, err := member.Subscribe(t.Context(), &mqtt.Subscribe{
+			Subscriptions: []mqtt.Subscription{{Filter: "$share/g/t", Options: 1}},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		there.node.Stall(10 * grace)
+		if _, err := publisher.Publish(t.Context(),
+			&mqtt.Publish{Topic: []byte("t"), QoS: 1}); err != nil {
+			t.Fatal(err)
+		}
+		pause(grace / 4)
+		if mend(); !within(10*time.Second, got) {
+			t.Error("the member has got nothing")
+		}
+	})
+}
+
 func TestAPausedNodeRetainsWhatIsCurrent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		here := w.nodes[0].p

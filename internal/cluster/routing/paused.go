@@ -9,7 +9,8 @@ import (
 
 // A node that was paused finds old packets in its sockets. Their clients may have connected
 // elsewhere meanwhile, or the other nodes have published their wills. So a retained message waits
-// until the node knows that: it would replace a newer one.
+// until the node knows that: it would replace a newer one. A message at QoS 1 or 2 waits until the
+// node has the subscriptions that the others have acknowledged meanwhile.
 
 // pauseTime is how long a node must stand still to count as paused. Its links may have ended then.
 const pauseTime = time.Second
@@ -19,6 +20,7 @@ type pause struct {
 	woke   time.Time
 	behind bool      // the node may not know yet what has happened meanwhile
 	caught time.Time // when it has caught up
+	unfed  bool      // it may lack subscriptions
 	asking bool
 	rounds int // of answers from all nodes; a link that begins or ends sets it to -1
 }
@@ -41,7 +43,9 @@ func (n *Node) caughtUp(now time.Time) bool { return !n.justWoke(now) && !n.paus
 func (n *Node) catchUp(now time.Time) {
 	p, missing := &n.pause, len(n.links) < n.members
 	switch {
-	case !p.behind || n.doubts():
+	case !p.behind:
+		p.unfed = p.unfed && now.Sub(p.caught) < claimTime && !n.knowsEveryRoute()
+	case n.doubts():
 	case p.rounds >= 2 || missing && now.Sub(p.woke) > claimTime:
 		p.behind, p.caught = false, now
 	case !missing && !p.asking:
@@ -52,6 +56,25 @@ func (n *Node) catchUp(now time.Time) {
 			})
 		})
 	}
+}
+
+func (n *Node) knowsEveryRoute() bool {
+	for to := range n.links {
+		if to != n.id && !n.nodes[to].fed {
+			return false
+		}
+	}
+	return n.knowsAll()
+}
+
+// hasStaleRoutes reports whether the routes look current only because the node has stood still.
+func (n *Node) hasStaleRoutes() bool { return n.pause.unfed || n.justWoke(time.Now()) }
+
+// HasStaleRoutes implements an optional method of broker.Cluster.
+func (n *Node) HasStaleRoutes() bool {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return n.hasStaleRoutes()
 }
 
 // WasPaused implements an optional method of broker.Cluster.

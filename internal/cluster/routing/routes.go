@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
@@ -129,9 +128,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 		}
 	})
 	if qos > 0 {
-		// After a pause the routes look current, although the others may have acknowledged
-		// subscriptions without this node.
-		fed, stale := n.fed, !n.caughtUp(time.Now())
+		fed, stale := n.fed, n.hasStaleRoutes() // clients wait for that, but the program cannot
 		if stale {
 			fed = store.ShardSet{}
 		}
