@@ -147,6 +147,23 @@ func TestARolloutKeepsItsRateAndItsSnapshot(t *testing.T) {
 	})
 }
 
+func TestNoThingStartsAJobThatIsCanceled(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.create(`"targetSelection":"SNAPSHOT"`)
+		l.after(2*time.Second+time.Millisecond, "IN_PROGRESS QUEUED:10")
+		call(l, l.jobs.CancelJob, `{"jobId":"j"}`)
+		if got := call(l, l.jobs.StartNextPendingJobExecution, `{"thingName":"t0"}`); got != "map[]" {
+			l.Errorf("it starts %s", got)
+		}
+		_, err := l.jobs.UpdateJobExecution(l.call,
+			&jobs.Request{Thing: "t1", Job: "j", Status: jobs.InProgress})
+		if !iot.Is(err, iot.InvalidTransition) {
+			l.Errorf("an update: %v", err)
+		}
+		l.after(2*time.Second, "CANCELED CANCELED:10")
+	})
+}
+
 func TestTimeoutsRetriesAndTheAbortThreshold(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.create(`"timeoutConfig":{"inProgressTimeoutInMinutes":3},

@@ -139,7 +139,22 @@ func (j *Jobs) updateExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 	return o, nil
 }
 
-func (r *Request) do(c iot.Call, op deviceOp) (iot.Object, error) {
+// endCanceled ends a thing's executions of canceled and deleted jobs, before the sweep does.
+func (j *Jobs) endCanceled(c iot.Call, thing string) error {
+	q, err := queues.Read(j.s, c, thing)
+	if q == nil {
+		return err
+	}
+	all, err := Records.ReadAll(j.s, c, q.Pending...)
+	for i, job := range all {
+		if err == nil && job != nil && (job.Status == Canceled || job.Status == Deleting) {
+			err = j.end.Do(c, thing, job.ending(q.Pending[i]))
+		}
+	}
+	return err
+}
+
+func (j *Jobs) do(c iot.Call, r *Request, op deviceOp) (iot.Object, error) {
 	size := 0
 	for name, value := range r.Details {
 		size += len(name) + len(value) + 6
@@ -161,30 +176,35 @@ func (r *Request) do(c iot.Call, op deviceOp) (iot.Object, error) {
 	if err := iot.ThingName.Check(r.Thing); err != nil {
 		return nil, err
 	}
+	if op == j.startNext || op == j.update {
+		if err := j.endCanceled(c, r.Thing); err != nil {
+			return nil, err
+		}
+	}
 	return op.Do(c, r.Thing, r)
 }
 
 // GetPendingJobExecutions returns those of a thing, the oldest first.
 func (j *Jobs) GetPendingJobExecutions(c iot.Call, r *Request) (iot.Object, error) {
-	return r.do(c, j.getPending)
+	return j.do(c, r, j.getPending)
 }
 
 // StartNextPendingJobExecution starts the next execution, unless it is in progress.
 func (j *Jobs) StartNextPendingJobExecution(c iot.Call, r *Request) (iot.Object, error) {
-	return r.do(c, j.startNext)
+	return j.do(c, r, j.startNext)
 }
 
 // GetExecution is DescribeJobExecution for a device.
 func (j *Jobs) GetExecution(c iot.Call, r *Request) (iot.Object, error) {
-	return r.do(c, j.describe)
+	return j.do(c, r, j.describe)
 }
 
 // UpdateJobExecution reports the status of an execution.
 func (j *Jobs) UpdateJobExecution(c iot.Call, r *Request) (iot.Object, error) {
-	return r.do(c, j.update)
+	return j.do(c, r, j.update)
 }
 
 // CancelJobExecution cancels one that is queued, or with force one in progress.
 func (j *Jobs) CancelJobExecution(c iot.Call, r *Request) (iot.Object, error) {
-	return r.do(c, j.cancelOne)
+	return j.do(c, r, j.cancelOne)
 }

@@ -67,5 +67,5 @@ func (j *Jobs) serve(
 		return nil, iot.Kind("InvalidTopic").Errorf("expected get, start-next, ID/get or ID/update")
 	}
 	in.Thing, in.Job = thing, id
-	return in.do(c, op)
+	return j.do(c, &in.Request, op)
 }
