@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
@@ -298,7 +299,7 @@ func (q *Question) transport() *broker.Transport {
 }
 
 // findListener returns the listener with the name in the question, or the first one if the name is
-// empty.
+// empty. A port is enough if only one listener has it.
 func (q *Question) findListener(cfg *config.Config) (*config.Listener, error) {
 	var names []string
 	for i := range cfg.Listeners {
@@ -307,6 +308,11 @@ func (q *Question) findListener(cfg *config.Config) (*config.Listener, error) {
 			return l, nil
 		}
 		names = append(names, l.Name())
+	}
+	hasPort := func(name string) bool { return strings.HasSuffix(name, q.Listener) }
+	if i := slices.IndexFunc(names, hasPort); i >= 0 && strings.HasPrefix(q.Listener, ":") &&
+		!slices.ContainsFunc(names[i+1:], hasPort) {
+		return &cfg.Listeners[i], nil
 	}
 	return nil, fmt.Errorf("expected a listener of the configuration, which has %s, not %q",
 		strings.Join(names, ", "), q.Listener)

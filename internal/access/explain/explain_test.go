@@ -139,3 +139,17 @@ func TestExplainNamesRulesPlaceholdersAndNearMisses(t *testing.T) {
 		}
 	}
 }
+
+func TestAPortNamesAListenerIfNoOtherHasIt(t *testing.T) {
+	t.Parallel()
+	cfg, err := config.Parse("unio.conf", strings.NewReader(
+		"listener 1883 127.0.0.1\nlistener 1884 127.0.0.1\nlistener 1884 127.0.0.2\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, found := range map[string]bool{":1883": true, ":1884": false, "1883": false} {
+		if _, err := (&Question{Listener: name}).findListener(cfg); (err == nil) != found {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -36,7 +36,24 @@ func testServer(t *testing.T, url string) {
 
 func TestUsersAreReadFromPostgreSQL(t *testing.T) {
 	t.Parallel()
-	testServer(t, servers.PostgreSQL(t))
+	url := servers.PostgreSQL(t)
+	testServer(t, url)
+	for condition, fails := range map[string]bool{
+		"length(name) = %u": false, "gen_random_uuid() = %u": false,
+		"name <> %u AND hash::int = 1": true,
+	} {
+		b, err := New(Options{
+			URL: url, Password: servers.Password, Gate: auth.NewGate(),
+			Query: "SELECT hash FROM users WHERE " + condition,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, err := b.Check(t.Context(), &auth.Request{Client: client("joe"), Password: []byte("x")})
+		if b.Close(); (err != nil) != fails || a.Verdict == auth.Allow {
+			t.Errorf("%s: %v, %v", condition, a.Verdict, err)
+		}
+	}
 }
 
 func TestUsersAreReadFromMariaDB(t *testing.T) {
