@@ -155,12 +155,29 @@ func TestNoThingStartsAJobThatIsCanceled(t *testing.T) {
 		if got := call(l, l.jobs.StartNextPendingJobExecution, `{"thingName":"t0"}`); got != "map[]" {
 			l.Errorf("it starts %s", got)
 		}
+		l.has(call(l, l.jobs.GetExecution, `{"thingName":"t2","jobId":"j"}`), "status:CANCELED")
 		_, err := l.jobs.UpdateJobExecution(l.call,
 			&jobs.Request{Thing: "t1", Job: "j", Status: jobs.InProgress})
 		if !iot.Is(err, iot.InvalidTransition) {
 			l.Errorf("an update: %v", err)
 		}
 		l.after(2*time.Second, "CANCELED CANCELED:10")
+	})
+}
+
+func TestJobsOfOneSecondStartInTheOrderOfTheirCreation(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ids := []string{"stop", "install", "boot"}
+		for _, id := range ids {
+			call(l, l.jobs.CreateJob, `{"jobId":"`+id+`","document":"{}","targets":["thing/t0"]}`)
+			<-time.After(10 * time.Millisecond)
+		}
+		<-time.After(2 * time.Second)
+		for _, id := range ids {
+			l.has(call(l, l.jobs.StartNextPendingJobExecution, `{"thingName":"t0"}`), "jobId:"+id)
+			call(l, l.jobs.UpdateJobExecution,
+				`{"jobId":"`+id+`","thingName":"t0","status":"SUCCEEDED"}`)
+		}
 	})
 }
 

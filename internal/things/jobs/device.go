@@ -176,10 +176,8 @@ func (j *Jobs) do(c iot.Call, r *Request, op deviceOp) (iot.Object, error) {
 	if err := iot.ThingName.Check(r.Thing); err != nil {
 		return nil, err
 	}
-	if op == j.startNext || op == j.update {
-		if err := j.endCanceled(c, r.Thing); err != nil {
-			return nil, err
-		}
+	if err := j.endCanceled(c, r.Thing); err != nil {
+		return nil, err
 	}
 	return op.Do(c, r.Thing, r)
 }

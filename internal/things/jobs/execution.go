@@ -34,6 +34,7 @@ type Execution struct {
 	StepEnd int64          `json:"step_end,omitempty"` // of a stepTimeoutInMinutes
 	Retries map[string]int `json:"retries,omitempty"`  // that are left, by failure type
 	Attempt int64          `json:"attempt,omitempty"`  // retries so far
+	Created int64          `json:"created,omitempty"`  // of the job, in milliseconds
 
 	id string
 }
@@ -63,7 +64,7 @@ type offer struct {
 }
 
 func (job *Job) offer(id string) offer {
-	e := Execution{UID: job.UID, Retries: map[string]int{}}
+	e := Execution{UID: job.UID, Created: job.Created, Retries: map[string]int{}}
 	e.Timeout = 60 * job.Settings.Timeout.Minutes
 	for _, r := range job.Settings.Retry.Criteria {
 		e.Retries[r.Failure] = r.Retries
@@ -149,8 +150,10 @@ func thingOf(tx *shard.Tx) *thing {
 func (t *thing) pending() []*Execution {
 	all := iot.Map(t.Pending, func(id string) *Execution { return get(t.Tx, id) })
 	all = slices.DeleteFunc(all, func(e *Execution) bool { return e == nil })
-	slices.SortStableFunc(all, // IN_PROGRESS comes before QUEUED
-		func(a, b *Execution) int { return strings.Compare(a.Status, b.Status) })
+	slices.SortStableFunc(all, func(a, b *Execution) int { // IN_PROGRESS comes before QUEUED
+		return cmp.Or(strings.Compare(a.Status, b.Status), cmp.Compare(a.Queued, b.Queued),
+			cmp.Compare(a.Created, b.Created))
+	})
 	return all
 }
 
