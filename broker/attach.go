@@ -72,7 +72,15 @@ func (b *Broker) attach(
 		sub.setRef(at.Ref)
 	}
 	b.timers.set(sub, time.Time{})
-	if err := b.mode.accept(ctx, c, sub); err != nil {
+	if in.ticket == nil {
+		var withdraw func()
+		withdraw, err = c.announceAutomatic(ctx, sub)
+		defer withdraw()
+	}
+	if err == nil {
+		err = b.mode.accept(ctx, c, sub)
+	}
+	if err != nil {
 		b.mode.release(c)
 		b.giveBackSession(c, sub, fresh)
 		return err

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 func TestPresenceAndSharedKeysSpanTheNodes(t *testing.T) {
@@ -42,4 +44,21 @@ func TestPresenceAndSharedKeysSpanTheNodes(t *testing.T) {
 	testenv.Until(t, "another node's client is present", state("1"))
 	c.stop()
 	testenv.Until(t, "it has gone with its node", state("0"))
+}
+
+func TestAllNodesKnowASubscribeLineAtConnack(t *testing.T) {
+	t.Parallel()
+	a, b, _ := three(t)
+	rules := api.ConsoleRules{Text: "default allow\nsubscribe client=dev* topic=cmd/%c qos=1"}
+	testenv.Eventually(t, func() error { return a.try("PUT", "/rules/console", rules, nil) })
+	backend := b.guest("backend")
+	for i := range 100 {
+		id := fmt.Sprint("dev", i)
+		device := a.guest(id)
+		if code := backend.Publish("cmd/"+id, "on", 1); code != mqtt.Success {
+			t.Fatalf("%s: %v", id, code)
+		}
+		device.Acknowledge(device.Message())
+		_ = device.Close()
+	}
 }
