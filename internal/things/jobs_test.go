@@ -152,7 +152,8 @@ func TestNoThingStartsAJobThatIsCanceled(t *testing.T) {
 		l.create(`"targetSelection":"SNAPSHOT"`)
 		l.after(2*time.Second+time.Millisecond, "IN_PROGRESS QUEUED:10")
 		call(l, l.jobs.CancelJob, `{"jobId":"j"}`)
-		if got := call(l, l.jobs.StartNextPendingJobExecution, `{"thingName":"t0"}`); got != "map[]" {
+		got := call(l, l.jobs.StartNextPendingJobExecution, `{"thingName":"t0"}`)
+		if got != "map[]" {
 			l.Errorf("it starts %s", got)
 		}
 		l.has(call(l, l.jobs.GetExecution, `{"thingName":"t2","jobId":"j"}`), "status:CANCELED")

@@ -134,8 +134,8 @@ func isOwn(id string, topic []byte) bool {
 }
 
 // Explain implements access.Policies. The principal is the client's certificate, or that of the
-// connected client with its id, or its username as the id of a certificate or a key, as a user, or as
-// a principal. Without an address, that of the connected client counts.
+// connected client with its id, or its username as the id of a certificate or a key, as a user, or
+// as a principal. Without an address, that of the connected client counts.
 func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why string, _ error) {
 	c, s := q.Client, new(state)
 	certificate, _ := offerOf(c)
