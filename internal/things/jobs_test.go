@@ -212,6 +212,10 @@ func TestAContinuousJobFollowsItsGroup(t *testing.T) {
 		l.after(0, "IN_PROGRESS QUEUED:10 REMOVED:1")
 		l.add("t0")
 		l.after(0, "IN_PROGRESS QUEUED:11")
+		l.report(`"SUCCEEDED"`, "t1")
+		call(l, l.registry.DeleteThing, `{"thingName":"t1"}`)
+		l.add("t1") // a replacement
+		l.after(0, "IN_PROGRESS QUEUED:11")
 	})
 }
 

@@ -35,6 +35,7 @@ type Execution struct {
 	Retries map[string]int `json:"retries,omitempty"`  // that are left, by failure type
 	Attempt int64          `json:"attempt,omitempty"`  // retries so far
 	Created int64          `json:"created,omitempty"`  // of the job, in milliseconds
+	Thing   string         `json:"thing,omitempty"`    // its id; a new thing may have the same name
 
 	id string
 }
@@ -87,10 +88,11 @@ type executionOps struct {
 
 func (j *Jobs) addExecutions() {
 	j.enqueue = shard.NewChange(j.s, "enqueue-job", func(tx *shard.Tx, o offer) error {
-		old, e := get(tx, o.Job), &o.Execution
-		if registry.Things.Load(tx) == nil || old != nil && old.Status != Removed {
+		old, e, record := get(tx, o.Job), &o.Execution, registry.Things.Get(tx)
+		if record == nil || old != nil && old.Status != Removed && old.Thing == record.ID {
 			return nil
 		}
+		e.Thing = record.ID
 		old = cmp.Or(old, new(Execution))
 		e.id, e.Status, e.Number = o.Job, old.Status, old.Number
 		j.change(tx, func(t *thing) {
