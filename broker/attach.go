@@ -72,15 +72,7 @@ func (b *Broker) attach(
 		sub.setRef(at.Ref)
 	}
 	b.timers.set(sub, time.Time{})
-	if in.ticket == nil {
-		var withdraw func()
-		withdraw, err = c.announceAutomatic(ctx, sub)
-		defer withdraw()
-	}
-	if err == nil {
-		err = b.mode.accept(ctx, c, sub)
-	}
-	if err != nil {
+	if err := b.mode.accept(ctx, c, sub); err != nil {
 		b.mode.release(c)
 		b.giveBackSession(c, sub, fresh)
 		return err
@@ -110,6 +102,11 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 		c.recheck(bt) // the user or the rules may have changed since the client subscribed
 		c.bridge(bt)
 	}
+	if t == nil {
+		if err := c.autoSubscribe(bt); err != nil {
+			c.Close(err)
+		}
+	}
 	c.Lock()
 	c.join()
 	if t != nil && t.redeem(c, bt) != nil {
@@ -123,9 +120,6 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.marks.Or(markAccepted)
 	b.mode.attendance(sub)
 	b.mode.attached(c, sub)
-	if t == nil {
-		c.autoSubscribe(bt)
-	}
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)
 		b.recheckLimits(sub)

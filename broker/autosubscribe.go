@@ -1,11 +1,9 @@
 package broker
 
 import (
-	"context"
-	"fmt"
+	"math"
 
 	"github.com/uniomq/unio/mqtt"
-	"github.com/uniomq/unio/topic"
 )
 
 // automatic returns what Options.AutoSubscribe has for the client.
@@ -16,49 +14,37 @@ func (c *conn) automatic() []mqtt.Subscription {
 	return nil
 }
 
-// autoSubscribe adds those that the session lacks. Events report a refusal.
-func (c *conn) autoSubscribe(bt *batch) {
+// autoSubscribe adds those that the session lacks. Events report a refusal. It waits until they are
+// stored and known to all brokers, so CONNACK promises as much as a SUBACK.
+func (c *conn) autoSubscribe(bt *batch) error {
+	added := false
 	for _, s := range c.automatic() {
-		if filter := c.mountFilter(s.Filter); bt.accepts(s.Filter) && !c.sub.filters.has(filter) {
-			_, _ = c.subscribe(bt, filter, s.Options, 0)
-			bt.why = "" // there is no SUBACK for it
+		filter := c.mountFilter(s.Filter)
+		if !bt.accepts(s.Filter) || c.sub.filters.has(filter) {
+			continue
+		}
+		code, retained := c.subscribe(bt, filter, s.Options, 0)
+		added, bt.why = added || !code.Failed(), "" // there is no SUBACK for it
+		if retained {
+			c.Lock()
+			if bl := c.backlog(); bl != nil && bl.byFilter[filter] != nil {
+				bl.byFilter[filter].serial = math.MaxUint64 // it gets none live before CONNACK
+			}
+			c.Unlock()
 		}
 	}
-}
-
-var errUnannounced = fmt.Errorf("other nodes have not confirmed its subscriptions: %w",
-	mqtt.ServerUnavailable)
-
-// announceAutomatic waits until all brokers of a cluster send here what autoSubscribe will ask for.
-// So CONNACK promises as much as a SUBACK. Call withdraw after autoSubscribe, also after an error.
-func (c *conn) announceAutomatic(
-	ctx context.Context, sub *subscriber,
-) (withdraw func(), err error) {
-	b := c.b
-	if !b.mode.sharesStore() {
-		return func() {}, nil
+	if !added || bt.commit == nil && !bt.announces {
+		return nil
 	}
-	var filters []string
-	stored, shard := sub.ref() != 0, sub.ref().Shard()
-	for _, s := range c.automatic() {
-		if filter := c.mountFilter(s.Filter); topic.ValidFilter(filter) == nil &&
-			!sub.filters.has(filter) {
-			b.cluster.Subscribed(filter, stored, shard)
-			filters = append(filters, filter)
-		}
+	done := make(chan error, 1)
+	bt.stage()
+	bt.commit.then = func(err error) { done <- err }
+	bt.settleUp(nil)
+	bt.flush()
+	select {
+	case err := <-done:
+		return err
+	case <-c.b.ctx.Done():
+		return mqtt.ServerShuttingDown
 	}
-	if len(filters) > 0 {
-		known := make(chan struct{})
-		b.cluster.Announced(func() { close(known) })
-		select {
-		case <-known:
-		case <-ctx.Done():
-			err = errUnannounced
-		}
-	}
-	return func() {
-		for _, filter := range filters {
-			b.cluster.Unsubscribed(filter, stored, shard)
-		}
-	}, err
 }
