@@ -241,3 +241,15 @@ func TestATokenEndsAfterAnHourWhileADeletedShadowCountsOn(t *testing.T) {
 		l.has(do(shadow.Update), `"version":2`)
 	})
 }
+
+func TestAContinuousJobReachesTheSuccessorOfAThingThatItNames(t *testing.T) {
+	inLab(t, func(l *lab) {
+		call(l, l.jobs.CreateJob,
+			`{"jobId":"j","document":"{}","targets":["thing/t0"],"targetSelection":"CONTINUOUS"}`)
+		l.after(2*time.Second, "IN_PROGRESS QUEUED:1")
+		l.report(`"SUCCEEDED"`, "t0")
+		call(l, l.registry.DeleteThing, `{"thingName":"t0"}`)
+		call(l, l.registry.CreateThing, `{"thingName":"t0"}`)
+		l.after(0, "IN_PROGRESS QUEUED:1")
+	})
+}

@@ -63,7 +63,7 @@ func New(s *shard.Service, r *registry.Registry) *Jobs {
 	j.addExecutions()
 	j.addDevices()
 	j.driver = shard.NewTimer(s, "jobs", time.Second, j.drive)
-	r.Regrouped, r.Deleting = j.regrouped, j.removeAll
+	r.Created, r.Regrouped, r.Deleting = j.created, j.regrouped, j.removeAll
 	return j
 }
 

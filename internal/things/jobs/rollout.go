@@ -154,6 +154,14 @@ func (j *Jobs) note(tx *shard.Tx, s step) error {
 	return nil
 }
 
+// created gives a thing the continuous jobs that name it, if an earlier thing had its name.
+func (j *Jobs) created(c iot.Call, name string) error {
+	if q, err := queues.Read(j.s, c, name); q == nil {
+		return err
+	}
+	return j.regrouped(c, name)
+}
+
 // regrouped gives a thing the continuous jobs of its groups, and removes those of former groups.
 func (j *Jobs) regrouped(c iot.Call, name string) error {
 	all, err := continuous.Scan(j.s, c, "", "", 2*maxContinuous)

@@ -37,6 +37,8 @@ type Hooks struct {
 	// Changed says that the rights of clients may have changed. subject is the key of a principal,
 	// or thing/NAME, thinggroup/NAME or policy/NAME.
 	Changed func(c iot.Call, subject string) error
+	// Created says that a thing exists now.
+	Created func(c iot.Call, thing string) error
 	// Regrouped says that a thing has joined or left a group.
 	Regrouped func(c iot.Call, thing string) error
 	// Deleting is a part of the deletion of a thing.

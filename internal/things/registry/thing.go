@@ -163,6 +163,9 @@ func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
 		return nil, err
 	}
 	t, err := r.createThing.Do(c, in.Name, in)
+	if err == nil {
+		err = r.Created(c, in.Name)
+	}
 	if err != nil {
 		return nil, err
 	}
