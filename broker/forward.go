@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,8 +33,9 @@ type Forwarded struct {
 	Transport *Transport // what ListenerOptions.Identify has found out; nil: nothing
 	// Moved says that the connection comes from the last owner, and begins with its ticket.
 	Moved bool `json:",omitempty"`
-	// Services has the names of the node's Services. A broker that lacks one refuses the client.
-	Services []string `json:",omitempty"`
+	// Services has the names of the node's Services, one on each line. A broker that lacks one
+	// refuses the client.
+	Services string `json:",omitempty"`
 }
 
 // Endpoint is a network address as text. It implements net.Addr.
@@ -149,7 +151,7 @@ func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.
 		Local:     endpoint(c.client.LocalAddr),
 		Transport: c.client.Transport,
 		Moved:     moved,
-		Services:  c.b.options.Load().serviceNames(),
+		Services:  strings.Join(c.b.options.Load().serviceNames(), "\n"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node that owns the session: %w: "+
@@ -265,8 +267,8 @@ func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
 		node: f.Node, number: f.Number, moved: f.Moved, closed: closed,
 	}
-	for _, name := range f.Services {
-		if !slices.Contains(b.options.Load().serviceNames(), name) {
+	for name := range strings.SplitSeq(f.Services, "\n") {
+		if name != "" && !slices.Contains(b.options.Load().serviceNames(), name) {
 			c.lacks = name
 		}
 	}

@@ -66,7 +66,9 @@ func openParts(
 		if !bytes.HasPrefix(look.Key(), lower) {
 			continue
 		}
-		it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)})
+		it, err := look.Clone(pebble.CloneOptions{ // it sees the same keys, so it is not empty
+			IterOptions: &pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)},
+		})
 		if err != nil {
 			return parts, err
 		}

@@ -3,6 +3,9 @@ package disk_test
 import (
 	"errors"
 	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -69,5 +72,40 @@ func TestAStoreWithBloomFiltersOpensWithoutManyValues(t *testing.T) {
 			}
 		}
 		closed(t, s)
+	}
+}
+
+func TestAScanSeesNoHalfOfADeletedValue(t *testing.T) {
+	t.Parallel()
+	s := open(t, vfs.NewMem())
+	startStore(t, s, store.Recovery{})
+	defer closed(t, s)
+	var done atomic.Bool
+	var scanning sync.WaitGroup
+	defer scanning.Wait()
+	defer done.Store(true)
+	scanning.Go(func() {
+		for !done.Load() {
+			if err := s.Scan(store.Range{Table: "t"}, func(key string, data []byte) bool {
+				if string(data) != "x" {
+					t.Errorf("%q has %q", key, data)
+				}
+				return true
+			}); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for i := 0; i < 1000 && !t.Failed(); i++ {
+		committed(t, s, func(tx *store.Tx) {
+			for k := range 20 {
+				if key := strconv.Itoa(k); i%2 == 1 {
+					tx.Delete("t", key)
+				} else if err := tx.Put("t", key, []byte("x")); err != nil {
+					t.Error(err)
+				}
+			}
+		})
 	}
 }
