@@ -253,3 +253,14 @@ func TestAContinuousJobReachesTheSuccessorOfAThingThatItNames(t *testing.T) {
 		l.after(0, "IN_PROGRESS QUEUED:1")
 	})
 }
+
+func TestAThingThatIsDeletedBeforeItsTurnIsCountedAndMayBeReplaced(t *testing.T) {
+	inLab(t, func(l *lab) {
+		call(l, l.jobs.CreateJob,
+			`{"jobId":"j","document":"{}","targets":["thing/t0"],"targetSelection":"CONTINUOUS"}`)
+		call(l, l.registry.DeleteThing, `{"thingName":"t0"}`)
+		l.after(2*time.Second, "IN_PROGRESS REMOVED:1")
+		call(l, l.registry.CreateThing, `{"thingName":"t0"}`)
+		l.after(0, "IN_PROGRESS QUEUED:1")
+	})
+}

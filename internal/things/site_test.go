@@ -210,7 +210,9 @@ func (s *site) script(text string) {
 		request, principal, _ := strings.Cut(request, " ^")
 		got := s.send(nil, request, strings.Fields(principal)...)
 		if waits {
-			testenv.Until(s.TB, line, func() bool { return fits(s.send(nil, request), later) })
+			testenv.Until(s.TB, line, func() bool {
+				return fits(s.send(nil, request, strings.Fields(principal)...), later)
+			})
 		} else if want == "" && !strings.HasPrefix(got, "200") || !fits(got, want) {
 			s.Fatalf("%s\ngot %s", line, got)
 		}

@@ -147,7 +147,8 @@ func (j *Jobs) endCanceled(c iot.Call, thing string) error {
 	}
 	all, err := Records.ReadAll(j.s, c, q.Pending...)
 	for i, job := range all {
-		if err == nil && job != nil && (job.Status == Canceled || job.Status == Deleting) {
+		job = cmp.Or(job, &Job{Status: Deleting})
+		if err == nil && (job.Status == Canceled || job.Status == Deleting) {
 			err = j.end.Do(c, thing, job.ending(q.Pending[i]))
 		}
 	}

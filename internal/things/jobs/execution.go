@@ -62,6 +62,7 @@ func (e *Execution) deadline() int64 {
 type offer struct {
 	Job       string
 	Execution Execution
+	Group     string // if not empty, the offer is only for its members
 }
 
 func (job *Job) offer(id string) offer {
@@ -70,14 +71,14 @@ func (job *Job) offer(id string) offer {
 	for _, r := range job.Settings.Retry.Criteria {
 		e.Retries[r.Failure] = r.Retries
 	}
-	return offer{id, e}
+	return offer{Job: id, Execution: e}
 }
 
 // ending ends an execution that is queued, and with Force one in progress. Without a Status it
-// deletes any.
+// deletes any. With a UID it leaves that of another job with the same id.
 type ending struct {
-	Job, Status string
-	Force       bool
+	Job, UID, Status string
+	Force            bool
 }
 
 type executionOps struct {
@@ -88,25 +89,14 @@ type executionOps struct {
 
 func (j *Jobs) addExecutions() {
 	j.enqueue = shard.NewChange(j.s, "enqueue-job", func(tx *shard.Tx, o offer) error {
-		old, e, record := get(tx, o.Job), &o.Execution, registry.Things.Get(tx)
-		if record == nil || old != nil && old.Status != Removed && old.Thing == record.ID {
-			return nil
+		record := registry.Things.Get(tx)
+		if o.Group == "" || record != nil && slices.Contains(record.Groups, o.Group) {
+			j.change(tx, func(t *thing) { t.take(o, record) })
 		}
-		e.Thing = record.ID
-		old = cmp.Or(old, new(Execution))
-		e.id, e.Status, e.Number = o.Job, old.Status, old.Number
-		j.change(tx, func(t *thing) {
-			if t.queue(e); len(t.Pending) > maxPending {
-				e.Details = map[string]string{"reason": "the thing has too many pending jobs"}
-				t.set(e, Rejected)
-			}
-		})
 		return nil
 	})
 	j.end = shard.NewChange(j.s, "end-job", func(tx *shard.Tx, in ending) error {
-		if e := get(tx, in.Job); e != nil {
-			j.change(tx, func(t *thing) { t.end(e, in) })
-		}
+		j.change(tx, func(t *thing) { t.end(in) })
 		return nil
 	})
 	j.deadlines = shard.NewTxTimer(j.s, "deadlines", 5*time.Second, func(tx *shard.Tx) {
@@ -117,15 +107,6 @@ func (j *Jobs) addExecutions() {
 				}
 			}
 		})
-	})
-}
-
-// removeAll ends the executions of a thing that is deleted.
-func (j *Jobs) removeAll(tx *shard.Tx) {
-	j.change(tx, func(t *thing) {
-		for _, e := range t.pending() {
-			t.set(e, Removed)
-		}
 	})
 }
 
@@ -203,6 +184,23 @@ func (e *Execution) isSame(other *Execution) bool {
 	return e.id == other.id && e.Number == other.Number
 }
 
+// take queues an offer, unless the thing has had it. Without a record the thing is deleted.
+func (t *thing) take(o offer, record *registry.Thing) {
+	old, e := cmp.Or(get(t.Tx, o.Job), new(Execution)), &o.Execution
+	e.id, e.Status, e.Number = o.Job, old.Status, old.Number
+	switch had := old.UID == e.UID; {
+	case record == nil && !had:
+		e.Number, e.Queued = e.Number+1, t.Now.Unix()
+		t.set(e, Removed)
+	case record != nil && (!had || old.Status == Removed || old.Thing != record.ID):
+		e.Thing = record.ID
+		if t.queue(e); len(t.Pending) > maxPending {
+			e.Details = map[string]string{"reason": "the thing has too many pending jobs"}
+			t.set(e, Rejected)
+		}
+	}
+}
+
 // queue begins an attempt.
 func (t *thing) queue(e *Execution) {
 	e.Number, e.Revision, e.Queued = e.Number+1, 0, t.Now.Unix()
@@ -252,8 +250,9 @@ func (t *thing) retry(e Execution) {
 	}
 }
 
-func (t *thing) end(e *Execution, in ending) {
-	switch {
+func (t *thing) end(in ending) {
+	switch e := get(t.Tx, in.Job); {
+	case e == nil || cmp.Or(in.UID, e.UID) != e.UID:
 	case in.Status == "" || e.Status == Queued || e.Status == InProgress && in.Force:
 		e.Forced = in.Status == Canceled && e.Status == InProgress
 		t.set(e, in.Status)

@@ -51,6 +51,7 @@ type Jobs struct {
 	jobOps
 	executionOps
 	deviceOps
+	follow shard.Change[membership]
 
 	mu    sync.Mutex
 	cache map[string]string // documents, by Job.UID
@@ -63,7 +64,7 @@ func New(s *shard.Service, r *registry.Registry) *Jobs {
 	j.addExecutions()
 	j.addDevices()
 	j.driver = shard.NewTimer(s, "jobs", time.Second, j.drive)
-	r.Created, r.Regrouped, r.Deleting = j.created, j.regrouped, j.removeAll
+	j.addMembers()
 	return j
 }
 

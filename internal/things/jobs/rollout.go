@@ -80,12 +80,13 @@ func (j *Jobs) rollOut(
 	now, interval := clock.Now().UnixMilli(), 60_000/perMinute
 	p.Next = max(cmp.Or(p.Next, now), now-maxBurst)
 	n := int(min(stepSize, 1+(float64(now-p.Next)+0.5)/interval))
-	var things []string
+	things, o := []string(nil), job.offer(id)
 	if len(p.Things) > 0 {
 		n = min(n, len(p.Things))
 		things, p.Things = p.Things[:n], p.Things[n:]
 	} else {
-		page, err := registry.Members.Of(p.Groups[0]).Scan(j.s, c, "", p.After, n+1)
+		o.Group = p.Groups[0]
+		page, err := registry.Members.Of(o.Group).Scan(j.s, c, "", p.After, n+1)
 		if err != nil {
 			return false, err
 		}
@@ -98,7 +99,7 @@ func (j *Jobs) rollOut(
 			return job.Settings.Selection == isSnapshot && e.Record.Since > job.Created
 		}))
 	}
-	_, err := j.enqueue.DoAll(c, things, job.offer(id))
+	_, err := j.enqueue.DoAll(c, things, o)
 	p.Next += int64(math.Ceil(interval * float64(len(things))))
 	return p.Next <= now, err
 }
@@ -116,9 +117,9 @@ func (j *Jobs) sweep(c iot.Call, id string, job *Job, s *step) error {
 
 func (job *Job) ending(id string) ending {
 	if job.Status == Deleting {
-		return ending{Job: id, Force: true}
+		return ending{Job: id, UID: job.UID, Force: true}
 	}
-	return ending{Job: id, Status: Canceled, Force: job.Forced}
+	return ending{Job: id, UID: job.UID, Status: Canceled, Force: job.Forced}
 }
 
 // note stores a step, unless the status has changed meanwhile.
@@ -152,50 +153,4 @@ func (j *Jobs) note(tx *shard.Tx, s step) error {
 		With("operation", operation).With("targets", iot.Map(job.Targets, iot.ARN)).
 		With("jobProcessDetails", s.Counts.details()))
 	return nil
-}
-
-// created gives a thing the continuous jobs that name it, if an earlier thing had its name.
-func (j *Jobs) created(c iot.Call, name string) error {
-	if q, err := queues.Read(j.s, c, name); q == nil {
-		return err
-	}
-	return j.regrouped(c, name)
-}
-
-// regrouped gives a thing the continuous jobs of its groups, and removes those of former groups.
-func (j *Jobs) regrouped(c iot.Call, name string) error {
-	all, err := continuous.Scan(j.s, c, "", "", 2*maxContinuous)
-	if len(all) == 0 {
-		return err
-	}
-	t, err := registry.Things.Read(j.s, c, name)
-	if t == nil {
-		return err
-	}
-	groups, err := j.registry.WithAncestors(c, t.Groups)
-	for i := 0; i < len(all) && err == nil; i++ {
-		id, job := all[i].Key, all[i].Record
-		if slices.ContainsFunc(job.Targets, func(target string) bool {
-			group, ok := strings.CutPrefix(target, "thinggroup/")
-			return target == "thing/"+name || ok && groups[group] != nil
-		}) {
-			err = j.join(c, name, id, job)
-		} else {
-			err = j.end.Do(c, name, ending{Job: id, Status: Removed, Force: true})
-		}
-	}
-	return err
-}
-
-// join offers a continuous job to a thing. If the job has ended meanwhile, its sweep may have
-// missed the thing.
-func (j *Jobs) join(c iot.Call, thing, id string, job *Job) error {
-	if err := j.enqueue.Do(c, thing, job.offer(id)); err != nil {
-		return err
-	}
-	now, err := Records.Read(j.s, c, id)
-	if now = cmp.Or(now, &Job{Status: Deleting}); err != nil || now.Status == InProgress {
-		return err
-	}
-	return j.end.Do(c, thing, now.ending(id))
 }

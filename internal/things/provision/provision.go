@@ -189,5 +189,6 @@ func (p *Provisioning) ListProvisioningTemplates(c iot.Call, in *iot.Page) (iot.
 func (p *Provisioning) DeleteProvisioningTemplate(
 	c iot.Call, in *TemplateName,
 ) (iot.Object, error) {
+	p.noteHook(c.Tenant, in.Name, nil)
 	return nil, p.remove.Do(c, in.Name, struct{}{})
 }

@@ -156,15 +156,17 @@ type StatusChange struct {
 	Status string `json:"newStatus"`
 }
 
-func setStatus(tx *shard.Tx, status string) error {
-	_, err := changePrincipal(tx, true, func(p *Principal) error {
+func (r *Registry) changeStatus(tx *shard.Tx, status string) error {
+	if status != Active {
+		r.announce.Add(tx, tx.Key)
+	}
+	return changePrincipal(tx, true, func(p *Principal) error {
 		if p.Status == Revoked && status != Revoked {
 			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
 		}
 		p.Status, p.Claim = status, ""
 		return nil
 	})
-	return err
 }
 
 // UpdateCertificate changes the status. Unless it is ACTIVE, the clients are disconnected.
@@ -173,10 +175,7 @@ func (r *Registry) UpdateCertificate(c iot.Call, in *StatusChange) (iot.Object, 
 		return nil, iot.InvalidRequest.Errorf("expected the newStatus ACTIVE, INACTIVE or REVOKED, "+
 			"not %.40q", in.Status)
 	}
-	if err := r.setStatus.Do(c, Certificate+in.ID, in.Status); err != nil || in.Status == Active {
-		return nil, err
-	}
-	return nil, r.Changed(c, Certificate+in.ID)
+	return nil, r.setStatus.Do(c, Certificate+in.ID, in.Status)
 }
 
 // CertificateDeletion is the input of DeleteCertificate.
@@ -187,5 +186,5 @@ type CertificateDeletion struct {
 
 // DeleteCertificate deletes a certificate that is not active, and has no things.
 func (r *Registry) DeleteCertificate(c iot.Call, in *CertificateDeletion) (iot.Object, error) {
-	return nil, r.remove(c, Certificate+in.ID, in.Force)
+	return nil, r.deletePrincipal.Do(c, Certificate+in.ID, in.Force)
 }

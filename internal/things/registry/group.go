@@ -59,7 +59,8 @@ type groupOps struct {
 	createGroup *shard.Op[*Group, *Group]
 	updateGroup *shard.Op[*GroupChange, int64]
 	deleteGroup shard.Change[struct{}]
-	join        *shard.Op[link, *Thing]
+	join        *shard.Op[link, bool]
+	checkGroup  shard.FollowUp[string]
 }
 
 func (r *Registry) addGroups() {
@@ -74,12 +75,15 @@ func (r *Registry) addGroups() {
 		return g, nil
 	})
 	r.updateGroup = shard.NewOp(r.s, "update-group", updateGroup)
+	dissolve := shard.NewFollowUp(r.s, "dissolve-group", r.removeLateMembers)
 	r.deleteGroup = shard.NewChange(r.s, "delete-group", func(tx *shard.Tx, _ struct{}) error {
 		g := Groups.Get(tx)
 		Groups.Put(tx, nil)
+		dissolve.Add(tx, struct{}{})
 		return g.checkDetached()
 	})
-	r.join = shard.NewOp(r.s, "join", join)
+	r.join = shard.NewOp(r.s, "join", r.changeMembership)
+	r.checkGroup = shard.NewFollowUp(r.s, "check-group", r.leaveIfDeleted)
 }
 
 func updateGroup(tx *shard.Tx, in *GroupChange) (version int64, err error) {
@@ -180,7 +184,7 @@ func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, e
 		_, failed := r.createGroup.Do(c, in.Name, g)
 		return nil, cmp.Or(failed, err)
 	}
-	return nil, cmp.Or(r.removeMembers(c, in.Name), r.Changed(c, groupPrefix+in.Name))
+	return nil, nil
 }
 
 // checkDetached returns an error if a group, which may be nil, has a policy.

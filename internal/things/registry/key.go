@@ -68,10 +68,5 @@ func (r *Registry) Locked() (n int) {
 // DeleteKey deletes an access key, disconnects its clients, and detaches its things.
 func (r *Registry) DeleteKey(c iot.Call, id string) error {
 	r.locked.Delete(id)
-	p, err := Principals.Read(r.s, c, Key+id)
-	if err = cmp.Or(err, r.remove(c, Key+id, true)); p == nil {
-		return err
-	}
-	_, detaching := r.linkPrincipal.DoAll(c, p.Things, link{Name: Key + id})
-	return cmp.Or(err, detaching)
+	return r.deletePrincipal.Do(c, Key+id, true)
 }

@@ -19,35 +19,41 @@ type Membership struct {
 	Group string `json:"thingGroupName"`
 }
 
-// join returns nil if a thing that does not exist leaves.
-func join(tx *shard.Tx, l link) (*Thing, error) {
+// changeMembership reports whether the thing exists.
+func (r *Registry) changeMembership(tx *shard.Tx, l link) (bool, error) {
 	t, members := Things.Get(tx), Members.Of(l.Name)
 	switch {
-	case t == nil && l.Add:
-		return nil, iot.Missing("thing", tx.Key)
 	case t == nil:
-		return nil, nil
+		return false, nil
 	case l.Add:
 		members.Put(tx, cmp.Or(members.Get(tx), &Member{tx.Now.UnixMilli()}))
+		r.checkGroup.Add(tx, l.Name)
 	default:
 		members.Put(tx, nil)
 	}
 	err := l.apply(&t.Groups, maxGroups, "groups of a thing")
-	Things.Put(tx, t)
-	return t, err
+	r.replaceThing(tx, t)
+	r.Regrouping(tx)
+	return true, err
+}
+
+// leaveIfDeleted follows an addition, which the deletion of the group may have missed.
+func (r *Registry) leaveIfDeleted(c iot.Call, thing, group string) error {
+	g, err := Groups.Read(r.s, c, group)
+	if g == nil && err == nil {
+		_, err = r.join.Do(c, thing, link{Name: group})
+	}
+	return err
 }
 
 // AddThingToThingGroup succeeds if the thing is a member already.
 func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
-	if _, err := Groups.Need(r.s, c, "group", in.Group); err != nil {
-		return nil, err
-	}
-	if err := r.regroup(c, in, true); err != nil {
-		return nil, err
-	}
 	_, err := Groups.Need(r.s, c, "group", in.Group)
-	if iot.Is(err, iot.NotFound) {
-		err = cmp.Or(r.regroup(c, in, false), err)
+	if err == nil {
+		err = r.regroup(c, in, true)
+	}
+	if err == nil {
+		_, err = Groups.Need(r.s, c, "group", in.Group)
 	}
 	return nil, err
 }
@@ -61,24 +67,25 @@ func (r *Registry) regroup(c iot.Call, in *Membership, add bool) error {
 	if err := cmp.Or(iot.ThingName.Check(in.Thing), iot.GroupName.Check(in.Group)); err != nil {
 		return err
 	}
-	t, err := r.join.Do(c, in.Thing, link{in.Group, add})
-	if t == nil {
+	if exists, err := r.join.Do(c, in.Thing, link{in.Group, add}); !exists {
 		return cmp.Or(err, iot.Missing("thing", in.Thing))
 	}
-	if len(t.Principals) > 0 {
-		err = r.Changed(c, "thing/"+in.Thing)
-	}
-	return cmp.Or(err, r.Regrouped(c, in.Thing))
+	return nil
 }
 
 func (r *Registry) removeMembers(c iot.Call, group string) error {
 	return Members.Of(group).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
 		_, err := r.join.DoAll(c, shard.Keys(page), link{Name: group})
-		for i := 0; i < len(page) && err == nil; i++ {
-			err = r.Regrouped(c, page[i].Key)
-		}
 		return err
 	})
+}
+
+// removeLateMembers follows the deletion of a group, unless there is a new one of its name.
+func (r *Registry) removeLateMembers(c iot.Call, group string, _ struct{}) error {
+	if g, err := Groups.Read(r.s, c, group); g != nil || err != nil {
+		return err
+	}
+	return r.removeMembers(c, group)
 }
 
 // MemberQuery is the input of ListThingsInThingGroup.

@@ -47,7 +47,7 @@ type policyOps struct {
 	setDefault, deleteVersion shard.Change[string]
 	deletePolicy              *shard.Op[struct{}, *storedPolicy]
 	restorePolicy             shard.Change[*storedPolicy]
-	linkPolicy                *shard.Op[link, bool]
+	linkPolicy                shard.Change[link]
 }
 
 func (r *Registry) addPolicies() {
@@ -57,10 +57,11 @@ func (r *Registry) addPolicies() {
 				return nil, iot.Exists.Errorf("the policy %s exists", tx.Key)
 			}
 			policies.Put(tx, &storedPolicy{Default: "1"})
-			return addVersion(tx, in)
+			return r.putVersion(tx, in)
 		})
-	r.addVersion = shard.NewOp(r.s, "add-version", addVersion)
+	r.addVersion = shard.NewOp(r.s, "add-version", r.putVersion)
 	r.setDefault = shard.NewChange(r.s, "set-default", func(tx *shard.Tx, id string) error {
+		r.announce.Add(tx, "policy/"+tx.Key)
 		return changeVersion(tx, id, func(p *storedPolicy, _ int) { p.Default = id })
 	})
 	r.deleteVersion = shard.NewChange(r.s, "delete-version", func(tx *shard.Tx, id string) error {
@@ -79,12 +80,13 @@ func (r *Registry) addPolicies() {
 	r.restorePolicy = shard.NewChange(r.s, "restore-policy",
 		func(tx *shard.Tx, p *storedPolicy) error {
 			policies.Put(tx, cmp.Or(policies.Get(tx), p))
+			r.announce.Add(tx, "policy/"+tx.Key)
 			return nil
 		})
-	r.addAttachments()
+	r.linkPolicy = shard.NewChange(r.s, "link-policy", r.changeTarget)
 }
 
-func addVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
+func (r *Registry) putVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 	p := policies.Get(tx)
 	if p == nil {
 		return nil, iot.Missing("policy", tx.Key)
@@ -96,6 +98,7 @@ func addVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 	v := policyVersion{strconv.Itoa(p.Last), in.Document, tx.Now.Unix()}
 	if p.Versions = append(p.Versions, v); in.AsDefault {
 		p.Default = v.ID
+		r.announce.Add(tx, "policy/"+tx.Key)
 	}
 	policies.Put(tx, p)
 	return p, nil
@@ -139,10 +142,7 @@ func (r *Registry) addPolicy(
 	if err != nil {
 		return nil, err
 	}
-	if in.AsDefault {
-		err = r.Changed(c, "policy/"+in.Name)
-	}
-	return p.describe(in.Name, len(p.Versions)-1), err
+	return p.describe(in.Name, len(p.Versions)-1), nil
 }
 
 // CreatePolicy refuses a document with anything that Unio does not evaluate.
@@ -188,10 +188,7 @@ func (r *Registry) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, e
 
 // SetDefaultPolicyVersion applies a version to the connected clients.
 func (r *Registry) SetDefaultPolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
-	if err := r.setDefault.Do(c, in.Name, in.ID); err != nil {
-		return nil, err
-	}
-	return nil, r.Changed(c, "policy/"+in.Name)
+	return nil, r.setDefault.Do(c, in.Name, in.ID)
 }
 
 // DeletePolicyVersion deletes a version that is not the default.
@@ -215,7 +212,7 @@ func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) 
 		return nil, err
 	}
 	if err = r.checkUnused(c, in.Name); err != nil && p != nil {
-		err = cmp.Or(r.restorePolicy.Do(c, in.Name, p), r.Changed(c, "policy/"+in.Name), err)
+		err = cmp.Or(r.restorePolicy.Do(c, in.Name, p), err)
 	}
 	return nil, err
 }

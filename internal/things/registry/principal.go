@@ -1,8 +1,6 @@
 package registry
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -50,33 +48,16 @@ type principalOps struct {
 	createPrincipal shard.Change[*Principal]
 	setStatus       shard.Change[string]
 	deletePrincipal shard.Change[bool]
-	linkThing       shard.Change[link] // to a principal
-	linkPrincipal   shard.Change[link] // to a thing
-	claim           *shard.Op[claim, *Principal]
-	unclaimed       *shard.Timer
+	attachmentOps
+	claim     *shard.Op[claim, *Principal]
+	unclaimed *shard.Timer
 }
 
 func (r *Registry) addPrincipals() {
 	r.createPrincipal = shard.NewChange(r.s, "create-principal", r.putPrincipal)
-	r.setStatus = shard.NewChange(r.s, "set-status", setStatus)
-	r.deletePrincipal = shard.NewChange(r.s, "delete-principal", deletePrincipal)
-	r.linkThing = shard.NewChange(r.s, "link-thing", func(tx *shard.Tx, l link) error {
-		_, err := changePrincipal(tx, l.Add, func(p *Principal) error {
-			return l.apply(&p.Things, maxThings, "things of a principal")
-		})
-		return err
-	})
-	r.linkPrincipal = shard.NewChange(r.s, "link-principal", func(tx *shard.Tx, l link) error {
-		t := Things.Get(tx)
-		if t == nil && !l.Add {
-			return nil
-		} else if t == nil {
-			return iot.Missing("thing", tx.Key)
-		}
-		err := l.apply(&t.Principals, maxPrincipals, "principals of a thing")
-		Things.Put(tx, t)
-		return err
-	})
+	r.setStatus = shard.NewChange(r.s, "set-status", r.changeStatus)
+	r.deletePrincipal = shard.NewChange(r.s, "delete-principal", r.removePrincipal)
+	r.addAttachments()
 	r.addClaims()
 }
 
@@ -95,26 +76,26 @@ func (r *Registry) putPrincipal(tx *shard.Tx, p *Principal) error {
 	return nil
 }
 
-// changePrincipal reports whether the principal may have clients. Unless needed, it may be missing.
-func changePrincipal(tx *shard.Tx, needed bool, change func(*Principal) error) (bool, error) {
+// changePrincipal changes the principal of tx. Unless needed, it may be missing.
+func changePrincipal(tx *shard.Tx, needed bool, change func(*Principal) error) error {
 	p, isUser := Principals.Get(tx), strings.HasPrefix(tx.Key, User)
 	switch {
 	case p != nil:
 	case isUser:
 		p = &Principal{Status: Active, Created: tx.Now.Unix()}
 	case needed:
-		return false, iot.Missing("principal", tx.Key)
+		return iot.Missing("principal", tx.Key)
 	default:
-		return false, nil
+		return nil
 	}
 	err := change(p)
 	if Principals.Put(tx, p); isUser && len(p.Policies)+len(p.Things) == 0 {
 		Principals.Put(tx, nil)
 	}
-	return p.Status == Active, err
+	return err
 }
 
-func deletePrincipal(tx *shard.Tx, force bool) error {
+func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 	switch p := Principals.Get(tx); {
 	case p == nil:
 		return iot.Missing("principal", tx.Key)
@@ -129,16 +110,11 @@ func deletePrincipal(tx *shard.Tx, force bool) error {
 		for _, policy := range p.Policies {
 			targets.Of(policy).Put(tx, nil)
 		}
+		if r.announce.Add(tx, tx.Key); len(p.Things) > 0 {
+			r.detachAll.Add(tx, p.Things)
+		}
 		return nil
 	}
-}
-
-func (r *Registry) remove(c iot.Call, key string, force bool) error {
-	err := r.deletePrincipal.Do(c, key, force)
-	if err != nil && !iot.Is(err, iot.NotFound) { // an earlier request may have failed below
-		return err
-	}
-	return cmp.Or(r.Changed(c, key), err)
 }
 
 // principalKey returns the key of a principal, from itself or from its ARN.
@@ -151,76 +127,6 @@ func principalKey(text string) (string, error) {
 	}
 	return "", iot.InvalidRequest.Errorf("expected the ARN of a certificate, key/ID or user/NAME, "+
 		"not %.140q", text)
-}
-
-// Attachment is the input of AttachThingPrincipal and DetachThingPrincipal.
-type Attachment struct {
-	ThingName
-	Principal string `json:"principal"`
-}
-
-// AttachThingPrincipal lets the policies of a principal refer to a thing.
-func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
-	key, err := principalKey(in.Principal)
-	if err == nil {
-		_, err = Things.Need(r.s, c, "thing", in.Name)
-	}
-	if err == nil {
-		err = r.linkThing.Do(c, key, link{in.Name, true})
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err = r.linkPrincipal.Do(c, in.Name, link{key, true}); err == nil {
-		return nil, cmp.Or(r.Changed(c, "thing/"+in.Name),
-			r.linkThing.Do(c, key, link{in.Name, true})) // a detachment may have removed it
-	} else if !iot.Is(err, iot.Unavailable) {
-		_ = r.linkThing.Do(c, key, link{Name: in.Name}) // what is left counts for nothing
-	}
-	return nil, err
-}
-
-// DetachThingPrincipal succeeds if they are not attached.
-func (r *Registry) DetachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
-	key, err := principalKey(in.Principal)
-	if err == nil {
-		err = r.linkPrincipal.Do(c, in.Name, link{Name: key})
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = cmp.Or(r.Changed(c, "thing/"+in.Name), r.linkThing.Do(c, key, link{Name: in.Name}))
-	t, failed := Things.Read(r.s, c, in.Name)
-	if t != nil && slices.Contains(t.Principals, key) { // it is attached again
-		failed = r.linkThing.Do(c, key, link{in.Name, true})
-	}
-	return nil, cmp.Or(err, failed)
-}
-
-// ListThingPrincipals returns their ARNs.
-func (r *Registry) ListThingPrincipals(c iot.Call, in *ThingPage) (iot.Object, error) {
-	t, err := Things.Need(r.s, c, "thing", in.Name)
-	if err != nil {
-		return nil, err
-	}
-	page, next := Slice(t.Principals, in.Page)
-	return iot.Object{"principals": iot.Map(page, iot.ARN)}.With("nextToken", next), nil
-}
-
-// PrincipalPage is the input of ListPrincipalThings.
-type PrincipalPage struct {
-	iot.Page
-	Principal string `json:"principal"`
-}
-
-// ListPrincipalThings returns their names.
-func (r *Registry) ListPrincipalThings(c iot.Call, in *PrincipalPage) (iot.Object, error) {
-	p, err := r.principal(c, in.Principal)
-	if err != nil {
-		return nil, err
-	}
-	page, next := Slice(p.Things, in.Page)
-	return iot.Object{"things": page}.With("nextToken", next), nil
 }
 
 // principal returns a principal by its ARN. Every user exists.

@@ -5,8 +5,8 @@
 // or policy still exists, and a deletion looks for additions afterwards. So one of two concurrent
 // requests notices the other, and undoes its change. Both may fail.
 //
-// An attachment is in both the thing and the principal. The thing's side counts for logins. It is
-// added last and removed first, so a request that fails in between grants nothing.
+// An attachment is in both the thing and the principal, and grants nothing until it is in both. A
+// request changes the thing's side, which the principal's follows.
 package registry
 
 import (
@@ -37,19 +37,18 @@ type Hooks struct {
 	// Changed says that the rights of clients may have changed. subject is the key of a principal,
 	// or thing/NAME, thinggroup/NAME or policy/NAME.
 	Changed func(c iot.Call, subject string) error
-	// Created says that a thing exists now.
-	Created func(c iot.Call, thing string) error
-	// Regrouped says that a thing has joined or left a group.
-	Regrouped func(c iot.Call, thing string) error
-	// Deleting is a part of the deletion of a thing.
-	Deleting func(*shard.Tx)
+	// Creating and Deleting are parts of the creation and the deletion of a thing.
+	Creating, Deleting func(*shard.Tx)
+	// Regrouping is a part of a change of its groups.
+	Regrouping func(*shard.Tx)
 }
 
 // Registry has the operations, under AWS's names.
 type Registry struct {
 	Hooks
-	s    *shard.Service
-	keys *keyring.Ring
+	s        *shard.Service
+	keys     *keyring.Ring
+	announce shard.FollowUp[string] // calls Changed
 	thingOps
 	groupOps
 	typeOps
@@ -63,6 +62,8 @@ type Registry struct {
 // New adds the operations. keys encrypt the secrets of access keys.
 func New(s *shard.Service, keys *keyring.Ring) *Registry {
 	r := &Registry{s: s, keys: keys, authority: newAuthority()}
+	r.announce = shard.NewFollowUp(s, "announce",
+		func(c iot.Call, _, subject string) error { return r.Changed(c, subject) })
 	r.addThings()
 	r.addGroups()
 	r.addTypes()

@@ -83,13 +83,13 @@ type ThingChange struct {
 
 type thingOps struct {
 	createThing *shard.Op[*NewThing, *Thing]
-	updateThing *shard.Op[*ThingChange, *Thing]
+	updateThing shard.Change[*ThingChange]
 	deleteThing shard.Change[*int64]
 }
 
 func (r *Registry) addThings() {
-	r.createThing = shard.NewOp(r.s, "create-thing", createThing)
-	r.updateThing = shard.NewOp(r.s, "update-thing", updateThing)
+	r.createThing = shard.NewOp(r.s, "create-thing", r.putThing)
+	r.updateThing = shard.NewChange(r.s, "update-thing", r.changeThing)
 	r.deleteThing = shard.NewChange(r.s, "delete-thing", func(tx *shard.Tx, expected *int64) error {
 		t := Things.Get(tx)
 		switch {
@@ -109,7 +109,7 @@ func (r *Registry) addThings() {
 	})
 }
 
-func createThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
+func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	attributes, err := in.Attributes.apply(nil)
 	if err != nil {
 		return nil, err
@@ -118,6 +118,7 @@ func createThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	if t == nil {
 		t = &Thing{ID: NewID(), Revision: 1, Type: in.Type, Attributes: attributes}
 		Things.Put(tx, t)
+		r.Creating(tx)
 		t.publish(tx, "created")
 	} else if t.Type != in.Type || !maps.Equal(t.Attributes, attributes) {
 		return nil, iot.Exists.Errorf("the thing %s exists with another type or other attributes",
@@ -126,20 +127,28 @@ func createThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	return t, nil
 }
 
-func updateThing(tx *shard.Tx, in *ThingChange) (t *Thing, err error) {
-	if t = Things.Get(tx); t == nil {
-		return nil, iot.Missing("thing", tx.Key)
+func (r *Registry) changeThing(tx *shard.Tx, in *ThingChange) (err error) {
+	t := Things.Get(tx)
+	if t == nil {
+		return iot.Missing("thing", tx.Key)
 	}
 	if t.Attributes, err = in.Attributes.apply(t.Attributes); err != nil {
-		return nil, err
+		return err
 	}
 	err = iot.CheckVersion(in.Expected, t.Revision)
 	if t.Revision, t.Type = t.Revision+1, cmp.Or(in.Type, t.Type); in.RemoveType {
 		t.Type = ""
 	}
-	Things.Put(tx, t)
+	r.replaceThing(tx, t)
 	t.publish(tx, "updated")
-	return t, err
+	return err
+}
+
+// replaceThing stores a change on which the rights of its clients may depend.
+func (r *Registry) replaceThing(tx *shard.Tx, t *Thing) {
+	if Things.Put(tx, t); len(t.Principals) > 0 {
+		r.announce.Add(tx, "thing/"+tx.Key)
+	}
 }
 
 func (t *Thing) publish(tx *shard.Tx, operation string) {
@@ -163,9 +172,6 @@ func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
 		return nil, err
 	}
 	t, err := r.createThing.Do(c, in.Name, in)
-	if err == nil {
-		err = r.Created(c, in.Name)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -186,11 +192,7 @@ func (r *Registry) UpdateThing(c iot.Call, in *ThingChange) (iot.Object, error) 
 	if err := r.checkType(c, in.Type); err != nil {
 		return nil, err
 	}
-	t, err := r.updateThing.Do(c, in.Name, in)
-	if err != nil || len(t.Principals) == 0 {
-		return nil, err
-	}
-	return nil, r.Changed(c, "thing/"+in.Name)
+	return nil, r.updateThing.Do(c, in.Name, in)
 }
 
 // DeleteThing succeeds if there is no such thing. Its shadows stay.

@@ -50,10 +50,11 @@ type request struct {
 
 type result struct {
 	Output json.RawMessage `json:",omitempty"`
+	Tasks  []task          `json:",omitempty"`
 	Error  *iot.Error      `json:",omitempty"`
 }
 
-// Do returns when the changes are durable.
+// Do returns when the changes are durable, and what follows them is done.
 func (o *Op[I, O]) Do(c iot.Call, key string, in I) (out O, _ error) {
 	all, err := o.DoAll(c, []string{key}, in)
 	if err != nil {
@@ -70,7 +71,7 @@ func (o *Op[I, O]) DoAll(c iot.Call, keys []string, in I) ([]O, error) {
 	}
 	results, err := o.s.ask.Ask(c,
 		iot.Map(keys, func(key string) request { return request{o.name, c.Tenant, key, input} })...)
-	all := make([]O, len(results))
+	all, err := make([]O, len(results)), cmp.Or(err, o.s.finishAll(c, keys, results))
 	for i, r := range results {
 		if r.Error != nil {
 			return nil, r.Error
@@ -95,7 +96,7 @@ func (c *call) run(b *batch) {
 				return iot.Internal.Errorf("a node lacks the operation %s: upgrade it", r.Op)
 			}
 			out, err := op(tx, r.Input)
-			if err == nil {
+			if c.results[i].Tasks = tx.tasks; err == nil {
 				c.results[i].Output, err = json.Marshal(out)
 			}
 			return err

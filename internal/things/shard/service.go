@@ -38,6 +38,7 @@ type Service struct {
 	ops    map[string]func(*Tx, json.RawMessage) (any, error)
 	timers []*Timer
 	idle   *Op[struct{}, bool]
+	outboxOps
 
 	calls   []chan *call // by shard
 	started atomic.Bool
@@ -57,6 +58,7 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	}
 	s.ask = sharded.Add(v, "things", func(r request) string { return r.Key }, s.answer)
 	s.idle = NewOp(s, "idle", func(tx *Tx, _ struct{}) (bool, error) { return tx.idle, nil })
+	s.addOutbox()
 	return s
 }
 

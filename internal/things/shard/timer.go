@@ -90,9 +90,12 @@ func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, fail
 				for tenant, at := range cmp.Or(d, new(due)).At {
 					if at <= clock.Now().Unix() {
 						began := time.Now()
-						more, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+						failed = cmp.Or(failed, t.s.recovered(func() error {
+							more, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+							busy = busy || more
+							return err
+						}))
 						firing += time.Since(began)
-						busy, failed = busy || more, cmp.Or(failed, err)
 					}
 				}
 			}

@@ -33,22 +33,28 @@ type Tx struct {
 	*batch
 	writes   []store.Value
 	messages []*store.Message
+	tasks    []task
 	hops     uint8
 	accepted bool // the request is acknowledged, so it is too late to refuse it
 	err      error
 }
 
-// run keeps what fn has done, unless it fails. A panic must not come again at each start.
-func (b *batch) run(tenant, key string, fn func(*Tx) error) (err error) {
+// recovered turns a panic into an error. Stored work would cause it again at each start.
+func (s *Service) recovered(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			b.log.Error("things: a request has caused a panic", slog.Any("panic", v),
+			s.log.Error("things: a request has caused a panic", slog.Any("panic", v),
 				slog.String("stack", string(debug.Stack())))
 			err = iot.Internal.Errorf("an internal error; see the broker's log")
 		}
 	}()
+	return fn()
+}
+
+// run keeps what fn has done, unless it fails.
+func (b *batch) run(tenant, key string, fn func(*Tx) error) error {
 	tx := &Tx{Tenant: tenant, Key: key, Now: clock.Now(), batch: b}
-	if err = fn(tx); err != nil || tx.err != nil {
+	if err := b.recovered(func() error { return fn(tx) }); err != nil || tx.err != nil {
 		return cmp.Or(tx.err, err)
 	}
 	if b.values == nil {
@@ -82,7 +88,7 @@ func (tx *Tx) Fail(err error) { tx.err = cmp.Or(tx.err, err) }
 // Reset undoes the request if err is not nil or it has failed, and returns that error.
 func (tx *Tx) Reset(err error) error {
 	if err = cmp.Or(tx.err, err); err != nil {
-		tx.writes, tx.messages, tx.err = nil, nil, nil
+		tx.writes, tx.messages, tx.tasks, tx.err = nil, nil, nil, nil
 	}
 	return err
 }

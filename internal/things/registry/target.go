@@ -9,25 +9,28 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-func (r *Registry) addAttachments() {
-	r.linkPolicy = shard.NewOp(r.s, "link-policy", func(tx *shard.Tx, l link) (bool, error) {
-		var m *Member
-		if l.Add {
-			m = &Member{tx.Now.UnixMilli()}
-		}
-		targets.Of(l.Name).Put(tx, m)
-		if !isGroup(tx.Key) {
-			return changePrincipal(tx, l.Add,
-				func(p *Principal) error { return l.apply(&p.Policies, maxPolicies, "policies") })
-		}
-		g := Groups.Get(tx)
-		if g == nil {
-			return false, iot.Missing("group", tx.Key)
-		}
-		err := l.apply(&g.Policies, maxPolicies, "policies")
-		Groups.Put(tx, g)
-		return true, err
-	})
+func (r *Registry) changeTarget(tx *shard.Tx, l link) error {
+	var m *Member
+	if l.Add {
+		m = &Member{tx.Now.UnixMilli()}
+	}
+	targets.Of(l.Name).Put(tx, m)
+	if !isGroup(tx.Key) {
+		return changePrincipal(tx, l.Add, func(p *Principal) error {
+			if p.Status == Active {
+				r.announce.Add(tx, tx.Key)
+			}
+			return l.apply(&p.Policies, maxPolicies, "policies")
+		})
+	}
+	g := Groups.Get(tx)
+	if g == nil {
+		return iot.Missing("group", tx.Key)
+	}
+	err := l.apply(&g.Policies, maxPolicies, "policies")
+	Groups.Put(tx, g)
+	r.announce.Add(tx, targetName(tx.Key))
+	return err
 }
 
 // Target is the input of AttachPolicy and DetachPolicy.
@@ -75,21 +78,13 @@ func (r *Registry) attach(c iot.Call, in *Target, add bool) error {
 		err = exists()
 	}
 	if err == nil {
-		err = r.relink(c, key, link{in.Name, add})
+		err = r.linkPolicy.Do(c, key, link{in.Name, add})
 	}
 	if err != nil || !add {
 		return err
 	}
 	if err = exists(); iot.Is(err, iot.NotFound) {
-		err = cmp.Or(r.relink(c, key, link{Name: in.Name}), err)
-	}
-	return err
-}
-
-func (r *Registry) relink(c iot.Call, key string, l link) error {
-	hasClients, err := r.linkPolicy.Do(c, key, l)
-	if err == nil && hasClients {
-		err = r.Changed(c, targetName(key))
+		err = cmp.Or(r.linkPolicy.Do(c, key, link{Name: in.Name}), err)
 	}
 	return err
 }
