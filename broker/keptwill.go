@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
-	"time"
 
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -35,43 +33,6 @@ type willKeeper interface {
 	// HasStaleRoutes reports whether this broker has stood still, and may not know all
 	// subscriptions yet. That ends within seconds.
 	HasStaleRoutes() bool
-}
-
-// routesCheck is how often a message asks whether it must still wait for the routes.
-const routesCheck = 50 * time.Millisecond
-
-func (m *member) mayRoute(c *conn, bt *batch) (hold bool, err error) {
-	if m.keeper == nil || !m.keeper.HasStaleRoutes() {
-		return false, nil
-	}
-	if bt.round != nil {
-		return true, nil
-	}
-	bt.settleUp(c)
-	bt.flush()
-	c.beginWait()
-	defer c.endWait()
-	for m.keeper.HasStaleRoutes() {
-		if !clock.Sleep(c.b.ctx, routesCheck) {
-			return false, mqtt.ServerShuttingDown
-		}
-	}
-	return false, nil
-}
-
-func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {
-	// the message may have lain in its socket while this broker was paused
-	if m.keeper != nil && c.claim() != 0 && m.keeper.WasPaused() {
-		if bt.round != nil {
-			return true, nil
-		}
-		bt.settleUp(c)
-		bt.flush()
-		if err := m.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
-			return false, err
-		}
-	}
-	return c.retaining && qos0 && c.awaitRetained(bt), nil
 }
 
 func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {

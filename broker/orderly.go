@@ -59,11 +59,9 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 // are acknowledged. It takes the direct way, so an older value could replace it. hold is as for
 // throttle.
 func (c *conn) awaitRetained(bt *batch) (hold bool) {
-	if bt.round != nil {
+	if !bt.readyToWait(c) {
 		return true
 	}
-	bt.settleUp(c)
-	bt.flush()
 	c.pause(func() bool { return c.pending() > 0 })
 	c.retaining = false
 	return false

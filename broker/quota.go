@@ -64,7 +64,7 @@ func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand
 	if d.Unsure && ask != nil {
 		d.Old, d.Unsure = ask(d.Retained.Topic), false
 	}
-	if d.Old != nil && d.Old.Size() >= m.size() || d.Queued > 0 && !bt.isQueued() {
+	if d.Queued > 0 && (!d.queues(m) || !bt.isQueued()) {
 		d.Queued = 0
 	}
 	return d

@@ -3,6 +3,7 @@ package things
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -33,8 +34,17 @@ func (t *Things) Reserves(topic string) bool {
 
 // refused reports whether the responder leaves a client's message, and the guard refuses it.
 func refused(topic []byte, retain bool) bool {
-	_, isRequest := shadow.ShardOf(topic)
-	return guard{}.Concerns(topic) && !responder{}.Concerns(topic) && (!isRequest || retain)
+	return guard{}.Concerns(topic) && !responder{}.Concerns(topic) && refusal(topic, retain) != nil
+}
+
+// refusal returns nil for a request to a shadow.
+func refusal(topic []byte, retain bool) error {
+	if _, isRequest := shadow.ShardOf(topic); !isRequest {
+		return mqtt.NotAuthorized
+	} else if retain { // it would be answered again, and could be anybody's
+		return mqtt.TopicNameInvalid
+	}
+	return nil
 }
 
 // guard lets clients publish only requests to shadows, of all that the responder has left.
@@ -52,17 +62,15 @@ func (guard) Concerns(topic []byte) bool {
 
 // Intercept implements broker.Interceptor.
 func (g guard) Intercept(from broker.Source, p *mqtt.Publish) error {
-	switch _, isRequest := shadow.ShardOf(p.Topic); {
-	case !isRequest && from.Client == nil && from.Origin == store.OriginEmbedder:
-		return nil
-	case !isRequest:
-		return mqtt.NotAuthorized
-	case p.Retain: // it would be answered again, and could be anybody's
-		return mqtt.TopicNameInvalid
-	case g.available() != nil:
+	err := refusal(p.Topic, p.Retain)
+	switch {
+	case err == nil && g.available() != nil:
 		return broker.ErrUndecided
+	case errors.Is(err, mqtt.NotAuthorized) && from.Client == nil &&
+		from.Origin == store.OriginEmbedder:
+		return nil
 	}
-	return nil
+	return err
 }
 
 // responder serves the requests about jobs and provisioning. It answers only the connection that

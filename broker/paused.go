@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// After a pause, a node holds messages until it knows what has happened in the cluster meanwhile.
+
+// routesCheck is how often a message asks whether it must still wait for the routes.
+const routesCheck = 50 * time.Millisecond
+
+func (m *member) mayRoute(c *conn, bt *batch) (hold bool, err error) {
+	if m.keeper == nil || !m.keeper.HasStaleRoutes() {
+		return false, nil
+	}
+	if !bt.readyToWait(c) {
+		return true, nil
+	}
+	c.beginWait()
+	defer c.endWait()
+	for m.keeper.HasStaleRoutes() {
+		if !clock.Sleep(c.b.ctx, routesCheck) {
+			return false, mqtt.ServerShuttingDown
+		}
+	}
+	return false, nil
+}
+
+func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {
+	// the message may have lain in its socket while this broker was paused
+	if m.keeper != nil && c.claim() != 0 && m.keeper.WasPaused() {
+		if !bt.readyToWait(c) {
+			return true, nil
+		}
+		if err := m.keeper.Confirm(c.b.ctx, c.sessionKey(), c.claim()); err != nil {
+			return false, err
+		}
+	}
+	return c.retaining && qos0 && c.awaitRetained(bt), nil
+}
+
+// readyToWait sends what the batch has. It reports false on an event loop, where nothing may wait.
+func (bt *batch) readyToWait(c *conn) bool {
+	if bt.round != nil {
+		return false
+	}
+	bt.settleUp(c)
+	bt.flush()
+	return true
+}
