@@ -320,6 +320,7 @@ func TestStoredThingsStayReadable(t *testing.T) {
 		iotdata GET /things/lamp/shadow \
 			=> "desired":{"a":[1],"on":true}..."on":{"timestamp":17..."version":1
 		GET /principals/things ^user/bob ~> "things":["attached"]
+		POST /thing-groups/old ~> 200
 		GET /things/newer => 500 ...a newer version of Unio
 		iotdata POST /things/newer/shadow {"state":{}} => 500 ...a newer version of Unio`)
 	s.has(s.get("/things/lamp"), `"type":"type","groups":["group"],"attributes":{"k":"v"}`+

@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// fuse is a context that ends at a step of a request. Each step asks for the deadline.
+// fuse is a context that calls cancel at a step of a request. Each step asks for the deadline.
 type fuse struct {
 	context.Context
 	cancel context.CancelFunc
@@ -79,6 +79,39 @@ func TestContinuousJobsFollowAnInterruptedChangeOfAGroup(t *testing.T) {
 			l.add("t1")
 			return `{"thingGroupName":"g"}`
 		}, l.registry.DeleteThingGroup, verify)
+	})
+}
+
+func TestALargeGroupIsDeletedAtOnceAndItsMembersLater(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const group = `{"thingGroupName":"g"}`
+		for i := range 290 {
+			l.add(fmt.Sprint("u", i))
+		}
+		l.create(`"targetSelection":"CONTINUOUS"`)
+		l.after(2*time.Second, "IN_PROGRESS QUEUED:300")
+		call(l, l.registry.DeleteThingGroup, group)
+		l.has(call(l, l.registry.ListThingGroups, "{}"), "thingGroups:[]")
+		_, err := l.registry.CreateThingGroup(l.call,
+			&registry.NewGroup{GroupName: registry.GroupName{Name: "g"}})
+		l.has(fmt.Sprint(err), "still has members")
+		l.after(4*time.Second, "IN_PROGRESS REMOVED:300")
+		call(l, l.registry.CreateThingGroup, group)
+		l.has(call(l, l.registry.ListThingsInThingGroup, group), "things:[]")
+	})
+}
+
+func TestAGroupThatGetsAChildDuringItsDeletionKeepsItsMembers(t *testing.T) {
+	inLab(t, func(l *lab) {
+		f := &fuse{Context: l.call, cancel: func() {
+			call(l, l.registry.CreateThingGroup, `{"thingGroupName":"child","parentGroupName":"g"}`)
+		}}
+		f.steps.Store(3) // after the group is read, and its children
+		_, err := l.registry.DeleteThingGroup(iot.Call{Context: f},
+			&registry.GroupVersion{GroupName: registry.GroupName{Name: "g"}})
+		l.has(fmt.Sprint(err), "has the child")
+		<-time.After(time.Minute)
+		l.has(call(l, l.registry.ListThingsInThingGroup, `{"thingGroupName":"g"}`), "[t0 t1...t9]")
 	})
 }
 

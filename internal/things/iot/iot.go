@@ -93,8 +93,8 @@ func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	return &Error{Kind: Unavailable, Message: "the store is full, or a shard has no quorum: try " +
-		"again. If this was a change, it may have taken effect"}
+	return &Error{Kind: Unavailable, Message: "the store is full or overloaded, or a shard has " +
+		"no quorum: try again. If this was a change, it may have taken effect"}
 }
 
 // Is reports whether err is of a kind.

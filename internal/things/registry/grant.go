@@ -20,17 +20,22 @@ type Grant struct {
 // GrantOf returns the Grant of a principal's client. It adds to the facts what the registry knows.
 func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts) (Grant, error) {
 	var groups map[string]*Group
+	var direct []string // with deleted ones, which may be restored
 	if slices.Contains(p.Things, f.ClientID) {
 		t, err := Things.Read(r.s, c, f.ClientID)
 		if t != nil && slices.Contains(t.Principals, key) {
 			f.Thing, f.ThingType, f.Attributes = f.ClientID, t.Type, t.Attributes
-			groups, err = r.WithAncestors(c, t.Groups)
+			direct = t.Groups
+			groups, err = r.WithAncestors(c, direct)
 		}
 		if err != nil {
 			return Grant{}, err
 		}
 	}
-	g := Grant{Policies: PoliciesOf(p.Policies, groups), Groups: slices.Collect(maps.Keys(groups))}
+	g := Grant{Policies: PoliciesOf(p.Policies, groups)}
+	g.Groups = slices.AppendSeq(direct, maps.Keys(groups))
+	slices.Sort(g.Groups)
+	g.Groups = slices.Compact(g.Groups)
 	stored, err := policies.ReadAll(r.s, c, g.Policies...)
 	if err == nil && p.PEM != "" {
 		f.Certificate, err = ParseCertificate(p.PEM)

@@ -58,13 +58,17 @@ type GroupChange struct {
 type groupOps struct {
 	createGroup *shard.Op[*Group, *Group]
 	updateGroup *shard.Op[*GroupChange, int64]
-	deleteGroup shard.Change[struct{}]
-	join        *shard.Op[link, bool]
-	checkGroup  shard.FollowUp[string]
+	dissolveOps
+	join       *shard.Op[memberChange, bool]
+	checkGroup shard.FollowUp[string]
 }
 
 func (r *Registry) addGroups() {
 	r.createGroup = shard.NewOp(r.s, "create-group", func(tx *shard.Tx, in *Group) (*Group, error) {
+		if deletedGroups.Load(tx) != nil {
+			return nil, iot.Unavailable.Errorf("the deleted group %s still has members that are "+
+				"being removed: try again", tx.Key)
+		}
 		in.ID, in.Revision, in.Created = NewID(), 1, tx.Now.Unix()
 		g := cmp.Or(Groups.Get(tx), in)
 		if g.Description != in.Description || !slices.Equal(g.Parents, in.Parents) ||
@@ -75,13 +79,7 @@ func (r *Registry) addGroups() {
 		return g, nil
 	})
 	r.updateGroup = shard.NewOp(r.s, "update-group", updateGroup)
-	dissolve := shard.NewFollowUp(r.s, "dissolve-group", r.removeLateMembers)
-	r.deleteGroup = shard.NewChange(r.s, "delete-group", func(tx *shard.Tx, _ struct{}) error {
-		g := Groups.Get(tx)
-		Groups.Put(tx, nil)
-		dissolve.Add(tx, struct{}{})
-		return g.checkDetached()
-	})
+	r.addDissolution()
 	r.join = shard.NewOp(r.s, "join", r.changeMembership)
 	r.checkGroup = shard.NewFollowUp(r.s, "check-group", r.leaveIfDeleted)
 }
@@ -119,7 +117,7 @@ func (r *Registry) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error
 	}
 	if in.Parent != "" {
 		if _, err = Groups.Need(r.s, c, "group", in.Parent); iot.Is(err, iot.NotFound) {
-			err = cmp.Or(r.deleteGroup.Do(c, in.Name, struct{}{}), err)
+			err = cmp.Or(r.deleteGroup.Do(c, in.Name, nil), err)
 		}
 	}
 	return g.describe(in.Name), err
@@ -160,39 +158,6 @@ func (r *Registry) DescribeThingGroup(c iot.Call, in *GroupName) (iot.Object, er
 func (r *Registry) UpdateThingGroup(c iot.Call, in *GroupChange) (iot.Object, error) {
 	version, err := r.updateGroup.Do(c, in.Name, in)
 	return iot.Object{"version": version}, err
-}
-
-// DeleteThingGroup removes the members of a group without children and policies, and then the
-// group.
-func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, error) {
-	g, err := Groups.Read(r.s, c, in.Name)
-	if g == nil {
-		return nil, err
-	}
-	err = cmp.Or(r.checkChildless(c, in.Name), iot.CheckVersion(in.Expected, g.Revision),
-		g.checkDetached())
-	if err == nil {
-		err = r.removeMembers(c, in.Name)
-	}
-	if err == nil {
-		err = r.deleteGroup.Do(c, in.Name, struct{}{})
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := r.checkChildless(c, in.Name); err != nil {
-		_, failed := r.createGroup.Do(c, in.Name, g)
-		return nil, cmp.Or(failed, err)
-	}
-	return nil, nil
-}
-
-// checkDetached returns an error if a group, which may be nil, has a policy.
-func (g *Group) checkDetached() error {
-	if g == nil || len(g.Policies) == 0 {
-		return nil
-	}
-	return iot.InvalidRequest.Errorf("the group has the policy %s: detach it first", g.Policies[0])
 }
 
 func (r *Registry) checkChildless(c iot.Call, name string) error {

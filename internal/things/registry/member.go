@@ -19,12 +19,20 @@ type Membership struct {
 	Group string `json:"thingGroupName"`
 }
 
+// memberChange with Until is a part of the deletion of the group, and leaves later members.
+type memberChange struct {
+	link
+	Until int64
+}
+
 // changeMembership reports whether the thing exists.
-func (r *Registry) changeMembership(tx *shard.Tx, l link) (bool, error) {
+func (r *Registry) changeMembership(tx *shard.Tx, l memberChange) (bool, error) {
 	t, members := Things.Get(tx), Members.Of(l.Name)
 	switch {
 	case t == nil:
 		return false, nil
+	case l.Until != 0 && cmp.Or(members.Get(tx), new(Member)).Since > l.Until:
+		return true, nil
 	case l.Add:
 		members.Put(tx, cmp.Or(members.Get(tx), &Member{tx.Now.UnixMilli()}))
 		r.checkGroup.Add(tx, l.Name)
@@ -32,7 +40,11 @@ func (r *Registry) changeMembership(tx *shard.Tx, l link) (bool, error) {
 		members.Put(tx, nil)
 	}
 	err := l.apply(&t.Groups, maxGroups, "groups of a thing")
-	r.replaceThing(tx, t)
+	if l.Until == 0 {
+		r.replaceThing(tx, t)
+	} else {
+		Things.Put(tx, t) // the deletion is announced already
+	}
 	r.Regrouping(tx)
 	return true, err
 }
@@ -41,7 +53,7 @@ func (r *Registry) changeMembership(tx *shard.Tx, l link) (bool, error) {
 func (r *Registry) leaveIfDeleted(c iot.Call, thing, group string) error {
 	g, err := Groups.Read(r.s, c, group)
 	if g == nil && err == nil {
-		_, err = r.join.Do(c, thing, link{Name: group})
+		_, err = r.join.Do(c, thing, memberChange{link: link{Name: group}})
 	}
 	return err
 }
@@ -67,25 +79,11 @@ func (r *Registry) regroup(c iot.Call, in *Membership, add bool) error {
 	if err := cmp.Or(iot.ThingName.Check(in.Thing), iot.GroupName.Check(in.Group)); err != nil {
 		return err
 	}
-	if exists, err := r.join.Do(c, in.Thing, link{in.Group, add}); !exists {
+	exists, err := r.join.Do(c, in.Thing, memberChange{link: link{in.Group, add}})
+	if !exists {
 		return cmp.Or(err, iot.Missing("thing", in.Thing))
 	}
 	return nil
-}
-
-func (r *Registry) removeMembers(c iot.Call, group string) error {
-	return Members.Of(group).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
-		_, err := r.join.DoAll(c, shard.Keys(page), link{Name: group})
-		return err
-	})
-}
-
-// removeLateMembers follows the deletion of a group, unless there is a new one of its name.
-func (r *Registry) removeLateMembers(c iot.Call, group string, _ struct{}) error {
-	if g, err := Groups.Read(r.s, c, group); g != nil || err != nil {
-		return err
-	}
-	return r.removeMembers(c, group)
 }
 
 // MemberQuery is the input of ListThingsInThingGroup.

@@ -84,7 +84,8 @@ func (r *Registry) Purge(c iot.Call) error {
 		policies.Purge(r.s, c, func(name string, _ *storedPolicy) error {
 			return targets.Of(name).Purge(r.s, c, nil)
 		}),
-		Groups.Purge(r.s, c, nil), Principals.Purge(r.s, c, nil), types.Purge(r.s, c, nil))
+		Groups.Purge(r.s, c, nil), deletedGroups.Purge(r.s, c, nil),
+		Principals.Purge(r.s, c, nil), types.Purge(r.s, c, nil))
 }
 
 // link is the input of the operations that add a name to a record, or remove it.

@@ -7,15 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-const (
-	followUpTime = 2  // seconds for which the tasks of a request are left to it
-	maxFinishing = 32 // keys of one request at a time
-)
+const followUpTime = 2 // seconds for which the tasks of a request are left to it
 
 // A FollowUp is what a change needs outside of its shard. It is stored with the change, and runs
 // before Op.Do returns. If that is interrupted or fails, the shard's owner retries it. So it may
@@ -85,16 +80,16 @@ func NewFollowUp[I any](
 func (f FollowUp[I]) Add(tx *Tx, in I) {
 	input, err := json.Marshal(in)
 	tx.Fail(err)
-	t, o := task{rand.Text(), f.name, input}, outboxes.Get(tx)
-	defer func(was bool) { tx.accepted = was }(tx.accepted)
-	if tx.accepted = true; o == nil { // a full disk must not prevent a revocation
-		o = new(outbox)
-		f.s.overdue.Set(tx, tx.Now.Unix()+1+followUpTime)
-	}
-	o.Tasks = append(slices.DeleteFunc(o.Tasks, func(old task) bool {
-		return old.Name == t.Name && slices.Equal(old.Input, t.Input)
-	}), t)
-	outboxes.Put(tx, o)
+	t, o := task{rand.Text(), f.name, input}, cmp.Or(outboxes.Get(tx), new(outbox))
+	tx.Regardless(func() {
+		if len(o.Tasks) == 0 {
+			f.s.overdue.Set(tx, tx.Now.Unix()+1+followUpTime)
+		}
+		o.Tasks = append(slices.DeleteFunc(o.Tasks, func(old task) bool {
+			return old.Name == t.Name && slices.Equal(old.Input, t.Input)
+		}), t)
+		outboxes.Put(tx, o)
+	})
 	tx.tasks = append(tx.tasks, t)
 }
 
@@ -116,16 +111,13 @@ func (s *Service) finish(c iot.Call, key string, tasks []task) (failed error) {
 	return failed
 }
 
-// finishAll is finish for the results of requests. Running them together shares their commits.
+// finishAll is finish for the results of requests.
 func (s *Service) finishAll(c iot.Call, keys []string, results []result) error {
-	var running errgroup.Group
-	running.SetLimit(maxFinishing)
+	g := s.newGroup()
 	for i, r := range results {
 		if len(r.Tasks) > 0 {
-			running.Go(func() error {
-				return s.recovered(func() error { return s.finish(c, keys[i], r.Tasks) })
-			})
+			g.run(func() error { return s.finish(c, keys[i], r.Tasks) })
 		}
 	}
-	return running.Wait()
+	return g.Wait()
 }

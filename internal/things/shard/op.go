@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/store"
 )
@@ -80,6 +82,21 @@ func (o *Op[I, O]) DoAll(c iot.Call, keys []string, in I) ([]O, error) {
 	}
 	return all, err
 }
+
+// group runs functions that call Ops. Running them together lets them share commits.
+type group struct {
+	errgroup.Group
+	s *Service
+}
+
+func (s *Service) newGroup() *group {
+	const most = 32
+	g := &group{s: s}
+	g.SetLimit(most)
+	return g
+}
+
+func (g *group) run(fn func() error) { g.Go(func() error { return g.s.recovered(fn) }) }
 
 // call has the requests of one question for one shard.
 type call struct {

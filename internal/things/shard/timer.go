@@ -3,6 +3,7 @@ package shard
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/sharded"
@@ -82,24 +83,28 @@ func (t *Timer) run(ctx context.Context) {
 }
 
 func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, failed error) {
+	var more atomic.Bool
 	err := sharded.Scanner(t.s.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
 		func(some []store.Value) (string, error) {
+			g, began := t.s.newGroup(), time.Time{}
 			for _, v := range some {
 				d, err := decode[due](v.Data)
 				failed = cmp.Or(failed, err)
 				for tenant, at := range cmp.Or(d, new(due)).At {
 					if at <= clock.Now().Unix() {
-						began := time.Now()
-						failed = cmp.Or(failed, t.s.recovered(func() error {
-							more, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
-							busy = busy || more
+						began = cmp.Or(began, time.Now())
+						g.run(func() error {
+							busy, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+							more.CompareAndSwap(false, busy)
 							return err
-						}))
-						firing += time.Since(began)
+						})
 					}
 				}
 			}
+			if failed = cmp.Or(failed, g.Wait()); !began.IsZero() {
+				firing += time.Since(began)
+			}
 			return "", ctx.Err()
 		})
-	return busy, firing, cmp.Or(err, failed)
+	return more.Load(), firing, cmp.Or(err, failed)
 }

@@ -114,6 +114,14 @@ func (tx *Tx) store(table, key string, data []byte) {
 	tx.writes = append(tx.writes, store.Value{Table: table, Key: key, Data: data})
 }
 
+// Regardless calls fn, whose writes a full disk does not refuse. It is for what a deletion needs.
+func (tx *Tx) Regardless(fn func()) {
+	was := tx.accepted
+	tx.accepted = true
+	fn()
+	tx.accepted = was
+}
+
 // ShardKey calls fn while tx has the key of the shard itself.
 func (tx *Tx) ShardKey(fn func()) {
 	key := tx.Key
