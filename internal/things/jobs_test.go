@@ -234,8 +234,12 @@ func TestATokenEndsAfterAnHourWhileADeletedShadowCountsOn(t *testing.T) {
 		do(shadow.Update)
 		do(shadow.Delete)
 		<-time.After(59 * time.Minute)
-		_, err = l.registry.Claim(l.call, made["certificateId"].(string), "token", "", "")
+		_, err = l.registry.Claim(l.call, made["certificateId"].(string), "token", "t0", "")
 		l.check(err)
+		l.has(call(l, l.registry.ListPrincipalThings,
+			fmt.Sprintf(`{"principal":%q}`, made["certificateArn"])), "things:[]")
+		_, err = l.registry.Claim(l.call, made["certificateId"].(string), "token", "t1", "")
+		l.has(fmt.Sprint(err), "another thing")
 		<-time.After(3 * time.Minute)
 		l.has(call(l, l.registry.ListCertificates, "{}"), "certificates:[]")
 		l.has(do(shadow.Update), `"version":2`)

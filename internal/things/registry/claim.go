@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -21,17 +22,22 @@ func hashToken(token string) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// mayProvision reports whether the token is good for a thing.
+func (p *Principal) mayProvision(thing string) bool {
+	return cmp.Or(p.ClaimedFor, thing) == thing &&
+		(!p.Claimed && len(p.Things) == 0 || slices.Contains(p.Things, thing))
+}
+
 func (r *Registry) addClaims() {
 	r.claim = shard.NewOp(r.s, "claim", func(tx *shard.Tx, in claim) (*Principal, error) {
 		p := Principals.Get(tx)
 		if p == nil || p.Claim != in.Hash || p.Created+claimTime <= tx.Now.Unix() ||
-			in.Thing != "" && (p.Claimed || len(p.Things) > 0) &&
-				!slices.Contains(p.Things, in.Thing) {
+			in.Thing != "" && !p.mayProvision(in.Thing) {
 			return nil, iot.BadToken.Errorf(
 				"the ownership token is unknown, has expired, or was used for another thing")
 		}
-		if in.Thing != "" && len(p.Things) == 0 {
-			p.Things = []string{in.Thing}
+		if in.Thing != "" && p.ClaimedFor == "" {
+			p.ClaimedFor = in.Thing
 			Principals.Put(tx, p)
 		}
 		if in.Status != "" && !p.Claimed {
@@ -47,7 +53,7 @@ func (r *Registry) addClaims() {
 		if r.unclaimed.Set(tx, 0); p == nil || p.Claim == "" {
 			return
 		}
-		if p.Claim, p.Claimed = "", false; p.Status == Pending &&
+		if p.Claim, p.ClaimedFor, p.Claimed = "", "", false; p.Status == Pending &&
 			len(p.Things)+len(p.Policies) == 0 {
 			p = nil
 		}

@@ -34,9 +34,10 @@ type Principal struct {
 	Policies []string `json:"policies,omitempty"`
 	Things   []string `json:"things,omitempty"`
 
-	PEM     string `json:"pem,omitempty"`
-	Claim   string `json:"claim,omitempty"`   // the hash of an ownership token
-	Claimed bool   `json:"claimed,omitempty"` // that token is used
+	PEM        string `json:"pem,omitempty"`
+	Claim      string `json:"claim,omitempty"`       // the hash of an ownership token
+	ClaimedFor string `json:"claimed_for,omitempty"` // the thing that it is good for
+	Claimed    bool   `json:"claimed,omitempty"`     // that token is used
 
 	Name   string `json:"name,omitempty"`
 	Admin  bool   `json:"admin,omitempty"`  // it needs no policy
