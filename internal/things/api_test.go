@@ -184,7 +184,11 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 		`"status":"ACTIVE"`)
 	device := "cert/" + made["certificateId"].(string)
 	s.script(`POST /target-policies/all {"target":"` + device + `"}`)
-	ask(provision, made, "accepted")
+	s.has(fmt.Sprint(ask(provision, made, "accepted")), "thingName:lamp")
+	ask(provision, object{
+		"certificateOwnershipToken": made["certificateOwnershipToken"],
+		"parameters":                object{"Floor": "9"},
+	}, "rejected InvalidCertificateOwnershipToken")
 	s.script("POST /attached-policies/" + url.PathEscape(device) + ` => "policies":[]`)
 	s.script("DELETE /things/lamp/principals ^" + device)
 	ask(provision, made, "rejected InvalidCertificateOwnershipToken")

@@ -234,14 +234,20 @@ func TestATokenEndsAfterAnHourWhileADeletedShadowCountsOn(t *testing.T) {
 		do(shadow.Update)
 		do(shadow.Delete)
 		<-time.After(59 * time.Minute)
-		_, err = l.registry.Claim(l.call, made["certificateId"].(string), "token", "t0", "")
-		l.check(err)
+		claim := func(thing string) error {
+			_, err := l.registry.Claim(l.call, made["certificateId"].(string), "token",
+				&registry.Use{Thing: thing}, "")
+			return err
+		}
+		l.check(claim("t0"))
 		l.has(call(l, l.registry.ListPrincipalThings,
 			fmt.Sprintf(`{"principal":%q}`, made["certificateArn"])), "things:[]")
-		_, err = l.registry.Claim(l.call, made["certificateId"].(string), "token", "t1", "")
-		l.has(fmt.Sprint(err), "another thing")
+		l.has(fmt.Sprint(claim("t1")), "another thing")
+		call(l, l.registry.AttachThingPrincipal, // the provisioning gets no further
+			fmt.Sprintf(`{"thingName":"t0","principal":%q}`, made["certificateArn"]))
 		<-time.After(3 * time.Minute)
 		l.has(call(l, l.registry.ListCertificates, "{}"), "certificates:[]")
+		l.has(call(l, l.registry.ListThingPrincipals, `{"thingName":"t0"}`), "principals:[]")
 		l.has(do(shadow.Update), `"version":2`)
 	})
 }

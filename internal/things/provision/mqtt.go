@@ -4,8 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/hex"
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
@@ -115,9 +119,14 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 			r.template)
 	}
 	id, _, _ := strings.Cut(in.Token, ".")
-	principal, err := p.registry.Claim(c, id, in.Token, "", "")
+	principal, err := p.registry.Claim(c, id, in.Token, nil, "")
 	if err != nil {
 		return nil, err
+	}
+	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q", r.template, in.Parameters))
+	request := hex.EncodeToString(digest[:])
+	if principal.IsProvisioned() {
+		return repeat(principal, request)
 	}
 	values, err := p.askHook(c, r.template, t.Hook, in.Parameters, iot.Object{
 		"claimCertificateId": r.Certificate, "certificateId": id, "certificatePem": principal.PEM,
@@ -141,26 +150,41 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 	if err != nil {
 		return nil, iot.Kind("InvalidParameters").Errorf("%v", err)
 	}
-	return p.claim(c, todo, id, in.Token)
+	return p.claim(c, todo, in.Token, request)
+}
+
+// repeat returns the response that a device has missed.
+func repeat(p *registry.Principal, request string) (iot.Object, error) {
+	thing, hasThing := p.Use.Response["thingName"].(string)
+	if p.Use.Request != request || hasThing && !slices.Contains(p.Things, thing) {
+		return nil, iot.BadToken.Errorf("the ownership token is used up")
+	}
+	return p.Use.Response, nil
 }
 
 // claim applies a plan to the certificate of a token, and activates it last.
-func (p *Provisioning) claim(c iot.Call, todo *plan, id, token string) (iot.Object, error) {
+func (p *Provisioning) claim(c iot.Call, todo *plan, token, request string) (iot.Object, error) {
+	id, _, _ := strings.Cut(token, ".")
 	status, err := todo.status()
 	if todo.certificate["CertificateId"] != id {
 		err = iot.InvalidRequest.Errorf(`the template: expected the CertificateId {"Ref": %q}`,
 			certificateID)
 	}
-	thing := cmp.Or(todo.thing, new(registry.NewThing)).Name
+	use := &registry.Use{Thing: cmp.Or(todo.thing, new(registry.NewThing)).Name, Request: request}
 	var principal *registry.Principal
 	if err = cmp.Or(err, p.check(c, todo)); err == nil {
-		principal, err = p.registry.Claim(c, id, token, thing, "")
+		principal, err = p.registry.Claim(c, id, token, use, "")
 	}
-	if err == nil && !principal.Claimed { // otherwise the device has only missed the response
+	if err == nil && !principal.IsProvisioned() {
 		err = p.apply(c, todo, id)
 	}
 	if err == nil {
-		_, err = p.registry.Claim(c, id, token, "", status)
+		use.Response = iot.Object{"deviceConfiguration": todo.configuration}.
+			With("thingName", use.Thing)
+		principal, err = p.registry.Claim(c, id, token, use, status)
 	}
-	return iot.Object{"deviceConfiguration": todo.configuration}.With("thingName", thing), err
+	if err != nil {
+		return nil, err
+	}
+	return repeat(principal, request) // another request may have been faster
 }

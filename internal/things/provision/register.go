@@ -105,6 +105,8 @@ func (p *Provisioning) check(c iot.Call, todo *plan) (err error) {
 			_, missing := p.registry.GetPolicy(c,
 				&registry.VersionID{PolicyName: policy.PolicyName})
 			err = cmp.Or(err, missing)
+		} else {
+			err = cmp.Or(err, policy.Check())
 		}
 	}
 	return err

@@ -86,6 +86,9 @@ func (b *body) check() error {
 				return fmt.Errorf("%s.%s: %w", name, property, err)
 			}
 		}
+		if err := b.checkPolicy(r.Properties); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 		o := r.OverrideSettings
 		for _, how := range []string{o.AttributePayload, o.ThingTypeName, o.ThingGroups} {
 			if !slices.Contains([]string{"", fail, replace, merge, keep}, how) {
@@ -97,6 +100,16 @@ func (b *body) check() error {
 		return errors.New("expected one certificate, and at most one thing")
 	}
 	return b.checkFunctions(b.DeviceConfiguration)
+}
+
+// checkPolicy checks the document among some properties, unless it depends on parameters.
+func (b *body) checkPolicy(properties map[string]any) error {
+	e := &evaluator{body: &body{Mappings: b.Mappings}}
+	p := e.policy(map[string]any{"PolicyDocument": e.value(properties["PolicyDocument"])})
+	if e.err != nil || p.Document == "" {
+		return nil //nolint:nilerr // a request will show it
+	}
+	return p.Check()
 }
 
 var functions = []string{"Ref", "Fn::Join", "Fn::Select", "Fn::Split", "Fn::Sub", "Fn::FindInMap"}

@@ -47,3 +47,19 @@ func TestFunctionsOfTemplates(t *testing.T) {
 		}
 	}
 }
+
+func TestATemplateIsRefusedForAPolicyThatNeedsNoParameters(t *testing.T) {
+	t.Parallel()
+	for document, refused := range map[string]bool{
+		`{"Statement":[{"Effect":"Allow","Action":"*","NotResource":"*"}]}`:      true,
+		`{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`:         false,
+		`{"Statement":[{"Effect":"Allow","Action":"*","Resource":{"Ref":"R"}}]}`: false,
+	} {
+		_, err := parseBody(`{"Parameters":{"R":{"Type":"String"}},"Resources":{
+			"c":{"Type":"AWS::IoT::Certificate"},
+			"p":{"Type":"AWS::IoT::Policy","Properties":{"PolicyDocument":` + document + `}}}}`)
+		if (err != nil) != refused {
+			t.Errorf("%s: %v", document, err)
+		}
+	}
+}

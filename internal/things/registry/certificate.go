@@ -164,7 +164,7 @@ func (r *Registry) changeStatus(tx *shard.Tx, status string) error {
 		if p.Status == Revoked && status != Revoked {
 			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
 		}
-		p.Status, p.Claim = status, ""
+		p.Status, p.Claim, p.Use = status, "", nil
 		return nil
 	})
 }

@@ -14,55 +14,69 @@ import (
 // claimTime is for how many seconds an ownership token is valid.
 const claimTime = 60 * 60
 
+// Use is what an ownership token is used for. It is kept until the token expires.
+type Use struct {
+	Thing    string     `json:"thing,omitempty"`    // the only one that the token is good for
+	Request  string     `json:"request"`            // a digest
+	Response iot.Object `json:"response,omitempty"` // nil until the request has succeeded
+}
+
 // claim is a step of provisioning. Its members other than Hash may be empty.
-type claim struct{ Hash, Thing, Status string }
+type claim struct {
+	Hash, Status string
+	Use          *Use
+}
 
 func hashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
 }
 
-// mayProvision reports whether the token is good for a thing.
+// IsProvisioned reports whether the token is used up.
+func (p *Principal) IsProvisioned() bool { return p.Use != nil && p.Use.Response != nil }
+
+// mayProvision reports whether the token is good for a thing, which may be empty.
 func (p *Principal) mayProvision(thing string) bool {
-	return cmp.Or(p.ClaimedFor, thing) == thing &&
-		(!p.Claimed && len(p.Things) == 0 || slices.Contains(p.Things, thing))
+	return thing == "" || cmp.Or(cmp.Or(p.Use, new(Use)).Thing, thing) == thing &&
+		(len(p.Things) == 0 || slices.Contains(p.Things, thing))
 }
 
 func (r *Registry) addClaims() {
 	r.claim = shard.NewOp(r.s, "claim", func(tx *shard.Tx, in claim) (*Principal, error) {
 		p := Principals.Get(tx)
-		if p == nil || p.Claim != in.Hash || p.Created+claimTime <= tx.Now.Unix() ||
-			in.Thing != "" && !p.mayProvision(in.Thing) {
-			return nil, iot.BadToken.Errorf(
-				"the ownership token is unknown, has expired, or was used for another thing")
+		switch {
+		case p == nil || p.Claim != in.Hash || p.Created+claimTime <= tx.Now.Unix():
+			return nil, iot.BadToken.Errorf("the ownership token is unknown, or has expired")
+		case in.Use == nil || p.IsProvisioned():
+			return p, nil
+		case !p.mayProvision(in.Use.Thing):
+			return nil, iot.BadToken.Errorf("the ownership token was used for another thing")
 		}
-		if in.Thing != "" && p.ClaimedFor == "" {
-			p.ClaimedFor = in.Thing
-			Principals.Put(tx, p)
+		in.Use.Thing = cmp.Or(in.Use.Thing, cmp.Or(p.Use, in.Use).Thing)
+		if p.Use = in.Use; p.IsProvisioned() && p.Status == Pending {
+			p.Status = in.Status
 		}
-		if in.Status != "" && !p.Claimed {
-			if p.Claimed = true; p.Status == Pending {
-				p.Status = in.Status
-			}
-			Principals.Put(tx, p)
-		}
+		Principals.Put(tx, p)
 		return p, nil
 	})
 	r.unclaimed = shard.NewTxTimer(r.s, "claims", time.Minute, func(tx *shard.Tx) {
-		p := Principals.Get(tx)
-		if r.unclaimed.Set(tx, 0); p == nil || p.Claim == "" {
-			return
+		r.unclaimed.Set(tx, 0)
+		switch p := Principals.Get(tx); {
+		case p == nil || p.Claim == "":
+		case p.Status == Pending &&
+			(len(p.Things)+len(p.Policies) == 0 || p.Use != nil && !p.IsProvisioned()):
+			r.drop(tx, p)
+		default:
+			p.Claim, p.Use = "", nil
+			Principals.Put(tx, p)
 		}
-		if p.Claim, p.ClaimedFor, p.Claimed = "", "", false; p.Status == Pending &&
-			len(p.Things)+len(p.Policies) == 0 {
-			p = nil
-		}
-		Principals.Put(tx, p)
 	})
 }
 
-// Claim returns a certificate if the token is its own. A thing, if not empty, becomes the only one
-// that the token is good for. A status, if not empty, replaces PENDING_ACTIVATION, and uses it up.
-func (r *Registry) Claim(c iot.Call, id, token, thing, status string) (*Principal, error) {
-	return r.claim.Do(c, Certificate+id, claim{hashToken(token), thing, status})
+// Claim returns a certificate if the token is its own. Unless the token is used up, it stores use,
+// which may be nil. With a Response in that, status replaces PENDING_ACTIVATION.
+func (r *Registry) Claim(
+	c iot.Call, id, token string, use *Use, status string,
+) (*Principal, error) {
+	return r.claim.Do(c, Certificate+id, claim{hashToken(token), status, use})
 }

@@ -36,6 +36,12 @@ type NewPolicy struct {
 	AsDefault bool   `json:"setAsDefault"`
 }
 
+// Check returns the error for a name or a document that would be refused.
+func (p *NewPolicy) Check() error {
+	_, err := policy.Parse(p.Name, p.Document)
+	return cmp.Or(iot.PolicyName.Check(p.Name), err)
+}
+
 // VersionID is the input of the operations about one version.
 type VersionID struct {
 	PolicyName
@@ -134,8 +140,7 @@ func (p *storedPolicy) describe(name string, i int) iot.Object {
 func (r *Registry) addPolicy(
 	c iot.Call, op *shard.Op[*NewPolicy, *storedPolicy], in *NewPolicy,
 ) (iot.Object, error) {
-	_, err := policy.Parse(in.Name, in.Document)
-	if err = cmp.Or(iot.PolicyName.Check(in.Name), err); err != nil {
+	if err := in.Check(); err != nil {
 		return nil, err
 	}
 	p, err := op.Do(c, in.Name, in)

@@ -34,10 +34,9 @@ type Principal struct {
 	Policies []string `json:"policies,omitempty"`
 	Things   []string `json:"things,omitempty"`
 
-	PEM        string `json:"pem,omitempty"`
-	Claim      string `json:"claim,omitempty"`       // the hash of an ownership token
-	ClaimedFor string `json:"claimed_for,omitempty"` // the thing that it is good for
-	Claimed    bool   `json:"claimed,omitempty"`     // that token is used
+	PEM   string `json:"pem,omitempty"`
+	Claim string `json:"claim,omitempty"` // the hash of an ownership token
+	Use   *Use   `json:"use,omitempty"`   // of that token
 
 	Name   string `json:"name,omitempty"`
 	Admin  bool   `json:"admin,omitempty"`  // it needs no policy
@@ -107,14 +106,22 @@ func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 	case len(p.Policies) > 0 && !force:
 		return iot.DeleteConflict.Errorf("it has the policy %s", p.Policies[0])
 	default:
-		Principals.Put(tx, nil)
-		for _, policy := range p.Policies {
-			targets.Of(policy).Put(tx, nil)
-		}
-		if r.announce.Add(tx, tx.Key); len(p.Things) > 0 {
-			r.detachAll.Add(tx, p.Things)
-		}
+		r.drop(tx, p)
 		return nil
+	}
+}
+
+// drop deletes a principal with its attachments.
+func (r *Registry) drop(tx *shard.Tx, p *Principal) {
+	Principals.Put(tx, nil)
+	for _, policy := range p.Policies {
+		targets.Of(policy).Put(tx, nil)
+	}
+	if p.Status != Pending { // otherwise it has no clients
+		r.announce.Add(tx, tx.Key)
+	}
+	if len(p.Things) > 0 {
+		r.detachAll.Add(tx, p.Things)
 	}
 }
 
