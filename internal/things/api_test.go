@@ -194,6 +194,13 @@ func TestProvisioningWithACSRInCBOR(t *testing.T) {
 	ask(provision, made, "rejected InvalidCertificateOwnershipToken")
 	s.has(register(object{"Floor": "2"}, "rejected ResourceRegistrationFailure"),
 		"PENDING_ACTIVATION")
+	made["parameters"] = object{"Floor": "1"}
+	ask(provision, made, "rejected InvalidCertificateOwnershipToken")
+	byCSR := strings.NewReplacer("FAIL", "REPLACE", "AWS::IoT::Certificate::Id", "Id",
+		"CertificateId", "CertificateSigningRequest")
+	s.script(`POST /things {"parameters":{"Floor":"4","Id":` + quote(s.csr()) + `},"templateBody":` +
+		quote(byCSR.Replace(template)) + `} => 200 ...BEGIN CERTIFICATE...:cert/
+		GET /things/lamp/principals => :cert/`)
 	byBackend := strings.NewReplacer("FAIL", "REPLACE", "AWS::IoT::Certificate::Id", "Id")
 	s.script(`GET /principals/things ^` + principal + ` => "things":[]
 		POST /things {"parameters":{"Floor":"3","Id":"` + principal[5:] + `"},"templateBody":` +

@@ -103,11 +103,13 @@ func (p *Provisioning) serve(c iot.Call, r *Request) (iot.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	token := certs.Fingerprint(cert) + "." + rand.Text()
+	token := newToken(cert)
 	o, err := p.registry.Register(c, cert, registry.Pending, token)
 	delete(o, "certificateArn")
 	return o.With("certificateOwnershipToken", token).With("privateKey", private), err
 }
+
+func newToken(cert *x509.Certificate) string { return certs.Fingerprint(cert) + "." + rand.Text() }
 
 func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Object, error) {
 	t, err := templates.Need(p.s, c, "template", r.template)
@@ -146,7 +148,7 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
-	todo, err := b.plan(values)
+	todo, err := b.plan(values, in.Parameters)
 	if err != nil {
 		return nil, iot.Kind("InvalidParameters").Errorf("%v", err)
 	}

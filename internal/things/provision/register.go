@@ -3,7 +3,6 @@ package provision
 import (
 	"cmp"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -35,7 +34,8 @@ type plan struct {
 	resource      string            // the name of the certificate
 }
 
-func (b *body) plan(values map[string]string) (*plan, error) {
+// plan fills in values, of which a device has chosen those that equal its own.
+func (b *body) plan(values, own map[string]string) (*plan, error) {
 	e, p := &evaluator{body: b, values: values}, &plan{arns: map[string]string{}}
 	p.configuration = e.value(b.DeviceConfiguration)
 	texts := func(v any) map[string]string {
@@ -52,6 +52,9 @@ func (b *body) plan(values map[string]string) (*plan, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
 		r := b.Resources[name]
+		if e.suspect = nil; r.Properties["PolicyDocument"] != nil {
+			e.suspect = own
+		}
 		has, _ := e.value(r.Properties).(map[string]any)
 		switch r.Type {
 		case aCertificate:
@@ -198,7 +201,7 @@ func (p *Provisioning) RegisterThing(
 	if err != nil {
 		return nil, err
 	}
-	todo, err := b.plan(in.Parameters)
+	todo, err := b.plan(in.Parameters, nil)
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("%v", err)
 	}
@@ -208,6 +211,9 @@ func (p *Provisioning) RegisterThing(
 	}
 	if err = cmp.Or(err, p.check(c, todo)); err != nil {
 		return nil, err
+	}
+	if todo.certificate["CertificateId"]+todo.certificate["CertificatePem"] == "" {
+		return p.registerByCSR(c, todo)
 	}
 	id, err := p.certificateOf(c, todo.certificate)
 	if err != nil {
@@ -227,24 +233,34 @@ func (p *Provisioning) RegisterThing(
 	return iot.Object{"certificatePem": principal.PEM, "resourceArns": todo.arns}, nil
 }
 
+// registerByCSR gives the certificate an ownership token, so that it expires after a failure.
+func (p *Provisioning) registerByCSR(c iot.Call, todo *plan) (iot.Object, error) {
+	cert, err := p.registry.Issue(todo.certificate["CertificateSigningRequest"])
+	if err != nil {
+		return nil, err
+	}
+	todo.certificate["CertificateId"] = certs.Fingerprint(cert)
+	token := newToken(cert)
+	made, err := p.registry.Register(c, cert, registry.Pending, token)
+	if err == nil {
+		_, err = p.claim(c, todo, token, "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return iot.Object{"certificatePem": made["certificatePem"], "resourceArns": todo.arns}, nil
+}
+
 // certificateOf returns the id of the certificate that some properties name, or that it has added.
-func (p *Provisioning) certificateOf(c iot.Call, has map[string]string) (id string, err error) {
-	var cert *x509.Certificate
-	switch text := has["CertificatePem"]; {
-	case has["CertificateId"] != "":
-		return has["CertificateId"], nil
-	case text == "":
-		if cert, err = p.registry.Issue(has["CertificateSigningRequest"]); err == nil {
-			_, err = p.registry.Register(c, cert, registry.Pending, "")
-		}
-	default:
-		if cert, err = registry.ParseCertificate(text); err == nil {
-			_, err = p.registry.RegisterCertificate(c,
-				&registry.Registration{
-					PEM: text, CA: has["CACertificatePem"],
-					Status: registry.Pending,
-				})
-		}
+func (p *Provisioning) certificateOf(c iot.Call, has map[string]string) (string, error) {
+	if id := has["CertificateId"]; id != "" {
+		return id, nil
+	}
+	cert, err := registry.ParseCertificate(has["CertificatePem"])
+	if err == nil {
+		_, err = p.registry.RegisterCertificate(c, &registry.Registration{
+			PEM: has["CertificatePem"], CA: has["CACertificatePem"], Status: registry.Pending,
+		})
 	}
 	if err != nil && !iot.Is(err, iot.Exists) {
 		return "", err

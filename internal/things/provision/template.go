@@ -18,6 +18,8 @@ const (
 	maxText     = 64 << 10 // that the functions of a template make, together
 	// certificateID is the parameter with the id of the certificate that is being claimed.
 	certificateID = "AWS::IoT::Certificate::Id"
+	// policySyntax has what could end a string of a policy, or widen it.
+	policySyntax = `"\$*?+#`
 )
 
 // The types of resources.
@@ -138,9 +140,10 @@ func (b *body) checkFunctions(v any) (err error) {
 // evaluator applies the functions of a template. After an error its results mean nothing.
 type evaluator struct {
 	*body
-	values map[string]string
-	size   int
-	err    error
+	values  map[string]string
+	suspect map[string]string // the values of a device, while a policy is filled in
+	size    int
+	err     error
 }
 
 func (e *evaluator) fail(format string, args ...any) {
@@ -198,6 +201,9 @@ func (e *evaluator) split(text, separator string) []any {
 func (e *evaluator) parameter(name string) string {
 	p, declared := e.Parameters[name]
 	if value, ok := e.values[name]; ok && (declared || name == certificateID) {
+		if e.suspect[name] == value && strings.ContainsAny(value, policySyntax) {
+			e.fail("the parameter %.60q goes into a policy: expected none of %s", name, policySyntax)
+		}
 		return e.text(value)
 	} else if p.Default != nil {
 		return e.text(*p.Default)

@@ -15,7 +15,7 @@ func evaluate(expression string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p, err := b.plan(map[string]string{"Serial": "a-7", "Undeclared": "x"})
+	p, err := b.plan(map[string]string{"Serial": "a-7", "Undeclared": "x"}, nil)
 	return fmt.Sprint(p.configuration), err
 }
 
@@ -60,6 +60,27 @@ func TestATemplateIsRefusedForAPolicyThatNeedsNoParameters(t *testing.T) {
 			"p":{"Type":"AWS::IoT::Policy","Properties":{"PolicyDocument":` + document + `}}}}`)
 		if (err != nil) != refused {
 			t.Errorf("%s: %v", document, err)
+		}
+	}
+}
+
+func TestADeviceCannotWidenItsPolicy(t *testing.T) {
+	t.Parallel()
+	b, err := parseBody(`{"Parameters":{"N":{"Type":"String"}},"Resources":{
+		"c":{"Type":"AWS::IoT::Certificate"},
+		"p":{"Type":"AWS::IoT::Policy","Properties":{"PolicyDocument":{"Fn::Sub":"${N}"}}}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for value, refused := range map[string]bool{
+		"lamp-1": false, `x","*`: true, "*": true, `\u002a`: true, "${iot:ClientId}": true,
+	} {
+		values := map[string]string{"N": value}
+		if _, err := b.plan(values, values); (err != nil) != refused {
+			t.Errorf("%s of the device: %v", value, err)
+		}
+		if _, err := b.plan(values, map[string]string{"N": "other"}); err != nil {
+			t.Errorf("%s of the hook: %v", value, err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ const claimTime = 60 * 60
 
 // Use is what an ownership token is used for. It is kept until the token expires.
 type Use struct {
-	Thing    string     `json:"thing,omitempty"`    // the only one that the token is good for
+	Thing    string     `json:"thing,omitempty"`
 	Request  string     `json:"request"`            // a digest
 	Response iot.Object `json:"response,omitempty"` // nil until the request has succeeded
 }
@@ -35,10 +35,12 @@ func hashToken(token string) string {
 // IsProvisioned reports whether the token is used up.
 func (p *Principal) IsProvisioned() bool { return p.Use != nil && p.Use.Response != nil }
 
-// mayProvision reports whether the token is good for a thing, which may be empty.
-func (p *Principal) mayProvision(thing string) bool {
-	return thing == "" || cmp.Or(cmp.Or(p.Use, new(Use)).Thing, thing) == thing &&
-		(len(p.Things) == 0 || slices.Contains(p.Things, thing))
+// mayProvision reports whether the token is good for a request. An earlier one may have been
+// applied in part, so only that can be repeated.
+func (p *Principal) mayProvision(u *Use) bool {
+	first := cmp.Or(p.Use, u)
+	return first.Request == u.Request && first.Thing == u.Thing &&
+		(u.Thing == "" || len(p.Things) == 0 || slices.Contains(p.Things, u.Thing))
 }
 
 func (r *Registry) addClaims() {
@@ -49,10 +51,10 @@ func (r *Registry) addClaims() {
 			return nil, iot.BadToken.Errorf("the ownership token is unknown, or has expired")
 		case in.Use == nil || p.IsProvisioned():
 			return p, nil
-		case !p.mayProvision(in.Use.Thing):
-			return nil, iot.BadToken.Errorf("the ownership token was used for another thing")
+		case !p.mayProvision(in.Use):
+			return nil, iot.BadToken.Errorf(
+				"the ownership token was used for another thing or request: get a new certificate")
 		}
-		in.Use.Thing = cmp.Or(in.Use.Thing, cmp.Or(p.Use, in.Use).Thing)
 		if p.Use = in.Use; p.IsProvisioned() && p.Status == Pending {
 			p.Status = in.Status
 		}
