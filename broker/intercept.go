@@ -23,7 +23,7 @@ type Source struct {
 }
 
 // MayWait reports whether a [Blocking] Interceptor may wait for this message. If so, ctx ends when
-// the broker shuts down.
+// the broker shuts down, and [Gone] takes it.
 func (s Source) MayWait() (ctx context.Context, ok bool) { return s.waiting, s.waiting != nil }
 
 // intercept asks the Interceptors about a message. It returns Success, or the code that refuses the
@@ -40,7 +40,7 @@ func (bt *batch) intercept(
 		from.waiting = nil
 		if mayBlock(i, p.Topic, size) { // earlier messages must not wait for this Interceptor
 			if bt.round == nil {
-				from.waiting = bt.b.ctx
+				from.waiting = context.WithValue(bt.b.ctx, loginKey{}, c)
 			}
 			bt.settleUp(c)
 			bt.flush()

@@ -127,18 +127,18 @@ func (c *conn) shake(ctx context.Context, h handshaker, g *handshakeShare) error
 	return handshakeRoom.hold(g, 0)
 }
 
-// loginKey is the key under which the context of an authentication holds its connection.
+// loginKey is the key under which a context holds its connection for Gone.
 type loginKey struct{}
 
-// Gone reports whether a client has closed its connection while an Authenticator checks it. ctx is
-// the context that the Authenticator got; for any other context Gone returns false. Gone does not
-// wait, and returns false if the system cannot tell. An Authenticator that has let a client wait
-// should call Gone before it begins an expensive check.
+// Gone reports whether a client's connection is closed while an Authenticator checks it, or a
+// [Blocking] Interceptor its message. ctx is the context that they got; for any other context Gone
+// returns false. Gone does not wait, and returns false if the system cannot tell. One that has let
+// a client wait should call Gone before it begins expensive work.
 //
 // ctx does not end when the client closes the connection. A check that has begun must be finished
 // and counted. Otherwise an attacker could guess passwords, and hide failed attempts by closing the
 // connection.
 func Gone(ctx context.Context) bool {
 	c, _ := ctx.Value(loginKey{}).(*conn)
-	return c != nil && c.HungUp()
+	return c != nil && (c.Stopped() || c.HungUp())
 }

@@ -212,7 +212,7 @@ func (c *Conn) Settle(poll bool) {
 }
 
 // HungUp reports whether the client has closed the connection. It does not wait, and returns false
-// if the system cannot tell. Only Begin may call it.
+// if the system cannot tell. Only Begin and the work of Received may call it.
 func (c *Conn) HungUp() bool {
 	raw := c.raw()
 	if raw == nil {

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -125,6 +126,8 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(in.Parameters, // a template or a hook would take them for facts
+		func(name, _ string) bool { return strings.HasPrefix(name, "AWS::") })
 	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q", r.template, in.Parameters))
 	request := hex.EncodeToString(digest[:])
 	if principal.IsProvisioned() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -89,10 +90,17 @@ func (e *evaluator) policy(has map[string]any) (p registry.NewPolicy) {
 }
 
 func (p *plan) status() (string, error) {
-	status := strings.ToUpper(cmp.Or(p.certificate["Status"], registry.Active))
+	status, err := parseStatus(p.certificate["Status"])
+	if err != nil {
+		return "", iot.InvalidRequest.Errorf("the template: %v", err)
+	}
+	return status, nil
+}
+
+func parseStatus(text string) (string, error) {
+	status := strings.ToUpper(cmp.Or(text, registry.Active))
 	if !slices.Contains([]string{registry.Active, registry.Inactive, registry.Pending}, status) {
-		return "", iot.InvalidRequest.Errorf("the template: expected the Status ACTIVE, INACTIVE or " +
-			"PENDING_ACTIVATION")
+		return "", errors.New("expected the Status ACTIVE, INACTIVE or PENDING_ACTIVATION")
 	}
 	return status, nil
 }
@@ -220,6 +228,9 @@ func (p *Provisioning) RegisterThing(
 		return nil, err
 	}
 	principal, err := registry.Principals.Need(p.s, c, "principal", registry.Certificate+id)
+	if err == nil && principal.Status == registry.Revoked {
+		err = iot.CertificateState.Errorf("the certificate is revoked")
+	}
 	if err == nil {
 		err = p.apply(c, todo, id)
 	}

@@ -88,7 +88,9 @@ func (b *body) check() error {
 				return fmt.Errorf("%s.%s: %w", name, property, err)
 			}
 		}
-		if err := b.checkPolicy(r.Properties); err != nil {
+		status, _ := r.Properties["Status"].(string)
+		_, err := parseStatus(status)
+		if err = cmp.Or(err, b.checkPolicy(r.Properties)); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		o := r.OverrideSettings

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -52,13 +53,22 @@ func (a *authority) sign(t *x509.Certificate, key crypto.PublicKey) (*x509.Certi
 	return ParseCertificate(encodePEM("CERTIFICATE", der))
 }
 
+// errGone keeps devices that have given up from delaying those that still wait.
+var errGone = iot.Throttling.Errorf("the client has left before its key was created")
+
 // IssueWithKey returns a certificate that is not registered yet, and its private key in PEM.
 func (r *Registry) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string, _ error) {
+	if broker.Gone(c) {
+		return nil, "", errGone
+	}
 	leave, err := sharded.Enter(c, r.authority.turn)
 	if err != nil {
 		return nil, "", iot.Throttling.Errorf("too many keys are being created: try again, or send a CSR")
 	}
 	defer leave()
+	if broker.Gone(c) {
+		return nil, "", errGone
+	}
 	key, err := rsa.GenerateKey(rand.Reader, rsaBits)
 	if err != nil {
 		return nil, "", err
