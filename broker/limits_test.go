@@ -87,6 +87,7 @@ func TestSlowSubscriberDoesNotDelayOthers(t *testing.T) {
 			if m := good.message(); len(m.Payload) != len(payload) {
 				t.Fatalf("message %d has %d bytes", i, len(m.Payload))
 			}
+			synctest.Wait() // or the relay may lag so much that the slow client never fills up
 		}
 		n := b.Stats()
 		if n.Dropped[broker.DropBufferFull] == 0 ||
