@@ -42,7 +42,7 @@ func (s *Store) Drop(ctx context.Context, n byte) error {
 	}
 	all := wholeShard(n)
 	err := s.exchange(n, func() error {
-		return s.db.DeleteRange(all.LowerBound, all.UpperBound, pebble.Sync)
+		return s.db.DeleteRange(all.LowerBound, all.UpperBound, pebble.NoSync)
 	})
 	if err == nil {
 		err = s.reading()
@@ -65,6 +65,10 @@ func (s *Store) exchange(n byte, replace func() error) error {
 		return err
 	}
 	s.countBodies(then, wholeShard(n))
+	// after swap, so that shards that arrive together share a sync
+	if err := s.db.LogData(nil, pebble.Sync); err != nil {
+		return err
+	}
 	return s.spool.Wait()
 }
 
@@ -104,14 +108,14 @@ func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err e
 // a table of Pebble at once, so its data is written only one time.
 const smallShard = 1 << 16
 
-// receive reads an exported shard. The result replaces the shard by it, in one durable step.
+// receive reads an exported shard. The result replaces the shard by it, in one step.
 func (s *Store) receive(r io.Reader, n byte) (replace func() error, err error) {
 	in, all := bufio.NewReaderSize(r, smallShard), wholeShard(n)
 	if _, err := in.Peek(smallShard); errors.Is(err, io.EOF) {
 		b := s.db.NewBatch()
 		err := errors.Join(b.DeleteRange(all.LowerBound, all.UpperBound, nil),
 			readExport(in, n, func(key, value []byte) error { return b.Set(key, value, nil) }))
-		return func() error { return s.db.Apply(b, pebble.Sync) }, err
+		return func() error { return s.db.Apply(b, pebble.NoSync) }, err
 	} else if err != nil {
 		return nil, err
 	}

@@ -214,10 +214,15 @@ func (r *Replica) watching(g *group) (all []uint64) {
 func (r *Replica) changeMembers(g *group) {
 	conf := g.log.conf.GetConfState()
 	wanted, watching := r.wanted(g), r.watching(g)
-	if len(wanted) == 0 || len(conf.GetVotersOutgoing()) > 0 {
+	if len(wanted) == 0 {
 		return
 	}
 	change := new(raftpb.ConfChangeV2)
+	if len(conf.GetVotersOutgoing()) > 0 {
+		// An empty change leaves the joint configuration. Raft drops its own during a transfer.
+		_ = g.node.ProposeConfChange(change)
+		return
+	}
 	add := func(kind raftpb.ConfChangeType, id uint64) {
 		change.Changes = append(
 			change.Changes,
@@ -353,6 +358,8 @@ func (g *group) settled(leader uint64, wanted []uint64) bool {
 		return !slices.Contains(conf.GetVoters(), id)
 	})
 }
+
+func isChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 
 // applyChange applies a change of the members of a group.
 func (r *Replica) applyChange(g *group, e *raftpb.Entry) error {

@@ -28,7 +28,7 @@ func (r *Replica) dropUnneeded(g *group) {
 	if g.unneeded += r.o.CareEvery; g.unneeded <= dropAfter || g.trimming || g.checking {
 		return
 	}
-	if err := r.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.Sync); err != nil {
+	if err := r.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
 		r.o.Failed(err)
 		return
 	}
@@ -41,16 +41,23 @@ func (r *Replica) dropUnneeded(g *group) {
 func (r *Replica) dropLater(g *group) {
 	g.dropping = true
 	r.tasks.Go(func() {
-		err := r.compact(g.number)
-		for _, shard := range g.shards() {
-			err = errors.Join(err, r.store.Drop(r.stop, shard))
-		}
-		if err != nil && r.stop.Err() == nil { // the next start tries again
+		if err := r.drop(g); err != nil && r.stop.Err() == nil { // the next start tries again
 			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
 				"%v", g.number, err))
 		}
 		r.call(func() { g.dropping = false })
 	})
+}
+
+func (r *Replica) drop(g *group) error {
+	if err := r.db.LogData(nil, pebble.Sync); err != nil { // the mark comes first
+		return err
+	}
+	err := r.compact(g.number)
+	for _, shard := range g.shards() {
+		err = errors.Join(err, r.store.Drop(r.stop, shard))
+	}
+	return err
 }
 
 // smallLog is the size in bytes below which the files of a log are not worth a compaction.

@@ -27,6 +27,8 @@ type machines struct {
 	stores [5]*disk.Store
 	member replica.Member // what all machines say of themselves, but for the ID
 	disk   vfs.FS         // of the only machine; nil: each has a new one
+	// adjust changes the options of a machine; may be nil
+	adjust func(*replica.Options)
 	// hold is called when another machine has exported a shard, before it arrives; may be nil
 	hold func(ctx context.Context, shard byte)
 }
@@ -73,6 +75,14 @@ func (ms *machines) fetch(
 // start starts one more machine. The first one begins the cluster, and lets the others in.
 func (ms *machines) start(t *testing.T, id uint64) {
 	t.Helper()
+	if me := ms.boot(t, id); id > 1 {
+		ms.set(t, me)
+	}
+}
+
+// boot is start without a change of the members.
+func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
+	t.Helper()
 	o := replica.Options{
 		ID: id, Dir: "logs", FS: vfs.NewMem(), Send: ms.send, Fetch: ms.fetch,
 		Changed: func([]replica.Member) {}, Failed: func(err error) { t.Error(err) },
@@ -80,6 +90,9 @@ func (ms *machines) start(t *testing.T, id uint64) {
 	}
 	if ms.disk != nil {
 		o.FS = ms.disk
+	}
+	if ms.adjust != nil {
+		ms.adjust(&o)
 	}
 	me := ms.member
 	if me.ID = id; id == 1 {
@@ -118,9 +131,7 @@ func (ms *machines) start(t *testing.T, id uint64) {
 			t.Error(err)
 		}
 	})
-	if id > 1 {
-		ms.set(t, me)
-	}
+	return me
 }
 
 // set changes a member, and waits until the first machine or the second one knows that.

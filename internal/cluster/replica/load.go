@@ -211,15 +211,11 @@ func (r *Replica) loaded(g *group) {
 			return
 		}
 	}
-	b := r.db.NewBatch()
-	if err := errors.Join(
-		b.Delete([]byte{g.number, kindLoad}, nil),
-		r.db.Apply(b, pebble.Sync),
-	); err != nil {
+	if err := r.db.Delete([]byte{g.number, kindLoad}, pebble.NoSync); err != nil {
 		r.o.Failed(err)
 		return
 	}
-	g.loading = false
+	g.loading, r.unsynced = false, true
 	if err := r.catchUp(g); err != nil {
 		r.o.Failed(err)
 	}

@@ -212,11 +212,12 @@ func (l *groupLog) remember(rd *raft.Ready) error {
 	return l.Append(rd.Entries)
 }
 
-// keepConf records the members of the group after a change.
+// keepConf records the members of the group after a change. The disk must know that the change is
+// committed. So if this record is lost, raft applies the change again before it asks for votes.
 func (l *groupLog) keepConf(db *pebble.DB, index uint64, conf *raftpb.ConfState) error {
 	l.conf = &raftpb.SnapshotMetadata{Index: new(index), Term: new(uint64), ConfState: conf}
 	b := db.NewBatch()
-	return errors.Join(set(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.Sync))
+	return errors.Join(set(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.NoSync))
 }
 
 // trim removes the entries up to an index. The store must have their effects on the disk.

@@ -122,6 +122,8 @@ type Replica struct {
 	out   map[lane][]byte // frames that are collected
 	ticks int
 	hurry int // until this tick Balance has an effect
+	// unsynced says that the disk must have what was written before a message leaves: see process
+	unsynced bool
 	// the number of the last reading; the first one is random
 	readings    uint64
 	fetches     chan struct{} // has a value for each group that is being fetched
@@ -453,10 +455,10 @@ type ready struct {
 }
 
 // process does what the groups have to do, with one write to the disk. It reports whether there was
-// something.
+// something. No heartbeat leaves during a sync, so the loop has no other one for a group.
 func (r *Replica) process() (more bool, err error) {
 	var all []ready
-	b, sync := r.db.NewBatch(), false
+	b, sync := r.db.NewBatch(), r.unsynced
 	for _, g := range r.groups {
 		if r.idle[g.number] = r.idle[g.number] || !g.node.HasReady(); r.idle[g.number] {
 			continue
@@ -466,20 +468,23 @@ func (r *Replica) process() (more bool, err error) {
 		if g.leads() {
 			r.send(g, g.needed(&rd)) // a leader may send before its own disk has the entries
 		}
-		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot)
+		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) ||
+			slices.ContainsFunc(rd.CommittedEntries, isChange) // see keepConf
 		if err := g.log.write(b, &rd); err != nil {
 			return false, err
 		}
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && !sync {
 		return false, b.Close()
 	}
-	o := pebble.NoSync
-	if sync {
+	if sync && !r.unsynced {
 		r.flush() // so that the others write at the same time
-		o = pebble.Sync
 	}
-	if err := errors.Join(r.db.Apply(b, o), b.Close()); err != nil {
+	if sync && b.Empty() {
+		err = b.LogData(nil, nil) // Pebble skips an empty batch
+	}
+	err = errors.Join(err, r.db.Apply(b, &pebble.WriteOptions{Sync: sync}), b.Close())
+	if r.unsynced = false; err != nil {
 		return false, err
 	}
 	for _, w := range all {
@@ -510,10 +515,8 @@ func (r *Replica) process() (more bool, err error) {
 // apply applies a committed entry.
 func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	g.applied = e.GetIndex()
-	switch e.GetType() {
-	case raftpb.EntryConfChange, raftpb.EntryConfChangeV2:
+	if isChange(e) {
 		return r.applyChange(g, e)
-	default:
 	}
 	if g.number == meta {
 		clear(r.idle[:])
