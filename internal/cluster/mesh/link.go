@@ -22,6 +22,7 @@ type link struct {
 	more   sync.Cond
 	queue  []byte // frames with their lengths
 	closed bool
+	due    bool // it is time for a sign of life
 }
 
 // run uses a connection until it ends.
@@ -160,15 +161,20 @@ func (l *link) close() {
 
 // write writes frames, and from time to time a sign of life.
 func (l *link) write() {
-	alive := time.AfterFunc(beat, func() { l.more.Signal() })
+	alive := time.AfterFunc(beat, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.due = true // a write may take longer than a beat
+		l.more.Signal()
+	})
 	defer alive.Stop()
 	var out []byte
 	for {
 		l.mu.Lock()
-		if len(l.queue) == 0 && !l.closed {
+		for len(l.queue) == 0 && !l.closed && !l.due {
 			l.more.Wait()
 		}
-		out, l.queue = l.queue, out[:0]
+		out, l.queue, l.due = l.queue, out[:0], false
 		closed := l.closed
 		l.mu.Unlock()
 		if closed {
