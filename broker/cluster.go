@@ -319,23 +319,18 @@ func moved(err error) error {
 // stored session there, that of this broker ends, too. key is the store.Key of the client. Evict
 // waits until that is durable.
 func (b *Broker) Evict(key string, stored bool) error {
-	sub := b.registry.find(key)
-	if sub == nil || sub.mailbox.Load() != nil { // no client has the session of a mailbox
+	if !b.endEvicted(b.registry.find(key)) || stored {
 		return nil
 	}
-	c := sub.conn.Load()
-	if c != nil && c.holdsClaim() {
-		return nil // the client has come back meanwhile
-	}
-	if c != nil {
-		c.readRest(b.ctx) // it may have DISCONNECT
-		c.Close(mqtt.SessionTakenOver)
-	}
-	if stored || sub.ref() == 0 || !b.registry.hold(sub) {
+	sub := b.registry.holdKey(key) // an earlier CONNECT may be storing it
+	if sub == nil {
 		return nil
 	}
 	defer b.registry.release(sub)
-	if c = sub.conn.Load(); c != nil {
+	if sub.ref() == 0 || !b.endEvicted(sub) {
+		return nil
+	}
+	if c := sub.conn.Load(); c != nil {
 		b.leave(sub, c)
 	}
 	if sub.dead {
@@ -348,6 +343,23 @@ func (b *Broker) Evict(key string, stored bool) error {
 	bt.commit.then = func(err error) { done <- err }
 	bt.finish(nil)
 	return <-done
+}
+
+// endEvicted closes the connection of a session, which may be nil. It returns false if the session
+// stays: it is that of a mailbox, or its client has come back meanwhile.
+func (b *Broker) endEvicted(sub *subscriber) bool {
+	if sub == nil {
+		return true
+	}
+	c := sub.conn.Load()
+	if sub.mailbox.Load() != nil || c != nil && c.holdsClaim() {
+		return false
+	}
+	if c != nil {
+		c.readRest(b.ctx) // it may have DISCONNECT
+		c.Close(mqtt.SessionTakenOver)
+	}
+	return true
 }
 
 // claim returns the number of the connection's claim to its client id; 0: it has none.

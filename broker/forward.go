@@ -203,9 +203,13 @@ func (b *Broker) Proxied() int {
 	return len(b.relayed.conns)
 }
 
-// remains returns an error if another broker has passed on the client, and the client has left that
-// one. Its CONNECT has come late, and must not take the session from the client's next connection.
+// remains returns an error if a later connection has the client id, or if another broker has passed
+// on the client, and the client has left that one. Its CONNECT has come late, and must not take the
+// session from the client's next connection.
 func (c *conn) remains(ctx context.Context) error {
+	if c.claim() != 0 && !c.holdsClaim() {
+		return errSuperseded
+	}
 	f, ok := c.Net().(*forwardedConn)
 	if !ok {
 		return nil

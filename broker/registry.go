@@ -234,6 +234,11 @@ func (r *registry) hold(sub *subscriber) bool {
 		sh.mu.Unlock()
 		return false
 	}
+	return sh.hold(sub)
+}
+
+// hold is called with mu, and unlocks it.
+func (sh *registryShard) hold(sub *subscriber) bool {
 	if !sub.held {
 		sub.held = true
 		sh.mu.Unlock()
@@ -243,6 +248,20 @@ func (r *registry) hold(sub *subscriber) bool {
 	w.brief = append(w.brief, ch)
 	sh.mu.Unlock()
 	return (<-ch).sub != nil
+}
+
+// holdKey is hold for whichever session has the key after the wait. It returns nil if there is none.
+func (r *registry) holdKey(key string) *subscriber {
+	for sh := r.shard(key); ; {
+		sh.mu.Lock()
+		sub := sh.byKey[key]
+		if sub == nil {
+			sh.mu.Unlock()
+		}
+		if sub == nil || sh.hold(sub) {
+			return sub
+		}
+	}
 }
 
 // release ends what acquire or hold began. The next waiter then holds the session. If the session

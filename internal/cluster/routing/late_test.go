@@ -47,3 +47,50 @@ func TestALateConnectTakesNoSession(t *testing.T) {
 		_ = c.Close()
 	})
 }
+
+// A client gives up on a CONNECT whose session is being stored, and starts clean at another node.
+func TestACleanStartEndsASessionThatIsBeingStored(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, false)
+		defer w.end()
+		time.Sleep(2 * grace)
+		owner := w.ownerOf(store.ShardOf("device"))
+		other := w.nodes[0].process()
+		if other == owner {
+			other = w.nodes[1].process()
+		}
+		connect := func(p *process, clean bool) (*client.Client, error) {
+			nc, err := p.l.Dial()
+			if err != nil {
+				return nil, err
+			}
+			return client.Connect(t.Context(), nc, client.Options{
+				Connect: mqtt.Connect{Version: mqtt.V311, ClientID: "device", CleanStart: clean},
+			})
+		}
+		visit := func(p *process, clean bool) (present bool) {
+			c, err := connect(p, clean)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = c.Close()
+			return c.Connack().SessionPresent
+		}
+		for round := range 30 {
+			visit(other, true)
+			time.Sleep(time.Second)
+			go func() {
+				if c, err := connect(owner, false); err == nil {
+					_ = c.Close()
+				}
+			}()
+			time.Sleep(time.Duration(round+1) * 100 * time.Microsecond)
+			visit(other, true)
+			time.Sleep(time.Second)
+			if visit(owner, false) {
+				t.Fatalf("round %d: the session is still there", round)
+			}
+		}
+	})
+}
