@@ -124,7 +124,7 @@ func (c *conn) connect(
 		}
 	}
 	connack := mqtt.Connack{}
-	ctx, cancel := context.WithDeadline(context.WithValue(c.b.ctx, loginKey{}, c), deadline)
+	ctx, cancel := context.WithDeadline(connContext{c}, deadline)
 	defer cancel()
 	if err = cmp.Or(c.accept(&p, &connack), c.unserved()); err == nil {
 		err = c.logIn(ctx, &in, &p, frame, &connack)

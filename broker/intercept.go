@@ -39,8 +39,10 @@ func (bt *batch) intercept(
 		}
 		from.waiting = nil
 		if mayBlock(i, p.Topic, size) { // earlier messages must not wait for this Interceptor
-			if bt.round == nil {
-				from.waiting = context.WithValue(bt.b.ctx, loginKey{}, c)
+			if bt.round == nil && c != nil {
+				from.waiting = connContext{c}
+			} else if bt.round == nil {
+				from.waiting = bt.b.ctx
 			}
 			bt.settleUp(c)
 			bt.flush()

@@ -127,8 +127,21 @@ func (c *conn) shake(ctx context.Context, h handshaker, g *handshakeShare) error
 	return handshakeRoom.hold(g, 0)
 }
 
-// loginKey is the key under which a context holds its connection for Gone.
-type loginKey struct{}
+// connContext is the broker's context, with a connection for Gone. Making one allocates nothing.
+type connContext struct{ c *conn }
+
+type connKey struct{}
+
+func (x connContext) Deadline() (time.Time, bool) { return x.c.b.ctx.Deadline() }
+func (x connContext) Done() <-chan struct{}       { return x.c.b.ctx.Done() }
+func (x connContext) Err() error                  { return x.c.b.ctx.Err() }
+
+func (x connContext) Value(key any) any {
+	if key == (connKey{}) {
+		return x.c
+	}
+	return x.c.b.ctx.Value(key)
+}
 
 // Gone reports whether a client's connection is closed while an Authenticator checks it, or a
 // [Blocking] Interceptor its message. ctx is the context that they got; for any other context Gone
@@ -139,6 +152,6 @@ type loginKey struct{}
 // and counted. Otherwise an attacker could guess passwords, and hide failed attempts by closing the
 // connection.
 func Gone(ctx context.Context) bool {
-	c, _ := ctx.Value(loginKey{}).(*conn)
+	c, _ := ctx.Value(connKey{}).(*conn)
 	return c != nil && (c.Stopped() || c.HungUp())
 }

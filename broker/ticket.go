@@ -109,14 +109,14 @@ func (r *handshakeReader) takeTicket() error {
 // result depends on, such as the password and its stored hash. If the connection moves to another
 // broker of a cluster, [Proven] there reports the last digest. ctx is as for [Gone].
 func Prove(ctx context.Context, digest [32]byte) {
-	if c, _ := ctx.Value(loginKey{}).(*conn); c != nil && c.b.mode.sharesStore() {
+	if c, _ := ctx.Value(connKey{}).(*conn); c != nil && c.b.mode.sharesStore() {
 		c.extra.proof.Store(new(digest))
 	}
 }
 
 // Proven reports whether [Prove] was called with this digest for the connection.
 func Proven(ctx context.Context, digest [32]byte) bool {
-	c, _ := ctx.Value(loginKey{}).(*conn)
+	c, _ := ctx.Value(connKey{}).(*conn)
 	if c == nil || !c.b.mode.sharesStore() {
 		return false
 	}
