@@ -274,3 +274,19 @@ func TestAThingThatIsDeletedBeforeItsTurnIsCountedAndMayBeReplaced(t *testing.T)
 		l.after(0, "IN_PROGRESS QUEUED:1")
 	})
 }
+
+func TestTheIDOfADeletedJobIsFreeWhenItsExecutionsAreGone(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.create(`"description":"first"`)
+		l.after(2*time.Second, "IN_PROGRESS QUEUED:10")
+		_, err := l.jobs.DeleteJob(l.call, &jobs.Deletion{JobID: jobs.JobID{ID: "j"}, Force: true})
+		l.check(err)
+		again := new(jobs.NewJob)
+		l.check(iot.Decode([]byte(`{"jobId":"j","document":"{}","targets":["thing/t0"]}`), again))
+		_, err = l.jobs.CreateJob(l.call, again)
+		l.has(fmt.Sprint(err), "is being deleted")
+		time.Sleep(10 * time.Second)
+		_, err = l.jobs.CreateJob(l.call, again)
+		l.check(err)
+	})
+}

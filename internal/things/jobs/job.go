@@ -76,6 +76,8 @@ func (j *Jobs) addJobs() {
 	j.create = shard.NewChange(j.s, "create-job", func(tx *shard.Tx, in creation) error {
 		if old := Records.Get(tx); old != nil && old.UID == in.Job.UID {
 			return nil // a retry
+		} else if old != nil && old.Status == Deleting {
+			return iot.Exists.Errorf("the job %s is being deleted: retry later", tx.Key)
 		} else if old != nil {
 			return iot.Exists.Errorf("the job %s exists", tx.Key)
 		}

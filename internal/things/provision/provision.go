@@ -132,7 +132,10 @@ func (p *Provisioning) checkHook(c iot.Call, h *Hook) error {
 
 // CreateProvisioningTemplate checks the template as far as it can without parameters.
 func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (iot.Object, error) {
-	_, err := parseBody(in.Body)
+	b, err := parseBody(in.Body)
+	if err == nil {
+		err = b.checkPolicies()
+	}
 	if cmp.Or(in.Type, fleetProvisioning) != fleetProvisioning {
 		err = iot.InvalidRequest.Errorf("Unio has only the type %s", fleetProvisioning)
 	}

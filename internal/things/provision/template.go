@@ -89,8 +89,7 @@ func (b *body) check() error {
 			}
 		}
 		status, _ := r.Properties["Status"].(string)
-		_, err := parseStatus(status)
-		if err = cmp.Or(err, b.checkPolicy(r.Properties)); err != nil {
+		if _, err := parseStatus(status); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		o := r.OverrideSettings
@@ -106,14 +105,20 @@ func (b *body) check() error {
 	return b.checkFunctions(b.DeviceConfiguration)
 }
 
-// checkPolicy checks the document among some properties, unless it depends on parameters.
-func (b *body) checkPolicy(properties map[string]any) error {
-	e := &evaluator{body: &body{Mappings: b.Mappings}}
-	p := e.policy(map[string]any{"PolicyDocument": e.value(properties["PolicyDocument"])})
-	if e.err != nil || p.Document == "" {
-		return nil //nolint:nilerr // a request will show it
+// checkPolicies checks the documents that do not depend on parameters. A request checks the others.
+func (b *body) checkPolicies() error {
+	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
+		e := &evaluator{body: &body{Mappings: b.Mappings}}
+		document := e.value(b.Resources[name].Properties["PolicyDocument"])
+		p := e.policy(map[string]any{"PolicyDocument": document})
+		if e.err != nil || p.Document == "" {
+			continue
+		}
+		if err := p.Check(); err != nil {
+			return iot.InvalidRequest.Errorf("the template: %s: %v", name, err)
+		}
 	}
-	return p.Check()
+	return nil
 }
 
 var functions = []string{"Ref", "Fn::Join", "Fn::Select", "Fn::Split", "Fn::Sub", "Fn::FindInMap"}

@@ -55,10 +55,13 @@ func TestATemplateIsRefusedForAPolicyThatNeedsNoParameters(t *testing.T) {
 		`{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`:         false,
 		`{"Statement":[{"Effect":"Allow","Action":"*","Resource":{"Ref":"R"}}]}`: false,
 	} {
-		_, err := parseBody(`{"Parameters":{"R":{"Type":"String"}},"Resources":{
+		b, err := parseBody(`{"Parameters":{"R":{"Type":"String"}},"Resources":{
 			"c":{"Type":"AWS::IoT::Certificate"},
 			"p":{"Type":"AWS::IoT::Policy","Properties":{"PolicyDocument":` + document + `}}}}`)
-		if (err != nil) != refused {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := b.checkPolicies(); (err != nil) != refused {
 			t.Errorf("%s: %v", document, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,6 +71,12 @@ func compare(value, bound string) (order int, ok bool) {
 		return strings.Compare(strings.ToLower(value), strings.ToLower(bound)), true
 	}
 	v, err := strconv.ParseFloat(value, 64)
+	if v == b { // integers above 2^53 may still differ
+		x, isInt := new(big.Int).SetString(value, 10)
+		if y, both := new(big.Int).SetString(bound, 10); isInt && both {
+			return x.Cmp(y), true
+		}
+	}
 	return cmp.Compare(v, b), err == nil
 }
 

@@ -14,6 +14,7 @@ var lamp = search.Document{
 	"attributes":   map[string]string{"a.b": "x y", "floor": "3"},
 	"connectivity": map[string]any{"connected": true},
 	"shadow": map[string]any{
+		"desired":  map[string]any{"id": json.Number("9007199254740993")},
 		"reported": map[string]any{"t": json.Number("-2.0"), "tags": []any{"red", "dim"}},
 	},
 }
@@ -30,7 +31,8 @@ func TestQueries(t *testing.T) {
 		"shadow.reported.tags:dim": true, "thingTypeName:*": false,
 		"amp connectivity.connected:false": false, "NOT other": true, "-amp": false,
 		"other AND amp OR amp": true, "other && (amp || amp)": false,
-		"thingGroupNames:(none OR hall)": true,
+		"thingGroupNames:(none OR hall)": true, "shadow.desired.id:9007199254740992": false,
+		"shadow.desired.id>9007199254740992": true, "shadow.desired.id<=9007199254740993": true,
 	} {
 		q, err := search.Parse(query)
 		if err != nil || q.Matches(lamp) != want {

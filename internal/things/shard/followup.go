@@ -97,9 +97,11 @@ func (f FollowUp[I]) Add(tx *Tx, in I) {
 func (s *Service) finish(c iot.Call, key string, tasks []task) (failed error) {
 	var done []string
 	for _, t := range tasks {
-		err := iot.Internal.Errorf("a node lacks the operation %s: upgrade it", t.Name)
+		var err error
 		if run := s.followUps[t.Name]; run != nil {
 			err = run(c, key, t.Input)
+		} else {
+			err = lacks(t.Name)
 		}
 		if failed = cmp.Or(failed, err); err == nil {
 			done = append(done, t.ID)

@@ -110,7 +110,7 @@ func (c *call) run(b *batch) {
 		if err := b.run(r.Tenant, r.Key, func(tx *Tx) error {
 			op := b.ops[r.Op]
 			if op == nil {
-				return iot.Internal.Errorf("a node lacks the operation %s: upgrade it", r.Op)
+				return lacks(r.Op)
 			}
 			out, err := op(tx, r.Input)
 			if c.results[i].Tasks = tx.tasks; err == nil {
@@ -156,4 +156,8 @@ func (s *Service) answer(ctx context.Context, requests []request) ([]result, err
 		}
 	}
 	return results, nil
+}
+
+func lacks(op string) error {
+	return iot.Internal.Errorf("a node lacks the operation %s: upgrade it", op)
 }
