@@ -250,7 +250,7 @@ func (sh *registryShard) hold(sub *subscriber) bool {
 	return (<-ch).sub != nil
 }
 
-// holdKey is hold for whichever session has the key after the wait. It returns nil if there is none.
+// holdKey is hold for whichever session has the key after the wait. It may return nil.
 func (r *registry) holdKey(key string) *subscriber {
 	for sh := r.shard(key); ; {
 		sh.mu.Lock()

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"cmp"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
 )
 
 // startIdle starts three machines that write nothing by themselves, and waits until they are
@@ -63,6 +66,33 @@ func TestANewVoterKeepsItsGroupsThroughAPowerCut(t *testing.T) {
 		alone.boot(t, 2)
 		alone.await(t, replica.Groups, 2)
 		alone.expect(t, 2, "key", []byte("value"))
+	})
+}
+
+func TestAShardIsDurableWhenItIsImported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		from, fs, shard := new(machines), vfs.NewCrashableMem(), store.ShardOf("key")
+		from.start(t, 1)
+		from.put(t, "key", []byte("value"))
+		to := &machines{disk: fs}
+		to.boot(t, 2)
+		exported, err := from.fetch(t.Context(), 1, shard, false)
+		if err := cmp.Or(err, to.stores[1].Import(exported, shard)); err != nil {
+			t.Fatal(err)
+		}
+		s, err := disk.Open("store", disk.Options{
+			FS: fs.CrashClone(vfs.CrashCloneCfg{}), Replicator: to.all[1],
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := s.Get("t", "key"); string(got) != "value" {
+			t.Errorf("got %q after a power cut: %v", got, err)
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
 	})
 }
 
