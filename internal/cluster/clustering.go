@@ -405,7 +405,6 @@ func (p *Part) Start() error {
 	}
 	p.noteStart()
 	p.mesh = mesh.New(p.meshOptions)
-	p.mesh.Start() // after the assignment, because the handler uses p.mesh
 	p.wg.Go(p.loop)
 	p.node.Up(p.node.Node())
 	p.Files.Start(p.replica, p.id.Machine)
@@ -413,6 +412,7 @@ func (p *Part) Start() error {
 	if err != nil {
 		return err
 	}
+	p.mesh.Start() // only now can requests of other nodes be served
 	p.wg.Go(p.announce)
 	p.wg.Go(p.tellFull)
 	p.wg.Go(p.watch)

@@ -76,7 +76,8 @@ func (p *Part) noQuorum() error {
 
 const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
 
-var errRemoved = errors.New("this node was removed from its cluster: stop it")
+// ErrRemoved is the problem of a node that is no member any more.
+var ErrRemoved = errors.New("this node was removed from its cluster: stop it")
 
 // Apart returns why this node cannot serve stored sessions at all, or nil.
 func (p *Part) Apart() error {
@@ -84,7 +85,7 @@ func (p *Part) Apart() error {
 	case !ok:
 		return nil
 	case !has(p.Members(), p.id.Machine):
-		return errRemoved
+		return ErrRemoved
 	case h.apart():
 		return p.noQuorum()
 	}

@@ -309,17 +309,20 @@ func (p *Part) Settle() {
 	p.Files.Settle(ctx)
 }
 
-// follow does what the members say about this machine.
+// follow does what the members say about this machine. One that is removed stays drained.
 func (p *Part) follow(all []replica.Member) {
+	me := replica.Member{Leaving: len(all) > 0}
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
-	leaving := i >= 0 && all[i].Leaving
+	if i >= 0 {
+		me = all[i]
+	}
 	switch {
-	case leaving && p.undrain == nil:
+	case me.Leaving && p.undrain == nil:
 		ctx, cancel := context.WithCancel(p.stop)
 		p.undrain = cancel
-		p.log.Info("cluster: this node is drained")
-		p.wg.Go(func() { p.b.Drain(ctx, all[i].Over) })
-	case !leaving && p.undrain != nil:
+		p.log.Info("cluster: this node is draining, and refuses new clients")
+		p.wg.Go(func() { p.b.Drain(ctx, me.Over) })
+	case !me.Leaving && p.undrain != nil:
 		p.undrain()
 		p.undrain = nil
 		p.b.Resume()

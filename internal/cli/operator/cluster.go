@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cluster"
 )
 
 // cluster returns the command "unio cluster".
@@ -58,8 +60,8 @@ func (t *target) clusterStatus() *cobra.Command {
 and the share of the data on its disk. Problems, and how many more nodes can fail, go to standard
 error.
 
-The exit status is 1 if a node is lost, is not ready or has no data yet, if a link is broken, or if
-shards lack a quorum or replicas.`,
+The exit status is 1 if a node is lost, is not ready or has no data yet, if a link is broken, if
+shards lack a quorum or replicas, or if the node that is asked was removed.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			all, err := nodes(cmd, c)
@@ -76,6 +78,9 @@ shards lack a quorum or replicas.`,
 					t.showHealth(cmd, h)
 					bad = bad || len(h.Problems) > 0
 				}
+			}
+			if err == nil && !slices.ContainsFunc(all, func(n api.Node) bool { return n.Here }) {
+				err = cluster.ErrRemoved
 			}
 			if err == nil && bad {
 				err = exit.Reported(exit.Failure)
@@ -232,22 +237,21 @@ func awaitDrained(cmd *cobra.Command, c *client.Client, id string) error {
 		if err != nil {
 			return err
 		}
-		now := ""
-		for i := range all {
-			if n := &all[i]; n.ID == id {
-				now = fmt.Sprintf("%s: %d clients, %d%% of the data", n.State, n.Clients, n.Copies)
-				switch n.State {
-				case "drained":
-					_, err := fmt.Fprintln(
-						cmd.OutOrStdout(),
-						"drained: it can be stopped and removed",
-					)
-					return err
-				case "lost":
-					return errors.New("the node is no longer responding")
-				}
-			}
+		i := slices.IndexFunc(all, func(n api.Node) bool { return n.ID == id })
+		if i < 0 {
+			return errors.New("the node was removed meanwhile")
 		}
+		n := &all[i]
+		switch {
+		case n.State == "drained":
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "drained: it can be stopped and removed")
+			return err
+		case n.State == "lost":
+			return errors.New("the node is no longer responding")
+		case n.State == "running" && said != "": // the first answer may be of a node that lags
+			return errors.New("the node was resumed meanwhile")
+		}
+		now := fmt.Sprintf("%s: %d clients, %d%% of the data", n.State, n.Clients, n.Copies)
 		if now != said {
 			fmt.Fprintln(cmd.ErrOrStderr(), now)
 			said = now

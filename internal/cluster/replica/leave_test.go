@@ -29,6 +29,8 @@ type machines struct {
 	disk   vfs.FS         // of the only machine; nil: each has a new one
 	// adjust changes the options of a machine; may be nil
 	adjust func(*replica.Options)
+	// opened is called before a Replica starts; may be nil
+	opened func(*replica.Replica)
 	// hold is called when another machine has exported a shard, before it arrives; may be nil
 	hold func(ctx context.Context, shard byte)
 }
@@ -113,6 +115,9 @@ func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
 		Gained:     func(byte, uint64) {}, Lost: func(byte) {},
 	}); err != nil {
 		t.Fatal(err)
+	}
+	if ms.opened != nil {
+		ms.opened(r)
 	}
 	if err := r.Start(s); err != nil {
 		t.Fatal(err)

@@ -225,7 +225,11 @@ func (r *Replica) loaded(g *group) {
 // acknowledged before. This needs a leader, so a machine that loads a group does not ask for it:
 // perhaps there is no leader before it has loaded.
 func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
-	g, err := r.groups[shard%Groups], errIncomplete
+	var g *group
+	if !r.call(func() { g = r.groups[shard%Groups] }) { // it waits for Start
+		return r.stop.Err()
+	}
+	err := errIncomplete
 	if latest {
 		switch gone, err := r.current(g); {
 		case err != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -137,6 +138,21 @@ func TestCopiesThatDifferAreNoticed(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if err != nil || ms.all[0].Differences() == 0 || ms.all[1].Differences() == 0 {
 			t.Errorf("a machine has not noticed it: %v", err)
+		}
+	})
+}
+
+func TestAnExportWaitsForTheStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		exported := make(chan error, 1)
+		ms := &machines{opened: func(r *replica.Replica) {
+			go func() { exported <- r.Export(io.Discard, 0, false) }()
+			synctest.Wait()
+		}}
+		ms.start(t, 1)
+		if err := <-exported; err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -73,9 +73,20 @@ func inBackground(args []string) *Background {
 // WaitFor waits until standard output contains a text.
 func (b *Background) WaitFor(text string) {
 	b.t.Helper()
+	b.await(&b.out, text)
+}
+
+// WaitForStderr is WaitFor for standard error.
+func (b *Background) WaitForStderr(text string) {
+	b.t.Helper()
+	b.await(&b.errs, text)
+}
+
+func (b *Background) await(in fmt.Stringer, text string) {
+	b.t.Helper()
 	testenv.Eventually(b.t, func() error {
-		if out := b.out.String(); !strings.Contains(out, text) {
-			return fmt.Errorf("no %q in %q; stderr %q", text, out, b.errs.String())
+		if !strings.Contains(in.String(), text) {
+			return fmt.Errorf("no %q; stdout %q, stderr %q", text, b.out.String(), b.errs.String())
 		}
 		return nil
 	})
