@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/tenant"
@@ -114,7 +115,7 @@ func (s *Server) ready() error {
 		return errors.New("the broker is shutting down")
 	case !s.running.Load():
 		return s.starts()
-	case s.broker.Draining():
+	case s.broker.Draining() && !errors.Is(s.cluster.Apart(), cluster.ErrRemoved):
 		return errors.New("the broker is drained, so that it can be stopped")
 	}
 	return s.fault()

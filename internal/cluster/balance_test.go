@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -74,12 +75,31 @@ func TestADrainEndsWithAResumeAndOutlastsARemoval(t *testing.T) {
 		t.Fatal(errs)
 	}
 	a.do("DELETE", "/nodes/"+id, nil, nil)
-	testenv.Until(t, "the node knows that it is removed, or misses the other one", func() bool {
-		status, _ := b.unio("cluster", "status")
-		return status == 1
+	b.awaitRemoved()
+}
+
+func TestALostNodeLearnsThatItWasRemoved(t *testing.T) {
+	t.Parallel()
+	a, _, c := trio(t, "")
+	id := a.await(c, hasAll)
+	c.stop()
+	a.do("DELETE", "/nodes/"+id, nil, nil)
+	c.start()
+	c.awaitRemoved()
+}
+
+// awaitRemoved expects that the node says so, and refuses clients.
+func (m *machine) awaitRemoved() {
+	m.t.Helper()
+	testenv.Until(m.t, "the node knows that it is removed", func() bool {
+		status, errs := m.unio("cluster", "status")
+		return status == 1 && strings.Contains(errs, "was removed")
 	})
+	if err := m.admin.Ready(m.t.Context()); !strings.Contains(fmt.Sprint(err), "was removed") {
+		m.t.Errorf("it is ready with %v", err)
+	}
 	clean := mqtt.Connect{Version: mqtt.V5, ClientID: "late", CleanStart: true}
-	if _, ack := servertest.Connect(t, b.Addrs()[0], clean); ack.Reason != mqtt.UseAnotherServer {
-		t.Errorf("a client gets %v", ack.Reason)
+	if _, ack := servertest.Connect(m.t, m.Addrs()[0], clean); ack.Reason != mqtt.UseAnotherServer {
+		m.t.Errorf("a client gets %v", ack.Reason)
 	}
 }

@@ -95,6 +95,8 @@ type Part struct {
 	estranged   sync.Map               // IDs of lost members that are in another cluster
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
+	removed chan struct{}      // closed when another node has said so
+	drainMu sync.Mutex         // guards undrain
 	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
 
 	// frames of the node for itself: it must not wait for itself. What clients may send before they
@@ -126,7 +128,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = defaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
-	p.full = newFullness()
+	p.full, p.removed = newFullness(), make(chan struct{})
 	p.Files.NameOf = p.nameOf
 	p.stop, p.end = context.WithCancel(context.Background())
 	p.sound, p.abort = context.WithCancelCause(p.stop)
@@ -357,6 +359,8 @@ type request struct {
 	Keys bool `json:"keys,omitempty"`
 	// Full has the ids of mailboxes that are full: see Part.ShareFull.
 	Full []string `json:"full,omitempty"`
+	// Removed asks whether the node with this ID, which was a member, is none any more.
+	Removed uint64 `json:"removed,omitempty"`
 	// Invite is the address of a member that misses a node. If a new one is there, it joins.
 	Invite  string    `json:"invite,omitempty"`
 	Recover *recovery `json:"recover,omitempty"`
@@ -416,6 +420,7 @@ func (p *Part) Start() error {
 	p.wg.Go(p.announce)
 	p.wg.Go(p.tellFull)
 	p.wg.Go(p.watch)
+	p.wg.Go(p.watchRemoval)
 	patience := p.Timeouts.Ready
 	if p.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
@@ -440,6 +445,7 @@ func (p *Part) Start() error {
 			case <-p.stop.Done():
 			}
 		})
+	case <-p.removed:
 	case <-p.sound.Done():
 	}
 	if p.stop.Err() != nil {
@@ -465,6 +471,9 @@ func (p *Part) Waits() string {
 	}
 	if p.Members() == nil {
 		return ""
+	}
+	if p.isRemoved(p.Members()) {
+		return ErrRemoved.Error()
 	}
 	if lost := p.unlinked(); len(lost) > 0 {
 		return "waiting for a quorum, with no link to " + strings.Join(lost, ", ")
@@ -642,6 +651,8 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		}
 	case r.Program != nil:
 		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+	case r.Removed != 0:
+		_ = json.NewEncoder(conn).Encode(p.replica.Lacks(r.Removed))
 	case r.Recover != nil:
 		p.serveRecovery(r.Recover, conn)
 	case r.Balance:

@@ -84,7 +84,7 @@ func (p *Part) Apart() error {
 	switch h, ok := p.Health(); {
 	case !ok:
 		return nil
-	case !has(p.Members(), p.id.Machine):
+	case p.isRemoved(p.Members()):
 		return ErrRemoved
 	case h.apart():
 		return p.noQuorum()

@@ -56,6 +56,10 @@ func (p *Part) Machines(ctx context.Context) []Machine {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 	defer cancel()
 	members := p.replica.Members()
+	if p.isRemoved(members) {
+		members = slices.DeleteFunc(members,
+			func(m replica.Member) bool { return m.ID == p.id.Machine })
+	}
 	all := make([]Machine, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
@@ -311,9 +315,11 @@ func (p *Part) Settle() {
 
 // follow does what the members say about this machine. One that is removed stays drained.
 func (p *Part) follow(all []replica.Member) {
-	me := replica.Member{Leaving: len(all) > 0}
+	p.drainMu.Lock()
+	defer p.drainMu.Unlock()
+	me := replica.Member{Leaving: p.isRemoved(all)}
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
-	if i >= 0 {
+	if i >= 0 && !me.Leaving {
 		me = all[i]
 	}
 	switch {

@@ -20,8 +20,8 @@ type fact struct {
 
 // facts returns how the cluster is, by the name of each thing.
 func (p *Part) facts(all []replica.Member) map[string]fact {
-	if err := p.Apart(); !has(all, p.id.Machine) && err != nil {
-		return map[string]fact{"quorum": {"removed", slog.LevelWarn, err.Error()}}
+	if p.isRemoved(all) {
+		return map[string]fact{"quorum": {"removed", slog.LevelWarn, ErrRemoved.Error()}}
 	}
 	h, _ := p.Health()
 	facts := map[string]fact{

@@ -68,7 +68,7 @@ func (s *Store) Export(w io.Writer, n byte) error {
 // arguments.
 func readExport(r *bufio.Reader, n byte, set func(key, value []byte) error) error {
 	in := &exportReader{r: r, sum: crc32.New(castagnoli)}
-	if string(in.take(uint64(len(exportHeader)))) != exportHeader {
+	if string(in.take(uint64(len(exportHeader)))) != exportHeader && in.err == nil {
 		return fmt.Errorf("%w: it does not begin with %q", ErrExport, exportHeader)
 	}
 	key := []byte{n}

@@ -160,6 +160,21 @@ func (r *Replica) Members() (all []Member) {
 	return all
 }
 
+// Lacks reports whether a machine is certainly no member. It asks the leader, because this machine
+// may not know of a new one yet.
+func (r *Replica) Lacks(id uint64) bool {
+	lacks := func() bool {
+		member := true
+		r.call(func() { _, member = r.members[id] })
+		return !member
+	}
+	if !lacks() || !r.led.Load() {
+		return false
+	}
+	_, err := r.current(r.groups[meta])
+	return err == nil && lacks()
+}
+
 // Level returns the level of the format that the cluster uses: see wire.Newest.
 func (r *Replica) Level() (level int) {
 	r.call(func() { level = r.members.level() })

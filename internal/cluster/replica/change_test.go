@@ -119,3 +119,19 @@ func TestAChangeEndsAfterATransferHasFailed(t *testing.T) {
 		}
 	})
 }
+
+func TestAMachineThatIsBehindTakesNoNewMemberForRemoved(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ms := new(machines)
+		ms.startIdle(t)
+		if !ms.all[2].Lacks(4) || ms.all[2].Lacks(2) {
+			t.Error("it does not know the members")
+		}
+		ms.cutOff(3)
+		ms.start(t, 4)
+		if ms.all[2].Lacks(4) {
+			t.Error("it takes the new one for removed")
+		}
+	})
+}

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// Raft tells a removed node nothing more, so one that was down at the time still takes itself for a
+// member. It only notices that it has no quorum. Then it asks the others.
+
+// watchRemoval runs until the node is known to be removed, or the part stops.
+func (p *Part) watchRemoval() {
+	t := time.NewTicker(p.Timeouts.Watch)
+	defer t.Stop()
+	for p.replica.Health().Quorum || !slices.ContainsFunc(p.Members(), p.hasRemovedUs) {
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+	}
+	close(p.removed)
+	p.follow(nil)
+}
+
+func (p *Part) hasRemovedUs(m replica.Member) (removed bool) {
+	if m.ID == p.id.Machine {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Ask)
+	defer cancel()
+	conn, err := p.mesh.Open(ctx, m.ID, request{Removed: p.id.Machine})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return json.NewDecoder(conn).Decode(&removed) == nil && removed // d502664f does not answer
+}
+
+// isRemoved reports whether this node is no member any more. all may be outdated, or empty.
+func (p *Part) isRemoved(all []replica.Member) bool {
+	select {
+	case <-p.removed:
+		return true
+	default:
+		return len(all) > 0 && !has(all, p.id.Machine)
+	}
+}
