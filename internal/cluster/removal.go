@@ -25,6 +25,7 @@ func (p *Part) watchRemoval() {
 	}
 	close(p.removed)
 	p.follow(nil)
+	p.mesh.Unlink() // the members would count this node, and wait for its answers
 }
 
 func (p *Part) hasRemovedUs(m replica.Member) (removed bool) {

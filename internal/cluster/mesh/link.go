@@ -32,6 +32,10 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 	l := &link{conn: conn, via: via}
 	l.more.L = &l.mu
 	m.mu.Lock()
+	if p.ctx.Err() != nil { // it has left during the handshake
+		m.mu.Unlock()
+		return
+	}
 	old := p.links[kind]
 	p.links[kind] = l
 	if kind == forNodes {

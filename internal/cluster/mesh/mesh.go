@@ -188,6 +188,15 @@ func (m *Mesh) SetPeers(all []Peer) {
 	}
 }
 
+// Unlink ends the links to all machines, and dials none again. Open still works.
+func (m *Mesh) Unlink() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.peers {
+		p.leave()
+	}
+}
+
 // leave ends the connections to a machine.
 func (p *peer) leave() {
 	p.quit()

@@ -111,3 +111,38 @@ func inUse() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+func TestAnUnlinkedMachineCanOnlyAsk(t *testing.T) {
+	t.Parallel()
+	a, _ := start(t, 1, "1")
+	b, _ := start(t, 2, "1")
+	a.SetPeers([]Peer{{2, address(b)}})
+	testenv.Until(t, "a link", func() bool { return b.Linked(1) })
+	a.Unlink()
+	testenv.Until(t, "no link", func() bool { return !a.Linked(2) && !b.Linked(1) })
+	open(t, a, 2)
+}
+
+// Such a link would bring subscriptions, and no message could be sent to them.
+func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
+	t.Parallel()
+	a, w := start(t, 1, "1")
+	paused := testenv.Listen(t)
+	a.SetPeers([]Peer{{2, paused.Addr().String()}})
+	var dialled [forBeats]net.Conn
+	for i := range dialled {
+		var err error
+		if dialled[i], err = paused.Accept(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.SetPeers(nil)
+	for _, conn := range dialled {
+		_ = New(Options{Cluster: "home", ID: 2, Node: 2}).welcome(conn) // it may be closed
+		_, _ = io.Copy(io.Discard, conn)
+		_ = conn.Close()
+	}
+	if len(w.up) > 0 {
+		t.Error("it has a link")
+	}
+}
