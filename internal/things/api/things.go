@@ -169,11 +169,14 @@ func (s *Sources) get(c iot.Call, in *NamedThing) (*response[ThingDetails], erro
 	if !iot.ThingName.Valid(in.Name) {
 		return nil, iot.Missing("thing", in.Name)
 	}
+	named, err := s.Shadows.Names(c, in.Name) // first, because it waits for a pending commit
+	if err != nil {
+		return nil, err
+	}
 	t, err := s.Fleet.Get(c, in.Name)
 	if err != nil {
 		return nil, err
 	}
-	named, err := s.Shadows.Names(c, in.Name)
 	d := ThingDetails{
 		Thing: thingOf(t), Registered: t.ID != "", Version: t.Revision, Shadows: []string{},
 		Principals: []ThingPrincipal{}, Policies: []ThingPolicy{},
@@ -181,8 +184,8 @@ func (s *Sources) get(c iot.Call, in *NamedThing) (*response[ThingDetails], erro
 	if t.Shadow != nil {
 		d.Shadows = []string{""}
 	}
-	if d.Shadows = append(d.Shadows, named...); err != nil || !d.Registered && len(d.Shadows) == 0 {
-		return nil, cmp.Or(err, iot.Missing("thing", in.Name))
+	if d.Shadows = append(d.Shadows, named...); !d.Registered && len(d.Shadows) == 0 {
+		return nil, iot.Missing("thing", in.Name)
 	}
 	if d.Jobs, err = s.jobsOf(c, in.Name); err == nil &&
 		admin.CallerOf(c).May(accounts.ReadAccess) {

@@ -154,8 +154,9 @@ func (sh *Shadows) ReadAll(c iot.Call, name string, things ...string) ([][]byte,
 	return all, err
 }
 
-// Names returns the names of a thing's named shadows, in order.
+// Names returns the names of a thing's named shadows, in order, as of its last response or later.
 func (sh *Shadows) Names(c iot.Call, thing string) ([]string, error) {
+	sh.s.AwaitCommit(c, thing)
 	x, err := indexes.Read(sh.s, c, thing)
 	if x == nil {
 		return []string{}, err

@@ -119,6 +119,12 @@ func (s *Service) note(who string, err error) {
 	}
 }
 
+// AwaitCommit waits for the commit that is under way in the shard of a key. A subscriber at QoS 0
+// may have its responses before a Table shows its changes.
+func (s *Service) AwaitCommit(c iot.Call, key string) {
+	_, _ = s.idle.Do(c, key, struct{}{}) // a shard that commits nothing can still be read
+}
+
 // Drained returns an error unless each shard has handled all requests that it had before the call.
 func (s *Service) Drained(ctx context.Context) error {
 	keys := make([]string, store.Shards)
