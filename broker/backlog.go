@@ -139,7 +139,7 @@ func (c *conn) expect(
 // Most subscriptions then need no backlog.
 func (bt *batch) retainsNothing(filter string) bool {
 	cursor, steps := topic.NewCursor(filter), 4
-	found, more := bt.b.retained.Next(&cursor, bt.found[:0:1], &steps)
+	found, more := retainedNames(bt.b).Next(&cursor, bt.found[:0:1], &steps)
 	clear(found)
 	return len(found) == 0 && !more
 }
@@ -256,7 +256,7 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 		return false
 	}
 	if bl.survey == nil {
-		if len(bl.cursors) < surveyCursors || bl.spent <= surveyCost*c.b.retained.Len() {
+		if len(bl.cursors) < surveyCursors || bl.spent <= surveyCost*retainedNames(c.b).Len() {
 			return false
 		}
 		bl.survey, bl.spent = topic.NewSurvey(), 0
@@ -266,7 +266,7 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 			}
 		}
 	}
-	if !c.b.retained.Survey(bl.survey, roomSteps) {
+	if !retainedNames(c.b).Survey(bl.survey, roomSteps) {
 		bl.survey = nil
 	}
 	c.WantRoom()

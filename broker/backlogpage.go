@@ -44,7 +44,7 @@ func (bt *batch) nextRetained(
 			return nil, more, !more
 		}
 	}
-	found, more = bt.b.retained.Next(&cur.Cursor, bt.found[:0], steps)
+	found, more = retainedNames(bt.b).Next(&cur.Cursor, bt.found[:0], steps)
 	return found, more, true
 }
 

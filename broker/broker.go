@@ -32,7 +32,7 @@ type Broker struct {
 	cluster member // empty unless it is the mode
 
 	index    *topic.Index[*subscriber]
-	retained topic.Names[*retainedMessage]
+	retained any           // see retainedNames
 	serial   atomic.Uint64 // the number of the newest retained message
 	// has one element for each conn.Room that searches retained messages
 	searches      chan struct{}
@@ -92,6 +92,7 @@ func New(o Options) (*Broker, error) {
 func Make() *Broker {
 	b := &Broker{
 		index: topic.NewIndex[*subscriber](), mode: alone{},
+		retained:  new(topic.Names[*retainedMessage]),
 		listeners: make(map[net.Listener]*listener), conns: make(map[*conn]struct{}),
 	}
 	b.setOptions(Options{})

@@ -152,7 +152,7 @@ func (b *Broker) bookShard(shard byte, owned bool) {
 	l.mu.Unlock()
 	if l.used.Load() {
 		for _, name := range b.cluster.names.in(shard) {
-			r, _ := b.retained.Get(name)
+			r, _ := retainedNames(b).Get(name)
 			b.book(r)
 		}
 	}
@@ -173,13 +173,13 @@ func (b *Broker) eachRetained(fn func(*retainedMessage)) {
 		fn(r)
 		return true
 	}
-	b.retained.Match("#", each)
+	retainedNames(b).Match("#", each)
 	const chunk = 64
 	for after := ""; ; {
-		first := b.retained.Branches("", after, make([]topic.Branch[*retainedMessage], 0, chunk))
+		first := retainedNames(b).Branches("", after, make([]topic.Branch[*retainedMessage], 0, chunk))
 		for _, branch := range first {
 			if after = branch.Topic + "/"; strings.HasPrefix(branch.Topic, "$") {
-				b.retained.Match(after+"#", each)
+				retainedNames(b).Match(after+"#", each)
 			}
 		}
 		if len(first) < chunk || after >= "%" {

@@ -148,7 +148,7 @@ func TestMessagesKeepTheirOriginInMemory(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	r, ok := b.retained.Get("t")
+	r, ok := retainedNames(b).Get("t")
 	if !ok || r.message.Origin != store.OriginFlow || r.message.Hops != 2 {
 		t.Errorf("got %+v", r)
 	}

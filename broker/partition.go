@@ -81,7 +81,7 @@ func (b *Broker) findRetained(ctx context.Context, r lookup.Request) (lookup.Pag
 func (b *Broker) retainedPage(r *lookup.Request, counts func(name string) bool) (p lookup.Page) {
 	if r.Op == lookup.Branches {
 		chunk := make([]topic.Branch[*retainedMessage], 0, r.Limit)
-		for _, found := range b.retained.Branches(r.Name, r.From, chunk) {
+		for _, found := range retainedNames(b).Branches(r.Name, r.From, chunk) {
 			e := lookup.Entry{Topic: found.Topic, Below: found.Below}
 			if found.Named && counts(e.Topic) {
 				e.Serial, e.Message = found.Value.serial, found.Value.message
@@ -96,7 +96,7 @@ func (b *Broker) retainedPage(r *lookup.Request, counts func(name string) bool) 
 	}
 	found := make([]*retainedMessage, 0, retainedChunk)
 	for p.More = true; p.More && steps > 0; p.Next, p.More = cursor.Position() {
-		found, _ = b.retained.Next(&cursor, found[:0], &steps)
+		found, _ = retainedNames(b).Next(&cursor, found[:0], &steps)
 		for _, there := range found {
 			m := there.message
 			if size >= lookup.PageBytes || len(p.Entries) == lookup.PageEntries {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // retainedMessage is the retained message of a topic. The broker finds it in its tree,
@@ -15,6 +16,12 @@ type retainedMessage struct {
 	serial uint64
 	stale  atomic.Bool // the message was replaced or cleared
 	booked kinds       // of the accounts that count it; the lock of the ledger guards it
+}
+
+// retainedNames returns Broker.retained. If the field had this type, or if this were a method, Go
+// would compile topic.Names again in each package that can reach a Broker (ADR 109).
+func retainedNames(b *Broker) *topic.Names[*retainedMessage] {
+	return b.retained.(*topic.Names[*retainedMessage])
 }
 
 // retain makes m the retained message of its topic. An empty payload clears the retained message
@@ -34,12 +41,12 @@ func (b *Broker) retain(bt *batch, m *message) {
 func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed bool) {
 	var old *retainedMessage
 	if len(m.Payload) == 0 {
-		if old, changed = b.retained.Delete(m.Topic); !changed {
+		if old, changed = retainedNames(b).Delete(m.Topic); !changed {
 			return nil, false
 		}
 	} else {
 		fresh = &retainedMessage{message: m, serial: b.serial.Add(1)}
-		old, _ = b.retained.Set(m.Topic, fresh)
+		old, _ = retainedNames(b).Set(m.Topic, fresh)
 		b.sweep.note(m)
 	}
 	if old != nil {
@@ -77,7 +84,7 @@ func (b *Broker) reconcile(all []retaining) {
 			continue
 		}
 		now := &store.Message{Topic: a.message.Topic}
-		there, ok := b.retained.Get(a.message.Topic)
+		there, ok := retainedNames(b).Get(a.message.Topic)
 		if ok {
 			now = there.message
 		}
@@ -109,7 +116,7 @@ func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
 
 // forgetRetained is like dropRetained, but changes only the tree.
 func (b *Broker) forgetRetained(m *store.Message) bool {
-	old, ok := b.retained.DeleteFunc(m.Topic, func(there *retainedMessage) bool {
+	old, ok := retainedNames(b).DeleteFunc(m.Topic, func(there *retainedMessage) bool {
 		return there.message == m
 	})
 	if !ok {
@@ -126,7 +133,7 @@ func (b *Broker) forgetRetained(m *store.Message) bool {
 // nothing, and returns false, if the topic has one.
 func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 	fresh := &retainedMessage{message: m, serial: b.serial.Add(1)}
-	if !b.retained.Add(m.Topic, fresh) {
+	if !retainedNames(b).Add(m.Topic, fresh) {
 		return false
 	}
 	b.sweep.note(m)

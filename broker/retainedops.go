@@ -83,7 +83,7 @@ func (r Retained) Get(name string) *store.Message {
 		return nil
 	}
 	_, now := r.b.now()
-	if there, ok := r.b.retained.Get(name); ok && !r.b.expired(there.message, now) {
+	if there, ok := retainedNames(r.b).Get(name); ok && !r.b.expired(there.message, now) {
 		return there.message
 	}
 	return nil

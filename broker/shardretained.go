@@ -116,7 +116,7 @@ func (n *namesByShard) note(b *Broker, name string) {
 	if old := (*all)[name]; old > 0 {
 		n.local.add(shard, -1, RetainedSize{1, int64(len(name)), int64(old)})
 	}
-	there, ok := b.retained.Get(name)
+	there, ok := retainedNames(b).Get(name)
 	if !ok {
 		if delete(*all, name); len(*all) == 0 {
 			*all = nil // a map does not shrink
@@ -160,7 +160,7 @@ func (b *Broker) SetRetained(m *store.Message) {
 // RetainedIn returns the retained messages whose topics are in a shard.
 func (b *Broker) RetainedIn(shard byte) (all []*store.Message) {
 	for _, name := range b.cluster.names.in(shard) {
-		if there, ok := b.retained.Get(name); ok {
+		if there, ok := retainedNames(b).Get(name); ok {
 			all = append(all, there.message)
 		}
 	}

@@ -112,7 +112,7 @@ func (e *entry[K]) get(t target, key K) (s Subscription[K], ok bool) {
 		return e.one(), true
 	case t.shared:
 		if i, found := m.group(t.group); found {
-			return m.groups[i].get(key)
+			return membershipOf(m.groups[i]).get(key)
 		}
 		return s, false
 	}
@@ -227,7 +227,7 @@ func (s *set[K]) join(t target, sub Subscription[K]) bool {
 		s.groups = slices.Insert(s.groups, i,
 			&Group[K]{name: t.group, filter: t.rest, shared: t.whole})
 	}
-	return s.groups[i].join(sub)
+	return membershipOf(s.groups[i]).join(sub)
 }
 
 func (s *set[K]) leave(group string, key K) bool {
@@ -235,7 +235,7 @@ func (s *set[K]) leave(group string, key K) bool {
 	if !ok {
 		return false
 	}
-	removed, empty := s.groups[i].leave(key)
+	removed, empty := membershipOf(s.groups[i]).leave(key)
 	if empty {
 		s.groups = slices.Delete(s.groups, i, i+1)
 	}

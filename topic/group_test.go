@@ -12,7 +12,7 @@ import (
 func group(keys ...int) *Group[int] {
 	g := &Group[int]{name: "g", filter: "a"}
 	for _, k := range keys {
-		g.join(Subscription[int]{Key: k})
+		membershipOf(g).join(Subscription[int]{Key: k})
 	}
 	return g
 }
@@ -66,7 +66,7 @@ func TestPickAsksEachMemberOnce(t *testing.T) {
 func TestPickFindsNoMemberInAnEmptyGroup(t *testing.T) {
 	t.Parallel()
 	g := group(1)
-	if removed, empty := g.leave(1); !removed || !empty {
+	if removed, empty := membershipOf(g).leave(1); !removed || !empty {
 		t.Errorf("leave = %v, %v", removed, empty)
 	}
 	if got := picks(g, 1, all); got[0] != -1 {
@@ -78,7 +78,7 @@ func TestNewMemberIsLastInTurn(t *testing.T) {
 	t.Parallel()
 	g := group(1, 2, 3)
 	g.Pick(all)
-	g.join(Subscription[int]{Key: 4})
+	membershipOf(g).join(Subscription[int]{Key: 4})
 	if got := picks(g, 5, all); !slices.Equal(got, []int{2, 3, 1, 4, 2}) {
 		t.Errorf("picked %d", got)
 	}
@@ -88,8 +88,8 @@ func TestLeavingKeepsTheOrder(t *testing.T) {
 	t.Parallel()
 	g := group(1, 2, 3, 4, 5)
 	g.Pick(all)
-	g.leave(2) // the member that is next
-	g.leave(4)
+	membershipOf(g).leave(2) // the member that is next
+	membershipOf(g).leave(4)
 	if got := picks(g, 4, all); !slices.Equal(got, []int{3, 5, 1, 3}) {
 		t.Errorf("picked %d", got)
 	}
@@ -100,9 +100,9 @@ func TestReplacedMemberKeepsItsTurn(t *testing.T) {
 	for _, n := range []int{1, 3, 2 * indexFrom} {
 		g := group()
 		for k := range n {
-			g.join(Subscription[int]{Key: k})
+			membershipOf(g).join(Subscription[int]{Key: k})
 		}
-		if g.join(Subscription[int]{Key: 0, ID: 7}) || g.Len() != n {
+		if membershipOf(g).join(Subscription[int]{Key: 0, ID: 7}) || g.Len() != n {
 			t.Errorf("%d members: a replaced member is new", n)
 		}
 		if s, _ := g.Pick(all); s.Key != 0 || s.ID != 7 {
@@ -120,7 +120,7 @@ func TestGroupMayChangeWhilePickAsks(t *testing.T) {
 	var asked []int
 	s, found := g.Pick(func(s Subscription[int]) bool {
 		asked = append(asked, s.Key)
-		g.leave(s.Key)
+		membershipOf(g).leave(s.Key)
 		return s.Key == 3
 	})
 	if !found || s.Key != 3 || g.Len() != 0 {
@@ -139,13 +139,13 @@ func TestGroupAgreesWithASlice(t *testing.T) {
 		at := slices.Index(queue, k)
 		switch op := r.IntN(10); {
 		case op < 3+step/2000%2*3:
-			if added := g.join(Subscription[int]{Key: k}); added != (at < 0) {
+			if added := membershipOf(g).join(Subscription[int]{Key: k}); added != (at < 0) {
 				t.Fatalf("join(%d) = %v", k, added)
 			} else if added {
 				queue = append(queue, k)
 			}
 		case op < 7:
-			if removed, empty := g.leave(k); removed != (at >= 0) || empty != (g.Len() == 0) {
+			if removed, empty := membershipOf(g).leave(k); removed != (at >= 0) || empty != (g.Len() == 0) {
 				t.Fatalf("leave(%d) = %v, %v", k, removed, empty)
 			} else if removed {
 				queue = slices.Delete(queue, at, at+1)
@@ -169,7 +169,7 @@ func TestPickIsFairConcurrently(t *testing.T) {
 	const members, pickers, each = 10, 8, 1000
 	g := group()
 	for k := range members {
-		g.join(Subscription[int]{Key: k})
+		membershipOf(g).join(Subscription[int]{Key: k})
 	}
 	var counts [members]atomic.Int32
 	var wg sync.WaitGroup

@@ -125,7 +125,7 @@ func TestWhatDidNotMatchBeforeHidesNothing(t *testing.T) {
 		expect(ix, names[1], 1)
 	}
 	expect(ix, "x/1", 0)
-	if !m.miss.covers(ix, []byte("x/2")) {
+	if !m.miss.covers(&coreOf(ix).adds, []byte("x/2")) {
 		t.Errorf("the trie is asked about a similar name: %+v", m.miss)
 	}
 	expect(other, "x/1", 1)
@@ -428,8 +428,8 @@ func TestIndexFreesMemoryAfterUnsubscribes(t *testing.T) {
 	for _, i := range rand.Perm(len(filters)) {
 		ix.Unsubscribe(filters[i], i)
 		if ix.Len() == len(filters)/100 {
-			for j := range ix.exact {
-				tab := &ix.exact[j].filters
+			for j := range coreOf(ix).exact {
+				tab := &coreOf(ix).exact[j].filters
 				if tab.peak >= minShrink && tab.peak > 5*len(tab.m)+minShrink {
 					t.Errorf("a shard of %d filters has memory for %d", len(tab.m), tab.peak)
 				}
@@ -627,7 +627,7 @@ func equal(a, b map[string]Subscription[string]) bool {
 // countNodes returns the number of trie nodes, without the root.
 func countNodes[K comparable](ix *Index[K]) int {
 	n := -1
-	for stack := []*node[K]{&ix.wild.root}; len(stack) > 0; n++ {
+	for stack := []*node[K]{&coreOf(ix).wild.root}; len(stack) > 0; n++ {
 		x := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		if x.plus != nil {
@@ -648,15 +648,17 @@ func countNodes[K comparable](ix *Index[K]) int {
 // checkEmpty checks that an index has freed everything.
 func checkEmpty[K comparable](t *testing.T, ix *Index[K]) {
 	t.Helper()
-	if ix.Len() != 0 || ix.nWild.Load() != 0 {
-		t.Errorf("Len %d, %d with wildcards", ix.Len(), ix.nWild.Load())
+	if ix.Len() != 0 || coreOf(ix).nWild.Load() != 0 {
+		t.Errorf("Len %d, %d with wildcards", ix.Len(), coreOf(ix).nWild.Load())
 	}
-	if n := countNodes(ix); n != 0 || !ix.wild.root.empty() {
+	if n := countNodes(ix); n != 0 || !coreOf(ix).wild.root.empty() {
 		t.Errorf("%d nodes are left", n)
 	}
-	for i := range ix.exact {
-		if ix.exact[i].filters.m != nil {
-			t.Errorf("shard %d has a map for %d filters", i, len(ix.exact[i].filters.m))
+	for i := range coreOf(ix).exact {
+		if coreOf(ix).exact[i].filters.m != nil {
+			t.Errorf("shard %d has a map for %d filters", i, len(coreOf(ix).exact[i].filters.m))
 		}
 	}
 }
+
+func coreOf[K comparable](ix *Index[K]) *shardedIndex[K] { return ix.core.(*shardedIndex[K]) }

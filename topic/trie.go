@@ -31,8 +31,8 @@ type trie[K comparable] struct {
 
 // A frame is a node that match or walk must still visit. For match, pos is the position of the
 // remaining levels in the name. For walk, pos is the length of the text of the parent.
-type frame[K comparable] struct {
-	n   *node[K]
+type frame struct {
+	n   any // a *node[K]; with that type, each user of Matches would compile the trie
 	pos int // in match, len(name)+1 when no level is left
 }
 
@@ -186,7 +186,7 @@ func (t *trie[K]) match(name []byte, m *Matches[K]) (read int) {
 				if child == nil {
 					child = n.plus
 				} else {
-					stack = append(stack, frame[K]{n.plus, pos})
+					stack = append(stack, frame{n.plus, pos})
 				}
 			}
 		}
@@ -196,7 +196,7 @@ func (t *trie[K]) match(name []byte, m *Matches[K]) (read int) {
 			if last < 0 {
 				break
 			}
-			child, pos = stack[last].n, stack[last].pos
+			child, pos = stack[last].n.(*node[K]), stack[last].pos
 			stack[last].n = nil // do not keep the node alive
 			stack = stack[:last]
 		}
@@ -284,10 +284,10 @@ func (n *node[K]) removeChild(child *node[K]) {
 // returns false. The trie may change meanwhile. A node that was removed is empty.
 func (t *trie[K]) walk(fn func(filter string, e *entry[K]), pause func() bool) {
 	var path []byte
-	stack := []frame[K]{{&t.root, 0}}
+	stack := []frame{{&t.root, 0}}
 	for len(stack) > 0 {
 		last := len(stack) - 1
-		n := stack[last].n
+		n := stack[last].n.(*node[K])
 		path = path[:stack[last].pos]
 		stack = stack[:last]
 		if n != &t.root {
@@ -300,14 +300,14 @@ func (t *trie[K]) walk(fn func(filter string, e *entry[K]), pause func() bool) {
 			fn(string(path)+"#", n.hash)
 		}
 		if n.plus != nil {
-			stack = append(stack, frame[K]{n.plus, len(path)})
+			stack = append(stack, frame{n.plus, len(path)})
 		}
 		for k := n.kid; k != nil; k = k.next {
-			stack = append(stack, frame[K]{k, len(path)})
+			stack = append(stack, frame{k, len(path)})
 		}
 		if n.many != nil {
 			for _, k := range n.many.m {
-				stack = append(stack, frame[K]{k, len(path)})
+				stack = append(stack, frame{k, len(path)})
 				if !pause() {
 					return
 				}

@@ -2,11 +2,7 @@ package topic
 
 import "sync"
 
-// Walk calls fn for each subscription, with the filter as the client subscribed to it, until
-// fn returns false. The order is undefined. fn may take long, and may use the index. If a
-// subscription is added or removed during the walk, fn may or may not see it. If it is removed and
-// added again, fn may see it twice.
-func (ix *Index[K]) Walk(fn func(filter string, s Subscription[K]) bool) {
+func (ix *shardedIndex[K]) Walk(fn func(filter string, s Subscription[K]) bool) {
 	type visit struct {
 		filter string
 		sub    Subscription[K]
@@ -27,10 +23,7 @@ func (ix *Index[K]) Walk(fn func(filter string, s Subscription[K]) bool) {
 	}, func(v visit) bool { return fn(v.filter, v.sub) })
 }
 
-// Filters calls fn for each filter that has subscriptions, with their number, until fn returns
-// false. Each group of a shared subscription has a filter of its own, "$share/group/rest".
-// Everything else is as for Walk.
-func (ix *Index[K]) Filters(fn func(filter string, subscriptions int) bool) {
+func (ix *shardedIndex[K]) Filters(fn func(filter string, subscriptions int) bool) {
 	type count struct {
 		filter string
 		n      int
@@ -55,7 +48,7 @@ const walkSteps = 256
 // walk calls collect for each entry, with a lock held. It calls fn with what collect has appended,
 // without a lock, until fn returns false.
 func walk[K comparable, V any](
-	ix *Index[K], collect func(found []V, filter string, e *entry[K]) []V, fn func(V) bool,
+	ix *shardedIndex[K], collect func(found []V, filter string, e *entry[K]) []V, fn func(V) bool,
 ) {
 	var found []V
 	steps, ended := 0, false
@@ -100,7 +93,7 @@ func (sh *shard[K]) walk(fn func(filter string, e *entry[K]), pause func() bool)
 	}
 }
 
-func (ix *Index[K]) walkWild(fn func(filter string, e *entry[K]), pause func() bool) {
+func (ix *shardedIndex[K]) walkWild(fn func(filter string, e *entry[K]), pause func() bool) {
 	ix.wildMu[0].RLock()
 	defer ix.wildMu[0].RUnlock()
 	ix.wild.walk(fn, pause)

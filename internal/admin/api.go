@@ -175,6 +175,21 @@ func Add[I, O any](
 	a *API, scope accounts.Scope, op huma.Operation,
 	handler func(context.Context, *I) (*O, error),
 ) {
+	huma.Register(a.huma, a.guard(scope, op), func(ctx context.Context, in *I) (*O, error) {
+		if scope != public && CallerOf(ctx).lost() { // while the body was on its way
+			return nil, rightsEnded()
+		}
+		out, err := handler(ctx, in)
+		if err != nil && ctx.Err() != nil && scope != public && CallerOf(ctx).lost() {
+			return nil, rightsEnded()
+		}
+		return out, a.explain(ctx, op.OperationID, err)
+	})
+}
+
+// guard returns the operation with the description and the check of its scope. It is apart from Add,
+// which Go compiles again for each operation.
+func (a *API) guard(scope accounts.Scope, op huma.Operation) huma.Operation {
 	open := scope == public || op.Extensions[forTenants] == true
 	op.Extensions = map[string]any{"x-scope": string(scope)}
 	if open {
@@ -202,16 +217,7 @@ func Add[I, O any](
 		}
 		watch(ctx.Context(), func(watched context.Context) { next(huma.WithContext(ctx, watched)) })
 	})
-	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
-		if scope != public && CallerOf(ctx).lost() { // while the body was on its way
-			return nil, rightsEnded()
-		}
-		out, err := handler(ctx, in)
-		if err != nil && ctx.Err() != nil && scope != public && CallerOf(ctx).lost() {
-			return nil, rightsEnded()
-		}
-		return out, a.explain(ctx, op.OperationID, err)
-	})
+	return op
 }
 
 // locked are the scopes whose changes admin_settings_locked refuses.

@@ -27,9 +27,9 @@ type Feed[I, O any] struct {
 func AddFeed[I, O any](
 	m *Machines, name string, tell func(ctx context.Context, in I, say func(O) error) error,
 ) *Feed[I, O] {
-	handle[I, O](m, name, func(w http.ResponseWriter, r *http.Request, in I) error {
+	handle[I, O](m, name, func(w http.ResponseWriter, r *http.Request, in any) error {
 		c, e, begun := http.NewResponseController(w), json.NewEncoder(w), false
-		err := tell(r.Context(), in, func(v O) error {
+		err := tell(r.Context(), *in.(*I), func(v O) error {
 			begun = true
 			return errors.Join(c.SetWriteDeadline(time.Now().Add(sendTime)), e.Encode(v), c.Flush())
 		})

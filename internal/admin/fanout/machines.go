@@ -184,11 +184,17 @@ type asked[I any] struct {
 
 // handle adds the handler of a question from another machine. An error of answer before its first
 // write reaches the one who asks.
-func handle[I, O any](
-	m *Machines, name string, answer func(http.ResponseWriter, *http.Request, I) error,
-) {
+func handle[I, O any](m *Machines, name string, answer handler) {
 	m.types[name+" asks"] = reflect.TypeFor[asked[I]]()
 	m.types[name+" answers"] = reflect.TypeFor[O]()
+	m.route(name, reflect.TypeFor[I](), answer)
+}
+
+// handler answers another machine. in points to the input of the question.
+type handler func(w http.ResponseWriter, r *http.Request, in any) error
+
+// route is the part of handle that needs no type parameters.
+func (m *Machines) route(name string, input reflect.Type, answer handler) {
 	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
@@ -199,12 +205,13 @@ func handle[I, O any](
 			}
 		}()
 		httpserver.Keep(r)
-		var q asked[I]
+		in := reflect.New(input).Interface()
+		q := asked[any]{In: in}
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxText)).Decode(&q); err != nil {
 			admin.NewProblem(http.StatusBadRequest, "bad_request", err.Error()).Write(w)
 			return
 		}
-		err := answer(w, r.WithContext(admin.WithCaller(r.Context(), q.By)), q.In)
+		err := answer(w, r.WithContext(admin.WithCaller(r.Context(), q.By)), in)
 		if err == nil || r.Context().Err() != nil {
 			return
 		}
@@ -224,13 +231,13 @@ var errLost = errors.New("the node is lost")
 
 // send sends a question to another machine, and returns the body of the answer. An error that the
 // other machine has answered is a *admin.Problem.
-func send[I any](
-	ctx context.Context, m *Machines, to *cluster.Peer, name string, in I,
+func send(
+	ctx context.Context, m *Machines, to *cluster.Peer, name string, in any,
 ) (io.ReadCloser, error) {
 	if !to.Linked {
 		return nil, errLost
 	}
-	text, err := json.Marshal(asked[I]{admin.CallerOf(ctx), in})
+	text, err := json.Marshal(asked[any]{admin.CallerOf(ctx), in})
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,193 @@
+package fanout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/cluster"
+)
+
+// untypedQuestion is a Question without type parameters. Each input is a pointer to the Question's
+// I, and each output a pointer to its O.
+type untypedQuestion struct {
+	m         *Machines
+	name      string
+	answer    func(ctx context.Context, in any) (out any, err error)
+	newOutput func() any
+}
+
+// serve answers another machine.
+func (q *untypedQuestion) serve(w http.ResponseWriter, r *http.Request, in any) error {
+	out, err := q.answer(r.Context(), in)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(out)
+}
+
+// askAll is Question.Ask.
+func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Answers[any], error) {
+	all := q.m.Peers()
+	if node != "" {
+		i := slices.IndexFunc(all, func(p cluster.Peer) bool {
+			return p.Name == node || strconv.FormatUint(p.ID, 10) == node
+		})
+		if i < 0 {
+			return nil, admin.NotFound("unknown_node", fmt.Sprintf(
+				"the broker has no node %q: /api/v1/nodes has the names", node)).
+				WithField("query.node")
+		}
+		all = all[i : i+1]
+	}
+	if len(all) == 0 {
+		out, err := q.answer(ctx, in)
+		return &Answers[any]{All: []Answer[any]{{Value: out}}}, err
+	}
+	return q.ask(ctx, all, func(string) any { return in })
+}
+
+// askEach is Question.Each.
+func (q *untypedQuestion) askEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
+	some := slices.DeleteFunc(q.m.Peers(), func(p cluster.Peer) bool {
+		_, wanted := in[p.Name]
+		return !wanted
+	})
+	return q.ask(ctx, some, func(name string) any { return in[name] })
+}
+
+func (q *untypedQuestion) ask(
+	ctx context.Context, all []cluster.Peer, in func(name string) any,
+) (*Answers[any], error) {
+	answers, errs := make([]Answer[any], len(all)), make([]error, len(all))
+	var asked sync.WaitGroup
+	defer asked.Wait()
+	late, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	here := -1
+	for i := range all {
+		answers[i].Node = all[i].Name
+		if all[i].Here {
+			here = i
+			continue
+		}
+		asked.Go(func() { answers[i].Value, errs[i] = q.at(late, &all[i], in(all[i].Name)) })
+	}
+	if here >= 0 { // in this goroutine, because the caller can contain a panic
+		answers[here].Value, errs[here] = q.answer(ctx, in(all[here].Name))
+		if errs[here] != nil {
+			return nil, errs[here]
+		}
+	}
+	asked.Wait()
+	out := &Answers[any]{}
+	for i, err := range errs {
+		if _, answered := errors.AsType[*admin.Problem](err); answered && len(all) == 1 {
+			return nil, err
+		}
+		if err != nil {
+			out.Missing = append(out.Missing, nameFor(ctx, all[i].Name))
+			continue
+		}
+		out.All = append(out.All, answers[i])
+	}
+	return out, ctx.Err()
+}
+
+// at asks another machine.
+func (q *untypedQuestion) at(ctx context.Context, p *cluster.Peer, in any) (out any, err error) {
+	body, err := send(ctx, q.m, p, q.name, in)
+	if err != nil {
+		return out, err
+	}
+	defer body.Close()
+	out = q.newOutput()
+	if err := json.NewDecoder(io.LimitReader(body, maxText)).Decode(out); err != nil {
+		return out, err
+	}
+	_, err = io.Copy(io.Discard, body) // otherwise the connection could not be used again
+	return out, err
+}
+
+// find is Question.Find.
+func (q *untypedQuestion) find(
+	ctx context.Context, in any, unknown string,
+) (out any, node string, err error) {
+	all := q.m.Peers()
+	out, err = q.answer(ctx, in)
+	if len(all) == 0 || !hasCode(err, unknown) {
+		if i := slices.IndexFunc(all, isHere); i >= 0 {
+			node = all[i].Name
+		}
+		return out, node, err
+	}
+	return q.search(ctx, slices.DeleteFunc(all, isHere), in, unknown, err)
+}
+
+// search asks other machines, and returns as soon as one says something else than unknown. notHere
+// is what this machine has said.
+func (q *untypedQuestion) search(
+	ctx context.Context, all []cluster.Peer, in any, unknown string, notHere error,
+) (out any, node string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	type answer struct {
+		from string
+		out  any
+		err  error
+	}
+	answers := make(chan answer, len(all))
+	var asked sync.WaitGroup
+	defer asked.Wait()
+	defer cancel()
+	for i := range all {
+		asked.Go(func() {
+			out, err := q.at(ctx, &all[i], in)
+			answers <- answer{all[i].Name, out, err}
+		})
+	}
+	var missing []string
+	for range all {
+		a := <-answers
+		switch _, refused := errors.AsType[*admin.Problem](a.err); {
+		case a.err == nil || refused && !hasCode(a.err, unknown):
+			return a.out, a.from, a.err
+		case !refused:
+			missing = append(missing, nameFor(ctx, a.from))
+		}
+	}
+	slices.Sort(missing)
+	return out, "", doubt(notHere, missing)
+}
+
+// nameFor returns the name of a missing machine. The operators of tenants learn no names.
+func nameFor(ctx context.Context, name string) string {
+	if admin.TenantOf(ctx) != "" {
+		return "(hidden)"
+	}
+	return name
+}
+
+func isHere(p cluster.Peer) bool { return p.Here }
+
+func hasCode(err error, code string) bool {
+	p, ok := errors.AsType[*admin.Problem](err)
+	return ok && p.Code == code
+}
+
+// doubt returns the error for something that no machine has, or perhaps one that does not answer.
+func doubt(unknown error, missing []string) error {
+	if len(missing) == 0 {
+		return unknown
+	}
+	return admin.NewProblem(http.StatusServiceUnavailable, "node_missing", fmt.Sprintf(
+		"%v. But node %s is not responding, and may have it", unknown,
+		strings.Join(missing, " and ")))
+}
