@@ -21,26 +21,23 @@ import (
 // They lose their connections at random moments, in each stage of QoS 2. They come back by takeover
 // or after a pause. Each message must arrive once, and the messages of each publisher in order.
 func TestExactlyOnceThroughBrokenConnections(t *testing.T) {
-	for name, delay := range map[string]func() time.Duration{
-		"store at once": nil,
-		"slow store": func() time.Duration {
-			return time.Duration(rand.IntN(4)) * time.Millisecond
-		},
-	} {
+	for name, slow := range map[string]bool{"store at once": false, "slow store": true} {
 		t.Run(name, func(t *testing.T) {
+			seeds := testenv.Random(t)
 			for range testenv.Size(2, 5) {
-				seed := rand.Uint64()
-				t.Logf("seed %d", seed)
-				synctest.Test(t, func(t *testing.T) { exactlyOnce(t, seed, delay) })
+				synctest.Test(t, func(t *testing.T) { exactlyOnce(t, seeds.Uint64(), slow) })
 			}
 		})
 	}
 }
 
-func exactlyOnce(t *testing.T, seed uint64, delay func() time.Duration) {
+func exactlyOnce(t *testing.T, seed uint64, slow bool) {
 	var s store.Store = memory.New()
-	if delay != nil {
-		s = storetest.NewSlow(s, delay)
+	if slow {
+		delays := rand.New(rand.NewPCG(seed, 0))
+		s = storetest.NewSlow(s, func() time.Duration {
+			return time.Duration(delays.IntN(4)) * time.Millisecond
+		})
 	}
 	_, l := serve(t,
 		broker.Options{Store: s, Limits: broker.Limits{MaxQueuedMessages: broker.None}})

@@ -349,8 +349,7 @@ func checkModel(t *testing.T, ix *Index[string], m model) {
 // writer changes, and all others at the end.
 func TestIndexFindsUnchangedSubscriptionsDuringChanges(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seed(t)
 	ix := NewIndex[string]()
 	stay := []string{"stay/a", "stay/+", "stay/#", "#", "+/a", "$share/g/stay/a", "$share/g/+/+"}
 	for _, filter := range stay {
@@ -425,7 +424,7 @@ func TestIndexFreesMemoryAfterUnsubscribes(t *testing.T) {
 	if n := countNodes(ix); n < 30_000 {
 		t.Errorf("%d nodes for 20000 wildcard filters", n)
 	}
-	for _, i := range rand.Perm(len(filters)) {
+	for _, i := range testenv.Random(t).Perm(len(filters)) {
 		ix.Unsubscribe(filters[i], i)
 		if ix.Len() == len(filters)/100 {
 			for j := range coreOf(ix).exact {
@@ -441,12 +440,13 @@ func TestIndexFreesMemoryAfterUnsubscribes(t *testing.T) {
 
 func TestOneFilterHoldsManySubscribers(t *testing.T) {
 	t.Parallel()
+	r := testenv.Random(t)
 	for _, filter := range []string{"a", "+", "$share/g/a"} {
 		ix := NewIndex[int]()
 		for i := range 20_000 {
 			ix.Subscribe(filter, Subscription[int]{Key: i, ID: uint32(i)})
 		}
-		for _, i := range rand.Perm(20_000) {
+		for _, i := range r.Perm(20_000) {
 			if i >= 10 && !ix.Unsubscribe(filter, i) {
 				t.Fatalf("%q: %d is not subscribed", filter, i)
 			}
@@ -473,7 +473,7 @@ func TestOneFilterHoldsManyGroups(t *testing.T) {
 	if ix.Match([]byte("a"), &m); len(m.Groups) != 5000 {
 		t.Errorf("%d groups, want 5000", len(m.Groups))
 	}
-	for _, i := range rand.Perm(5000) {
+	for _, i := range testenv.Random(t).Perm(5000) {
 		ix.Unsubscribe(fmt.Sprintf("$share/%d/a", i), 1)
 	}
 	checkEmpty(t, ix)

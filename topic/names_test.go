@@ -58,7 +58,7 @@ func TestNamesParentsComeBeforeChildren(t *testing.T) {
 	t.Parallel()
 	want := []string{"a", "a/", "a/b", "a/b/c", "a!", "a-b", "a-b/c", "a0", "b/c"}
 	var names Names[string]
-	for _, i := range rand.Perm(len(want)) {
+	for _, i := range testenv.Random(t).Perm(len(want)) {
 		names.Set(want[i], want[i])
 	}
 	if got := collectNames(&names, "#"); !slices.Equal(got, want) {
@@ -68,7 +68,7 @@ func TestNamesParentsComeBeforeChildren(t *testing.T) {
 
 func TestNamesMatchStopsWhenTheCallbackReturnsFalse(t *testing.T) {
 	t.Parallel()
-	names := numbered(1000)
+	names := numbered(testenv.Random(t), 1000)
 	for _, filter := range []string{"#", "n/+", "n/1"} {
 		calls := 0
 		names.Match(filter, func(string) bool { calls++; return false })
@@ -80,7 +80,7 @@ func TestNamesMatchStopsWhenTheCallbackReturnsFalse(t *testing.T) {
 
 func TestNamesMayChangeDuringMatch(t *testing.T) {
 	t.Parallel()
-	names := numbered(2000)
+	names := numbered(testenv.Random(t), 2000)
 	seen := 0
 	names.Match("n/+", func(v string) bool {
 		seen++
@@ -182,9 +182,10 @@ func checkBlocks[V any](t *testing.T, names *Names[V]) {
 
 func TestNamesFreesMemoryAfterDeletes(t *testing.T) {
 	t.Parallel()
-	names := numbered(20_000)
+	r := testenv.Random(t)
+	names := numbered(r, 20_000)
 	full := len(names.blocks)
-	for _, i := range rand.Perm(20_000) {
+	for _, i := range r.Perm(20_000) {
 		names.Delete(fmt.Sprint("n/", i))
 		if names.n == 1000 && (len(names.blocks) > full/4 || cap(names.blocks) > full) {
 			t.Errorf("1000 of 20000 names take %d of %d blocks", len(names.blocks), full)
@@ -216,7 +217,7 @@ func TestNamesFindsNamesWithManyLevels(t *testing.T) {
 
 func TestNamesFindsUnchangedNamesDuringChanges(t *testing.T) {
 	t.Parallel()
-	names := numbered(1000) // these stay
+	names := numbered(testenv.Random(t), 1000) // these stay
 	var wg sync.WaitGroup
 	for w := range 4 {
 		r := rand.New(rand.NewPCG(uint64(w), 0))
@@ -253,9 +254,9 @@ func TestCompareOrdersLevels(t *testing.T) {
 
 func sign(n int) int { return min(max(n, -1), 1) }
 
-func numbered(n int) *Names[string] {
+func numbered(r *rand.Rand, n int) *Names[string] {
 	names := &Names[string]{}
-	for _, i := range rand.Perm(n) {
+	for _, i := range r.Perm(n) {
 		name := fmt.Sprint("n/", i)
 		names.Set(name, name)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -77,8 +77,9 @@ func (p *pair) run(b testing.TB) time.Duration {
 func BenchmarkPublish(b *testing.B) {
 	pairs := []*pair{newPair(b, 0, 0), newPair(b, 1, 0), newPair(b, 11, 0), newPair(b, 0, 1000)}
 	times := make([][]time.Duration, len(pairs))
+	random := testenv.Random(b)
 	for b.Loop() {
-		for _, i := range rand.Perm(len(pairs)) {
+		for _, i := range random.Perm(len(pairs)) {
 			times[i] = append(times[i], pairs[i].run(b))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // A ShardedMachine has a store with a log for each shard. Its commands have an order only within a
@@ -29,13 +31,7 @@ type crash struct {
 // until a crash has come between two shards of a transaction.
 func testCrashes(t *testing.T, m Machine) {
 	const programs, mostPrograms = 12, 200
-	seed := rand.Uint64()
-	defer func() {
-		if t.Failed() {
-			t.Logf("seed %d", seed)
-		}
-	}()
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	model := newModel()
 	_, sharded := m.(ShardedMachine)
 	for i, torn := 0, !sharded; i < programs || !torn; i++ {

@@ -2,10 +2,15 @@
 
 const rooms = ['kitchen', 'living-room', 'bath', 'garage', 'garden', 'office']
 
+// noise returns the next number of a fixed sequence that is spread evenly between 0 and 1, so the
+// devices report the same values in every run.
+let draws = 0
+const noise = () => (++draws * 0.618034) % 1
+
 const values = {
-  temp: (i) => ({ temperature: Number((19 + i / 2 + Math.random()).toFixed(1)), humidity: 40 + Math.round(9 * Math.random()) }),
-  light: () => ({ on: Math.random() > 0.5, brightness: Math.round(254 * Math.random()) }),
-  plug: () => ({ power: Number((100 * Math.random()).toFixed(1)) }),
+  temp: (i) => ({ temperature: Number((19 + i / 2 + noise()).toFixed(1)), humidity: 40 + Math.round(9 * noise()) }),
+  light: () => ({ on: noise() > 0.5, brightness: Math.round(254 * noise()) }),
+  plug: () => ({ power: Number((100 * noise()).toFixed(1)) }),
   meter: () => ({ kWh: Number((1000 + (Date.now() % 1e8) / 1e5).toFixed(3)) }),
 }
 

@@ -2,10 +2,10 @@ package session
 
 import (
 	"errors"
-	"math/rand/v2"
 	"reflect"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -123,9 +123,7 @@ func TestPacketIDIsNotUsedTwiceWhileTheOldestIsInFlight(t *testing.T) {
 
 // TestAcknowledgementsMayComeInAnyOrder compares with a map.
 func TestAcknowledgementsMayComeInAnyOrder(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	const window = 50
 	s := New(Config{Window: window})
 	inFlight := map[uint16]bool{}

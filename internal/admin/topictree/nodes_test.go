@@ -2,20 +2,18 @@ package topictree
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // TestNodesAddUp adds and forgets topics at random, and counts everything again.
 func TestNodesAddUp(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testenv.Random(t)
 	now := time.Now()
 	all := newNodes(now)
 	for range 20_000 {

@@ -60,6 +60,7 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 		o: o, r: r, random: rand.New(rand.NewPCG(o.seed, 9)), all: make([]*member, o.nodes+1),
 		drops: make(map[*testenv.Process]int),
 	}
+	f.net.seed(o.seed)
 	f.net.place = f.placeOf
 	f.net.failed = func(err error) { r.fault("the network: %v", err) }
 	if o.wired {

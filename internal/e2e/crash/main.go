@@ -62,9 +62,15 @@ type options struct {
 
 func main() {
 	o := options{logs: true}
+	seed, err := testenv.NewSeed()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "crash:", err)
+		os.Exit(2)
+	}
 	flag.IntVar(&o.rounds, "rounds", 20, "how often the broker is killed; with -cluster 0: "+
 		"as often as there are kinds of trouble")
-	flag.Uint64Var(&o.seed, "seed", rand.Uint64(), "of all that is random")
+	flag.Uint64Var(&o.seed, "seed", seed,
+		"of all that is random; the default is $"+testenv.SeedVariable+", or a new one")
 	seeds := flag.Int("seeds", 1, "how many runs, with one seed after the other")
 	flag.BoolVar(&o.power, "power", false, "cut the power instead of killing the process")
 	flag.BoolVar(&o.relay, "relay", false,

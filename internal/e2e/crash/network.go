@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"io"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -25,6 +26,16 @@ type network struct {
 	mu     sync.Mutex
 	dark   [places]bool // without power
 	healed time.Time    // when a cut was mended last
+}
+
+// seed gives each way its own sequence of breaks, which depends only on the seed of the run.
+func (n *network) seed(seed uint64) {
+	seeds := rand.NewPCG(seed, 5000)
+	for from := range n.ways {
+		for to := range n.ways[from] {
+			n.ways[from][to].Seed(seeds.Uint64())
+		}
+	}
 }
 
 // gate opens the gate to the machine at a place, and returns its address.

@@ -3,9 +3,9 @@
 package interop
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -17,7 +17,7 @@ import (
 
 // runID is part of all names, so that two runs of the tests can use the same broker.
 var (
-	runID  = fmt.Sprintf("%06x", rand.Uint32N(1<<24))
+	runID  = strings.ToLower(rand.Text()[:6])
 	serial atomic.Uint32
 )
 

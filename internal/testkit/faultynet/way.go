@@ -23,6 +23,21 @@ type Way struct {
 	mu      sync.Mutex
 	weather Weather
 	free    chan struct{} // closed when Held ends; nil: nobody waits for that
+	random  rand.PCG      // chooses the pieces that end their connections
+}
+
+// Seed sets the seed that decides which pieces end their connections. A new Way has the seed 0.
+func (w *Way) Seed(seed uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.random.Seed(seed, 0)
+}
+
+// breaks reports whether the next piece ends its connection.
+func (w *Way) breaks() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.weather.Breaks > 0 && rand.New(&w.random).IntN(w.weather.Breaks) == 0
 }
 
 // Set changes the weather.
@@ -103,7 +118,7 @@ func (w *Way) take(pieces chan<- piece, from net.Conn) {
 	for {
 		n, err := from.Read(buffer)
 		now := w.Weather()
-		if err == nil && now.Breaks > 0 && rand.IntN(now.Breaks) == 0 {
+		if err == nil && w.breaks() {
 			err = errBroken
 		}
 		pieces <- piece{slices.Clone(buffer[:n]), time.Now().Add(now.Delay), err}

@@ -73,3 +73,29 @@ func TestALossyWayEndsConnections(t *testing.T) {
 		t.Error("the sender is not told")
 	}
 }
+
+func TestTheSameSeedBreaksTheSamePieces(t *testing.T) {
+	t.Parallel()
+	// piecesUntilBreak returns how many pieces each of 10 connections carries.
+	piecesUntilBreak := func(seed uint64) (counts [10]int) {
+		var w faultynet.Way
+		w.Seed(seed)
+		w.Set(faultynet.Weather{Breaks: 5})
+		for i := range counts {
+			from, to, ended := connect(t, &w)
+			for {
+				_, _ = io.WriteString(from, "x") // the read reports the break
+				if _, err := to.Read(make([]byte, 1)); err != nil {
+					break
+				}
+				counts[i]++
+			}
+			<-ended
+		}
+		return counts
+	}
+	first, again, other := piecesUntilBreak(1), piecesUntilBreak(1), piecesUntilBreak(2)
+	if first != again || first == other {
+		t.Errorf("the seed 1 gives %v and %v, the seed 2 gives %v", first, again, other)
+	}
+}

@@ -1,5 +1,5 @@
 // Package testenv provides what tests need from the machine that they run on: processes, free
-// ports, TCP connections, and a way to wait.
+// ports, TCP connections, seeds, and a way to wait.
 //
 // The functions that find programs and files of other projects exist only with the build tag e2e,
 // so go test ./... needs Go alone. If such a program or file is missing, the test fails.
@@ -172,12 +172,4 @@ func ShortDir(t testing.TB) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
-}
-
-// Random returns a generator with a new seed, and logs the seed.
-func Random(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func newFake(pieces ...string) (*Conn, *fakeSocket, *fakeConn) {
@@ -118,7 +120,7 @@ func TestEndOfTheConnectionIsEOF(t *testing.T) {
 // sent. The output must be one complete frame for each packet, in order.
 func TestWritesOfAnySizeThroughASocketOfAnyRoom(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testenv.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for round := range 100 {
 		sock := &fakeSocket{}

@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // clientFrame encodes a frame of a client. It is as simple as possible.
@@ -252,7 +254,7 @@ func TestPongsAreBoundedAndTheNewestSurvives(t *testing.T) {
 // The test splits random bytes into random messages, fragments and pieces.
 func TestDecoderGivesBackWhatWasEncoded(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testenv.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 60 {
 		var stream string

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
@@ -107,11 +106,12 @@ func TestMessagesOfAnotherLibraryAreEchoed(t *testing.T) {
 		e := dial(t)
 		var want []byte
 		done := make(chan error, 1)
+		random := testenv.Random(t)
 		parts := make([][]byte, 0, 45)
 		for i := range cap(parts) {
 			part := make([]byte, i*i*i)
 			for j := range part {
-				part[j] = byte(rand.Uint32())
+				part[j] = byte(random.Uint32())
 			}
 			part = packet(part)
 			parts = append(parts, part)
