@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -74,17 +73,21 @@ func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
 			payload := strings.Repeat("x", 1000-prefixSize-1)
 			testenv.Until(t, "a message is accepted",
 				func() bool { return !pub.Publish("q", payload, 1).Failed() })
-			var stored int64 // each session that lacks the message has counted a drop
-			for _, m := range []*machine{a, b, c} {
-				stored -= 1000 * m.Broker().Stats().Dropped[broker.DropQueueFull]
-			}
-			awaitStored(t, "acme", stored+10_000, a, b, c)
+			const stored = 2000 + 8*1000 // a message that is acknowledged is in all its queues
+			awaitStored(t, "acme", stored, a, b, c)
 			c.stop()
-			awaitStored(t, "acme", stored+10_000, a, b)
+			awaitStored(t, "acme", stored, a, b)
 			refuses(a)
 			pub = b.member("acme", mqtt.Connect{ClientID: "late"})
+			later := strings.ToUpper(payload)
 			testenv.Until(t, "a message is refused",
-				func() bool { return pub.Publish("q", payload, 1) == mqtt.QuotaExceeded })
+				func() bool { return pub.Publish("q", later, 1) == mqtt.QuotaExceeded })
+			for i := range 8 {
+				sub := a.member("acme", mqtt.Connect{ClientID: fmt.Sprint("stored", i)})
+				if got := string(sub.Message().Payload); got != payload {
+					t.Errorf("session %d begins with another message: %.10s", i, got)
+				}
+			}
 		})
 	}
 }
