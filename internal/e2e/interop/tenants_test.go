@@ -304,21 +304,23 @@ func TestMQTTJSWithTokensOfTwoTenantsAtThreeNodes(t *testing.T) {
 	p.wait()
 }
 
-// The nodes need some seconds to learn each other's demand.
+// The nodes need some seconds to learn each other's demand. Then each has a share, and together they
+// stay below the rate, which a slow machine only makes truer. The test of the same name in package
+// limit shows in virtual time that they also reach the rate.
 func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 	t.Parallel()
 	h := startHost(t, 3, "tenant_from user:@")
 	h.do("PATCH", "/tenants/a", map[string]string{"limits": "limit per=tenant messages=60/s"}, nil)
-	var sent atomic.Int64
+	var sent [3]atomic.Int64 // by node
 	var publishers sync.WaitGroup
 	defer publishers.Wait()
-	for _, a := range newCast(t, h.addresses, "ann@a", "a")[:3] {
+	for i, a := range newCast(t, h.addresses, "ann@a", "a")[:3] {
 		a.login.Properties = mqtt.Properties{} // a stored session would move to its owner
 		a.connect(true)
 		conn := a.conn
 		defer a.leave()
 		publishers.Go(func() {
-			for p := (mqtt.Publish{Topic: []byte("$none/t"), QoS: 1}); ; sent.Add(1) {
+			for p := (mqtt.Publish{Topic: []byte("$none/t"), QoS: 1}); ; sent[i].Add(1) {
 				if _, err := conn.TryPublish(p); err != nil {
 					return
 				}
@@ -326,11 +328,15 @@ func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 		})
 	}
 	testenv.Eventually(t, func() error {
-		before, began := sent.Load(), time.Now()
-		testenv.Until(t, "200 are sent", func() bool { return sent.Load() >= before+200 })
-		rate := float64(sent.Load()-before) / time.Since(began).Seconds()
-		if t.Logf("%.0f/s", rate); rate < 48 || rate > 72 {
-			return fmt.Errorf("%.0f messages a second, want 60", rate)
+		began := time.Now()
+		for i := range sent {
+			sent[i].Store(0)
+		}
+		testenv.Until(t, "each node has accepted 70 messages",
+			func() bool { return min(sent[0].Load(), sent[1].Load(), sent[2].Load()) >= 70 })
+		total := sent[0].Load() + sent[1].Load() + sent[2].Load()
+		if rate := float64(total) / time.Since(began).Seconds(); rate > 72 {
+			return fmt.Errorf("%.0f messages a second, want at most 60 and a fifth more", rate)
 		}
 		return nil
 	})
