@@ -6,7 +6,7 @@ project_name: unio
 dist: bin/release
 
 snapshot: # a commit without a tag
-  version_template: '{{ envOrDefault "VERSION" (print (incpatch .Version) "-dev." .Env.SOURCE_DATE_EPOCH) }}'
+  version_template: '{{ envOrDefault "VERSION" (print (mustReadFile "cmd/unio/coming_version.txt") "-dev." .Env.SOURCE_DATE_EPOCH) }}'
 
 before:
   hooks:

@@ -1,5 +1,6 @@
 # A container image with nothing but the broker and its tools. docs/install.md says how to use it.
-#   docker build --build-arg VERSION=0.1.0 --tag unio .
+#   docker build --tag unio .
+# The binary has the version of the checkout. --build-arg VERSION=1.2.3 gives it another one.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
