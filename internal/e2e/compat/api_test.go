@@ -58,12 +58,12 @@ func describeAPI(t *testing.T, v, _ *version, known facts) facts {
 // publicPackages returns the packages that other modules can import.
 func publicPackages(t *testing.T, v *version) (all []*types.Package) {
 	t.Helper()
-	paths := slices.DeleteFunc(entries(run(t, command(v.tree, "go", "list", "-f",
+	paths := slices.DeleteFunc(entries(run(t, v.goCommand("list", "-f",
 		`{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./..."))),
 		func(path string) bool { return strings.Contains(path+"/", "/internal/") })
 	compiled := map[string]string{}
-	for _, p := range decode[struct{ ImportPath, Export string }](t, run(t, command(v.tree, "go",
-		append([]string{"list", "-export", "-json=ImportPath,Export"}, paths...)...))) {
+	for _, p := range decode[struct{ ImportPath, Export string }](t, run(t, v.goCommand("list",
+		append([]string{"-export", "-json=ImportPath,Export"}, paths...)...))) {
 		compiled[p.ImportPath] = p.Export
 	}
 	open := func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) }

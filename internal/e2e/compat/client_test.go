@@ -91,6 +91,15 @@ func expectRefusal(t *testing.T, addr net.Addr, p mqtt.Connect) {
 	}
 }
 
+// expectDenied checks that a client may connect, but not publish to a topic.
+func expectDenied(t *testing.T, addr net.Addr, p mqtt.Connect, topic string) {
+	t.Helper()
+	reason := connect(t, addr, p).PublishPacket(message(topic, "denied", 1))
+	if reason != mqtt.NotAuthorized {
+		t.Errorf("a message of user %q on %s: %v", p.Username, topic, reason)
+	}
+}
+
 // leave disconnects, and waits until the broker has read everything and closed the connection.
 func leave(c *servertest.Client) { leaveWith(c, mqtt.Success) }
 

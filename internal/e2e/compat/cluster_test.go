@@ -24,16 +24,20 @@ type cluster struct {
 
 func TestClusterUpgradesNodeByNode(t *testing.T) {
 	t.Parallel()
-	for _, commit := range releases[1:] { // the first release has no clusters
-		t.Run(short(commit), func(t *testing.T) {
+	for _, number := range selectedReleases() {
+		if number == first { // it has no clusters
+			continue
+		}
+		t.Run(number, func(t *testing.T) {
 			t.Parallel()
-			old := release(t, commit)
+			old := release(t, number)
 			c, check := startCluster(t, old)
 			// A node can go back while another one is old, so nothing has been converted.
 			c.replace(t, 2, current())
 			c.replace(t, 2, old)
+			readsSealed := old.has(t, "flow_key_file")
 			for _, i := range []int{2, 1, 0} {
-				if i == 0 && c.sealed() > 0 {
+				if i == 0 && !readsSealed && c.sealed() > 0 {
 					t.Error("connectors are encrypted while a node cannot read that")
 				}
 				c.replace(t, i, current())

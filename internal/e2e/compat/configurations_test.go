@@ -9,6 +9,7 @@ import (
 
 // The table of options does not show which values and combinations a version refuses.
 func TestConfigurationsOfTheFirstReleaseStart(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	write(t, keys, "device:00112233445566778899aabbccddeeff\n")

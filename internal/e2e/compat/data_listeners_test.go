@@ -95,29 +95,37 @@ func prepareBridge(t *testing.T, n *node, _ *version) fill {
 		publish(t, n.addr, "up/x", "1", "2", "3")
 
 		return func(t *testing.T, _ *node, _ *version) {
-			l, err := net.Listen("tcp", remote.String())
-			must(t, err)
-			defer l.Close()
-			must(t, l.(*net.TCPListener).SetDeadline(time.Now().Add(testenv.Patience)))
-			conn, err := l.Accept()
-			must(t, err)
-			c := servertest.NewClient(t, conn, mqtt.V311)
-			c.Timeout = testenv.Patience
-			servertest.Expect[*mqtt.Connect](c)
-			c.Send(&mqtt.Connack{})
-			var got []*mqtt.Publish
-			for len(got) < 3 {
-				switch p := c.Receive().(type) {
-				case *mqtt.Publish:
-					c.Acknowledge(p)
-					got = append(got, p)
-				case *mqtt.Unsubscribe:
-					c.Send(&mqtt.Unsuback{PacketID: p.PacketID})
-				default:
-					t.Fatalf("the bridge sends %v after %q", p.Type(), plain(got))
-				}
-			}
-			equal(t, "what crosses the bridge", plain(got), []string{"up/x 1", "up/x 2", "up/x 3"})
+			expectBridged(t, remote, "up/x 1", "up/x 2", "up/x 3")
 		}
 	}
+}
+
+// expectBridged plays the remote broker of a bridge, and checks the first messages that arrive. It
+// returns the bridge's CONNECT.
+func expectBridged(t *testing.T, remote net.Addr, want ...string) *mqtt.Connect {
+	t.Helper()
+	l, err := net.Listen("tcp", remote.String())
+	must(t, err)
+	defer l.Close()
+	must(t, l.(*net.TCPListener).SetDeadline(time.Now().Add(testenv.Patience)))
+	conn, err := l.Accept()
+	must(t, err)
+	c := servertest.NewClient(t, conn, mqtt.V311)
+	c.Timeout = testenv.Patience
+	login := servertest.Expect[*mqtt.Connect](c)
+	c.Send(&mqtt.Connack{})
+	var got []*mqtt.Publish
+	for len(got) < len(want) {
+		switch p := c.Receive().(type) {
+		case *mqtt.Publish:
+			c.Acknowledge(p)
+			got = append(got, p)
+		case *mqtt.Unsubscribe:
+			c.Send(&mqtt.Unsuback{PacketID: p.PacketID})
+		default:
+			t.Fatalf("the bridge sends %v after %q", p.Type(), plain(got))
+		}
+	}
+	equal(t, "what crosses the bridge", plain(got), want)
+	return login
 }

@@ -43,6 +43,11 @@ var kinds = []kind{
 	{"bans", "admin_listener", true, fill(fillBans).alone},
 	{"undo", "admin_listener", false, fill(fillUndo).alone},
 	{"flows", "flow_allow_hosts", true, prepareFlows},
+	{"console users", consoleSettings, true, prepareConsoleUsers},
+	{"console rules", consoleSettings, true, fill(fillConsoleRules).alone},
+	{"console bridge", consoleSettings, true, prepareConsoleBridge},
+	{"tenants", "tenant_from", true, prepareTenants},
+	{"things", "things", true, prepareThings},
 }
 
 // alone is the prepare of a kind that needs no configuration.

@@ -9,19 +9,24 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
+
+var goDirective = regexp.MustCompile(`(?m)^go \S+`)
 
 // describeExamples copies the examples of base into a module that depends on v. Programs must
 // compile, and Example functions must print what they announce.
 func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 	const user = "example.com/user"
 	dir, tree := t.TempDir(), os.DirFS(base.tree)
-	write(t, filepath.Join(dir, "go.sum"), read(t, v.tree, "go.sum"))
-	write(t, filepath.Join(dir, "go.mod"), fmt.Sprintf(
-		"%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n",
-		strings.Replace(read(t, v.tree, "go.mod"), module, user, 1), module, v.tree))
+	// In a workspace, v stays a main module. As a replaced dependency it would have a version,
+	// which -trimpath makes a part of the build cache's keys, so it would be compiled again.
+	goLine := goDirective.FindString(read(t, v.tree, "go.mod"))
+	workspace := filepath.Join(dir, "go.work")
+	write(t, workspace, fmt.Sprintf("%s\nuse .\nuse %q\n", goLine, v.tree))
+	write(t, filepath.Join(dir, "go.mod"), fmt.Sprintf("module %s\n%s\n", user, goLine))
 	f := facts{}
 	must(t, fs.WalkDir(tree, ".", func(file string, _ fs.DirEntry, err error) error {
 		if isExample(file) {
@@ -35,7 +40,10 @@ func describeExamples(t *testing.T, v, base *version, _ facts) facts {
 	}
 
 	clear(f) // a package without a result is gone
-	out, err := output(command(dir, "go", "test", "-json", "-vet=off", "-run=^Example", "./..."))
+	cmd := v.goCommand("test", "-json", "-vet=off", "-run=^Example", "./...")
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Env, "GOWORK="+workspace)
+	out, err := output(cmd)
 	var said strings.Builder
 	for _, e := range decode[struct{ Action, Package, Test, Output string }](t, out) {
 		said.WriteString(e.Output)

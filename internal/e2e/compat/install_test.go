@@ -20,6 +20,7 @@ const quickly = "-gcflags=" + module + "/...=-N -l -dwarf=false"
 
 // The test takes the commit HEAD, not the files of the checkout: that is what users can get.
 func TestCommitInstallsAndEmbeds(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	commit := strings.TrimSpace(run(t, command(checkout, "git", "rev-parse", "HEAD")))
 	dir := t.TempDir()
@@ -37,6 +38,14 @@ func TestCommitInstallsAndEmbeds(t *testing.T) {
 
 	run(t, goIn(dir, "install", quickly, "-ldflags=-w", module+"/cmd/unio@"+commit))
 	installed := &version{name: "installed", binary: filepath.Join(dir, "unio")}
+	want := strings.TrimPrefix(m.Version, "v")
+	if strings.HasSuffix(m.Version, commit[:12]) { // a pseudo-version: the commit has no tag
+		coming := run(t, command(checkout, "git", "show", commit+":cmd/unio/coming_version.txt"))
+		want = strings.TrimSpace(coming) + "-dev+" + commit[:8]
+	}
+	if got := run(t, installed.command("version")); got != "unio version "+want+"\n" {
+		t.Errorf("unio version prints %q, want the version %s", got, want)
+	}
 	n := newNode(t)
 	n.configure(t, current())
 	n.process = testenv.Start(t, installed.command("-c", n.conf))

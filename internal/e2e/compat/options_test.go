@@ -34,7 +34,7 @@ func (v *version) options(t *testing.T) []config.Option {
 	return decode[[]config.Option](t, v.derive(t, "options", func() string {
 		program := filepath.Join(t.TempDir(), "main.go")
 		write(t, program, listOptions)
-		return run(t, command(v.tree, "go", "run", program))
+		return run(t, v.goCommand("run", program))
 	}))[0]
 }
 

@@ -61,6 +61,7 @@ func TestBackupIsRestoredWhole(t *testing.T) {
 
 // The first release cannot read later stores. If it started on one, it would write into it.
 func TestFirstReleaseRefusesLaterStores(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	refuse := func(t *testing.T, n *node, check check) {
 		n.stop(t)
@@ -90,6 +91,7 @@ func TestFirstReleaseRefusesLaterStores(t *testing.T) {
 
 // The second release does not keep the first one out, which then leaves keys of its own behind.
 func TestStoreOpensWholeAfterTheFirstReleaseWasStartedOnIt(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	t.Run("large", func(t *testing.T) {
 		t.Parallel()
@@ -116,6 +118,7 @@ func TestStoreOpensWholeAfterTheFirstReleaseWasStartedOnIt(t *testing.T) {
 }
 
 func TestSingleBrokerCanGoBackToTheSecondRelease(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	n, check := filled(t, release(t, second))
 	n.stop(t)

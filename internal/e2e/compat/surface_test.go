@@ -71,7 +71,7 @@ func TestProgramsForAReleaseKeepWorking(t *testing.T) {
 			t.Run(s.name, func(t *testing.T) {
 				t.Parallel()
 				var accepted []string
-				if old.name == short(first) {
+				if old.name == first {
 					accepted = s.accepted()
 				}
 				found := s.differences(t, old, current())
@@ -86,6 +86,7 @@ func TestProgramsForAReleaseKeepWorking(t *testing.T) {
 // A difference is accepted only if undoing it would break the second release. So the list cannot
 // grow.
 func TestAcceptedDifferencesCameWithTheSecondRelease(t *testing.T) {
+	skipIfNewestOnly(t)
 	t.Parallel()
 	var released []string
 	for _, s := range surfaces {
@@ -99,7 +100,7 @@ func TestAcceptedDifferencesCameWithTheSecondRelease(t *testing.T) {
 		subject, _, _ := strings.Cut(line, ": ")
 		return slices.Contains(released, subject+": is gone")
 	})
-	report(t, "accepted.txt must not grow, and "+short(second)+" does not have these differences",
+	report(t, "accepted.txt must not grow, and "+second+" does not have these differences",
 		added)
 }
 

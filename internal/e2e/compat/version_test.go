@@ -6,11 +6,13 @@ import (
 	"archive/zip"
 	"crypto/sha256"
 	_ "embed"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +25,7 @@ const checkout = "../../.."
 
 // version is a release, or this checkout.
 type version struct {
-	name   string // for messages
+	name   string // the number of a release, or "checkout"
 	tree   string // the folder with go.mod
 	binary string
 	cache  string // the folder for what is derived from a release; empty for this checkout
@@ -40,18 +42,51 @@ type derivation struct {
 //go:embed releases.txt
 var releasesFile string
 
-var releases = entries(releasesFile)
+// releases has the numbers of the releases, oldest first, and commits has the commit of each.
+var releases, commits = parseReleases(releasesFile)
+
+func parseReleases(list string) (numbers []string, commits map[string]string) {
+	commits = make(map[string]string)
+	for _, line := range entries(list) {
+		number, commit, _ := strings.Cut(line, " ")
+		numbers = append(numbers, number)
+		commits[number] = commit
+	}
+	return numbers, commits
+}
 
 // The first two releases. Some tests are about what went wrong between them.
-var first, second = releases[0], releases[1]
+const first, second = "0.1.0", "0.2.0"
 
-var versions sync.Map // from a commit to a func() (*version, error) that builds it once
+var newestOnly = flag.Bool("newest", false,
+	"try only the newest release, and do not install the last commit")
+
+// selectedReleases returns the numbers of the releases that this run tries.
+func selectedReleases() []string {
+	if *newestOnly {
+		return releases[len(releases)-1:]
+	}
+	return releases
+}
+
+// skipIfNewestOnly skips a test that builds more than the newest release.
+func skipIfNewestOnly(t *testing.T) {
+	t.Helper()
+	if *newestOnly {
+		t.Skip("-newest builds only the newest release")
+	}
+}
+
+var versions sync.Map // from a number to a func() (*version, error) that builds it once
 
 // release returns a released version, which it builds unless the cache has it.
-func release(t *testing.T, commit string) *version {
+func release(t *testing.T, number string) *version {
 	t.Helper()
-	once, _ := versions.LoadOrStore(commit,
-		sync.OnceValues(func() (*version, error) { return build(commit) }))
+	if !slices.Contains(selectedReleases(), number) {
+		t.Fatalf("this run does not try %s: the test must call skipIfNewestOnly", number)
+	}
+	once, _ := versions.LoadOrStore(number,
+		sync.OnceValues(func() (*version, error) { return build(number) }))
 	v, err := once.(func() (*version, error))()
 	must(t, err)
 	return v
@@ -66,20 +101,19 @@ var current = sync.OnceValue(func() *version {
 	return &version{name: "checkout", tree: tree, binary: clitest.Binary}
 })
 
-// forEachRelease runs a parallel subtest for each release.
+// forEachRelease runs a parallel subtest for each selected release.
 func forEachRelease(t *testing.T, test func(t *testing.T, old *version)) {
 	t.Parallel()
-	for _, commit := range releases {
-		t.Run(short(commit), func(t *testing.T) {
+	for _, number := range selectedReleases() {
+		t.Run(number, func(t *testing.T) {
 			t.Parallel()
-			test(t, release(t, commit))
+			test(t, release(t, number))
 		})
 	}
 }
 
-func short(commit string) string { return commit[:8] }
-
-func build(commit string) (*version, error) {
+func build(number string) (*version, error) {
+	commit := commits[number]
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return nil, err
@@ -87,15 +121,14 @@ func build(commit string) (*version, error) {
 	cache = filepath.Join(cache, "unio", "compat",
 		fmt.Sprintf("%s-%s-%s", commit, runtime.Version(), runtime.GOARCH))
 	v := &version{
-		name: short(commit), cache: cache,
+		name: number, cache: cache,
 		tree: filepath.Join(cache, "tree"), binary: filepath.Join(cache, "unio"),
 	}
 	if err := ensure(v.tree, func(path string) error { return export(commit, path) }); err != nil {
 		return nil, err
 	}
 	return v, ensure(v.binary, func(path string) error {
-		_, err := output(command(v.tree,
-			"go", "build", "-buildvcs=false", "-o", path, "./cmd/unio"))
+		_, err := output(v.goCommand("build", "-buildvcs=false", "-o", path, "./cmd/unio"))
 		return err
 	})
 }
@@ -103,10 +136,10 @@ func build(commit string) (*version, error) {
 // export writes the files of a commit into a new folder.
 func export(commit, dir string) error {
 	archive, err := output(command(checkout, "git", "archive", "--format=zip", "-0", commit,
-		".", ":!*/node_modules/*")) // 5660b317 has links there, which CopyFS cannot read
+		".", ":!*/node_modules/*")) // 0.1.0 has links there, which CopyFS cannot read
 	if err != nil {
-		return fmt.Errorf("the release %s must be in the history; in a shallow clone, "+
-			"run 'git fetch --unshallow': %w", short(commit), err)
+		return fmt.Errorf("the released commit %s must be in the history; in a shallow clone, "+
+			"run 'git fetch --unshallow': %w", commit, err)
 	}
 	files, err := zip.NewReader(strings.NewReader(archive), int64(len(archive)))
 	if err != nil {
@@ -180,3 +213,15 @@ func codeHash(t *testing.T) string {
 
 // command prepares a run of the version's command unio.
 func (v *version) command(args ...string) *exec.Cmd { return command("", v.binary, args...) }
+
+// goCommand prepares a run of a go subcommand that compiles, in the version's tree. Releases are
+// compiled without cgo and with -trimpath, so that they share the build cache wherever their trees
+// are. The checkout keeps the caller's settings, with which this test has just been compiled.
+func (v *version) goCommand(subcommand string, args ...string) *exec.Cmd {
+	if v == current() {
+		return command(v.tree, "go", append([]string{subcommand}, args...)...)
+	}
+	cmd := command(v.tree, "go", append([]string{subcommand, "-trimpath"}, args...)...)
+	cmd.Env = append(cmd.Env, "CGO_ENABLED=0")
+	return cmd
+}
