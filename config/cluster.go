@@ -123,7 +123,7 @@ var clusterOptions = []Option{
 	brokerNumber("cluster_replicas", 3, 9, "", "",
 		"The number of replicas of each shard. With 3, one node can fail; with 5, two. If nodes "+
 			"disagree, the highest value wins. If no node sets it, there are 3 replicas, or 5 "+
-			"with five or more data nodes. A cluster created by d502664f stays at 3.",
+			"with five or more data nodes. A cluster created by 0.2.0 stays at 3.",
 		func(c *Config) *int { return &c.Cluster.Replicas }),
 	{
 		Name: "cluster_secret_file", Kind: Text, Fixed: true,

@@ -88,7 +88,7 @@ func TestReadmeCommandIsWhatCIRuns(t *testing.T) {
 	}
 }
 
-// release finds the heading of a release in CHANGELOG.md, such as "## 1.2.0" or "## d502664f".
+// release finds the heading of a release in CHANGELOG.md, such as "## 1.2.0".
 var release = regexp.MustCompile(`(?m)^## [0-9a-f][0-9a-f.]+\b`)
 
 // CHANGELOG.md does not mention a bug that was never released, because its readers never had it.

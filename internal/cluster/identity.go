@@ -20,13 +20,13 @@ type identity struct {
 	Machine uint64 `json:"machine,string"`
 	Cluster string `json:"cluster"` // a random number that its first machine has chosen
 	Founder bool   `json:"founder,omitempty"`
-	// Grows is replica.Member.Grows of a founder. Releases up to d502664f do not set it.
+	// Grows is replica.Member.Grows of a founder. Releases up to 0.2.0 do not set it.
 	Grows bool `json:"grows,omitempty"`
 	// Former is the cluster before a recovery, until that has ended.
 	Former string `json:"former,omitempty"`
 	// Members are those that the machine knew when it was let in. Later the logs have them.
 	Members []replica.Member `json:"members,omitempty"`
-	// Started says that the machine has a store and logs. Releases up to d502664f do not set it.
+	// Started says that the machine has a store and logs. Releases up to 0.2.0 do not set it.
 	Started bool `json:"started,omitempty"`
 }
 

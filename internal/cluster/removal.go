@@ -40,7 +40,7 @@ func (p *Part) hasRemovedUs(m replica.Member) (removed bool) {
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	return json.NewDecoder(conn).Decode(&removed) == nil && removed // d502664f does not answer
+	return json.NewDecoder(conn).Decode(&removed) == nil && removed // 0.2.0 does not answer
 }
 
 // isRemoved reports whether this node is no member any more. all may be outdated, or empty.

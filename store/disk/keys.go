@@ -39,7 +39,7 @@ var formatKey = []byte{0, kindFormat}
 
 // Format 1 has its version in firstFormatKey, and its release takes a store without that key for a
 // new one. So every store has the key. It is too short to have a kind: fenceKey comes just before
-// it, so that the cursor of release d502664f seeks over it. Neither belongs to a shard.
+// it, so that the cursor of release 0.2.0 seeks over it. Neither belongs to a shard.
 var (
 	firstFormatKey = []byte{'F'}
 	fenceKey       = []byte{'F' - 1, 0xFF}

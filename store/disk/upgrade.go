@@ -76,7 +76,7 @@ func (u *upgrade) check() (notes []string, err error) {
 	room, _, err := u.room()
 	notes = append(notes, fmt.Sprintf("the next start upgrades it from %s to format %d, which needs "+
 		"about %s of free space, and more if many sessions wait for the same messages; "+
-		"release 5660b317 cannot open it then", l, format, megabytes(room)))
+		"release 0.1.0 cannot open it then", l, format, megabytes(room)))
 	if err == nil && l.version == firstFormat {
 		_, err = u.o.MountPoints.assign(old, func(note string) { notes = append(notes, note) })
 	}

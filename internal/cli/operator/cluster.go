@@ -74,7 +74,7 @@ shards lack a quorum or replicas, or if the node that is asked was removed.`,
 			}
 			err = t.showNodes(cmd, all)
 			for i := range all {
-				if h := all[i].Cluster; h != nil { // d502664f does not say it
+				if h := all[i].Cluster; h != nil { // 0.2.0 does not say it
 					t.showHealth(cmd, h)
 					bad = bad || len(h.Problems) > 0
 				}

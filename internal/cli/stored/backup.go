@@ -203,7 +203,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	if begins && len(shared) == 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the backup has no users, rules or operators. "+
-			"If it is from a cluster of d502664f, it has no bans and flows either. This node "+
+			"If it is from a cluster of 0.2.0, it has no bans and flows either. This node "+
 			"keeps its own: add the rest again.")
 	}
 	if begins {

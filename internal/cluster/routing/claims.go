@@ -15,7 +15,7 @@ import (
 
 // claimed is a client id that this node has a connection for, or is about to have one.
 type claimed struct {
-	number  uint64 // see order.go; d502664f counts its claims instead
+	number  uint64 // see order.go; 0.2.0 counts its claims instead
 	stored  bool
 	granted chan struct{} // closed when the owner has answered
 	done    bool          // granted is closed
