@@ -15,8 +15,9 @@ import (
 // updateAPI is not the flag -update of the golden files, so that no name is added in passing.
 var updateAPI = flag.Bool("update-api", false, "add the new exported names to api.txt")
 
-const apiHeader = `# Every exported name of the public packages, with methods and fields. The next release freezes each line.
-# To add names: go test ./internal/arch -run TestExportedAPIIsListed -update-api
+const apiHeader = `# Every exported name of the public packages, with methods and fields.
+# The next release freezes each line. To add names:
+# go test ./internal/arch -run TestExportedAPIIsListed -update-api
 `
 
 func TestExportedAPIIsListed(t *testing.T) {
