@@ -11,11 +11,11 @@ import (
 // shorter one, leaders would be replaced whenever the process has to wait for a processor.
 func init() {
 	t := &defaultTimeouts
-	t.Silence = time.Minute // here a link ends only when its machine closes it
 	t.Hold = 10 * time.Millisecond
 	if testenv.Full {
 		return // it tries the times that users have
 	}
+	t.Silence = time.Minute // here a link ends only when its machine closes it
 	t.Grace, t.Leave = 300*time.Millisecond, 500*time.Millisecond
 	t.JoinRetry, t.CareEvery = 100*time.Millisecond, 2
 	t.Found, t.Watch = 0, 100*time.Millisecond
