@@ -304,9 +304,9 @@ func TestMQTTJSWithTokensOfTwoTenantsAtThreeNodes(t *testing.T) {
 	p.wait()
 }
 
-// The nodes need some seconds to learn each other's demand. Then each has a share, and together they
-// stay below the rate, which a slow machine only makes truer. The test of the same name in package
-// limit shows in virtual time that they also reach the rate.
+// The nodes need some seconds to learn each other's demand. Then each has a share, and together
+// they stay below the rate, which a slow machine only makes truer. The test of the same name in
+// package limit shows in virtual time that they also reach the rate.
 func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 	t.Parallel()
 	h := startHost(t, 3, "tenant_from user:@")
