@@ -58,18 +58,15 @@ func (d *Document) Read() ([]byte, error) {
 // Change replaces the text by what change makes of it, and puts that in force. It calls change once
 // more if another node was faster.
 func (d *Document) Change(change func(text []byte) ([]byte, error)) error {
-	apply := func(text []byte) (_ []byte, err error) {
-		if text, err = d.orLocal(text); err != nil {
-			return nil, err
-		}
-		return change(text)
-	}
-	if ok, err := d.shared.Change(d.name(), apply); ok {
+	if ok, err := d.ChangeShared(change); ok {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	text, err := apply(nil)
+	text, err := d.local.Load()
+	if err == nil {
+		text, err = change(text)
+	}
 	if err == nil {
 		err = d.local.Save(text)
 	}
@@ -77,6 +74,18 @@ func (d *Document) Change(change func(text []byte) ([]byte, error)) error {
 		return err
 	}
 	return d.use(text)
+}
+
+// ChangeShared is Change in a cluster. For a single broker it does nothing, and ok is false. It is
+// for a caller that can change its local state without the whole text.
+func (d *Document) ChangeShared(change func(text []byte) ([]byte, error)) (ok bool, err error) {
+	return d.shared.Change(d.name(), func(text []byte) ([]byte, error) {
+		text, err := d.orLocal(text)
+		if err != nil {
+			return nil, err
+		}
+		return change(text)
+	})
 }
 
 // Share gives the local text to a cluster that has none yet. A single broker does nothing.

@@ -10,13 +10,14 @@ import (
 
 func TestBansKeepTheirFormat(t *testing.T) {
 	golden.Document(t, "bans", banVersion, func(text []byte) ([]byte, error) {
-		all, err := entriesOf(text)
+		all, err := entriesOf(text, nil)
 		if err != nil {
 			return nil, err
 		}
-		return textOf(all)
+		return textOf(all), nil
 	})
-	if _, err := entriesOf([]byte(`[{"version":2,"id":"B1"}]`)); !errors.Is(err, format.ErrNewer) {
+	_, err := entriesOf([]byte(`[{"version":2,"id":"B1"}]`), nil)
+	if !errors.Is(err, format.ErrNewer) {
 		t.Errorf("a ban of a later version: %v", err)
 	}
 }

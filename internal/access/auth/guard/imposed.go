@@ -68,21 +68,39 @@ const imposedTable = format.BanTable
 // banVersion is that of one ban, and of the list that a cluster shares.
 const banVersion = format.Ban
 
-// entry is a ban in a List.
+// entry is a ban in a List. It never changes, so the versions of a List share it.
 type entry struct {
 	Imposed
-	user string // folded
+	encoded []byte // Imposed, as the store and the Document have it
+	user    string // folded
 	// Until as an instant, so that setting the clock does not change how long the ban lasts. Zero:
 	// it never ends, or the clock was behind Since, and only the date can tell.
 	ends time.Time
 }
 
-func entryOf(b Imposed) entry {
-	e := entry{Imposed: b, user: fold(b.User)}
+// entryOf returns the entry that a restart or another node would make of a ban.
+func entryOf(b Imposed) (*entry, error) {
+	data, err := banVersion.Marshal(b)
+	if err != nil {
+		return nil, err
+	}
+	return decodeEntry(data)
+}
+
+func decodeEntry(data []byte) (*entry, error) {
+	var b Imposed
+	if err := banVersion.Unmarshal(data, &b); err != nil {
+		return nil, err
+	}
+	encoded, err := banVersion.Marshal(b) // data may lack the version
+	if err != nil {
+		return nil, err
+	}
+	e := &entry{Imposed: b, encoded: encoded, user: fold(b.User)}
 	if b.Since.Sub(clock.Now()) < clock.Tolerance && b.Until.Sub(b.Since) < 100*365*24*time.Hour {
 		e.ends = clock.Instant(b.Until)
 	}
-	return e
+	return e, nil
 }
 
 func (e *entry) over(now time.Time) bool {
@@ -106,7 +124,10 @@ func (e *entry) dated() Imposed {
 type List struct {
 	document *state.Document
 	rows     rows
-	inForce  atomic.Pointer[[]entry] // never changed, but replaced
+	inForce  atomic.Pointer[[]*entry] // never changed, but replaced
+	// decoded has the bans of the last text of the Document, which the next text mostly repeats. It
+	// is nil after the clock was set, so that their ends follow from their dates again.
+	decoded atomic.Pointer[[]*entry]
 }
 
 // NewList returns an empty List, which Load makes usable. shared is nil if the broker is alone.
@@ -126,7 +147,7 @@ func (l *List) Load(s store.Store) error {
 	shared := l.document.Shared()
 	if shared {
 		text, _ := l.document.Read() // only the local one fails
-		if all, err = entriesOf(text); err != nil {
+		if all, err = entriesOf(text, nil); err != nil {
 			return err
 		}
 	}
@@ -150,7 +171,7 @@ func (l *List) All() (all []Imposed) {
 }
 
 // current returns all bans, also those that have ended. The caller must not change them.
-func (l *List) current() []entry {
+func (l *List) current() []*entry {
 	if all := l.inForce.Load(); all != nil {
 		return *all
 	}
@@ -164,8 +185,8 @@ func (l *List) Find(login auth.Login) *Imposed {
 		return nil
 	}
 	now, user := time.Now(), fold(login.User)
-	for i := range all {
-		if b := &all[i]; b.covers(&login, b.user, user) && !b.over(now) {
+	for _, b := range all {
+		if b.covers(&login, b.user, user) && !b.over(now) {
 			return new(b.dated())
 		}
 	}
@@ -175,27 +196,30 @@ func (l *List) Find(login auth.Login) *Imposed {
 // Impose adds a ban, or replaces the one for the same clients. The caller sets ID. The ban returned
 // has the ID that it had before, if it replaces one. Impose waits for the store.
 func (l *List) Impose(b Imposed) (Imposed, error) {
-	err := l.change(func(all []entry) ([]entry, error) { return with(all, &b) })
+	err := l.change(func(all []*entry) ([]*entry, error) { return with(all, &b) })
 	return b, err
 }
 
-// with returns the bans with one more. If it replaces another one, it gets the ID of that.
-func with(all []entry, b *Imposed) ([]entry, error) {
-	if i := slices.IndexFunc(all, func(e entry) bool { return e.sameAs(b) }); i >= 0 {
+// with returns the bans with one more at their end. If it replaces another one, it gets the ID of
+// that.
+func with(all []*entry, b *Imposed) ([]*entry, error) {
+	if i := slices.IndexFunc(all, func(e *entry) bool { return e.sameAs(b) }); i >= 0 {
 		b.ID = all[i].ID
-		all[i] = entryOf(*b)
-		return all, nil
-	}
-	if all = append(all, entryOf(*b)); len(all) > MaxImposed {
+		all = slices.Delete(all, i, i+1)
+	} else if len(all) >= MaxImposed {
 		return nil, ErrFull
 	}
-	return all, nil
+	e, err := entryOf(*b)
+	if err != nil {
+		return nil, err
+	}
+	return append(all, e), nil
 }
 
 // Lift ends a ban. It reports whether there was one. It waits for the store.
 func (l *List) Lift(id string) (lifted bool, err error) {
-	has := func(e entry) bool { return e.ID == id }
-	err = l.change(func(all []entry) ([]entry, error) {
+	has := func(e *entry) bool { return e.ID == id }
+	err = l.change(func(all []*entry) ([]*entry, error) {
 		lifted = slices.ContainsFunc(all, has)
 		return slices.DeleteFunc(all, has), nil
 	})
@@ -205,6 +229,7 @@ func (l *List) Lift(id string) (lifted bool, err error) {
 // ClockSet gives the store the dates of the bans again, after the clock was set. It does not wait.
 // The bans of a cluster keep their dates.
 func (l *List) ClockSet(time.Duration) {
+	l.decoded.Store(nil)
 	if !l.document.Shared() {
 		l.rows.redate()
 	}

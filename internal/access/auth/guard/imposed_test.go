@@ -94,16 +94,9 @@ func TestABanByAnOperatorEndsAndOutlivesARestart(t *testing.T) {
 func TestOperatorsImposeALimitedNumberOfBans(t *testing.T) {
 	t.Parallel()
 	l := loaded(t, memory.New())
-	err := l.change(func(all []entry) ([]entry, error) {
-		for i := range MaxImposed - 1 {
-			all = append(all, entryOf(Imposed{ID: fmt.Sprint(i), Client: fmt.Sprint(i)}))
-		}
-		return all, nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	for i := range MaxImposed {
+		impose(t, l, Imposed{ID: fmt.Sprint(i), Client: fmt.Sprint(i)})
 	}
-	impose(t, l, Imposed{ID: "last", Client: "last"})
 	if _, err := l.Impose(Imposed{ID: "x", Client: "x"}); !errors.Is(err, ErrFull) {
 		t.Errorf("one more: %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
@@ -11,23 +12,24 @@ import (
 
 // rows is the state.Local of a List. The store has a value for each ban.
 type rows struct {
-	list *List
+	list       *List
+	datesStale atomic.Bool // the clock was set, and the store has the dates from before
 
 	mu    sync.Mutex // held while the store is written
 	store store.Store
 }
 
-func (r *rows) open(s store.Store) (all []entry, err error) {
+func (r *rows) open(s store.Store) (all []*entry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var wrong error
 	err = s.Scan(store.Range{Table: imposedTable}, func(key string, data []byte) bool {
-		var b Imposed
-		if err := banVersion.Unmarshal(data, &b); err != nil {
+		e, err := decodeEntry(data)
+		if err != nil {
 			wrong = fmt.Errorf("ban %s: %w", key, err)
 			return false
 		}
-		all = append(all, entryOf(b))
+		all = append(all, e)
 		return true
 	})
 	if err = errors.Join(err, wrong); err == nil {
@@ -47,63 +49,77 @@ func Import(s store.Store, text []byte) error {
 
 // Load implements state.Local. The bans have the dates of the present clock.
 func (r *rows) Load() ([]byte, error) {
-	var all []entry
+	var all []*entry
 	for _, e := range r.list.current() {
-		all = append(all, entry{Imposed: e.dated()})
+		dated, err := entryOf(e.dated())
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, dated)
 	}
-	return textOf(all)
+	return textOf(all), nil
 }
 
-// Save implements state.Local. It writes only what differs from the bans in force.
+// Save implements state.Local.
 func (r *rows) Save(text []byte) error {
-	next, err := entriesOf(text)
+	return r.change(func([]*entry) ([]*entry, error) { return entriesOf(text, nil) })
+}
+
+// change stores what an edit changes, and then puts it in force.
+func (r *rows) change(change edit) error {
+	defer r.storeDates() // the clock may be set meanwhile
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := r.list.current()
+	next, err := change(append(make([]*entry, 0, len(old)+1), old...))
 	if err != nil {
 		return err
 	}
-	old := make(map[string]Imposed)
-	for _, e := range r.list.current() {
-		old[e.ID] = e.Imposed
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	err = state.Commit(r.store, func(tx *store.Tx) error {
-		for _, e := range next {
-			was := old[e.ID]
-			if delete(old, e.ID); was != e.Imposed {
-				if err := put(tx, e.Imposed); err != nil {
-					return err
-				}
-			}
-		}
-		for id := range old {
-			tx.Delete(imposedTable, id)
-		}
-		return nil
-	})
+	err = state.Commit(r.store, func(tx *store.Tx) error { return putChanges(tx, old, next) })
 	if err != nil {
 		return fmt.Errorf("store the bans: %w", err)
+	}
+	r.list.inForce.Store(&next)
+	return nil
+}
+
+// putChanges deletes the old bans with which next does not begin, and puts the rest of next.
+func putChanges(tx *store.Tx, old, next []*entry) error {
+	for _, e := range old {
+		if len(next) > 0 && next[0] == e {
+			next = next[1:]
+		} else {
+			tx.Delete(imposedTable, e.ID)
+		}
+	}
+	for _, e := range next {
+		if err := tx.Put(imposedTable, e.ID, e.encoded); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func put(tx *store.Tx, b Imposed) error {
-	data, err := banVersion.Marshal(b)
-	if err != nil {
-		return err
-	}
-	return tx.Put(imposedTable, b.ID, data)
-}
-
 // redate writes the dates of the present clock. It does not wait.
 func (r *rows) redate() {
-	if !r.mu.TryLock() {
-		return // the store gets the dates at the next change or jump
+	r.datesStale.Store(true)
+	r.storeDates()
+}
+
+// storeDates writes the dates if they are stale. During a change it leaves them to the end of that.
+func (r *rows) storeDates() {
+	if !r.datesStale.Load() || !r.mu.TryLock() {
+		return
 	}
 	defer r.mu.Unlock()
+	r.datesStale.Store(false)
 	tx := &store.Tx{Wait: true, Done: func(error) {}} // a store that fails says so itself
 	for _, e := range r.list.current() {
-		if !e.ends.IsZero() {
-			_ = put(tx, e.dated()) // Save has put the same key
+		if e.ends.IsZero() {
+			continue
+		}
+		if data, err := banVersion.Marshal(e.dated()); err == nil {
+			_ = tx.Put(imposedTable, e.ID, data) // change has put the same key
 		}
 	}
 	if r.store != nil && len(tx.Commands) > 0 {
