@@ -244,7 +244,7 @@ type JobQuery struct {
 func (j *Jobs) ListJobs(c iot.Call, in *JobQuery) (iot.Object, error) {
 	items, next, err := Records.List(j.s, c, "", in.Page, shard.Items(func(id string, x *Job) any {
 		if !fits(in.Status, x.Status) || !fits(in.Selection, x.Settings.Selection) ||
-			in.Group != "" && !slices.Contains(x.Targets, "thinggroup/"+in.Group) {
+			in.Group != "" && !x.hasGroup(in.Group) {
 			return nil
 		}
 		return x.summary(id)

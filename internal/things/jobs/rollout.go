@@ -86,7 +86,7 @@ func (j *Jobs) rollOut(
 		things, p.Things = p.Things[:n], p.Things[n:]
 	} else {
 		o.Group = p.Groups[0]
-		page, err := registry.Members.Of(o.Group).Scan(j.s, c, "", p.After, n+1)
+		page, err := j.members(c, job, o.Group, p.After, n+1)
 		if err != nil {
 			return false, err
 		}
@@ -102,6 +102,28 @@ func (j *Jobs) rollOut(
 	_, err := j.enqueue.DoAll(c, things, o)
 	p.Next += int64(math.Ceil(interval * float64(len(things))))
 	return p.Next <= now, err
+}
+
+// members returns the first members of one of a job's groups that come after a name. There are none
+// if the group was deleted, and its name now belongs to a group outside of the job's targets.
+func (j *Jobs) members(
+	c iot.Call, job *Job, name, after string, n int,
+) ([]shard.Entry[registry.Member], error) {
+	page, err := registry.Members.Of(name).Scan(j.s, c, "", after, n)
+	if len(page) == 0 || job.hasGroup(name) {
+		return page, err
+	}
+	// The group is read after its members, so it is not older than they are.
+	group, err := registry.Groups.Read(j.s, c, name)
+	if err != nil || group != nil && !slices.ContainsFunc(group.Parents, job.hasGroup) {
+		return nil, err
+	}
+	return page, nil
+}
+
+// hasGroup reports whether the job names a group as a target.
+func (job *Job) hasGroup(name string) bool {
+	return slices.Contains(job.Targets, "thinggroup/"+name)
 }
 
 // sweep cancels or deletes some executions.
