@@ -1,54 +1,76 @@
 # Unio. `make` lists the targets. Tools come from tools/go.mod; nothing needs to be installed but
 # Go, and for the tests with the build tag e2e the packages that CONTRIBUTING.md lists.
 
+# All targets compile with the same settings, so they share the build cache.
+export CGO_ENABLED = 0
+export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
+
 TOOL = go tool -modfile=tools/go.mod
 RELEASE_TOOL = go tool -modfile=tools/release/go.mod
 FUZZTIME ?= 20s
 # The other modules with Go code. What they had in this commit is not linted.
 SIDE_MODULES = bench/peers deploy tools
 SIDE_SINCE = d502664ff45c5fe6a53ff92dbdefd628be994d50
+NEWEST_RELEASE = $(lastword $(shell tail -n 1 internal/e2e/compat/releases.txt))
+
+# The race detector needs cgo. With it, Pebble's search for a flipped bit takes minutes: fullsize has it.
+RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -timeout 30m -skip /BitFlips
+RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
+	./internal/limit ./internal/flow ./internal/transport/...
 
 .DEFAULT_GOAL := help
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
-.PHONY: help build test e2e fullsize race compat lint platforms types fmt fuzz benchcheck compare growth durable second \
-	conformance interop sinks windows crash chaos simulate release installtest web webtest check
+.PHONY: help build test e2e fullsize race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
+	benchcheck compare growth durable second conformance interop sinks windows crash chaos simulate release installtest web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
 
 build: ## build bin/unio
-	CGO_ENABLED=0 go build -trimpath -o bin/unio ./cmd/unio
+	go build -buildvcs=auto -o bin/unio ./cmd/unio
 
 test: ## run the quick tests, which need only Go
 	go test ./...
 
-# With the race detector, Pebble's search for a flipped bit takes minutes: fullsize has it.
-# internal/arch only reads the source, and `make compat` runs internal/e2e/compat.
-e2e: fullsize ## run all tests with the race detector, also those with other programs and many processes
-	GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -tags e2e -timeout 30m -skip '/BitFlips' \
-		$$(go list -tags e2e ./... | grep -vE '/internal/(arch|e2e/compat)$$')
+e2e: ## run the tests that need other programs, root or many processes (the packages that .ci/long installs)
+	tools/e2e.sh
 
 fullsize: ## run the simulations and exhaustive tests at full size, without the race detector
-	go test -count=1 -vet=off -tags e2e $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
+	go test -count=1 -vet=off -tags e2e -timeout 30m $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
 
-race: ## run the quick tests with the race detector
-	go test -race ./...
+race: ## run the quick tests of RACE_PACKAGES, by default the concurrent core, with the race detector
+	$(RACE_TEST) -tags pebblegozstd $(RACE_PACKAGES)
 
-compat: ## install the last commit as users do, and try each release against the checkout (needs the whole git history)
-	go test -count=1 -tags e2e -timeout 30m -parallel 4 ./internal/e2e/compat
+racebuild: ## compile what `make race` needs, and run nothing
+	CGO_ENABLED=1 go list -race -tags pebblegozstd -export -test $(RACE_PACKAGES) >/dev/null
 
-lint: ## look for formatting, vet, and linter findings
+# internal/arch only reads the source, and `make compat` runs internal/e2e/compat.
+racefull: ## run all tests of RACE_PACKAGES with the race detector, also those with the build tag e2e
+	$(RACE_TEST) -tags e2e $$(go list -tags e2e $(RACE_PACKAGES) | grep -vE '/internal/(arch|e2e/compat)$$')
+
+compat: ## install the last commit as users do, and try each release against the checkout; COMPAT=-newest tries only the newest release
+	go test -count=1 -vet=off -tags e2e -timeout 30m -parallel 4 ./internal/e2e/compat $(COMPAT)
+
+# The linter includes go vet. Its second run is for the files that the build tag e2e excludes.
+lint: ## look for formatting, vet, and linter findings, also in other modules whose code is newer than the newest release
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files --cached --others --exclude-standard '*.go')); test -z "$$out" || { echo "not gofumpt-clean:"; echo "$$out"; exit 1; }
 	@other=$$(git ls-files '*node_modules/*' | head -1); test -z "$$other" || { echo "other people's files are committed: $$other"; exit 1; }
-	go vet -tags e2e ./...
 	$(TOOL) golangci-lint run --build-tags e2e ./...
 	$(TOOL) golangci-lint run ./internal/testkit/testenv
+	@$(MAKE) --no-print-directory lintmodules \
+		SIDE_MODULES="$$(for m in $(SIDE_MODULES); do git diff --quiet $(NEWEST_RELEASE) -- "$$m/*.go" || printf '%s ' $$m; done)"
+
+lintmodules: ## lint the other modules
 	@lint=$$($(TOOL) -n golangci-lint) && for m in $(SIDE_MODULES); do echo "lint $$m"; \
 		(cd $$m && $$lint run --config $(CURDIR)/.golangci.yml --new-from-rev $(SIDE_SINCE) ./...) || exit 1; done
 
+lintci: ## check the scripts and workflows of CI (shellcheck and actionlint)
+	shellcheck -x .ci/run .ci/long tools/e2e.sh
+	actionlint
+
 platforms: ## vet what is built for other systems and processors
-	@for p in $(PLATFORMS); do echo "go vet for $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0 go vet -tags e2e -trimpath ./... || exit 1; done
+	@for p in $(PLATFORMS); do echo "go vet for $$p"; GOOS=$${p%/*} GOARCH=$${p#*/} go vet -tags e2e ./... || exit 1; done
 
 types: ## check only the types for those systems, which is much faster
 	go build -C tools -o ../bin/typecheck ./typecheck
@@ -83,7 +105,7 @@ interop: ## drive other projects' clients and servers against unio: a part of e2
 
 # The servers run as nobody, who may not be able to read the checkout.
 SERVERS ?= /var/tmp/unio-servers
-sinks: ## hold all sinks to their contract, with long outages (micromamba, and the packages of .ci/run)
+sinks: ## hold all sinks to their contract, with long outages (micromamba, and the packages of .ci/long)
 	test -x $(SERVERS)/bin/opensearch || \
 		micromamba create -y -q -p $(SERVERS) -c conda-forge mysql-server minio-server opensearch
 	go test -count=1 -tags e2e -timeout 1h -v ./internal/e2e/interop/flows -conda $(SERVERS) -doubts \
@@ -130,7 +152,8 @@ installtest: ## check that releases are reproducible, and test the manifests, th
 web: ## build the web console, web/dist (Node.js and npm)
 	cd web && npm ci --no-audit --no-fund && npm run build
 
-webtest: build ## test the web console: its code, and bin/unio in a browser (Node.js, npm and Chromium)
-	cd web && npm run lint && npm test && npm run walk
+webtest: build ## test the web console: its code, and bin/unio in a browser; WALKS names some walks (Node.js, npm and Chromium)
+	cd web && npm run lint && npm test
+	cd web && $(if $(WALKS),node --test --test-concurrency=1 $(WALKS:%=walks/%.test.mjs),npm run walk)
 
-check: lint types test e2e compat conformance web webtest ## what .ci/run asks for, without installtest and the short runs of crash, chaos and fuzz
+check: test lint conformance ## run the checks of the gate that need only Go and git

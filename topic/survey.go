@@ -8,7 +8,7 @@ import "strings"
 //
 // Only one goroutine at a time may use a Survey and its cursors.
 type Survey struct {
-	filters *Index[int] // the key is an index of cursors and of found
+	filters any // see surveyed
 	cursors []*Cursor
 	found   [][]string
 	from    string // the pass continues at the first name that is not less
@@ -23,11 +23,15 @@ const (
 // NewSurvey returns a Survey without cursors.
 func NewSurvey() *Survey { return &Survey{filters: NewIndex[int]()} }
 
+// surveyed returns the filters of a Survey. Their keys are indexes of cursors and of found. If the
+// field had this type, each package that can reach a Cursor would compile it again (ADR 109).
+func surveyed(s *Survey) *Index[int] { return s.filters.(*Index[int]) }
+
 // Add adds a cursor before the pass has begun, unless the cursor would gain nothing from it. Add
 // reports whether there is room for another one.
 func (s *Survey) Add(c *Cursor) (room bool) {
 	if !c.begun && strings.Contains(c.filter, "+") {
-		s.filters.Subscribe(c.filter, Subscription[int]{Key: len(s.cursors)})
+		surveyed(s).Subscribe(c.filter, Subscription[int]{Key: len(s.cursors)})
 		s.cursors, s.found, c.survey = append(s.cursors, c), append(s.found, nil), s
 	}
 	return len(s.cursors) < maxSurveyed
@@ -38,7 +42,7 @@ func (s *Survey) Add(c *Cursor) (room bool) {
 func (t *Names[V]) Survey(s *Survey, steps int) (more bool) {
 	var m Matches[int]
 	var name []byte
-	for steps > 0 && s.filters.Len() > 0 {
+	for steps > 0 && surveyed(s).Len() > 0 {
 		names := t.namesFrom(s.from)
 		if len(names) == 0 {
 			break
@@ -46,7 +50,7 @@ func (t *Names[V]) Survey(s *Survey, steps int) (more bool) {
 		for _, next := range names {
 			name = append(name[:0], next...)
 			m.Reset()
-			s.filters.Match(name, &m)
+			surveyed(s).Match(name, &m)
 			s.note(next, m.Subs)
 			s.from = next
 			if steps -= surveySteps + len(m.Subs); steps <= 0 {
@@ -82,7 +86,7 @@ func (s *Survey) note(name string, subs []Subscription[int]) {
 	for _, sub := range subs {
 		i := sub.Key
 		if s.found[i] = append(s.found[i], name); len(s.found[i]) == maxKnown {
-			s.filters.Unsubscribe(s.cursors[i].filter, i)
+			surveyed(s).Unsubscribe(s.cursors[i].filter, i)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestDecisionsAreComplete(t *testing.T) {
 func TestReadmeCommandIsWhatCIRuns(t *testing.T) {
 	t.Parallel()
 	tr := loadTree(t)
-	const command = "\ngo test ./...\n"
+	const command = "\nCGO_ENABLED=0 go test ./...\n"
 	for _, file := range []string{"README.md", ".ci/run"} {
 		if !strings.Contains(tr.read(t, file), command) {
 			t.Errorf("%s has no line %q", file, strings.TrimSpace(command))

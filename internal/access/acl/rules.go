@@ -51,10 +51,10 @@ type Rules struct {
 	anonymous []int32
 	rest      []int32
 
-	classes sync.Map // user name to *class, for the names in byUser
-	others  *class   // for clients with any other user name
-	unnamed *class   // for clients without a user name
-	chosen  views    // views that depend on more than the user name
+	classes classCache // user name to *class, for the names in byUser
+	others  *class     // for clients with any other user name
+	unnamed *class     // for clients without a user name
+	chosen  views      // views that depend on more than the user name
 }
 
 // A class describes the clients with one user name. If no rule depends on anything else of the
@@ -69,7 +69,7 @@ type class struct {
 func (m Model) Compile() *Rules {
 	r := &Rules{
 		model: m, sorted: slices.Clone(m.Rules), byUser: map[string][]int32{},
-		byClient: map[string][]int32{},
+		byClient: map[string][]int32{}, classes: new(sync.Map),
 	}
 	slices.SortStableFunc(r.sorted, func(a, b *Rule) int {
 		c := cmp.Compare(b.Priority, a.Priority)
@@ -157,6 +157,13 @@ func (r *Rules) at(places []int32) []*Rule {
 		rules[i] = r.sorted[p]
 	}
 	return rules
+}
+
+// classCache is a *sync.Map. With that type in Rules, Go would compile the map's generic code again
+// in each package that can reach a rule (ADR 109).
+type classCache interface {
+	Load(user any) (class any, ok bool)
+	LoadOrStore(user, fresh any) (class any, loaded bool)
 }
 
 // classOf returns the class of a client.

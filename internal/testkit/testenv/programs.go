@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,10 +14,25 @@ import (
 
 const notInstalled = "%s is not installed: apt-get install %s"
 
+// PackagesVariable names the environment variable that restricts the tests to some Debian packages,
+// which it lists with spaces between them. A test that needs another package is then skipped, even
+// if that is installed. Without the variable no test is skipped.
+const PackagesVariable = "UNIO_TEST_PACKAGES"
+
+// skipUnlessSelected skips the test if PackagesVariable excludes a package.
+func skipUnlessSelected(t testing.TB, debianPackage string) {
+	t.Helper()
+	selected := strings.Fields(os.Getenv(PackagesVariable))
+	if len(selected) > 0 && !slices.Contains(selected, debianPackage) {
+		t.Skipf("%s does not list %s", PackagesVariable, debianPackage)
+	}
+}
+
 // Program returns the path of a program. It looks in PATH, in /usr/sbin and in the given folders,
 // which may be patterns. If the program is missing, the test fails.
 func Program(t testing.TB, name, debianPackage string, folders ...string) string {
 	t.Helper()
+	skipUnlessSelected(t, debianPackage)
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
@@ -36,6 +52,7 @@ func Program(t testing.TB, name, debianPackage string, folders ...string) string
 // File checks that a file of a Debian package exists. If it is missing, the test fails.
 func File(t testing.TB, path, debianPackage string) {
 	t.Helper()
+	skipUnlessSelected(t, debianPackage)
 	if _, err := os.Stat(path); err != nil {
 		t.Fatalf(notInstalled, path, debianPackage)
 	}

@@ -9,8 +9,8 @@ func Size[T any](quick, full T) T {
 }
 
 // Sample is Size for simulations and for tests that try every fault. They take about 15 times as
-// long with the race detector, so they have the small size there, too. `make e2e` runs the packages
-// that call Sample once more without it.
+// long with the race detector, so they have the small size there, too. `make fullsize` runs the
+// packages that call Sample without it.
 func Sample[T any](small, full T) T {
 	if race {
 		return small
