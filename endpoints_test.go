@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/httpapi"
@@ -128,7 +129,7 @@ func TestTheHTTPAPITellsOfTheBroker(t *testing.T) {
 	cfg := withAPI(t, dir)
 	s := newServer(t, cfg, nil)
 	s.Version = "v1.2.3"
-	run(t, s)
+	brokertest.Run(t, s)
 	api := apiOf(t, s, 1, nil)
 	for _, c := range []struct {
 		request, login string

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -19,8 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 )
 
 // counter is a small feature with a route, a metric, an option and a shared document.
@@ -85,21 +83,21 @@ func TestAFeatureNeedsOneLineInTheList(t *testing.T) {
 	before := features
 	features = append(slices.Clip(features), newCounter)
 	defer func() { features = before }()
-	for _, name := range []string{"", "plant"} {
-		cfg := servertest.OnSockets(t, "mqtt")
-		socket := filepath.Join(filepath.Dir(cfg.Listeners[0].Path), "admin")
-		cfg.Admin.Listeners = []config.Listener{{Path: socket, Protocol: config.AdminAPI}}
-		cfg.MaxClients, cfg.Persistence, cfg.PersistenceLocation = 7, true, t.TempDir()
-		if cfg.Cluster.Name = name; name != "" {
-			cfg.Cluster.Address, cfg.Cluster.Port = "127.0.0.1", uint16(testenv.FreePort(t))
+	for _, clustered := range []bool{false, true} {
+		node := nodetest.OnSocket(t)
+		node.DataDir = node.Dir
+		if clustered {
+			nodetest.NewCluster(t).Add(t, node)
 		}
+		cfg := node.Parse(t)
+		cfg.MaxClients = 7
 		for _, want := range []float64{7, 14} { // the second start finds what the first has stored
-			if got := count(t, cfg, socket); got != want {
-				t.Errorf("cluster %q: the metric is %v, want %v", name, got, want)
+			if got := count(t, cfg, node.AdminSocket); got != want {
+				t.Errorf("clustered %v: the metric is %v, want %v", clustered, got, want)
 			}
 		}
 		saved, err := documents.Saved(cfg)
-		if name != "" && (err != nil || string(saved["counter"]) != "14") {
+		if clustered && (err != nil || string(saved["counter"]) != "14") {
 			t.Errorf("a backup would have %q: %v", saved, err)
 		}
 	}
@@ -107,13 +105,7 @@ func TestAFeatureNeedsOneLineInTheList(t *testing.T) {
 
 // count runs a server for one request to the route, and returns the metric.
 func count(t *testing.T, cfg *config.Config, socket string) float64 {
-	s, err := New(cfg, nil)
-	if err == nil {
-		err = s.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := start(t, cfg, nil)
 	defer func() {
 		if err := s.Shutdown(t.Context()); err != nil {
 			t.Error(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
@@ -88,8 +89,9 @@ func TestAFileOfMistakesIsNotReadToItsEnd(t *testing.T) {
 func TestTheCheckReadsTheSecretOfACluster(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{filepath.Join(t.TempDir(), "missing"), t.TempDir(), os.DevNull} {
-		_, err := unio.CheckFiles(servertest.Configure(t, "persistence true",
-			"persistence_location "+t.TempDir(), "cluster_name c", "cluster_secret_file "+path))
+		node := nodetest.OnSocket(t)
+		node.DataDir, node.Member = node.Dir, &nodetest.Member{SecretFile: path}
+		_, err := unio.CheckFiles(node.Parse(t))
 		if err == nil || !strings.Contains(err.Error(), "cluster_secret_file") {
 			t.Errorf("%s: %v", path, err)
 		}
@@ -98,9 +100,9 @@ func TestTheCheckReadsTheSecretOfACluster(t *testing.T) {
 
 func TestTheCheckDoesNotMissAFileThatTheClusterHas(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	cfg := servertest.Configure(t, "persistence true", "persistence_location "+dir,
-		"cluster_name c", "password_file "+filepath.Join(dir, "passwd"))
+	node := nodetest.OnSocket(t, "password_file DIR/passwd")
+	node.DataDir, node.Member = node.Dir, &nodetest.Member{}
+	cfg, dir := node.Parse(t), node.Dir
 	if _, err := unio.CheckFiles(cfg); err == nil {
 		t.Error("nobody has the file, and it is not missed")
 	}

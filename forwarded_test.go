@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -50,7 +51,7 @@ func startOn(t *testing.T, socket net.Listener, cfg *config.Config, log *slog.Lo
 	t.Helper()
 	s := newServer(t, cfg, log)
 	s.Sockets = []net.Listener{socket}
-	run(t, s)
+	brokertest.Run(t, s)
 	return s
 }
 

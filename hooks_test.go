@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -77,7 +78,7 @@ func TestTheProgramAddsToWhatTheConfigurationSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, s)
+	brokertest.Run(t, s)
 	for user, want := range map[string]mqtt.ReasonCode{
 		"ann": mqtt.Success, "bob": mqtt.NotAuthorized, "guest": mqtt.Success,
 	} {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
@@ -35,7 +36,7 @@ func TestAServerWithoutRoomIsNotReady(t *testing.T) {
 	s := newServer(t, cfg, nil)
 	st := &stallingStore{Store: memory.New()}
 	s.engine.OpenStore = func(*config.Config) (store.Store, error) { return st, nil }
-	run(t, s)
+	brokertest.Run(t, s)
 	st.stalled.Store(true)
 	if err := s.ready(); err == nil || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("with a stalled store: %v", err)

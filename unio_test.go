@@ -3,16 +3,15 @@ package unio
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"os"
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -39,23 +38,8 @@ func reload(t *testing.T, s *Server, cfg *config.Config) {
 func start(t *testing.T, cfg *config.Config, log *slog.Logger) *Server {
 	t.Helper()
 	s := newServer(t, cfg, log)
-	run(t, s)
+	brokertest.Run(t, s)
 	return s
-}
-
-// run starts a server, which ends with the test.
-func run(t *testing.T, s *Server) {
-	t.Helper()
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
-		defer cancel()
-		if err := s.Shutdown(ctx); err != nil && !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
-	})
 }
 
 func TestEachListenerHasItsOwnOptions(t *testing.T) {

@@ -15,20 +15,19 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
 
 type site struct {
 	*testing.T
-	*unio.Server
+	*uniotest.Node
 }
 
 func serve(t *testing.T, lines ...string) site {
 	t.Helper()
 	lines = append(lines, "auth_acl_refresh 1", "mount_point m/")
-	s, err := unio.New(servertest.Configure(t, lines...), nil)
-	servertest.Run(t, s, err)
-	return site{t, s}
+	return site{t, uniotest.Start(t, servertest.Configure(t, lines...), nil)}
 }
 
 func (s site) equal(what string, got, want any) {

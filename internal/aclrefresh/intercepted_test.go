@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -49,9 +49,8 @@ func hookService(t *testing.T, answer func(payload string) string) string {
 // open starts a broker for anonymous clients.
 func open(t *testing.T, lines ...string) site {
 	t.Helper()
-	s, err := unio.New(servertest.Configure(t, append(lines, "allow_anonymous true")...), nil)
-	servertest.Run(t, s, err)
-	return site{t, s}
+	cfg := servertest.Configure(t, append(lines, "allow_anonymous true")...)
+	return site{t, uniotest.Start(t, cfg, nil)}
 }
 
 func (s site) visitor() *servertest.Client {

@@ -4,17 +4,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/client"
-	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 )
 
 func TestTheRefreshOfOneUserEndsItsProblem(t *testing.T) {
@@ -25,21 +22,17 @@ func TestTheRefreshOfOneUserEndsItsProblem(t *testing.T) {
 		w.WriteHeader(int(status.Load()))
 	}))
 	defer web.Close()
-	socket := filepath.Join(testenv.ShortDir(t), "admin")
-	server, err := unio.New(servertest.Configure(t, "auth_http_reply status",
-		"auth_http_url "+web.URL, "auth_http_acl_url "+web.URL, "admin_listener 0 "+socket), nil)
-	servertest.Run(t, server, err)
-	site{t, server}.login("joe", 0).Subscribe("t", 1)
-	admin, err := client.New(client.Options{Socket: socket})
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := nodetest.OnSocket(t, "allow_anonymous false", "auth_http_reply status",
+		"auth_http_url "+web.URL, "auth_http_acl_url "+web.URL).Parse(t)
+	node := uniotest.Start(t, cfg, nil)
+	site{t, node}.login("joe", 0).Subscribe("t", 1)
 	for _, answer := range []int64{http.StatusInternalServerError, http.StatusOK} {
 		status.Store(answer)
 		var all struct{ Items []api.Finding }
-		err := admin.Do(t.Context(), "POST", "/acl/refresh", url.Values{"user": {"joe"}}, nil, nil)
+		user := url.Values{"user": {"joe"}}
+		err := node.Admin.Do(t.Context(), "POST", "/acl/refresh", user, nil, nil)
 		if err == nil {
-			err = admin.Do(t.Context(), "GET", "/problems", nil, nil, &all)
+			err = node.Admin.Do(t.Context(), "GET", "/problems", nil, nil, &all)
 		}
 		listed := slices.ContainsFunc(all.Items,
 			func(f api.Finding) bool { return strings.Contains(f.Text, "ACL refresh") })

@@ -1,33 +1,32 @@
 package cluster_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio"
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
 
 // machine is a server of a cluster, on a folder of its own.
 type machine struct {
-	t    *testing.T
-	dir  string
-	seed string // of the cluster
-	port int
+	t          *testing.T
+	dir        string
+	membership *nodetest.Member
 	// the broker is in no cluster
 	alone bool
 	admin *client.Client // one for all requests, so that the broker has few connections
@@ -41,7 +40,10 @@ type machine struct {
 // newMachine returns a machine that has not started yet. Without a secret its cluster uses no TLS.
 func newMachine(t *testing.T, seed, secret string) *machine {
 	t.Helper()
-	m := &machine{t: t, dir: t.TempDir(), seed: seed, port: testenv.FreePort(t)}
+	m := &machine{t: t, dir: t.TempDir(), membership: nodetest.NewMember(t)}
+	if seed != "" {
+		m.membership.Seeds = []string{seed}
+	}
 	if secret != "" {
 		if err := cluster.WriteSecret(m.config().ClusterSecret(), secret); err != nil {
 			t.Fatal(err)
@@ -50,61 +52,32 @@ func newMachine(t *testing.T, seed, secret string) *machine {
 	return m
 }
 
-func (m *machine) address() string { return fmt.Sprintf("127.0.0.1:%d", m.port) }
+func (m *machine) address() string { return m.membership.Address() }
 
 func (m *machine) config() *config.Config {
 	m.t.Helper()
-	lines := append([]string{"listener 0 " + filepath.Join(m.dir, "mqtt")}, m.more...)
-	lines = append(lines,
-		"allow_anonymous true", "persistence true",
-		"admin_listener 0 "+filepath.Join(m.dir, "admin"),
-		"persistence_location "+m.dir+"/",
-	)
+	c := nodetest.Config{
+		Dir: m.dir, DataDir: m.dir,
+		Socket: filepath.Join(m.dir, "mqtt"), AdminSocket: filepath.Join(m.dir, "admin"),
+		Lines: slices.Concat(m.more, []string{"allow_anonymous true"}, m.lines),
+	}
 	if !m.alone {
-		lines = append(lines, "cluster_name test",
-			fmt.Sprintf("cluster_listener %d 127.0.0.1", m.port))
+		c.Member = m.membership
 	}
-	if m.seed != "" {
-		lines = append(lines, "cluster_seed "+m.seed)
-	}
-	text := strings.Join(append(lines, m.lines...), "\n")
-	cfg, err := config.Parse("unio.conf", strings.NewReader(strings.ReplaceAll(text, "DIR", m.dir)))
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return cfg
+	return c.Parse(m.t)
 }
 
 // startError is start for a node that must refuse to run.
 func (m *machine) startError() error {
-	s, err := unio.New(m.config(), nil)
-	if err != nil {
-		return err
-	}
-	return s.Start()
+	_, err := uniotest.TryStart(m.t, m.config(), nil)
+	return err
 }
 
 // start starts the machine. It joins the cluster if it is new, and stops at the end of the test.
 func (m *machine) start() {
 	m.t.Helper()
-	s, err := unio.New(m.config(), slog.New(slog.NewTextHandler(&m.log, nil)))
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	if err := s.Start(); err != nil {
-		m.t.Fatal(err)
-	}
-	m.Server = s
-	m.t.Cleanup(func() { // before its folder is removed
-		err := s.Shutdown(context.Background())
-		if err != nil && !errors.Is(err, broker.ErrClosed) {
-			m.t.Error(err)
-		}
-	})
-	m.admin, err = client.New(client.Options{Socket: filepath.Join(m.dir, "admin")})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	node := uniotest.Start(m.t, m.config(), slog.New(slog.NewTextHandler(&m.log, nil)))
+	m.Server, m.admin = node.Server, node.Admin
 }
 
 func (m *machine) stop() {

@@ -172,8 +172,11 @@ func TestAWrongTenantOptionNamesItsLine(t *testing.T) {
 		"tenant_from name:a\nprotocol http_api":       "protocol mqtt",
 		"tenant_create true\ntenant_from attribute:x": "tenant_from user",
 	} {
-		_, err := newSite(t, "listener 1883 127.0.0.1", lines).config()
-		if err == nil || !strings.Contains(err.Error(), "unio.conf:8") ||
+		c := newSite(t, "listener 1883 127.0.0.1").config
+		place := fmt.Sprintf("unio.conf:%d:", strings.Count(c.Content(), "\n")+1)
+		c.Lines = append(c.Lines, lines)
+		_, err := c.TryParse()
+		if err == nil || !strings.Contains(err.Error(), place) ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", lines, err, want)
 		}

@@ -1,36 +1,34 @@
 package tenant_test
 
 import (
-	"context"
 	"errors"
 	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio"
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
 
 // site is a server with a store. Its first listener has tenant_from user:@.
 type site struct {
 	testing.TB
-	*unio.Server
-	dir   string
-	lines []string // DIR is the folder
-	admin *client.Client
+	*uniotest.Node
+	config *nodetest.Config
 }
 
 type object = map[string]any
 
 func newSite(t testing.TB, lines ...string) *site {
 	t.Helper()
-	return &site{TB: t, dir: testenv.ShortDir(t), lines: lines}
+	c := nodetest.OnSocket(t, "auth_ban_delay 0", "tenant_from user:@")
+	c.Lines = append(c.Lines, lines...)
+	c.DataDir = c.Dir
+	return &site{TB: t, config: c}
 }
 
 // start returns a site that has the tenants a and b. Each has the user ann, with its name as the
@@ -44,28 +42,9 @@ func start(t testing.TB, lines ...string) *site {
 	return s
 }
 
-func (s *site) config() (*config.Config, error) {
-	text := "persistence true\npersistence_location DIR/\nadmin_listener 0 DIR/admin\n" +
-		"auth_ban_delay 0\nlistener 0 DIR/mqtt\ntenant_from user:@\n" + strings.Join(s.lines, "\n")
-	return config.Parse("unio.conf", strings.NewReader(strings.ReplaceAll(text, "DIR", s.dir)))
-}
-
 func (s *site) run() {
 	s.Helper()
-	cfg, err := s.config()
-	s.check(err)
-	server, err := unio.New(cfg, nil)
-	s.check(err)
-	s.check(server.Start())
-	s.Cleanup(func() {
-		if err := server.Shutdown(context.Background()); err != nil &&
-			!errors.Is(err, broker.ErrClosed) {
-			s.Error(err)
-		}
-	})
-	s.Server = server
-	s.admin, err = client.New(client.Options{Socket: filepath.Join(s.dir, "admin")})
-	s.check(err)
+	s.Node = uniotest.Start(s.TB, s.config.Parse(s.TB), nil)
 }
 
 func (s *site) restart() {
@@ -84,7 +63,7 @@ func (s *site) check(err error) {
 func (s *site) try(method, path string, body, answer any) error {
 	path, text, _ := strings.Cut(path, "?")
 	query, err := url.ParseQuery(text)
-	return errors.Join(err, s.admin.Do(s.Context(), method, path, query, body, answer))
+	return errors.Join(err, s.Admin.Do(s.Context(), method, path, query, body, answer))
 }
 
 func (s *site) do(method, path string, body, answer any) {
@@ -162,7 +141,7 @@ func (s *site) ends(c *servertest.Client, want mqtt.ReasonCode) {
 
 func (s *site) file(name, text string) {
 	s.Helper()
-	testenv.WriteFile(s.TB, filepath.Join(s.dir, name), text)
+	testenv.WriteFile(s.TB, filepath.Join(s.config.Dir, name), text)
 }
 
 func (s *site) retain(c *servertest.Client, topic, payload string) {

@@ -209,7 +209,7 @@ func TestUsageEqualsWhatTheClientsHaveCounted(t *testing.T) {
 	s.equal("rows of long ago", len(report.Items), 0)
 	s.refuses("GET", "/usage?from=yesterday", nil, "expected a day")
 
-	answer, err := s.admin.Open(t.Context(), "GET", "/usage", url.Values{"format": {"csv"}}, nil)
+	answer, err := s.Admin.Open(t.Context(), "GET", "/usage", url.Values{"format": {"csv"}}, nil)
 	s.check(err)
 	defer answer.Close()
 	text, err := io.ReadAll(answer)
@@ -391,7 +391,7 @@ func TestExplainDeniesWhatTheBrokerReserves(t *testing.T) {
 		var answer struct{ Allow bool }
 		s.do("GET", "/explain?"+url.Values{
 			"action": {"publish"}, "client": {"c"}, "user": {user}, "topic": {topic},
-			"listener": {s.dir + "/mqtt"},
+			"listener": {s.config.Socket},
 		}.Encode(), nil, &answer)
 		s.equal(question, answer.Allow, want)
 	}

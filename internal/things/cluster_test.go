@@ -3,11 +3,11 @@ package things_test
 import (
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -17,19 +17,15 @@ import (
 // cluster starts three nodes, and returns when things are available on all of them.
 func cluster(t *testing.T) (all []*site) {
 	t.Helper()
-	var seed []string
-	for i := range 3 {
-		port := testenv.FreePort(t)
-		all = append(all, newSite(t, slices.Concat(seed, []string{
-			"cluster_name test", fmt.Sprintf("cluster_listener %d 127.0.0.1", port),
-		})...))
-		if all[i].run(); i == 0 {
-			seed = []string{fmt.Sprint("cluster_seed 127.0.0.1:", port)}
-		}
+	members := nodetest.NewCluster(t)
+	for range 3 {
+		s := newSite(t)
+		members.Add(t, s.config)
+		s.run()
+		all = append(all, s)
 	}
 	a := all[0]
-	testenv.Until(t, "all nodes have all shards",
-		func() bool { return strings.Count(a.get("/nodes"), `"copies":100`) == 3 })
+	nodetest.AwaitCopies(t, a.admin, len(all))
 	testenv.Eventually(t, func() error {
 		return a.try("POST", "/thing-keys", object{"name": "test", "admin": true}, &a.key)
 	})

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,11 +23,11 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/uniomq/unio"
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/internal/things/api"
 	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/mqtt"
@@ -43,18 +44,27 @@ const (
 type site struct {
 	testing.TB
 	*unio.Server
-	dir   string
-	lines []string // of the plain listener; DIR is the folder
-	off   bool     // things are off
-	admin *client.Client
-	key   api.AccessKey // of the AWS API
+	config *nodetest.Config
+	dir    string // the folder of config
+	off    bool   // things are off
+	admin  *client.Client
+	key    api.AccessKey // of the AWS API
 }
 
 type object = map[string]any
 
+// newSite returns a site that has not started yet. The lines follow its plain listener.
 func newSite(t testing.TB, lines ...string) *site {
 	t.Helper()
-	return &site{TB: t, dir: testenv.ShortDir(t), lines: lines}
+	c := nodetest.OnSocket(t, slices.Concat([]string{
+		"things true", "per_listener_settings true", "auth_ban_delay 0",
+		"allow_anonymous true", "tenant_from user:@",
+	}, lines, []string{
+		"listener 0 DIR/mqtts", "certfile DIR/crt", "keyfile DIR/key",
+		"listener 0 DIR/aws", "protocol aws_api", "certfile DIR/crt", "keyfile DIR/key",
+	})...)
+	c.DataDir = c.Dir
+	return &site{TB: t, config: c, dir: c.Dir}
 }
 
 func start(t testing.TB, lines ...string) *site {
@@ -72,38 +82,12 @@ func (s *site) run() {
 	s.check(err)
 	s.file("crt", string(pair.CertPEM()))
 	s.file("key", string(key))
-	cfg, err := config.Parse("unio.conf", strings.NewReader(strings.ReplaceAll(`things true
-		persistence true
-		persistence_location DIR/
-		per_listener_settings true
-		auth_ban_delay 0
-		admin_listener 0 DIR/admin
-		listener 0 DIR/mqtt
-		allow_anonymous true
-		tenant_from user:@
-		`+strings.Join(s.lines, "\n")+`
-		listener 0 DIR/mqtts
-		certfile DIR/crt
-		keyfile DIR/key
-		listener 0 DIR/aws
-		protocol aws_api
-		certfile DIR/crt
-		keyfile DIR/key`, "DIR", s.dir)))
-	s.check(err)
+	cfg := s.config.Parse(s.TB)
 	if s.off {
 		cfg.Things, cfg.Listeners = false, cfg.Listeners[:awsAPI]
 	}
-	server, err := unio.New(cfg, nil)
-	s.check(err)
-	s.check(server.Start())
-	s.Cleanup(func() {
-		if err := server.Shutdown(context.Background()); !errors.Is(err, broker.ErrClosed) {
-			s.check(err)
-		}
-	})
-	s.Server = server
-	s.admin, err = client.New(client.Options{Socket: filepath.Join(s.dir, "admin")})
-	s.check(err)
+	node := uniotest.Start(s.TB, cfg, nil)
+	s.Server, s.admin = node.Server, node.Admin
 }
 
 func (s *site) restart() {

@@ -15,6 +15,7 @@ import (
 	adminclient "github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/internal/testkit/uniotest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -42,19 +43,8 @@ func startWith(
 	if change != nil {
 		change(cfg)
 	}
-	s, err := unio.New(cfg, log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Error(err)
-		}
-	})
-	d := &desk{t: t, Server: s, socket: socket}
+	node := uniotest.Start(t, cfg, log)
+	d := &desk{t: t, Server: node.Server, socket: socket}
 	d.operator = d.client("")
 	return d
 }
@@ -74,11 +64,7 @@ func (d *desk) connect(id string) *servertest.Client {
 	d.t.Helper()
 	p := mqtt.Connect{Version: mqtt.V5, ClientID: id}
 	p.Properties.SetSessionExpiry(3600)
-	conn, ack := servertest.Connect(d.t, d.Addrs()[0], p)
-	if ack.Reason != mqtt.Success {
-		d.t.Fatalf("%s is refused: %v", id, ack.Reason)
-	}
-	return conn
+	return servertest.MustConnect(d.t, d.Addrs()[0], p)
 }
 
 // do sends a request, and fails if the broker refuses it. The query has names and values.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/generated"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -132,8 +133,8 @@ func TestABackupRestoresEverything(t *testing.T) {
 		t.Errorf("a second time: %s", got)
 	}
 	told(t, 0, "db", "restore", "--store", to, "--force", backup)
-	node := clitest.File(t, "user root", "persistence true", "persistence_location "+t.TempDir(),
-		"cluster_name c")
+	member := nodetest.Config{Dir: t.TempDir(), DataDir: t.TempDir(), Member: &nodetest.Member{}}
+	node := clitest.File(t, member.Content())
 	if _, got := told(t, 0, "db", "restore", "-c", node, backup); !strings.Contains(got,
 		"has no users, rules or operators") {
 		t.Errorf("into a cluster: %s", got)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
@@ -71,13 +72,14 @@ func (m *machine) read(name string) string {
 
 func (m *machine) config() *config.Config {
 	m.t.Helper()
-	cfg, err := config.Parse("unio.conf", strings.NewReader("listener 1883\npersistence true\n"+
-		"cluster_name x\npersistence_location "+m.dir+"/\npassword_file "+m.path("passwd")+
-		"\nplugin /mosquitto_dynamic_security.so\nplugin_opt_config_file "+m.path("dynsec")))
-	if err != nil {
-		m.t.Fatal(err)
+	c := nodetest.Config{
+		Dir: m.dir, DataDir: m.dir, Port: 1883, Member: &nodetest.Member{},
+		Lines: []string{
+			"password_file " + m.path("passwd"),
+			"plugin /mosquitto_dynamic_security.so", "plugin_opt_config_file " + m.path("dynsec"),
+		},
 	}
-	return cfg
+	return c.Parse(m.t)
 }
 
 // start starts the machine.

@@ -67,6 +67,16 @@ func Connect(t testing.TB, addr net.Addr, p mqtt.Connect) (*Client, mqtt.Connack
 	return c, c.Connect(p)
 }
 
+// MustConnect is like Connect, but the server must accept the client.
+func MustConnect(t testing.TB, addr net.Addr, p mqtt.Connect) *Client {
+	t.Helper()
+	c, _, err := TryConnect(t, addr, p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
 // TryConnect is like Connect, but returns an error unless the server accepts the client. After an
 // error the connection is closed.
 func TryConnect(t testing.TB, addr net.Addr, p mqtt.Connect) (*Client, mqtt.Connack, error) {

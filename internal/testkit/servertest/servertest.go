@@ -5,7 +5,6 @@ package servertest
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -141,28 +140,4 @@ func WebLogin(
 	var head [2 + 2 + 1 + 1]byte // of the frame; type and length; flags; reason
 	_, err = io.ReadFull(r, head[:])
 	return a.StatusCode, mqtt.ReasonCode(head[len(head)-1]), err
-}
-
-// A Server is a unio.Server.
-type Server interface {
-	Start() error
-	Shutdown(context.Context) error
-}
-
-// Run starts a server, which ends with the test. err is that of making it.
-func Run(t testing.TB, s Server, err error) {
-	t.Helper()
-	if err == nil {
-		err = s.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), Timeout)
-		defer cancel()
-		if err := s.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-	})
 }
