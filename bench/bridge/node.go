@@ -7,11 +7,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/bench"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -34,22 +34,22 @@ type node struct {
 // start starts the broker, with more lines for its configuration. It returns when clients can
 // connect.
 func (n *node) start(lines string) (err error) {
-	conf := filepath.Join(n.dir, "broker.conf")
 	if n.port == 0 {
 		if n.port, err = n.ports.Free(); err != nil {
 			return err
 		}
-		if err := os.MkdirAll(n.dir, 0o700); err != nil {
-			return err
-		}
-		text := fmt.Sprintf("listener %d 127.0.0.1\nallow_anonymous true\nuser root\n"+
-			"log_type error\nmax_queued_messages 0\npersistence %v\npersistence_location %s/\n%s",
-			n.port, n.persistence, n.dir, lines)
-		if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
-			return err
-		}
 	}
-	cmd := exec.Command(n.program, "-c", conf)
+	conf := nodetest.Config{
+		Dir: n.dir, Port: n.port,
+		Lines: []string{"allow_anonymous true", "log_type error", "max_queued_messages 0", lines},
+	}
+	if n.persistence {
+		conf.DataDir = n.dir
+	}
+	if err := conf.WriteFile(); err != nil {
+		return err
+	}
+	cmd := exec.Command(n.program, "-c", conf.File())
 	cmd.Stderr = os.Stderr
 	if n.process, err = testenv.Launch(cmd); err != nil {
 		return err

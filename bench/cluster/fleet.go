@@ -17,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/bench"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -24,17 +25,16 @@ import (
 
 // fleet is some brokers.
 type fleet struct {
-	dir   string
-	all   []*machine
-	seed  string // where other machines reach the first one
-	ports testenv.Ports
+	dir     string
+	all     []*machine
+	cluster nodetest.Cluster
+	ports   testenv.Ports
 }
 
 type machine struct {
 	*testenv.Process
-	dir     string
 	door    string // of its listener
-	address string // of its cluster_listener
+	address string // where the other machines reach it
 }
 
 // withFleet calls fn with a fleet without brokers, and ends those that fn has started.
@@ -46,7 +46,8 @@ func withFleet(fn func(*fleet) error) error {
 	defer os.RemoveAll(dir)
 	fl := &fleet{dir: dir}
 	defer fl.ports.Release()
-	err = os.WriteFile(filepath.Join(dir, "secret"), []byte(rand.Text()+rand.Text()), 0o600)
+	defer fl.cluster.Release()
+	err = fl.cluster.CreateSecret(dir)
 	if err == nil {
 		err = fn(fl)
 	}
@@ -60,48 +61,44 @@ func (fl *fleet) folder(n int) string { return filepath.Join(fl.dir, strconv.Ito
 
 // join starts one more machine of the cluster.
 func (fl *fleet) join(lines string) error {
-	port, err := fl.ports.Free()
+	member, err := fl.cluster.NewMember()
 	if err != nil {
 		return err
 	}
-	address := fmt.Sprint("127.0.0.1:", port)
-	if fl.seed == "" {
-		fl.seed = address
-	}
-	err = fl.start(fmt.Sprintf("cluster_name bench\ncluster_listener %d 127.0.0.1\n"+
-		"cluster_seed %s\ncluster_secret_file %s/secret\n%s",
-		port, fl.seed, fl.dir, lines))
-	if err == nil {
-		fl.all[len(fl.all)-1].address = address
-	}
-	return err
+	return fl.start(member, lines)
 }
 
-// start starts one more broker, and waits until it serves clients.
-func (fl *fleet) start(lines string) error {
+// start starts one more broker, and waits until it serves clients. Without a member it is in no
+// cluster.
+func (fl *fleet) start(member *nodetest.Member, lines string) error {
 	port, err := fl.ports.Free()
 	if err != nil {
 		return err
 	}
 	dir := fl.folder(len(fl.all))
-	conf := filepath.Join(dir, "unio.conf")
-	err = errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(conf, fmt.Appendf(nil,
-		"listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence true\n"+
-			"persistence_location %s/\nmax_queued_messages 0\nuser root\nconnection_messages false\n"+
-			"%sadmin_listener 0 %[2]s/admin\n", port, dir, lines), 0o600))
-	if err != nil {
+	conf := nodetest.Config{
+		Dir: dir, DataDir: dir, Port: port, AdminSocket: filepath.Join(dir, "admin"),
+		Member: member,
+		Lines: []string{
+			"allow_anonymous true", "set_tcp_nodelay true", "max_queued_messages 0",
+			"connection_messages false", lines,
+		},
+	}
+	if err := conf.WriteFile(); err != nil {
 		return err
 	}
-	cmd := exec.Command(*unio, "-c", conf)
+	cmd := exec.Command(*unio, "-c", conf.File())
 	cmd.Env = append(os.Environ(), "GODEBUG=gctrace=1")
-	p, err := testenv.Launch(cmd)
+	p, err := nodetest.Launch(cmd, 3*time.Minute) // a large store takes long to open
 	if err != nil {
 		return err
 	}
-	fl.all = append(fl.all, &machine{Process: p, dir: dir, door: fmt.Sprint("127.0.0.1:", port)})
-	p.Timeout = 3 * time.Minute // a large store takes long to open
-	_, err = p.Find(" running$")
-	return err
+	m := &machine{Process: p, door: conf.Address()}
+	if member != nil {
+		m.address = member.Address()
+	}
+	fl.all = append(fl.all, m)
+	return nil
 }
 
 var collection = regexp.MustCompile(`->\d+->(\d+) MB`)

@@ -68,7 +68,7 @@ func columns() []column {
 		}
 	}
 	all := []column{
-		{"one broker", func(fl *fleet) error { return fl.start("") }},
+		{"one broker", func(fl *fleet) error { return fl.start(nil, "") }},
 		{"1 node", nodes(1)},
 		{threeNodes, nodes(3)},
 		{sixNodes, nodes(6)},

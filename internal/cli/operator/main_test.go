@@ -5,12 +5,12 @@ package operator_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -29,18 +29,17 @@ type site struct {
 // start starts a broker whose configuration has more lines.
 func start(t *testing.T, lines ...string) *site {
 	t.Helper()
-	dir := testenv.ShortDir(t)
-	s := &site{
-		t: t, socket: filepath.Join(dir, "admin.sock"), port: strconv.Itoa(testenv.FreePort(t)),
-		admin: strconv.Itoa(testenv.FreePort(t)),
-	}
-	s.conf = clitest.File(t, append([]string{
-		"user root", "allow_anonymous true", "listener " + s.port + " 127.0.0.1",
-		"admin_listener 0 " + s.socket, "admin_listener " + s.admin,
-	}, lines...)...)
-	s.log = clitest.Run(t, "-c", s.conf)
-	s.log.Await("running$")
+	admin := strconv.Itoa(testenv.FreePort(t))
+	n := clitest.StartNode(t,
+		append([]string{"allow_anonymous true", "admin_listener " + admin}, lines...)...)
+	s := siteOf(t, n.Config)
+	s.admin, s.log = admin, n.Process
 	return s
+}
+
+// siteOf returns an operator's view of a node.
+func siteOf(t *testing.T, c *nodetest.Config) *site {
+	return &site{t: t, conf: c.File(), socket: c.AdminSocket, port: strconv.Itoa(c.Port)}
 }
 
 // ask runs a command that asks the broker, and returns what it prints. The command must succeed.

@@ -19,26 +19,16 @@ import (
 
 // node is a machine of a cluster, whose program can be replaced.
 type node struct {
-	site
-	*clitest.Process
+	*site
+	*clitest.Node
 }
 
 // newNodes returns machines that have not started yet. The first one begins the cluster.
 func newNodes(t *testing.T, count int) []*node {
 	t.Helper()
-	all, seed := make([]*node, count), ""
-	for i := range all {
-		dir := testenv.ShortDir(t)
-		n := &node{site: site{t: t, port: strconv.Itoa(testenv.FreePort(t))}}
-		cluster := testenv.FreePort(t)
-		n.conf = clitest.File(t, "user root", "allow_anonymous true",
-			"listener "+n.port+" 127.0.0.1", "admin_listener 0 "+filepath.Join(dir, "admin.sock"),
-			"persistence true", "persistence_location "+dir, "cluster_name test",
-			fmt.Sprintf("cluster_listener %d 127.0.0.1", cluster), seed)
-		if i == 0 {
-			seed = fmt.Sprintf("cluster_seed 127.0.0.1:%d", cluster)
-		}
-		all[i] = n
+	var all []*node
+	for _, n := range clitest.NewCluster(t, count, "allow_anonymous true") {
+		all = append(all, &node{siteOf(t, n.Config), n})
 	}
 	return all
 }
@@ -49,8 +39,8 @@ func (n *node) restart(program string) {
 	if n.Process != nil {
 		n.Terminate()
 	}
-	n.Process = clitest.Launch(n.t, exec.Command(program, "-c", n.conf))
-	n.Await("running$")
+	n.Program = program
+	n.Start()
 	if status, out, errs := clitest.Unio("cluster", "rebalance", "-c", n.conf); status != exit.OK {
 		n.t.Fatalf("status %d\n%s%s", status, out, errs)
 	}

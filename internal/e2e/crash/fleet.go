@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -38,9 +39,7 @@ type fleet struct {
 type member struct {
 	process
 	place int
-	inner int    // the port of cluster_listener
-	gate  string // the address where the other machines reach it
-	in    bool   // the machine belongs to the cluster, and should run
+	in    bool // the machine belongs to the cluster, and should run
 }
 
 func newFleet(o options, r *report, dir string) (*fleet, error) {
@@ -74,14 +73,16 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := &member{
-			process: process{o: o, dir: filepath.Join(dir, fmt.Sprint(i)), quiet: true},
-			place:   i, inner: port,
-		}
-		if f.all[i] = m; o.wired {
+		m := &member{place: i, process: process{
+			o: o, dir: filepath.Join(dir, fmt.Sprint(i)), quiet: true,
+			membership: &nodetest.Member{Port: port, Insecure: o.wired},
+		}}
+		m.lines = "admin_listener 0 " + m.socket()
+		f.all[i] = m
+		if o.wired {
 			err = f.plug(m)
 		} else {
-			m.gate, err = f.net.gate(i, fmt.Sprint("127.0.0.1:", port))
+			m.membership.Advertised, err = f.net.gate(i, m.membership.Address())
 		}
 		if err != nil {
 			return nil, err
@@ -93,10 +94,14 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 // plug gives a machine a new network namespace.
 func (f *fleet) plug(m *member) (err error) {
 	m.host = hostOf(m.place)
-	m.gate = fmt.Sprint(m.host, ":", m.inner)
+	m.membership.Host = m.host
+	m.membership.Advertised = fmt.Sprint(m.host, ":", m.membership.Port)
 	m.enter, err = f.net.wiring.plug(m.place)
 	return err
 }
+
+// gate returns the address where the other machines reach this one.
+func (m *member) gate() string { return m.membership.Address() }
 
 func (m *member) identity() string { return filepath.Join(m.data(), "cluster", "machine.json") }
 
@@ -131,14 +136,10 @@ func (f *fleet) members() (all []*member) {
 func (f *fleet) boot(all ...*member) error {
 	errc := make(chan error, len(all))
 	for _, m := range all {
-		m.lines = fmt.Sprintf("cluster_name chaos\ncluster_listener %d %s\n"+
-			"cluster_address %s\nadmin_listener 0 %s\n", m.inner, m.ip(), m.gate, m.socket())
-		if f.o.wired {
-			m.lines += "cluster_insecure true\n"
-		}
+		m.membership.Seeds = nil
 		for _, other := range f.members() {
 			if other != m {
-				m.lines += "cluster_seed " + other.gate + "\n"
+				m.membership.Seeds = append(m.membership.Seeds, other.gate())
 			}
 		}
 		m.in = true
@@ -307,7 +308,7 @@ func (f *fleet) nodes() []node {
 func (f *fleet) nodeOf(m *member) (found node) {
 	await(func() bool {
 		for _, n := range f.nodes() {
-			if n.Address == m.gate {
+			if n.Address == m.gate() {
 				found = n
 			}
 		}

@@ -12,22 +12,24 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // process is the real command. A crash kills it with SIGKILL.
 type process struct {
-	o     options
-	dir   string   // with its configuration, its log, and the folder data
-	lines string   // more lines for the configuration
-	env   []string // more variables of the environment
-	enter []string // the command that runs it in another namespace
-	host  string   // its IP address; empty: loopback
-	port  int
-	files int              // how many it may have open; 0: as many as this process
-	quiet bool             // do not show the errors that the broker logs
-	life  *testenv.Process // its latest run; nil if it has never run
-	began int              // the number of lines that it had logged when it was ready
+	o          options
+	dir        string   // with its configuration, its log, and the folder data
+	lines      string   // more lines for the configuration
+	env        []string // more variables of the environment
+	enter      []string // the command that runs it in another namespace
+	host       string   // its IP address; empty: loopback
+	port       int
+	membership *nodetest.Member // nil if it is in no cluster
+	files      int              // how many it may have open; 0: as many as this process
+	quiet      bool             // do not show the errors that the broker logs
+	life       *testenv.Process // its latest run; nil if it has never run
+	began      int              // the number of lines that it had logged when it was ready
 }
 
 func (p *process) start(w *world) error {
@@ -52,38 +54,44 @@ func (p *process) boot() (err error) {
 			return err
 		}
 	}
-	conf := fmt.Sprintf("listener %d %s\nallow_anonymous true\npersistence_location %s/\n"+
-		"user root\nlog_type error\nlog_type warning\nlog_type information\n"+
-		"log_type notice\nadmin_listener off\n%s", p.port, p.ip(), p.data(), p.lines)
-	if !p.o.full {
-		conf += "max_queued_messages 0\n"
-	}
-	if p.o.sync != "off" {
-		conf += "persistence true\npersistence_sync " + p.o.sync + "\n"
-	}
-	path := filepath.Join(p.dir, "unio.conf")
-	if err := errors.Join(os.MkdirAll(p.data(), 0o700),
-		os.WriteFile(path, []byte(conf), 0o600)); err != nil {
+	conf := p.config()
+	if err := errors.Join(os.MkdirAll(p.data(), 0o700), conf.WriteFile()); err != nil {
 		return err
 	}
-	command := slices.Concat(p.enter, []string{p.o.unio, "-c", path})
+	command := slices.Concat(p.enter, []string{p.o.unio, "-c", conf.File()})
 	cmd := exec.Command(command[0], command[1:]...)
 	if p.files > 0 {
 		limited := fmt.Sprintf(`ulimit -n %d && exec "$@"`, p.files)
 		cmd = exec.Command("sh", append([]string{"-c", limited, "sh"}, cmd.Args...)...)
 	}
 	cmd.Env, cmd.Stderr = append(os.Environ(), p.env...), logFile(filepath.Join(p.dir, "log"))
-	life, err := testenv.Launch(cmd)
+	life, err := nodetest.Launch(cmd, startTime)
 	if err != nil {
 		return err
 	}
-	p.life, life.Timeout = life, startTime
-	if _, err := life.Find(" running$"); err != nil {
-		life.Kill()
-		return fmt.Errorf("the broker does not start: %w", err)
-	}
-	p.began, life.Timeout = life.Mark(), stopTime
+	p.life, p.began, life.Timeout = life, life.Mark(), stopTime
 	return nil
+}
+
+func (p *process) config() *nodetest.Config {
+	c := &nodetest.Config{
+		Dir: p.dir, Host: p.host, Port: p.port, Member: p.membership,
+		Lines: []string{
+			"allow_anonymous true", "admin_listener off",
+			"log_type error", "log_type warning", "log_type information", "log_type notice",
+		},
+	}
+	if !p.o.full {
+		c.Lines = append(c.Lines, "max_queued_messages 0")
+	}
+	if p.o.sync == "off" {
+		c.Lines = append(c.Lines, "persistence_location "+p.data()+"/")
+	} else {
+		c.DataDir = p.data()
+		c.Lines = append(c.Lines, "persistence_sync "+p.o.sync)
+	}
+	c.Lines = append(c.Lines, p.lines)
+	return c
 }
 
 // logFile is the path of a file that has the logs of all runs of a broker.

@@ -195,7 +195,7 @@ func (f *fleet) isolate() error {
 	leader, most := f.any(), -1
 	for _, n := range f.nodes() {
 		for _, m := range f.members() {
-			if m.gate == n.Address && n.Sessions > most {
+			if m.gate() == n.Address && n.Sessions > most {
 				leader, most = m, n.Sessions
 			}
 		}

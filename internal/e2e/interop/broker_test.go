@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -36,14 +37,12 @@ func (w withBroker) Run() int {
 	if err != nil {
 		return complain(err)
 	}
-	b, err := testenv.Launch(exec.Command(clitest.Binary, "-p", strconv.Itoa(port), "-v"))
+	cmd := exec.Command(clitest.Binary, "-p", strconv.Itoa(port), "-v")
+	b, err := nodetest.Launch(cmd, testenv.Patience)
 	if err != nil {
 		return complain(err)
 	}
 	defer b.Kill()
-	if _, err := b.Find(`version .*running$`); err != nil {
-		return complain(err)
-	}
 	brokerAddr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	status := w.tests.Run()
 	if err := b.Stop(); err != nil {

@@ -8,19 +8,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestMosquittoClientsAndCurlUseLimitsPresenceAndHTTP(t *testing.T) {
 	t.Parallel()
 	needMosquitto(t)
-	port, web := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t))
+	web := fmt.Sprint(testenv.FreePort(t))
 	rules := testenv.WriteFile(t, filepath.Join(t.TempDir(), "rules"),
 		"default allow\ndeny write topic=other\nlimit messages=100/s")
-	clitest.Run(t, "-c", clitest.File(t, "allow_anonymous true", "rules_file "+rules,
-		"presence true", "message_timestamp true", "listener "+port+" 127.0.0.1",
-		"listener "+web+" 127.0.0.1", "protocol http_api", "http_topics true")).Await("running$")
+	port := startSite(t, "allow_anonymous true", "rules_file "+rules,
+		"presence true", "message_timestamp true",
+		"listener "+web+" 127.0.0.1", "protocol http_api", "http_topics true").port
 	subscribe := func(id, filter string) *process {
 		p := start(t, "stdbuf", "-oL", "mosquitto_sub", "-h", "127.0.0.1", "-p", port, "-V", "5",
 			"-d", "-q", "1", "-i", id, "-t", filter, "-F", "got %p %P")

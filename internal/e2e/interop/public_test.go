@@ -4,7 +4,6 @@ package interop
 
 import (
 	"fmt"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -40,12 +40,8 @@ func startPublic(t *testing.T) (dir string, ports map[string]string) {
 		ports[strings.Fields(line)[1]] = port
 		return "listener " + port + " 127.0.0.1"
 	})
-	me, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
-	clitest.Run(t, "-c",
-		clitest.File(t, "user "+me.Username, "admin_listener off", conf)).Await("running$")
+	c := &nodetest.Config{Dir: dir, Lines: []string{"admin_listener off", conf}}
+	clitest.NewNode(t, c).Start()
 	return dir, ports
 }
 
@@ -53,15 +49,10 @@ func TestThePublicBrokerOfTheExample(t *testing.T) {
 	t.Parallel()
 	dir, ports := startPublic(t)
 	connect := func(port, user, password string) *servertest.Client {
-		c, _, err := servertest.TryConnect(t, servertest.Addr("127.0.0.1:"+ports[port]),
-			mqtt.Connect{
-				Version: mqtt.V5, CleanStart: true, Username: user, HasUsername: user != "",
-				Password: []byte(password), HasPassword: password != "",
-			})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
+		return servertest.MustConnect(t, servertest.Addr("127.0.0.1:"+ports[port]), mqtt.Connect{
+			Version: mqtt.V5, CleanStart: true, Username: user, HasUsername: user != "",
+			Password: []byte(password), HasPassword: password != "",
+		})
 	}
 	open, rooms := site{t: t, port: ports["1883"]}, site{t: t, port: ports["8888"]}
 	began := time.Now()

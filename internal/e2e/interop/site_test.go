@@ -5,8 +5,8 @@ package interop
 import (
 	"fmt"
 	"net/url"
-	"os/user"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/eclipse/paho.golang/autopaho"
@@ -25,24 +25,14 @@ type site struct {
 // startSite starts a broker with one listener for MQTT, which the lines follow.
 func startSite(t *testing.T, lines ...string) site {
 	t.Helper()
-	me, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
+	return siteOf(t, clitest.StartNode(t, lines...))
+}
+
+// siteOf returns the site of a node that runs.
+func siteOf(t *testing.T, n *clitest.Node) site {
+	return site{
+		Process: n.Process, t: t, conf: n.File(), port: strconv.Itoa(n.Port), address: n.Address(),
 	}
-	s := site{t: t, port: fmt.Sprint(testenv.FreePort(t))}
-	s.address = "127.0.0.1:" + s.port
-	s.conf = clitest.File(t, append([]string{
-		"user " + me.Username, "admin_listener 0 " + filepath.Join(testenv.ShortDir(t), "admin"),
-		"listener " + s.port + " 127.0.0.1",
-	}, lines...)...)
-	s.Process = clitest.Run(t, "-c", s.conf)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the log of %s:\n%s", s.address, s.Text())
-		}
-	})
-	s.Await("running$")
-	return s
 }
 
 // fileOption returns the line for an option that names a file with the text.

@@ -7,17 +7,15 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os/user"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -26,9 +24,8 @@ import (
 // host is one broker with a store, or the nodes of a cluster, with the tenants a and b.
 type host struct {
 	t         *testing.T
-	confs     []string
 	addresses []string
-	nodes     []*clitest.Process
+	nodes     []*clitest.Node
 	admin     *client.Client // of the first node
 }
 
@@ -36,34 +33,19 @@ type host struct {
 // with its name as the password.
 func startHost(t *testing.T, nodes int, lines ...string) *host {
 	t.Helper()
-	h := &host{t: t, nodes: make([]*clitest.Process, nodes)}
-	me, err := user.Current()
-	h.check(err)
-	var seed string
-	for i := range nodes {
-		dir, port, mesh := testenv.ShortDir(t), testenv.FreePort(t), testenv.FreePort(t)
-		conf := []string{
-			"user " + me.Username, "admin_listener 0 " + filepath.Join(dir, "admin"),
-			"persistence true", "persistence_location " + dir + "/",
-		}
-		if nodes > 1 {
-			conf = append(conf, "cluster_name test",
-				fmt.Sprintf("cluster_listener %d 127.0.0.1", mesh), seed)
-		}
-		conf = append(conf, fmt.Sprintf("listener %d 127.0.0.1", port))
-		h.confs = append(h.confs, clitest.File(t, append(conf, lines...)...))
-		h.addresses = append(h.addresses, fmt.Sprint("127.0.0.1:", port))
-		if h.start(i); i == 0 {
-			seed = fmt.Sprint("cluster_seed 127.0.0.1:", mesh)
-			h.admin, err = client.New(client.Options{Socket: filepath.Join(dir, "admin")})
-			h.check(err)
-		}
+	h := &host{t: t}
+	if nodes > 1 {
+		h.nodes = clitest.StartCluster(t, nodes, lines...)
+	} else {
+		n := clitest.NewNode(t, nodetest.OnPort(t, lines...))
+		n.DataDir = n.Dir
+		n.Start()
+		h.nodes = []*clitest.Node{n}
 	}
-	testenv.Until(t, "all nodes have all shards", func() bool {
-		var all struct{ Items []api.Node }
-		return nodes == 1 || h.admin.Do(t.Context(), "GET", "/nodes", nil, nil, &all) == nil &&
-			!slices.ContainsFunc(all.Items, func(n api.Node) bool { return n.Copies < 100 })
-	})
+	for _, n := range h.nodes {
+		h.addresses = append(h.addresses, n.Address())
+	}
+	h.admin = h.nodes[0].Admin()
 	for _, name := range []string{"a", "b"} {
 		h.do("POST", "/tenants", map[string]string{"name": name}, nil)
 		h.do("PUT", "/tenants/"+name+"/users/ann", map[string]string{"password": name}, nil)
@@ -83,11 +65,6 @@ func (h *host) do(method, path string, body, answer any) {
 	testenv.Eventually(h.t, func() error {
 		return h.admin.Do(h.t.Context(), method, path, nil, body, answer)
 	})
-}
-
-func (h *host) start(node int) {
-	h.nodes[node] = clitest.Run(h.t, "-c", h.confs[node])
-	h.nodes[node].Await("running$")
 }
 
 // actor is a client that notes the messages that it gets. It connects again after an error, and
@@ -264,7 +241,7 @@ func TestTenantsSeeTheSameAsOnBrokersOfTheirOwn(t *testing.T) {
 			for step := range 300 {
 				if step == 150 {
 					h.nodes[nodes-1].Kill()
-					h.start(nodes - 1)
+					h.nodes[nodes-1].Start()
 				}
 				i, seed, payload := r.IntN(2), r.Uint64(), fmt.Sprint(step)
 				hosted[i].step(rand.New(rand.NewPCG(seed, 0)), payload)
@@ -292,7 +269,7 @@ func TestMQTTJSWithTokensOfTwoTenantsAtThreeNodes(t *testing.T) {
 	tell(h.addresses[0], h.addresses[1], h.addresses[2])
 	p.await("kill")
 	h.nodes[2].Kill()
-	h.start(2)
+	h.nodes[2].Start()
 	tell("started")
 	p.await("suspend")
 	h.do("PATCH", "/tenants/a", map[string]string{"state": "suspended"}, nil)

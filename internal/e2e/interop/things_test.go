@@ -113,7 +113,7 @@ func TestEachAcknowledgedUpdateCountsOnceWhenANodeIsKilled(t *testing.T) {
 			testenv.Until(t, "there is load", func() bool { return total.Load() > devices*each/4 })
 			h.nodes[nodes-1].Kill()
 			if nodes == 1 {
-				h.start(0)
+				h.nodes[0].Start()
 			}
 			running.Wait()
 			for _, u := range all {

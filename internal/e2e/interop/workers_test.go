@@ -4,7 +4,6 @@ package interop
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"testing"
 	"time"
@@ -12,12 +11,9 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 const byTopic = "allow_anonymous true\nshared_strategy * topic"
-
-var hasAllCopies = regexp.MustCompile(`"copies": ?100\b`)
 
 func TestPahoWorkersGetEachTopicInOrderFromOneWorker(t *testing.T) {
 	t.Parallel()
@@ -28,23 +24,9 @@ func TestPahoWorkersGetEachTopicInOrderFromOneWorker(t *testing.T) {
 func TestPahoWorkersInAClusterGetEachTopicInOrderFromOneWorker(t *testing.T) {
 	t.Parallel()
 	var nodes []site
-	var seed string
-	for range 3 {
-		port := testenv.FreePort(t)
-		nodes = append(nodes, startSite(t, byTopic, "persistence true",
-			"persistence_location "+t.TempDir()+"/", "cluster_name test",
-			fmt.Sprintf("cluster_listener %d 127.0.0.1", port), seed))
-		if seed == "" {
-			seed = fmt.Sprint("cluster_seed 127.0.0.1:", port)
-		}
+	for _, n := range clitest.StartCluster(t, 3, byTopic) {
+		nodes = append(nodes, siteOf(t, n))
 	}
-	testenv.Eventually(t, func() error {
-		_, out, errs := clitest.Unio("cluster", "status", "--json", "-c", nodes[0].conf)
-		if len(hasAllCopies.FindAllString(out, -1)) != len(nodes) {
-			return fmt.Errorf("not all nodes have all data:\n%s%s", out, errs)
-		}
-		return nil
-	})
 	// A worker whose session moves is disconnected, and its topics go to the others.
 	if status, out, errs := clitest.Unio("cluster", "rebalance", "-c", nodes[0].conf); status != 0 {
 		t.Fatalf("unio cluster rebalance: status %d\n%s%s", status, out, errs)

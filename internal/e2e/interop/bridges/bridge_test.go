@@ -36,7 +36,7 @@ func TestASectionOfMosquittoWorksInBothDirections(t *testing.T) {
 				func(t *testing.T) {
 					t.Parallel()
 					b := begin(t, programs[1])
-					a := begin(t, programs[0], section(b.port, "bridge_protocol_version "+version,
+					a := begin(t, programs[0], section(b.Port, "bridge_protocol_version "+version,
 						"topic out/# out 2", "topic in/# in 2")...)
 					near, far := a.join("in/#", 2), b.join("out/#", 2)
 					a.awaitBridge()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -29,19 +30,14 @@ type machine struct {
 func beginCluster(t *testing.T, section []string) (all []*machine) {
 	t.Helper()
 	host, _ := os.Hostname() // the broker does the same
+	cluster := nodetest.NewCluster(t)
 	for range 3 {
-		port := testenv.FreePort(t)
-		m := &machine{address: fmt.Sprintf("127.0.0.1:%d", port)}
-		m.name = fmt.Sprintf("%s:%d", host, port)
-		lines := []string{
-			"cluster_name test", fmt.Sprintf("cluster_listener %d 127.0.0.1", port),
-			"admin_listener 0 " + filepath.Join(t.TempDir(), "admin"),
-		}
-		if len(all) > 0 {
-			lines = append(lines, "cluster_seed "+all[0].address)
-		}
-		m.node = begin(t, unio, append(lines, section...)...)
-		all = append(all, m)
+		n := newNode(t, unio, section...)
+		n.AdminSocket = filepath.Join(n.Dir, "admin")
+		cluster.Add(t, n.Config)
+		n.Start()
+		name := fmt.Sprintf("%s:%d", host, n.Member.Port)
+		all = append(all, &machine{node: n, address: n.Member.Address(), name: name})
 	}
 	all[0].awaitCopies(len(all))
 	return all
@@ -50,22 +46,14 @@ func beginCluster(t *testing.T, section []string) (all []*machine) {
 // awaitCopies waits until so many machines have all data, and sessions do not move any more.
 func (m *machine) awaitCopies(machines int) {
 	m.t.Helper()
-	m.until("all machines have all data", func() bool {
-		complete := 0
-		for _, n := range ask[struct{ Copies int }](m, "cluster", "status") {
-			if n.Copies == 100 {
-				complete++
-			}
-		}
-		return complete == machines
-	})
+	nodetest.AwaitCopies(m.t, m.Admin(), machines)
 	m.command("cluster", "rebalance")
 }
 
 // command runs a command of unio about the machine.
 func (m *machine) command(args ...string) {
 	m.t.Helper()
-	if status, out, errs := clitest.Unio(append(args, "-c", m.conf)...); status != 0 {
+	if status, out, errs := clitest.Unio(append(args, "-c", m.File())...); status != 0 {
 		m.t.Fatalf("unio %s: status %d\n%s%s", strings.Join(args, " "), status, out, errs)
 	}
 }
@@ -73,7 +61,7 @@ func (m *machine) command(args ...string) {
 // ask returns what a command of unio prints about the machine, as JSON.
 func ask[T any](m *machine, command ...string) (all []T) {
 	m.t.Helper()
-	status, out, errs := clitest.Unio(append(command, "-c", m.conf, "--json")...)
+	status, out, errs := clitest.Unio(append(command, "-c", m.File(), "--json")...)
 	if status != 0 && out == "" {
 		m.t.Fatalf("unio %s: status %d\n%s", strings.Join(command, " "), status, errs)
 	}
@@ -140,7 +128,7 @@ func (n *node) visit() *station {
 func TestABridgeMovesWithItsSession(t *testing.T) {
 	t.Parallel()
 	far := begin(t, mosquitto)
-	all := beginCluster(t, section(far.port, "topic out/# out 2", "topic in/# in 2",
+	all := beginCluster(t, section(far.Port, "topic out/# out 2", "topic in/# in 2",
 		"topic once/# out 1"))
 	runs, other := runner(all)
 	other.until("the other machines say where it runs", func() bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,8 +16,7 @@ import (
 // without starts the broker again, without a line of its configuration.
 func (n *node) without(line string) {
 	n.t.Helper()
-	text := testenv.ReadFile(n.t, n.conf)
-	n.write(strings.Replace(string(text), line+"\n", "", 1))
+	n.Lines = slices.DeleteFunc(n.Lines, func(l string) bool { return l == line })
 	n.crash()
 }
 
@@ -61,7 +61,7 @@ func TestMosquittoWithASmallWindowGetsAllMessages(t *testing.T) {
 func TestAMessageThatIsTooLargeForMosquittoHoldsNoOthers(t *testing.T) {
 	t.Parallel()
 	b := begin(t, mosquitto, "message_size_limit 5")
-	a := begin(t, unio, section(b.port, "bridge_protocol_version mqttv50", "topic out/# out 2",
+	a := begin(t, unio, section(b.Port, "bridge_protocol_version mqttv50", "topic out/# out 2",
 		"topic $share/sites/jobs/# in 1")...)
 	near, far := a.join("jobs/#", 1), b.join("out/#", 2)
 	a.awaitBridge()
@@ -78,9 +78,10 @@ func TestBridgesAreListedWithoutPersistence(t *testing.T) {
 	t.Parallel()
 	b, socket := begin(t, mosquitto), filepath.Join(t.TempDir(), "a")
 	a := begin(t, unio, append([]string{"admin_listener off", "admin_listener 0 " + socket},
-		section(b.port, "topic out/# out 1")...)...)
-	a.without("persistence true")
-	for _, flags := range [][]string{{"-c", a.conf}, {"--socket", socket}} {
+		section(b.Port, "topic out/# out 1")...)...)
+	a.DataDir, a.Lines = "", append(a.Lines, "persistence_location DIR/")
+	a.crash()
+	for _, flags := range [][]string{{"-c", a.File()}, {"--socket", socket}} {
 		testenv.Eventually(t, func() error {
 			list := exec.Command(pathOf(t, unio), append([]string{"bridge", "list"}, flags...)...)
 			if out, err := list.CombinedOutput(); !strings.Contains(string(out), " connected ") {

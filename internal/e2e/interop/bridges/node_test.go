@@ -8,14 +8,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/faultynet"
-	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -39,49 +37,37 @@ func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // node is a broker that can be killed and started again with the same data.
 type node struct {
-	*testenv.Process
+	*clitest.Node
 	t       *testing.T
-	program string
-	conf    string
-	port    int
+	program string // unio or mosquitto
 }
 
 // begin starts a broker with a listener and the given lines.
 func begin(t *testing.T, program string, lines ...string) *node {
 	t.Helper()
-	dir := t.TempDir()
-	n := &node{
-		t: t, program: program, port: testenv.FreePort(t), conf: filepath.Join(dir, "broker.conf"),
-	}
-	all := []string{
-		fmt.Sprintf("listener %d 127.0.0.1", n.port), "allow_anonymous true", "persistence true",
-		"persistence_location " + dir + "/", "max_queued_messages 0", "log_type all",
-	}
-	if os.Geteuid() == 0 {
-		all = append(all, "user root")
-	}
-	n.write(append(all, lines...)...)
-	n.start()
-	t.Cleanup(func() { n.Kill() })
+	n := newNode(t, program, lines...)
+	n.Start()
 	return n
 }
 
-func (n *node) write(lines ...string) {
-	n.t.Helper()
-	servertest.Write(n.t, n.conf, strings.Join(lines, "\n")+"\n")
-}
-
-func (n *node) start() {
-	n.t.Helper()
-	n.Process = testenv.Start(n.t, exec.Command(pathOf(n.t, n.program), "-v", "-c", n.conf))
-	n.Await(" running$")
+// newNode is like begin, but does not start the broker.
+func newNode(t *testing.T, program string, lines ...string) *node {
+	t.Helper()
+	dir := t.TempDir()
+	c := &nodetest.Config{Dir: dir, DataDir: dir, Port: testenv.FreePort(t)}
+	c.Lines = append([]string{"allow_anonymous true", "max_queued_messages 0", "log_type all"},
+		lines...)
+	n := &node{Node: clitest.NewNode(t, c), t: t, program: program}
+	n.Program = pathOf(t, program)
+	n.Prepare = func(cmd *exec.Cmd) { cmd.Args = append(cmd.Args, "-v") }
+	return n
 }
 
 // crash kills the broker, and starts it again.
 func (n *node) crash() {
 	n.t.Helper()
 	n.Kill()
-	n.start()
+	n.Start()
 }
 
 // restart kills the broker and starts it again. Mosquitto ends normally, and saves its data.
@@ -91,7 +77,7 @@ func (n *node) restart() {
 		if err := n.Stop(); err != nil {
 			n.t.Fatal(err)
 		}
-		n.start()
+		n.Start()
 		return
 	}
 	n.crash()
@@ -151,7 +137,7 @@ func (s *station) connect() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	testenv.Eventually(s.t, func() error {
-		nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", s.node.port))
+		nc, err := net.Dial("tcp", s.node.Address())
 		if err == nil {
 			s.c, err = client.Connect(ctx, nc, s.o)
 		}
@@ -210,7 +196,7 @@ func (s *station) expect(want ...string) {
 // newWire returns a network that can fail, between a broker and its bridges.
 func newWire(t *testing.T, to *node) *faultynet.Proxy {
 	t.Helper()
-	p, err := faultynet.Listen(fmt.Sprintf("127.0.0.1:%d", to.port))
+	p, err := faultynet.Listen(to.Address())
 	if err != nil {
 		t.Fatal(err)
 	}

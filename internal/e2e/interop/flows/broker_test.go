@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -24,6 +23,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servers"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -34,12 +34,11 @@ import (
 type world struct {
 	t       *testing.T
 	dir     string
-	port    int
 	targets []*target
 	gate
 
 	step   string
-	broker *testenv.Process
+	broker *clitest.Node
 	admin  *client.Client
 
 	sent              atomic.Int64
@@ -48,8 +47,13 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	dir := testenv.ShortDir(t)
-	w := &world{t: t, dir: dir, port: testenv.FreePort(t), letters: make(map[string]int)}
+	c := nodetest.OnPort(t, "allow_anonymous true", "flow_file DIR/flows.toml",
+		fmt.Sprint("admin_listener ", testenv.FreePort(t)))
+	c.DataDir = c.Dir
+	w := &world{t: t, dir: c.Dir, broker: clitest.NewNode(t, c), letters: make(map[string]int)}
+	w.broker.Prepare = func(cmd *exec.Cmd) {
+		cmd.Env = append(os.Environ(), clock.Variable+"="+filepath.Join(w.dir, "clock"))
+	}
 	w.openGate()
 	return w
 }
@@ -94,9 +98,6 @@ connector = '%[1]s'
 	}
 	w.write("flows.toml", file.String())
 	w.write("clock", "-6h")
-	w.write("unio.conf", fmt.Sprintf("listener %d 127.0.0.1\nallow_anonymous true\nuser root\n"+
-		"persistence true\npersistence_location DIR/\nflow_file DIR/flows.toml\n"+
-		"admin_listener %d\nadmin_listener 0 DIR/admin\n", w.port, testenv.FreePort(w.t)))
 }
 
 // start starts the broker with a password for the targets.
@@ -104,13 +105,8 @@ func (w *world) start(password string) {
 	w.write("password", password)
 	w.write("twice", password+password)
 	w.write("guest", strings.Replace(password, servers.Password, "guest", 1))
-	cmd := exec.Command(clitest.Binary, "-c", filepath.Join(w.dir, "unio.conf"))
-	cmd.Env = append(os.Environ(), clock.Variable+"="+filepath.Join(w.dir, "clock"))
-	w.broker = testenv.Start(w.t, cmd)
-	w.broker.Await(" running$")
-	var err error
-	w.admin, err = client.New(client.Options{Socket: filepath.Join(w.dir, "admin")})
-	w.must(err)
+	w.broker.Start()
+	w.admin = w.broker.Admin()
 }
 
 func (w *world) kill() {
@@ -157,7 +153,7 @@ func (w *world) packet(topic string, differs message) packet {
 }
 
 func (w *world) connect(id string) *servertest.Client {
-	c, _ := servertest.Connect(w.t, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: w.port},
+	c, _ := servertest.Connect(w.t, servertest.Addr(w.broker.Address()),
 		mqtt.Connect{Version: mqtt.V311, ClientID: id, CleanStart: true})
 	return c
 }

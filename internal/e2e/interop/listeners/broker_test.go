@@ -7,8 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,6 +14,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -26,9 +25,8 @@ func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 
 // broker is a process of unio.
 type broker struct {
-	*testenv.Process
+	*clitest.Node
 	t    *testing.T
-	conf string
 	once sync.Once // for stop
 }
 
@@ -41,27 +39,25 @@ func startBroker(t *testing.T, lines ...string) *broker {
 // startCommand is like startBroker, but can change the command before it starts.
 func startCommand(t *testing.T, change func(*exec.Cmd), lines ...string) *broker {
 	t.Helper()
-	b := &broker{t: t, conf: filepath.Join(t.TempDir(), "unio.conf")}
-	b.configure(lines...)
-	cmd := exec.Command(clitest.Binary, "-c", b.conf)
-	if change != nil {
-		change(cmd)
-	}
-	b.Process = testenv.Start(t, cmd)
+	n := clitest.NewNode(t, &nodetest.Config{Dir: t.TempDir(), Lines: lines})
+	n.Prepare = change
+	return startNode(t, n)
+}
+
+// startNode starts a node that must end without an error at the end of the test.
+func startNode(t *testing.T, n *clitest.Node) *broker {
+	t.Helper()
+	b := &broker{Node: n, t: t}
+	b.Start()
 	t.Cleanup(b.stop)
-	b.await("running$")
 	return b
 }
 
 // configure writes the configuration file.
 func (b *broker) configure(lines ...string) {
 	b.t.Helper()
-	me, err := user.Current()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	all := append([]string{"user " + me.Username}, lines...)
-	testenv.WriteFile(b.t, b.conf, []byte(strings.Join(all, "\n")+"\n"))
+	b.Lines = lines
+	b.Configure()
 }
 
 // stop ends the broker with a signal, as an operator does, and checks its exit status.
@@ -70,8 +66,6 @@ func (b *broker) stop() { b.once.Do(b.end) }
 func (b *broker) end() {
 	if err := b.Stop(); err != nil {
 		b.t.Error(err)
-	} else if b.t.Failed() {
-		b.t.Errorf("the broker's log:\n%s", b.Text())
 	}
 }
 

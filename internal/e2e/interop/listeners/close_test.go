@@ -14,7 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // dialMQTT connects over TLS, sends CONNECT and waits for CONNACK.
@@ -23,8 +25,9 @@ func (p *certificates) dialMQTT(
 ) *tls.Conn {
 	t.Helper()
 	c := p.dialTLS(t, port, change...)
-	connectAs(t, c, id)
-	if _, err := io.ReadFull(c, make([]byte, 4)); err != nil {
+	// Without a timeout the client keeps the deadline of the connection.
+	client := servertest.Client{Conn: c, Version: mqtt.V311}
+	if _, err := client.TryConnect(mqtt.Connect{ClientID: id, CleanStart: true}); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -39,7 +42,8 @@ func connectAs(t *testing.T, w io.Writer, id string) {
 }
 
 func connectPacket(id string) string {
-	return "\x10\x0d\x00\x04MQTT\x04\x02\x00\x00\x00\x01" + id[:1]
+	p := mqtt.Connect{Version: mqtt.V311, ClientID: id[:1], CleanStart: true}
+	return string(p.Append(nil, mqtt.V311))
 }
 
 // When the broker ends a connection over TLS, the client receives an alert or close_notify. This

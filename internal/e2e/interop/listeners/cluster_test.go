@@ -35,28 +35,16 @@ func (e *example) replace(old, by string) {
 func (e *example) startCluster() (all []*broker, first string) {
 	e.t.Helper()
 	p := newPKI(e.t)
-	for i := range 3 {
-		clients, admin := testenv.FreePort(e.t), testenv.FreePort(e.t)
-		others := testenv.FreePort(e.t)
-		dir := e.t.TempDir()
-		lines := []string{
-			"persistence true", "persistence_location " + dir + "/", "allow_anonymous true",
-			"cluster_name test", fmt.Sprintf("cluster_listener %d 127.0.0.1", others),
-		}
-		if first == "" {
-			first = fmt.Sprintf("127.0.0.1:%d", others)
-		} else {
-			lines = append(lines, "cluster_seed "+first)
-		}
-		all = append(all, startBroker(e.t, append(lines,
-			listen(clients), "enable_proxy_protocol 2",
-			"admin_listener 0 "+filepath.Join(dir, "admin"),
-			fmt.Sprintf("admin_listener %d 127.0.0.1", admin),
-			"certfile "+p.server.file, "keyfile "+p.server.pem)...))
+	nodes := clitest.NewCluster(e.t, 3, "allow_anonymous true", "enable_proxy_protocol 2")
+	for i, n := range nodes {
+		admin := testenv.FreePort(e.t)
+		n.Lines = append(n.Lines, fmt.Sprintf("admin_listener %d 127.0.0.1", admin),
+			"certfile "+p.server.file, "keyfile "+p.server.pem)
+		all = append(all, startNode(e.t, n))
 		e.replace(fmt.Sprintf("node%d:1884 check port 9883", i+1),
-			fmt.Sprintf("127.0.0.1:%d check port %d", clients, admin))
+			fmt.Sprintf("%s check port %d", n.Address(), admin))
 	}
-	return all, first
+	return all, all[0].Member.Address()
 }
 
 // startHAProxy runs the example, and returns the port for clients. HAProxy gets a socket that
@@ -116,7 +104,7 @@ func TestAClusterBehindHAProxy(t *testing.T) {
 		t.Error("no machine knows the address of the client")
 	}
 
-	drain := []string{"cluster", "drain", first, "--over", "0s", "-c", all[1].conf}
+	drain := []string{"cluster", "drain", first, "--over", "0s", "-c", all[1].File()}
 	asked := clitest.OnTerminal(t, drain...)
 	asked.Await("Drain it anyway?")
 	if asked.Enter("n\n"); asked.Wait() == nil {

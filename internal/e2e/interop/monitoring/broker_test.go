@@ -8,12 +8,12 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
@@ -46,40 +46,23 @@ func run(t *testing.T, input string, args ...string) string {
 // client is away, and another was refused.
 func startBroker(t *testing.T) *node {
 	t.Helper()
-	dir := t.TempDir()
-	n := &node{
-		t: t, port: fmt.Sprint(testenv.FreePort(t)),
-		admin: fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t)),
-	}
-	run(t, "", "cert", "server", "--dir", dir, "localhost")
-	run(t, "secret\nsecret\n", "passwd", "-c", filepath.Join(dir, "passwords"), "ann")
-	servertest.Write(t, filepath.Join(dir, "flows"),
-		`flow.f = {sql = "SELECT * FROM 'in'", action = [{topic = "out"}]}`)
-	socket := filepath.Join(dir, "admin.sock")
-	conf := filepath.Join(dir, "unio.conf")
-	lines := []string{
-		"listener " + n.port + " 127.0.0.1", "allow_anonymous true",
-		"password_file " + filepath.Join(dir, "passwords"),
+	adminPort := testenv.FreePort(t)
+	c := nodetest.OnPort(t, "allow_anonymous true", "password_file DIR/passwords",
 		fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
-		"certfile " + filepath.Join(dir, "localhost.crt"),
-		"keyfile " + filepath.Join(dir, "localhost.key"),
-		"admin_listener " + strings.Replace(n.admin, "127.0.0.1:", "", 1) + " 127.0.0.1",
-		"admin_listener 0 " + socket,
-		"persistence true", "persistence_location " + dir, "max_queued_messages 5",
-		"flow_file " + filepath.Join(dir, "flows"),
-		"cluster_name x", fmt.Sprintf("cluster_listener %d 127.0.0.1", testenv.FreePort(t)),
+		"certfile DIR/localhost.crt", "keyfile DIR/localhost.key",
+		fmt.Sprintf("admin_listener %d 127.0.0.1", adminPort),
+		"max_queued_messages 5", "flow_file DIR/flows",
 		"connection far", fmt.Sprintf("address 127.0.0.1:%d", testenv.FreePort(t)), "topic # out 1",
-		"remote_clientid near",
-	}
-	if os.Geteuid() == 0 {
-		lines = append(lines, "user root") // the files of the test are root's
-	}
-	servertest.Write(t, conf, strings.Join(lines, "\n")+"\n")
-	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
-	t.Cleanup(func() { t.Log(p.Text()) })
-	p.Await(" running$")
+		"remote_clientid near")
+	nodetest.NewCluster(t).Add(t, c)
+	n := &node{t: t, port: fmt.Sprint(c.Port), admin: fmt.Sprint("127.0.0.1:", adminPort)}
+	run(t, "", "cert", "server", "--dir", c.Dir, "localhost")
+	run(t, "secret\nsecret\n", "passwd", "-c", filepath.Join(c.Dir, "passwords"), "ann")
+	servertest.Write(t, filepath.Join(c.Dir, "flows"),
+		`flow.f = {sql = "SELECT * FROM 'in'", action = [{topic = "out"}]}`)
+	clitest.NewNode(t, c).Start()
 	n.key = strings.TrimSpace(run(t, "", "admin", "key", "add", "prometheus", "--scope",
-		"clients:read", "--socket", socket))
+		"clients:read", "--socket", c.AdminSocket))
 
 	run(t, "", "sub", "-p", n.port, "-i", "away", "-c", "-q", "1", "-t", "#", "-E")
 	run(t, strings.Repeat("hello\n", 500), "pub", "-p", n.port, "-q", "1", "-t", "greeting", "-l")

@@ -7,17 +7,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	collector "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
-	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -37,18 +32,9 @@ func TestACollectorGetsTheSpansOfAMessage(t *testing.T) {
 	}))
 	defer c.Close()
 
-	conf, port := filepath.Join(t.TempDir(), "unio.conf"), fmt.Sprint(testenv.FreePort(t))
-	lines := []string{
-		"listener " + port + " 127.0.0.1", "allow_anonymous true", "admin_listener off",
-		"otlp_endpoint " + c.URL, "otlp_sample_ratio 0",
-	}
-	if os.Geteuid() == 0 {
-		lines = append(lines, "user root")
-	}
-	servertest.Write(t, conf, strings.Join(lines, "\n")+"\n")
-	p := testenv.Start(t, exec.Command(clitest.Binary, "-c", conf))
-	t.Cleanup(func() { t.Log(p.Text()) })
-	p.Await(" running$")
+	broker := clitest.StartNode(t, "allow_anonymous true", "admin_listener off",
+		"otlp_endpoint "+c.URL, "otlp_sample_ratio 0")
+	port := fmt.Sprint(broker.Port)
 
 	const trace = "0af7651916cd43dd8448eb211c80319c"
 	run(t, "", "pub", "-p", port, "-V", "5", "-t", "a", "-m", "x", "-D", "publish", "user-property",
