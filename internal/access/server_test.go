@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"sync"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
@@ -17,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
@@ -58,26 +58,21 @@ func start(t *testing.T, cfg *config.Config, log *slog.Logger) *server {
 		t.Fatal(err)
 	}
 	s.parts = append(s.parts, access.NewReview(s.log, s.broker, s.Access))
-	var served sync.WaitGroup
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
-		defer cancel()
-		if err := s.parts.Close(ctx); err != nil {
-			t.Error(err)
-		}
-		served.Wait()
-	})
 	for _, l := range cfg.Listeners {
 		socket, err := net.Listen("unix", l.Path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.sockets = append(s.sockets, socket)
-		// until the end
-		served.Go(func() {
-			_ = s.broker.ServeListener(socket, broker.ListenerOptions{Name: l.Name()})
-		})
+		brokertest.ServeListener(t, s.broker, socket, broker.ListenerOptions{Name: l.Name()})
 	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
+		defer cancel()
+		if err := s.parts.Close(ctx); err != nil {
+			t.Error(err)
+		}
+	})
 	return s
 }
 

@@ -2,7 +2,6 @@ package bridge_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,6 +13,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -45,18 +45,12 @@ func begin(t *testing.T) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testenv.Listen(t)
 	s.port = uint16(l.Addr().(*net.TCPAddr).Port)
-	served := make(chan error, 1)
-	go func() { served <- s.broker.Serve(l) }()
+	brokertest.Serve(t, s.broker, l)
 	t.Cleanup(func() {
-		err := errors.Join(s.bridges.Close(context.Background()),
-			s.broker.Shutdown(context.Background()))
-		if served := <-served; err != nil || served != broker.ErrClosed {
-			t.Error(err, served)
+		if err := s.bridges.Close(context.Background()); err != nil {
+			t.Error(err)
 		}
 	})
 	s.client = s.listen("#", 2, func(p *mqtt.Publish) {

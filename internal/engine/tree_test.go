@@ -2,13 +2,12 @@ package engine
 
 import (
 	"bytes"
-	"errors"
 	"log/slog"
 	"net"
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -21,8 +20,7 @@ func TestTheTreeOfSubscriptionsIsPrintedAsMosquittoDoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(chan error, 1)
-	go func() { served <- e.o.Broker.Serve(l) }()
+	brokertest.Serve(t, e.o.Broker, l)
 	for id, filters := range map[string][]string{
 		"s1": {"a/b/c", "a/+/#", "$share/g/x/y", "$SYS/#"}, "s2": {"a/b/c", "a/b"},
 		"s3\u202e": {"z\u2028"},
@@ -55,9 +53,6 @@ func TestTheTreeOfSubscriptionsIsPrintedAsMosquittoDoes(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got.String(), want)
 	}
 	if err := e.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := <-served; !errors.Is(err, broker.ErrClosed) {
 		t.Error(err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -76,11 +77,8 @@ func (s *site) end() {
 // listen has the broker accept clients until it ends.
 func (s *site) listen() net.Addr {
 	s.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	go func() { _ = s.broker.Serve(l) }() // the error says that the broker has ended
+	l := testenv.Listen(s.t)
+	brokertest.Serve(s.t, s.broker, l)
 	return l.Addr()
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
@@ -37,13 +38,13 @@ func run(t *testing.T, lines string, test func(*site)) {
 		if err := errors.Join(b.Start(o), s.Start()); err != nil {
 			t.Fatal(err)
 		}
+		s.reload(lines)
+		brokertest.ServeListener(t, b, s.door, broker.ListenerOptions{MountPoint: "m/"})
 		defer func() {
-			if err := errors.Join(s.Close(t.Context()), b.Shutdown(t.Context())); err != nil {
+			if err := s.Close(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}()
-		s.reload(lines)
-		go func() { _ = b.ServeListener(s.door, broker.ListenerOptions{MountPoint: "m/"}) }()
 		test(s)
 	})
 }

@@ -1,8 +1,6 @@
 package metrics_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -41,23 +40,10 @@ func inBubble(t *testing.T, every time.Duration, test func(*bench)) {
 // serve runs a broker with its tree until the test ends.
 func serve(t *testing.T, l net.Listener, every time.Duration) (*broker.Broker, *metrics.SysTree) {
 	t.Helper()
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := brokertest.Start(t, broker.Options{}, l)
 	sys := metrics.New(metrics.Options{Broker: b, Interval: every, Version: "1.2.3"})
 	sys.Start()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		sys.Close()
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Errorf("shutdown: %v", err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Errorf("serve: %v", err)
-		}
-	})
+	t.Cleanup(sys.Close)
 	return b, sys
 }
 

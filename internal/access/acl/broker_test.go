@@ -1,12 +1,10 @@
 package acl
 
 import (
-	"context"
-	"errors"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -14,25 +12,9 @@ import (
 // serve starts a broker with these rules and returns its address.
 func serve(t *testing.T, z *Authorizer) string {
 	t.Helper()
-	b, err := broker.New(broker.Options{
-		Authorizer: z, Limits: broker.Limits{CheckRetainSource: true},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	l := testenv.Listen(t)
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), servertest.Timeout)
-		defer cancel()
-		if err := b.Shutdown(ctx); err != nil {
-			t.Errorf("Shutdown: %v", err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Errorf("Serve: %v", err)
-		}
-	})
+	o := broker.Options{Authorizer: z, Limits: broker.Limits{CheckRetainSource: true}}
+	brokertest.Start(t, o, l)
 	return l.Addr().String()
 }
 

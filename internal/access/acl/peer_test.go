@@ -24,11 +24,7 @@ func (p *peer) publish(name string) mqtt.ReasonCode {
 // dial connects a client. The broker must accept it.
 func dial(t *testing.T, address string, c *mqtt.Connect) *peer {
 	t.Helper()
-	p, reason := try(t, address, c)
-	if reason != mqtt.Success {
-		t.Fatalf("client %q, user %q: %v", c.ClientID, c.Username, reason)
-	}
-	return p
+	return &peer{Client: servertest.MustConnect(t, servertest.Addr(address), *c), t: t}
 }
 
 // try connects a client and returns the broker's answer.

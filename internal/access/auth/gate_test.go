@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -188,19 +189,8 @@ func testCanceledWaiter(t *testing.T) {
 // dial starts a broker with an Authenticator. connect opens a connection and sends CONNECT.
 func dial(t *testing.T, a broker.Authenticator) (connect func(user, password string) net.Conn) {
 	t.Helper()
-	b, err := broker.New(broker.Options{Authenticator: a})
-	if err != nil {
-		t.Fatal(err)
-	}
 	l := testenv.Listen(t)
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		if err := errors.Join(b.Shutdown(context.Background()),
-			testenv.Receive(t, served)); !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
-	})
+	brokertest.Start(t, broker.Options{Authenticator: a}, l)
 	return func(user, password string) net.Conn {
 		c := servertest.Dial(t, l.Addr(), mqtt.V311)
 		c.Send(&mqtt.Connect{

@@ -1,8 +1,6 @@
 package control_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,8 +8,9 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/control"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
-	"github.com/uniomq/unio/internal/transport/client"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -30,72 +29,60 @@ func withEndpoints(t *testing.T, test func(t *testing.T, b *bench)) {
 			t.Fatal(err)
 		}
 		l := memnet.Listen()
-		served := make(chan error, 1)
-		go func() { served <- engine.Serve(l) }()
+		brokertest.Serve(t, engine, l)
 		test(t, &bench{t, e, l})
-		if err := engine.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
 	})
 }
 
-// peer is a client with the messages that it has received.
+// peer is a connected client.
 type peer struct {
-	*client.Client
-	t    *testing.T
-	seen []string
+	*servertest.Client
+	t *testing.T
 }
 
-func (b *bench) connect(id string, filters ...string) *peer {
+func (b *bench) dial() *servertest.Client {
 	b.t.Helper()
-	p := &peer{t: b.t}
 	conn, err := b.listener.Dial()
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	p.Client, err = client.Connect(b.t.Context(), conn, client.Options{
-		Connect: mqtt.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true},
-		OnPublish: func(m *mqtt.Publish) {
-			p.seen = append(p.seen, string(m.Topic)+" "+string(m.Payload))
-		},
-	})
-	if err != nil {
-		b.t.Fatal(err)
+	return servertest.NewClient(b.t, conn, mqtt.V5)
+}
+
+func (b *bench) connect(id string, filters ...string) *peer {
+	b.t.Helper()
+	p := &peer{b.dial(), b.t}
+	if ack := p.Connect(mqtt.Connect{ClientID: id, CleanStart: true}); ack.Reason != mqtt.Success {
+		b.t.Fatalf("%s is refused: %v", id, ack.Reason)
 	}
-	b.t.Cleanup(func() { _ = p.Close() })
 	for _, f := range filters {
-		if _, err := p.Subscribe(b.t.Context(),
-			&mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: f}}}); err != nil {
-			b.t.Fatal(err)
-		}
+		p.Subscribe(f, 0)
 	}
 	return p
 }
 
 func (p *peer) publish(topic, payload string, qos byte) {
 	p.t.Helper()
-	d, err := p.Publish(p.t.Context(),
-		&mqtt.Publish{Topic: []byte(topic), Payload: []byte(payload), QoS: qos, Retain: true})
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	<-d.Done()
-	if d.Reason() != mqtt.Success {
-		p.t.Errorf("%s: acknowledged with %v", topic, d.Reason())
+	m := mqtt.Publish{Topic: []byte(topic), Payload: []byte(payload), QoS: qos, Retain: true}
+	if reason := p.PublishPacket(m); reason != mqtt.Success {
+		p.t.Errorf("%s: acknowledged with %v", topic, reason)
 	}
 	synctest.Wait()
 }
 
+// got expects the messages that have arrived, as "TOPIC PAYLOAD", and no others.
 func (p *peer) got(want ...string) {
 	p.t.Helper()
-	if !slices.Equal(p.seen, want) {
-		p.t.Errorf("got %q, want %q", p.seen, want)
+	var seen []string
+	for _, m := range p.Ping() {
+		seen = append(seen, describe(m))
 	}
-	p.seen = nil
+	if !slices.Equal(seen, want) {
+		p.t.Errorf("got %q, want %q", seen, want)
+	}
 }
+
+func describe(m *mqtt.Publish) string { return string(m.Topic) + " " + string(m.Payload) }
 
 const endpoint = "$CONTROL/echo/v1"
 
@@ -146,15 +133,11 @@ func TestClientsCannotPublishResponses(t *testing.T) {
 		bare.got()
 		b.connect("late bare", "$CONTROL").got()
 		b.connect("late", "$CONTROL/#").got() // nothing was retained
-		conn, err := b.listener.Dial()
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = client.Connect(t.Context(), conn, client.Options{Connect: mqtt.Connect{
-			Version: mqtt.V5, ClientID: "will", CleanStart: true,
+		ack, err := b.dial().TryConnect(mqtt.Connect{
+			ClientID: "will", CleanStart: true,
 			Will: &mqtt.Will{Topic: endpoint + "/response", Payload: []byte("forged")},
-		}})
-		if err == nil {
+		})
+		if err == nil && ack.Reason == mqtt.Success {
 			t.Error("a will below $CONTROL was accepted")
 		}
 	})
@@ -187,11 +170,12 @@ func TestClientIsDisconnectedAfterTheResponse(t *testing.T) {
 		c.publish(endpoint, "stay", 1)
 		c.got(endpoint + "/response c said stay")
 		c.publish(endpoint, "go", 1) // the message is still acknowledged
-		c.got(endpoint + "/response c said go")
-		<-c.Done()
-		var d *client.DisconnectedError
-		if err := c.Err(); !errors.As(err, &d) || d.Packet.Reason != mqtt.AdministrativeAction {
-			t.Errorf("ended with %v", err)
+		if got := describe(c.Message()); got != endpoint+"/response c said go" {
+			t.Errorf("got %q", got)
+		}
+		d := servertest.Expect[*mqtt.Disconnect](c.Client)
+		if d.Reason != mqtt.AdministrativeAction {
+			t.Errorf("ended with %v", d.Reason)
 		}
 		other.publish(endpoint, "stay", 1)
 		other.got(endpoint + "/response other said stay")

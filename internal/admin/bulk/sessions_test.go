@@ -1,7 +1,6 @@
 package bulk_test
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"testing"
@@ -10,8 +9,9 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/bulk"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
-	"github.com/uniomq/unio/internal/transport/client"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -22,15 +22,8 @@ func TestSessionsAreDisconnectedClearedAndRemoved(t *testing.T) {
 }
 
 func testSessions(t *testing.T) {
-	b, l := begin(t, nil), memnet.Listen()
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	defer func() {
-		end(t, b)
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
-	}()
+	l := memnet.Listen()
+	b := brokertest.Start(t, broker.Options{}, l)
 	r := bulk.New(bulk.Options{})
 	defer r.Close()
 	for i := range 3 {
@@ -40,16 +33,11 @@ func testSessions(t *testing.T) {
 		}
 		connect := mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("c", i)}
 		connect.Properties.SetSessionExpiry(3600)
-		c, err := client.Connect(t.Context(), conn, client.Options{Connect: connect})
-		if err != nil {
-			t.Fatal(err)
+		c := servertest.NewClient(t, conn, mqtt.V5)
+		if ack := c.Connect(connect); ack.Reason != mqtt.Success {
+			t.Fatal(ack.Reason)
 		}
-		defer func() { _ = c.Close() }()
-		if _, err := c.Subscribe(t.Context(), &mqtt.Subscribe{
-			Subscriptions: []mqtt.Subscription{{Filter: "a", Options: 1}},
-		}); err != nil {
-			t.Fatal(err)
-		}
+		c.Subscribe("a", 1)
 	}
 	own, err := b.Consume(t.Context(), broker.MailboxOptions{ID: "own"})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/websocket"
 	"github.com/uniomq/unio/mqtt"
@@ -33,23 +34,7 @@ func serve(
 	if wrap != nil {
 		l = wrap(l)
 	}
-	b, err := broker.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(l) }()
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := b.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Errorf("Serve: %v", err)
-		}
-	})
-	return b, addr
+	return brokertest.Start(t, o, l), addr
 }
 
 // unlimited are limits that allow the long queues of the scenarios.

@@ -1,7 +1,6 @@
 package routing_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -31,14 +31,9 @@ func TestClientsSeeOneBroker(t *testing.T) {
 	for seed := *first; seed < *first+n; seed++ {
 		var alone, together []scene
 		synctest.Test(t, func(t *testing.T) {
-			b, err := broker.New(broker.Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
 			l := memnet.Listen()
-			go func() { _ = b.Serve(l) }()
+			brokertest.Start(t, broker.Options{}, l)
 			alone = perform(t, seed, l, l, l)
-			_ = b.Shutdown(context.Background())
 		})
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, seed, false)

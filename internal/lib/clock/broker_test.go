@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -61,12 +62,8 @@ func boot(t *testing.T, dir string, shift time.Duration) *machine {
 		}
 		o.Store = lateStore{s, m}
 	}
-	var err error
-	if m.Broker, err = broker.New(o); err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = m.Serve(m.net) }()
-	t.Cleanup(func() { m.stop(); clock.Shift(0) })
+	t.Cleanup(func() { clock.Shift(0) })
+	m.Broker = brokertest.Start(t, o, m.net)
 	return m
 }
 

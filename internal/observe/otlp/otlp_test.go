@@ -23,6 +23,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/otlp"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -107,19 +108,11 @@ func serve(t *testing.T, lines ...string) (at net.Addr, end func()) {
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
-	b, err := broker.New(broker.Options{Follower: s.Follower()})
-	if err != nil {
-		t.Fatal(err)
-	}
 	l := testenv.Listen(t)
-	served := make(chan error, 1)
-	go func() { served <- b.ServeListener(l, broker.ListenerOptions{}) }()
+	b := brokertest.Start(t, broker.Options{Follower: s.Follower()}, l)
 	return l.Addr(), func() {
 		ctx := context.WithoutCancel(t.Context())
 		if err := errors.Join(b.Shutdown(ctx), s.Close(ctx)); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
 			t.Error(err)
 		}
 	}
@@ -133,11 +126,7 @@ func connect(
 	if v == mqtt.V5 && expiry > 0 {
 		p.Properties.SetSessionExpiry(expiry)
 	}
-	conn, ack := servertest.Connect(t, at, p)
-	if ack.Reason != mqtt.Success {
-		t.Fatal(ack.Reason)
-	}
-	return conn
+	return servertest.MustConnect(t, at, p)
 }
 
 const (

@@ -2,7 +2,6 @@ package trace_test
 
 import (
 	"context"
-	"errors"
 	"net"
 	"regexp"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/trace"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -26,16 +26,12 @@ func serveOn(
 	t *testing.T, o broker.Options, network, address string,
 ) (*trace.Traces, net.Addr) {
 	t.Helper()
-	b, err := broker.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := brokertest.New(t, o)
 	l, err := net.Listen(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(chan error, 1)
-	go func() { served <- b.ServeListener(l, broker.ListenerOptions{Name: "1883"}) }()
+	brokertest.ServeListener(t, b, l, broker.ListenerOptions{Name: "1883"})
 	traces := trace.New(trace.Options{
 		Broker: b, Reasons: reason.New(config.Default()),
 		Why: func(a broker.Access) *reason.Reason {
@@ -46,11 +42,7 @@ func serveOn(
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx := context.WithoutCancel(t.Context())
-		if err := errors.Join(traces.Close(ctx), b.Shutdown(ctx)); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
+		if err := traces.Close(context.WithoutCancel(t.Context())); err != nil {
 			t.Error(err)
 		}
 	})
@@ -62,11 +54,7 @@ type client struct{ *servertest.Client }
 
 func connect(t *testing.T, at net.Addr, p mqtt.Connect) client {
 	t.Helper()
-	conn, ack := servertest.Connect(t, at, p)
-	if ack.Reason != mqtt.Success {
-		t.Fatalf("%s is refused: %v", p.ClientID, ack.Reason)
-	}
-	return client{conn}
+	return client{servertest.MustConnect(t, at, p)}
 }
 
 // ask sends a packet and receives n packets.

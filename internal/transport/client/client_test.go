@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
@@ -42,13 +43,8 @@ func (in *inbox) all() []string {
 func withBroker(t *testing.T, o broker.Options, test func(t *testing.T, dial func() net.Conn)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b, err := broker.New(o)
-		if err != nil {
-			t.Fatal(err)
-		}
 		l := memnet.Listen()
-		served := make(chan error, 1)
-		go func() { served <- b.Serve(l) }()
+		brokertest.Start(t, o, l)
 		test(t, func() net.Conn {
 			conn, err := l.Dial()
 			if err != nil {
@@ -56,12 +52,6 @@ func withBroker(t *testing.T, o broker.Options, test func(t *testing.T, dial fun
 			}
 			return conn
 		})
-		if err := b.Shutdown(t.Context()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
 	})
 }
 

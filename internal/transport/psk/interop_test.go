@@ -5,7 +5,6 @@ package psk
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -278,23 +278,10 @@ func TestMosquittoClientsExchangeAMessage(t *testing.T) {
 	t.Parallel()
 	sub, pub := testenv.Program(t, "mosquitto_sub", "mosquitto-clients"),
 		testenv.Program(t, "mosquitto_pub", "mosquitto-clients")
-	b, err := broker.New(broker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
 	config := testServer()
 	config.Hint = "a hint"
 	l := listen(t, config)
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(hidden{l}) }()
-	t.Cleanup(func() {
-		if err := b.Shutdown(context.Background()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; !errors.Is(err, broker.ErrClosed) {
-			t.Error(err)
-		}
-	})
+	brokertest.Start(t, broker.Options{}, hidden{l})
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	common := []string{
 		"-h", "127.0.0.1", "-p", port, "-t", "psk", "-d", "--psk-identity", "device", "--psk",
