@@ -109,7 +109,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{
 			exit.Failure,
 			[]string{"--socket", s.socket + "x"},
-			`no broker is responding at .*admin.sockx$`,
+			`no broker is responding at ` + regexp.QuoteMeta(s.socket) + `x$`,
 		},
 		{exit.Failure, []string{"--url", url}, `requires an API key: set UNIO_KEY`},
 		{exit.Failure, []string{"--url", url, "--key", "x"}, `rejected the API key`},
