@@ -4,14 +4,12 @@ package compat
 
 import (
 	"bytes"
-	"crypto/rand"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
-	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -52,17 +50,20 @@ func TestClusterUpgradesNodeByNode(t *testing.T) {
 // startCluster returns a cluster of a release with data, and the check of the data.
 func startCluster(t *testing.T, old *version) (*cluster, check) {
 	c := &cluster{old: old}
-	secret := filepath.Join(t.TempDir(), "secret")
-	write(t, secret, rand.Text()+rand.Text()+"\n")
+	members := nodetest.NewCluster(t)
+	must(t, members.CreateSecret(t.TempDir()))
 	clustered := slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return !k.clustered })
 	var fill fill
-	addrs := []servertest.Addr{freeAddr(t), freeAddr(t), freeAddr(t)}
-	for _, addr := range addrs {
+	for i := range 3 {
 		n := newNode(t)
 		fill = prepare(t, n, old, clustered)
-		n.add("", "cluster_name compat", "cluster_secret_file "+secret,
-			listener("cluster_listener", addr), "cluster_address "+addr.String(),
-			"cluster_seed "+addrs[0].String())
+		member, err := members.NewMember()
+		must(t, err)
+		member.Advertised = member.Address()
+		if i == 0 { // all nodes have the same seed, as in a deployment
+			member.Seeds = []string{member.Address()}
+		}
+		n.add("", member.Lines()...)
 		n.start(t, old)
 		c.nodes = append(c.nodes, n)
 	}
