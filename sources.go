@@ -25,7 +25,7 @@ import (
 func (s *Server) sources() api.Sources {
 	return api.Sources{
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
-		Access: s.access, Cluster: s.cluster, Machines: s.machines,
+		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Machines: s.machines,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,

@@ -144,15 +144,17 @@ func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
 		if id == 0 || id == s.self {
 			continue
 		}
-		if taken[byte(n)], err = s.takeGroup(ctx, to, id, byte(n)); err != nil {
+		if taken[byte(n)], err = takeGroup(ctx, s, to, id, byte(n)); err != nil {
 			return nil, fmt.Errorf("group %d of %s: %w", n, s.address[id], err)
 		}
 	}
 	return taken, errors.Join(to.Settle(), to.Sync())
 }
 
-func (s *survivors) takeGroup(
-	ctx context.Context, to *disk.Store, from uint64, group byte,
+// takeGroup copies one group. As a method it would let each user of Remains reach Pebble's generic
+// types, which Go then compiles again (ADR 109).
+func takeGroup(
+	ctx context.Context, s *survivors, to *disk.Store, from uint64, group byte,
 ) (*replica.Tail, error) {
 	for _, shard := range replica.Shards(group) {
 		conn, err := mesh.Ask(ctx, s.o, outsider, s.address[from], request{Shard: &shard})

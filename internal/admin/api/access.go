@@ -79,7 +79,7 @@ func (s *Sources) files(option string) (all []string) {
 }
 
 func (s *Sources) readRules(file string) (string, error) {
-	text, shared := s.Cluster.Files.Read(file)
+	text, shared := s.Files.Read(file)
 	var err error
 	if !shared {
 		text, err = files.Read(file, files.MaxUsers)

@@ -27,6 +27,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/topictree"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -36,6 +37,16 @@ import (
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/transport"
 )
+
+// Cluster is what the operations need of a *cluster.Part.
+type Cluster interface {
+	Health() (h cluster.Health, ok bool)
+	Machines(ctx context.Context) []cluster.Machine
+	Drain(id uint64, over time.Duration) error
+	Resume(id uint64) error
+	Remove(ctx context.Context, id uint64) error
+	Balance(ctx context.Context) error
+}
 
 // Sources are the parts of a server that the operations need.
 type Sources struct {
@@ -47,8 +58,9 @@ type Sources struct {
 	Traces   *trace.Traces
 	Access   *access.Access
 	Console  *access.Console
-	Cluster  *cluster.Part
-	Machines *fanout.Machines // nil: there is only this one
+	Cluster  Cluster
+	Files    *documents.Keeper // the files that the nodes of a cluster share
+	Machines *fanout.Machines  // nil: there is only this one
 	// Recent returns the numbers of the last seconds, as GET /history does.
 	Recent func() any
 

@@ -80,7 +80,7 @@ func (s *Sources) passwords(file string) (*auth.Passwords, error) {
 	if file == access.ConsoleFile {
 		return auth.ParsePasswords(file, []byte(s.Console.Users()))
 	}
-	if text, shared := s.Cluster.Files.Read(file); shared {
+	if text, shared := s.Files.Read(file); shared {
 		return auth.ParsePasswords(file, text)
 	}
 	return auth.LoadPasswords(file)
