@@ -54,9 +54,9 @@ type Timeouts struct {
 	CareEvery int           // see replica.Options
 }
 
-// defaultTimeouts are those of a new Part. Only this package's tests change them: they start whole
-// servers, which do not show their parts.
-var defaultTimeouts = Timeouts{
+// DefaultTimeouts are those of a new Part. Only the tests in the folder integration change them:
+// they start whole servers, which do not show their parts.
+var DefaultTimeouts = Timeouts{
 	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
 	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
 	JoinRetry: time.Second, Found: 2 * time.Second, Watch: 500 * time.Millisecond,
@@ -126,7 +126,7 @@ type Handlers struct {
 // New returns the part.
 func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
-	p.Timeouts = defaultTimeouts
+	p.Timeouts = DefaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
 	p.full, p.removed = newFullness(), make(chan struct{})
 	p.Files.NameOf = p.nameOf

@@ -115,7 +115,7 @@ func lastWrite(folder string) (last time.Time, err error) {
 func answering(
 	ctx context.Context, o mesh.Options, id *identity, all []replica.Member,
 ) (ids []uint64) {
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeouts.Ask)
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeouts.Ask)
 	defer cancel()
 	there := make([]bool, len(all))
 	var asked sync.WaitGroup

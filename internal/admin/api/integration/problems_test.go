@@ -1,0 +1,180 @@
+package integration_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/lib/host"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
+)
+
+func (d *desk) problems(kind string) []api.Finding {
+	d.t.Helper()
+	var all struct{ Items []api.Finding }
+	d.do("GET", "/problems", nil, &all)
+	return slices.DeleteFunc(all.Items, func(f api.Finding) bool { return f.Kind != kind })
+}
+
+func (d *desk) awaitProblem(kind, severity, text string) {
+	d.t.Helper()
+	testenv.Until(d.t, "a problem says "+text, func() bool {
+		return slices.ContainsFunc(d.problems(kind), func(f api.Finding) bool {
+			return f.Severity == severity && strings.Contains(f.Text, text)
+		})
+	})
+}
+
+func TestProblemsNameSharedIDsAndTopicsOfOtherBrokers(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	for range 4 {
+		d.connect("twin")
+	}
+	c := d.connect("worker")
+	c.Subscribe("$queue/jobs", 1)
+	c.Publish("$delayed/5/jobs", "x", 1)
+	d.awaitProblem("flapping", "warning", "share this client id")
+	d.awaitProblem("unsupported", "warning", "$queue/")
+	d.awaitProblem("unsupported", "warning", "$delayed/")
+}
+
+func TestAFailingFlowIsAnError(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(cfg *config.Config) {
+		cfg.FlowFile = testenv.WriteFile(t, filepath.Join(t.TempDir(), "flows"), fmt.Sprintf(`
+connector.down = {type = 'http', url = 'http://127.0.0.1:%d'}
+flow.f = {sql = "SELECT * FROM 't'", action = [{connector = 'down'}]}`, testenv.FreePort(t)))
+	})
+	d.connect("c").Publish("t", "{}", 1)
+	d.awaitProblem("flow", "error", "is failing")
+}
+
+func TestARefusalSaysThatItsFileIsNewer(t *testing.T) {
+	t.Parallel()
+	var cfg *config.Config
+	passwords, rules := filepath.Join(t.TempDir(), "p"), filepath.Join(t.TempDir(), "acl")
+	d := start(t, func(c *config.Config) {
+		cfg = c
+		c.Listeners[0].PasswordFile = testenv.WriteFile(t, passwords, "")
+		c.Listeners[0].ACLFile = testenv.WriteFile(t, rules, "topic a")
+	})
+	d.do("PUT", "/users", map[string]string{"file": passwords, "name": "a", "password": "b"}, nil)
+	if all := d.problems("settings"); len(all) > 0 {
+		t.Errorf("after the broker's own change: %v", all)
+	}
+	testenv.WriteFile(t, passwords, "# changed")
+	testenv.WriteFile(t, rules, "topic other")
+	servertest.Connect(t, d.Addrs()[0],
+		mqtt.Connect{Version: mqtt.V5, ClientID: "c", Username: "new", HasUsername: true})
+	d.awaitProblem("refused", "warning", "newer than the last reload")
+	d.connect("c").Publish("other", "x", 1)
+	d.awaitProblem("denied", "warning", "newer than the last reload")
+	d.awaitProblem("refused", "info", "unknown user") // it has got in since
+	if err := d.Reload(cfg); err != nil || len(d.problems("settings")) > 0 {
+		t.Errorf("after a reload: %v, %v", err, d.problems("settings"))
+	}
+}
+
+func TestALoginLinkWorksOnceAndNotAfterAChange(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	ann := map[string]string{"name": "ann", "password": "long enough", "role": "admin"}
+	d.do("POST", "/accounts", ann, nil)
+	d.awaitProblem("settings", "warning", "lost at the next restart")
+	var link struct {
+		Token string `json:"token"`
+	}
+	login := func() error {
+		return d.operator.Do(t.Context(), "POST", "/login/link", nil, link, nil)
+	}
+	if login() == nil {
+		t.Error("an empty token works")
+	}
+	d.do("POST", "/login-link", nil, &link)
+	if first, second := login(), login(); first != nil || second == nil {
+		t.Errorf("first %v, then %v", first, second)
+	}
+	d.do("POST", "/login-link", nil, &link)
+	d.do("PATCH", "/accounts", map[string]string{"password": "another one"}, nil, "name", "ann")
+	if login() == nil {
+		t.Error("it outlives the password")
+	}
+}
+
+func TestAMovedLineIsNoChange(t *testing.T) {
+	t.Parallel()
+	text := "max_queued_messages 5\nlistener 0 " + testenv.ShortDir(t) + "/s"
+	cfg, _ := config.Parse("f", strings.NewReader(text))
+	next, _ := config.Parse("f", strings.NewReader("max_keepalive 9\n"+text))
+	d := startWith(t, cfg, nil, nil)
+	next.Admin = cfg.Admin
+	d.ReadConfig = func() (*config.Config, error) { return next, nil }
+	var diff struct{ Added []string }
+	if d.do("GET", "/config/diff", nil, &diff); len(diff.Added) != 1 {
+		t.Errorf("added: %q", diff.Added)
+	}
+}
+
+func TestTheOwnHostNameIsKnownAndAnotherGetsAPage(t *testing.T) {
+	t.Parallel()
+	port := uint16(testenv.FreePort(t))
+	d := start(t, func(cfg *config.Config) {
+		cfg.Admin.Listeners = append(cfg.Admin.Listeners,
+			config.Listener{Address: "127.0.0.1", Port: port, Protocol: config.AdminAPI})
+	})
+	for name, want := range map[string]string{
+		host.Names()[0] + ".local": "ok", "a&b.example:80": "<pre>admin_host a&amp;b.example</pre>",
+	} {
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", d.ConsoleURL()+"/healthz", nil)
+		r.Host, r.Header["Accept"] = name, []string{"text/html"}
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(answer.Body)
+		if _ = answer.Body.Close(); !strings.HasSuffix(string(body), want+"\n") {
+			t.Errorf("%s: %s", name, body)
+		}
+	}
+}
+
+func TestOnlyFiltersThatNeverMatchedGetAHint(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	d.do("POST", "/publish", map[string]any{"topic": "kept", "payload": "eA==", "retain": true},
+		nil)
+	c := d.connect("c")
+	for _, filter := range []string{"a/b", "a/+", "$share/g/a/#", "A/b", "/a/#", "kept"} {
+		c.Subscribe(filter, 0)
+	}
+	d.Broker().MatchingFilters("A/b") // a question is no message
+	d.connect("p").Publish("a/b", "x", 1)
+	var got api.ClientDetail
+	d.do("GET", "/client", nil, &got, "id", "c")
+	if !slices.Equal(got.Unmatched, []string{"/a/#", "A/b"}) {
+		t.Errorf("unmatched: %q", got.Unmatched)
+	}
+}
+
+func TestDenialsOnManyTopicsKeepTheirReason(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(c *config.Config) {
+		c.Listeners[0].ACLFile = testenv.WriteFile(t, filepath.Join(t.TempDir(), "acl"), "topic a")
+	})
+	c := d.connect("c")
+	for i := range 10 {
+		c.Publish(fmt.Sprint("no/", i), "x", 1)
+	}
+	if all := d.problems("denied"); len(all) != 1 || all[0].Count != 10 || all[0].Text == "" {
+		t.Errorf("the problems are %+v", all)
+	}
+}
