@@ -1,6 +1,9 @@
 # The Supervisor builds this when the app is installed. Its context has only this folder.
 FROM golang:1.26 AS build
-RUN CGO_ENABLED=0 go install -trimpath github.com/uniomq/unio/cmd/unio@latest
+ARG UNIO_VERSION=latest
+# One job and a memory limit let a board with 1 GB compile SQLite.
+RUN CGO_ENABLED=0 GOMAXPROCS=1 GOMEMLIMIT=450MiB \
+    go install -trimpath -ldflags=-w github.com/uniomq/unio/cmd/unio@$UNIO_VERSION
 
 FROM scratch
 COPY --from=build /go/bin/unio /usr/bin/unio

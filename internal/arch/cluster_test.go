@@ -18,9 +18,9 @@ var membershipLine = regexp.MustCompile(
 
 // mayNameMembership lists the tests whose subject is such a line, each with the reason.
 var mayNameMembership = map[string]string{
-	"internal/arch/cluster_test.go":         "It tests this rule.",
-	"internal/cli/stock_test.go":            "It tries each option of the stock file by itself.",
-	"internal/cli/operator/cluster_test.go": "It checks the lines that the command prints.",
+	"internal/arch/cluster_test.go":                     "It tests this rule.",
+	"internal/cli/stock_test.go":                        "It tries each option of the stock file by itself.",
+	"internal/cli/operator/integration/cluster_test.go": "It checks the lines that the command prints.",
 }
 
 func TestOnlyTheTestkitConfiguresClusters(t *testing.T) {

@@ -6,30 +6,23 @@ import (
 	"net"
 	"slices"
 
+	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
-// Peer is a machine of the cluster, for operators who use one machine to see and change all.
-type Peer struct {
-	ID     uint64
-	Name   string // no other machine has the same
-	Here   bool   // it is this one
-	Linked bool   // it is connected with this one, or is it
-}
-
 // Peers returns the machines of the cluster in the order of their names, this one included. It is
 // empty without a cluster.
-func (p *Part) Peers() []Peer {
+func (p *Part) Peers() []peer.Peer {
 	members := p.Members()
-	all := make([]Peer, len(members))
+	all := make([]peer.Peer, len(members))
 	for i := range members {
 		m := &members[i]
 		here := m.ID == p.id.Machine
-		all[i] = Peer{
+		all[i] = peer.Peer{
 			ID: m.ID, Name: nameOf(m, members), Here: here, Linked: here || p.mesh.Linked(m.ID),
 		}
 	}
-	slices.SortFunc(all, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b peer.Peer) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -45,7 +45,7 @@ func (p *Part) followOthers(ctx context.Context) {
 
 func (p *Part) isMember(node string) bool {
 	return node == here || slices.ContainsFunc(p.machines.Peers(),
-		func(peer cluster.Peer) bool { return peer.Name == node })
+		func(p peer.Peer) bool { return p.Name == node })
 }
 
 // follow applies the roster of a node to the states, while the node is a member.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/peer"
 )
 
 // A Feed is a function that every machine has under the same name, and that tells one thing after
@@ -124,7 +124,7 @@ func (f *Feed[I, O]) Others(
 // From calls hear for what one machine tells, as All does. node is the name that Find has returned.
 func (f *Feed[I, O]) From(ctx context.Context, node string, in I, hear func(O) error) error {
 	all := f.m.Peers()
-	i := slices.IndexFunc(all, func(p cluster.Peer) bool { return p.Name == node })
+	i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.Name == node })
 	if i < 0 || all[i].Here {
 		return f.tell(ctx, in, hear)
 	}
@@ -136,7 +136,7 @@ func (f *Feed[I, O]) From(ctx context.Context, node string, in I, hear func(O) e
 func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, hear func(O) error) {
 	for ctx.Err() == nil {
 		all := f.m.Peers()
-		i := slices.IndexFunc(all, func(p cluster.Peer) bool { return p.ID == id })
+		i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.ID == id })
 		if i < 0 {
 			return // it was removed
 		}
@@ -152,7 +152,7 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, hear fu
 
 // hear reads what a machine tells. done says that there is nothing more to hear.
 func (f *Feed[I, O]) hear(
-	ctx context.Context, from *cluster.Peer, in I, hear func(O) error,
+	ctx context.Context, from *peer.Peer, in I, hear func(O) error,
 ) (done bool, err error) {
 	body, err := send(ctx, f.m, from, f.name, in)
 	if err != nil {

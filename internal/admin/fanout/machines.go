@@ -33,7 +33,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
@@ -54,7 +54,7 @@ const (
 // Network connects the machines. A clustering.Part is one.
 type Network interface {
 	// Peers returns all machines. Without a cluster there are none.
-	Peers() []cluster.Peer
+	Peers() []peer.Peer
 	// Ask connects to a machine, where Machines.Serve gets the connection.
 	Ask(ctx context.Context, machine uint64) (net.Conn, error)
 }
@@ -62,7 +62,7 @@ type Network interface {
 // alone is the Network of a machine without others.
 type alone struct{}
 
-func (alone) Peers() []cluster.Peer { return nil }
+func (alone) Peers() []peer.Peer { return nil }
 
 func (alone) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
 
@@ -232,7 +232,7 @@ var errLost = errors.New("the node is lost")
 // send sends a question to another machine, and returns the body of the answer. An error that the
 // other machine has answered is a *admin.Problem.
 func send(
-	ctx context.Context, m *Machines, to *cluster.Peer, name string, in any,
+	ctx context.Context, m *Machines, to *peer.Peer, name string, in any,
 ) (io.ReadCloser, error) {
 	if !to.Linked {
 		return nil, errLost

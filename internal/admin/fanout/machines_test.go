@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/peer"
 )
 
 // nodes has the machines a, b and c, which are connected in memory.
@@ -30,10 +30,10 @@ type view struct {
 	here int
 }
 
-func (v view) Peers() []cluster.Peer {
-	all := make([]cluster.Peer, len(v.names))
+func (v view) Peers() []peer.Peer {
+	all := make([]peer.Peer, len(v.names))
 	for i, name := range v.names {
-		all[i] = cluster.Peer{
+		all[i] = peer.Peer{
 			ID: uint64(i + 1), Name: name, Here: i == v.here, Linked: !v.lost[i].Load(),
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/peer"
 )
 
 // untypedQuestion is a Question without type parameters. Each input is a pointer to the Question's
@@ -38,7 +38,7 @@ func (q *untypedQuestion) serve(w http.ResponseWriter, r *http.Request, in any) 
 func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Answers[any], error) {
 	all := q.m.Peers()
 	if node != "" {
-		i := slices.IndexFunc(all, func(p cluster.Peer) bool {
+		i := slices.IndexFunc(all, func(p peer.Peer) bool {
 			return p.Name == node || strconv.FormatUint(p.ID, 10) == node
 		})
 		if i < 0 {
@@ -57,7 +57,7 @@ func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Ans
 
 // askEach is Question.Each.
 func (q *untypedQuestion) askEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
-	some := slices.DeleteFunc(q.m.Peers(), func(p cluster.Peer) bool {
+	some := slices.DeleteFunc(q.m.Peers(), func(p peer.Peer) bool {
 		_, wanted := in[p.Name]
 		return !wanted
 	})
@@ -65,7 +65,7 @@ func (q *untypedQuestion) askEach(ctx context.Context, in map[string]any) (*Answ
 }
 
 func (q *untypedQuestion) ask(
-	ctx context.Context, all []cluster.Peer, in func(name string) any,
+	ctx context.Context, all []peer.Peer, in func(name string) any,
 ) (*Answers[any], error) {
 	answers, errs := make([]Answer[any], len(all)), make([]error, len(all))
 	var asked sync.WaitGroup
@@ -103,7 +103,7 @@ func (q *untypedQuestion) ask(
 }
 
 // at asks another machine.
-func (q *untypedQuestion) at(ctx context.Context, p *cluster.Peer, in any) (out any, err error) {
+func (q *untypedQuestion) at(ctx context.Context, p *peer.Peer, in any) (out any, err error) {
 	body, err := send(ctx, q.m, p, q.name, in)
 	if err != nil {
 		return out, err
@@ -135,7 +135,7 @@ func (q *untypedQuestion) find(
 // search asks other machines, and returns as soon as one says something else than unknown. notHere
 // is what this machine has said.
 func (q *untypedQuestion) search(
-	ctx context.Context, all []cluster.Peer, in any, unknown string, notHere error,
+	ctx context.Context, all []peer.Peer, in any, unknown string, notHere error,
 ) (out any, node string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	type answer struct {
@@ -175,7 +175,7 @@ func nameFor(ctx context.Context, name string) string {
 	return name
 }
 
-func isHere(p cluster.Peer) bool { return p.Here }
+func isHere(p peer.Peer) bool { return p.Here }
 
 func hasCode(err error, code string) bool {
 	p, ok := errors.AsType[*admin.Problem](err)

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package operator_test
+package integration_test
 
 import (
 	"encoding/json"

@@ -1,0 +1,11 @@
+// Package peer describes the nodes of a cluster. It is apart from package cluster so that those who
+// only send requests to other nodes depend on neither Raft nor Pebble.
+package peer
+
+// Peer is a machine of the cluster, for operators who use one machine to see and change all.
+type Peer struct {
+	ID     uint64
+	Name   string // no other machine has the same
+	Here   bool   // it is this one
+	Linked bool   // it is connected with this one, or is it
+}
