@@ -176,7 +176,8 @@ func (b *Broker) eachRetained(fn func(*retainedMessage)) {
 	retainedNames(b).Match("#", each)
 	const chunk = 64
 	for after := ""; ; {
-		first := retainedNames(b).Branches("", after, make([]topic.Branch[*retainedMessage], 0, chunk))
+		first := make([]topic.Branch[*retainedMessage], 0, chunk)
+		first = retainedNames(b).Branches("", after, first)
 		for _, branch := range first {
 			if after = branch.Topic + "/"; strings.HasPrefix(branch.Topic, "$") {
 				retainedNames(b).Match(after+"#", each)

@@ -145,7 +145,8 @@ func TestGroupAgreesWithASlice(t *testing.T) {
 				queue = append(queue, k)
 			}
 		case op < 7:
-			if removed, empty := membershipOf(g).leave(k); removed != (at >= 0) || empty != (g.Len() == 0) {
+			removed, empty := membershipOf(g).leave(k)
+			if removed != (at >= 0) || empty != (g.Len() == 0) {
 				t.Fatalf("leave(%d) = %v, %v", k, removed, empty)
 			} else if removed {
 				queue = slices.Delete(queue, at, at+1)

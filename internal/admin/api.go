@@ -187,8 +187,8 @@ func Add[I, O any](
 	})
 }
 
-// guard returns the operation with the description and the check of its scope. It is apart from Add,
-// which Go compiles again for each operation.
+// guard returns the operation with the description and the check of its scope. It is apart from
+// Add, which Go compiles again for each operation.
 func (a *API) guard(scope accounts.Scope, op huma.Operation) huma.Operation {
 	open := scope == public || op.Extensions[forTenants] == true
 	op.Extensions = map[string]any{"x-scope": string(scope)}

@@ -9,8 +9,8 @@ import (
 // maxRecompiled is how many other packages the tests of one folder may make Go compile again.
 const maxRecompiled = 2
 
-// If a folder has tests inside its package and tests outside of it, Go compiles each package between
-// the outside tests and the tested package again. For a part of the server that is most of Unio.
+// If a folder has tests inside its package and tests outside of it, Go compiles each package
+// between the outside tests and the tested package again. That can be most of Unio.
 func TestNoFolderOfTestsCompilesTheServerAgain(t *testing.T) {
 	t.Parallel()
 	tr := loadTree(t)

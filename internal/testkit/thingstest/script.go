@@ -79,7 +79,7 @@ func (s *Site) Try(operation, input string) ([]byte, error) {
 		s.Fatalf("%s %s: %v", operation, input, err)
 	}
 	out := method.Call([]reflect.Value{reflect.ValueOf(s.Call), in})
-	if err, failed := out[1].Interface().(error); failed {
+	if err, failed := reflect.TypeAssert[error](out[1]); failed {
 		return nil, err
 	}
 	return json.Marshal(out[0].Interface())

@@ -28,7 +28,8 @@ func TestARolloutKeepsItsRate(t *testing.T) {
 		// A higher rate may begin with the pause after the thing that meets the criterion, or with
 		// the next pause.
 		"exponential": {
-			exponential("numberOfNotifiedThings"), []int{10, 15, 20, 22, 25},
+			exponential("numberOfNotifiedThings"),
+			[]int{10, 15, 20, 22, 25},
 			[]int{10, 20, 25, 30, 33},
 		},
 		"exponential up to a maximum": {
@@ -37,7 +38,8 @@ func TestARolloutKeepsItsRate(t *testing.T) {
 			[]int{10, 20, 25, 30, 35},
 		},
 		"exponential without successes": {
-			exponential("numberOfSucceededThings"), []int{10, 20, 30, 40, 50},
+			exponential("numberOfSucceededThings"),
+			[]int{10, 20, 30, 40, 50},
 			[]int{10, 20, 30, 40, 50},
 		},
 	} {

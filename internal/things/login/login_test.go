@@ -309,7 +309,8 @@ func TestAChangeAppliesToAConnectedClient(t *testing.T) {
 		{`UpdateThing {"thingName":"a","attributePayload":{"attributes":{"floor":"2"}}}`, denied},
 		{`UpdateThing {"thingName":"a","removeThingType":true}`, allowed},
 	} {
-		thingstest.Run(t, fmt.Sprint(i, " ", strings.Fields(c.script)[0]), func(s *thingstest.Site) {
+		name := fmt.Sprint(i, " ", strings.Fields(c.script)[0])
+		thingstest.Run(t, name, func(s *thingstest.Site) {
 			floor := allow("Publish", "topic/${iot:Connection.Thing.Attributes[floor]}")
 			certificate := prepare(s, attachA+attach("p", "cert/$CERT", allow("Connect", "*"))+
 				attach("q", "thinggroup/g", floor))
