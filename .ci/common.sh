@@ -49,8 +49,9 @@ logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 
 # step runs a command, and prints its output and its time when it has ended. Steps may run beside
-# each other. A step that fails does not end the script before the next call of await_steps.
-step() {
+# each other. A step that fails does not end the script before the next call of await_steps. The
+# subshell keeps the CPU time of other steps out of its own.
+step() (
 	local TIMEFORMAT="== %0R s, and %0U + %0S s of CPU: $*" log
 	log=$(mktemp -p "$logs")
 	if { time "$@"; } >"$log" 2>&1; then
@@ -61,7 +62,7 @@ step() {
 			echo "== failed: $*"
 		} >>"$logs/failed"
 	fi
-}
+)
 
 # await_steps waits for the steps that run. If any step has failed, it prints their output without
 # the packages that passed, and ends the script.
