@@ -13,12 +13,20 @@ jobs:
     outputs:
       version: ${{ steps.settings.outputs.version }}
       host: ${{ steps.settings.outputs.host }}
+      highest: ${{ steps.settings.outputs.highest }}
     steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - id: settings
         run: |
           : "${REGISTRY:?set the variable RELEASE_REGISTRY of the repository to HOST/NAMESPACE}"
-          echo "version=${GITHUB_REF_NAME#v}" >>"$GITHUB_OUTPUT"
-          echo "host=${REGISTRY%%/*}" >>"$GITHUB_OUTPUT"
+          highest=$(git tag --list 'v*' | grep -E '^v[0-9.]+$' | sort -V | tail -n 1)
+          {
+            echo "version=${GITHUB_REF_NAME#v}"
+            echo "host=${REGISTRY%%/*}"
+            echo "highest=$highest"
+          } >>"$GITHUB_OUTPUT"
   gate:
     needs: settings
     uses: ./.github/workflows/gate.yml
@@ -50,7 +58,7 @@ jobs:
           GH_TOKEN: ${{ secrets.RELEASE_TOKEN || github.token }}
 
   image:
-    needs: [settings, gate, long]
+    needs: [settings, files]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
@@ -67,12 +75,12 @@ jobs:
           build-args: VERSION=${{ needs.settings.outputs.version }}
           tags: |
             ${{ env.REGISTRY }}/unio:${{ needs.settings.outputs.version }}
-            ${{ env.REGISTRY }}/unio:latest
+            ${{ needs.settings.outputs.highest == github.ref_name && format('{0}/unio:latest', env.REGISTRY) || '' }}
           push: true
 
   # Home Assistant names an app's image by its processor. The app's Dockerfile does not cross-compile.
   app:
-    needs: [settings, gate, long]
+    needs: [settings, files]
     strategy:
       matrix:
         include:
@@ -116,3 +124,15 @@ jobs:
           sed -i "s|^image: .*|image: $REGISTRY/unio:$VERSION|" deploy/helm/unio/values.yaml
           helm package deploy/helm/unio --version "$VERSION" --app-version "$VERSION"
           helm push "unio-$VERSION.tgz" "oci://$REGISTRY/charts"
+
+  publish:
+    needs: [settings, app, chart]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - run: gh release edit "$GITHUB_REF_NAME" --draft=false --latest="$LATEST"
+        env:
+          LATEST: ${{ needs.settings.outputs.highest == github.ref_name }}
+          GH_REPO: ${{ vars.RELEASE_REPOSITORY || github.repository }}
+          GH_TOKEN: ${{ secrets.RELEASE_TOKEN || github.token }}
