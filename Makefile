@@ -13,8 +13,10 @@ SIDE_MODULES = bench/peers deploy tools
 SIDE_SINCE = d502664ff45c5fe6a53ff92dbdefd628be994d50
 NEWEST_RELEASE = $(lastword $(shell tail -n 1 internal/e2e/compat/releases.txt))
 
-# The race detector needs cgo. With it, Pebble's search for a flipped bit takes minutes: fullsize has it.
-RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -timeout 30m -skip /BitFlips
+# The race detector needs cgo, but what the tests themselves build does not. With the detector, Pebble's
+# search for a flipped bit takes minutes: fullsize has it.
+RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -timeout 30m -skip /BitFlips \
+	-exec 'env CGO_ENABLED=0'
 RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
 	./internal/limit ./internal/flow ./internal/transport/...
 

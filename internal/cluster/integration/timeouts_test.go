@@ -13,10 +13,12 @@ import (
 func init() {
 	t := &cluster.DefaultTimeouts
 	t.Hold = 10 * time.Millisecond
+	// With a minute, a link ends only when its node closes it. The race detector slows several
+	// nodes in one process so much that they miss the product's second, and lose messages of QoS 0.
+	t.Silence = testenv.Sample(time.Minute, t.Silence)
 	if testenv.Full {
 		return // it tries the times that users have
 	}
-	t.Silence = time.Minute // here a link ends only when its machine closes it
 	t.Grace, t.Leave = 300*time.Millisecond, 500*time.Millisecond
 	t.JoinRetry, t.CareEvery = 100*time.Millisecond, 2
 	t.Found, t.Watch = 0, 100*time.Millisecond
