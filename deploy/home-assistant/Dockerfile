@@ -1,9 +1,10 @@
 # The Supervisor builds this when the app is installed. Its context has only this folder.
 FROM golang:1.26 AS build
 ARG UNIO_VERSION=latest
-# One job and a memory limit let a board with 1 GB compile SQLite.
+# With these settings a board with 1 GB can compile SQLite: see docs/install.md.
 RUN CGO_ENABLED=0 GOMAXPROCS=1 GOMEMLIMIT=450MiB \
-    go install -trimpath -ldflags=-w github.com/uniomq/unio/cmd/unio@$UNIO_VERSION
+    go install -trimpath -ldflags=-w -gcflags=github.com/ncruces/...=-dwarf=false \
+    github.com/uniomq/unio/cmd/unio@$UNIO_VERSION
 
 FROM scratch
 COPY --from=build /go/bin/unio /usr/bin/unio
