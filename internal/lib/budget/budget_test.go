@@ -35,3 +35,22 @@ func TestLongKeysAreNotKept(t *testing.T) {
 		t.Errorf("next minute: %v, %d refused", ok, refused)
 	}
 }
+
+func TestATenantLeavesUnitsForTheOthers(t *testing.T) {
+	b := Budget[int]{Each: 1, All: 100, Period: time.Minute}
+	now := time.Now()
+	for _, c := range []struct {
+		tenant string
+		want   int
+	}{{"greedy", 50}, {"other", 25}, {"", 25}} {
+		got := 0
+		for key := range 1000 {
+			if ok, _ := b.TakeFor(now, c.tenant, key); ok {
+				got++
+			}
+		}
+		if got != c.want {
+			t.Errorf("%q got %d units, want %d", c.tenant, got, c.want)
+		}
+	}
+}
