@@ -8,11 +8,11 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/budget"
+	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/logqueue"
 )
@@ -156,12 +156,12 @@ func rename(groups []string, a slog.Attr) slog.Attr {
 }
 
 // maxText is the largest length of a text in an event, in bytes. Clients choose their names.
-const maxText = 256
+const maxText = clip.Name
 
 // cut shortens a text to maxText bytes.
 func cut(a slog.Attr) slog.Attr {
-	if a.Value.Kind() == slog.KindString && len(a.Value.String()) > maxText {
-		return slog.String(a.Key, strings.ToValidUTF8(a.Value.String()[:maxText], "")+"...")
+	if a.Value.Kind() == slog.KindString {
+		return slog.String(a.Key, clip.End(a.Value.String(), maxText))
 	}
 	return a
 }
@@ -170,6 +170,7 @@ func cut(a slog.Attr) slog.Attr {
 // The value of a slog.LogValuer is computed only if the event is written. The limit for one kind of
 // events is separate for each client. The client is the attribute client or, if it is missing, the
 // attribute address. Events with an operator have a limit for each operator and operation instead.
+// A tenant gets at most half of each limit that is shared.
 func (l *Log) Write(event string, attrs ...slog.Attr) {
 	if l == nil {
 		return
@@ -195,13 +196,15 @@ func (l *Log) Write(event string, attrs ...slog.Attr) {
 func (l *Log) take(event string, attrs []slog.Attr) (ok bool, missing int) {
 	now := time.Now()
 	if who := text(attrs, "operator"); who != "" {
-		return l.operators.Take(now, kind{event + " " + text(attrs, "operation"), who})
+		operation := kind{event + " " + text(attrs, "operation"), who}
+		return l.operators.TakeFor(now, text(attrs, "operator_tenant"), operation)
 	}
-	ok, hidden := l.each.Take(now, kind{event, about(attrs)})
+	tenant := text(attrs, "tenant")
+	ok, hidden := l.each.TakeFor(now, tenant, kind{event, about(attrs)})
 	if !ok {
 		return false, 0
 	}
-	if ok, missing = l.all.Take(now, struct{}{}); !ok {
+	if ok, missing = l.all.TakeFor(now, tenant, struct{}{}); !ok {
 		l.each.Refuse(hidden)
 	}
 	return ok, missing + hidden

@@ -208,3 +208,20 @@ func TestClosedLogIsNotReopened(t *testing.T) {
 		t.Error("a file is open that nobody closes")
 	}
 }
+
+func TestOneTenantDoesNotHideAnother(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "audit")
+		l := open(t, path)
+		for i := range 2 * maxEvents {
+			l.Write("denied", slog.Int("client", i%10), slog.String("tenant", "greedy"))
+		}
+		l.Write("denied", slog.Int("client", 1), slog.String("tenant", "quiet"))
+		l.Write("reload")
+		got := events(t, l, path)
+		if n := len(got); got[n-2]["tenant"] != "quiet" || got[n-1]["event"] != "reload" {
+			t.Errorf("the last events are %v", got[n-2:])
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/part"
@@ -18,6 +19,9 @@ import (
 
 // limits has how many clients are kept, by their last event. Strangers can cause only refusals.
 var limits = map[reason.Event]int{reason.Refused: 1024, reason.Disconnected: 4096}
+
+// maxOfTenant is how many clients of one tenant are kept.
+const maxOfTenant = 1024
 
 // Log is a part of a server.
 type Log struct {
@@ -89,7 +93,9 @@ func (l *Log) update() []timeline.Event {
 	defer l.mu.Unlock()
 	var fresh []timeline.Event
 	for event, limit := range limits {
-		f := timeline.Filter{Events: []reason.Event{event}, After: l.read[event]}
+		f := timeline.Filter{
+			Events: []reason.Event{event}, After: l.read[event], PerTenant: 4 * maxOfTenant,
+		}
 		// one client may have many of the events
 		if found := l.timeline.Events(f, 4*limit); len(found) > 0 {
 			fresh, l.read[event] = append(fresh, found...), found[0].Seq
@@ -103,19 +109,29 @@ func (l *Log) update() []timeline.Event {
 }
 
 // Latest returns the first event of each client, within the limits. A client without an id of its
-// own counts by its user name and address.
+// own counts by its user name and address. The tenant with the most clients loses its last ones.
 func Latest(all []timeline.Event) (latest []timeline.Event) {
-	seen, kept := map[[4]string]bool{}, map[reason.Event]int{}
-	for _, e := range all {
+	seen, ofOwner := map[[4]string]bool{}, map[string]int{}
+	candidates := map[reason.Event][]int{} // indexes in all
+	for i, e := range all {
 		key := [4]string{e.Tenant, e.Client}
 		if !hasOwnID(&e) {
 			key = [4]string{e.Tenant, "", e.User, addressOf(&e)}
 		}
-		if !seen[key] && kept[e.Event] < limits[e.Event] {
-			latest = append(latest, e)
-			kept[e.Event]++
+		if !seen[key] && (e.Owner() == "" || ofOwner[e.Owner()] < maxOfTenant) {
+			candidates[e.Event] = append(candidates[e.Event], i)
+			ofOwner[e.Owner()]++
 		}
 		seen[key] = true
+	}
+	var kept []int
+	ownerOf := func(i *int) string { return all[*i].Owner() }
+	for event, limit := range limits {
+		kept = append(kept, fair.First(candidates[event], limit, ownerOf)...)
+	}
+	slices.Sort(kept)
+	for _, i := range kept {
+		latest = append(latest, all[i])
 	}
 	return latest
 }

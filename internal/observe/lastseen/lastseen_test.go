@@ -65,3 +65,18 @@ func TestAnAnonymousDeviceIsNoProbe(t *testing.T) {
 		}
 	}
 }
+
+func TestATenantDoesNotDisplaceTheDeviceOfAnother(t *testing.T) {
+	t.Parallel()
+	l := New(slog.New(slog.DiscardHandler), timeline.New())
+	events := l.timeline.Observe(reason.New(config.Default()), nil)
+	events.Disconnected(&broker.Client{ID: "door", Tenant: &broker.Tenant{Name: "quiet"}}, nil)
+	greedy := &broker.Tenant{Name: "greedy"}
+	for i := range 20_000 {
+		events.Disconnected(&broker.Client{ID: fmt.Sprint("many", i), Tenant: greedy}, nil)
+	}
+	if door, many := l.Find("door", 5), l.Find("many", 5000); len(door) != 1 ||
+		len(many) != maxOfTenant {
+		t.Errorf("found %+v, and %d others", door, len(many))
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+
+	"github.com/uniomq/unio/internal/lib/fair"
 )
 
 // MaxBytes is the largest amount of memory, in bytes, for the lines that wait in one Queue.
@@ -32,6 +34,7 @@ type Queue struct {
 
 	mu      sync.Mutex // guards the following fields
 	waiting batch
+	byOwner map[string]int // bytes of the waiting lines that have an owner
 	// lines that were lost because the queue was full, since the goroutine last checked
 	lostLines int
 	closed    bool
@@ -56,6 +59,7 @@ type line struct {
 // the queue, but the last call is too late for that.
 func New(sink Sink, lost func(lines int, cause error)) *Queue {
 	q := &Queue{sink: sink, lost: lost, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	q.byOwner = make(map[string]int)
 	go q.run()
 	return q
 }
@@ -63,12 +67,23 @@ func New(sink Sink, lost func(lines int, cause error)) *Queue {
 // WriteLine copies a line into the queue. The line is lost if there is no room for it, or if the
 // queue is closed. The error is always nil.
 func (q *Queue) WriteLine(level slog.Level, text []byte) error {
+	return q.WriteLineOf("", level, text)
+}
+
+// WriteLineOf is WriteLine for a line that an owner, such as a tenant, has caused. The lines of an
+// owner get only as much room as stays free for the others. Lines without one may fill the queue.
+func (q *Queue) WriteLineOf(owner string, level slog.Level, text []byte) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	w := &q.waiting
-	if q.closed || len(w.text)+len(text)+(len(w.lines)+1)*lineCost > MaxBytes {
+	w, cost := &q.waiting, len(text)+lineCost
+	used := len(w.text) + len(w.lines)*lineCost + cost
+	hasShare := owner == "" || fair.Admits(q.byOwner[owner]+cost, used, MaxBytes)
+	if q.closed || used > MaxBytes || !hasShare {
 		q.lostLines++
 		return nil
+	}
+	if owner != "" {
+		q.byOwner[owner] += cost
 	}
 	w.text = append(w.text, text...)
 	w.lines = append(w.lines, line{level: level, end: len(w.text)})
@@ -145,6 +160,7 @@ func (q *Queue) take(b *batch) (missing int, closed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	*b, q.waiting = q.waiting, batch{b.text[:0], b.lines[:0]}
+	clear(q.byOwner)
 	missing, q.lostLines = q.lostLines, 0
 	return missing, q.closed
 }

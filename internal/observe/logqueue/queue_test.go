@@ -148,3 +148,27 @@ func TestLostLinesAreReportedAtClose(t *testing.T) {
 		t.Error("nobody is told")
 	}
 }
+
+func TestAnOwnerLeavesRoomForTheOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := sink{stall: make(chan struct{})}
+		var l losses
+		q := logqueue.New(&s, l.add)
+		_ = q.WriteLine(slog.LevelInfo, []byte("first\n"))
+		synctest.Wait()
+		long := strings.Repeat("x", 1000)
+		for range 2000 {
+			_ = q.WriteLineOf("greedy", slog.LevelInfo, []byte(long))
+		}
+		_ = q.WriteLineOf("quiet", slog.LevelInfo, []byte("quiet"+long))
+		close(s.stall)
+		if err := q.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		last := s.lines[len(s.lines)-1]
+		if !strings.HasPrefix(last, "INFO quiet") || l.lines+len(s.lines) != 2002 {
+			t.Errorf("%d lines are lost, and the last of %d is %.20s", l.lines, len(s.lines), last)
+		}
+	})
+}

@@ -3,9 +3,11 @@ package logs
 import (
 	"bytes"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 )
 
@@ -23,26 +25,26 @@ type Line struct {
 	Text  string    `json:"text"` // as it was written
 }
 
-// recent is a sink that keeps the last lines.
+// recent is a sink that keeps the last lines. Whoever has caused the most loses the oldest.
 type recent struct {
 	mu    sync.Mutex
-	lines []Line // a ring: the line with the number n is at n % maxRecent
+	lines fair.Ring[Line]
 	seq   uint64
 }
 
 // WriteLine implements mosqlog.Sink.
 func (r *recent) WriteLine(level slog.Level, text []byte) error {
+	return r.WriteLineOf("", level, text)
+}
+
+// WriteLineOf implements mosqlog.SharedSink.
+func (r *recent) WriteLineOf(owner string, level slog.Level, text []byte) error {
 	text = bytes.TrimSuffix(text, []byte("\n"))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.seq++
 	text = text[:min(len(text), maxRecentLine)]
-	l := Line{r.seq, time.Now().UTC(), levelName(level), string(text)}
-	if len(r.lines) < maxRecent {
-		r.lines = append(r.lines, l)
-	} else {
-		r.lines[(r.seq-1)%maxRecent] = l
-	}
+	r.lines.Add(owner, Line{r.seq, time.Now().UTC(), levelName(level), string(text)}, maxRecent)
 	return nil
 }
 
@@ -70,14 +72,8 @@ func Recent(log *slog.Logger, after uint64, limit int) []Line {
 	}
 	r := &h.log.recent
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	from := max(after, r.seq-uint64(len(r.lines)))
-	if r.seq > uint64(limit) {
-		from = max(from, r.seq-uint64(limit))
-	}
-	var found []Line
-	for n := from; n < r.seq; n++ {
-		found = append(found, r.lines[n%maxRecent])
-	}
-	return found
+	found := r.lines.Values()
+	r.mu.Unlock()
+	found = slices.DeleteFunc(found, func(l Line) bool { return l.Seq <= after })
+	return found[max(len(found)-limit, 0):]
 }

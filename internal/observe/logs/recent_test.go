@@ -3,10 +3,15 @@ package logs
 import (
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/observe/mosqlog"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/mqtt"
 )
 
 func TestTheLastLinesStayInMemory(t *testing.T) {
@@ -32,5 +37,24 @@ func TestTheLastLinesStayInMemory(t *testing.T) {
 	}
 	if got := Recent(slog.New(slog.DiscardHandler), 0, 10); got != nil {
 		t.Errorf("another log has %v", got)
+	}
+}
+
+func TestATenantPushesOutOnlyItsOwnLines(t *testing.T) {
+	t.Parallel()
+	log := logTo(t, config.Log{Types: config.LogAll})
+	events := mosqlog.NewObserver(log.Logger, reason.New(config.Default()), true).Events(false)
+	log.Warn("of the broker")
+	events.Disconnected(&broker.Client{ID: "1", Tenant: &broker.Tenant{Name: "quiet"}}, nil)
+	address := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
+	for i := range 2 * maxRecent {
+		events.Opened(address, address)
+		events.Disconnected(&broker.Client{ID: "1", Tenant: &broker.Tenant{Name: "greedy"}}, nil)
+		named := &broker.Tenant{Name: fmt.Sprint("unknown", i)}
+		events.Refused(&broker.Client{ID: "1", Tenant: named}, mqtt.NotAuthorized)
+	}
+	all := Recent(log.Logger, 0, maxRecent)
+	if all[0].Text != "Warning: of the broker" || !strings.Contains(all[1].Text, "1@quiet") {
+		t.Errorf("the first lines are %+v", all[:2])
 	}
 }

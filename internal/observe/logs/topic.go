@@ -55,8 +55,13 @@ func (s *topicSink) run() {
 
 // WriteLine queues one line.
 func (s *topicSink) WriteLine(level slog.Level, line []byte) error {
+	return s.WriteLineOf("", level, line)
+}
+
+// WriteLineOf implements mosqlog.SharedSink. Lines with an owner leave half of the queue free.
+func (s *topicSink) WriteLineOf(owner string, level slog.Level, line []byte) error {
 	topic := logTopic(level)
-	if topic == "" {
+	if topic == "" || owner != "" && len(s.lines) >= maxTopicLines/2 {
 		return nil
 	}
 	m := store.Message{

@@ -31,6 +31,7 @@ type denials struct {
 // A denial identifies denials that are logged only once. For deliveries the topic is empty, because
 // there may be as many topics as messages.
 type denial struct {
+	tenant string
 	client string
 	action broker.Action
 	topic  string
@@ -62,7 +63,8 @@ func (d *denials) enter(now time.Time, what denial) (ok bool, left int) {
 		d.budget.Refuse(1)
 		return false, 0
 	}
-	if ok, left = d.budget.Take(now, denial{client: what.client, action: what.action}); ok {
+	ok, left = d.budget.TakeFor(now, what.tenant, denial{client: what.client, action: what.action})
+	if ok {
 		d.logged[hash] = struct{}{}
 	}
 	return ok, left
@@ -70,7 +72,7 @@ func (d *denials) enter(now time.Time, what denial) (ok bool, left int) {
 
 // denied logs an action that a client is not allowed to do.
 func (o *Observer) denied(a broker.Access) {
-	what := denial{client: a.Client.ID, action: a.Action}
+	what := denial{tenant: a.Client.TenantName(), client: a.Client.ID, action: a.Action}
 	if a.Action != broker.ActionReceive {
 		what.topic = string(a.Topic)
 	}

@@ -130,3 +130,31 @@ func TestLongTopicsAreNotKept(t *testing.T) {
 	}
 	runtime.KeepAlive(&d)
 }
+
+func TestATenantDoesNotHideTheDenialsOfAnother(t *testing.T) {
+	t.Parallel()
+	e, out := tellsDenials(config.LogNotice)
+	deny := func(tenant string, id int) {
+		c := &broker.Client{ID: fmt.Sprint(id), Tenant: &broker.Tenant{Name: tenant}}
+		e.Denied(broker.Access{Client: c, Action: broker.ActionPublish, Topic: []byte("a")})
+	}
+	for id := range deniedAll {
+		deny("greedy", id)
+	}
+	deny("quiet", 1)
+	if !strings.Contains(out.String(), "1@quiet") {
+		t.Error("the denial of the other tenant is not logged")
+	}
+}
+
+func TestALineWithLongNamesKeepsItsCause(t *testing.T) {
+	t.Parallel()
+	e, out := tellsDenials(config.LogNotice)
+	long := strings.Repeat("x", 65_000)
+	e.Denied(broker.Access{
+		Client: &broker.Client{ID: long}, Action: broker.ActionPublish, Topic: []byte(long),
+	})
+	if out.Len() > maxEventLine+10 || !strings.HasSuffix(out.String(), "topic deny #\n") {
+		t.Errorf("the line has %d bytes", out.Len())
+	}
+}

@@ -286,14 +286,16 @@ func (o *Observer) unsubscribed(c *broker.Client, filter string) {
 // limited logs a subscription that was refused because of a limit. It does so at most once a minute
 // for each client and limit.
 func (o *Observer) limited(c *broker.Client, filter string, cause error) {
-	if ok, _ := o.limits.enter(time.Now(), denial{client: c.ID, topic: cause.Error()}); ok {
+	what := denial{tenant: c.TenantName(), client: c.ID, topic: cause.Error()}
+	if ok, _ := o.limits.enter(time.Now(), what); ok {
 		o.event(LevelWarning, c, o.find.OfLimit(cause), filter,
 			fmt.Sprintf("Denied subscribe of client %s to '%s': %v.", name(c), filter, cause))
 	}
 }
 
 func (o *Observer) throttled(c *broker.Client, a broker.Action, cause error) {
-	if ok, _ := o.limits.enter(time.Now(), denial{client: c.ID, topic: cause.Error()}); ok {
+	what := denial{tenant: c.TenantName(), client: c.ID, topic: cause.Error()}
+	if ok, _ := o.limits.enter(time.Now(), what); ok {
 		r := o.find.OfThrottling(a, cause)
 		o.event(LevelNotice, c, r, "", fmt.Sprintf("Client %s is limited: %s.", name(c), r.Text))
 	}
@@ -309,11 +311,11 @@ func (o *Observer) dropped(clientID string, cause broker.DropCause, topic string
 		o.event(level, &broker.Client{ID: clientID, Tenant: tenant}, why, topic, line)
 	}
 	if cause == broker.DropQueueFull && o.takes(LevelNotice) {
-		who := clientID
-		if tenant := o.find.TenantOfDrop(clientID, topic); tenant != "" {
+		who, tenant := clientID, o.find.TenantOfDrop(clientID, topic)
+		if tenant != "" {
 			who += "@" + tenant
 		}
-		if ok, _ := o.drops.enter(time.Now(), denial{client: who}); ok {
+		if ok, _ := o.drops.enter(time.Now(), denial{tenant: tenant, client: who}); ok {
 			log(LevelNotice, "Outgoing messages are being dropped for client "+who+".")
 		}
 	}

@@ -5,7 +5,15 @@ import (
 	"log/slog"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/reason"
+)
+
+// Clients choose most of a line about an event. These are the largest sizes, in bytes, of its
+// message and of each field.
+const (
+	maxEventLine = 2000
+	maxField     = 1024
 )
 
 // event logs a line about an event of a client. In JSON it has the details as fields. If something
@@ -26,7 +34,7 @@ func (o *Observer) event(
 			field("limit", r.Limit))
 	}
 	attrs = appendKnown(attrs, field("topic", topic))
-	o.log.LogAttrs(context.Background(), level, line, attrs...)
+	o.log.LogAttrs(context.Background(), level, clip.Middle(line, maxEventLine), attrs...)
 }
 
 // describe returns the fields that say who a client is.
@@ -45,7 +53,36 @@ func describe(c *broker.Client) [5]slog.Attr {
 }
 
 // field returns an attribute that appears only in JSON.
-func field(key, value string) slog.Attr { return slog.Any(key, detail(value)) }
+func field(key, value string) slog.Attr { return slog.Any(key, detail(clip.End(value, maxField))) }
+
+// Tenant returns the attribute that makes a line count for a tenant. It appears only in JSON.
+func Tenant(name string) slog.Attr { return field("tenant", name) }
+
+// ownerOf returns for whom a record counts in a SharedSink.
+func ownerOf(r *slog.Record) string {
+	var event, tenant string
+	r.Attrs(func(a slog.Attr) bool {
+		switch a.Key {
+		case "event":
+			event = valueText(a.Value)
+		case "tenant":
+			tenant = valueText(a.Value)
+		}
+		return true
+	})
+	if reason.Event(event) == reason.Opened { // it may become the connection of any tenant
+		return reason.Strangers
+	}
+	return reason.Owner(reason.Event(event), tenant)
+}
+
+// valueText is v.String, which would allocate for a detail.
+func valueText(v slog.Value) string {
+	if d, ok := v.Any().(detail); ok {
+		return string(d)
+	}
+	return v.String()
+}
 
 // appendKnown appends the fields that are not empty.
 func appendKnown(attrs []slog.Attr, fields ...slog.Attr) []slog.Attr {

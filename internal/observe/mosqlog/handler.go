@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clip"
 )
 
 // The levels of records. Each corresponds to a log type of Mosquitto. The levels that slog has,
@@ -67,6 +68,17 @@ type Handler struct {
 type Sink interface {
 	WriteLine(level slog.Level, line []byte) error
 }
+
+// A SharedSink is a Sink with bounded room, which it shares between those who cause lines. The
+// owner is a tenant, reason.Strangers, or empty for the broker and its own clients.
+type SharedSink interface {
+	Sink
+	WriteLineOf(owner string, level slog.Level, line []byte) error
+}
+
+// maxText is the largest size of a message or of the value of an attribute, in bytes. It fits a
+// stack trace.
+const maxText = 16 << 10
 
 // Lines returns a Sink that writes each line to w. It ignores the level.
 func Lines(w io.Writer) Sink { return lines{w} }
@@ -123,6 +135,8 @@ func (h *Handler) Enabled(_ context.Context, level slog.Level) bool {
 // with "Error: " or "Warning: ". Control characters are escaped, because a client could otherwise
 // send a name that looks like another log line. If one sink fails, the others still get the line.
 func (h *Handler) Handle(_ context.Context, r slog.Record) error {
+	r.Message = clip.Middle(r.Message, maxText)
+	owner := ownerOf(&r)
 	h.out.mu.Lock()
 	defer h.out.mu.Unlock()
 	s := h.out.state.Load()
@@ -139,11 +153,18 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	}
 	var errs []error
 	for _, sink := range s.sinks {
-		if err := sink.WriteLine(r.Level, line); err != nil {
+		if err := write(sink, owner, r.Level, line); err != nil {
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func write(sink Sink, owner string, level slog.Level, line []byte) error {
+	if shared, ok := sink.(SharedSink); ok {
+		return shared.WriteLineOf(owner, level, line)
+	}
+	return sink.WriteLine(level, line)
 }
 
 // appendText appends a record in Mosquitto's format.
@@ -168,7 +189,7 @@ func (h *Handler) appendText(line []byte, log config.Log, r slog.Record) []byte 
 }
 
 // maxKept is the largest line, in bytes, whose memory is used again.
-const maxKept = 64 << 10
+const maxKept = maxText / 2
 
 // WithAttrs returns a Handler that adds the attributes to each line.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
@@ -218,5 +239,5 @@ func appendAttr(line []byte, prefix string, a slog.Attr) []byte {
 	line = append(line, ' ')
 	line = appendClean(line, prefix+a.Key)
 	line = append(line, '=')
-	return strconv.AppendQuote(line, v.String())
+	return strconv.AppendQuote(line, clip.End(v.String(), maxText))
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"log/slog"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clip"
 )
 
 // detail is the value of an attribute that appears only in JSON. In text, the message already
@@ -67,7 +69,7 @@ func appendField(line []byte, prefix string, a slog.Attr) []byte {
 	line = append(line, ',')
 	line = appendString(line, prefix+a.Key)
 	line = append(line, ':')
-	return appendString(line, v.String())
+	return appendString(line, clip.End(v.String(), maxText))
 }
 
 // appendString appends a JSON string. Bytes that are not UTF-8 become U+FFFD.

@@ -67,6 +67,7 @@ func (e *exporter) collect() (batch []*trace.Span, last bool) {
 	for len(batch) < batchSize {
 		select {
 		case span := <-e.queue:
+			e.release(&span)
 			if batch = append(batch, span.message()); due == nil {
 				due = time.After(batchTime)
 			}
@@ -76,6 +77,7 @@ func (e *exporter) collect() (batch []*trace.Span, last bool) {
 			for len(batch) < batchSize {
 				select {
 				case span := <-e.queue:
+					e.release(&span)
 					batch = append(batch, span.message())
 				default:
 					return batch, true

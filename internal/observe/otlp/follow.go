@@ -9,6 +9,8 @@ import (
 	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -39,6 +41,10 @@ func (s *Spans) Connect(c *broker.Client, p *mqtt.Connect) (ended func(error)) {
 			{},
 			{},
 			{},
+		}
+		span.tenant = c.TenantName()
+		if c.Tenant != nil && err != nil {
+			span.tenant = reason.Strangers
 		}
 		if c.RemoteAddr != nil {
 			span.attributes[2] = attribute{name: attributeAddress, text: c.RemoteAddr.String()}
@@ -132,6 +138,7 @@ func (s *Spans) Delivered(c *broker.Client, p *mqtt.Publish) {
 	span := begin("deliver", trace.Span_SPAN_KIND_PRODUCER, &from, since)
 	span.attributes[0] = attribute{name: attributeClient, text: short(c.ID)}
 	span.attributes[1] = attribute{name: attributeQoS, number: int(p.QoS)}
+	span.tenant = c.TenantName()
 	s.end(&span, nil)
 }
 
@@ -140,11 +147,41 @@ func (s *Spans) end(span *span, err error) {
 	if span.end = time.Now(); err != nil {
 		span.err = short(err.Error())
 	}
+	if !s.reserve(span) {
+		s.lost.Add(1)
+		return
+	}
 	select {
 	case s.queue <- *span:
 	default:
+		s.release(span)
 		s.lost.Add(1)
 	}
+}
+
+// reserve reports whether the tenant of a span, if it has one, may queue it. Clients decide what is
+// sampled, so a tenant gets only as many places as stay free for the others.
+func (s *Spans) reserve(span *span) bool {
+	if span.tenant == "" {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !fair.Admits(s.queued.Of(span.tenant)+1, len(s.queue)+1, queueSize) {
+		return false
+	}
+	s.queued.Add(span.tenant, 1)
+	return true
+}
+
+// release undoes reserve, for a span that has left the queue.
+func (s *Spans) release(span *span) {
+	if span.tenant == "" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queued.Add(span.tenant, -1)
 }
 
 // recent has the times at which the latest messages were routed. Newer ones replace older ones.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
 )
@@ -41,6 +42,9 @@ type Spans struct {
 	cancel   context.CancelFunc
 	queue    chan span // nil: there was never an endpoint
 	recent   recent
+
+	mu     sync.Mutex // guards queued
+	queued fair.Tally // the spans of each tenant in the queue
 
 	sent, lost atomic.Int64
 }

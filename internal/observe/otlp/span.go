@@ -20,6 +20,7 @@ type span struct {
 	within     [8]byte // the id of its own parent; zero: none
 	start, end time.Time
 	err        string
+	tenant     string       // for whom it counts in the queue
 	attributes [5]attribute // those without a name are not used
 }
 

@@ -2,12 +2,13 @@ package timeline
 
 import "github.com/uniomq/unio/internal/observe/reason"
 
-// Each entry is in the chain of all events and in that of its client. Refused connections are in a
-// third one. Each chain begins with its newest event. A link or a chain has the numbers of entries,
-// and 0 for none.
+// Each entry is in the chain of all events, in that of its client, and in that of its owner.
+// Refused connections are in a fourth one. Each chain begins with its newest event. A link or a
+// chain has the numbers of entries, and 0 for none.
 const (
 	chainAll = iota
 	chainClient
+	chainOwner
 	chainRefused
 	chains
 )
@@ -23,6 +24,9 @@ func (t *Timeline) link(i int32) {
 	client := t.clients[e.key]
 	t.push(&client, chainClient, i)
 	t.clients[e.key] = client
+	owner := t.owners[e.owner()]
+	t.push(&owner, chainOwner, i)
+	t.owners[e.owner()] = owner
 	if e.why.Event == reason.Refused {
 		t.push(&t.refused, chainRefused, i)
 	}
@@ -42,6 +46,12 @@ func (t *Timeline) unlink(i int32) {
 		delete(t.clients, e.key)
 	} else {
 		t.clients[e.key] = client
+	}
+	owner := t.owners[e.owner()]
+	t.cut(&owner, chainOwner, i)
+	t.owners[e.owner()] = owner
+	if owner.n == 0 {
+		delete(t.owners, e.owner())
 	}
 	if e.why.Event == reason.Refused {
 		t.cut(&t.refused, chainRefused, i)

@@ -41,6 +41,9 @@ type Event struct {
 	Code   mqtt.ReasonCode `json:"code,omitempty"`
 }
 
+// Owner returns for whom the event counts: see reason.Owner.
+func (e *Event) Owner() string { return reason.Owner(e.Event, e.Tenant) }
+
 // A Filter selects events. The zero value selects all.
 type Filter struct {
 	Client string         // the client id
@@ -49,6 +52,8 @@ type Filter struct {
 	Cause  string
 	After  uint64 // only events with a larger Seq
 	Before uint64 // only events with a smaller Seq; 0: all
+	// PerTenant, unless it is 0, makes Events leave out all but so many events of each tenant.
+	PerTenant int `json:"-"`
 }
 
 // selection is a Filter that is ready to use.
@@ -56,10 +61,11 @@ type selection struct {
 	Filter
 	key    uint64
 	events map[reason.Event]bool
+	found  map[string]int // events by owner, for PerTenant
 }
 
 func (t *Timeline) selects(f Filter) selection {
-	s := selection{Filter: f, key: t.key(f.Client, f.Tenant)}
+	s := selection{Filter: f, key: t.key(f.Client, f.Tenant), found: map[string]int{}}
 	if len(f.Events) > 0 {
 		s.events = make(map[reason.Event]bool, len(f.Events))
 		for _, e := range f.Events {
@@ -73,6 +79,15 @@ func (s *selection) has(e *entry) bool {
 	return (s.Client == "" || e.key == s.key) && (s.events == nil || s.events[e.why.Event]) &&
 		(s.Cause == "" || e.why.Cause == s.Cause) && e.seq > s.After &&
 		(s.Before == 0 || e.seq < s.Before) && (s.Tenant == "" || e.who.tenant == s.Tenant)
+}
+
+// count counts a selected event, and reports whether it is within PerTenant.
+func (s *selection) count(e *entry) bool {
+	if s.PerTenant == 0 || e.owner() == "" {
+		return true
+	}
+	s.found[e.owner()]++
+	return s.found[e.owner()] <= s.PerTenant
 }
 
 // chunk is how many events are looked at before the lock is released for a moment.
@@ -126,7 +141,7 @@ func (t *Timeline) some(
 		if e.seq <= s.After {
 			return found, to, false
 		}
-		if s.has(e) {
+		if s.has(e) && s.count(e) {
 			found = append(found, *e)
 		}
 		to, i = place{i, e.seq}, e.links[which].older

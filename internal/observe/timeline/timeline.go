@@ -8,6 +8,8 @@
 //     connected.
 //   - One client has at most 1,024 events. A further one replaces its oldest.
 //   - Refused connections, which every stranger can cause, have at most a quarter of the events.
+//   - In a full timeline, the tenant with the most loses its oldest event. The broker's own clients
+//     count like one tenant. With memory_limit, a tenant has at most a 128th of it.
 //
 // Events are added on event loops of the broker, so adding one takes about a microsecond, and waits
 // for nothing but a lock that is held briefly. The package starts no goroutines.
@@ -19,6 +21,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -31,7 +34,11 @@ const (
 	maxBytes   = 24 << 20 // of all texts
 	maxAlike   = 4        // events that differ only in their topic; one more counts all others
 	foldTime   = 10 * time.Minute
-	foldDepth  = 16 // how many events of a client are compared with a new one
+	foldDepth  = 16  // how many events of a client are compared with a new one
+	eventCost  = 400 // of an event without its texts
+
+	tenantDivisor = 128 // of memory_limit, for the events of one tenant
+	maxOwnerBytes = maxBytes + maxEvents*eventCost
 )
 
 // A Timeline holds the latest events. Any number of goroutines may use it.
@@ -49,6 +56,10 @@ type Timeline struct {
 	all, refused chain
 	clients      map[uint64]chain // by the hash of the client id, see key
 	readers      []*reader
+
+	owners      map[string]chain // see reason.Owner
+	ownerBytes  fair.Tally       // the memory of the events of each owner
+	tenantLimit int              // of ownerBytes, except for the broker's own clients
 }
 
 // limits are the limits that tests change.
@@ -60,7 +71,17 @@ func New() *Timeline {
 }
 
 func newTimeline(l limits) *Timeline {
-	return &Timeline{limits: l, seed: maphash.MakeSeed(), clients: map[uint64]chain{}}
+	return &Timeline{
+		limits: l, seed: maphash.MakeSeed(), clients: map[uint64]chain{},
+		owners: map[string]chain{}, tenantLimit: maxOwnerBytes,
+	}
+}
+
+// SetMemoryLimit bounds the events of each tenant by a part of memory_limit, which may be 0.
+func (t *Timeline) SetMemoryLimit(bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tenantLimit = fair.Share(bytes, tenantDivisor, maxOwnerBytes)
 }
 
 // An entry is the place of one event.
@@ -76,6 +97,8 @@ type entry struct {
 	size        uint32 // bytes of the texts
 	several     bool   // see Event.Several
 }
+
+func (e *entry) owner() string { return reason.Owner(e.why.Event, e.who.tenant) }
 
 // pageSize is the number of entries that are allocated together.
 const pageSize = 512
@@ -100,15 +123,17 @@ func (t *Timeline) take() int32 {
 func (t *Timeline) add(h *happening, c *broker.Client) {
 	who, topic, why := t.whoIs(c, h.key), clip(h.topic), shorten(h.why)
 	size := len(topic) + who.size() + len(why.Text)
-	client := t.clients[h.key]
+	client, owner := t.clients[h.key], reason.Owner(why.Event, who.tenant)
 	for {
 		switch {
 		case int(client.n) >= t.limits.each:
 			t.evict(client.oldest)
+		case owner != "" && t.ownerBytes.Of(owner) > t.tenantLimit:
+			t.evict(t.owners[owner].oldest)
 		case h.why.Event == reason.Refused && int(t.refused.n) >= t.limits.refused:
 			t.evict(t.refused.oldest)
 		case int(t.all.n) >= t.limits.events, t.all.n > 0 && t.bytes+size > t.limits.bytes:
-			t.evict(t.all.oldest)
+			t.evict(t.owners[t.ownerBytes.Largest()].oldest)
 		default:
 			i := t.take()
 			t.seq++
@@ -118,6 +143,7 @@ func (t *Timeline) add(h *happening, c *broker.Client) {
 				several: h.several,
 			}
 			t.bytes += size
+			t.ownerBytes.Add(owner, eventCost+size)
 			t.link(i)
 			t.tell()
 			return
@@ -134,6 +160,7 @@ func (t *Timeline) evict(i int32) {
 	}
 	t.unlink(i)
 	t.bytes -= int(e.size)
+	t.ownerBytes.Add(e.owner(), -eventCost-int(e.size))
 	*e = entry{}
 	e.links[0].newer, t.free = t.free, i
 }

@@ -235,3 +235,45 @@ func TestAPageGoesOnAfterItsPlaceHasMoved(t *testing.T) {
 		t.Errorf("%d events", len(found))
 	}
 }
+
+func ofTenant(tenant, id string) *broker.Client {
+	c := client(id)
+	c.Tenant = &broker.Tenant{Name: tenant}
+	return c
+}
+
+func TestATenantPushesOutOnlyItsOwnEvents(t *testing.T) {
+	t.Parallel()
+	tl := newTimeline(limits{events: 40, refused: 40, each: 8, bytes: maxBytes})
+	e := tl.Observe(find, why)
+	e.Connected(client("own"))
+	e.Connected(ofTenant("quiet", "1"))
+	for i := range 1000 {
+		e.Connected(ofTenant("greedy", fmt.Sprint(i)))
+		e.Refused(ofTenant(fmt.Sprint("unknown", i), "1"), mqtt.NotAuthorized)
+	}
+	all := tl.Events(Filter{}, 100)
+	expect(t, all[38:], "1 connected", "own connected")
+	if got := tl.Events(Filter{PerTenant: 1}, 100); len(got) != 4 {
+		t.Errorf("with one event of each:\n%s", show(got))
+	}
+}
+
+func TestATenantHasAShareOfTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 32 << 20
+	tl := New()
+	tl.SetMemoryLimit(limit)
+	e, long := tl.Observe(find, why), strings.Repeat("x", 1000)
+	for i := range 2000 {
+		e.Connected(ofTenant("greedy", fmt.Sprint(i, long)))
+		e.Connected(client(fmt.Sprint(i)))
+	}
+	kept := len(tl.Events(Filter{Tenant: "greedy"}, 2000))
+	if kept == 0 || (kept-1)*(eventCost+maxText) > limit/tenantDivisor {
+		t.Errorf("the tenant has %d events", kept)
+	}
+	if own := int(tl.all.n) - kept; own != 2000 {
+		t.Errorf("the broker's clients have %d events", own)
+	}
+}

@@ -149,6 +149,9 @@ func (t *recording) hold(n int) {
 		t.finishLocked(EndMemory)
 	}
 	t.pages.used += int64(n)
+	if t.pages.used > t.request.MaxBytes {
+		t.finishLocked(EndSize)
+	}
 }
 
 // finish ends the trace. Only the first call has an effect.

@@ -17,6 +17,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"time"
@@ -37,6 +38,9 @@ const (
 	MostSeconds = 24 * 60 * 60
 	MostBytes   = 256 << 20
 )
+
+// maxAddress is the largest length of Request.Address, whose IPv6 zone could have any.
+const maxAddress = 256
 
 // WholePayload as Request.Payload records payloads completely.
 const WholePayload = -1
@@ -75,7 +79,12 @@ func (e *RequestError) Error() string { return e.Field + ": " + e.Detail }
 // setDefaults checks a request, and replaces limits that are zero.
 func (r *Request) setDefaults() error {
 	r.MaxSeconds = cmp.Or(r.MaxSeconds, DefaultSeconds)
-	if _, err := parseNetwork(r.Address); err != nil {
+	for field, text := range map[string]string{"client": r.Client, "user": r.User} {
+		if len(text) > math.MaxUint16 {
+			return &RequestError{field, fmt.Sprintf("longer than %d bytes", math.MaxUint16)}
+		}
+	}
+	if _, err := parseNetwork(r.Address); err != nil || len(r.Address) > maxAddress {
 		return &RequestError{"address", "not an IP address or network"}
 	}
 	if r.Tenant != "" && !broker.ValidTenant(r.Tenant) {

@@ -3,13 +3,16 @@
 package unserved
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -22,14 +25,14 @@ var remedies = map[string]string{
 	delayed:       "the message does not reach the topic after the delay",
 }
 
-const (
-	maxUses = 64  // a further one replaces the oldest
-	maxID   = 256 // bytes
-)
+// maxUses is how many uses are kept. A further one replaces the oldest of the tenant with the most.
+const maxUses = 64
 
 // A Use is that of one prefix by one client.
 type Use struct {
 	Client, Prefix string
+	Tenant         string
+	MountPoint     string // in front of the prefix; that of a tenant is its prefix
 	Count          int
 	Last           time.Time
 }
@@ -41,8 +44,45 @@ func (u Use) Advice() string {
 
 // Uses has the latest uses. The zero value is empty.
 type Uses struct {
+	mountPoints atomic.Pointer[[]string] // nil: no listener has one
+
 	mu  sync.Mutex
-	all []Use // the oldest first
+	all []Use // the newest first
+}
+
+// SetListeners makes s look below the mount points of listeners, too.
+func (s *Uses) SetListeners(listeners []config.Listener) {
+	var all []string
+	for i := range listeners {
+		if mountPoint := listeners[i].MountPoint; mountPoint != "" {
+			all = append(all, mountPoint)
+		}
+	}
+	if len(all) == 0 {
+		s.mountPoints.Store(nil)
+		return
+	}
+	s.mountPoints.Store(&all)
+}
+
+// find returns where a prefix is in a topic or a filter: at its beginning, or after the prefix of a
+// tenant or a mount point. It returns -1 if it is in none of these places.
+func find[S string | []byte](s *Uses, topic S, prefix string) int {
+	if _, own := broker.SplitTenant(topic); hasPrefix(own, prefix) {
+		return len(topic) - len(own)
+	}
+	if mountPoints := s.mountPoints.Load(); mountPoints != nil {
+		for _, mountPoint := range *mountPoints {
+			if hasPrefix(topic, mountPoint) && hasPrefix(topic[len(mountPoint):], prefix) {
+				return len(mountPoint)
+			}
+		}
+	}
+	return -1
+}
+
+func hasPrefix[S string | []byte](s S, prefix string) bool {
+	return len(s) >= len(prefix) && string(s[:len(prefix)]) == prefix
 }
 
 // List returns a copy of them.
@@ -52,28 +92,32 @@ func (s *Uses) List() []Use {
 	return slices.Clone(s.all)
 }
 
-func (s *Uses) note(id, prefix string) {
-	u := Use{strings.Clone(id[:min(len(id), maxID)]), strings.Clone(prefix), 1, time.Now()}
+func (s *Uses) note(c *broker.Client, mountPoint, prefix string) {
+	u := Use{
+		Client: clip.End(c.ID, clip.Name), Prefix: prefix, Tenant: c.TenantName(),
+		MountPoint: clip.End(strings.Clone(mountPoint), clip.Name), Count: 1, Last: time.Now(),
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	same := func(old Use) bool { return old.Client == u.Client && old.Prefix == prefix }
+	same := func(old Use) bool {
+		return old.Client == u.Client && old.Prefix == prefix && old.MountPoint == u.MountPoint
+	}
 	if i := slices.IndexFunc(s.all, same); i >= 0 {
 		u.Count += s.all[i].Count
 		s.all = slices.Delete(s.all, i, i+1)
-	} else if len(s.all) == maxUses {
-		s.all = slices.Delete(s.all, 0, 1)
 	}
-	s.all = append(s.all, u)
+	s.all = fair.First(slices.Insert(s.all, 0, u), maxUses, func(u *Use) string { return u.Tenant })
 }
 
 // Subscribed is the broker's event.
 func (s *Uses) Subscribed(c *broker.Client, filter string, _ byte) {
-	if !strings.HasPrefix(filter, "$") {
+	if !strings.Contains(filter, "$") {
 		return
 	}
-	prefix := filter[:strings.IndexByte(filter, '/')+1]
-	if prefix != delayed && remedies[prefix] != "" {
-		s.note(c.ID, prefix)
+	for prefix := range remedies {
+		if at := find(s, filter, prefix); at >= 0 && prefix != delayed {
+			s.note(c, filter[:at], prefix)
+		}
 	}
 }
 
@@ -88,18 +132,19 @@ type beside struct {
 
 // Concerns implements broker.Selective.
 func (b *beside) Concerns(topic []byte) bool {
-	return len(topic) > 0 && topic[0] == '$' && (isDelayed(topic) || b.Blocking.Concerns(topic))
+	if len(topic) > 0 && topic[0] == '$' {
+		return b.Blocking.Concerns(topic) || find(b.uses, topic, delayed) >= 0
+	}
+	return b.uses.mountPoints.Load() != nil && find(b.uses, topic, delayed) >= 0
 }
 
 // Intercept implements broker.Interceptor.
 func (b *beside) Intercept(from broker.Source, p *mqtt.Publish) error {
-	if !isDelayed(p.Topic) {
+	if b.Blocking.Concerns(p.Topic) {
 		return b.Blocking.Intercept(from, p)
 	}
-	if from.Client != nil {
-		b.uses.note(from.Client.ID, delayed)
+	if at := find(b.uses, p.Topic, delayed); at >= 0 && from.Client != nil {
+		b.uses.note(from.Client, string(p.Topic[:at]), delayed)
 	}
 	return nil
 }
-
-func isDelayed(topic []byte) bool { return bytes.HasPrefix(topic, []byte(delayed)) }
