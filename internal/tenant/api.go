@@ -130,6 +130,8 @@ func Problem(err error) error {
 		return admin.NewProblem(http.StatusConflict, "tenant_suspended", err.Error())
 	case errors.Is(err, errNoUser):
 		return admin.NotFound("unknown_user", err.Error())
+	case errors.Is(err, errTooManyUsers):
+		return admin.NewProblem(http.StatusConflict, "too_many", err.Error())
 	case errors.Is(err, errExists):
 		return admin.NewProblem(http.StatusConflict, "tenant_exists", err.Error())
 	case errors.Is(err, errDeleting):

@@ -92,8 +92,19 @@ func (ts *Tenants) setUser(ctx context.Context, tenant, name, hash string) error
 			if existed = old != nil; hash == "" {
 				return nil, nil
 			}
+			if !existed {
+				if err := ts.checkRoomForUser(ctx, tenant, r.ID); err != nil {
+					return nil, err
+				}
+			}
 			return format.Tenant.Marshal(user{r.ID, hash})
 		})
+	switch {
+	case err == nil && !existed && hash != "":
+		ts.adjustUserCount(r.ID, 1)
+	case err == nil && existed && hash == "":
+		ts.adjustUserCount(r.ID, -1)
+	}
 	if err != nil || !existed && hash != "" && r.Room == nil {
 		return err
 	}

@@ -71,6 +71,8 @@ type Tenants struct {
 	live     map[string]*live
 	sysDue   map[*live]bool
 	deleting map[string]*deletion // of the shards that this node owns
+
+	userCounts map[string]int // by record.ID; see countUsers
 }
 
 // New returns the Tenants of a server.
@@ -79,6 +81,7 @@ func New(o Options) *Tenants {
 		o: o, live: make(map[string]*live), sysDue: make(map[*live]bool),
 		deleting: make(map[string]*deletion), usage: usage.New(o.Values, o.Machines.Here),
 		sysWake: make(chan struct{}, 1), wake: make(chan struct{}, 1), stop: func() {},
+		userCounts: make(map[string]int),
 	}
 	ts.changed = fanout.Add(o.Machines, "tenant-changed", ts.hear)
 	ts.clearing = fanout.Add(o.Machines, "tenant-clear", ts.clearHere)
@@ -115,6 +118,7 @@ func (ts *Tenants) Start() error {
 		})
 	}
 	every(time.Minute, ts.closeMinute)
+	every(time.Minute, ts.forgetUserCounts)
 	every(24*time.Hour, func(ctx context.Context) {
 		_ = ts.usage.Expire(ctx, clock.Now()) // the next day retries
 	})
