@@ -43,7 +43,8 @@ type Settings struct {
 	FrameAncestors []string
 	Provider       *Provider // nil for none
 	Proxy          config.AuthProxy
-	Volatile       bool // the accounts are only in memory
+	Volatile       bool  // the accounts are only in memory
+	MemoryLimit    int64 // bytes; 0: none
 }
 
 // API has the operations of all admin listeners.
@@ -53,6 +54,7 @@ type API struct {
 	mux      *http.ServeMux
 	huma     huma.API
 	records  records
+	shares   shares
 	done     chan struct{} // closed by Close; ends streams
 	site     func() string // the URL for browsers; empty if there is none
 	logins   *logins
@@ -82,6 +84,8 @@ func New(o Options) *API {
 		site: func() string { return "" },
 	}
 	a.settings.Store(&Settings{})
+	a.shares.byTenant = make(map[string]*share)
+	a.records.tenantLines = newTenantLines()
 	c := huma.DefaultConfig("Unio", "")
 	c.OpenAPIPath, c.DocsPath, c.SchemasPath = "", "", "" // see addPages
 	c.RejectUnknownQueryParameters = true
@@ -123,6 +127,12 @@ func (a *API) handle(pattern string, scope accounts.Scope, open bool, h http.Han
 			p.Write(w)
 			return
 		}
+		release, p := a.open(c, r)
+		if p != nil {
+			p.Write(w)
+			return
+		}
+		defer release()
 		if out, ok := w.(*answer); ok {
 			out.faithful = true // a long answer ends when the client disconnects
 		}
@@ -183,6 +193,9 @@ func Add[I, O any](
 		if err != nil && ctx.Err() != nil && scope != public && CallerOf(ctx).lost() {
 			return nil, rightsEnded()
 		}
+		if err == nil && op.Method == http.MethodGet {
+			err = CheckAnswer(ctx, out)
+		}
 		return out, a.explain(ctx, op.OperationID, err)
 	})
 }
@@ -212,12 +225,38 @@ func (a *API) guard(scope accounts.Scope, op huma.Operation) huma.Operation {
 			}
 		}
 		if scope == public || scope == accounts.ManageAccounts {
-			next(ctx) // these are short, and may end the rights of their own caller
+			a.run(ctx, next) // these are short, and may end the rights of their own caller
 			return
 		}
-		watch(ctx.Context(), func(watched context.Context) { next(huma.WithContext(ctx, watched)) })
+		watch(ctx.Context(), func(watched context.Context) {
+			a.run(huma.WithContext(ctx, watched), next)
+		})
 	})
 	return op
+}
+
+// run reads the body of a request, and calls its operation within the share of the caller's tenant.
+func (a *API) run(ctx huma.Context, operation func(huma.Context)) {
+	r, w := humago.Unwrap(ctx)
+	release, p := a.open(CallerOf(ctx.Context()), r)
+	if p != nil {
+		p.Write(w)
+		return
+	}
+	defer release()
+	if p := bufferBody(ctx); p != nil {
+		p.Write(w)
+		return
+	}
+	waiting, cancel := context.WithTimeout(ctx.Context(), timeout)
+	defer cancel()
+	leave, p := TakeTurn(waiting)
+	if p != nil {
+		p.Write(w)
+		return
+	}
+	defer leave()
+	operation(ctx)
 }
 
 // locked are the scopes whose changes admin_settings_locked refuses.

@@ -25,6 +25,9 @@ type Caller struct {
 	// operators.
 	Tenant string `json:",omitempty"`
 
+	share     *share // of the tenant, while a request is open
+	maxAnswer int    // bytes, see CheckAnswerSize; 0: no limit
+
 	held   *broker.Tenant
 	barred *Problem // why the caller's tenant is not active
 	token  string   // the value of the session's cookie

@@ -18,7 +18,8 @@
 // the request ends, and then its connection (watch.go). Handlers need not ask.
 //
 // A caller may have a tenant. Routes refuse such a caller unless they are marked with [ForTenants],
-// and all do while the tenant is not active.
+// and all do while the tenant is not active. The requests of a tenant have a share of the memory
+// and of the processors (share.go), and its answers a largest size (size.go).
 //
 // # What a browser is protected from
 //

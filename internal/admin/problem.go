@@ -3,12 +3,15 @@ package admin
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -85,20 +88,44 @@ var prepareHuma = sync.OnceFunc(func() {
 			code = "error"
 		}
 		p := NewProblem(status, code, detail)
-		for _, err := range errs {
-			if d, ok := err.(huma.ErrorDetailer); ok {
-				p.Errors = append(p.Errors, d.ErrorDetail())
-			} else if err != nil {
-				p.Errors = append(p.Errors, &huma.ErrorDetail{Message: err.Error()})
+		for _, err := range errs[:min(len(errs), maxErrors)] {
+			if err != nil {
+				p.Errors = append(p.Errors, detailOf(err))
 			}
 		}
 		if len(p.Errors) > 0 {
 			p.Field = p.Errors[0].Location
 			p.Detail += ": " + p.Errors[0].Message
 		}
+		if len(errs) > maxErrors {
+			p.Detail += fmt.Sprintf(" (%d more errors are not listed)", len(errs)-maxErrors)
+		}
 		return p
 	}
 })
+
+// An answer lists at most maxErrors errors of a request, each with maxQuoted bytes of it. huma
+// would repeat a whole object for each of its unknown members.
+const (
+	maxErrors = 100
+	maxQuoted = 1024
+)
+
+// detailOf returns an error that huma has found, as the answer lists it.
+func detailOf(err error) *huma.ErrorDetail {
+	detail := huma.ErrorDetail{}
+	if d, ok := err.(huma.ErrorDetailer); ok {
+		detail = *d.ErrorDetail()
+	} else {
+		detail.Message = err.Error()
+	}
+	detail.Message = clip.Middle(detail.Message, maxQuoted)
+	detail.Location = clip.Middle(detail.Location, maxQuoted)
+	if sizeOf(reflect.ValueOf(detail.Value), maxQuoted) > maxQuoted {
+		detail.Value = nil
+	}
+	return &detail
+}
 
 // Write answers with the problem, for requests that do not reach an operation.
 func (p *Problem) Write(w http.ResponseWriter) {

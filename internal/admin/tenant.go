@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/fair"
 )
 
 // Tenants know the tenants of a server.
@@ -106,6 +108,9 @@ func (a *API) admit(ctx context.Context, c *Caller) (release func()) {
 			c.barred = NewProblem(http.StatusForbidden, "tenant_deleted", "the tenant is deleted")
 		}
 		return func() {}
+	}
+	if limit := a.settings.Load().MemoryLimit; limit > 0 {
+		c.maxAnswer = max(fair.Share(limit, shareDivisor, math.MaxInt32), minAnswerBytes)
 	}
 	still := c.still
 	c.still = func() bool { return a.tenants.Active(c.held) && still() }

@@ -46,6 +46,7 @@ const retry = time.Minute
 // session is a browser that is logged in.
 type session struct {
 	user        string
+	tenant      string
 	guest       *Guest // nil for a user with an account
 	began, seen time.Time
 }
@@ -63,7 +64,7 @@ func (a *Accounts) Begin(u User) (token string, ok bool) {
 	if now, known := a.user(u.Name); !known || !now.same(u) {
 		return "", false
 	}
-	return a.begin(session{user: u.Name}), true
+	return a.begin(session{user: u.Name, tenant: u.Tenant}), true
 }
 
 // BeginGuest begins a session for a guest. It returns the token for the cookie.
@@ -109,21 +110,23 @@ func (a *Accounts) Renew(token string, g Guest) {
 func (a *Accounts) begin(s session) (token string) {
 	s.began = time.Now()
 	s.seen = s.began
-	var own, all []tokenHash
+	var own []tokenHash
+	byTenant := map[string][]tokenHash{}
 	for h, old := range a.sessions {
 		if old.over(s.began) {
 			delete(a.sessions, h)
 			continue
 		}
-		all = append(all, h)
+		byTenant[old.tenant] = append(byTenant[old.tenant], h)
 		if old.user == s.user {
 			own = append(own, h)
 		}
 	}
 	if len(own) >= sessionsPerUser {
 		a.endOldest(own)
-	} else if len(all) >= maxSessions {
-		a.endOldest(all)
+	} else if len(a.sessions) >= maxSessions { // the tenant with the most loses one
+		a.endOldest(slices.MaxFunc(slices.Collect(maps.Values(byTenant)),
+			func(x, y []tokenHash) int { return len(x) - len(y) }))
 	}
 	token = rand.Text()
 	a.sessions[hashOf(token)] = &s

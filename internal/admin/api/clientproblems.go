@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -25,6 +27,10 @@ const (
 	slowAt      = 0.8              // of max_queued_messages
 	mostOfAKind = 20
 	eventsToSee = 30_000
+	// eventsOfTenant is how many of eventsToSee may be of one tenant.
+	eventsOfTenant = 5000
+	// slowToSee is how many of the longest queues are looked at.
+	slowToSee = 500
 )
 
 // deniedDrop is the cause of drops that are there as denials already.
@@ -37,7 +43,7 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 		return nil, nil
 	}
 	q := clientQuery{
-		Paging: Paging{Limit: mostOfAKind}, Sort: "-queued", QueuedGt: int(slowAt * float64(most)),
+		Paging: Paging{Limit: slowToSee}, Sort: "-queued", QueuedGt: int(slowAt * float64(most)),
 	}
 	page, err := o.list.here(ctx, &q)
 	if err != nil {
@@ -46,11 +52,11 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	var all []Finding
 	for _, c := range page.Body.Items {
 		all = append(all, Finding{
-			Kind: "slow", Client: c.ID, Tenant: c.Tenant, Count: c.Queued,
+			Kind: "slow", Client: clip.End(c.ID, clip.Name), Tenant: c.Tenant, Count: c.Queued,
 			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
 		})
 	}
-	return all, nil
+	return worst(all), nil
 }
 
 // unrest returns what the timeline has too much of, for each client and cause.
@@ -73,7 +79,8 @@ func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups 
 	for _, event := range events {
 		all[event] = eventGroups{}
 	}
-	for _, e := range o.Timeline.Events(timeline.Filter{Events: events}, eventsToSee) {
+	filter := timeline.Filter{Events: events, PerTenant: eventsOfTenant}
+	for _, e := range o.Timeline.Events(filter, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
 			key := [3]string{e.Tenant, e.Client, e.Cause}
 			all[e.Event][key] = append(all[e.Event][key], e)
@@ -100,7 +107,7 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 
 func (o *Operations) severityOf(e *timeline.Event) string {
 	switch {
-	case e.Cause == reason.Word(broker.DropQueueFull) && e.Tenant == "",
+	case e.Cause == reason.Word(broker.DropQueueFull),
 		e.Cause == reason.Word(broker.DropStoreFull):
 		return SeverityError
 	case e.Event == reason.Refused && (lastseen.IsProbe(e) || o.LastSeen.Returned(e)):
@@ -157,23 +164,27 @@ func (o *Operations) isInternal(id string) bool {
 // unsupported returns the clients that expect a feature of another broker.
 func (o *Operations) unsupported() (all []Finding) {
 	for _, u := range o.Unserved.List() {
-		s, there := o.Broker.Session(u.Client, "")
-		if time.Since(u.Last) < lately || there && slices.ContainsFunc(s.Subscriptions(),
-			func(sub store.Subscription) bool { return strings.HasPrefix(sub.Filter, u.Prefix) }) {
+		s, there := o.Broker.Session(u.Client, u.MountPoint)
+		usesPrefix := func(sub store.Subscription) bool {
+			return strings.HasPrefix(sub.Filter, u.MountPoint+u.Prefix)
+		}
+		subscribed := there && slices.ContainsFunc(s.Subscriptions(), usesPrefix)
+		if time.Since(u.Last) < lately || subscribed {
 			all = append(all, Finding{
 				Kind: "unsupported", Client: u.Client, Text: u.Advice(), Count: u.Count,
-				Last: u.Last,
+				Last: u.Last, Tenant: u.Tenant,
 			})
 		}
 	}
 	return worst(all)
 }
 
-// worst returns the findings of one kind that are listed.
+// worst returns the findings of one kind that are listed. Tenants share the places.
 func worst(all []Finding) []Finding {
 	slices.SortFunc(all, func(a, b Finding) int {
 		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client), cmp.Compare(a.Text, b.Text))
 	})
 	rank(all)
-	return all[:min(len(all), mostOfAKind)]
+	return fair.First(all, mostOfAKind,
+		func(f *Finding) string { return reason.Owner(reason.Event(f.Kind), f.Tenant) })
 }

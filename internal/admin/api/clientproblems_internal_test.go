@@ -29,3 +29,15 @@ func TestTwoDevicesNeedEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatIsAboutATenantIsNoError(t *testing.T) {
+	t.Parallel()
+	all := []Finding{
+		{Kind: "dropped", Severity: SeverityError, Tenant: "acme"},
+		{Kind: "dropped", Severity: SeverityError},
+	}
+	rank(all)
+	if all[0].Severity != SeverityError || all[1].Severity != SeverityWarning {
+		t.Errorf("the findings are %+v", all)
+	}
+}

@@ -298,30 +298,43 @@ func (l *clients) queue(ctx context.Context, q *queueQuery) (*admin.Items[Queued
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.Peek(q.After, make([]store.Delivery, 0, q.Limit))
-	if err != nil {
-		return nil, err
-	}
-	all, v := make([]QueuedMessage, 0, len(found)), viewOf(ctx)
-	for i := range found {
-		d := &found[i]
-		m := QueuedMessage{
-			Ordinal: d.Ordinal, Topic: v.unmount(d.Message.Topic), QoS: d.QoS,
-			Retain: d.Retain, Size: len(d.Message.Payload), State: "queued",
+	all, size := make([]QueuedMessage, 0, q.Limit), 0
+	// Each message comes with its whole payload, so they are read one by one.
+	one := make([]store.Delivery, 0, 1)
+	for after := q.After; len(all) < q.Limit; {
+		found, err := s.Peek(after, one)
+		if err != nil {
+			return nil, err
 		}
-		switch d.State {
-		case store.Sent:
-			m.State = "sent"
-		case store.Released:
-			m.State = "received"
-		case store.Queued:
+		if len(found) == 0 {
+			break
 		}
-		if admin.CallerOf(ctx).May(accounts.ReadPayloads) {
-			m.Payload = d.Message.Payload[:min(len(d.Message.Payload), shownPayload)]
+		d := &found[0]
+		size += len(d.Message.Topic)
+		if err := admin.CheckAnswerSize(ctx, size); err != nil {
+			return nil, err
 		}
-		all = append(all, m)
+		all, after = append(all, queuedOf(ctx, d)), d.Ordinal
 	}
 	return admin.ItemsOf(all), nil
+}
+
+func queuedOf(ctx context.Context, d *store.Delivery) QueuedMessage {
+	m := QueuedMessage{
+		Ordinal: d.Ordinal, Topic: viewOf(ctx).unmount(d.Message.Topic), QoS: d.QoS,
+		Retain: d.Retain, Size: len(d.Message.Payload), State: "queued",
+	}
+	switch d.State {
+	case store.Sent:
+		m.State = "sent"
+	case store.Released:
+		m.State = "received"
+	case store.Queued:
+	}
+	if admin.CallerOf(ctx).May(accounts.ReadPayloads) {
+		m.Payload = payloadStart(d.Message.Payload)
+	}
+	return m
 }
 
 // removedMessages says how many there were.

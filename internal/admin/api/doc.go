@@ -163,7 +163,13 @@ func Mount(a *admin.API, s Sources) *Operations {
 }
 
 // Prepare implements part.Part.
-func (*Operations) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+func (o *Operations) Prepare(cfg *config.Config) (part.Prepared, error) {
+	return part.Prepared{Use: func() {
+		o.Timeline.SetMemoryLimit(cfg.MemoryLimit)
+		o.tenantTree.SetMemoryLimit(cfg.MemoryLimit)
+		o.Unserved.SetListeners(cfg.Listeners)
+	}}, nil
+}
 
 // Start implements part.Part. The broker must have started.
 func (o *Operations) Start() error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -77,6 +78,11 @@ func (m *messages) mount(a *admin.API) {
 		"get-retained", tag, "Get a retained message with its full payload"), m.message)
 }
 
+// payloadStart returns what a list shows of a payload, without keeping the rest in memory.
+func payloadStart(payload []byte) []byte {
+	return slices.Clone(payload[:min(len(payload), shownPayload)])
+}
+
 func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessage {
 	out := RetainedMessage{
 		Topic: viewOf(ctx).unmount(r.Topic), Size: len(r.Payload), QoS: r.QoS,
@@ -86,7 +92,7 @@ func retainedOf(ctx context.Context, r *store.Message, whole bool) RetainedMessa
 	if whole {
 		out.Payload = r.Payload
 	} else if admin.CallerOf(ctx).May(accounts.ReadPayloads) {
-		out.Payload = r.Payload[:min(len(r.Payload), shownPayload)]
+		out.Payload = payloadStart(r.Payload)
 	}
 	return out
 }
@@ -100,10 +106,14 @@ func (m *messages) retained(
 	var all []RetainedMessage
 	var from []publisher
 	var err error
-	v := viewOf(ctx)
+	v, size := viewOf(ctx), 0
 	for r := range m.Broker.Retained().Reporting(&err).Match(v.mount(q.Filter), v.after(q.After)) {
 		if v.hides(q.Filter, v.unmount(r.Topic)) {
 			continue
+		}
+		size += len(r.Topic) + len(r.ClientID) + len(r.Username)
+		if err := admin.CheckAnswerSize(ctx, size); err != nil {
+			return nil, err
 		}
 		from = append(from, publisher{r.ClientID, r.Listener, r.Topic})
 		if all = append(all, retainedOf(ctx, r, false)); len(all) == q.Limit {

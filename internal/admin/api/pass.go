@@ -15,9 +15,14 @@ const maxParts = 4
 
 // parts returns the sessions with the client ids, or all if there are none, in a part for each
 // goroutine.
-func (l *clients) parts(ids []string, tenant string) []iter.Seq[broker.Session] {
+func (l *clients) parts(
+	ctx context.Context, ids []string, tenant string,
+) []iter.Seq[broker.Session] {
 	if len(ids) > 0 {
 		return []iter.Seq[broker.Session]{l.sessions(ids, tenant)}
+	}
+	if viewOf(ctx) != "" { // the turn of a tenant is for one processor
+		return l.Broker.SessionParts(1)
 	}
 	return l.Broker.SessionParts(min(runtime.GOMAXPROCS(0), maxParts))
 }

@@ -71,6 +71,7 @@ var kinds = []string{
 }
 
 // rank sorts findings. Those without a severity, as older nodes send them, get that of their kind.
+// What is about a tenant is never an error, since the broker is healthy nevertheless.
 func rank(all []Finding) {
 	for i := range all {
 		usual := SeverityWarning
@@ -78,6 +79,9 @@ func rank(all []Finding) {
 			usual = SeverityError
 		}
 		all[i].Severity = cmp.Or(all[i].Severity, usual)
+		if all[i].Tenant != "" && all[i].Severity == SeverityError {
+			all[i].Severity = SeverityWarning
+		}
 	}
 	order := []string{SeverityError, SeverityWarning, SeverityInfo}
 	slices.SortStableFunc(all, func(a, b Finding) int {
@@ -86,7 +90,8 @@ func rank(all []Finding) {
 	})
 }
 
-// ofSettings returns what is not in force yet, or will not survive a restart.
+// ofSettings returns what is not in force yet, will not survive a restart, or leaves tenants
+// unbounded.
 func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 	texts := slices.Clone(o.Pending())
 	for _, path := range o.Access.StaleFiles() {
@@ -95,6 +100,10 @@ func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 	if a.LosesAccounts() {
 		texts = append(texts, "operators and API keys are lost at the next restart: set "+
 			"'persistence true' or admin_file")
+	}
+	if cfg := o.Config(); cfg.HasTenants() && cfg.MemoryLimit == 0 {
+		texts = append(texts, "one tenant can use up the memory, because the default share of a "+
+			"tenant is a part of memory_limit: set memory_limit")
 	}
 	for _, text := range texts {
 		all = append(all, Finding{Kind: "settings", Text: text, Count: 1})

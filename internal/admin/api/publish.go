@@ -62,6 +62,10 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		if err := topic.ValidName(b.ResponseTopic); err != nil {
 			return nil, admin.Invalid("body.response_topic", err.Error())
 		}
+		if v != "" && strings.HasPrefix(b.ResponseTopic, broker.TenantRoot) {
+			return nil, admin.NotForTenants("a response topic below " + broker.TenantRoot).
+				WithField("body.response_topic")
+		}
 	}
 	var p mqtt.Properties
 	if b.ContentType != "" {
@@ -90,7 +94,9 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	}
 	t := admin.CallerOf(ctx).Held()
 	if t != nil {
-		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
+		// The rates count the packet that a client would have sent, with its topic and properties.
+		packet := &store.Message{Payload: append(frame, payload...)}
+		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(packet); err != nil {
 			return nil, admin.NewProblem(http.StatusTooManyRequests, "limited",
 				"the message is beyond the tenant's rate or packet size")
 		}

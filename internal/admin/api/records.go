@@ -35,7 +35,7 @@ func mountRecords(a *admin.API, s *Sources) {
 				slices.SortStableFunc(items,
 					func(a, b admin.AuditRecord) int { return b.Time.Compare(a.Time) })
 			}
-			all.Body.Items = items[:min(len(items), in.Limit)]
+			all.Body.Items = admin.FirstRecords(items, in.Limit)
 			return all, nil
 		})
 }

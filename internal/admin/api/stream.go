@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/topictree"
+	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 )
@@ -31,6 +34,14 @@ const (
 	beat        = 15 * time.Second // between two signs of life
 	refresh     = time.Second      // between two events with the same numbers
 	eventsAtOne = 100              // timeline events or trace records in one event
+	// namesAtOne is how many bytes of client ids and user names end an event with trace records.
+	namesAtOne = 64 << 10
+
+	streamsOfTenant = 2 * fewStreams
+	// A tenant gets a tap for each memoryPerTap bytes of memory_limit: at least one, and at most
+	// tapsOfTenant.
+	tapsOfTenant = 4
+	memoryPerTap = 64 << 20
 )
 
 // streams serves server-sent events: one connection for all that a viewer watches.
@@ -83,8 +94,8 @@ type viewer interface {
 
 func (st *streams) mount() {
 	st.feed = fanout.AddFeed(st.Machines, "events", st.tell)
-	st.ofTenants = ration{each: 2 * fewStreams, all: maxStreams / 2, what: "streams"}
-	st.taps = ration{each: 4, all: broker.MaxTaps / 2, what: "views of live messages"}
+	st.ofTenants = ration{all: maxStreams / 2, what: "streams"}
+	st.taps = ration{all: broker.MaxTaps / 2, what: "views of live messages"}
 	st.api.HandleForTenants("GET /api/v1/events", accounts.ReadClients, http.HandlerFunc(st.serve))
 }
 
@@ -112,7 +123,7 @@ func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		sources = append(sources, s)
 	}
-	release, p := st.ofTenants.take(caller.Tenant)
+	release, p := st.ofTenants.take(caller.Tenant, streamsOfTenant)
 	if p != nil {
 		p.Write(w)
 		return
@@ -253,12 +264,12 @@ func (st *streams) here(
 		"expected stats, timeline, timeline:CLIENT, client:ID, tree:PREFIX, tap:FILTER or trace:ID, not %q", name))
 }
 
-// each calls f at once, and then again and again.
+// each calls f at once, and then again and again. For a tenant, each call waits for a turn.
 func each(ctx context.Context, f func() error) error {
 	t := time.NewTicker(refresh)
 	defer t.Stop()
 	for {
-		if err := f(); err != nil {
+		if err := inTurn(ctx, f); err != nil {
 			return err
 		}
 		select {
@@ -269,6 +280,23 @@ func each(ctx context.Context, f func() error) error {
 	}
 }
 
+func inTurn(ctx context.Context, f func() error) error {
+	leave, p := admin.TakeTurn(ctx)
+	if p != nil {
+		return p
+	}
+	defer leave()
+	return f()
+}
+
+// digest stands for the JSON that a viewer has got, which may be long.
+type digest [sha256.Size]byte
+
+func digestOf(data any) (digest, error) {
+	text, err := json.Marshal(data)
+	return sha256.Sum256(text), err
+}
+
 // stats sends the newest numbers for charts.
 func (st *streams) stats(ctx context.Context, s viewer) error {
 	return each(ctx, func() error { return s.send("stats", "", st.Recent()) })
@@ -277,7 +305,7 @@ func (st *streams) stats(ctx context.Context, s viewer) error {
 // client sends the row of a client when it changes.
 func (st *streams) client(id string) source {
 	return func(ctx context.Context, s viewer) error {
-		last := ""
+		var last digest
 		return each(ctx, func() error {
 			var data any = map[string]string{"id": id, "state": "gone"}
 			c, err := st.list.detail(ctx, &Which{ID: id})
@@ -286,11 +314,11 @@ func (st *streams) client(id string) source {
 			} else if !ok || p.Code != unknownClient {
 				return ctx.Err() // its machine may be back in a second
 			}
-			text, err := json.Marshal(data)
-			if err != nil || string(text) == last {
+			now, err := digestOf(data)
+			if err != nil || now == last {
 				return err
 			}
-			last = string(text)
+			last = now
 			return s.send("client", "", data)
 		})
 	}
@@ -335,7 +363,8 @@ const (
 // read, it leaves some out, and counts them.
 func (st *streams) tap(filter string, payloads bool) source {
 	return func(ctx context.Context, s viewer) error {
-		release, p := st.taps.take(admin.TenantOf(ctx))
+		most := max(fair.Share(st.Config().MemoryLimit, memoryPerTap, tapsOfTenant), 1)
+		release, p := st.taps.take(admin.TenantOf(ctx), most)
 		if p != nil {
 			return p
 		}
@@ -363,8 +392,8 @@ func (st *streams) tap(filter string, payloads bool) source {
 					return
 				}
 				some = append(some, TappedMessage{
-					name, m.Size, slices.Clone(m.Payload), m.QoS, m.Retain, m.ClientID,
-					m.At.UTC(), m.Messages,
+					name, m.Size, slices.Clone(m.Payload), m.QoS, m.Retain,
+					clip.End(m.ClientID, clip.Name), m.At.UTC(), m.Messages,
 				})
 			})
 			if len(some) > 0 || lost > 0 {
@@ -421,12 +450,14 @@ func (st *streams) trace(id int, hide bool) source {
 		}
 		for lost := uint64(0); ; {
 			var some []*trace.Record
-			for len(some) == 0 || len(some) < eventsAtOne && !r.Waits() {
+			names := 0
+			for len(some) == 0 || len(some) < eventsAtOne && names < namesAtOne && !r.Waits() {
 				record, err := r.Next(ctx)
 				if err != nil {
 					return s.send("trace-end", "", map[string]int{"trace": id})
 				}
 				some = append(some, record)
+				names += len(record.Party.Client) + len(record.Party.User)
 			}
 			err := s.send("trace", "", map[string]any{
 				"trace": id, "records": some, "lost": r.Lost() - lost,

@@ -108,19 +108,23 @@ func (st *streams) traceOf(ctx context.Context, name, id string) (source, *admin
 // compares the sums.
 func (st *streams) allLevels(prefix string) source {
 	return func(ctx context.Context, to viewer) error {
-		before := map[string]string{}
+		before := map[digest]bool{}
 		return each(ctx, func() error {
 			page, err := st.topics.list(ctx, &topicQuery{Prefix: prefix, Limit: topictree.MaxLimit})
 			if err != nil {
 				return err
 			}
-			now, changed := make(map[string]string, len(page.Body.Items)), []Topic{}
+			if err := admin.CheckAnswer(ctx, page); err != nil {
+				return err
+			}
+			now, changed := make(map[digest]bool, len(page.Body.Items)), []Topic{}
 			for _, t := range page.Body.Items {
-				text, err := json.Marshal(&t)
+				row, err := digestOf(&t)
 				if err != nil {
 					return err
 				}
-				if now[t.Topic] = string(text); before[t.Topic] != now[t.Topic] {
+				now[row] = true
+				if !before[row] {
 					changed = append(changed, t)
 				}
 			}

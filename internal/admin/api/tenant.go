@@ -95,24 +95,26 @@ func (v view) redactOne(c *Client) {
 
 // A ration bounds how much the operators of tenants use of something that all operators share.
 type ration struct {
-	each, all int
-	what      string
+	all  int
+	what string
 
 	mu    sync.Mutex
 	used  map[string]int // by tenant
 	total int
 }
 
-// take takes one until release is called. Without a tenant it always succeeds.
-func (r *ration) take(tenant string) (release func(), _ *admin.Problem) {
+// take takes one until release is called, unless the tenant has each already. Without a tenant it
+// always succeeds.
+func (r *ration) take(tenant string, each int) (release func(), _ *admin.Problem) {
 	if tenant == "" {
 		return func() {}, nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.used[tenant] >= r.each || r.total >= r.all {
+	if r.used[tenant] >= each || r.total >= r.all {
 		return nil, admin.NewProblem(http.StatusTooManyRequests, "too_many_streams",
-			"too many "+r.what+" are open").WithHeader("Retry-After", "10")
+			fmt.Sprintf("too many %s are open: the limit is %d for a tenant, and %d for all",
+				r.what, each, r.all)).WithHeader("Retry-After", "10")
 	}
 	if r.used == nil {
 		r.used = map[string]int{}

@@ -28,7 +28,8 @@ type traces struct {
 	record *fanout.Feed[trace.Request, *trace.Lot]
 	read   *fanout.Feed[recordQuery, []byte]
 
-	turn chan struct{} // holds a value while the trace of a tenant begins
+	turn      chan struct{} // holds a value while the trace of a tenant begins
+	downloads ration
 
 	stop    context.Context // ends with the server
 	end     context.CancelFunc
@@ -53,6 +54,7 @@ func (t *traces) mount(a *admin.API) {
 				func(i trace.Info) bool { return !accounts.Sees(own, i.Tenant) }), nil
 		})
 	t.get = fanout.Add(t.Machines, "trace", t.here)
+	t.downloads = ration{all: maxStreams / 2, what: "downloads of traces"}
 	t.turn = make(chan struct{}, 1)
 	t.record = fanout.AddFeed(t.Machines, "record", t.Traces.Lend)
 	t.read = fanout.AddFeed(t.Machines, "trace-records", t.tell)
@@ -215,12 +217,15 @@ type recordQuery struct {
 	Follow bool
 }
 
+// downloadsOfTenant is how many traces the operators of a tenant may read at the same time.
+const downloadsOfTenant = 4
+
 // records answers GET /traces/{id}/records?format=text|json|pcapng&follow=true&after=N.
 func (t *traces) records(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.Atoi(r.PathValue("id"))
-	node := ""
+	node, info := "", trace.Info{}
 	if err == nil {
-		_, node, err = t.get.Find(r.Context(), id, unknownTrace)
+		info, node, err = t.get.Find(r.Context(), id, unknownTrace)
 	}
 	if err != nil {
 		p, ok := errors.AsType[*admin.Problem](err)
@@ -241,6 +246,20 @@ func (t *traces) records(w http.ResponseWriter, r *http.Request) {
 	if wanted.Format.ContentType() == "" || err != nil {
 		admin.Invalid("query.format", "expected text, json or pcapng, and a number as after").Write(w)
 		return
+	}
+	release, p := t.downloads.take(admin.TenantOf(r.Context()), downloadsOfTenant)
+	if p != nil {
+		p.Write(w)
+		return
+	}
+	defer release()
+	if !wanted.Follow || info.End != "" { // it does not wait for records
+		leave, p := admin.TakeTurn(r.Context())
+		if p != nil {
+			p.Write(w)
+			return
+		}
+		defer leave()
 	}
 	w.Header().Set("Content-Type", wanted.Format.ContentType())
 	if wanted.Format == trace.PcapNG {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/uniomq/unio/broker"
 )
 
 // maxLooked is how many topics Find looks at, so that it never takes long.
@@ -24,7 +26,7 @@ func (t *Tree) FindBelow(prefix, text string, limit int) ([]Topic, error) {
 		rest, ok := strings.CutPrefix(name, prefix)
 		return ok && !strings.HasPrefix(rest, "$") && strings.Contains(strings.ToLower(rest), text)
 	}
-	names, err := t.findLive(matches, limit)
+	names, err := t.findLive(prefix, matches, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -49,22 +51,45 @@ func (t *Tree) FindBelow(prefix, text string, limit int) ([]Topic, error) {
 }
 
 // findLive returns the names of topics with messages, the newest first.
-func (t *Tree) findLive(matches func(string) bool, limit int) (names []string, err error) {
+func (t *Tree) findLive(
+	prefix string, matches func(string) bool, limit int,
+) (names []string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.ask(time.Now()); err != nil || t.nodes.silent == nil {
 		return nil, err
 	}
-	newest := t.nodes.silent.prev
-	for v, looked := newest, 0; looked < maxLooked && len(names) < limit; looked++ {
+	values, looked := t.nodes.newestFirst, 0
+	if tenant, _ := broker.SplitTenant(prefix); tenant != "" {
+		values = t.nodes.tenants.byName[tenant].newestFirst
+	}
+	for v := range values {
 		if name := v.node.name(); matches(name) {
 			names = append(names, name)
 		}
-		if v = v.prev; v == newest {
+		looked++
+		if looked == maxLooked || len(names) == limit {
 			break
 		}
 	}
 	return names, nil
+}
+
+// newestFirst yields all values. There must be some.
+func (t *nodes) newestFirst(yield func(*value) bool) {
+	for v := t.silent.prev; yield(v) && v != t.silent; {
+		v = v.prev
+	}
+}
+
+// newestFirst yields the values of a tenant, which may be nil.
+func (t *tenant) newestFirst(yield func(*value) bool) {
+	if t == nil {
+		return
+	}
+	for e := t.values.Back(); e != nil && yield(e.Value.(*value)); {
+		e = e.Prev()
+	}
 }
 
 // name returns the topic that ends at a node.

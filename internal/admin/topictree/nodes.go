@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clip"
 )
 
 // nodes are the levels of topics that messages have come to.
@@ -18,6 +19,9 @@ type nodes struct {
 	seq    uint64 // of the last update, see tick
 	lost   uint64 // messages that the tap has lost
 	begun  time.Time
+
+	limit   int // of bytes
+	tenants tenants
 }
 
 // node is one level of topics. Its numbers are about the topic that ends there and all below it.
@@ -38,6 +42,7 @@ type value struct {
 	Value
 	node       *node
 	prev, next *value
+	tenancy    *tenancy // nil outside of tenants
 }
 
 // What a node and a value need, with their place in a map and without texts and payloads.
@@ -47,7 +52,8 @@ const (
 )
 
 func newNodes(now time.Time) *nodes {
-	t := &nodes{begun: now, root: node{at: now}}
+	t := &nodes{begun: now, root: node{at: now}, limit: MaxMemory}
+	t.tenants = tenants{byName: map[string]*tenant{}, limit: MaxMemory}
 	t.tick(now)
 	return t
 }
@@ -75,7 +81,7 @@ func (n *node) count(messages int, seq uint64, now time.Time) {
 
 // add adds a message.
 func (t *nodes) add(m *broker.Tapped, now time.Time) {
-	n := &t.root
+	n, bytesBefore := &t.root, t.bytes
 	n.count(m.Messages, t.seq, now)
 	for rest, more := m.Topic, true; more; {
 		var level []byte
@@ -99,15 +105,31 @@ func (t *nodes) add(m *broker.Tapped, now time.Time) {
 		t.unlink(v)
 	}
 	t.link(v)
-	t.bytes -= cap(v.Payload)
+	t.bytes -= v.size()
 	v.Value = Value{
 		Payload: append(v.Payload[:0], m.Payload...), Size: m.Size, QoS: m.QoS, Retain: m.Retain,
-		ClientID: m.ClientID, At: m.At,
+		ClientID: clip.End(m.ClientID, clip.Name), At: m.At,
 	}
-	t.bytes += cap(v.Payload)
-	for t.bytes > MaxMemory && t.silent != v {
-		t.forget(t.silent)
+	t.bytes += v.size()
+	if owner := t.tenants.touch(v, m.Topic, t.bytes-bytesBefore); owner != nil {
+		for t.tenants.bytes.Of(owner.name) > t.tenants.limit && owner.oldest() != v {
+			t.forget(owner.oldest())
+		}
 	}
+	for t.bytes > t.limit && t.dispensable() != v {
+		t.forget(t.dispensable())
+	}
+}
+
+// size returns the bytes of the texts of a value.
+func (v *value) size() int { return cap(v.Payload) + len(v.ClientID) }
+
+// dispensable returns the value that is forgotten first when the tree is full.
+func (t *nodes) dispensable() *value {
+	if len(t.tenants.byName) == 0 {
+		return t.silent
+	}
+	return t.tenants.byName[t.tenants.bytes.Largest()].oldest()
 }
 
 // grow adds a child to a node.
@@ -144,8 +166,9 @@ func (t *nodes) unlink(v *value) {
 
 // forget removes a value, and the nodes that are not needed without it.
 func (t *nodes) forget(v *value) {
+	bytesBefore := t.bytes
 	t.unlink(v)
-	t.bytes -= valueCost + cap(v.Payload)
+	t.bytes -= valueCost + v.size()
 	v.node.value = nil
 	for n := v.node; n != nil; n = n.parent {
 		if n.topics--; n.topics == 0 && n.parent != nil {
@@ -153,6 +176,7 @@ func (t *nodes) forget(v *value) {
 			t.bytes -= nodeCost + len(n.level)
 		}
 	}
+	t.tenants.remove(v, bytesBefore-t.bytes)
 }
 
 // find returns the node of a topic, or nil.

@@ -3,6 +3,7 @@ package topictree
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,4 +84,33 @@ func TestATreeNeedsNoMoreMemoryThanItCounts(t *testing.T) {
 		t.Logf("%d topics need %d bytes, counted as %d", all.root.topics, used, all.bytes)
 	}
 	runtime.KeepAlive(all)
+}
+
+func TestATenantPushesOutOnlyItsOwnTopics(t *testing.T) {
+	t.Parallel()
+	const limit = 100_000
+	now, longID := time.Now(), strings.Repeat("x", 65_000)
+	for _, bound := range []string{"tree", "tenant"} {
+		all := newNodes(now)
+		if bound == "tree" {
+			all.limit = limit
+		} else {
+			all.tenants.limit = limit
+		}
+		all.add(&broker.Tapped{Topic: []byte("$tenant/quiet/a"), Messages: 1}, now)
+		for i := range 2000 {
+			topic := fmt.Append(nil, "$tenant/greedy/", i)
+			all.add(&broker.Tapped{Topic: topic, ClientID: longID, Messages: 1}, now)
+		}
+		newest := all.find("$tenant/greedy/1999").value
+		if all.find("$tenant/quiet/a") == nil || all.bytes > limit || len(newest.ClientID) > 300 {
+			t.Errorf("bound of the %s: %d topics with %d bytes", bound, all.root.topics, all.bytes)
+		}
+		for all.silent != nil {
+			all.forget(all.silent)
+		}
+		if all.bytes != 0 || len(all.tenants.byName) != 0 || all.tenants.bytes.Of("quiet") != 0 {
+			t.Errorf("%d bytes and %d tenants are left", all.bytes, len(all.tenants.byName))
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package topictree
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -187,7 +188,7 @@ func (t *Topic) add(b *broker.Branch) {
 
 func valueOf(m *store.Message) *Value {
 	return &Value{
-		Payload: m.Payload[:min(len(m.Payload), MaxPayload)], Size: len(m.Payload), QoS: m.QoS,
-		Retain: m.Retain, ClientID: m.ClientID, At: m.AcceptedAt(),
+		Payload: slices.Clone(m.Payload[:min(len(m.Payload), MaxPayload)]), Size: len(m.Payload),
+		QoS: m.QoS, Retain: m.Retain, ClientID: m.ClientID, At: m.AcceptedAt(),
 	}
 }

@@ -12,7 +12,7 @@
 // and costs nothing. One goroutine feeds it meanwhile, with a [broker.Tap]. Close waits for it.
 //
 // The tree has at most MaxMemory bytes. Beyond that it forgets the topics that were silent for the
-// longest time.
+// longest time. In the tree of tenants, the tenant with the most forgets its topics first.
 package topictree
 
 import (
@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/fair"
 )
 
 const (
@@ -33,6 +34,9 @@ const (
 	Linger = 30 * time.Second
 
 	interval = time.Second / 10 // between two looks at the tap
+
+	// The divisors of memory_limit for the topics of one tenant, and for those of all tenants.
+	tenantDivisor, tenantsDivisor = 64, 8
 )
 
 // ErrClosed is the error after Close.
@@ -49,6 +53,8 @@ type Tree struct {
 	nodes  *nodes     // nil: nothing feeds the tree
 	asked  time.Time  // when the last question came
 	closed bool
+	// memoryLimit is that of the broker in the tree of tenants, and 0 in the other one.
+	memoryLimit int64
 }
 
 // New returns a Tree of the topics of a broker.
@@ -59,6 +65,13 @@ func OfTenants(b *broker.Broker) *Tree {
 	t := New(b)
 	t.filter = broker.TenantRoot + "#"
 	return t
+}
+
+// SetMemoryLimit bounds a Tree of OfTenants by parts of memory_limit, which may be 0.
+func (t *Tree) SetMemoryLimit(bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.memoryLimit = bytes
 }
 
 // Forget makes the tree begin again if it has topics below a prefix.
@@ -126,6 +139,8 @@ func (t *Tree) update(tap *broker.Tap, now time.Time) bool {
 		return false
 	}
 	n := t.nodes
+	n.limit = fair.Share(t.memoryLimit, tenantsDivisor, MaxMemory)
+	n.tenants.limit = fair.Share(t.memoryLimit, tenantDivisor, MaxMemory)
 	n.tick(now)
 	n.lost += tap.Read(func(m *broker.Tapped) { n.add(m, now) })
 	return true
