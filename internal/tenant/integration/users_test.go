@@ -16,7 +16,8 @@ func TestTheOperatorOfATenantAddsUsersUpToALimit(t *testing.T) {
 	s := start(t)
 	s.check(state.Commit(s.Broker().Store(), func(tx *store.Tx) error {
 		for i := range 100_000 - 2 { // ann is there already
-			if err := tx.Put(format.TenantUserTable, fmt.Sprint("a/", i), []byte("{}")); err != nil {
+			key := fmt.Sprint("a/", i)
+			if err := tx.Put(format.TenantUserTable, key, []byte("{}")); err != nil {
 				return err
 			}
 		}
@@ -24,7 +25,8 @@ func TestTheOperatorOfATenantAddsUsersUpToALimit(t *testing.T) {
 	}))
 	var key struct{ Secret string }
 	s.do("POST", "/keys", object{"name": "a", "tenant": "a", "scopes": []string{"access:*"}}, &key)
-	operator, err := adminclient.New(adminclient.Options{Socket: s.config.Parse(t).Admin.Listeners[0].Path, Key: key.Secret})
+	socket := s.config.Parse(t).Admin.Listeners[0].Path
+	operator, err := adminclient.New(adminclient.Options{Socket: socket, Key: key.Secret})
 	s.check(err)
 	password := object{"password": "secret"}
 	put := func(user string) error {
