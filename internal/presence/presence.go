@@ -46,11 +46,13 @@ type Part struct {
 
 // New returns the Part for a broker.
 func New(b *broker.Broker, reasons *reason.Finder) *Part {
-	return &Part{
+	p := &Part{
 		roster: roster{clients: map[string]int{}, readers: map[*reader]bool{}},
 		states: states{broker: b, nodes: map[string]int{}},
 		events: events{broker: b, reasons: reasons},
 	}
+	p.events.queue.Init()
+	return p
 }
 
 // Prepare implements part.Part.
@@ -59,6 +61,13 @@ func (p *Part) Prepare(cfg *config.Config) (next part.Prepared, _ error) {
 		p.configured, p.on = true, cfg.Presence
 	} else if p.on != cfg.Presence {
 		next.Restart = []string{"presence has changed"}
+	}
+	next.Use = func() {
+		size := int64(maxTenantBytes)
+		if cfg.MemoryLimit > 0 {
+			size = min(size, cfg.MemoryLimit/32)
+		}
+		p.events.ofTenants.SetSize(size)
 	}
 	return next, nil
 }
@@ -70,7 +79,6 @@ func (p *Part) Start() error {
 	}
 	var ctx context.Context
 	ctx, p.stop = context.WithCancel(admin.WithCaller(context.Background(), new(admin.Caller)))
-	p.events.queue = make(chan event, maxEvents)
 	p.running.Go(func() { p.events.run(ctx, p.machines.Here) })
 	p.running.Go(func() { p.follow(ctx, here) })
 	p.running.Go(func() { p.followOthers(ctx) })

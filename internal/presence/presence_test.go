@@ -55,3 +55,21 @@ func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
 		}
 	})
 }
+
+func TestAFloodOfConnectionsCostsOnlyItsTenantEvents(t *testing.T) {
+	t.Parallel()
+	p := New(nil, nil) // It has not started, so all events wait.
+	p.events.ofTenants.SetSize(maxTenantBytes)
+	connect := func(tenant string, times int) {
+		c := &broker.Client{ID: "a", Tenant: &broker.Tenant{Name: tenant}}
+		for range times {
+			p.note(c, true, nil)
+		}
+	}
+	connect("greedy", 2*maxEvents)
+	lost := p.events.lost.Load()
+	connect("quiet", 1000)
+	if lost == 0 || p.events.lost.Load() != lost {
+		t.Errorf("greedy has lost %d events, and both %d", lost, p.events.lost.Load())
+	}
+}
