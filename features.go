@@ -44,6 +44,8 @@ type services struct {
 	client     func(id, user string) (c *broker.Client, mountPoint string)
 	alone      func(func() error) error // calls a function while no reload runs
 	refresh    func()                   // asks for the hooks again
+	// ownsProcess returns Server.OwnsProcess, which is set after the features are made.
+	ownsProcess func() bool
 
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
@@ -68,7 +70,7 @@ var features = []func(*services) part.Part{
 		return flows.New(flow.Options{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
-			MayReceive: v.rules.MayReceiveAny, Keys: v.keys,
+			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)

@@ -76,6 +76,7 @@ type Server struct {
 	Sockets []net.Listener
 	// OwnsProcess says that the process runs nothing but this server. The server then sets Go's
 	// memory limit (debug.SetMemoryLimit) from memory_limit, and collects garbage when it is idle.
+	// It also has Go report a crash to a file (debug.SetCrashOutput), to pause the flow at fault.
 	// Otherwise it does not change settings of the process. It still enforces memory_limit, for the
 	// heap of the whole process. Set it before Start.
 	OwnsProcess bool
@@ -207,6 +208,7 @@ func (s *Server) make() {
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
+		ownsProcess: func() bool { return s.OwnsProcess },
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),

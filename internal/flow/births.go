@@ -26,8 +26,9 @@ import (
 // so also those for which the queue has no room. They outlive a change of the flow, and are stored
 // in the shard of the mailbox. ADR 80 tells why.
 type births struct {
-	id     string // of the mailbox
-	mount  string // of the flow
+	id     string       // of the mailbox
+	mount  string       // of the flow
+	limit  func() int64 // the bytes for a tenant's action; nil: maxBirthBytes
 	wake   chan struct{}
 	saving sync.Mutex // held during a commit
 
@@ -35,8 +36,10 @@ type births struct {
 	all     map[string]*birthsOf // by the topics of the births
 	changed map[string]bool      // the topics whose values in the store are old
 	size    int
-	loaded  int64 // when the store was read; 0: not yet
-	first   int64 // the time of the first message that was noted
+	// restored is the size after the store was read. So many bytes stay, also beyond the limit.
+	restored int
+	loaded   int64 // when the store was read; 0: not yet
+	first    int64 // the time of the first message that was noted
 	// gap says that the broker may have accepted births that are neither here nor in the store
 	gap bool
 }
@@ -56,9 +59,38 @@ func (s *Flows) birthsFor(id string) *births {
 	starting := s.current.Load().flows == nil
 	b, _ := s.births.LoadOrStore(id, &births{
 		id: id, mount: broker.TenantPrefix(tenantOfMailbox(id)), wake: make(chan struct{}, 1),
-		gap: s.clustered || !starting,
+		gap: s.clustered || !starting, limit: s.birthLimitOf(tenantOfMailbox(id)),
 	})
 	return b.(*births)
+}
+
+// birthLimitOf returns births.limit for the actions of a tenant, or of "".
+func (s *Flows) birthLimitOf(tenant string) func() int64 {
+	if tenant == "" {
+		return nil
+	}
+	return func() int64 {
+		now := s.current.Load()
+		return now.bounds.births(now.tenantActions[tenant])
+	}
+}
+
+// maxSize returns how much memory the births may take. mu is held.
+func (b *births) maxSize() int {
+	if b.limit == nil {
+		return maxBirthBytes
+	}
+	return max(int(b.limit()), b.restored)
+}
+
+// isBeyondLimit reports whether the store has had more births than the limit allows. b may be nil.
+func (b *births) isBeyondLimit() bool {
+	if b == nil || b.limit == nil {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(min(b.restored, b.size)) > b.limit()
 }
 
 // missBirths says that an action does not get births for now.
@@ -116,7 +148,7 @@ func (b *births) edit(name string, change func(*birthsOf) bool) {
 	if change(one) {
 		b.touch(name)
 	}
-	for b.size += one.Size(); b.size > maxBirthBytes; {
+	for b.size += one.Size(); b.size > b.maxSize(); {
 		oldest, left := one, 16
 		for _, other := range b.all { // a sample
 			if other.Last() < oldest.Last() || b.all[oldest.Topic] != oldest {
@@ -187,6 +219,9 @@ func (r *runner) noteBirth(m *store.Message, budget *value.Budget) (isBirth, loa
 // decides. A birth that can be stored also waits in the queue, in case of a crash.
 func (r *runner) matchWithBirths(m *store.Message, memo *broker.Memo) bool {
 	isBirth, loaded := r.noteBirth(m, &r.decode(m, memo).Budget)
+	if !r.isRetry(m) && r.isTooLarge(m) {
+		return false
+	}
 	if isBirth && !r.f.source.takes(r.f.Statement, m.Topic) {
 		return m.QoS > 0 || r.a.StoreQoS0
 	}
@@ -254,6 +289,10 @@ func (b *births) load(from store.Store, filters []string, watched *standby) erro
 	defer b.mu.Unlock()
 	b.loaded = cmp.Or(b.loaded, clock.Now().UnixMilli())
 	gap := b.gap && !complete
+	if !loaded {
+		b.restored = maxBirthBytes
+		defer func() { b.restored = b.size }()
+	}
 	for _, old := range all {
 		if n := len(old.Births); gap && n > 0 && len(old.Births[n-1].Metrics) > 0 {
 			old.Births = append(old.Births, sparkplug.Declaration{At: cmp.Or(b.first, b.loaded)})

@@ -76,7 +76,7 @@ func (l *letters) fullHere() bool {
 	}
 	q, _ := session.Queue() // after an error of the store the broker ends
 	if ownerOf(l.flow) != "" {
-		return n >= tenantLetters || q.Bytes >= tenantLetterSize
+		return n >= tenantLetters || q.Bytes >= l.s.current.Load().bounds.letters()
 	}
 	return n >= maxLetters || q.Bytes >= maxLetterBytes
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
@@ -58,38 +59,94 @@ type event struct {
 	fields Keys
 	at     time.Time
 	size   int64
+	owner  string // whose share it counts for: see eventMemory
 }
 
-// maxEvents is how many bytes of events wait in memory. Further ones are lost, and counted.
+// maxEvents is how many bytes of events wait in memory, besides those of tenants. Further ones are
+// lost, and counted.
 const maxEvents = 16 << 20
+
+// eventMemory counts the bytes of events by their owner. That is a tenant, "" for the broker, or
+// allTenants for the clients that have named a tenant without logging in.
+type eventMemory struct {
+	ofBroker  atomic.Int64
+	ofTenants turns.Shares
+}
+
+// take reports whether the owner's share has room for an event, and charges it if so.
+func (m *eventMemory) take(owner string, size int64) bool {
+	if owner != "" {
+		return m.ofTenants.Take(owner, size)
+	}
+	if m.ofBroker.Add(size) > maxEvents {
+		m.ofBroker.Add(-size)
+		return false
+	}
+	return true
+}
+
+func (m *eventMemory) release(owner string, size int64) {
+	if owner != "" {
+		m.ofTenants.Add(owner, -size)
+	} else {
+		m.ofBroker.Add(-size)
+	}
+}
+
+// eventOwner returns the owner of an event in a tenant or in "". c may be nil.
+func eventOwner(tenant string, c *broker.Client) string {
+	if tenant != "" && c != nil && c.ConnectedAtMilli() == 0 {
+		return allTenants
+	}
+	return tenant
+}
 
 // events publishes what happens in the broker. Hooks must not do so themselves, so a goroutine
 // does.
 type events struct {
 	s           *Flows
 	queue       pipe.Pipe[event]
-	bytes, lost atomic.Int64
+	queued      eventMemory // the events until the store has them
+	lost        atomic.Int64
+	lostByOwner sync.Map // *atomic.Int64
 	done        sync.WaitGroup
 }
 
 func newEvents(s *Flows) *events {
 	e := &events{s: s}
 	e.queue.Init()
+	e.queued.ofTenants.SetSize(tenantBounds{}.events())
 	return e
+}
+
+// countLost counts an event that its owner's share had no room for.
+func (e *events) countLost(owner string) {
+	e.lost.Add(1)
+	n, _ := e.lostByOwner.LoadOrStore(owner, new(atomic.Int64))
+	n.(*atomic.Int64).Add(1)
+}
+
+// LostEventsOf returns how many events of a tenant were dropped, because its share was full.
+func (s *Flows) LostEventsOf(tenant string) int64 {
+	if n, ok := s.events.lostByOwner.Load(tenant); ok {
+		return n.(*atomic.Int64).Load()
+	}
+	return 0
 }
 
 func (e *events) start() {
 	e.done.Go(func() {
 		for all := e.queue.Take(nil); len(all) > 0; all = e.queue.Take(nil) {
-			size := int64(0)
 			for _, one := range all {
-				if size += one.size; e.publish(one) != nil {
+				if e.publish(one) != nil {
 					e.lost.Add(1)
 				}
 			}
 			// they count until the store has them, which may be slower
 			_ = state.Commit(e.s.o.Broker.Store(), func(*store.Tx) error { return nil })
-			e.bytes.Add(-size)
+			for _, one := range all {
+				e.queued.release(one.owner, one.size)
+			}
 		}
 	})
 }
@@ -131,10 +188,12 @@ func sizeOf(fields Keys) int64 {
 	return int64(size)
 }
 
-func (e *events) put(topic string, fields Keys) {
+func (e *events) put(owner, topic string, fields Keys) {
 	size := sizeOf(fields) + int64(len(topic))
-	if e.bytes.Add(size) > maxEvents || !e.queue.Put(event{topic, fields, time.Now(), size}) {
-		e.bytes.Add(-size)
+	if !e.queued.take(owner, size) {
+		e.countLost(owner)
+	} else if !e.queue.Put(event{topic, fields, time.Now(), size, owner}) {
+		e.queued.release(owner, size)
 		e.lost.Add(1)
 	}
 }
@@ -179,7 +238,7 @@ func (e *events) tellIn(tenant string, k kind, c *broker.Client, fields Keys) {
 			fields["client_attrs"] = attributesOf(c)
 		}
 	}
-	e.put(broker.TenantPrefix(tenant)+eventNames[k].topic, fields)
+	e.put(eventOwner(tenant, c), broker.TenantPrefix(tenant)+eventNames[k].topic, fields)
 }
 
 func (e *events) wanted() *wanted { return e.s.current.Load().wanted }

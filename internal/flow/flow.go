@@ -27,10 +27,12 @@ type running struct {
 	name           string // qualified
 	tenant, mount  string // "": the flow is the broker's own
 	source         *source
-	definition     *Definition // nil: the flow is one of flow_file
-	ingest         string      // the filter of its topics of Basic Ingest; "": it has none
-	shadows        bool        // it reads some
-	problem        error       // why it cannot run; its messages wait meanwhile
+	definition     *Definition  // nil: the flow is one of flow_file
+	ingest         string       // the filter of its topics of Basic Ingest; "": it has none
+	shadows        bool         // it reads some
+	bounds         tenantBounds // as they were when the flow started
+	inputs         digest       // see made.inputsOf; only for the flow of a tenant
+	problem        error        // why it cannot run; its messages wait meanwhile
 	// whose rights the flow has; nil: it may do everything, or its tenant is not known yet
 	user    atomic.Pointer[user]
 	known   chan struct{} // closed when the flow of a tenant has a user
@@ -41,7 +43,8 @@ type running struct {
 	trace   atomic.Pointer[chan Step] // nil: nobody watches
 }
 
-func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
+// newWithoutActions returns a flow whose rights can be checked, and that cannot be started.
+func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *running {
 	f := &running{
 		Flow: from.Flows[shortName(name)], s: s, name: name, source: from, definition: d,
 		tenant: from.tenant, mount: from.mount, known: make(chan struct{}),
@@ -56,14 +59,20 @@ func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 	if d != nil && f.tenant == "" {
 		f.login()
 	}
+	return f
+}
+
+func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
+	f := s.newWithoutActions(name, from, d)
 	for _, a := range f.Actions {
 		r := &runner{f: f, a: a, id: mailboxIDs + name + "/" + a.Name}
+		r.crashKeys = f.crashKeysOf(a)
 		r.retries = f.retryTopic(a.Name)
 		r.status.oldest = make([]atomic.Int64, a.Workers)
 		r.status.enter(Elsewhere)
 		if a.NeedsBirths {
 			if r.births = s.birthsFor(r.id); s.clustered {
-				r.standby = new(standby)
+				r.standby = &standby{seen: births{limit: r.births.limit}}
 			}
 		}
 		f.runners = append(f.runners, r)

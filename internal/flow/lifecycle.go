@@ -65,7 +65,9 @@ func (e *events) tellAWS(group, name string, c *broker.Client, fields Keys) {
 			fields["principalIdentifier"] = ids[0]
 		}
 	}
-	e.put(broker.TenantPrefix(c.TenantName())+awsTopics+group+"/"+name+"/"+c.ID, fields)
+	tenant := c.TenantName()
+	topic := broker.TenantPrefix(tenant) + awsTopics + group + "/" + name + "/" + c.ID
+	e.put(eventOwner(tenant, c), topic, fields)
 }
 
 // sessionIdentifier returns a UUID that is the same in all events of a connection.

@@ -3,6 +3,7 @@ package flow
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,9 +15,12 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/jsondepth"
 )
 
 // Document is the name of the text that has all flows and connectors which operators have made. A
@@ -47,6 +51,8 @@ type made struct {
 	Connectors map[string]Keys       `json:"connectors"`
 	Sealed     map[string]sealed     `json:"sealed,omitempty"`
 	Paused     map[string]bool       `json:"paused,omitempty"` // also flows of the file
+	// Crashes has the times of the last two crashes of an action or a connector: see crash.go.
+	Crashes map[string][]int64 `json:"crashes,omitempty"`
 
 	Schemas     map[string]SchemaDefinition     `json:"schemas,omitempty"`
 	Validations map[string]ValidationDefinition `json:"validations,omitempty"`
@@ -73,6 +79,7 @@ func parseMade(text []byte) (*made, error) {
 		map[string]Keys{},
 		map[string]sealed{},
 		map[string]bool{},
+		map[string][]int64{},
 		map[string]SchemaDefinition{},
 		map[string]ValidationDefinition{},
 	}
@@ -92,13 +99,15 @@ func (s *Flows) recall() (*made, error) {
 
 // Use puts another Document in force.
 func (s *Flows) Use(text []byte) error {
-	return s.o.Alone(func() error {
-		m, err := s.secrets.open(parseMade(text))
-		if err == nil {
-			s.change(func(next *inForce) { next.made = m })
-			s.secrets.look()
-		}
+	m, err := s.secrets.open(parseMade(text))
+	if err != nil {
 		return err
+	}
+	s.compileAhead(m)
+	return s.o.Alone(func() error {
+		s.change(func(next *inForce) { next.made = m })
+		s.secrets.look()
+		return nil
 	})
 }
 
@@ -123,12 +132,12 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		if err := m.checkKeys(name); err != nil { // nobody could check its actions
 			return Mistake{err}
 		}
-		from, err := s.compile(m, name, file, allowedHosts{})
+		from, release, err := s.borrow(m, name, file, s.current.Load().bounds.compiled())
 		if err != nil {
 			return err
 		}
-		defer from.Close()
-		f := s.newRunning(name, from, &d)
+		defer release()
+		f := s.newWithoutActions(name, from, &d)
 		if t != nil {
 			f.loginAt(t)
 		}
@@ -144,12 +153,14 @@ func (s *Flows) DeleteFlow(name string) error {
 	return s.editOf(name, func(m *made, file *source) error {
 		if file.Flows[name] == nil {
 			delete(m.Paused, name)
+			m.forgetCrashes(actionCrashKey(name, ""))
 		}
 		return remove(m.Flows, name, file.Flows[name] != nil)
 	})
 }
 
-// SetPaused makes a flow queue its messages instead of sending them, or ends that.
+// SetPaused makes a flow queue its messages instead of sending them, or ends that. Its end also
+// resumes the actions that have paused after crashes.
 func (s *Flows) SetPaused(name string, paused bool) error {
 	return s.editOf(name, func(m *made, file *source) error {
 		if _, known := m.Flows[name]; !known && file.Flows[name] == nil {
@@ -157,6 +168,7 @@ func (s *Flows) SetPaused(name string, paused bool) error {
 		}
 		if m.Paused[name] = true; !paused {
 			delete(m.Paused, name)
+			m.resumeCrashed(s.current.Load().flows[name])
 		}
 		return nil
 	})
@@ -174,8 +186,8 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		if file.Types[name] != "" {
 			return ErrInFile
 		}
-		alone, err := file.extend(Keys{"connector": Keys{shortName(name): keys}},
-			sink.Reach{Confined: true})
+		alone, err := file.extend(Keys{"connector": Keys{shortName(name): flattened(keys)}},
+			sink.Reach{Confined: true}, nil)
 		if err != nil {
 			return err
 		}
@@ -183,9 +195,11 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 		m.Connectors[name] = keys
 		delete(m.Sealed, name)
 		for _, user := range m.users(name) {
-			if err := m.check(user, file); err != nil {
+			_, release, err := s.borrow(m, user, file, 0)
+			if err != nil {
 				return Mistake{fmt.Errorf("the flow %s: %w", shortName(user), err)}
 			}
+			release()
 		}
 		return m.seal(key)
 	})
@@ -200,6 +214,7 @@ func (s *Flows) DeleteConnector(name string) error {
 			}
 			return Mistake{errors.New("these flows use it: " + strings.Join(users, ", "))}
 		}
+		delete(m.Crashes, connectorCrashKey(name))
 		if _, there := m.Sealed[name]; there {
 			delete(m.Sealed, name)
 			delete(m.Connectors, name)
@@ -222,9 +237,13 @@ func remove[T any](from map[string]T, name string, inFile bool) error {
 
 // table returns the flow as flow_file would have it.
 func (d Definition) table() Keys {
-	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": d.Actions}
+	actions := make([]Keys, len(d.Actions))
+	for i, a := range d.Actions {
+		actions[i] = flattened(a)
+	}
+	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": actions}
 	if len(d.ErrorAction) > 0 {
-		f["error_action"] = d.ErrorAction
+		f["error_action"] = flattened(d.ErrorAction)
 	}
 	return f
 }
@@ -245,15 +264,19 @@ func (m *made) users(connector string) []string {
 		func(name string) bool { return !m.uses(name, connector) })
 }
 
-// compile reads a flow with its connectors, in the same way as those of a file.
-func (m *made) compile(name string, file *source, hosts allowedHosts) (*source, error) {
+// compile reads a flow with its connectors, in the same way as those of a file. maxBytes is the
+// lang.Quota.Limit for the flow of a tenant.
+func (m *made) compile(
+	name string, file *source, hosts allowedHosts, maxBytes int64,
+) (*source, error) {
 	tenant, short := split(name)
 	if file = file.baseOf(tenant); file.Flows[name] != nil {
 		return nil, ErrInFile
 	}
 	d, connectors := m.Flows[name], make(Keys)
+	quota := new(lang.Quota)
 	if tenant != "" {
-		d = d.ofTenant()
+		d, quota.Limit = d.ofTenant(), maxBytes
 	}
 	for _, id := range m.locked() {
 		if m.uses(name, id) {
@@ -262,11 +285,12 @@ func (m *made) compile(name string, file *source, hosts allowedHosts) (*source, 
 	}
 	for id, keys := range m.Connectors {
 		if m.uses(name, id) {
-			connectors[shortName(id)] = keys
+			connectors[shortName(id)] = flattened(keys)
 		}
 	}
 	reach := hosts.of(tenant)
-	from, err := file.extend(Keys{"connector": connectors, "flow": Keys{short: d.table()}}, reach)
+	tables := Keys{"connector": connectors, "flow": Keys{short: d.table()}}
+	from, err := file.extend(tables, reach, quota)
 	if err == nil && tenant != "" {
 		if err := checkForTenant(from.Flows[short]); err != nil {
 			from.Close()
@@ -276,13 +300,16 @@ func (m *made) compile(name string, file *source, hosts allowedHosts) (*source, 
 	if err == nil {
 		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, file.sum, reach.Hosts, d.User,
 			m.schemasIn(d)))
+		from.compiledBytes = quota.Used
 	}
 	return from, err
 }
 
 // compile is made.compile for a flow that this broker is to run.
-func (s *Flows) compile(m *made, name string, file *source, hosts allowedHosts) (*source, error) {
-	from, err := m.compile(name, file, hosts)
+func (s *Flows) compile(
+	m *made, name string, file *source, hosts allowedHosts, maxBytes int64,
+) (*source, error) {
+	from, err := m.compile(name, file, hosts, maxBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -294,22 +321,29 @@ func (s *Flows) compile(m *made, name string, file *source, hosts allowedHosts) 
 }
 
 func (m *made) check(name string, file *source) error {
-	from, err := m.compile(name, file, allowedHosts{})
+	from, err := m.compile(name, file, allowedHosts{}, 0)
 	if err == nil {
 		from.Close()
 	}
 	return err
 }
 
-// extend reads tables that an operator has made. They may use what the file has.
-func (s *source) extend(tables Keys, reach sink.Reach) (*source, error) {
+// maxMistakes is how many mistakes an error lists.
+const maxMistakes = 20
+
+// extend reads tables that an operator has made. They may use what the file has. quota may be
+// nil.
+func (s *source) extend(tables Keys, reach sink.Reach, quota *lang.Quota) (*source, error) {
 	text, err := toml.Marshal(withIntegers(tables))
 	if err != nil {
 		return nil, Mistake{err}
 	}
-	f, err := s.Extend("", text, Kinds, reach)
+	f, err := s.ExtendWith("", text, flowfile.Options{
+		Kinds: Kinds, Reach: reach, Quota: quota, AroundConnector: labelConnectorsOf(s.tenant),
+	})
 	if all, ok := errors.AsType[config.Errors](err); ok {
 		var texts []string
+		all = all[:min(len(all), maxMistakes)]
 		for _, m := range all { // without the lines, which nobody has written
 			if text, ok := strings.CutSuffix(m.Msg, "password_file"); ok &&
 				strings.HasPrefix(text, "expected no password in the URL") {
@@ -319,7 +353,66 @@ func (s *source) extend(tables Keys, reach sink.Reach) (*source, error) {
 		}
 		err = Mistake{errors.New(strings.Join(texts, "; "))}
 	}
-	return &source{f, sha256.Sum256(text), s.tenant, s.mount}, err
+	return &source{File: f, sum: sha256.Sum256(text), tenant: s.tenant, mount: s.mount}, err
+}
+
+// maxDepth is how deeply the JSON of a flow or a connector may be nested. A valid one has 4 levels.
+const maxDepth = 16
+
+// checkDefinition refuses the JSON of a flow or a connector that is nested too deeply, or that is
+// too large for a tenant.
+func checkDefinition(tenant string, definition any) error {
+	text, err := json.Marshal(definition)
+	if err == nil {
+		err = jsondepth.Check(text, maxDepth)
+	}
+	if err != nil {
+		return Mistake{err}
+	}
+	if tenant != "" && len(text) > tenantDefinition {
+		return Mistake{fmt.Errorf("expected at most %d bytes of JSON", tenantDefinition)}
+	}
+	return nil
+}
+
+// flattened returns the keys of a connector or an action without the contents of those tables and
+// lists that no valid one has. They stay as empty tables, so they are reported as mistakes. TOML
+// repeats the whole path of each key, so their cost would grow with the square of their size.
+func flattened(keys Keys) Keys {
+	const longestKey = 64
+	all := make(Keys, len(keys))
+	for key, v := range keys {
+		if len(key) > longestKey {
+			all[key] = emptied(v)
+			continue
+		}
+		switch v := v.(type) {
+		case Keys:
+			table := make(Keys, len(v))
+			for name, item := range v {
+				table[name] = emptied(item)
+			}
+			all[key] = table
+		case []any:
+			list := make([]any, len(v))
+			for i, item := range v {
+				list[i] = emptied(item)
+			}
+			all[key] = list
+		default:
+			all[key] = v
+		}
+	}
+	return all
+}
+
+// emptied returns an empty table for a table or a list, and any other value as it is.
+func emptied(v any) any {
+	switch v.(type) {
+	case Keys, []any:
+		return Keys{}
+	}
+	return v
 }
 
 // withIntegers returns tables from JSON with whole numbers as integers, which TOML tells apart.

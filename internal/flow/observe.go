@@ -24,6 +24,7 @@ func (e *events) addHooks(o *broker.Options, w *wanted) {
 		return
 	}
 	f := &inFlight{e: e, all: make(map[*broker.Client]map[uint16]Keys)}
+	f.memory.ofTenants.SetSize(e.s.current.Load().bounds.events())
 	// Events.Sent may have only an alias
 	o.Delivering = func(c *broker.Client, p *mqtt.Publish, id, username string) {
 		if fields := e.fieldsFrom(delivered, c, p, id, username); fields != nil {
@@ -120,13 +121,14 @@ func (e *events) invalid(c *broker.Client, p *mqtt.Publish, validation string, c
 	}
 }
 
-// inFlight has the messages that clients have not acknowledged yet, up to maxEvents bytes. An
-// acknowledgement has only the packet id.
+// inFlight has the messages that clients have not acknowledged yet, as far as their owners have
+// room. An acknowledgement has only the packet id.
 type inFlight struct {
-	e     *events
-	mu    sync.Mutex
-	all   map[*broker.Client]map[uint16]Keys
-	bytes int64
+	e      *events
+	memory eventMemory
+
+	mu  sync.Mutex
+	all map[*broker.Client]map[uint16]Keys
 }
 
 func (f *inFlight) sent(c *broker.Client, id uint16, fields Keys) {
@@ -134,13 +136,13 @@ func (f *inFlight) sent(c *broker.Client, id uint16, fields Keys) {
 	defer f.mu.Unlock()
 	switch f.take(c, id); {
 	case fields == nil:
-	case f.bytes > maxEvents:
-		f.e.lost.Add(1)
+	case !f.memory.take(c.TenantName(), sizeOf(fields)):
+		f.e.countLost(c.TenantName())
 	default:
 		if f.all[c] == nil {
 			f.all[c] = make(map[uint16]Keys)
 		}
-		f.all[c][id], f.bytes = fields, f.bytes+sizeOf(fields)
+		f.all[c][id] = fields
 	}
 }
 
@@ -148,7 +150,7 @@ func (f *inFlight) sent(c *broker.Client, id uint16, fields Keys) {
 func (f *inFlight) take(c *broker.Client, id uint16) Keys {
 	fields := f.all[c][id]
 	if fields != nil {
-		f.bytes -= sizeOf(fields)
+		f.memory.release(c.TenantName(), sizeOf(fields))
 		if delete(f.all[c], id); len(f.all[c]) == 0 {
 			delete(f.all, c)
 		}

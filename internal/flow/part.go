@@ -12,7 +12,8 @@
 // Flows come from flow_file, or operators make them (made.go), with connectors that are stored
 // encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
 // validates messages before the broker routes them (validate.go). Only a few messages at a time may
-// cause long work (seats.go). Tenants have flows of their own (tenant.go, tenancy.go).
+// cause long work (slots.go). Tenants have flows of their own (tenant.go, tenancy.go), which get a
+// share of the memory (bounds.go). An action that crashes the process is paused (crash.go).
 //
 // With the option things, all subscribers get the events of AWS IoT (lifecycle.go), devices can
 // address one flow (ingest.go), and flows can read shadows (shadows.go).
@@ -33,6 +34,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -68,6 +70,9 @@ type Options struct {
 	Alone func(func() error) error
 	// Changed is called when AddHooks would add other hooks than before.
 	Changed func()
+	// OwnsProcess reports whether the flows may have Go write its report of a crash to a file. It
+	// may be nil.
+	OwnsProcess func() bool
 }
 
 // Flows is the part of a server that consists of all its flows.
@@ -75,7 +80,7 @@ type Flows struct {
 	o        Options
 	current  atomic.Pointer[inForce]
 	events   *events
-	seats    *seats
+	slots    *workerSlots
 	secrets  *secrets
 	document *state.Document
 
@@ -83,7 +88,14 @@ type Flows struct {
 	unsent   unsent
 	discards discards
 
-	tenantEdit sync.Mutex // held during a change for a tenant; taken before mu
+	crashes  crashReports
+	compiled compiledFlows
+
+	// The keys of these are tenants. A change takes tenantChanges, then tenantEdit, and then mu.
+	tenantChanges turns.Slots // one for each tenant, held while its flows are compiled and saved
+	tenantEdit    turns.Slots // one for all, held while the Document is changed for a tenant
+	trials        turns.Slots // see beginTrial
+	largeResults  turns.Slots // see worker.needsLargeSlot
 
 	mu      sync.Mutex // held while something changes
 	started bool
@@ -104,6 +116,11 @@ type inForce struct {
 	validators []*validator
 	wanted     *wanted
 	things     bool // the option; it cannot change after the start
+
+	bounds        tenantBounds
+	tenantActions map[string]int64 // how many actions the flows of each tenant have
+	// unrecorded has the crashes that this node has found, and that made does not have yet.
+	unrecorded map[string][]int64
 }
 
 // source is a text with flows that was read.
@@ -112,11 +129,15 @@ type source struct {
 	sum [sha256.Size]byte // another one if the text has changed, or a file that it names
 	// the owner of the flow, and its prefix; "": the broker
 	tenant, mount string
+	compiledBytes int64 // see lang.Quota
 }
 
 // New returns the flows of a server.
 func New(o Options) *Flows {
-	s := &Flows{o: o, seats: newSeats()}
+	s := &Flows{o: o, slots: newWorkerSlots()}
+	s.tenantChanges.SetLimits(0, 1)
+	s.tenantEdit.SetLimits(1, 0)
+	s.trials.SetLimits(0, tenantTrials)
 	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
 	s.events = newEvents(s)
@@ -165,16 +186,22 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		})
 	}
 	p.Discard, p.Use = file.Close, func() {
-		s.seats.fit(cfg.MemoryLimit)
+		bounds := tenantBounds{memoryLimit: cfg.MemoryLimit, memoryStore: !cfg.Persistence}
+		s.slots.resize(cfg.MemoryLimit)
+		s.largeResults.SetLimits(0, bounds.largeResults())
+		s.events.queued.ofTenants.SetSize(bounds.events())
 		s.secrets.keys.Use(cfg.FlowKey())
 		defer s.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered, s.presence = cfg.Cluster.Name != "", cfg.Presence
 				s.secrets.keys.Clustered.Store(s.clustered)
+				if cfg.Persistence {
+					s.crashes.folder = cfg.StorePath()
+				}
 			}
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
-			next.things = things
+			next.things, next.bounds = things, bounds
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {
@@ -194,7 +221,8 @@ func load(name string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := flowfile.Parse(name, text, Kinds)
+	f, err := new(flowfile.File).ExtendWith(name, text,
+		flowfile.Options{Kinds: Kinds, AroundConnector: labelConnectorsOf("")})
 	if err != nil {
 		return nil, err
 	}
@@ -212,10 +240,11 @@ func (s *Flows) Start() (err error) {
 	if m, err := s.recall(); err == nil && len(m.locked()) > 0 { // the node is new, or was away
 		_, _, _ = s.secrets.keys.Exchange(context.Background()) // its goroutine retries
 	}
+	crashes := s.watchCrashes()
 	s.change(func(next *inForce) {
 		var m *made
 		if m, err = s.recall(); err == nil {
-			next.made, s.started = m, true
+			next.made, next.unrecorded, s.started = m, crashes, true
 		}
 	})
 	if err != nil {
@@ -231,11 +260,14 @@ func (s *Flows) Start() (err error) {
 		}
 	}
 	s.secrets.start()
+	s.recordCrashes()
 	return s.forgetOld()
 }
 
 // Close implements part.Part.
 func (s *Flows) Close(context.Context) error {
+	defer s.crashes.close()
+	s.crashes.stopRecording()
 	s.secrets.end()
 	s.events.end()
 	s.mu.Lock()
@@ -251,6 +283,7 @@ func (s *Flows) Close(context.Context) error {
 		s.closeMailbox(id)
 	}
 	now.file.Close()
+	s.compiled.discard(allTenants)
 	return nil
 }
 
@@ -286,6 +319,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 		}
 	}
 	all.Wait()
+	s.logCrashPauses(old, &next)
 }
 
 // plan replaces the flows of next by those that its file and its made flows ask for.
@@ -299,26 +333,15 @@ func (s *Flows) plan(next *inForce) {
 		}
 		next.flows[name] = f
 	}
+	next.tenantActions = make(map[string]int64)
 	for name, d := range next.made.Flows {
+		next.tenantActions[ownerOf(name)] += int64(len(d.Actions))
 		if next.flows[name] != nil {
 			s.o.Log.Warn("Flow " + name + " from the console is not running: flow_file has this " +
 				"name.")
 			continue
 		}
-		f := before[name]
-		switch from, err := s.compile(next.made, name, next.base, next.hosts); {
-		case err != nil:
-			s.o.Log.Error("Flow " + name + " is not running: " + err.Error() + ".")
-			f = &running{s: s, name: name, tenant: ownerOf(name), definition: &d, problem: err}
-		case f != nil && f.source != nil && f.source.sum == from.sum:
-			from.Close()
-		default:
-			for _, m := range from.Warnings {
-				s.o.Log.Warn("Flow " + name + ": " + m.Msg + ".")
-			}
-			f = s.newRunning(name, from, &d)
-		}
-		next.flows[name] = f
+		next.flows[name] = s.planMade(next, name, before[name])
 	}
 	for _, f := range next.flows {
 		for _, r := range f.runners {
@@ -334,6 +357,39 @@ func (s *Flows) plan(next *inForce) {
 		next.wanted.add("", 1<<connected|1<<disconnected)
 		next.wanted.add(allTenants, 1<<connected|1<<disconnected)
 	}
+}
+
+// planMade returns the flow with a name that an operator has made. That is before, which may be
+// nil, if nothing has changed for it.
+func (s *Flows) planMade(next *inForce, name string, before *running) *running {
+	c := new(compiledFlow)
+	switch {
+	case ownerOf(name) == "":
+		c.from, c.err = s.compile(next.made, name, next.base, next.hosts, 0)
+	case before != nil && before.inputs == next.made.inputsOf(name, next.hosts):
+		return before
+	default:
+		c = s.takeCompiled(next.made, name, next.hosts, 0)
+	}
+	d := next.made.Flows[name]
+	if c.err != nil {
+		s.o.Log.Error("Flow " + name + " is not running: " + c.err.Error() + ".")
+		return &running{
+			s: s, name: name, tenant: ownerOf(name), definition: &d, problem: c.err,
+			inputs: c.inputs,
+		}
+	}
+	if before != nil && before.source != nil && before.source.sum == c.from.sum &&
+		before.inputs == c.inputs {
+		c.close()
+		return before
+	}
+	for _, m := range c.from.Warnings {
+		s.o.Log.Warn("Flow " + name + ": " + m.Msg + ".")
+	}
+	f := s.newRunning(name, c.from, &d)
+	f.inputs, f.bounds = c.inputs, next.bounds
+	return f
 }
 
 // AddHooks adds what the flows and the validations in force need of the broker.

@@ -80,9 +80,17 @@ func (s *Flows) TestConnector(
 	const name = "test"
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
+	if err := checkDefinition(tenant, keys); err != nil {
+		return false, err
+	}
+	release, err := s.beginTrial(ctx, tenant)
+	if err != nil {
+		return false, err
+	}
+	defer release()
 	allowed := s.current.Load().hosts.of(tenant)
 	empty := &source{File: new(flowfile.File), tenant: tenant}
-	from, err := empty.extend(Keys{"connector": Keys{name: keys}}, allowed)
+	from, err := empty.extend(Keys{"connector": Keys{name: flattened(keys)}}, allowed, nil)
 	if err != nil {
 		return false, err
 	}

@@ -32,6 +32,8 @@ type runner struct {
 	edited  int64    // see lastEdit
 	births  *births  // nil: the action does not decode Sparkplug
 	standby *standby // nil without births, or without a cluster
+
+	crashKeys []string // of the action, and of the connectors that it uses
 }
 
 const (
@@ -86,8 +88,8 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	defer stop()
 
 	in := reader{
-		r: r, c: c, name: name, room: semaphore.NewWeighted(maxBytes), seed: maphash.MakeSeed(),
-		unkept: uint64(rand.Uint32()), fail: fail,
+		r: r, c: c, name: name, room: semaphore.NewWeighted(r.inWorkers()),
+		seed: maphash.MakeSeed(), unkept: uint64(rand.Uint32()), fail: fail,
 	}
 	var workers sync.WaitGroup
 	for i := range r.a.Workers {
@@ -112,20 +114,28 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	return context.Cause(ctx)
 }
 
+// inWorkers returns how many bytes of messages the workers of the action may have.
+func (r *runner) inWorkers() int64 {
+	if r.f.tenant != "" {
+		return r.f.bounds.inWorkers()
+	}
+	return maxBytes
+}
+
 // mailbox describes the mailbox of the action.
 func (r *runner) mailbox() broker.MailboxOptions {
 	filters, match := r.filters(), r.match
 	if r.births != nil {
 		match = r.matchWithBirths
 	}
-	memory := int64(maxBytes)
+	memory, queued := int64(maxBytes), r.a.MaxBytes
 	if r.f.tenant != "" {
-		memory = tenantMemory
+		memory, queued = r.f.bounds.unstored(), min(queued, r.f.bounds.queued())
 	}
 	return broker.MailboxOptions{
 		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
 		Once: len(filters) > 1, Exempt: r.isRetry,
-		MaxMessages: r.a.MaxQueued, MaxBytes: r.a.MaxBytes, MaxMemory: memory, Refuse: r.a.Refuse,
+		MaxMessages: r.a.MaxQueued, MaxBytes: queued, MaxMemory: memory, Refuse: r.a.Refuse,
 		Filters: append(subscriptions(filters...), subscriptions(r.retries)...),
 	}
 }
@@ -154,6 +164,9 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 		r.status.dropped[broker.DropUnauthorized].Add(1)
 		return false
 	}
+	if r.isTooLarge(m) {
+		return false
+	}
 	decoded := r.decode(m, memo)
 	r.births.use(decoded)
 	passes, err := r.f.Statement.Check(decoded)
@@ -165,7 +178,8 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	return passes || err != nil
 }
 
-// views are a message as the broker's flows see it, and as those of its tenant do.
+// views are a message as the broker's flows see it, and as those of its tenant do. Each view has
+// a budget of its own, and no other tenant's flows get the message.
 type views [2]struct {
 	message *lang.Message
 	filled  bool
@@ -188,6 +202,9 @@ func (r *runner) decode(m *store.Message, memo *broker.Memo) *lang.Message {
 	if !v.filled {
 		v.filled = true
 		r.f.fill(v.message, m, "")
+		if r.f.tenant != "" {
+			v.message.Budget.Shorten(tenantConditionSteps)
+		}
 	}
 	return v.message
 }
@@ -211,6 +228,12 @@ type reader struct {
 // When ctx ends, it returns the rest.
 func (in *reader) read(ctx context.Context, earlier []*job) []*job {
 	buffer := make([]store.Delivery, 0, readSize)
+	if in.r.f.bounded() {
+		buffer = buffer[:0:1] // What it has read does not count until a worker has it.
+	}
+	for _, j := range earlier { // The bound may be lower than in their run.
+		j.size = min(j.size, in.r.inWorkers())
+	}
 	in.earlier = earlier
 	in.r.status.unstored.Add(int64(len(earlier)))
 	for jobs := []*job(nil); ; jobs = jobs[:0] {
@@ -272,7 +295,7 @@ func (in *reader) due(jobs []*job, ordinal uint64) []*job {
 // job returns what is to be done for a delivery. Its id has the time, because ordinals come a
 // second time after a backup was restored. internal/flow/sink/http reads the number at its end.
 func (in *reader) job(d store.Delivery) *job {
-	j := &job{delivery: d, m: d.Message, size: min(d.Message.Size()+overhead, maxBytes)}
+	j := &job{delivery: d, m: d.Message, size: min(d.Message.Size()+overhead, in.r.inWorkers())}
 	mark, number := "-", d.Ordinal
 	if number == 0 {
 		in.unkept++
@@ -293,7 +316,7 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 	key := j.m.ClientID
 	if in.r.a.OrderBy != nil {
 		// after an error the key is the client id
-		_ = in.r.f.s.seats.evaluate(ctx, &in.message, func() error {
+		_ = in.r.f.s.slots.evaluate(ctx, in.r.f.tenant, &in.message, func() error {
 			in.r.f.fill(&in.message, j.m, j.id)
 			in.r.births.use(&in.message)
 			v, err := in.r.a.OrderBy.Eval(&in.message)

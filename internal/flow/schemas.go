@@ -117,7 +117,7 @@ func (m *made) validation(name string, base *source) (*source, error) {
 		return nil, ErrInFile
 	}
 	d := m.Validations[name]
-	from, err := base.extend(Keys{"validation": Keys{name: d}}, sink.Reach{Confined: true})
+	from, err := base.extend(Keys{"validation": Keys{name: d}}, sink.Reach{Confined: true}, nil)
 	if err == nil {
 		from.sum = sha256.Sum256(fmt.Append(nil, from.sum, base.sum, m.schemasIn(d)))
 	}
@@ -186,8 +186,8 @@ func (now *inForce) breaks(m *made, file *source) error {
 	}
 	for name := range m.Flows {
 		f := now.flows[name]
-		if f == nil || f.definition == nil || f.problem != nil {
-			continue
+		if f == nil || f.definition == nil || f.problem != nil || f.tenant != "" {
+			continue // The flow of a tenant uses nothing of the file.
 		}
 		err := m.check(name, base)
 		if errors.Is(err, ErrInFile) {
@@ -219,7 +219,7 @@ func (s *Flows) planValidations(next, old *inForce) {
 	next.validators = nil
 	for _, from := range append([]*source{next.file}, each...) {
 		for _, v := range from.Validations {
-			one := &validator{Validation: v, file: from, events: s.events, seats: s.seats}
+			one := &validator{Validation: v, file: from, events: s.events, slots: s.slots}
 			if v.Hook != nil {
 				one.hook = hook.New(v.Hook, v.Timeout)
 			}

@@ -74,7 +74,32 @@ func (w *worker) publish(all []*job) error {
 	if err := w.charge(messages); err != nil {
 		return err
 	}
-	return w.commit(all, messages)
+	return w.commitInSlot(all, messages)
+}
+
+// commitInSlot is commit for new messages. Routing them is work of the flow's tenant, and they take
+// its memory until the store has them.
+func (w *worker) commitInSlot(all []*job, publish []*store.Message) error {
+	tenant, slots := w.r.f.tenant, &w.r.f.s.slots.ofTenants
+	if tenant == "" {
+		return w.commit(all, publish)
+	}
+	if err := slots.Acquire(w.ctx, tenant); err != nil {
+		return err
+	}
+	if w.mustAwaitCommit(publish) {
+		w.lastCommit = make(chan struct{})
+		defer func() { w.lastCommit = nil }()
+	}
+	err := w.commit(all, publish)
+	slots.Release(tenant)
+	if err == nil && w.lastCommit != nil {
+		select {
+		case <-w.lastCommit:
+		case <-w.ctx.Done():
+		}
+	}
+	return err
 }
 
 // put sends the records that the target does not have yet.
@@ -91,7 +116,9 @@ func (w *worker) put(a *flowfile.Action, all []*job) {
 		}
 	}
 	results := inParts(records, a.Most(), func(err error) bool { return w.refuses(all[0], err) },
-		func(some []sink.Record) error { return sendTo(w.last, a, some) })
+		func(some []sink.Record) error {
+			return withCrashLabel(w.crashLabel, func() error { return sendTo(w.last, a, some) })
+		})
 	for _, j := range all {
 		j.err = nil
 		for i := range j.taken {
@@ -181,9 +208,13 @@ func (w *worker) commit(all []*job, publish []*store.Message) error {
 		size += j.size
 	}
 	w.committing.Add(1)
+	awaited := w.lastCommit
 	err := w.c.Commit(u, func(err error) {
 		w.committing.Add(-1)
 		w.room.Release(size)
+		if awaited != nil {
+			close(awaited)
+		}
 		if err != nil {
 			w.fail(err)
 		}

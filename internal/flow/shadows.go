@@ -15,7 +15,7 @@ import (
 )
 
 // A statement never waits for a shadow. Its evaluation ends at the first one that is missing, and
-// begins again when that was read. So nobody waits with a seat. While the broker routes there are
+// begins again when that was read. So nobody waits with a slot. While the broker routes there are
 // no shadows, and a worker decides: see lang.Message.FindShadow.
 
 // shadowID names a shadow of the flow's tenant. The classic one has no name.
@@ -59,12 +59,12 @@ func (s *Flows) checkShadows(from *source, things bool) error {
 	return nil
 }
 
-// evaluate is seats.evaluate. It calls read once for each shadow that work needs.
+// evaluate is workerSlots.evaluate. It calls read once for each shadow that work needs.
 func (f *running) evaluate(
 	ctx context.Context, m *lang.Message, work func() error, read func(shadowID) (string, error),
 ) error {
 	if !f.shadows {
-		return f.s.seats.evaluate(ctx, m, work)
+		return f.s.slots.evaluate(ctx, f.tenant, m, work)
 	}
 	var missing *shadowID
 	known := make(map[shadowID]string)
@@ -77,7 +77,7 @@ func (f *running) evaluate(
 	}
 	defer func() { m.Shadow = nil }()
 	for ; ; missing = nil {
-		err := f.s.seats.evaluate(ctx, m, func() error {
+		err := f.s.slots.evaluate(ctx, f.tenant, m, func() error {
 			m.Shadow = find
 			return work()
 		})

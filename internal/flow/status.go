@@ -259,17 +259,23 @@ func (now *inForce) list(names []string) (all []Status) {
 			if problem == nil && f.dead.full() {
 				problem = errLettersFull
 			}
+			problem = cmp.Or(now.checkCrashes(f), problem, now.checkBounds(f))
 		}
 		if problem != nil {
 			one.Problem = problem.Error()
 		}
+		crashed := 0
 		for _, r := range f.runners {
 			a := r.report()
-			if (one.Paused || f.standsStill()) && a.State == Running {
+			if now.hasCrashed(r) {
+				crashed++
+			}
+			if (one.Paused || f.standsStill() || now.hasCrashed(r)) && a.State == Running {
 				a.State = Paused
 			}
 			one.Actions = append(one.Actions, a)
 		}
+		one.Paused = one.Paused || crashed > 0 && crashed == len(f.runners)
 		all = append(all, one)
 	}
 	return all

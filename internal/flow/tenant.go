@@ -2,7 +2,6 @@ package flow
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -70,6 +69,7 @@ func shortName(qualified string) string {
 const (
 	tenantItems      = 10   // flows, and connectors
 	allTenantsItems  = 1000 // flows and connectors together, which all nodes have in memory
+	reservedItems    = 4    // that a tenant may have beyond that, while all have fewer than twice it
 	tenantDefinition = 8 << 10
 	tenantActions    = 4
 	tenantWorkers    = 4
@@ -117,11 +117,11 @@ func (s *Flows) set(
 	name string, definition any, change func(m *made, file *source, t *broker.Tenant) error,
 ) error {
 	tenant := ownerOf(name)
+	if err := checkDefinition(tenant, definition); err != nil {
+		return err
+	}
 	if tenant == "" {
 		return s.edit(func(m *made, file *source) error { return change(m, file, nil) })
-	}
-	if text, err := json.Marshal(definition); err != nil || len(text) > tenantDefinition {
-		return Mistake{fmt.Errorf("expected at most %d bytes of JSON", tenantDefinition)}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
@@ -130,29 +130,57 @@ func (s *Flows) set(
 		return err
 	}
 	defer release()
+	if s.tenantChanges.Acquire(ctx, tenant) != nil {
+		return Mistake{errors.New("a tenant saves one flow or connector at a time: try again")}
+	}
+	defer s.tenantChanges.Release(tenant)
+	defer s.compiled.discard(tenant)
+	// This fills the cache. Only the second call decides, because this node may lack a change.
+	now := s.current.Load()
+	_ = change(now.made.draft(), now.base.baseOf(tenant), t)
 	return s.editOf(name, func(m *made, file *source) error {
 		if !s.o.Tenants.Active(t) {
 			return ErrInactive
 		}
-		switch err := change(m, file, t); {
-		case err != nil:
+		items, actions := m.itemsOf(tenant), m.actionsOf(tenant)
+		if err := change(m, file, t); err != nil {
 			return err
-		case max(len(namesOf(tenant, m.Flows)), len(m.connectorsOf(tenant))) > tenantItems:
-			return Mistake{fmt.Errorf("a tenant has at most %d flows and %[1]d connectors", tenantItems)}
-		case m.itemsOf(allTenants) > allTenantsItems:
-			return Mistake{errors.New("the broker has no room for more flows and connectors of tenants")}
+		}
+		if m.actionsOf(tenant) > max(actions, now.bounds.actions()) &&
+			now.bounds.actions() < tenantActions*tenantItems {
+			return Mistake{errTooManyActions(now.bounds)}
+		}
+		if m.itemsOf(tenant) > items {
+			return m.checkItems(tenant)
 		}
 		return nil
 	})
 }
 
-// editOf is edit for a flow or a connector. Tenants take turns, so that they do not crowd out the
-// broker's operators.
+// checkItems returns an error if a tenant has too many flows or connectors. When those of all
+// tenants reach their limit, the tenants that have many are refused, and the others are not.
+func (m *made) checkItems(tenant string) error {
+	all := m.itemsOf(allTenants)
+	switch {
+	case max(len(namesOf(tenant, m.Flows)), len(m.connectorsOf(tenant))) > tenantItems:
+		return Mistake{fmt.Errorf("a tenant has at most %d flows and %[1]d connectors", tenantItems)}
+	case all > 2*allTenantsItems:
+		return Mistake{fmt.Errorf("the broker has no room for more than %d flows and connectors "+
+			"of tenants", 2*allTenantsItems)}
+	case all > allTenantsItems && m.itemsOf(tenant) > reservedItems:
+		return Mistake{fmt.Errorf("the tenants have %d flows and connectors together, so each "+
+			"may now have only %d", allTenantsItems, reservedItems)}
+	}
+	return nil
+}
+
+// editOf is edit for a flow or a connector. Tenants take turns, so that they crowd out neither each
+// other nor the broker's operators.
 func (s *Flows) editOf(name string, change func(m *made, file *source) error) error {
 	tenant := ownerOf(name)
 	if tenant != "" {
-		s.tenantEdit.Lock()
-		defer s.tenantEdit.Unlock()
+		_ = s.tenantEdit.Acquire(context.Background(), tenant) // The context never ends.
+		defer s.tenantEdit.Release(tenant)
 	}
 	return s.edit(func(m *made, file *source) error { return change(m, file.baseOf(tenant)) })
 }
@@ -169,6 +197,8 @@ func (s *Flows) RemoveTenant(tenant string) error {
 			delete(m.Connectors, name)
 			delete(m.Sealed, name)
 		}
+		m.forgetCrashes(actionCrashPrefix + Qualified(tenant, ""))
+		m.forgetCrashes(connectorCrashKey(Qualified(tenant, "")))
 		return nil
 	})
 }
@@ -176,8 +206,9 @@ func (s *Flows) RemoveTenant(tenant string) error {
 // ForgetTenant returns nil once this node has nothing of a tenant after RemoveTenant. It removes
 // the queues that were between two nodes at that time.
 func (s *Flows) ForgetTenant(tenant string) error {
-	s.tenantEdit.Lock() // a change that has begun before the deletion shows below
-	defer s.tenantEdit.Unlock()
+	// A change that has begun before the deletion shows below. The context never ends.
+	_ = s.tenantEdit.Acquire(context.Background(), tenant)
+	defer s.tenantEdit.Release(tenant)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.started || s.current.Load().made.itemsOf(tenant) > 0 {
@@ -190,6 +221,7 @@ func (s *Flows) ForgetTenant(tenant string) error {
 		}
 	}
 	s.discards.forget(tenant)
+	s.events.lostByOwner.Delete(tenant)
 	return err
 }
 

@@ -61,13 +61,61 @@ func (f *running) explain(ctx context.Context, m *store.Message, id string, know
 	return step
 }
 
+// size returns about how many bytes a Step takes.
+func (s *Step) size() int64 {
+	size := len(s.Topic) + len(s.ClientID) + len(s.Payload) + len(s.Error)
+	for _, text := range s.Results {
+		size += len(text)
+	}
+	return int64(size)
+}
+
+// tenantStepBytes is the size of the steps after which a dry run or a trace of a tenant ends.
+const tenantStepBytes = 512 << 10
+
+// hasEnoughSteps reports whether a dry run or a trace for n steps is complete.
+func hasEnoughSteps(tenant string, all []Step, n int) bool {
+	size := int64(0)
+	for i := range all {
+		size += all[i].size()
+	}
+	return len(all) >= n || tenant != "" && size > tenantStepBytes
+}
+
+// tenantTrials is how many dry runs, traces and tests of connectors a tenant has at once.
+const tenantTrials = 3
+
+// beginTrial waits until a tenant may begin a dry run, a trace or the test of a connector.
+func (s *Flows) beginTrial(ctx context.Context, tenant string) (release func(), _ error) {
+	if tenant == "" {
+		return func() {}, nil
+	}
+	if s.trials.Acquire(ctx, tenant) != nil {
+		return nil, Mistake{fmt.Errorf("a tenant has at most %d dry runs, traces and tests at "+
+			"once: try again", tenantTrials)}
+	}
+	return func() { s.trials.Release(tenant) }, nil
+}
+
 // Try applies a statement to a message, and sends nothing. Without a message it takes the next n
 // that the broker gets, until ctx ends. With a tenant it sees what a flow of that tenant would.
 func (s *Flows) Try(
 	ctx context.Context, tenant, sql, profile string, m *store.Message, n int,
 ) (all []Step, _ error) {
+	release, err := s.beginTrial(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	quota, memory := new(lang.Quota), int64(0)
+	if bounds := s.current.Load().bounds; tenant != "" {
+		if len(sql) > tenantDefinition {
+			return nil, Mistake{fmt.Errorf("sql: expected at most %d bytes", tenantDefinition)}
+		}
+		quota.Limit, memory = bounds.compiled(), bounds.unstored()
+	}
 	p, wrong := syntax.ParseProfile(profile)
-	statement, err := lang.Parse(sql, p)
+	statement, err := quota.Parse(sql, p)
 	if err := errors.Join(wrong, err); err != nil {
 		return nil, Mistake{err}
 	}
@@ -86,7 +134,7 @@ func (s *Flows) Try(
 	left := new(atomic.Int64)
 	left.Store(int64(n))
 	c, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{
-		ID: "$service/try/" + rand.Text(), Once: true,
+		ID: "$service/try/" + rand.Text(), Once: true, MaxMemory: memory,
 		Filters: subscriptions(file.mounted(statement.Topics())...),
 		Match: func(m *store.Message, _ *broker.Memo) bool {
 			return !file.hides(statement, m.Topic) && left.Add(-1) >= 0
@@ -96,14 +144,14 @@ func (s *Flows) Try(
 		return nil, err
 	}
 	defer c.Close(true)
-	for len(all) < n && ctx.Err() == nil {
+	for !hasEnoughSteps(tenant, all, n) && ctx.Err() == nil {
 		select {
 		case <-c.Ready():
 		case <-ctx.Done():
 		}
 		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
 			all = append(all, f.explain(ctx, d.Message, "0", nil))
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || hasEnoughSteps(tenant, all, n) {
 				break
 			}
 		}
@@ -118,10 +166,15 @@ func (s *Flows) Trace(ctx context.Context, name string, n int) (all []Step, _ er
 	if err != nil {
 		return nil, err
 	}
+	release, err := s.beginTrial(ctx, f.tenant)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	steps := make(chan Step, n)
 	f.trace.Store(&steps)
 	defer f.trace.CompareAndSwap(&steps, nil)
-	for len(all) < n {
+	for !hasEnoughSteps(f.tenant, all, n) {
 		select {
 		case step := <-steps:
 			all = append(all, step)

@@ -26,7 +26,7 @@ type validator struct {
 	*flowfile.Validation
 	file           *source
 	events         *events
-	seats          *seats
+	slots          *workerSlots
 	long           atomic.Bool // a small message has caused long work
 	valid, invalid atomic.Int64
 	last           atomic.Value // an invalidMessage
@@ -84,15 +84,18 @@ func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, 
 	}
 	ctx, mayWait := from.MayWait()
 	if mayWait {
-		leave, err := v.seats.take(ctx, from.Client != nil && from.Origin != store.OriginBridge)
-		if err != nil {
-			return nil, err
+		key, _ := broker.SplitTenant(string(p.Topic))
+		if from.Client != nil && from.Origin != store.OriginBridge {
+			key = clientsOf(key)
 		}
-		defer leave()
+		if v.slots.long.Acquire(ctx, key) != nil {
+			return nil, value.ErrStopped
+		}
+		defer v.slots.long.Release(key)
 	} else {
 		v.long.Store(true) // the broker knows better for the next message
 	}
-	err = fully(m, nil, work)
+	err = fully(m, value.Budget{}, work)
 	return payload, err
 }
 

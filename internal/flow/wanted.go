@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -26,11 +25,28 @@ type wanted struct {
 	of   map[string]eventSet // by the tenant of the client; "": it has none
 	// quiet finds the topics to which events about messages may lead. There are no events about
 	// them, or each event would cause the next one. The key is the tenant of the flow.
-	quiet map[string][]*regexp.Regexp
+	quiet map[string][]topicPattern
+}
+
+// topicPattern has the texts of a topic's template. Any text may stand between two of them.
+type topicPattern []string
+
+// matches reports whether the template may yield a topic. It reads the topic once.
+func (p topicPattern) matches(name string) bool {
+	rest, ok := strings.CutPrefix(name, p[0])
+	if !ok || len(p) == 1 {
+		return ok && rest == ""
+	}
+	for _, text := range p[1 : len(p)-1] {
+		if _, rest, ok = strings.Cut(rest, text); !ok {
+			return false
+		}
+	}
+	return strings.HasSuffix(rest, p[len(p)-1])
 }
 
 func wantedBy(flows map[string]*running) *wanted {
-	w := &wanted{of: make(map[string]eventSet), quiet: make(map[string][]*regexp.Regexp)}
+	w := &wanted{of: make(map[string]eventSet), quiet: make(map[string][]topicPattern)}
 	owned := make(map[string]map[string]*flowfile.Flow)
 	for name, f := range flows {
 		if owned[f.tenant] == nil {
@@ -83,13 +99,9 @@ func (w *wanted) silence(owner string, f *flowfile.Flow) {
 	if f.Failed != nil {
 		topics = append(topics, (&flowfile.Flow{Actions: []*flowfile.Action{f.Failed}}).Topics()...)
 	}
-	start := "(?s)^" + regexp.QuoteMeta(broker.TenantPrefix(owner))
 	for _, texts := range topics {
-		for i := range texts {
-			texts[i] = regexp.QuoteMeta(texts[i])
-		}
-		w.quiet[owner] = append(w.quiet[owner],
-			regexp.MustCompile(start+strings.Join(texts, ".*")+"$"))
+		texts[0] = broker.TenantPrefix(owner) + texts[0]
+		w.quiet[owner] = append(w.quiet[owner], texts)
 	}
 }
 
@@ -104,7 +116,7 @@ func (w *wanted) asks(k kind, tenant string) bool {
 
 // about is asks for an event about a message with a topic.
 func (w *wanted) about(k kind, tenant, topic string) bool {
-	finds := func(r *regexp.Regexp) bool { return r.MatchString(topic) }
+	finds := func(p topicPattern) bool { return p.matches(topic) }
 	return w.asks(k, tenant) && !IsEventOrLetter(topic) &&
 		!slices.ContainsFunc(w.quiet[""], finds) &&
 		(tenant == "" || !slices.ContainsFunc(w.quiet[tenant], finds))

@@ -53,6 +53,11 @@ type worker struct {
 	resumed    time.Time    // when it last stood still
 	committing atomic.Int32 // units that are not durable yet
 
+	hasLargeSlot   bool            // it has a slot of Flows.largeResults
+	unawaitedBytes int64           // that it has published since it last waited for a commit
+	lastCommit     chan struct{}   // closed when the commit that it must wait for is done; or nil
+	crashLabel     context.Context // see withCrashLabel
+
 	ctx  context.Context // after its end, no attempt begins
 	last context.Context // ends the last attempt
 	fail context.CancelCauseFunc
@@ -62,8 +67,10 @@ type worker struct {
 
 func (w *worker) run() {
 	w.resumed = time.Now()
+	w.crashLabel = crashLabelOf(w.r.crashKeys[0])
+	defer w.releaseLargeSlot()
 	for w.take(); w.ctx.Err() == nil && w.awaitTenant(); w.take() {
-		if w.r.f.s.current.Load().made.Paused[w.r.f.name] {
+		if now := w.r.f.s.current.Load(); now.made.Paused[w.r.f.name] || now.hasCrashed(w.r) {
 			clock.Sleep(w.ctx, openRetry)
 			w.resumed = time.Now()
 			continue
@@ -77,9 +84,11 @@ func (w *worker) run() {
 		if w.refused.waiting {
 			w.probe()
 		} else if _, err := w.step(w.due()); err != nil {
+			w.releaseLargeSlot()
 			w.retryLater(err)
 		}
 		w.review()
+		w.releaseLargeSlot()
 	}
 }
 
@@ -121,7 +130,11 @@ const maxBatch = 1 << 20
 func (w *worker) step(most int) (n int, _ error) {
 	var batch []*job
 	most = min(most, len(w.todo))
-	for records, size := 0, 0; n < most && records < w.r.a.Most() && size < maxBatch; n++ {
+	batchLimit := maxBatch
+	if w.r.f.tenant != "" {
+		batchLimit = int(w.r.f.bounds.batch())
+	}
+	for records, size := 0, 0; n < most && records < w.r.a.Most() && size < batchLimit; n++ {
 		if j := w.todo[n]; w.prepare(j) {
 			batch, records, size = append(batch, j), records+len(j.records), size+j.written
 		}
@@ -174,13 +187,22 @@ func (w *worker) retryLater(err error) {
 
 // evaluate calls a function that makes the records of a job from w.message.
 func (w *worker) evaluate(j *job, work func() error) error {
-	err := w.r.f.evaluate(w.ctx, &w.message, work, func(id shadowID) (string, error) {
-		return w.awaitShadow(j, id)
-	})
-	if err != nil {
-		j.records = nil
+	readShadow := func(id shadowID) (string, error) { return w.awaitShadow(j, id) }
+	labeled := func() error { return withCrashLabel(w.crashLabel, work) }
+	for {
+		if err := w.r.f.evaluate(w.ctx, &w.message, labeled, readShadow); err != nil {
+			j.records = nil
+			return err
+		}
+		if !w.needsLargeSlot(j) {
+			return nil
+		}
+		j.records = nil // Nobody waits while it has large results.
+		if err := w.r.f.s.largeResults.Acquire(w.ctx, w.r.f.tenant); err != nil {
+			return err
+		}
+		w.hasLargeSlot = true
 	}
-	return err
 }
 
 var errUnread = errors.New("the user of the flow may not get this message")
@@ -230,6 +252,10 @@ func (w *worker) make(j *job, s *lang.Statement, a *flowfile.Action) error {
 			return errResults
 		}
 		j.records, j.written = append(j.records, r), w.message.Written()
+		if w.r.f.bounded() && j.recordBytes() > w.r.f.bounds.results() {
+			return fmt.Errorf("the results of the message take more than the %d KiB that "+
+				"memory_limit leaves a tenant", w.r.f.bounds.results()>>10)
+		}
 		w.message.ID = j.id + "." + strconv.Itoa(len(j.records))
 		return err
 	})

@@ -17,7 +17,7 @@ import (
 // A tenant gets only its own.
 func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	if c.Tenant != "" {
-		return f.ofFlows(c, f.ListOf(c.Tenant))
+		return append(f.ofFlows(c, f.ListOf(c.Tenant)), f.lostEventsOf(c.Tenant)...)
 	}
 	for _, err := range f.Inactive() {
 		severity := adminapi.SeverityError
@@ -30,6 +30,17 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		})
 	}
 	return slices.Concat(all, f.ofFlows(c, f.List()), f.failedValidations(c))
+}
+
+func (f Feature) lostEventsOf(tenant string) []adminapi.Finding {
+	n := f.LostEventsOf(tenant)
+	if n == 0 {
+		return nil
+	}
+	return []adminapi.Finding{{
+		Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(n),
+		Text: "events were dropped, because the tenant's share of the event buffer was full",
+	}}
 }
 
 func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.Finding) {

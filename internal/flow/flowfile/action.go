@@ -127,7 +127,8 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	if o.OrderBy != "" && f.Statement != nil {
 		var err error
-		if a.OrderBy, err = lang.ParseExpression(o.OrderBy, f.Statement.Profile()); err != nil {
+		a.OrderBy, err = r.quota.ParseExpression(o.OrderBy, f.Statement.Profile())
+		if err != nil {
 			r.wrongText(name+".order_by", err)
 		} else if a.OrderBy.NeedsShadows() {
 			t.Wrong("order_by", "expected an expression without get_thing_shadow")

@@ -104,7 +104,28 @@ func Parse(name string, text []byte, kinds map[string]sink.Kind) (*File, error) 
 func (f *File) Extend(
 	name string, text []byte, kinds map[string]sink.Kind, reach sink.Reach,
 ) (*File, error) {
-	r := reader{name: name, lines: findLines(string(text)), kinds: kinds, base: f, reach: reach}
+	return f.ExtendWith(name, text, Options{Kinds: kinds, Reach: reach})
+}
+
+// Options say how ExtendWith reads a text.
+type Options struct {
+	Kinds map[string]sink.Kind
+	Reach sink.Reach
+	// Quota counts the memory of the statements and templates. It may be nil.
+	Quota *lang.Quota
+	// AroundConnector must call create, which creates the connector with a name. It may be nil.
+	AroundConnector func(name string, create func())
+}
+
+// ExtendWith is Extend with further options.
+func (f *File) ExtendWith(name string, text []byte, o Options) (*File, error) {
+	r := reader{
+		name: name, lines: findLines(string(text)), kinds: o.Kinds, base: f, reach: o.Reach,
+		quota: o.Quota, aroundConnector: o.AroundConnector,
+	}
+	if r.aroundConnector == nil {
+		r.aroundConnector = func(_ string, create func()) { create() }
+	}
 	return r.read(text)
 }
 
@@ -125,7 +146,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		r.schema(id, options)
 	}
 	for id, options := range d.Connectors {
-		r.connector(id, options)
+		r.aroundConnector(id, func() { r.connector(id, options) })
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Validations)) {
 		f.Validations = append(f.Validations, r.validation(id, d.Validations[id]))
@@ -147,11 +168,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		r.distinct(table, next.Actions)
 	}
 	r.findLoops()
-	for _, key := range meta.Undecoded() {
-		if !r.tables[tableNumber.ReplaceAllString(strings.Join(key[:len(key)-1], "."), "")] {
-			r.unknown(strings.Join(key, "."))
-		}
-	}
+	r.reportUnknown(meta.Undecoded())
 	for i, c := range f.Cases {
 		r.readCase(f, c, fmt.Sprintf("case#%d", i+1))
 	}
@@ -191,6 +208,9 @@ type reader struct {
 	reach      sink.Reach
 	tables     map[string]bool // tables that have reported their unknown keys themselves
 	mistakes   mistake.Errors
+
+	quota           *lang.Quota
+	aroundConnector func(name string, create func())
 }
 
 func (r *reader) wrong(line int, option, format string, args ...any) {
@@ -199,11 +219,27 @@ func (r *reader) wrong(line int, option, format string, args ...any) {
 	})
 }
 
-// unknown reports a key that no table has, each place of it once.
-func (r *reader) unknown(key string) {
-	for _, line := range r.lines.all(key) {
-		if !slices.ContainsFunc(r.mistakes, func(m *mistake.Error) bool { return m.Line == line }) {
-			r.wrong(line, key, "this is not known here")
+// reportUnknown reports the keys that no table has, each line once.
+func (r *reader) reportUnknown(keys []toml.Key) {
+	reported := make(map[int]bool)
+	for _, m := range r.mistakes {
+		reported[m.Line] = true
+	}
+	linesOf := r.lines.withoutNumbers()
+	for _, key := range keys {
+		if r.tables[tableNumber.ReplaceAllString(strings.Join(key[:len(key)-1], "."), "")] {
+			continue
+		}
+		name := strings.Join(key, ".")
+		lines := linesOf[name]
+		if lines == nil {
+			lines = []int{r.lines.of(name)}
+		}
+		for _, line := range lines {
+			if !reported[line] {
+				reported[line] = true
+				r.wrong(line, name, "this is not known here")
+			}
 		}
 	}
 }
@@ -219,7 +255,7 @@ func (r *reader) statement(table, sql, profile string) *lang.Statement {
 		r.wrong(r.lines.of(table), "", "expected sql = 'SELECT ...'")
 		return nil
 	}
-	s, err := lang.Parse(sql, p)
+	s, err := r.quota.Parse(sql, p)
 	if err != nil {
 		r.wrongText(table+".sql", err)
 		return nil

@@ -71,18 +71,17 @@ func (l lines) of(key string) int {
 	}
 }
 
-// all returns the lines of a key in all tables with the same name.
-func (l lines) all(key string) (numbers []int) {
-	for other, at := range l {
-		if tableNumber.ReplaceAllString(other, "") == key {
-			numbers = append(numbers, at.line)
-		}
+// withoutNumbers returns the lines of each key in all tables with the same name, in their order.
+func (l lines) withoutNumbers() map[string][]int {
+	all := make(map[string][]int)
+	for key, at := range l {
+		key = tableNumber.ReplaceAllString(key, "")
+		all[key] = append(all[key], at.line)
 	}
-	if numbers == nil {
-		return []int{l.of(key)}
+	for _, numbers := range all {
+		slices.Sort(numbers)
 	}
-	slices.Sort(numbers)
-	return numbers
+	return all
 }
 
 // ofText returns the line in which a text begins.

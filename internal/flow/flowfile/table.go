@@ -90,7 +90,7 @@ func (t *table) Template(key, text string) *lang.Template {
 	if t.statement == nil {
 		return nil // the statement has a mistake
 	}
-	template, err := t.statement.ParseTemplate(text)
+	template, err := t.r.quota.ParseTemplate(t.statement, text)
 	if err != nil {
 		t.r.wrongText(t.name+"."+key, err)
 		return nil

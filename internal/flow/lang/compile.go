@@ -26,6 +26,7 @@ type compiler struct {
 	item    *alias   // of FOREACH; nil outside of DO and INCASE
 	schemas []string // the names that calls have
 	bytes   int      // that the compiled text keeps, besides what grows with its length
+	quota   *Quota   // may be nil
 	err     *syntax.Error
 
 	topics     []string // of FROM; nil outside of a statement
@@ -48,13 +49,18 @@ type variable struct {
 }
 
 // Parse reads a statement.
-func Parse(text string, profile Profile) (_ *Statement, err error) {
+func Parse(text string, profile Profile) (*Statement, error) {
+	return (*Quota)(nil).Parse(text, profile)
+}
+
+// Parse reads a statement.
+func (q *Quota) Parse(text string, profile Profile) (_ *Statement, err error) {
 	defer value.Contain(&err)
 	tree, err := syntax.Parse(text, profile)
 	if err != nil {
 		return nil, err
 	}
-	c := compiler{text: text, profile: profile, variables: map[string]variable{}}
+	c := compiler{text: text, profile: profile, variables: map[string]variable{}, quota: q}
 	s := c.statement(tree)
 	if c.err != nil {
 		return nil, c.err
@@ -86,6 +92,11 @@ const maxCompiled = 8 << 20
 
 // reserve counts memory that the compiled text keeps. It reports whether there is room for it.
 func (c *compiler) reserve(at, bytes int) bool {
+	if !c.quota.take(bytes) {
+		c.fail(at, "the flow needs more than the %d KiB that a tenant's flow may have: expected "+
+			"fewer or smaller regular expressions, ranges and names with dots", c.quota.Limit>>10)
+		return false
+	}
 	if c.bytes += min(bytes, maxCompiled+1); c.bytes <= maxCompiled {
 		return true
 	}
@@ -434,7 +445,7 @@ func (c *compiler) call(x *syntax.Call) expression {
 			if wrong := f.Doubt(i, l.Value); wrong != "" {
 				c.warn(l.Pos(), "%s never has a result: %s", f.Name, wrong)
 			}
-			if !c.reserve(l.Pos(), f.PreparedSize(i, l.Value)) {
+			if !c.reserveArgument(l.Pos(), f.PreparedSize(i, l.Value), l.Value) {
 				continue
 			}
 			p, wrong := f.Prepare(i, l.Value)

@@ -230,13 +230,18 @@ type Expression struct {
 }
 
 // ParseExpression reads an expression.
-func ParseExpression(text string, profile Profile) (_ *Expression, err error) {
+func ParseExpression(text string, profile Profile) (*Expression, error) {
+	return (*Quota)(nil).ParseExpression(text, profile)
+}
+
+// ParseExpression reads an expression.
+func (q *Quota) ParseExpression(text string, profile Profile) (_ *Expression, err error) {
 	defer value.Contain(&err)
 	tree, err := syntax.ParseExpression(text, profile)
 	if err != nil {
 		return nil, err
 	}
-	c := compiler{text: text, profile: profile}
+	c := compiler{text: text, profile: profile, quota: q}
 	x := &Expression{read: c.expression(tree)}
 	if c.err != nil {
 		return nil, c.err

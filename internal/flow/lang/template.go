@@ -38,19 +38,24 @@ type part struct {
 
 // ParseTemplate reads a template.
 func ParseTemplate(text string, profile Profile) (*Template, error) {
-	return parseTemplate(text, profile, nil, separatorsOf("", profile))
+	return parseTemplate(nil, text, profile, nil, separatorsOf("", profile))
 }
 
 // ParseTemplate reads a template for the results of this statement. Its placeholders may name the
 // variables of SET.
 func (s *Statement) ParseTemplate(text string) (*Template, error) {
-	return parseTemplate(text, s.profile, s.variables, separatorsOf(s.text, s.profile))
+	return (*Quota)(nil).ParseTemplate(s, text)
+}
+
+// ParseTemplate reads a template for the results of a statement.
+func (q *Quota) ParseTemplate(s *Statement, text string) (*Template, error) {
+	return parseTemplate(q, text, s.profile, s.variables, separatorsOf(s.text, s.profile))
 }
 
 func parseTemplate(
-	text string, profile Profile, variables map[string]variable, meant separators,
+	q *Quota, text string, profile Profile, variables map[string]variable, meant separators,
 ) (*Template, error) {
-	c := compiler{text: text, profile: profile, variables: map[string]variable{}}
+	c := compiler{text: text, profile: profile, variables: map[string]variable{}, quota: q}
 	for name, v := range variables {
 		// the value is that which the statement works with
 		c.variables[name] = variable{read: func(e *env) value.Value { return v.read(&e.m.env) }}

@@ -51,6 +51,8 @@ type Budget struct {
 	Brief bool
 	// Stop ends work that is not brief, when it is closed.
 	Stop <-chan struct{}
+	// ByteLimit lowers MaxBytes, but not below BriefBytes. 0 leaves it as it is.
+	ByteLimit int64
 
 	steps, bytes int64
 	polled       int64 // steps when Stop was last looked at
@@ -93,6 +95,9 @@ func (*Budget) End(err error) { panic(ended{err}) }
 
 // Reset forgets what was spent.
 func (b *Budget) Reset() { b.steps, b.bytes, b.polled = 0, 0, 0 }
+
+// Shorten leaves brief work at most so many more steps. The others count as spent.
+func (b *Budget) Shorten(steps int64) { b.steps = max(b.steps, BriefSteps-steps) }
 
 // Spent returns the steps that were spent, and the bytes that are in use.
 func (b *Budget) Spent() (steps, bytes int64) { return b.steps, b.bytes }
@@ -152,6 +157,9 @@ func (b *Budget) check() {
 		panic(ended{ErrBrief})
 	case b.bytes > MaxBytes:
 		panic(ended{ErrBytes})
+	case b.ByteLimit > 0 && b.bytes > max(b.ByteLimit, BriefBytes):
+		panic(ended{fmt.Errorf("the work for this message needs more than %d MiB of memory, "+
+			"which is its share of memory_limit", max(b.ByteLimit, BriefBytes)>>20)})
 	case b.steps > MaxSteps:
 		panic(ended{ErrSteps})
 	case b.steps-b.polled > BriefSteps:

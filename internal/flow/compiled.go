@@ -1,0 +1,143 @@
+package flow
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// A tenant chooses what it costs to compile its flow. So that happens before the locks of all flows
+// are taken, and the result waits in a cache until the flow starts. A flow is compiled again only
+// if its inputs have changed.
+
+type digest = [sha256.Size]byte
+
+// inputsOf returns a digest of all that the compiled flow of a tenant depends on.
+func (m *made) inputsOf(flow string, hosts allowedHosts) digest {
+	d := m.Flows[flow]
+	inputs := []any{d, hosts.tenants}
+	for _, action := range append(slices.Clip(d.Actions), d.ErrorAction) {
+		name := Qualified(ownerOf(flow), textOf(action, "connector"))
+		_, isSealed := m.Sealed[name]
+		isLocked := isSealed && m.Connectors[name] == nil
+		inputs = append(inputs, m.Connectors[name], isLocked)
+	}
+	text, _ := json.Marshal(inputs) // They have come from JSON.
+	return sha256.Sum256(text)
+}
+
+// compiledFlow is the result of compiling the flow of a tenant.
+type compiledFlow struct {
+	inputs   digest
+	maxBytes int64   // the limit with which it was compiled
+	from     *source // nil with an error
+	err      error
+}
+
+// standsFor reports whether compiling some inputs with a limit would have this result.
+func (c *compiledFlow) standsFor(inputs digest, maxBytes int64) bool {
+	if c == nil || c.inputs != inputs {
+		return false
+	}
+	if c.err != nil {
+		return c.maxBytes == maxBytes
+	}
+	return maxBytes == 0 || c.from.compiledBytes <= maxBytes
+}
+
+// close closes the connectors. c may be nil.
+func (c *compiledFlow) close() {
+	if c != nil && c.from != nil {
+		c.from.Close()
+	}
+}
+
+// compiledFlows has the flows that were compiled and have not started, by their qualified names.
+type compiledFlows struct {
+	mu     sync.Mutex
+	byName map[string]*compiledFlow
+}
+
+// swap replaces the entry of a flow, and returns the one before. Both may be nil.
+func (c *compiledFlows) swap(name string, next *compiledFlow) *compiledFlow {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.byName[name]
+	if next == nil {
+		delete(c.byName, name)
+		return before
+	}
+	if c.byName == nil {
+		c.byName = make(map[string]*compiledFlow)
+	}
+	c.byName[name] = next
+	return before
+}
+
+// discard closes the flows of a tenant.
+func (c *compiledFlows) discard(tenant string) {
+	c.mu.Lock()
+	names := namesOf(tenant, c.byName)
+	c.mu.Unlock()
+	for _, name := range names {
+		c.swap(name, nil).close()
+	}
+}
+
+// takeCompiled removes the flow of a tenant from the cache, or compiles it. The caller owns it.
+func (s *Flows) takeCompiled(
+	m *made, name string, hosts allowedHosts, maxBytes int64,
+) *compiledFlow {
+	inputs := m.inputsOf(name, hosts)
+	cached := s.compiled.swap(name, nil)
+	if cached.standsFor(inputs, maxBytes) {
+		return cached
+	}
+	cached.close()
+	from, err := s.compile(m, name, s.current.Load().base, hosts, maxBytes)
+	if err != nil {
+		from = nil
+	}
+	return &compiledFlow{inputs: inputs, maxBytes: maxBytes, from: from, err: err}
+}
+
+// borrow returns a compiled flow for a check. The caller calls release unless there is an error.
+// The result for a tenant's flow then stays in the cache, also an error.
+func (s *Flows) borrow(
+	m *made, name string, file *source, maxBytes int64,
+) (from *source, release func(), err error) {
+	if ownerOf(name) == "" {
+		from, err = s.compile(m, name, file, allowedHosts{}, 0)
+		return from, func() { from.Close() }, err
+	}
+	c := s.takeCompiled(m, name, s.current.Load().hosts, maxBytes)
+	release = func() { s.compiled.swap(name, c).close() }
+	if c.err != nil {
+		release()
+	}
+	return c.from, release, c.err
+}
+
+// compileAhead fills the cache with the flows of tenants that are new or changed in a Document.
+func (s *Flows) compileAhead(m *made) {
+	now := s.current.Load()
+	if now.flows == nil { // The flows have not started.
+		return
+	}
+	for _, name := range namesOf(allTenants, m.Flows) {
+		if f := now.flows[name]; f == nil || f.inputs != m.inputsOf(name, now.hosts) {
+			s.compiled.swap(name, s.takeCompiled(m, name, now.hosts, 0)).close()
+		}
+	}
+}
+
+// draft returns a copy of the flows and connectors, to try a change on.
+func (m *made) draft() *made {
+	next, _ := parseMade(nil) // An empty text has no mistake.
+	maps.Copy(next.Flows, m.Flows)
+	maps.Copy(next.Connectors, m.Connectors)
+	maps.Copy(next.Sealed, m.Sealed)
+	return next
+}
