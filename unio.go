@@ -202,6 +202,7 @@ func (s *Server) make() {
 	devices := things.New(things.Options{
 		On: s.first.Things, Log: log, Broker: b, Access: s.access, Machines: s.machines,
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
+		TenantClient: s.tenantClientOf,
 	})
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,

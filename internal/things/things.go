@@ -44,6 +44,8 @@ type Options struct {
 	Values   *sharded.Values
 	Tenants  *tenant.Tenants
 	Keys     *keyring.Ring
+	// TenantClient returns a client of a tenant, whose limits apply to the tenant's operators.
+	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	// Upgraded returns an error while a node of the cluster knows no things.
 	Upgraded func() error
 }
@@ -73,6 +75,7 @@ func New(o Options) *Things {
 		Broker: o.Broker, Ready: t.available, Registry: r, Shadows: shadows, Jobs: jobs.New(s, r),
 		Provisioning: provision.New(o.Log, s, r, t.reach),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
+		Shards:       s,
 	}
 	t.logins = login.New(o.Broker, s, r, o.Machines, t.ready)
 	t.enabled = fanout.Add(o.Machines, "things-enabled",
@@ -110,6 +113,7 @@ func (t *Things) purge(ctx context.Context, tenant string) error {
 			return err
 		}
 	}
+	defer t.shards.ForgetTenant(tenant)
 	return cmp.Or(t.Jobs.Purge(c), t.Registry.Purge(c), t.Shadows.Purge(c), t.Provisioning.Purge(c))
 }
 
@@ -118,7 +122,10 @@ func (t *Things) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 	if cfg.Things != t.o.On {
 		p.Restart = []string{"things has changed"}
 	}
-	p.Use = func() { t.inForce.Store(cfg) }
+	p.Use = func() {
+		t.inForce.Store(cfg)
+		t.shards.SetMemoryLimit(cfg.MemoryLimit, cfg.Persistence)
+	}
 	return p, nil
 }
 
@@ -168,18 +175,21 @@ func (t *Things) Shadow(ctx context.Context, tenant, thing, name string) ([]byte
 // Routes adds the operations of the admin API.
 func (t *Things) Routes(a *admin.API, _ *fanout.Machines) {
 	api.Mount(a, api.Sources{
-		Services: &t.Services, On: t.o.On, Shards: t.shards, Tenants: t.o.Tenants,
+		Services: &t.Services, On: t.o.On, Tenants: t.o.Tenants, TenantClient: t.o.TenantClient,
 	})
 }
 
 // Problems returns the work that is stuck.
 func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	add := func(severity string, n int, text string, err error) {
-		if err != nil && t.o.On && c.Tenant == "" {
+		if err != nil && t.o.On {
 			all = append(all, adminapi.Finding{
 				Kind: "broker", Severity: severity, Count: n, Text: fmt.Sprint(text, ": ", err),
 			})
 		}
+	}
+	if c.Tenant != "" {
+		return t.problemsOf(c.Tenant)
 	}
 	add(adminapi.SeverityError, 1, "things are not available", t.available())
 	n, err := t.shards.Faults()
@@ -196,6 +206,22 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		}
 		add(adminapi.SeverityWarning, f.Count, "the provisioning hook of "+of+" fails", f.Err)
 	}
+	return all
+}
+
+// problemsOf returns the limits that a tenant has reached.
+func (t *Things) problemsOf(tenant string) (all []adminapi.Finding) {
+	warn := func(n int, text string, err error) {
+		if err != nil {
+			all = append(all, adminapi.Finding{
+				Kind: "broker", Severity: adminapi.SeverityWarning, Count: n,
+				Text: fmt.Sprint(text, ": ", err),
+			})
+		}
+	}
+	n, err := t.shards.Refused(tenant)
+	warn(n, "requests to shadows were refused", err)
+	warn(1, "changes of things may be refused", t.shards.RecordsFull(tenant))
 	return all
 }
 

@@ -66,11 +66,35 @@ func (g guard) Intercept(from broker.Source, p *mqtt.Publish) error {
 	switch {
 	case err == nil && g.available() != nil:
 		return broker.ErrUndecided
+	case err == nil:
+		return g.admit(from, p.Topic)
 	case errors.Is(err, mqtt.NotAuthorized) && from.Client == nil &&
 		from.Origin == store.OriginEmbedder:
 		return nil
 	}
 	return err
+}
+
+// admit refuses a request to a shadow if its tenant has too many that wait.
+func (g guard) admit(from broker.Source, topic []byte) error {
+	tenant, _ := broker.SplitTenant(topic)
+	if len(tenant) == 0 {
+		return nil
+	}
+	shard, _ := shadow.ShardOf(topic)
+	if !g.shards.Admit(shard, string(tenant)) {
+		return tooMany(from)
+	}
+	return nil
+}
+
+// tooMany returns the error for a request beyond the share of its tenant. A client before v5 could
+// not tell a refusal from an acknowledgement, so it is disconnected, and repeats the request.
+func tooMany(from broker.Source) error {
+	if c := from.Client; c != nil && c.Version != 0 && c.Version < mqtt.V5 {
+		return broker.ErrUndecided
+	}
+	return mqtt.QuotaExceeded
 }
 
 // responder serves the requests about jobs and provisioning. It answers only the connection that
@@ -119,8 +143,13 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if tenant != from.Client.TenantName() {
 		return mqtt.NotAuthorized // a backend has no policy there
 	}
-	response, accepted := r.serve(iot.Call{Context: ctx, Tenant: tenant}, from.Client, topic,
-		p.Payload)
+	call := iot.Call{Context: ctx, Tenant: tenant}
+	end, err := r.shards.BeginRequest(call)
+	if err != nil {
+		return tooMany(from)
+	}
+	defer end()
+	response, accepted := r.serve(call, from.Client, topic, p.Payload)
 	suffix := "/rejected"
 	if accepted {
 		suffix = "/accepted"

@@ -11,20 +11,21 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/things/awsapi"
 	"github.com/uniomq/unio/internal/things/iot"
-	"github.com/uniomq/unio/internal/things/shard"
 )
 
 // Sources are what the operations work with.
 type Sources struct {
 	*awsapi.Services
 	On      bool // the option things
-	Shards  *shard.Service
 	Tenants *tenant.Tenants
+	// TenantClient is things.Options.TenantClient.
+	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 }
 
 // Within is the parameter of all operations.
@@ -83,7 +84,13 @@ func add[I, O any, P interface {
 			}
 			defer release()
 		}
-		out, err := fn(iot.Call{Context: ctx, Tenant: name}, in)
+		call := iot.Call{Context: ctx, Tenant: name}
+		end, err := s.Shards.BeginRequest(call)
+		if err != nil {
+			return nil, problem(err)
+		}
+		defer end()
+		out, err := fn(call, in)
 		return out, problem(err)
 	})
 }

@@ -127,6 +127,11 @@ func (s *Sources) onShadow(
 	c iot.Call, in *NamedShadow, operation string, payload []byte,
 ) (*response[json.RawMessage], error) {
 	admin.Note(c, slog.String("thing", in.Name), slog.String("shadow", in.Shadow))
+	if t := admin.CallerOf(c).Held(); t != nil && operation != shadow.Get {
+		if err := s.Charge(s.TenantClient(t, "$api", ""), payload); err != nil {
+			return nil, err
+		}
+	}
 	text, err := s.Shadows.Do(c,
 		shadow.Request{Thing: in.Name, Name: in.Shadow, Operation: operation, Payload: payload})
 	return &response[json.RawMessage]{text}, err

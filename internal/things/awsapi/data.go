@@ -32,10 +32,24 @@ type shadowID struct {
 	Name  string `json:"name"`
 }
 
+// Charge counts a request to a shadow as a message of a client: for its rates, and in the usage of
+// its tenant. It returns an error if a limit refuses the request.
+func (v *Services) Charge(c *broker.Client, payload []byte) error {
+	countReceived(c, payload)
+	return brokerError(v.Broker.Visit(c).Charge(&store.Message{Payload: payload}))
+}
+
+// countReceived adds a message to the usage of the client's tenant. As with MQTT, it also counts if
+// it is refused.
+func countReceived(c *broker.Client, payload []byte) {
+	c.Tenant.Add(broker.UseReceived, 1)
+	c.Tenant.Add(broker.UseReceivedBytes, int64(len(payload)))
+}
+
 func (v *Services) onShadow(operation string) handler {
 	return opaque(with(func(r *request, in *shadowID) (any, error) {
-		if err := v.Broker.Visit(r.client).Charge(&store.Message{Payload: r.body}); err != nil {
-			return nil, brokerError(err)
+		if err := v.Charge(r.client, r.body); err != nil {
+			return nil, err
 		}
 		return v.Shadows.Do(r.Call,
 			shadow.Request{Thing: in.Thing, Name: in.Name, Operation: operation, Payload: r.body})
@@ -93,6 +107,10 @@ func (v *Services) publish(r *request, in *publication) (any, error) {
 		return nil, cmp.Or(err, iot.InvalidRequest.Errorf("the properties of the message: %v",
 			wrong))
 	}
+	countReceived(r.client, r.body)
+	if r.Tenant != "" && broker.Reserved([]byte(in.Topic)) {
+		return nil, brokerError(mqtt.NotAuthorized)
+	}
 	m := store.Message{
 		Topic: name, Payload: r.body, Properties: properties, QoS: byte(in.QoS), Retain: in.Retain,
 	}
@@ -108,6 +126,9 @@ func (in *publication) properties(r *request) ([]byte, error) {
 	header := func(name string) string { return r.http.Header.Get("X-Amz-Mqtt5-" + name) }
 	text, err := base64.StdEncoding.DecodeString(header("User-Properties"))
 	if len(text) > 0 {
+		if err := iot.CheckDepth(text); err != nil {
+			return nil, err
+		}
 		err = cmp.Or(err, json.Unmarshal(text, &users))
 	}
 	for _, user := range users {

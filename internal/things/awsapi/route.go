@@ -139,6 +139,9 @@ func (s *server) find(r *http.Request, signature *sigv4.Signature) (*route, para
 func (r *route) bind(q *request, p params) error {
 	more := params{}
 	if body := bytes.TrimSpace(q.body); !r.opaque && len(body) > 0 {
+		if err := iot.CheckDepth(body); err != nil {
+			return err
+		}
 		if err := iot.Decode(body, &more); err != nil || more == nil {
 			return iot.InvalidRequest.Errorf("expected a JSON object as the body")
 		}

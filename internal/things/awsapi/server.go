@@ -27,13 +27,15 @@ import (
 	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shadow"
+	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
 const (
 	maxBody        = 256 << 10
-	maxConnections = 512 // without max_connections
+	smallBody      = 16 << 10 // A larger body waits for a slot before it is read.
+	maxConnections = 512      // without max_connections
 	timeout        = 15 * time.Second
 )
 
@@ -45,6 +47,7 @@ type Services struct {
 	Broker        *broker.Broker
 	Ready         func() error // returns why there can be no things yet
 
+	Shards       *shard.Service
 	Registry     *registry.Registry
 	Shadows      *shadow.Shadows
 	Jobs         *jobs.Jobs
@@ -111,6 +114,14 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
+	if r.ContentLength < 0 || r.ContentLength > smallBody {
+		address, _, _ := net.SplitHostPort(r.RemoteAddr) // A Unix socket has none.
+		end, err := s.Shards.BeginLargeBody(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		defer end()
+	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		return nil, iot.TooLarge.Errorf("expected a whole body of at most 256 KiB")
@@ -133,6 +144,11 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		return nil, err
 	}
 	q := &request{iot.Call{Context: ctx, Tenant: c.TenantName()}, c, r, body}
+	end, err := s.Shards.BeginRequest(q.Call)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	if err := route.bind(q, params); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package iot
 
 import (
+	"math"
 	"strings"
 	"unicode/utf8"
 )
@@ -21,6 +22,13 @@ func NewGlob(pattern string) Glob { return Glob(wildcards.Replace(pattern)) }
 
 // Matches reports whether a pattern matches the whole text.
 func Matches[S string | []byte](g Glob, text S) bool {
+	steps := math.MaxInt
+	return MatchesWithin(g, text, &steps)
+}
+
+// MatchesWithin is Matches that subtracts its work from steps. If they become negative, it stops,
+// and its result has no meaning.
+func MatchesWithin[S string | []byte](g Glob, text S, steps *int) bool {
 	p, t, star, resume := 0, 0, -1, 0
 	next := func(i int) int {
 		for i++; i < len(text) && !utf8.RuneStart(text[i]); {
@@ -42,6 +50,10 @@ func Matches[S string | []byte](g Glob, text S) bool {
 		case star < 0:
 			return false
 		default: // the last * takes one more character
+			*steps -= 1 + p - star
+			if *steps < 0 {
+				return false
+			}
 			resume = next(resume)
 			p, t = star, resume
 		}

@@ -6,10 +6,31 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/jsondepth"
 )
+
+// maxDepth is how deeply the JSON of a request or of a document in it may be nested.
+const maxDepth = 64
+
+// CheckDepth refuses JSON that is nested too deeply. Call it before any parser.
+func CheckDepth(text []byte) error {
+	if err := jsondepth.Check(text, maxDepth); err != nil {
+		return InvalidRequest.Errorf("%v", err)
+	}
+	return nil
+}
 
 // Decode reads JSON, and refuses members that to does not have.
 func Decode(text []byte, to any) error {
+	if err := CheckDepth(text); err != nil {
+		return err
+	}
+	return DecodeStored(text, to)
+}
+
+// DecodeStored is Decode without a limit of depth, for a text that was accepted earlier.
+func DecodeStored(text []byte, to any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(to); err != nil {

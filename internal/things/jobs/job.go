@@ -155,6 +155,9 @@ func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
 
 func (in *NewJob) check() error {
 	in.Document = strings.TrimPrefix(in.Document, "\ufeff")
+	if err := iot.CheckDepth([]byte(in.Document)); err != nil {
+		return err
+	}
 	switch {
 	case len(in.Targets) == 0 || len(in.Targets) > maxTargets:
 		return iot.InvalidRequest.Errorf("expected 1 to %d targets", maxTargets)

@@ -52,6 +52,9 @@ func (j *Jobs) Serve(c iot.Call, thing, path string, payload []byte) (_ []byte, 
 func (j *Jobs) serve(
 	c iot.Call, thing, path string, payload []byte, in *mqttRequest,
 ) (iot.Object, error) {
+	if err := iot.CheckDepth(payload); err != nil {
+		return nil, err
+	}
 	if len(payload) > maxRequest || len(payload) > 0 && !json.Valid(payload) {
 		return nil, iot.Kind("InvalidJson").Errorf("expected JSON of at most 32 KiB")
 	}

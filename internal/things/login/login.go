@@ -214,7 +214,8 @@ func (l *Logins) read(ctx context.Context, one *login, p *registry.Principal) (*
 		return s, err
 	}
 	facts := policy.Facts{Address: c.IP()}
-	if c.Version != 0 { // HTTP has no client id
+	// HTTP has no client id. No policy allows a longer one, and each variable would copy it.
+	if c.Version != 0 && len(c.ID) <= policy.MaxName {
 		facts.ClientID = c.ID
 	}
 	s.Grant, err = l.registry.GrantOf(call, one.principal, p, facts)

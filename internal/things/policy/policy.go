@@ -43,6 +43,9 @@ func Parse(name, document string) (*Policy, error) {
 }
 
 func parse(name string, document []byte) (*Policy, error) {
+	if err := iot.CheckDepth(document); err != nil {
+		return nil, err
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, document); err != nil {
 		return nil, fmt.Errorf("expected JSON: %w", err)

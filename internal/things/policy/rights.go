@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -31,7 +32,14 @@ func (a Action) String() string { return actionNames[a] }
 const MaxName = 1024
 
 // Rights are what policies say about one client.
-type Rights []rule
+type Rights struct {
+	rules    []rule
+	ofTenant bool
+}
+
+// tenantSteps is how many characters one decision for a tenant's client may compare again after a
+// wildcard. Decisions run on the event loops, which all tenants share.
+const tenantSteps = 200_000
 
 type rule struct {
 	*statement
@@ -39,7 +47,8 @@ type rule struct {
 }
 
 // Bind returns the rights of a client.
-func Bind(policies []*Policy, f *Facts) (r Rights) {
+func Bind(policies []*Policy, f *Facts) Rights {
+	var r []rule
 	for _, p := range policies {
 		for _, s := range p.statements {
 			if slices.ContainsFunc(s.conditions,
@@ -53,7 +62,7 @@ func Bind(policies []*Policy, f *Facts) (r Rights) {
 			}
 		}
 	}
-	return slices.Clone(r)
+	return Rights{rules: slices.Clone(r), ofTenant: f.OfTenant}
 }
 
 // Verdict is a decision. By is the statement that has made it, and empty if none applies.
@@ -90,8 +99,19 @@ func (r Rights) decide(resource []byte, applies func(*statement) bool) (v Verdic
 	if len(resource) > MaxName+len("topicfilter/") {
 		return Verdict{By: "the limit of 1,024 bytes"}
 	}
-	for _, one := range r {
-		if (one.deny || !v.Allow) && applies(one.statement) && iot.Matches(one.resource, resource) {
+	steps := math.MaxInt
+	if r.ofTenant {
+		steps = tenantSteps
+	}
+	for _, one := range r.rules {
+		if !one.deny && v.Allow || !applies(one.statement) {
+			continue
+		}
+		matches := iot.MatchesWithin(one.resource, resource, &steps)
+		if steps < 0 {
+			return Verdict{By: "the limit of 200,000 steps for the wildcards in a tenant's policies"}
+		}
+		if matches {
 			if v = (Verdict{!one.deny, one.place}); one.deny {
 				break
 			}

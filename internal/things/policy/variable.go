@@ -15,6 +15,8 @@ import (
 
 // Facts are what the variables of a policy stand for. Each may be missing.
 type Facts struct {
+	OfTenant bool // the client belongs to one, so the work for its decisions is limited
+
 	ClientID    string
 	Address     netip.Addr
 	Certificate *x509.Certificate

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -58,6 +59,8 @@ type HookFault struct {
 const (
 	faultTime = 10 * time.Minute // for which a fault is reported
 	maxFaults = 1000
+	// tenantFaults is how many of them one tenant may have.
+	tenantFaults = 10
 )
 
 func (p *Provisioning) noteHook(tenant, template string, err error) {
@@ -68,9 +71,20 @@ func (p *Provisioning) noteHook(tenant, template string, err error) {
 	if delete(p.faults, key); len(p.faults) == maxFaults {
 		p.forgetFaults()
 	}
-	if err != nil && len(p.faults) < maxFaults {
+	if err != nil && len(p.faults) < maxFaults && (tenant == "" || p.hasFewFaults(tenant)) {
 		p.faults[key] = HookFault{tenant, template, count + 1, time.Now(), err}
 	}
+}
+
+// hasFewFaults reports whether a tenant may have another fault. mu is held.
+func (p *Provisioning) hasFewFaults(tenant string) bool {
+	n := 0
+	for _, f := range p.faults {
+		if f.Tenant == tenant && time.Since(f.Last) <= faultTime {
+			n++
+		}
+	}
+	return n < tenantFaults
 }
 
 // forgetFaults removes the old ones. mu is held.
@@ -99,8 +113,9 @@ func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict,
 	r.Header.Set("Content-Type", "application/json")
 	client := http.Client{
 		Transport: &http.Transport{
-			DialContext:       p.reach(c.Tenant).Dial,
-			DisableKeepAlives: true,
+			DialContext:            p.reach(c.Tenant).Dial,
+			DisableKeepAlives:      true,
+			MaxResponseHeaderBytes: maxRequest,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
@@ -112,8 +127,15 @@ func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict,
 	}
 	defer func() { _ = response.Body.Close() }() // it is read
 	if response.StatusCode != http.StatusOK {
-		return v, errors.New("expected the status 200, not " + response.Status)
+		return v, fmt.Errorf("expected the status 200, not %.100s", response.Status)
 	}
-	err = json.NewDecoder(io.LimitReader(response.Body, maxRequest)).Decode(&v)
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxRequest))
+	if err != nil {
+		return v, err
+	}
+	if err := iot.CheckDepth(body); err != nil {
+		return v, err
+	}
+	err = json.NewDecoder(bytes.NewReader(body)).Decode(&v)
 	return v, err
 }

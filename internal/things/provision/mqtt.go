@@ -81,7 +81,9 @@ func (p *Provisioning) serve(c iot.Call, r *Request) (iot.Object, error) {
 	var in payload
 	unmarshal := json.Unmarshal
 	if r.cbor {
-		unmarshal = cbor.Unmarshal
+		unmarshal = cbor.Unmarshal // It has a limit of 32 levels.
+	} else if err := iot.CheckDepth(r.Payload); err != nil {
+		return nil, err
 	}
 	if len(r.Payload) > maxRequest ||
 		len(bytes.TrimSpace(r.Payload)) > 0 && unmarshal(r.Payload, &in) != nil {
@@ -147,7 +149,7 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Objec
 		}
 	}
 	values[certificateID] = id
-	b, err := parseBody(t.Body)
+	b, err := parseStoredBody(t.Body)
 	if err != nil {
 		return nil, err
 	}

@@ -58,11 +58,19 @@ type body struct {
 type overrides struct{ AttributePayload, ThingTypeName, ThingGroups string }
 
 func parseBody(text string) (*body, error) {
+	if err := iot.CheckDepth([]byte(text)); err != nil {
+		return nil, iot.InvalidRequest.Errorf("the template: %v", err)
+	}
+	return parseStoredBody(text)
+}
+
+// parseStoredBody is parseBody for a template that was accepted earlier, perhaps with more levels.
+func parseStoredBody(text string) (*body, error) {
 	b := new(body)
 	if len(text) > maxTemplate {
 		return nil, iot.InvalidRequest.Errorf("expected a template of at most 10 KiB")
 	}
-	if err := iot.Decode([]byte(strings.TrimPrefix(text, "\ufeff")), b); err != nil {
+	if err := iot.DecodeStored([]byte(strings.TrimPrefix(text, "\ufeff")), b); err != nil {
 		return nil, iot.InvalidRequest.Errorf("the template: %v", err)
 	}
 	if err := b.check(); err != nil {

@@ -61,6 +61,11 @@ func (r *Registry) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string
 	if broker.Gone(c) {
 		return nil, "", errGone
 	}
+	end, err := r.s.BeginLongWork(c) // A tenant has few places in the line for the next turn.
+	if err != nil {
+		return nil, "", err
+	}
+	defer end()
 	leave, err := sharded.Enter(c, r.authority.turn)
 	if err != nil {
 		return nil, "", iot.Throttling.Errorf("too many keys are being created: try again, or send a CSR")

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
 	"sync"
@@ -44,34 +45,73 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 	for i := 0; i < len(stored) && err == nil; i++ {
 		if stored[i] != nil {
 			all = append(all, nil)
-			all[len(all)-1], err = r.parsed.get(g.Policies[i], stored[i].document())
+			all[len(all)-1], err = r.parsed.get(c.Tenant, g.Policies[i], stored[i].document())
 		}
 	}
 	if err != nil {
 		return Grant{}, err
 	}
+	f.OfTenant = c.Tenant != ""
 	g.Rights = policy.Bind(all, &f)
 	g.LacksAddress = f.LacksAddress
 	return g, nil
 }
 
-// parsedPolicies lets the clients of a policy share its memory.
+const (
+	maxParsed    = 1024 // policies in parsedPolicies
+	tenantParsed = 64   // those of one tenant
+)
+
+// parsedPolicies lets the clients of a policy share its memory. When it is full, the owner with the
+// most policies in it loses them.
 type parsedPolicies struct {
-	mu  sync.Mutex
-	all map[[2]string]*policy.Policy
+	mu      sync.Mutex
+	byOwner map[string]map[[sha256.Size]byte]*policy.Policy // by tenant, and name and document
+	count   int
 }
 
-func (p *parsedPolicies) get(name, document string) (*policy.Policy, error) {
-	const most = 1024
+func (p *parsedPolicies) get(tenant, name, document string) (*policy.Policy, error) {
+	key := sha256.Sum256([]byte(name + "\x00" + document))
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if found := p.all[[2]string{name, document}]; found != nil {
+	found := p.byOwner[tenant][key]
+	p.mu.Unlock()
+	if found != nil {
 		return found, nil
 	}
 	parsed, err := policy.Parse(name, document)
-	if p.all == nil || len(p.all) >= most {
-		p.all = make(map[[2]string]*policy.Policy)
+	if err != nil {
+		return nil, err
 	}
-	p.all[[2]string{name, document}] = parsed
-	return parsed, err
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if found := p.byOwner[tenant][key]; found != nil {
+		return found, nil
+	}
+	p.evictFor(tenant)
+	if p.byOwner == nil {
+		p.byOwner = make(map[string]map[[sha256.Size]byte]*policy.Policy)
+	}
+	if p.byOwner[tenant] == nil {
+		p.byOwner[tenant] = make(map[[sha256.Size]byte]*policy.Policy)
+	}
+	p.byOwner[tenant][key] = parsed
+	p.count++
+	return parsed, nil
+}
+
+// evictFor makes space for a policy of a tenant, or of "". mu is held.
+func (p *parsedPolicies) evictFor(tenant string) {
+	loser := tenant
+	if tenant == "" || len(p.byOwner[tenant]) < tenantParsed {
+		if p.count < maxParsed {
+			return
+		}
+		for owner, all := range p.byOwner {
+			if len(all) > len(p.byOwner[loser]) {
+				loser = owner
+			}
+		}
+	}
+	p.count -= len(p.byOwner[loser])
+	delete(p.byOwner, loser)
 }

@@ -114,7 +114,11 @@ func parseRequest(payload []byte) (r request, _ error) {
 		return r, errTooLarge
 	case !utf8.Valid(payload):
 		return r, iot.BadEncoding.Errorf("Unsupported document encoding; supported encoding is UTF-8")
-	case !json.Valid(payload):
+	}
+	if err := iot.CheckDepth(payload); err != nil {
+		return r, err
+	}
+	if !json.Valid(payload) {
 		return r, invalid("Invalid JSON")
 	}
 	all, _ := parse(payload)

@@ -165,12 +165,18 @@ func (sh *Shadows) Names(c iot.Call, thing string) ([]string, error) {
 		func(name string) bool { return x.Deleted[name] != 0 }), nil
 }
 
+var errThrottled = iot.Throttling.Errorf("Too many requests of this tenant wait, or their " +
+	"responses exceed its share of memory_limit")
+
 // Handle is the shard.Handler.
 func (sh *Shadows) Handle(tx *shard.Tx, m *store.Message) {
 	tenant, topic := broker.SplitTenant(m.Topic)
 	r, _ := ParseTopic(topic)
 	tx.Tenant, tx.Key, r.Payload = tenant, r.Thing, m.Payload
 	parsed, err := parseRequest(m.Payload)
+	if err == nil && tx.Throttled {
+		err = errThrottled
+	}
 	if err == nil {
 		_, err = sh.run(tx, &r, &parsed)
 	}

@@ -26,7 +26,9 @@ import (
 const (
 	maxBatch   = 64     // requests in one commit
 	maxWaiting = 10_000 // requests in one mailbox; further ones are refused
-	retryTime  = 100 * time.Millisecond
+	// maxRejections is maxBatch while requests are throttled, which costs little.
+	maxRejections = 1024
+	retryTime     = 100 * time.Millisecond
 )
 
 // Service has the goroutines of the shards that this node owns.
@@ -39,6 +41,7 @@ type Service struct {
 	timers []*Timer
 	idle   *Op[struct{}, bool]
 	outboxOps
+	tenants tenantLimits
 
 	calls   []chan *call // by shard
 	started atomic.Bool
@@ -59,6 +62,7 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	s.ask = sharded.Add(v, "things", func(r request) string { return r.Key }, s.answer)
 	s.idle = NewOp(s, "idle", func(tx *Tx, _ struct{}) (bool, error) { return tx.idle, nil })
 	s.addOutbox()
+	s.SetMemoryLimit(0, true)
 	return s
 }
 
@@ -75,7 +79,9 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() 
 	s.calls = make([]chan *call, store.Shards)
 	for i := range s.calls {
 		s.calls[i] = make(chan *call)
-		w := &worker{s: s, id: mailboxes.Mailbox(byte(i)), calls: s.calls[i], handle: handle}
+		w := &worker{
+			s: s, shard: byte(i), id: mailboxes.Mailbox(byte(i)), calls: s.calls[i], handle: handle,
+		}
 		if w.opened = func() {}; clustered == 0 { // in a cluster, requests wait for the mailbox
 			opening.Add(1)
 			w.opened = sync.OnceFunc(opening.Done)
@@ -142,6 +148,7 @@ func (s *Service) Drained(ctx context.Context) error {
 
 type worker struct {
 	s      *Service
+	shard  byte
 	id     string
 	calls  chan *call
 	handle Handler
@@ -155,16 +162,43 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		c, err := w.s.broker.Consume(ctx, broker.MailboxOptions{
 			ID: w.id, Stored: true, Refuse: true, MaxMessages: maxWaiting, MaxBytes: broker.None,
+			Exempt: w.countRequest,
 		})
 		if w.opened(); err == nil {
 			w.s.note(w.id, nil)
 			err = w.consume(ctx, c)
 			c.Close(false)
 		}
+		w.s.tenants.backlog.reset(w.shard)
 		if !clock.Sleep(ctx, retryTime) {
 			return
 		}
 		w.s.note(w.id, err)
+	}
+}
+
+// countRequest is broker.MailboxOptions.Exempt, which is asked about each request that is queued.
+// It exempts none.
+func (w *worker) countRequest(m *store.Message) bool {
+	if tenant, _ := broker.SplitTenant(m.Topic); tenant != "" {
+		w.s.tenants.backlog.add(w.shard, tenant, m)
+	}
+	return false
+}
+
+// release takes a batch and its requests off the accounts of their tenants.
+func (w *worker) release(b *batch, requests []store.Delivery, c *broker.Consumer) {
+	t := &w.s.tenants
+	for tenant, bytes := range b.charged {
+		t.responses.Add(tenant, -bytes)
+	}
+	for _, request := range requests {
+		if tenant, _ := broker.SplitTenant(request.Message.Topic); tenant != "" {
+			t.backlog.remove(w.shard, tenant, request.Message)
+		}
+	}
+	if len(b.charged) > 0 && c.Waiting() == 0 { // The store may have left out a counted request.
+		t.backlog.reset(w.shard)
 	}
 }
 
@@ -190,6 +224,7 @@ func (w *worker) consume(ctx context.Context, c *broker.Consumer) error {
 			one.run(b)
 		}
 		err := w.commit(ctx, c, b.unit(requests))
+		w.release(b, requests, c)
 		for _, one := range calls {
 			one.done <- err
 		}
@@ -197,8 +232,12 @@ func (w *worker) consume(ctx context.Context, c *broker.Consumer) error {
 			return err
 		}
 		w.s.Requests.Add(int64(len(requests)))
-		if !b.idle && cap(buffer) < maxBatch {
-			buffer = make([]store.Delivery, 0, 2*cap(buffer))
+		limit := maxBatch
+		if b.throttled {
+			limit = maxRejections
+		}
+		if cap(buffer) > limit || !b.idle && cap(buffer) < limit {
+			buffer = make([]store.Delivery, 0, min(2*cap(buffer), limit))
 		}
 	}
 	return ctx.Err()
@@ -216,10 +255,25 @@ func (w *worker) waiting(calls []*call) []*call {
 	return calls
 }
 
+// serve handles a request. One of a tenant waits for a slot of that tenant, and is charged to it
+// until the commit.
 func (w *worker) serve(b *batch, m *store.Message) {
+	t := &w.s.tenants
+	tenant, _ := broker.SplitTenant(m.Topic)
+	throttled := tenant != "" &&
+		(t.backlog.isFlooded(w.shard, tenant) || t.responses.UsedUp(tenant))
+	b.throttled = b.throttled || throttled
+	if tenant != "" && !throttled {
+		// A request must be handled once it is taken. Those who have slots wait for nothing.
+		_ = t.serving.Acquire(context.Background(), tenant)
+		defer t.serving.Release(tenant)
+	}
 	_ = b.run("", "", func(tx *Tx) error { // the handler answers errors, and run logs a panic
-		tx.hops, tx.accepted = m.Hops, true
+		tx.hops, tx.accepted, tx.Throttled = m.Hops, true, throttled
 		w.handle(tx, m)
+		if tenant != "" {
+			b.charge(tenant, tx.size())
+		}
 		return nil
 	})
 }

@@ -109,18 +109,19 @@ func (t Table[T]) Scan(s *Service, c iot.Call, prefix, after string, n int) ([]E
 	return all, nil
 }
 
-// scanPage is how many records are read at once.
+// scanPage is how many records are read at once, at most.
 const scanPage = 512
 
 // Each calls fn for all records with a prefix, page by page.
 func (t Table[T]) Each(s *Service, c iot.Call, prefix string, fn func([]Entry[T]) error) error {
+	size := s.pageSize(c.Tenant)
 	for after := ""; ; {
-		page, err := t.Scan(s, c, prefix, after, scanPage)
+		page, err := t.Scan(s, c, prefix, after, size)
 		if len(page) == 0 {
 			return err
 		}
 		after = page[len(page)-1].Key
-		if err := fn(page); err != nil || len(page) < scanPage {
+		if err := fn(page); err != nil || len(page) < size {
 			return err
 		}
 	}
@@ -152,15 +153,22 @@ func (t Table[T]) List(
 	if err != nil {
 		return nil, "", iot.InvalidRequest.Errorf("expected the token of the previous page")
 	}
+	end, err := s.BeginLongWork(c)
+	if err != nil {
+		return nil, "", err
+	}
+	defer end()
 	items = []any{}
-	for n, began := p.Size()+1, time.Now(); time.Since(began) < listTime; n = scanPage {
+	scanSize := s.pageSize(c.Tenant)
+	size := min(p.Size(), scanSize)
+	for n, began := size+1, time.Now(); time.Since(began) < listTime; n = scanSize {
 		page, err := t.Scan(s, c, prefix, string(after), n)
 		if len(page) == 0 {
 			return items, "", err
 		}
 		found, err := filter(page)
 		for i, item := range found {
-			if item != nil && len(items) == p.Size() {
+			if item != nil && len(items) == size {
 				return items, base64.StdEncoding.EncodeToString(after), err
 			} else if after = []byte(page[i].Key); item != nil {
 				items = append(items, item)

@@ -95,6 +95,9 @@ func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, fail
 						began = cmp.Or(began, time.Now())
 						g.run(func() error {
 							busy, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
+							if iot.Is(err, iot.LimitExceeded) && t.s.RecordsFull(tenant) != nil {
+								return nil // It is the tenant's problem, and is retried.
+							}
 							more.CompareAndSwap(false, busy)
 							return err
 						})

@@ -23,20 +23,46 @@ type batch struct {
 	idle     bool // the mailbox has no further requests
 	values   map[[2]string][]byte
 	messages []*store.Message
+
+	charged   map[string]int64 // what it has added to tenantLimits.responses, by tenant
+	throttled bool             // one of its requests was
+}
+
+func (b *batch) charge(tenant string, bytes int64) {
+	if b.charged == nil {
+		b.charged = make(map[string]int64)
+	}
+	b.charged[tenant] += bytes
+	b.tenants.responses.Add(tenant, bytes)
 }
 
 // Tx is one request in a shard. It reads and writes the values with its key.
 type Tx struct {
 	Tenant, Key string
 	Now         time.Time
+	// Throttled says that the Handler must reject the request, because its tenant has too many.
+	Throttled bool
 
 	*batch
 	writes   []store.Value
 	messages []*store.Message
 	tasks    []task
 	hops     uint8
-	accepted bool // the request is acknowledged, so it is too late to refuse it
+	accepted bool  // the request is acknowledged, so it is too late to refuse it
+	forced   bool  // see Regardless
+	growth   int64 // of the tenant's records: see recordMemory
 	err      error
+}
+
+// size returns the bytes that the request adds to the commit.
+func (tx *Tx) size() (bytes int64) {
+	for _, v := range tx.writes {
+		bytes += int64(len(v.Data))
+	}
+	for _, m := range tx.messages {
+		bytes += m.Size()
+	}
+	return bytes
 }
 
 // recovered turns a panic into an error. Stored work would cause it again at each start.
@@ -64,6 +90,9 @@ func (b *batch) run(tenant, key string, fn func(*Tx) error) error {
 		b.values[[2]string{v.Table, v.Key}] = v.Data
 	}
 	b.messages = append(b.messages, tx.messages...)
+	if tx.growth != 0 {
+		b.tenants.records.add(tx.Tenant, tx.growth)
+	}
 	return nil
 }
 
@@ -89,6 +118,7 @@ func (tx *Tx) Fail(err error) { tx.err = cmp.Or(tx.err, err) }
 func (tx *Tx) Reset(err error) error {
 	if err = cmp.Or(tx.err, err); err != nil {
 		tx.writes, tx.messages, tx.tasks, tx.err = nil, nil, nil, nil
+		tx.growth = 0
 	}
 	return err
 }
@@ -111,15 +141,22 @@ func (tx *Tx) store(table, key string, data []byte) {
 	if data != nil && !tx.accepted && !tx.broker.HasRoom() && tx.load(table, key) == nil {
 		tx.Fail(errors.New("the disk is full, or memory is short"))
 	}
+	if records := &tx.tenants.records; tx.Tenant != "" && records.limit.Load() > 0 {
+		growth := recordSize(table, key, data) - recordSize(table, key, tx.load(table, key))
+		tx.growth += growth
+		if growth > 0 && tx.growth > 0 && !tx.forced {
+			tx.Fail(records.check(tx.Tenant, tx.growth))
+		}
+	}
 	tx.writes = append(tx.writes, store.Value{Table: table, Key: key, Data: data})
 }
 
 // Regardless calls fn, whose writes a full disk does not refuse. It is for what a deletion needs.
 func (tx *Tx) Regardless(fn func()) {
-	was := tx.accepted
-	tx.accepted = true
+	accepted, forced := tx.accepted, tx.forced
+	tx.accepted, tx.forced = true, true
 	fn()
-	tx.accepted = was
+	tx.accepted, tx.forced = accepted, forced
 }
 
 // ShardKey calls fn while tx has the key of the shard itself.
