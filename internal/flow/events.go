@@ -11,9 +11,9 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/store"
 )
@@ -39,7 +39,7 @@ type events struct {
 
 	// what waits in the queue
 	ofBroker  atomic.Int64 // events
-	ofTenants turns.Shares  // bytes
+	ofTenants turns.Shares // bytes
 }
 
 // size returns about how much memory an event keeps after its client has left.

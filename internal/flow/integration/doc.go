@@ -1,0 +1,2 @@
+// Package integration has the tests of flows that need whole nodes.
+package integration
