@@ -1,6 +1,7 @@
 package things_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -86,17 +87,22 @@ func TestAFloodOfRequestsIsRefusedOnlyForItsTenant(t *testing.T) {
 	s := start(t)
 	greedy, quiet := s.addTenant("greedy"), s.addTenant("quiet", lampShadow+"update/accepted")
 	const update = `{"state":{"reported":{"on":true}}}`
+	large := make([]string, 500) // Its updates are slower than their arrival.
+	for i := range large {
+		large[i] = fmt.Sprintf(`"k%d":1`, i)
+	}
+	greedy.Publish(lampShadow+"update", `{"state":{"desired":{`+strings.Join(large, ",")+`}}}`, 1)
 	flood := &mqtt.Publish{Topic: []byte(lampShadow + "update"), Payload: []byte(update)}
-	for range 20 {
-		for range 1000 {
+	for range 2 {
+		for range 15_000 {
 			greedy.Send(flood)
 		}
+		greedy.Ping()
 		if code := quiet.Publish(lampShadow+"update", update, 1); code.Failed() {
 			t.Fatalf("the quiet tenant: %v", code)
 		}
 		s.gets(quiet, "update/accepted")
 	}
-	greedy.Ping()
 	if problems := s.get("/problems"); strings.Contains(problems, "disk") {
 		t.Errorf("the problems are %s", problems)
 	}
