@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -98,16 +99,33 @@ var (
 
 // Client is the HTTP client of a connector. It follows no redirect, because that could lead
 // anywhere, with the password.
-type Client struct{ transport *http.Transport }
+type Client struct {
+	transport *http.Transport
+	limits    Limits
+	slots     Slots
+}
 
 // NewClient returns the Client of a connector.
 func NewClient(t Table, o *TLS) Client {
-	return Client{&http.Transport{
+	limits := LimitsOf(t)
+	transport := &http.Transport{
 		DialContext: NewDialer(t), TLSClientConfig: o.Config(t), ForceAttemptHTTP2: true,
 		IdleConnTimeout: 90 * time.Second, TLSHandshakeTimeout: DialTimeout,
-		MaxIdleConnsPerHost: 64, // an action has at most as many workers
-	}}
+		MaxIdleConnsPerHost:    limits.Connections(64), // an action has at most as many workers
+		MaxResponseHeaderBytes: bounded.MaxHeader,
+	}
+	if limits.OfTenant {
+		transport.MaxResponseHeaderBytes = tenantHeader
+		transport.MaxConnsPerHost = TenantSends
+		transport.HTTP2 = &http.HTTP2Config{
+			MaxReadFrameSize: tenantHeader, MaxReceiveBufferPerStream: int(limits.Response),
+		}
+	}
+	return Client{transport, limits, limits.NewSlots()}
 }
+
+// tenantHeader is the limit for the header of a response to a tenant's connector, in bytes.
+const tenantHeader = 16 << 10
 
 // Close ends the connections that no request uses.
 func (c Client) Close() { c.transport.CloseIdleConnections() }
@@ -137,12 +155,18 @@ type Answer struct {
 
 // Do sends a request, and reads the answer.
 func (c Client) Do(req *http.Request) (Answer, error) {
+	if err := c.slots.Acquire(req.Context()); err != nil {
+		return Answer{}, err
+	}
+	defer c.slots.Release()
 	res, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return Answer{}, err
 	}
 	a := Answer{Status: res.StatusCode, Pause: retryAfter(res.Header)}
-	a.Body, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	// The response to a batch may have a status for each of its records.
+	limit := min(maxAnswer, 2*c.limits.Response+4*req.ContentLength)
+	a.Body, err = io.ReadAll(io.LimitReader(res.Body, limit))
 	_ = res.Body.Close() // it was read
 	if a.Status >= 500 || a.Status == http.StatusForbidden ||
 		a.Status == http.StatusMisdirectedRequest {

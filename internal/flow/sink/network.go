@@ -30,13 +30,6 @@ func (d Dialer) Dial(network, address string) (net.Conn, error) {
 	return d(context.Background(), network, address)
 }
 
-// Within returns a Dialer whose Dial ends with a context.
-func (d Dialer) Within(ctx context.Context) Dialer {
-	return func(_ context.Context, network, address string) (net.Conn, error) {
-		return d(ctx, network, address)
-	}
-}
-
 // DialContext implements proxy.ContextDialer.
 func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return d(ctx, network, address)

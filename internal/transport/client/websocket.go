@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/coder/websocket"
+
+	"github.com/uniomq/unio/internal/lib/bounded"
 )
 
 // WebSocketError is the error of a failed WebSocket handshake.
@@ -35,7 +37,7 @@ func upgrade(ctx context.Context, conn net.Conn, host, path string) (net.Conn, e
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				return conn, nil
 			},
-			DisableKeepAlives: true,
+			DisableKeepAlives: true, MaxResponseHeaderBytes: bounded.MaxHeader,
 		},
 		// a redirection is an answer like other refusals, because it needs another connection
 		CheckRedirect: func(*http.Request, []*http.Request) error {

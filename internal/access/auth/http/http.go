@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -97,7 +98,7 @@ func New(o Options) (*Backend, error) {
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true,
-		IdleConnTimeout: 90 * time.Second,
+		IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: bounded.MaxHeader,
 		MaxConnsPerHost: b.Connections(), TLSHandshakeTimeout: 10 * time.Second,
 	}
 	transport.MaxIdleConnsPerHost = transport.MaxConnsPerHost

@@ -20,6 +20,7 @@ import (
 	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -90,6 +91,7 @@ func newKeys(o *Options) (*keys, error) {
 		k.refresh = DefaultRefresh
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxResponseHeaderBytes = bounded.MaxHeader
 	var err error
 	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/uniomq/unio/internal/lib/bounded"
 )
 
 // maxConnections is the maximum number of connections. Further callers wait.
@@ -125,24 +128,26 @@ func (p *pool) dial(ctx context.Context) (*ldap.Conn, error) {
 }
 
 func (p *pool) dialOne(ctx context.Context, u *url.URL) (*ldap.Conn, error) {
-	dialer := &net.Dialer{}
-	deadline, bounded := ctx.Deadline()
-	if bounded {
-		dialer.Deadline = deadline
+	port := ldap.DefaultLdapPort
+	if u.Scheme == "ldaps" {
+		port = ldap.DefaultLdapsPort
 	}
-	config := p.tls.Clone()
-	config.ServerName = u.Hostname()
-	c, err := ldap.DialURL(u.String(), ldap.DialWithDialer(dialer), ldap.DialWithTLSConfig(config))
+	address := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, err
+		return nil, ldap.NewError(ldap.ErrorNetwork, err)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	defer stop()
-	if p.startTLS {
-		if err := c.StartTLS(config); err != nil {
-			_ = c.Close()
-			return nil, err
+	conn, encrypted := socket, p.startTLS || u.Scheme == "ldaps"
+	if encrypted {
+		config := p.tls.Clone()
+		config.ServerName = u.Hostname()
+		conn, err = secure(ctx, socket, config, p.startTLS)
+		if err != nil {
+			_ = socket.Close()
+			return nil, ldap.NewError(ldap.ErrorNetwork, err)
 		}
 	}
+	c := ldap.NewConn(bounded.NewExchange(conn, maxResponse, frame), encrypted)
+	c.Start()
 	return c, nil
 }

@@ -12,10 +12,11 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/ncruces/go-sqlite3/driver"
 
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/sqldriver"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -59,7 +60,7 @@ func open(text, password string) (db *sql.DB, numbered bool, err error) {
 		if password != "" {
 			cfg.Password = password
 		}
-		return stdlib.OpenDB(*cfg), true, nil
+		return sqldriver.Postgres(cfg, bounded.Default, bounded.MaxIterations), true, nil
 	case "mysql", "mariadb":
 		db, err = openMySQL(u, password)
 		return db, false, err
@@ -111,11 +112,11 @@ func openMySQL(u *url.URL, password string) (*sql.DB, error) {
 			return nil, fmt.Errorf("expected tls or socket in auth_sql_url, not %q", name)
 		}
 	}
-	c, err := mysql.NewConnector(cfg)
+	db, err := sqldriver.MySQL(cfg, bounded.Default)
 	if err != nil {
 		return nil, errURL
 	}
-	return sql.OpenDB(c), nil
+	return db, nil
 }
 
 // quiet discards the log of the MySQL driver, which also returns its errors.

@@ -2,6 +2,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/bounded"
 )
 
 // options are the keys of a connector.
@@ -30,10 +32,16 @@ type connector struct {
 	url    string
 	config amqp.Config
 	dialer sink.Dialer
+	limits sink.Limits
+	slots  sink.Slots
+	// inFlight is the size of the messages that wait for their confirmations.
+	inFlight atomic.Int64
 
 	mu   sync.Mutex
 	conn *amqp.Connection // nil: not connected
-	free []*channel       // that no goroutine uses
+	// wire is what conn reads from.
+	wire *bounded.Conn
+	free []*channel // that no goroutine uses
 	// The size of the largest message that the server has taken over conn.
 	largest atomic.Int64
 }
@@ -44,6 +52,7 @@ type channel struct {
 	returned chan amqp.Return
 	ended    chan *amqp.Error // why the server has ended it
 	conn     *amqp.Connection
+	wire     *bounded.Conn
 }
 
 // New makes a connector to RabbitMQ.
@@ -74,11 +83,46 @@ func New(t sink.Table) sink.Connector {
 			Password: password,
 		}}
 	}
+	c.limits = sink.LimitsOf(t)
+	c.slots = c.limits.NewSlots()
 	if config := o.Config(t); config != nil && u.Scheme == "amqps" {
-		config.ServerName = u.Hostname()
-		c.config.TLSClientConfig = config
+		// The library must not add TLS, because its responses are checked above that.
+		c.dialer = c.dialer.WithTLS(config)
+		u.Scheme, u.Host = "amqp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "5671"))
+		c.url = u.String()
 	}
 	return c
+}
+
+// connect replaces the connection. The caller holds mu.
+func (c *connector) connect(ctx context.Context) error {
+	c.conn, c.free = nil, nil
+	c.largest.Store(0)
+	stop := func() bool { return true }
+	c.config.Dial = func(network, address string) (net.Conn, error) {
+		socket, err := c.dialer(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		c.wire = bounded.NewConn(socket, c.limits.Response, c.frame)
+		stop = context.AfterFunc(ctx, func() { _ = socket.Close() })
+		// The library removes the deadline after the handshake.
+		return c.wire, socket.SetDeadline(time.Now().Add(sink.DialTimeout))
+	}
+	conn, err := amqp.DialConfig(c.url, c.config)
+	stop()
+	if err == nil {
+		c.conn = conn
+	}
+	return err
+}
+
+// abort ends a connection at once, and all calls that wait for it. The library alone would wait for
+// a server that keeps sending. The socket alone would not end the library's reader, which may wait
+// to deliver a response that nobody has asked for.
+func abort(conn *amqp.Connection, wire net.Conn) {
+	_ = wire.Close()
+	_ = conn.CloseDeadline(time.Now())
 }
 
 // take returns a channel that nobody else uses.
@@ -86,21 +130,18 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conn == nil || c.conn.IsClosed() {
-		c.free = nil
-		c.largest.Store(0)
-		c.config.Dial = func(network, address string) (net.Conn, error) {
-			conn, err := c.dialer(ctx, network, address)
-			if err == nil { // the library removes it after the handshake
-				err = conn.SetDeadline(time.Now().Add(sink.DialTimeout))
-			}
-			return conn, err
-		}
-		conn, err := amqp.DialConfig(c.url, c.config)
-		if err != nil {
+		if err := c.connect(ctx); err != nil {
 			return nil, err
 		}
-		c.conn = conn
 	}
+	conn, wire := c.conn, c.wire
+	if slices.ContainsFunc(c.free, func(ch *channel) bool { return len(ch.returned) > 0 }) {
+		c.conn = nil // the server returns messages that nobody has sent
+		abort(conn, wire)
+		return nil, bounded.ErrMalformed
+	}
+	wire.Renew(c.inFlight.Load())
+	defer context.AfterFunc(ctx, func() { abort(conn, wire) })() // the library has no timeouts
 	if n := len(c.free); n > 0 {
 		ch := c.free[n-1]
 		c.free = c.free[:n-1]
@@ -114,8 +155,9 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 		return nil, errors.Join(err, ch.Close())
 	}
 	return &channel{
-		Channel: ch, conn: c.conn, returned: ch.NotifyReturn(make(chan amqp.Return, most)),
-		ended: ch.NotifyClose(make(chan *amqp.Error, 1)),
+		Channel: ch, conn: c.conn, wire: wire,
+		returned: ch.NotifyReturn(make(chan amqp.Return, most)),
+		ended:    ch.NotifyClose(make(chan *amqp.Error, 1)),
 	}, nil
 }
 
@@ -143,9 +185,13 @@ func (ch *channel) cause(ctx context.Context, err error) error {
 }
 
 func (c *connector) release(ch *channel) {
+	if ch.GetNextPublishSeqNo()+most > c.maxTag() {
+		_ = ch.Close() // all its messages are confirmed
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !ch.IsClosed() {
+	if !ch.IsClosed() && ch.conn == c.conn {
 		c.free = append(c.free, ch)
 	}
 }
@@ -154,7 +200,9 @@ func (c *connector) release(ch *channel) {
 func (c *connector) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.conn != nil {
+	if wire := c.wire; c.conn != nil {
+		// Each frame from the server extends the library's deadline.
+		defer time.AfterFunc(time.Second, func() { _ = wire.Close() }).Stop()
 		// what was not confirmed is sent again
 		_ = c.conn.CloseDeadline(time.Now().Add(time.Second))
 	}
@@ -250,12 +298,19 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 
 // send returns how many records have a result, and the error that has ended the channel.
 func (a *action) send(ctx context.Context, all []sink.Record, to sink.Results) (int, error) {
+	if err := a.slots.Acquire(ctx); err != nil {
+		return 0, err
+	}
+	defer a.slots.Release()
+	size := sizeOf(all)
+	a.inFlight.Add(size)
+	defer a.inFlight.Add(-size)
 	ch, err := a.take(ctx)
 	if err != nil {
 		return 0, err
 	}
 	// a server without room reads nothing, and the library would wait for ever
-	defer context.AfterFunc(ctx, func() { _ = ch.conn.CloseDeadline(time.Now()) })()
+	defer context.AfterFunc(ctx, func() { abort(ch.conn, ch.wire) })()
 	n, err := a.publish(ctx, ch, all, to)
 	for len(ch.returned) > 0 { // a return comes before its confirmation
 		r := <-ch.returned
@@ -270,6 +325,15 @@ func (a *action) send(ctx context.Context, all []sink.Record, to sink.Results) (
 	}
 	a.release(ch)
 	return n, nil
+}
+
+// sizeOf returns about how many bytes some records have when the server returns them.
+func sizeOf(all []sink.Record) (n int64) {
+	const overhead = 256
+	for _, r := range all {
+		n += int64(overhead + len(r.(*record).key) + len(r.(*record).Body))
+	}
+	return n
 }
 
 var errRefused = errors.New("the server has refused the message; its queue may be full")

@@ -22,6 +22,10 @@ func Products() []sink.Product {
 
 // Ping implements sink.Pinger.
 func (c *connector) Ping(ctx context.Context) (bool, error) {
+	if err := c.slots.Acquire(ctx); err != nil {
+		return false, err
+	}
+	defer c.slots.Release()
 	ch, err := c.take(ctx)
 	if err == nil {
 		c.release(ch)

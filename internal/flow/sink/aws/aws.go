@@ -140,5 +140,6 @@ func (c *connector) call(ctx context.Context, version, operation string, in obje
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(answer, out)
+	// A response has a few values for each record, or repeats the records.
+	return sink.DecodeJSON(answer, 4*bytes.Count(body, []byte(",")), out)
 }

@@ -127,7 +127,8 @@ func readElasticsearch(a answer, n int) error {
 		Errors bool
 		Items  []map[string]bulkItem
 	}
-	err := json.Unmarshal(a.Body, &body)
+	const valuesPerItem = 32
+	err := sink.DecodeJSON(a.Body, n*valuesPerItem, &body)
 	switch {
 	case a.Err() != nil && indexFault.MatchString(body.cause()):
 		return a.mendable()

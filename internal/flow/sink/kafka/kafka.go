@@ -45,13 +45,24 @@ var codecs = map[string]kgo.CompressionCodec{
 }
 
 type connector struct {
-	client  *kgo.Client
+	options []kgo.Opt
+	dial    sink.Dialer
+	limits  sink.Limits
+	client  atomic.Pointer[client]
 	reached atomic.Bool // the server has answered the last attempt
 	// The client puts the records of all workers into its batches. Who takes all turns is alone.
 	turns *semaphore.Weighted
+
+	mu     sync.Mutex // guards closed, and is held while client is replaced
+	closed bool
 }
 
 const allTurns = 1 << 20
+
+type client struct {
+	*kgo.Client
+	footprint *footprint // nil unless the connector is a tenant's
+}
 
 // New makes a connector to Kafka.
 func New(t sink.Table) sink.Connector {
@@ -78,24 +89,66 @@ func New(t sink.Table) sink.Connector {
 		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"), kgo.AllowAutoTopicCreation(),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
 	}
-	dial := sink.NewDialer(t)
-	if o.Encrypted || o.HasFiles() {
-		dial = dial.WithTLS(o.Config(t))
+	c := &connector{
+		dial: sink.NewDialer(t), limits: sink.LimitsOf(t), turns: semaphore.NewWeighted(allTurns),
 	}
-	opts = append(opts, kgo.Dialer(dial))
+	if o.Encrypted || o.HasFiles() {
+		c.dial = c.dial.WithTLS(o.Config(t))
+	}
+	// The library requires that fetches fit, although the connector makes none.
+	responseBytes := int32(c.limits.Response)
+	opts = append(opts, kgo.BrokerMaxReadBytes(responseBytes), kgo.FetchMaxBytes(responseBytes),
+		kgo.DisableClientMetrics())
 	if m := o.mechanism(t); m != nil {
 		opts = append(opts, kgo.SASL(m))
 	}
-	client, err := kgo.NewClient(opts...)
-	if err != nil {
+	c.options = opts
+	if err := c.newClient(); err != nil {
 		t.Wrong("servers", "%v", err)
 		return nil
 	}
-	return &connector{client: client, turns: semaphore.NewWeighted(allTurns)}
+	return c
+}
+
+func (c *connector) newClient() (err error) {
+	next, dial := new(client), c.dial
+	if c.limits.OfTenant {
+		next.footprint = newFootprint()
+		dial = next.footprint.dialer(dial, c.limits.Response)
+	}
+	next.Client, err = kgo.NewClient(append(slices.Clip(c.options), kgo.Dialer(dial))...)
+	if err == nil {
+		c.client.Store(next)
+	}
+	return err
+}
+
+// replaceFullClient replaces a client that has seen too many brokers or partitions.
+func (c *connector) replaceFullClient(ctx context.Context) error {
+	full := c.client.Load()
+	if full.footprint.err() == nil {
+		return nil
+	}
+	if err := c.turns.Acquire(ctx, allTurns); err != nil {
+		return err
+	}
+	defer c.turns.Release(allTurns)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || c.client.Load() != full {
+		return nil
+	}
+	full.Close()
+	return c.newClient()
 }
 
 // Close implements sink.Connector.
-func (c *connector) Close() { c.client.Close() }
+func (c *connector) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.client.Load().Close()
+}
 
 type action struct {
 	*connector
@@ -179,15 +232,22 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 
 // Send implements sink.Action.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	if err := a.replaceFullClient(ctx); err != nil {
+		return err
+	}
 	if !a.reached.Load() { // Produce would wait, and not say why
-		if err := a.client.Ping(ctx); err != nil {
+		if err := a.client.Load().Ping(ctx); err != nil {
 			return err
 		}
 	}
 	results := a.produce(ctx, 1, all)
 	a.isolate(ctx, all, results)
+	full := a.client.Load().footprint.err() // the client only retries after such a response
 	for i, err := range results {
 		results[i] = a.classify(err)
+		if full != nil && errors.Is(err, context.DeadlineExceeded) {
+			results[i] = full
+		}
 	}
 	a.reached.Store(slices.ContainsFunc(results,
 		func(err error) bool { return err == nil || sink.IsPermanent(err) }))
@@ -245,7 +305,13 @@ func (a *action) launch(ctx context.Context, r *kgo.Record) *flight {
 	}
 	f, record := &flight{done: make(chan struct{})}, *r // the client writes into the copy
 	r.Context, record.Context = context.WithValue(context.Background(), flightKey{}, f), ctx
-	a.client.Produce(ctx, &record, func(_ *kgo.Record, err error) {
+	c := a.client.Load()
+	if err := c.footprint.addTopic(r.Topic, 0); err != nil {
+		f.err = err
+		close(f.done)
+		return f
+	}
+	c.Produce(ctx, &record, func(_ *kgo.Record, err error) {
 		f.err = err
 		close(f.done)
 	})

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
@@ -31,6 +33,7 @@ func (o *options) mechanism(t sink.Table) sasl.Mechanism {
 		return o.bearer(t)
 	}
 	password := t.Secret("password")
+	user, iterations := scram.Auth{User: o.Username, Pass: password}, sink.LimitsOf(t).Iterations
 	switch o.SASL {
 	case "":
 		if o.Username != "" {
@@ -39,9 +42,9 @@ func (o *options) mechanism(t sink.Table) sasl.Mechanism {
 	case "plain":
 		return plain.Auth{User: o.Username, Pass: password}.AsMechanism()
 	case "scram-sha-256":
-		return scram.Auth{User: o.Username, Pass: password}.AsSha256Mechanism()
+		return boundedSCRAM{user.AsSha256Mechanism(), iterations}
 	case "scram-sha-512":
-		return scram.Auth{User: o.Username, Pass: password}.AsSha512Mechanism()
+		return boundedSCRAM{user.AsSha512Mechanism(), iterations}
 	default:
 		t.Wrong("sasl", "expected "+mechanisms+", not %q", o.SASL)
 	}
@@ -119,10 +122,19 @@ func (o *options) webClient(t sink.Table) *http.Client {
 		text, _ := files.Read(o.CAFile, files.MaxText) // TLS.Config reports it
 		config = certs.TrustingAlso(text)
 	}
+	dial, limit := sink.NewDialer(t), sink.LimitsOf(t).Response
+	dialBounded := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return bounded.NewConn(conn, limit, bounded.Stream), nil
+	}
 	return &http.Client{
 		Timeout: sink.DialTimeout,
 		Transport: &http.Transport{
-			DialContext: sink.NewDialer(t), TLSClientConfig: config, DisableKeepAlives: true,
+			DialContext: dialBounded, TLSClientConfig: config, DisableKeepAlives: true,
+			DisableCompression: true, MaxResponseHeaderBytes: bounded.MaxHeader,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse

@@ -3,9 +3,12 @@ package nats
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -19,6 +22,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/bounded"
 )
 
 // options are the keys of a connector.
@@ -31,7 +35,10 @@ type options struct {
 
 type connector struct {
 	url     string
-	dialer  sink.Dialer
+	dial    sink.Dialer
+	tls     *tls.Config // nil: only if the server requires it
+	limits  sink.Limits
+	slots   sink.Slots
 	options []nats.Option
 
 	mu     sync.Mutex
@@ -43,6 +50,8 @@ type connector struct {
 // its message.
 type link struct {
 	*nats.Conn
+	socket net.Conn
+	reader *bounded.Reader
 	stream jetstream.JetStream
 	denied []string // the errors about permissions; complete when ended is closed
 	ended  chan struct{}
@@ -61,20 +70,20 @@ func New(t sink.Table) sink.Connector {
 	if strings.Contains(o.URL, "@") {
 		t.Wrong("url", "expected no password in the URL: use username and password_file")
 	}
-	c := &connector{url: o.URL, dialer: sink.NewDialer(t), options: []nats.Option{
+	c := &connector{url: o.URL, dial: sink.NewDialer(t), options: []nats.Option{
 		nats.Name("unio"), nats.NoReconnect(), nats.NoEcho(),
-		nats.SkipHostLookup(),
+		nats.SkipHostLookup(), nats.IgnoreDiscoveredServers(),
 	}}
+	c.limits = sink.LimitsOf(t)
+	c.slots = c.limits.NewSlots()
 	c.options = append(c.options,
 		nats.UserInfo(o.Username, t.Secret("password")), nats.Token(t.Secret("token")))
 	if o.CredentialsFile != "" && t.Uses("credentials_file", o.CredentialsFile) {
 		c.options = append(c.options, nats.UserCredentials(o.CredentialsFile))
 	}
-	_, query, _ := strings.Cut(o.URL, "?") // the URL may be a list, so the library names the host
-	secure := strings.HasPrefix(o.URL, "tls://")
-	if config := o.For(t, &url.URL{RawQuery: query}, secure); config != nil {
-		c.options = append(c.options, nats.Secure(config))
-	}
+	_, query, _ := strings.Cut(o.URL, "?") // the URL may be a list, so the dialer names the host
+	secure := strings.Contains(strings.ToLower(o.URL), "tls://")
+	c.tls = o.For(t, &url.URL{RawQuery: query}, secure)
 	return c
 }
 
@@ -89,8 +98,9 @@ func (c *connector) take(ctx context.Context) (l *link, err error) {
 		return l, nil
 	}
 	l = &link{ended: make(chan struct{})}
+	d := &dialer{connector: c, ctx: ctx}
 	l.Conn, err = nats.Connect(c.url, append(slices.Clip(c.options),
-		nats.SetCustomDialer(c.dialer.Within(ctx)),
+		nats.SetCustomDialer(d),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			l.denied = append(l.denied, err.Error())
 		}),
@@ -98,6 +108,7 @@ func (c *connector) take(ctx context.Context) (l *link, err error) {
 	if err != nil {
 		return nil, err
 	}
+	l.socket, l.reader = d.socket, d.conn.Reader
 	l.stream, err = jetstream.New(l.Conn, jetstream.WithPublishAsyncTimeout(sink.DialTimeout))
 	if err != nil {
 		l.Close()
@@ -185,11 +196,18 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 
 // Send implements sink.Action.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	if err := a.slots.Acquire(ctx); err != nil {
+		return err
+	}
+	defer a.slots.Release()
 	l, err := a.take(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.release(l)
+	// If the server reads nothing, the library waits for a minute with its lock held.
+	defer context.AfterFunc(ctx, func() { _ = l.socket.Close() })()
+	l.reader.Renew(a.requestBytes(all))
 	results, answers := make(sink.Results, len(all)), make([]jetstream.PubAckFuture, len(all))
 	for i, r := range all {
 		msg := new(*r.(*nats.Msg)) // the library writes into it
@@ -206,7 +224,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	// the server has got everything before its answer, or has said that it refuses something
 	if err := l.FlushWithContext(ctx); err != nil {
 		l.Close()
-		return err
+		return cmp.Or(context.Cause(ctx), l.reader.Err(), err)
 	}
 	if err := l.LastError(); err != nil {
 		return a.denials(l, all, results, err)
@@ -219,12 +237,27 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 		case <-f.Ok():
 		case err := <-f.Err():
 			results[i] = a.explain(err)
+		case <-l.ended:
+			results.Fill(i, cmp.Or(context.Cause(ctx), l.reader.Err(), nats.ErrConnectionClosed))
+			return results
 		case <-ctx.Done():
 			results.Fill(i, context.Cause(ctx))
 			return results
 		}
 	}
 	return results.Err()
+}
+
+// requestBytes returns the size of some records without their data, which no response quotes.
+func (a *action) requestBytes(all []sink.Record) (n int64) {
+	const overhead = 96
+	for _, r := range all {
+		n += overhead + int64(len(r.(*nats.Msg).Subject))
+	}
+	if a.stored { // the library tries again if no stream responds
+		n *= 1 + jetstream.DefaultPubRetryAttempts
+	}
+	return n
 }
 
 // denials returns the results after the server has sent errors. last is one of them.

@@ -23,6 +23,10 @@ func Products() []sink.Product {
 
 // Ping implements sink.Pinger.
 func (c *connector) Ping(ctx context.Context) (bool, error) {
+	if err := c.slots.Acquire(ctx); err != nil {
+		return false, err
+	}
+	defer c.slots.Release()
 	l, err := c.take(ctx)
 	if err == nil {
 		c.release(l)

@@ -24,6 +24,10 @@ func Products() []sink.Product {
 
 // Ping implements sink.Pinger.
 func (c *connector) Ping(ctx context.Context) (bool, error) {
+	if err := c.slots.Acquire(ctx); err != nil {
+		return false, err
+	}
+	defer c.slots.Release()
 	conn, err := c.dial(ctx)
 	if err != nil {
 		return false, err

@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/bounded"
 )
 
 // options are the keys of a connector.
@@ -30,7 +31,11 @@ type connector struct {
 	address, user, password string
 	database                int
 	reach                   sink.Dialer
+	limits                  sink.Limits
 	pool                    *redigo.Pool
+	// slots limits the connections. With a limit of its own, the pool panics if it is closed while
+	// a waiting goroutine gives up.
+	slots sink.Slots
 	// When a server has last said that it is a replica. Connections from before lead to it.
 	demoted atomic.Pointer[time.Time]
 }
@@ -56,7 +61,7 @@ func New(t sink.Table) sink.Connector {
 	}
 	c := &connector{
 		address: u.Host, user: u.User.Username(),
-		password: t.Secret("password"), reach: sink.NewDialer(t),
+		password: t.Secret("password"), reach: sink.NewDialer(t), limits: sink.LimitsOf(t),
 	}
 	if u.Port() == "" {
 		c.address = net.JoinHostPort(u.Hostname(), "6379")
@@ -69,9 +74,9 @@ func New(t sink.Table) sink.Connector {
 	if config := o.For(t, u, u.Scheme == "rediss"); config != nil {
 		c.reach = c.reach.WithTLS(config)
 	}
+	c.slots = make(sink.Slots, c.limits.Connections(maxConnections))
 	c.pool = &redigo.Pool{
-		MaxActive: maxConnections, MaxIdle: maxConnections, IdleTimeout: maxIdle, Wait: true,
-		DialContext: c.dial,
+		MaxIdle: cap(c.slots), IdleTimeout: maxIdle, DialContext: c.dial,
 		TestOnBorrow: func(_ redigo.Conn, used time.Time) error {
 			if at := c.demoted.Load(); at != nil && !used.After(*at) {
 				return net.ErrClosed
@@ -86,7 +91,7 @@ func New(t sink.Table) sink.Connector {
 func (c *connector) dial(ctx context.Context) (redigo.Conn, error) {
 	reach := func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := c.reach(ctx, network, address)
-		return &bounded{Conn: nc}, err
+		return bounded.NewExchange(nc, c.limits.Response, bounded.Redis), err
 	}
 	conn, err := redigo.DialContext(ctx, "tcp", c.address, redigo.DialContextFunc(reach),
 		redigo.DialWriteTimeout(sink.DialTimeout))
@@ -163,6 +168,10 @@ func (a *action) Make(_ *lang.Message, o lang.Output) (sink.Record, error) {
 
 // Send implements sink.Action. The commands leave together, and the answers are read after that.
 func (a *action) Send(ctx context.Context, all []sink.Record) error {
+	if err := a.slots.Acquire(ctx); err != nil {
+		return err
+	}
+	defer a.slots.Release()
 	c, err := a.pool.GetContext(ctx)
 	if err != nil {
 		return err

@@ -22,11 +22,11 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/sqldriver"
 )
 
 // options are the keys of a connector.
@@ -42,6 +42,8 @@ type connector struct {
 	// transaction needs one exchange with the server
 	postgres bool
 	sqlite   bool
+	// connections is the size of the pool.
+	connections int
 }
 
 const (
@@ -56,7 +58,7 @@ func New(t sink.Table) sink.Connector {
 	if !t.Decode(&o) {
 		return nil
 	}
-	c := new(connector)
+	c := &connector{connections: sink.LimitsOf(t).Connections(maxConnections)}
 	if path, ok := strings.CutPrefix(o.URL, "sqlite:"); ok {
 		c.db, c.sqlite = openSQLite(t, path), true
 	} else {
@@ -83,8 +85,8 @@ func New(t sink.Table) sink.Connector {
 	if c.db == nil {
 		return nil
 	}
-	c.db.SetMaxOpenConns(maxConnections)
-	c.db.SetMaxIdleConns(maxConnections)
+	c.db.SetMaxOpenConns(c.connections)
+	c.db.SetMaxIdleConns(c.connections)
 	c.db.SetConnMaxLifetime(maxLifetime)
 	c.db.SetConnMaxIdleTime(maxIdle)
 	return c
@@ -133,7 +135,8 @@ func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) {
 		return []string{host}, nil // the dialer needs the name
 	}
-	return stdlib.OpenDB(*cfg)
+	limits := sink.LimitsOf(t)
+	return sqldriver.Postgres(cfg, limits.Response, limits.Iterations)
 }
 
 // forgetEnvironment removes the secrets that the driver finds in the environment and in the home
@@ -149,7 +152,11 @@ func forgetEnvironment(cfg *pgconn.Config) {
 }
 
 func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *sql.DB {
-	cfg := mysqlConfig(u.Query())
+	limits, query := sink.LimitsOf(t), u.Query()
+	if limits.OfTenant {
+		query.Del("compress") // the lengths within compressed packets are not checked
+	}
+	cfg := mysqlConfig(query)
 	cfg.User, cfg.Passwd, cfg.DBName = u.User.Username(), password, strings.TrimPrefix(u.Path, "/")
 	cfg.Net, cfg.Addr, cfg.TLS = "tcp", u.Host, config
 	cfg.Logger = mysql.Logger(quiet{})
@@ -162,12 +169,12 @@ func openMySQL(t sink.Table, u *url.URL, password string, config *tls.Config) *s
 	} else if u.Port() == "" {
 		cfg.Addr = net.JoinHostPort(u.Hostname(), "3306")
 	}
-	c, err := mysql.NewConnector(cfg)
+	db, err := sqldriver.MySQL(cfg, limits.Response)
 	if err != nil {
 		t.Wrong("url", "expected mysql://USER@HOST[:PORT]/DATABASE")
 		return nil
 	}
-	return sql.OpenDB(c)
+	return db
 }
 
 // harmless are the parameters of the MySQL driver that a URL may set. The others would open files,
@@ -296,7 +303,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 	if _, each := errors.AsType[sink.Results](err); err != nil && !each && !sink.IsPermanent(err) {
 		// After a failover the connections lead to a server that is read-only, or to none.
 		a.db.SetMaxIdleConns(0)
-		a.db.SetMaxIdleConns(maxConnections)
+		a.db.SetMaxIdleConns(a.connections)
 		a.binary.Store(nil)
 	}
 	return err
@@ -306,7 +313,7 @@ func (a *action) send(ctx context.Context, conn *sql.Conn, all []sink.Record) er
 	if !a.postgres {
 		return a.transact(ctx, conn, all)
 	}
-	return conn.Raw(func(dc any) error { return a.pipeline(ctx, dc.(*stdlib.Conn).Conn(), all) })
+	return sqldriver.WithPgx(conn, func(c *pgx.Conn) error { return a.pipeline(ctx, c, all) })
 }
 
 func (a *action) transact(ctx context.Context, conn *sql.Conn, all []sink.Record) error {
