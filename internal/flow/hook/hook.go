@@ -7,20 +7,29 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/share"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
 
 const (
 	maxOpen = 64 // requests
-	// The circuit breaker opens after maxErrors in a row, for pause.
+	// The messages of one tenant have at most tenantOpen requests, and tenantBytes together. A
+	// larger message is sent alone.
+	tenantOpen, tenantBytes = 8, 1 << 20
+	// A circuit breaker opens after maxErrors in a row, for pause.
 	maxErrors, pause = 5, 5 * time.Second
+	// forgetAfter is how long the breaker of a tenant without requests is kept.
+	forgetAfter = 10 * time.Minute
 )
 
 // ErrRefused is wrapped by the error for a message that the service has refused.
@@ -31,8 +40,17 @@ type Hook struct {
 	to      sink.Caller
 	timeout time.Duration
 	open    chan struct{}
+	shares  *share.Shares[string] // by tenant
 
-	mu     sync.Mutex
+	mu sync.Mutex // guards the fields below
+	// breakers has the tenants whose last request has failed. "" stands for all other topics.
+	breakers map[string]breaker
+	swept    time.Time // when old breakers were last removed
+	failing  bool      // the last request of all has failed
+}
+
+// breaker is the circuit breaker for the messages of one tenant.
+type breaker struct {
 	errors int // in a row
 	last   error
 	until  time.Time
@@ -40,7 +58,10 @@ type Hook struct {
 
 // New returns a Hook. The timeout begins when a request is sent.
 func New(to sink.Caller, timeout time.Duration) *Hook {
-	return &Hook{to: to, timeout: timeout, open: make(chan struct{}, maxOpen)}
+	return &Hook{
+		to: to, timeout: timeout, open: make(chan struct{}, maxOpen),
+		shares: share.New[string](tenantBytes), breakers: make(map[string]breaker),
+	}
 }
 
 // message is the JSON of requests and answers.
@@ -57,20 +78,29 @@ type message struct {
 
 // Ask returns the message that goes on, and does not change p. c may be nil.
 func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqtt.Publish, error) {
+	tenant, _ := broker.SplitTenant(string(p.Topic))
+	if tenant != "" {
+		tenant = strings.Clone(tenant) // a breaker must not keep the whole topic
+		release, err := h.shares.Acquire(ctx, tenant, max(sizeOf(p), tenantBytes/tenantOpen))
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
 	select {
 	case h.open <- struct{}{}:
 		defer func() { <-h.open }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	if err := h.broken(); err != nil {
+	if err := h.broken(tenant); err != nil {
 		return nil, err
 	}
 	m := message{
 		Topic: string(p.Topic), Payload: append([]byte{}, p.Payload...), QoS: p.QoS,
-		Retain: p.Retain, Properties: [][2]string{},
+		Retain: p.Retain, Tenant: tenant, Properties: [][2]string{},
 	}
-	if m.Tenant, _ = broker.SplitTenant(m.Topic); c != nil {
+	if c != nil {
 		m.ClientID, m.Username = c.ID, c.Username
 	}
 	for _, u := range p.Properties.User {
@@ -82,13 +112,23 @@ func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqt
 	case a.Status == http.StatusOK:
 		p, err = m.change(*p, a.Body)
 	case a.Status == http.StatusBadRequest, a.Status == http.StatusUnprocessableEntity:
-		h.note(nil)
+		h.note(tenant, nil)
 		return nil, fmt.Errorf("%w: %w", ErrRefused, a.Err())
 	default:
 		err = fmt.Errorf("expected the status 200, 204, 400 or 422, not %d", a.Status)
 	}
-	h.note(err)
+	h.note(tenant, err)
 	return p, err
+}
+
+// sizeOf returns about how many bytes a message has in a request.
+func sizeOf(p *mqtt.Publish) int64 {
+	const perProperty = 32
+	size := len(p.Topic) + len(p.Payload)
+	for _, u := range p.Properties.User {
+		size += perProperty + len(u.Name) + len(u.Value)
+	}
+	return int64(size)
 }
 
 func (h *Hook) call(ctx context.Context, m message) (sink.Answer, error) {
@@ -102,18 +142,39 @@ func (h *Hook) call(ctx context.Context, m message) (sink.Answer, error) {
 	return h.to.Call(ctx, body)
 }
 
+// decode sets the fields that an answer has. The answer is empty, or one object and nothing else.
+func (m *message) decode(answer []byte) error {
+	if len(answer) == 0 {
+		return nil
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(answer), []byte("{")) || !json.Valid(answer) {
+		return errors.New("expected one JSON object as the answer")
+	}
+	d := json.NewDecoder(bytes.NewReader(answer))
+	d.DisallowUnknownFields()
+	if err := d.Decode(m); err != nil {
+		return fmt.Errorf("expected fields of the request in the answer: %.300s", err)
+	}
+	return nil
+}
+
+// ofBroker finds the topics of the broker. A mount point may be any text, so it looks everywhere.
+var ofBroker = regexp.MustCompile(`\$(SYS|CONTROL|share)(/|$)`)
+
 // change applies an answer to p.
 func (m message) change(p mqtt.Publish, answer []byte) (*mqtt.Publish, error) {
-	next, d := m, json.NewDecoder(bytes.NewReader(answer))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&next); err != nil && len(answer) > 0 {
-		return nil, fmt.Errorf("expected fields of the request in the answer: %w", err)
+	next := m
+	if err := next.decode(answer); err != nil {
+		return nil, err
 	}
 	if next.QoS != m.QoS || next.ClientID != m.ClientID || next.Username != m.Username {
 		return nil, errors.New("the answer cannot change qos, clientid or username")
 	}
 	if to, _ := broker.SplitTenant(next.Topic); to != m.Tenant || next.Tenant != m.Tenant {
 		return nil, errors.New("the answer cannot move the message into or out of a tenant")
+	}
+	if next.Topic != m.Topic && ofBroker.MatchString(next.Topic) {
+		return nil, errors.New("the answer has a topic of the broker")
 	}
 	if err := topic.ValidName(next.Topic); err != nil {
 		return nil, fmt.Errorf("the answer: %w", err)
@@ -134,22 +195,31 @@ func (m message) change(p mqtt.Publish, answer []byte) (*mqtt.Publish, error) {
 func (h *Hook) Failing() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.errors > 0
+	return h.failing
 }
 
-func (h *Hook) broken() error {
+func (h *Hook) broken(tenant string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.errors >= maxErrors && time.Now().Before(h.until) {
-		return h.last
+	if b := h.breakers[tenant]; b.errors >= maxErrors && time.Now().Before(b.until) {
+		return b.last
 	}
 	return nil
 }
 
-func (h *Hook) note(err error) {
+func (h *Hook) note(tenant string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.errors, h.last, h.until = h.errors+1, err, time.Now().Add(pause); err == nil {
-		h.errors = 0
+	h.failing = err != nil
+	if err == nil {
+		delete(h.breakers, tenant)
+		return
+	}
+	now := time.Now()
+	h.breakers[tenant] = breaker{h.breakers[tenant].errors + 1, err, now.Add(pause)}
+	if now.Sub(h.swept) > forgetAfter {
+		h.swept = now
+		maps.DeleteFunc(h.breakers,
+			func(_ string, b breaker) bool { return now.Sub(b.until) > forgetAfter })
 	}
 }
