@@ -56,11 +56,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, notFoundText)
 	case s.csrf.Check(r) != nil:
 		refuse(w, http.StatusForbidden, "Requests for another site are refused.\n")
-	case !s.authorize(r, pattern):
+	case !s.admit(r, pattern):
 		h.Set("WWW-Authenticate", `Basic realm="Unio API", charset="UTF-8"`)
 		refuse(w, http.StatusUnauthorized, notAuthorized)
 	default:
-		httpserver.Keep(r)
 		s.mux.ServeHTTP(w, r)
 	}
 }
@@ -122,12 +121,28 @@ func (s *Server) allow(r *http.Request) string {
 	return strings.Join(methods, ", ")
 }
 
-// authorize authenticates the client and reports whether it may make the request.
-func (s *Server) authorize(r *http.Request, pattern string) bool {
+// admit authenticates the client and reports whether it may make the request.
+func (s *Server) admit(r *http.Request, pattern string) bool {
 	c, err := s.client(r)
-	if err != nil {
+	if err != nil || !s.authorize(r, c, pattern) {
 		return false
 	}
+	httpserver.KeepFor(r, ownerOf(r, c))
+	return true
+}
+
+// ownerOf returns for whose share of the connections a request counts: its address, together with
+// its user if that has logged in. So the users behind one proxy do not count as one.
+func ownerOf(r *http.Request, c *broker.Client) string {
+	owner := httpserver.ConnOf(r.Context()).Network().String()
+	if c.LoggedIn {
+		owner += " " + c.Username
+	}
+	return owner
+}
+
+// authorize reports whether a client may make a request.
+func (s *Server) authorize(r *http.Request, c *broker.Client, pattern string) bool {
 	if e, ok := s.endpoints[pattern]; ok && !e.Public && (s.o.Vouched == nil || !s.o.Vouched(c)) {
 		return false
 	}

@@ -436,20 +436,14 @@ func TestConnectionsAreBounded(t *testing.T) {
 		}
 		open = append(open, conn)
 	}
-	third := testenv.Dial(t, addr)
-	if n, err := third.Read(make([]byte, 1)); err == nil {
-		t.Errorf("a third connection gets %d bytes", n)
-	}
-	_ = open[0].Close()
-	for { // until the server has noticed it
-		conn := testenv.Dial(t, addr)
-		fmt.Fprintf(conn, "GET /api/v1/version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-		a, _, err := read(conn, nil)
-		_ = conn.Close()
-		if err == nil && a.StatusCode == http.StatusOK {
-			return
-		}
-	}
+	statuses(t, addr, map[string]int{"GET /api/v1/version": http.StatusOK})
+	testenv.Until(t, "a connection has made room for the third", func() bool {
+		return slices.ContainsFunc(open, func(conn net.Conn) bool {
+			fmt.Fprintf(conn, "GET /api/v1/version HTTP/1.1\r\nHost: x\r\n\r\n")
+			_, _, err := read(conn, nil)
+			return err != nil
+		})
+	})
 }
 
 func TestSilentConnectionIsClosed(t *testing.T) {

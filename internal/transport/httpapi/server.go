@@ -4,9 +4,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/share"
 	"github.com/uniomq/unio/internal/transport/httpfiles"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -17,6 +19,11 @@ const (
 	DefaultTimeout        = 10 * time.Second
 
 	MaxBodyBytes = 64 << 10
+
+	// The payloads of smallBodyBytes or more that one address publishes at the same time have at
+	// most addressBodyBytes together. A larger one is read alone.
+	smallBodyBytes   = 32 << 10
+	addressBodyBytes = 4 << 20
 )
 
 // Options configure a [Server]. With the zero value, every request is allowed.
@@ -34,7 +41,7 @@ type Options struct {
 	Log     *slog.Logger        // for failed logins and panics; nil: nothing is logged
 
 	// MaxConnections limits the connections that are open at the same time. A new connection takes
-	// the place of one whose client is not accepted. 0: DefaultMaxConnections.
+	// the place of another one, as package httpserver describes. 0: DefaultMaxConnections.
 	MaxConnections int
 	// Timeout limits the time for a handshake, for a request, and for a password check, each
 	// separately. The whole answer may take twice as long. For a file there is additional time that
@@ -61,6 +68,7 @@ type Server struct {
 	endpoints map[string]Endpoint // by pattern
 	csrf      *http.CrossOriginProtection
 	server    *httpserver.Server
+	bodies    *share.Shares[netip.Prefix]
 }
 
 // New returns a server without endpoints. It returns an error if HTTPDir is not a folder that can
@@ -82,7 +90,7 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{
 		o: o, mux: http.NewServeMux(), endpoints: map[string]Endpoint{},
-		csrf: http.NewCrossOriginProtection(),
+		csrf: http.NewCrossOriginProtection(), bodies: share.New[netip.Prefix](addressBodyBytes),
 	}
 	s.mux.HandleFunc("GET /", s.file)
 	s.server = httpserver.New(httpserver.Options{

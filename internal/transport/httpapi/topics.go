@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,12 +43,12 @@ func (s *Server) serveTopic(w http.ResponseWriter, r *http.Request, name string)
 		refuse(w, http.StatusUnauthorized, notAuthorized)
 		return
 	}
-	httpserver.Keep(r)
+	httpserver.KeepFor(r, ownerOf(r, c))
 	ctx, cancel := context.WithTimeout(r.Context(), s.o.Timeout)
 	defer cancel()
 	switch v := s.o.Broker.Visit(c); r.Method {
 	case http.MethodPost:
-		err = publish(ctx, w, r, v, name)
+		err = s.publish(ctx, w, r, v, name)
 	case http.MethodGet, http.MethodHead:
 		err = retained(ctx, w, v, name)
 	default:
@@ -80,7 +81,7 @@ var statuses = map[mqtt.ReasonCode]int{
 var errQuery = fmt.Errorf("expected only qos=0, 1 or 2 and retain=true or false: %w",
 	mqtt.MalformedPacket)
 
-func publish(
+func (s *Server) publish(
 	ctx context.Context, w http.ResponseWriter, r *http.Request, v broker.Visit, name string,
 ) error {
 	m := store.Message{Topic: name, QoS: 1}
@@ -96,13 +97,50 @@ func publish(
 			return errQuery
 		}
 	}
-	if m.Payload, err = io.ReadAll(io.LimitReader(r.Body, v.MaxPayload()+1)); err != nil {
-		return fmt.Errorf("the body is incomplete: %w", mqtt.MalformedPacket)
+	release, err := s.readBody(ctx, r, v.MaxPayload(), &m.Payload)
+	if err != nil {
+		return err
 	}
+	defer release()
 	if err = v.Publish(ctx, m); err == nil {
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return err
+}
+
+var (
+	errIncomplete = fmt.Errorf("the body is incomplete: %w", mqtt.MalformedPacket)
+	errBodies     = fmt.Errorf("one address may send %d bytes of bodies at a time: %w",
+		addressBodyBytes, mqtt.QuotaExceeded)
+)
+
+// readBody reads a payload of at most limit bytes, and one more of a longer one. For more than
+// smallBodyBytes it waits for room in the share of the client's address, until release is called.
+func (s *Server) readBody(
+	ctx context.Context, r *http.Request, limit int64, payload *[]byte,
+) (release func(), err error) {
+	body := io.LimitReader(r.Body, limit+1)
+	*payload, err = io.ReadAll(io.LimitReader(body, smallBodyBytes))
+	if err != nil {
+		return nil, errIncomplete
+	}
+	if len(*payload) < smallBodyBytes {
+		return func() {}, nil
+	}
+	size := limit
+	if r.ContentLength >= 0 {
+		size = min(r.ContentLength, limit)
+	}
+	release, err = s.bodies.Acquire(ctx, httpserver.ConnOf(ctx).Network(), size)
+	if err != nil {
+		return nil, errBodies
+	}
+	*payload, err = io.ReadAll(io.MultiReader(bytes.NewReader(*payload), body))
+	if err != nil {
+		release()
+		return nil, errIncomplete
+	}
+	return release, nil
 }
 
 func retained(ctx context.Context, w http.ResponseWriter, v broker.Visit, name string) error {

@@ -140,6 +140,9 @@ type Conn struct {
 	owner      string
 }
 
+// Network returns the network that counts as the client's address. It is invalid without TCP.
+func (c *Conn) Network() netip.Prefix { return c.from }
+
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	if !c.handshakeDone {
