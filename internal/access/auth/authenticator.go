@@ -150,6 +150,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *broker.Client, pass
 	if guess {
 		login.Credential = credential(login.User, password)
 	}
+	if c.Tenant != nil && a.gate.knows(c) {
+		ctx = context.WithValue(ctx, knownTenantKey{}, true)
+	}
 	return g.judge(ctx, c, login, guess, func() *Decision {
 		return g.listenerOf(c).ask(ctx, &Request{c, password})
 	})

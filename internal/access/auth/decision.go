@@ -215,6 +215,7 @@ type Login struct {
 	// A Guard must not treat such a login more gently.
 	Forwarded bool
 	User      string // empty if there is none
+	Tenant    string // the one that the client has named; empty if there is none
 	// Proved means that the client has proved User by its certificate or its pre-shared key.
 	Proved bool
 	// Credential identifies the pair of user name and password without revealing it. Equal pairs
@@ -267,11 +268,14 @@ func (g *generation) judge(
 	if d.Took = time.Since(start); !d.Allowed && c.Tenant != nil {
 		d.who = fmt.Sprintf("as %.200q: ", Qualified(c, c.Username))
 	}
+	if d.Allowed && c.Tenant != nil {
+		g.owner.gate.learn(c)
+	}
 	var wait time.Duration
 	switch {
 	case g.Guard == nil:
 	case d.Allowed && d.proof.backend != "":
-		login.User = Qualified(c, c.Username)
+		login.User, login.Tenant = Qualified(c, c.Username), c.TenantName()
 		g.Guard.Succeeded(login)
 	case !d.Allowed && guess && !d.Failed():
 		wait = g.failed(ctx, login)
@@ -337,7 +341,10 @@ func Pause(ctx context.Context, d time.Duration, early <-chan struct{}) {
 
 // LoginOf returns the login attempt of a client, without its password.
 func LoginOf(c *broker.Client) Login {
-	login := Login{Client: Qualified(c, c.ID), Address: c.IP(), User: Qualified(c, c.Username)}
+	login := Login{
+		Client: Qualified(c, c.ID), Address: c.IP(), User: Qualified(c, c.Username),
+		Tenant: c.TenantName(),
+	}
 	if t := c.Transport; t != nil {
 		login.Forwarded, login.Proved = t.Forwarded, t.Username != ""
 	}

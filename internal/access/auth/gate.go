@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/share"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -23,9 +24,15 @@ const gateRoom = 1 << 30
 // spareAfter is how long a login waits before it may use the processor that is otherwise left free.
 const spareAfter = time.Second
 
+// noticeableWait is the time from which a login counts as having waited for its tenant's share.
+const noticeableWait = time.Millisecond
+
 // maxRefused is the number of refused pairs of user name and password that are remembered. Each
 // needs about 300 bytes.
 const maxRefused = 8192
+
+// maxKnownTenants is the number of tenants that are remembered after a successful login.
+const maxKnownTenants = 4096
 
 // ErrGone means that a password was not checked because the client closed the connection while it
 // waited for the check.
@@ -35,9 +42,9 @@ var errNoTurn = fmt.Errorf("wait for the check of the password: %w", mqtt.Server
 
 // A Gate limits how many password hashes are computed at the same time. A flood of CONNECT packets
 // can then not take all processors or all memory from the connected clients. Client addresses take
-// turns: a flood from one address delays the clients of another address by one hash only. A login
-// waits at most until its context ends. If the client has closed the connection when its turn
-// comes, the password is not checked.
+// turns, and so do the tenants at one address: a flood delays the clients of others by a few hashes
+// only. One tenant uses at most half of the processors. A login waits at most until its context
+// ends. If the client has closed the connection when its turn comes, the password is not checked.
 //
 // The Gate remembers passwords that did not match and does not hash them again. It stores an HMAC
 // of the user name, the password and the hash, under a key of this process. If a reload or a
@@ -53,6 +60,9 @@ type Gate struct {
 	matched  atomic.Bool // the last password that was checked was right
 	refused  *cache
 	computed atomic.Int64 // number of hashes
+	// tenantHashes has a unit for each hash that is computed for a tenant.
+	tenantHashes *share.Shares[string]
+	knownTenants *cache // those that a login has proved
 }
 
 // NewGate returns a Gate. One Gate per process is enough.
@@ -63,6 +73,9 @@ func newGate(processors int) *Gate {
 		turns: newTurns(gateRoom), minWeight: gateRoom / int64(processors),
 		usual:   make(chan struct{}, max(processors-1, 1)),
 		refused: newCache(maxRefused, math.MaxInt64),
+
+		tenantHashes: share.New[string](int64(max(processors/2, 1))),
+		knownTenants: newCache(maxKnownTenants, math.MaxInt64),
 	}
 	g.memory.Store(defaultHashMemory)
 	return g
@@ -151,17 +164,27 @@ func (g *Gate) enter(
 	bytes := int64(memory) << 10
 	weight := min(max(g.minWeight, bytes*gateRoom/g.memory.Load()), gateRoom)
 	came := time.Now()
-	waited, err := g.turns.enter(ctx, Network(c.IP()), weight)
+	waited, err := g.turns.enter(ctx, partyOf(c, g.knows(c)), weight)
 	if err != nil {
 		return nil, errNoTurn
 	}
 	leave = func() { g.turns.leave(weight) }
+	if c.Tenant != nil {
+		release, err := g.tenantHashes.Acquire(ctx, c.Tenant.Name, 1)
+		if err != nil {
+			leave()
+			return nil, errNoTurn
+		}
+		leave = func() { release(); g.turns.leave(weight) }
+		waited = waited || time.Since(came) > noticeableWait
+	}
 	// One processor stays free, unless clients with right passwords queue, as after a power cut.
 	if !g.matched.Load() || time.Since(came) < spareAfter {
 		waited = waited || len(g.usual) == cap(g.usual)
 		select {
 		case g.usual <- struct{}{}:
-			leave = func() { <-g.usual; g.turns.leave(weight) }
+			leaveTurn := leave
+			leave = func() { <-g.usual; leaveTurn() }
 		case <-ctx.Done():
 			leave()
 			return nil, errNoTurn
@@ -172,6 +195,22 @@ func (g *Gate) enter(
 		return nil, ErrGone
 	}
 	return leave, nil
+}
+
+// learn notes that the tenant of a client that has logged in exists.
+func (g *Gate) learn(c *broker.Client) {
+	if c.Tenant != nil {
+		g.knownTenants.put(sha256.Sum256([]byte(c.Tenant.Name)), Answer{}, time.Now())
+	}
+}
+
+// knows reports whether a client names no tenant, or one that learn has noted.
+func (g *Gate) knows(c *broker.Client) bool {
+	if c.Tenant == nil {
+		return true
+	}
+	_, known := g.knownTenants.get(sha256.Sum256([]byte(c.Tenant.Name)), time.Now())
+	return known
 }
 
 func (g *Gate) wasRefused(pair [32]byte) bool {

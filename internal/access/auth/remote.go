@@ -35,8 +35,8 @@ type Bounded interface {
 // Remote wraps b with a timeout and a cache. An answer is reused for the same user name, password,
 // client identifier, address and listener. The cache stores an HMAC of the password under a key of
 // this process, not the password. Errors are not cached. The Authenticator closes the wrapped
-// backend when no chain uses it any more. If b is Bounded, client IP addresses take turns, and a
-// client that closes the connection while it waits is not checked.
+// backend when no chain uses it any more. If b is Bounded, client IP addresses and tenants take
+// turns, and a client that closes the connection while it waits is not checked.
 func Remote(b Backend, o RemoteOptions) Backend {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
@@ -71,8 +71,11 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.o.Timeout,
 		fmt.Errorf("no answer within %v", r.o.Timeout))
 	defer cancel()
+	known := q.Client.Tenant == nil || ctx.Value(knownTenantKey{}) != nil
+	from := partyOf(q.Client, known)
+	ctx = context.WithValue(ctx, partyKey{}, from)
 	if r.turns != nil {
-		waited, err := r.turns.enter(ctx, Network(q.Client.IP()), 1)
+		waited, err := r.turns.enter(ctx, from, 1)
 		if err != nil {
 			return Answer{}, fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
 		}
@@ -103,6 +106,9 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 	return a, nil
 }
 
+// knownTenantKey marks the context of a login whose tenant an earlier login has proved.
+type knownTenantKey struct{}
+
 // call runs a request about ACLs within the timeout, when it is the client's turn.
 func (r *remote) call(
 	ctx context.Context, kind int, c *broker.Client, do func(context.Context) error,
@@ -111,8 +117,10 @@ func (r *remote) call(
 		fmt.Errorf("no answer within %v", r.o.Timeout))
 	defer cancel()
 	defer func() { r.note(ctx, kind, err) }() // before cancel
+	from := partyOf(c, true)
+	ctx = context.WithValue(ctx, partyKey{}, from)
 	if r.turns != nil {
-		if _, err := r.turns.enter(ctx, Network(c.IP()), 1); err != nil {
+		if _, err := r.turns.enter(ctx, from, 1); err != nil {
 			return fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
 		}
 		defer r.turns.leave(1)
@@ -187,7 +195,7 @@ func (r *remote) Recheck(ctx context.Context, c *broker.Client, proof any) (bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeout)
 	defer cancel()
-	return re.Recheck(ctx, c, proof)
+	return re.Recheck(context.WithValue(ctx, partyKey{}, partyOf(c, true)), c, proof)
 }
 
 // cacheKey identifies everything that an answer may depend on.

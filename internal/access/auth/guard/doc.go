@@ -11,6 +11,9 @@
 // its own failures. If several users have logged in from an address, the address is probably a
 // proxy or a gateway. It is then not banned as a whole.
 //
+// Failures that name a tenant ban only that tenant's users at the address. An address that fails
+// with too many different tenants is banned, except for the tenants that have logged in from it.
+//
 // The ban of a user name applies to all spellings that a directory or a database may treat as
 // equal. Examples are other case and other accents. The ban does not apply to clients that prove
 // the name by a certificate or a pre-shared key. The failures of those clients are counted

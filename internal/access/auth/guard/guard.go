@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"container/list"
+	"hash/maphash"
 	"net/netip"
 	"slices"
 	"strings"
@@ -27,8 +28,9 @@ type Options struct {
 
 // The limits of the stored data and of bans.
 const (
-	maxSubjects = 20_000         // number of subjects of each kind
-	maxTime     = 24 * time.Hour // longest duration of a ban, and how long earlier bans count
+	maxSubjects = 20_000          // number of subjects of each kind
+	maxOfTenant = maxSubjects / 4 // number of those that one tenant has
+	maxTime     = 24 * time.Hour  // longest duration of a ban, and how long earlier bans count
 	firstDelay  = 50 * time.Millisecond
 	freeDelays  = 2 // number of failures whose answers are not delayed
 	// If so many users have logged in from an address, it is shared and is not banned as a whole.
@@ -60,6 +62,8 @@ type Ban struct {
 
 // Guard counts failed logins. It implements auth.Guard.
 type Guard struct {
+	seed maphash.Seed
+
 	mu       sync.Mutex // guards the fields below
 	o        Options
 	subjects map[Kind]*subjects
@@ -69,9 +73,9 @@ var _ auth.Guard = (*Guard)(nil)
 
 // New returns a Guard without any failures or bans.
 func New(o Options) *Guard {
-	g := &Guard{o: o, subjects: map[Kind]*subjects{}}
+	g := &Guard{seed: maphash.MakeSeed(), o: o, subjects: map[Kind]*subjects{}}
 	for _, k := range []Kind{Address, User, Pair} {
-		g.subjects[k] = &subjects{all: map[key]*list.Element{}}
+		g.subjects[k] = &subjects{all: map[key]*list.Element{}, ofTenant: map[string]*list.List{}}
 	}
 	return g
 }
@@ -90,13 +94,20 @@ type key struct {
 	// proved separates the clients that prove the name. The failures of other clients say nothing
 	// about them.
 	proved bool
+	// allOfTenant marks the Pair for all users of a tenant at an address.
+	allOfTenant bool
 }
 
 // keysOf returns the keys of a login's address, user and pair.
 func keysOf(l auth.Login) (address, user, pair key) {
 	at, name := auth.Network(l.Address), nameOf(l.User)
 	return key{address: at}, key{user: nameOf(fold(l.User)), proved: l.Proved},
-		key{at, name, l.Proved}
+		key{address: at, user: name, proved: l.Proved}
+}
+
+// tenantKeyOf returns the key for a login's tenant at its address. Bans show it as *@TENANT.
+func tenantKeyOf(l auth.Login) key {
+	return key{address: auth.Network(l.Address), user: nameOf("*@" + l.Tenant), allOfTenant: true}
 }
 
 // subject is an address, a user or a pair, with its failures and bans.
@@ -111,7 +122,11 @@ type subject struct {
 	bans     int       // number of consecutive bans
 	known    bool      // for a Pair: the user has logged in from the address
 	attempts int
-	users    int // for an Address: number of users that have logged in from it
+	// users is the number of users that have logged in from an Address, or of a tenant's there.
+	users int
+
+	tenant   string        // for whose share it counts; empty for none
+	inTenant *list.Element // its place in subjects.ofTenant
 }
 
 type failure struct {
@@ -123,6 +138,8 @@ type failure struct {
 type subjects struct {
 	all   map[key]*list.Element
 	order list.List // of *subject, the most recently seen one in front
+	// ofTenant has the same order for each tenant with subjects.
+	ofTenant map[string]*list.List
 }
 
 // find returns a subject, or nil.
@@ -133,21 +150,42 @@ func (s *subjects) find(k key) *subject {
 	return nil
 }
 
-// see returns a subject, and creates it if necessary. If there are too many subjects, see forgets
-// the least recently seen one.
-func (s *subjects) see(k key) *subject {
+// see returns a subject, and creates it for a tenant if necessary. If there are too many subjects,
+// see forgets the least recently seen one: of that tenant, if it has its whole share.
+func (s *subjects) see(k key, tenant string) *subject {
 	if e := s.all[k]; e != nil {
 		s.order.MoveToFront(e)
-		return e.Value.(*subject)
+		v := e.Value.(*subject)
+		if v.tenant != "" {
+			s.ofTenant[v.tenant].MoveToFront(v.inTenant)
+		}
+		return v
 	}
-	if len(s.all) >= maxSubjects {
-		oldest := s.order.Back()
-		s.order.Remove(oldest)
-		delete(s.all, oldest.Value.(*subject).key)
+	v := &subject{key: k, tenant: strings.Clone(nameOf(tenant))}
+	if own := s.ofTenant[v.tenant]; own != nil && own.Len() >= maxOfTenant {
+		s.forget(own.Back().Value.(*subject))
+	} else if len(s.all) >= maxSubjects {
+		s.forget(s.order.Back().Value.(*subject))
 	}
-	v := &subject{key: k}
 	s.all[k] = s.order.PushFront(v)
+	if v.tenant != "" {
+		if s.ofTenant[v.tenant] == nil {
+			s.ofTenant[v.tenant] = list.New()
+		}
+		v.inTenant = s.ofTenant[v.tenant].PushFront(v)
+	}
 	return v
+}
+
+func (s *subjects) forget(v *subject) {
+	s.order.Remove(s.all[v.key])
+	delete(s.all, v.key)
+	if own := s.ofTenant[v.tenant]; own != nil {
+		own.Remove(v.inTenant)
+		if own.Len() == 0 {
+			delete(s.ofTenant, v.tenant)
+		}
+	}
 }
 
 // exempt reports whether a login is exempt from counting. A forwarded address is no reason for
@@ -159,17 +197,21 @@ func (g *Guard) exempt(l auth.Login) bool {
 
 // Banned reports whether the login must be refused without checking it.
 func (g *Guard) Banned(l auth.Login) bool {
+	address, user, pair := keysOf(l)
+	tenant := tenantKeyOf(l)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.o.Attempts <= 0 || g.exempt(l) {
 		return false
 	}
 	now := time.Now()
-	address, user, pair := keysOf(l)
 	if p := g.subjects[Pair].find(pair); p != nil && p.known {
 		return now.Before(p.until)
 	}
 	a, u := g.subjects[Address].find(address), g.subjects[User].find(user)
+	if t := g.subjects[Pair].find(tenant); t != nil && (t.users > 0 || now.Before(t.until)) {
+		a = t // the failures of others at the address say nothing about this tenant
+	}
 	return l.Address.IsValid() && a != nil && now.Before(a.until) ||
 		l.User != "" && u != nil && now.Before(u.until)
 }
@@ -182,14 +224,22 @@ func (g *Guard) Succeeded(l auth.Login) {
 	if g.o.Attempts <= 0 || g.exempt(l) || l.User == "" {
 		return
 	}
-	p := g.subjects[Pair].see(pair)
+	p := g.subjects[Pair].see(pair, l.Tenant)
 	if !p.known && l.Address.IsValid() {
-		a := g.subjects[Address].see(address)
-		if a.users++; a.users >= sharedUsers {
-			a.until = time.Time{}
+		g.subjects[Address].see(address, l.Tenant).addUser()
+		if l.Tenant != "" {
+			g.subjects[Pair].see(tenantKeyOf(l), l.Tenant).addUser()
 		}
 	}
 	p.known, p.failures, p.bans = true, nil, 0
+}
+
+// addUser counts a user that has logged in from an address. A shared address is not banned.
+func (s *subject) addUser() {
+	s.users++
+	if s.users >= sharedUsers {
+		s.until = time.Time{}
+	}
 }
 
 // Failed records a failed login. It returns how long to delay the answer.
@@ -203,7 +253,7 @@ func (g *Guard) Failed(l auth.Login) time.Duration {
 	}
 	var delay time.Duration
 	if l.Address.IsValid() {
-		delay = g.delay(g.subjects[Address].see(address), now)
+		delay = g.delay(g.subjects[Address].see(address, l.Tenant), now)
 	}
 	if g.o.Attempts <= 0 {
 		return delay
@@ -213,14 +263,25 @@ func (g *Guard) Failed(l auth.Login) time.Duration {
 		return delay
 	}
 	if a := g.subjects[Address].find(address); l.Address.IsValid() && a.users < sharedUsers {
-		g.count(Address, a, l.Credential, now)
+		g.countAtAddress(a, l, now)
 	}
 	if l.User != "" {
-		u := g.subjects[User].see(user)
+		u := g.subjects[User].see(user, l.Tenant)
 		u.name = cmp.Or(u.name, nameOf(l.User))
 		g.count(User, u, l.Credential, now)
 	}
 	return delay
+}
+
+// countAtAddress records a failure at an address. A failure with a tenant counts for that tenant at
+// the address. For the whole address each tenant counts once, which stops the guessing of tenants.
+func (g *Guard) countAtAddress(a *subject, l auth.Login, now time.Time) {
+	if l.Tenant == "" {
+		g.count(Address, a, l.Credential, now)
+		return
+	}
+	g.count(Pair, g.subjects[Pair].see(tenantKeyOf(l), l.Tenant), l.Credential, now)
+	g.count(Address, a, maphash.String(g.seed, l.Tenant), now)
 }
 
 // delay returns how long to delay the answer to a failure.

@@ -50,10 +50,10 @@ type Backend struct {
 	decoy  auth.Decoy
 
 	pool redigo.Pool
-	// lock holds one element for each goroutine that has a connection or is connecting, at most
+	// connections counts the goroutines that have a connection or are connecting, at most
 	// maxConnections. The pool has such a limit, too, but it panics if it is closed while a waiting
 	// goroutine gives up (v1.9.3).
-	lock chan struct{}
+	connections auth.Connections
 }
 
 var (
@@ -63,7 +63,7 @@ var (
 
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
-	b := &Backend{gate: o.Gate, goAuth: o.GoAuth, lock: make(chan struct{}, maxConnections)}
+	b := &Backend{gate: o.Gate, goAuth: o.GoAuth, connections: auth.NewConnections(maxConnections)}
 	var err error
 	if b.server, err = parseURL(&o); err != nil {
 		return nil, err

@@ -56,7 +56,9 @@ func TestConnectionsThatTheServerClosedAreReplaced(t *testing.T) {
 	address, admin := redis(t)
 	b := backend(t, Options{URL: "redis://" + address + "/2", Password: servers.Password})
 	for range maxConnections {
-		b.lock <- struct{}{}
+		if err := b.connections.Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var idle []redigo.Conn
 	for range maxConnections {
@@ -68,7 +70,7 @@ func TestConnectionsThatTheServerClosedAreReplaced(t *testing.T) {
 	}
 	for i := range idle {
 		_ = idle[i].Close()
-		<-b.lock
+		b.connections.Release()
 	}
 	if n := b.pool.IdleCount(); n != maxConnections {
 		t.Fatalf("%d idle connections", n)

@@ -36,12 +36,14 @@ func TestServerThatIsDownIsAnError(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	b.lock <- struct{}{} // another caller is connecting
+	if err := b.connections.Acquire(t.Context()); err != nil { // another caller is connecting
+		t.Fatal(err)
+	}
 	if a, err := b.Check(ctx,
 		&auth.Request{Client: client("joe"), Password: []byte("x")}); err == nil {
 		t.Errorf("answer %v", a.Verdict)
 	}
-	<-b.lock
+	b.connections.Release()
 }
 
 func TestInvalidOptionsAreRefused(t *testing.T) {

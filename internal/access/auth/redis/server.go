@@ -14,6 +14,7 @@ import (
 
 	redigo "github.com/gomodule/redigo/redis"
 
+	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -78,7 +79,11 @@ func (s *server) dial(ctx context.Context) (redigo.Conn, error) {
 	if s.tls != nil {
 		reach = (&tls.Dialer{Config: s.tls}).DialContext
 	}
-	c, err := redigo.DialContext(ctx, "tcp", s.address, redigo.DialContextFunc(reach))
+	dialBounded := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := reach(ctx, network, address)
+		return bounded.NewExchange(conn, bounded.Default, bounded.Redis), err
+	}
+	c, err := redigo.DialContext(ctx, "tcp", s.address, redigo.DialContextFunc(dialBounded))
 	if err != nil {
 		return nil, err
 	}
@@ -101,12 +106,10 @@ func (s *server) dial(ctx context.Context) (redigo.Conn, error) {
 // ask sends a read-only command and returns the reply. If the connection was broken, it sends the
 // command again on another one. After a restart of the server, all idle connections are broken.
 func (b *Backend) ask(ctx context.Context, command string, args ...any) (any, error) {
-	select {
-	case b.lock <- struct{}{}:
-		defer func() { <-b.lock }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := b.connections.Acquire(ctx); err != nil {
+		return nil, err
 	}
+	defer b.connections.Release()
 	for attempt := 0; ; attempt++ {
 		c, err := b.pool.GetContext(ctx)
 		if err != nil {

@@ -34,6 +34,7 @@ type Options struct {
 // Backend reads users from a database.
 type Backend struct {
 	db                *sql.DB
+	connections       auth.Connections
 	gate              *auth.Gate
 	users, groups     *statement // each is nil without its query
 	superusers, rules *statement
@@ -60,7 +61,7 @@ func New(o Options) (*Backend, error) {
 	db.SetMaxIdleConns(n)
 	db.SetConnMaxLifetime(maxLifetime)
 	db.SetConnMaxIdleTime(maxIdle)
-	b := &Backend{db: db, gate: o.Gate}
+	b := &Backend{db: db, connections: auth.NewConnections(n), gate: o.Gate}
 	if b.users, err = b.statement(o.Query, numbered); err == nil {
 		b.groups, err = b.statement(o.GroupQuery, numbered)
 	}
@@ -195,7 +196,8 @@ func (b *Backend) groupsOf(ctx context.Context, c *broker.Client) ([]string, err
 // statement is a query that is prepared on its first use.
 type statement struct {
 	query
-	db *sql.DB
+	db          *sql.DB
+	connections auth.Connections
 
 	mu       sync.Mutex // guards prepared; also held while the query is prepared
 	prepared *sql.Stmt
@@ -206,10 +208,33 @@ func (b *Backend) statement(text string, numbered bool) (*statement, error) {
 		return nil, nil
 	}
 	q, err := parseQuery(text, numbered)
-	return &statement{query: q, db: b.db}, err
+	return &statement{query: q, db: b.db, connections: b.connections}, err
 }
 
-func (s *statement) run(ctx context.Context, c *broker.Client) (*sql.Rows, error) {
+// result is the rows of a query. It has one of the connections until Close is called, once.
+type result struct {
+	*sql.Rows
+	connections auth.Connections
+}
+
+func (r result) Close() {
+	_ = r.Rows.Close() // Err reports the same
+	r.connections.Release()
+}
+
+// run runs the query when it is the client's turn.
+func (s *statement) run(ctx context.Context, c *broker.Client) (result, error) {
+	if err := s.connections.Acquire(ctx); err != nil {
+		return result{}, err
+	}
+	rows, err := s.rowsOf(ctx, c)
+	if err != nil {
+		s.connections.Release()
+	}
+	return result{rows, s.connections}, err
+}
+
+func (s *statement) rowsOf(ctx context.Context, c *broker.Client) (*sql.Rows, error) {
 	stmt, err := s.prepare(ctx)
 	if err != nil {
 		return nil, err
