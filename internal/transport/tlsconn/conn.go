@@ -153,6 +153,9 @@ func (c *Conn) read(p []byte) (int, error) {
 		return 0, c.readErr
 	}
 	n, err := c.tls.Read(p)
+	if n > 0 {
+		c.link.sinceData = 0
+	}
 	if n == 0 && errors.Is(err, syscall.EAGAIN) {
 		return 0, syscall.EAGAIN
 	}

@@ -23,6 +23,9 @@ type link struct {
 	// what TryRead reads from; nil outside of TryRead. Only the reading goroutine uses it.
 	source      io.Reader
 	established atomic.Bool // the handshake is over
+	// sinceData counts the bytes that have arrived since the last plaintext, after the handshake.
+	// Only the reading goroutine uses it.
+	sinceData int
 	// how many bytes of the handshake have arrived; only the handshake's goroutine uses it and
 	// meter
 	arrived int
@@ -63,9 +66,27 @@ func (b *buffer) release() {
 	}
 }
 
-// Read reads from the source of TryRead if there is one. Otherwise it reads from the connection,
-// and waits.
+// maxWithoutData is how many bytes a client may send after the handshake without any plaintext:
+// more than two records. crypto/tls would collect a handshake message of 256 KiB at any time.
+const maxWithoutData = 40 << 10
+
+var errNoData = fmt.Errorf("tls: the client has sent over %d bytes without data", maxWithoutData)
+
+// Read implements net.Conn. crypto/tls calls it only when it has no whole record left.
 func (l *link) Read(p []byte) (int, error) {
+	if l.sinceData > maxWithoutData {
+		return 0, errNoData
+	}
+	n, err := l.read(p)
+	if l.established.Load() {
+		l.sinceData += max(n, 0)
+	}
+	return n, err
+}
+
+// read reads from the source of TryRead if there is one. Otherwise it reads from the connection,
+// and waits.
+func (l *link) read(p []byte) (int, error) {
 	if l.source != nil {
 		return l.source.Read(p)
 	}
