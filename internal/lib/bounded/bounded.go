@@ -25,7 +25,7 @@ const MaxHeader = 256 << 10
 var ErrMalformed = errors.New("the response of the server is malformed")
 
 // ErrTooLarge is wrapped by the error for a response that needs too much memory.
-var ErrTooLarge = errors.New("the response of the server is too large")
+var ErrTooLarge = errors.New("the response of the server is too long")
 
 // TooLarge returns the error for a response that needs more than limit bytes.
 func TooLarge(limit int64) error {

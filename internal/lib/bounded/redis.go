@@ -2,6 +2,7 @@ package bounded
 
 import (
 	"bytes"
+	"errors"
 	"strconv"
 )
 
@@ -19,7 +20,7 @@ func Redis(r *Reader) (int, error) {
 		return len(line), r.Spend(int64(len(line)))
 	}
 	size, err := strconv.ParseUint(number, 10, 30)
-	if err != nil {
+	if errors.Is(err, strconv.ErrSyntax) { // a number that is too large becomes the largest one
 		return 0, ErrMalformed
 	}
 	if kind == '*' {
