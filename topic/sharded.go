@@ -36,7 +36,8 @@ func (ix *shardedIndex[K]) Subscribe(filter string, s Subscription[K]) (added bo
 	to := splitTarget(filter)
 	if hasWildcard(to.rest) {
 		ix.wildMu.Lock()
-		if added = ix.wild.add(to, s); added {
+		added = ix.wild.add(to, s)
+		if added {
 			ix.nWild.Add(1)
 			ix.adds.Add(1)
 		}
@@ -57,7 +58,8 @@ func (ix *shardedIndex[K]) Unsubscribe(filter string, key K) (removed bool) {
 	to := splitTarget(filter)
 	if hasWildcard(to.rest) {
 		ix.wildMu.Lock()
-		if removed = ix.wild.remove(to, key); removed {
+		removed = ix.wild.remove(to, key)
+		if removed {
 			ix.nWild.Add(-1)
 		}
 		ix.wildMu.Unlock()

@@ -144,7 +144,8 @@ func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
 		if id == 0 || id == s.self {
 			continue
 		}
-		if taken[byte(n)], err = takeGroup(ctx, s, to, id, byte(n)); err != nil {
+		taken[byte(n)], err = takeGroup(ctx, s, to, id, byte(n))
+		if err != nil {
 			return nil, fmt.Errorf("group %d of %s: %w", n, s.address[id], err)
 		}
 	}
