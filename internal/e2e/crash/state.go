@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 )
@@ -230,11 +231,19 @@ type quitter struct {
 	stored  bool // by the last CONNACK, the broker has a session
 	unknown bool // the last CONNECT was not answered
 	clean   bool // Clean Session in the last CONNECT
+	// owned is a time at which the session's shard had an owner: the last stored session was
+	// attached after it.
+	owned time.Time
 }
+
+// ownerlessTime is how long a shard may have no owner before a Clean Start no longer waits for it,
+// and leaves the stored session. docs/cluster.md states this.
+const ownerlessTime = 3 * time.Second
 
 func (q *quitter) play(w *world) error {
 	for !w.isDraining() {
 		q.clean = !q.clean
+		began := time.Now()
 		l, err := dial(w, "quitter", mqtt.V311, q.clean)
 		if err != nil {
 			q.unknown = true
@@ -250,7 +259,11 @@ func (q *quitter) play(w *world) error {
 		}
 		w.r.count(&w.r.checks)
 		// If its connection was cut, an earlier CONNECT may still be on its way in the broker.
-		q.stored, q.unknown = !q.clean, q.clean && (w.apart() || w.cut.Load())
+		outOfReach := w.apart() || w.diskFails.Load() && time.Since(q.owned) >= ownerlessTime
+		q.stored, q.unknown = !q.clean, q.clean && (outOfReach || w.cut.Load())
+		if !q.clean {
+			q.owned = began
+		}
 		l.send(&mqtt.Disconnect{})
 		err = l.flush()
 		l.close()
