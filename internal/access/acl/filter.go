@@ -148,7 +148,7 @@ func (f *Filter) matchesFilter(fa *facts, asked, share string, allow bool) bool 
 			return false
 		}
 	}
-	for _, own := range f.expand(fa, allow) {
+	for own := range f.expansions(fa, allow, f.longestMatch(asked)) {
 		// A client must not get access to topics that begin with $ because its own value begins
 		// with $.
 		if strings.HasPrefix(own, "$") && !f.dollar() {
@@ -172,59 +172,11 @@ func (f *Filter) matchesFilter(fa *facts, asked, share string, allow bool) bool 
 	return false
 }
 
-// expand replaces the placeholders with the client's values. If a placeholder has several values,
-// expand returns one filter for each value.
-func (f *Filter) expand(fa *facts, allow bool) []string {
-	if !f.marked {
-		return []string{f.literal()}
-	}
-	written := []string{""}
-	add := func(values ...string) {
-		var next []string
-		for _, w := range written {
-			for _, v := range values {
-				next = append(next, w+v)
-			}
-		}
-		written = next
-	}
-	for i := range f.levels {
-		l := &f.levels[i]
-		if i > 0 {
-			add("/")
-		}
-		if l.parts == nil {
-			add(l.text)
-		}
-		for j := range l.parts {
-			p := &l.parts[j]
-			if p.ph.kind == 0 {
-				add(p.text)
-				continue
-			}
-			one, several, _ := fa.values(&p.ph)
-			if !p.ph.many() {
-				several = []string{one}
-			}
-			add(usable(several, allow)...)
-		}
-	}
-	return written
-}
-
-// usable returns the values that may replace a placeholder in a filter.
-func usable(values []string, allow bool) []string {
-	var ok []string
-	for _, v := range values {
-		if v != "" && !hasWildcard(v) && (!allow || !strings.Contains(v, "/")) {
-			ok = append(ok, v)
-		}
-	}
-	return ok
-}
-
 // literal returns the text of a filter without placeholders.
 func (f *Filter) literal() string {
+	if f.levels != nil && !strings.Contains(f.text, "%") {
+		return f.text
+	}
 	texts := make([]string, len(f.levels))
 	for i := range f.levels {
 		texts[i] = f.levels[i].text

@@ -1,6 +1,9 @@
 package acl
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 // A glob is a pattern. A star matches any number of bytes, also none. A placeholder matches its
 // value. A star in a value has no special meaning.
@@ -43,7 +46,7 @@ func newGlob(value []textPiece) (*glob, error) {
 	}
 	if !marked {
 		for _, piece := range g.pieces {
-			s, _ := resolve(piece, nil)
+			s, _ := resolve(piece, nil, math.MaxInt)
 			g.fixed = append(g.fixed, s)
 		}
 	}
@@ -65,8 +68,8 @@ func (g *glob) exact() (string, bool) {
 }
 
 // resolve replaces the placeholders of a piece with their values. It returns false if a value is
-// missing; the piece then matches nothing.
-func resolve(piece []part, f *facts) (string, bool) {
+// missing, or if the values are longer than longest together; the piece then matches nothing.
+func resolve(piece []part, f *facts, longest int) (string, bool) {
 	var b strings.Builder
 	for i := range piece {
 		p := &piece[i]
@@ -75,7 +78,7 @@ func resolve(piece []part, f *facts) (string, bool) {
 			continue
 		}
 		value, _, _ := f.values(&p.ph)
-		if value == "" {
+		if value == "" || b.Len()+len(value) > longest {
 			return "", false
 		}
 		b.WriteString(value)
@@ -87,11 +90,13 @@ func resolve(piece []part, f *facts) (string, bool) {
 func (g *glob) match(f *facts, s string) bool {
 	pieces := g.fixed
 	if pieces == nil {
+		left := len(s)
 		for _, piece := range g.pieces {
-			text, ok := resolve(piece, f)
+			text, ok := resolve(piece, f, left)
 			if !ok {
 				return false
 			}
+			left -= len(text)
 			pieces = append(pieces, text)
 		}
 	}

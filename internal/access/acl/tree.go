@@ -3,6 +3,7 @@ package acl
 import (
 	"bytes"
 	"math"
+	"strings"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -231,11 +232,8 @@ func (s *search) followValue(b *branch, rest []part, value string, pos int, o ru
 	if pos < 0 {
 		return
 	}
-	for i := range len(value) {
-		if value[i] == '/' {
-			o &= denials
-			break
-		}
+	if strings.IndexByte(value, '/') >= 0 {
+		o &= denials
 	}
 	s.follow(b, rest, pos, o)
 }
