@@ -143,10 +143,11 @@ func (m *Watch) watch() {
 			interval = limitInterval
 		}
 		t.Reset(clock.UntilBeat(time.Now(), interval))
+		heap = m.withoutGarbage(heap, sample, limit)
 		m.broker.SetRoom(room(limit, int64(heap)))
 		if limit > 0 && int64(heap) > growthLimit(limit) && time.Now().After(collected) {
 			collected = collect()
-			heap = m.measure(sample)
+			heap = m.withoutGarbage(m.measure(sample), sample, limit)
 			m.broker.SetRoom(room(limit, int64(heap)))
 		}
 		m.setNear(room(limit, int64(heap)) == 0)
@@ -183,6 +184,19 @@ func (m *Watch) measure(sample []metrics.Sample) uint64 {
 	metrics.Read(sample)
 	heap := sample[heapBytes].Value.Uint64()
 	return heap - min(heap, uint64(max(exempt, m.exempt())))
+}
+
+// withoutGarbage corrects a size of the heap that is beyond growthLimit only by garbage. Otherwise
+// one client that makes much garbage would get all others refused. Go's own limit keeps the
+// collector running at this size, so its last result is recent. If the heap grows by half the limit
+// nevertheless, the garbage counts.
+func (m *Watch) withoutGarbage(heap uint64, sample []metrics.Sample, limit int64) uint64 {
+	if limit <= 0 || !m.ownsProcess() || int64(heap) > limit+limit/2 {
+		return heap
+	}
+	exempt := sample[heapBytes].Value.Uint64() - heap
+	live := sample[liveBytes].Value.Uint64()
+	return min(heap, max(live-min(live, exempt), uint64(growthLimit(limit))))
 }
 
 // collect collects garbage, and returns when that may be done again. A broker that refuses work
