@@ -71,6 +71,7 @@ func TestTenOfATenantsLongEvaluationsDelayAnotherTenantByOne(t *testing.T) {
 		if first := []string{<-began, <-began, <-began}; !slices.Contains(first, "quiet") {
 			t.Errorf("the first ones were %v", first)
 		}
+		synctest.Wait() // the others end, too, before the test's context does
 	})
 }
 

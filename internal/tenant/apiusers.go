@@ -86,6 +86,7 @@ func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, 
 		return nil, err
 	}
 	from := &broker.Client{RemoteAddr: admin.AddressOf(ctx)}
+	from.Tenant = admin.CallerOf(ctx).Held() // so the hash counts for its share of the cores
 	hash, err := ts.o.Gate.NewHash(ctx, from, auth.PBKDF2, []byte(in.Body.Password))
 	if errors.Is(err, mqtt.ServerBusy) {
 		return nil, admin.NewProblem(http.StatusServiceUnavailable, "busy", err.Error())
