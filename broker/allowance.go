@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -88,6 +89,17 @@ type allowed struct {
 	told    [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
 	wakes   atomic.Bool           // a timer will send what waits
 	wait    time.Duration         // until the next PUBLISH may be handled; only the reader uses it
+
+	charged  charge.Allowance // the same Allowance, if it is one
+	ruleCost int              // see charge.Allowance
+}
+
+// limits returns the limits for the Meter of the session. a may be nil.
+func (a *allowed) limits() []charge.Limit {
+	if a == nil || a.charged == nil {
+		return nil
+	}
+	return a.charged.Limits()
 }
 
 // allowance may return nil.
@@ -103,6 +115,9 @@ func (b *Broker) allowance(c *Client, mountPoint string) *allowed {
 	a := &allowed{Allowance: found, client: c, quota: l.Quota(b.ctx, c)}
 	for k := range caps {
 		a.caps[k] = a.Cap(k)
+	}
+	if charged, ok := found.(charge.Allowance); ok {
+		a.charged, a.ruleCost = charged, charged.RuleCost()
 	}
 	return a
 }
@@ -219,4 +234,7 @@ func (b *Broker) recheckLimits(sub *subscriber) {
 		}
 	}
 	sub.allow(a)
+	if m := sub.Meter(); m != nil {
+		m.SetLimits(a.limits())
+	}
 }

@@ -25,10 +25,12 @@ func (b *Broker) attach(
 		return err
 	}
 	rules, a := b.rechecks.Load(), b.allowance(c.client, c.ns.MountPoint)
+	meter, adopted := b.ledger.meterFor(c, a), false
 	if a != nil {
 		defer func() {
 			if c.sub == nil { // it is refused
 				a.End()
+				refundLogin(meter, adopted)
 			}
 		}()
 		if err := c.applyCaps(a, connack); err != nil {
@@ -43,13 +45,18 @@ func (b *Broker) attach(
 			if in.ticket != nil {
 				e = AcceptedBefore
 			}
-			return a.enter(sub, e)
+			if err := a.enter(sub, e); err != nil {
+				return err
+			}
+			return chargeLogin(meter, c, sub, e)
 		})
 	if err != nil {
 		c.b.mode.release(c)
 		return err
 	}
 	defer b.registry.release(sub)
+	sub.useMeter(meter)
+	adopted = true
 	at, err := store.Attached{}, errStaleTicket
 	if in.ticket == nil {
 		b.publishHeld(sub)
@@ -82,7 +89,7 @@ func (b *Broker) attach(
 	sub.allow(a)
 	b.ledger.doubt(sub)
 	cfg := c.sessionConfig(at)
-	cfg.Queue = sub.queueLimit(b.options.Load())
+	cfg.Queue, cfg.Meter = sub.queueLimit(b.options.Load()), meter
 	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will
 	c.goLive(connack, in.ticket, fresh, rules)
 	return nil
@@ -99,8 +106,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	if !fresh {
-		c.recheck(bt) // the user or the rules may have changed since the client subscribed
-		c.bridge(bt)
+		resumeSubscriptions(c, bt)
 	}
 	if t == nil {
 		if err := c.autoSubscribe(bt); err != nil {
@@ -129,12 +135,25 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.Unlock()
 }
 
+// resumeSubscriptions adapts the subscriptions of a session to its new connection. The user or the
+// rules may have changed since the client subscribed.
+func resumeSubscriptions(c *conn, bt *batch) {
+	defer c.Meter.AwaitTurn().End()
+	c.recheck(bt)
+	c.bridge(bt)
+}
+
 // take makes c the connection of the session. What the session has counted goes on.
 func (c *conn) take(sub *subscriber, state *session.Session) {
 	if away := sub.away.Swap(nil); away != nil {
 		state.Resume(away.tally.Load())
 	}
 	c.sub, c.sess = sub, state
+	if m := sub.Meter(); m != nil {
+		c.Lock()
+		c.Meter = m
+		c.Unlock()
+	}
 	now, serial := clock.Now(), c.claim()
 	if serial == 0 { // the broker is alone
 		raise(&c.b.clientSerial, uint64(max(now.UnixMicro(), 0)))
@@ -230,6 +249,7 @@ func (b *Broker) giveBackSession(c *conn, sub *subscriber, fresh bool) {
 	if fresh {
 		b.registry.remove(sub)
 		sub.leavePlace(b)
+		sub.useMeter(nil)
 	}
 	c.leavePlace()
 }
@@ -284,9 +304,13 @@ func (c *conn) sessionConfig(at store.Attached) session.Config {
 func (b *Broker) detach(c *conn) {
 	if sub := c.sub; b.registry.hold(sub) {
 		defer b.registry.release(sub)
-		if sub.conn.Load() == c {
-			b.leave(sub, c)
+		if sub.conn.Load() != c {
+			return
 		}
+		if c.will() != nil {
+			defer c.Meter.AwaitTurn().End()
+		}
+		b.leave(sub, c)
 	}
 }
 
@@ -310,6 +334,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 	if errors.Is(c.closeCause(), errDisconnect) {
 		w = nil // [MQTT-3.1.2-10]
 	}
+	sub.allowed.Load().chargeWill(c, w)
 	now := time.Now()
 	if sub.ref() == 0 || c.expiry == 0 {
 		b.mode.endWill(c, sub, w)
@@ -379,6 +404,7 @@ func (b *Broker) endSession(sub *subscriber) {
 	b.registry.remove(sub)
 	sub.leavePlace(b)
 	sub.allow(nil)
+	sub.useMeter(nil)
 	b.ledger.forget(sub)
 	if away := sub.away.Load(); away != nil {
 		w := away.will
@@ -465,6 +491,7 @@ func (b *Broker) feedSession(s store.Session) error {
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
 	b.ledger.doubt(sub)
+	b.ledger.restoreMeter(sub, &s)
 	for _, f := range s.Subscriptions {
 		b.subscribe(sub, f)
 	}

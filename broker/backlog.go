@@ -296,7 +296,8 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 		}
 		full := c.Load() >= min(backlogBuffer, bt.maxBuffered())
 		if full || c.backlog().opening > 0 || qos > 0 && !c.sess.CanSend(c.sess.NextID()) ||
-			c.ns.role.holds(bt, qos) || c.holds(bt, len(m.Payload)) {
+			c.ns.role.holds(bt, qos) || c.Meter != nil && (chargedConn{c}).postpones(bt) ||
+			c.holds(bt, len(m.Payload)) {
 			if full {
 				c.WantRoom()
 			}

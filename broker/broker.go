@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -120,6 +121,11 @@ func (b *Broker) Start(o Options) error {
 		b.store = memory.New()
 	}
 	b.staller, _ = b.store.(store.Staller)
+	_, inMemory := b.store.(*memory.Store)
+	b.ledger.hasDisk = !inMemory
+	if l, ok := o.Limiter.(charge.Limiter); ok {
+		b.ledger.charges = l.Accounts()
+	}
 	b.calendar.init()
 	r := store.Recovery{
 		Now: clock.Now(), Session: b.feedSession, Retained: b.feedRetained, Orphaned: b.passOnLater,

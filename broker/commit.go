@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -47,6 +48,9 @@ type commit struct {
 	journeys []journey
 	// when the packets came that acks are for, and when the store got tx; zero: nobody measures
 	received, asked time.Time
+
+	meter *charge.Meter // counts bytes until the store has finished; may be nil
+	bytes int64
 
 	err error
 	// counts down the events that release must wait for: Done, the return of Commit, and what
@@ -91,6 +95,9 @@ func (bt *batch) settleUp(c *conn) {
 		return
 	}
 	bt.commit = nil
+	if c != nil && c.Meter != nil {
+		chargedConn{c}.chargeCommit(bt, cm)
+	}
 	if len(bt.journeys) > 0 {
 		bt.storing(cm)
 	}
@@ -194,6 +201,10 @@ func (cm *commit) event() {
 // [MQTT-4.6.0-3, MQTT-4.8.0-2]
 func (cm *commit) release(bt *batch) {
 	cm.endRetaining()
+	if cm.meter != nil {
+		cm.meter.AddUncommitted(-cm.bytes)
+		cm.meter = nil
+	}
 	if err := cm.failed.Load(); err != nil && cm.err == nil {
 		cm.err = *err
 	}

@@ -158,7 +158,13 @@ func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err erro
 	if shared == nil {
 		return nil, c.consumeAll(p)
 	}
-	switch deferred, err := c.consume(p, shared); {
+	var deferred bool
+	if c.Meter == nil {
+		deferred, err = c.consume(p, shared)
+	} else {
+		deferred, err = chargedConn{c}.consumeInLoop(p, shared)
+	}
+	switch {
 	case err != nil:
 		return nil, err
 	case deferred || c.starved() || c.isOverloaded():
@@ -195,8 +201,13 @@ func (c *conn) consumeAll(p []byte) error {
 //
 // In an event loop r is the round of the loop. consume must not wait then, and the round writes the
 // outputs. deferred reports that consume has left a packet for catchUp because the packet may have
-// to wait. If r is nil, consume may wait, and leaves only a packet that is beyond a rate.
+// to wait. If r is nil, consume may wait, and leaves only a packet that is beyond a rate, or
+// that must wait for its turn.
 func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
+	if r == nil && c.Meter != nil {
+		chargedConn{c}.awaitReaderTurn()
+		defer c.Meter.EndReaderTurn()
+	}
 	defer c.contain(&err, nil) // for a panic in finish
 	bt := c.b.newBatch()
 	if bt.round = r; r != nil {
@@ -216,7 +227,8 @@ const maxPending = 1024
 // too slow for what the client sends, or the client does not take its answers. The caller holds the
 // lock.
 func (c *conn) overloaded() bool {
-	return c.pending() > maxPending || c.Load() > 2*c.b.options.Load().MaxBufferedBytes
+	return c.pending() > maxPending || c.Load() > 2*c.b.options.Load().MaxBufferedBytes ||
+		c.Meter != nil && chargedConn{c}.isOverdrawn()
 }
 
 func (c *conn) isOverloaded() bool {
@@ -244,6 +256,7 @@ func (c *conn) pauseLocked(while func() bool) {
 			c.WantRoom() // Room calls unpause
 		}
 		c.Unlock()
+		c.Meter.EndReaderTurn()
 		<-resumed
 		c.Lock()
 	}
@@ -290,6 +303,10 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 		if c.Stopped() {
 			return false, net.ErrClosed
 		}
+		if c.Meter != nil && (chargedConn{c}).yields(bt, frame, packets) {
+			deferred = true
+			break
+		}
 		if deferred, err = c.throttle(frame, bt); err != nil {
 			return false, err
 		}
@@ -320,6 +337,9 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	}
 	if grown := c.Keep(p, announcedSize(p)); c.Held() > largePartial {
 		bt.grown += int64(grown)
+	}
+	if c.Meter != nil {
+		return deferred, chargedConn{c}.chargeInput()
 	}
 	return deferred, nil
 }

@@ -167,7 +167,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	accepted := make([]*store.Message, 0, len(u.Publish))
-	unrouted := make(map[string]int64)
+	unrouted := make(unitDemands)
 	for _, m := range u.Publish {
 		if err := topic.ValidName(m.Topic); err != nil {
 			return fmt.Errorf("topic %q: %w", m.Topic, err)

@@ -75,6 +75,11 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 	if c.phase != session.Live {
 		return skipped
 	}
+	if c.Meter != nil {
+		if fate := (chargedConn{c}).refuses(bt, d.QoS); fate != delivered {
+			return fate
+		}
+	}
 	full := c.Load() >= bt.maxBuffered()
 	var early, held bool
 	if c.ns.rewrites {
@@ -212,6 +217,9 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
+	if c.client.Tenant != nil && len(p.Forwarded) > 0 && c.b.options.Load().TenantResponseTopics {
+		unmountResponse(c.ns.MountPoint, p)
+	}
 	if !c.ns.role.prepare(p) {
 		return false
 	}
@@ -282,6 +290,9 @@ func (c *conn) pump(bt *batch) {
 	}
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
 		c.pull(bt)
+		if c.Meter != nil {
+			c.b.store.Next(c.sub.ref(), c.cursor, nil) // the store may give up what it has read ahead
+		}
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
@@ -302,6 +313,10 @@ func (c *conn) Room() {
 		p.room()
 		return
 	}
+	c.Lock()
+	meter := c.Meter
+	c.Unlock()
+	defer meter.AwaitTurn().End()
 	if c.searching() {
 		c.b.searches <- struct{}{} // limits how many processors searches use
 		defer func() {
@@ -349,7 +364,7 @@ func (c *conn) pull(bt *batch) {
 	ref := c.sub.ref()
 	for {
 		room := min(c.sess.Room(), cap(bt.deliveries))
-		if room == 0 || c.full(bt) {
+		if room == 0 || c.full(bt) || c.Meter != nil && (chargedConn{c}).postpones(bt) {
 			return
 		}
 		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:room])

@@ -68,6 +68,9 @@ func (c *conn) Gone(cause error) {
 		p.gone()
 		return
 	}
+	if c.Meter != nil {
+		c.Keep(nil, 0) // the output may keep c for long, and the input is no longer charged
+	}
 	c.finish(cause, true)
 }
 
@@ -90,6 +93,9 @@ func (c *conn) finish(cause error, report bool) {
 	c.traceEnd(cause)
 	c.Lock()
 	c.phase.Enter(session.Gone)
+	if c.Meter != nil {
+		chargedConn{c}.release()
+	}
 	if c.waits != nil && c.waits.gone != nil {
 		close(c.waits.gone)
 	}

@@ -40,8 +40,8 @@ package broker
 //
 // A connection gets another goroutine only for a limited time:
 //   - while its socket is full, or while a long search for retained messages goes on (conn.Room);
-//   - while packets are handled that could block an event loop, or that wait for a rate
-//     (conn.catchUp);
+//   - while packets are handled that could block an event loop, or that wait for a rate or for
+//     the turn of their tenant (conn.catchUp);
 //   - while the connection ends (conn.Gone), and while it waits for the client to read the reason;
 //   - while its will is published, if an Interceptor may block (publishWill);
 //   - during each step of an enhanced re-authentication (conn.reauthStep).
@@ -65,6 +65,8 @@ package broker
 //     ledger.measuring are taken before all others.
 //   - To hold a subscriber (see registry) is not a lock in this sense. The holder may wait, and may
 //     take locks. A goroutine that has a lock must not begin to hold a subscriber.
+//   - A turn (charge.Turn) is taken after a subscriber is held, and before locks. Who has one must
+//     not wait. conn.pause and conn.beginWait end the turn of the reader.
 //
 // The broker may call the Authorizer, a DeliveryFunc, a Follower, an Allowance, a Quota,
 // Limiter.TenantQuota, and Events.Denied, Dropped, Sent, Throttled and Panicked, while it holds the

@@ -143,7 +143,10 @@ func (c *conn) seenAt() time.Time { return clock.FromSteady(c.lastSeen.Load()) }
 
 // beginWait stops the keep alive until endWait. While the reader waits for a hook, it cannot hear
 // the client.
-func (c *conn) beginWait() { c.hooked.Store(true) }
+func (c *conn) beginWait() {
+	c.hooked.Store(true)
+	c.Meter.EndReaderTurn()
+}
 
 func (c *conn) endWait() {
 	c.seen(time.Now()) // first, because tick reads the two in the other order

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -54,7 +55,7 @@ func AccountOf(kind AccountKind, m *store.Message) (a Account, ok bool) {
 type Stored struct {
 	Retained int64 // messages
 	// Bytes has the store.Message.Size of these. For a tenant it also has that of the unsent
-	// messages of its stored sessions.
+	// messages of its stored sessions, and the length of their filters.
 	Bytes int64
 }
 
@@ -69,6 +70,10 @@ type ledger struct {
 	everywhere atomic.Uint32 // the kinds that are counted also outside of tenants; it only grows
 	used       atomic.Bool   // a retained message has had an account
 	measuring  sync.Mutex    // held during MeasureQueues; it is taken before other locks
+
+	// Start sets these two. charges is nil if the Limiter does not limit memory.
+	charges *charge.Accounts
+	hasDisk bool // the store does not keep its queues in memory
 
 	mu       sync.Mutex
 	foreign  store.ShardSet // that other brokers own
@@ -128,6 +133,7 @@ func (b *Broker) book(r *retainedMessage) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.chargeRetained(r)
 	want := l.kindsFor(m.Topic)
 	if r.stale.Load() || l.foreign.Has(store.ShardOf(m.Topic)) && !isSys([]byte(m.Topic)) {
 		want = 0

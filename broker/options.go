@@ -71,6 +71,9 @@ type Options struct {
 	// with the result get messages to the topic, once each, and no shared subscription does. It
 	// must not wait, and may be nil.
 	Audience func(topic []byte) string
+	// TenantResponseTopics adds the prefix of a tenant to the Response Topics that its clients
+	// send, and removes it from those that they get. One below TenantRoot is refused in any case.
+	TenantResponseTopics bool
 
 	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
 	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes

@@ -117,15 +117,35 @@ func (a *allowed) holds(c *conn, bt *batch, size int) bool {
 		return false
 	}
 	wait, _ := a.take(bt, ActionReceive, size, MustWait) // which has reported it
-	if wait > 0 && !a.wakes.Swap(true) {
-		time.AfterFunc(wait, func() {
-			a.wakes.Store(false)
-			bt := c.b.newBatch()
-			defer bt.finish(nil)
-			c.fetch(bt)
-		})
+	if wait > 0 {
+		a.fetchAfter(c, wait)
 	}
 	return wait > 0
+}
+
+// fetchAfter sends what waits for c after some time, unless a timer is going to do that.
+func (a *allowed) fetchAfter(c *conn, wait time.Duration) {
+	if a.wakes.Swap(true) {
+		return
+	}
+	time.AfterFunc(wait, func() {
+		a.wakes.Store(false)
+		bt := c.b.newBatch()
+		defer bt.finish(nil)
+		c.fetch(bt)
+	})
+}
+
+// chargeWill counts the will of a connection that has ended for the client's rates, unless the
+// broker has ended it for reasons of its own. a and w may be nil.
+func (a *allowed) chargeWill(c *conn, w *will) {
+	if a == nil || a.charged == nil || w == nil || c.handedOver() {
+		return
+	}
+	cause := c.closeCause()
+	if !errors.Is(cause, mqtt.AdministrativeAction) && !errors.Is(cause, mqtt.ServerShuttingDown) {
+		a.charged.ChargeWill(int(w.Message.Size()))
+	}
 }
 
 // sheds is holds for bt.message at QoS 0, which is dropped instead.
@@ -147,9 +167,13 @@ func (a *allowed) maySubscribe(bt *batch, sub *subscriber, filter string) error 
 	if a == nil {
 		return nil
 	}
-	if n, _ := sub.filters.count(); a.exceeds(CapSubscriptions, int64(n)+1) &&
-		!sub.filters.has(filter) {
-		return a.Exceeded(CapSubscriptions)
+	if !sub.filters.has(filter) {
+		if n, _ := sub.filters.count(); a.exceeds(CapSubscriptions, int64(n)+1) {
+			return a.Exceeded(CapSubscriptions)
+		}
+		if err := a.checkCost(sub, filter); err != nil {
+			return err
+		}
 	}
 	_, err := a.Take(ActionSubscribe, 0, bt.now, NoWait)
 	return err

@@ -109,6 +109,9 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 	if bt.round != nil && (asks || bt.o.mayBlock(c.mount(bt, p.Topic), len(frame))) {
 		return false, errMayWait
 	}
+	if c.Meter != nil && bt.round != nil && (chargedConn{c}).fansOut(bt, p.Topic) {
+		return false, errMayWait
+	}
 	if p.QoS > 0 && c.mustRepeat() { // or this message would overtake the refused ones
 		return false, errSendAgain
 	}
@@ -284,6 +287,15 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 	if Reserved(p.Topic) || c.forges(p.Topic) {
 		c.dismiss(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
+	}
+	if c.client.Tenant != nil {
+		if err := o.mountResponse(c.client, &p.Properties); err != nil {
+			c.dismiss(DropUnauthorized, p.Topic)
+			if p.QoS > 0 && !c.terse {
+				bt.why = err.Error()
+			}
+			return reason(err, mqtt.NotAuthorized), false
+		}
 	}
 	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
 		c.dismiss(DropOversize, p.Topic)

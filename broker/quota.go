@@ -121,6 +121,9 @@ func (c *conn) overQuota(bt *batch) bool {
 		m.retain, m.stored = false, nil
 		return false
 	}
+	if c.version == mqtt.V5 && !c.terse {
+		bt.why = err.Error()
+	}
 	if c.version < mqtt.V5 && a.refused == nil {
 		a.refused = new(d)
 	}
@@ -170,16 +173,15 @@ func (b *Broker) quotaMayWait(w *will) bool {
 }
 
 // limitProgram charges the tenant for bt.message, which the program publishes in its topics.
-// unrouted has the bytes that earlier messages of the same Unit will queue, by tenant. It may be
-// nil.
-func (bt *batch) limitProgram(unrouted map[string]int64) error {
+// unrouted has what earlier messages of the same Unit will store. It may be nil.
+func (bt *batch) limitProgram(unrouted unitDemands) error {
 	m := &bt.message
 	name, _ := SplitTenant(m.topic)
 	if len(name) == 0 || bt.o.Limiter == nil || !m.retain && !m.isRefusable() {
 		return nil
 	}
-	q, _ := bt.o.Limiter.TenantQuota(string(name), "")
-	if q == nil {
+	unit := unrouted.of(bt, string(name))
+	if unit.quota == nil {
 		return nil
 	}
 	var d Demand
@@ -187,11 +189,46 @@ func (bt *batch) limitProgram(unrouted map[string]int64) error {
 		d = bt.b.toRetain(bt.kept())
 	}
 	if m.isRefusable() && d.queues(m) && bt.isQueued() {
-		if d.Queued = m.size() + unrouted[string(name)]; unrouted != nil {
-			unrouted[string(name)] = d.Queued
-		}
+		unit.queued += m.size()
+		d.Queued = unit.queued
 	}
-	return q.Take(d)
+	return unit.quota.Take(d)
+}
+
+// unitDemands has, by tenant, what the messages of a Unit will store when they are routed.
+type unitDemands map[string]*unitDemand
+
+type unitDemand struct {
+	quota  Quota // may be nil
+	queued int64
+}
+
+// A unitQuota is a Quota that can count retained messages before the broker has them.
+type unitQuota interface {
+	// ForUnit returns a Quota that adds the retained messages that it has accepted to later demands.
+	ForUnit() Quota
+}
+
+// of returns the demand for a tenant. If all is nil, bt.message is not part of a Unit.
+func (all unitDemands) of(bt *batch, tenant string) *unitDemand {
+	if d := all[tenant]; d != nil {
+		return d
+	}
+	q, known := bt.o.Limiter.TenantQuota(tenant, "")
+	if all == nil {
+		return &unitDemand{quota: q}
+	}
+	if !known && !bt.message.retain {
+		return new(unitDemand)
+	}
+	if !known { // one Unit could retain any number, so it waits for the limits
+		q = bt.o.Limiter.Quota(bt.b.ctx, &Client{Partial: true, Tenant: &Tenant{Name: tenant}})
+	}
+	if counting, ok := q.(unitQuota); ok {
+		q = counting.ForUnit()
+	}
+	all[tenant] = &unitDemand{quota: q}
+	return all[tenant]
 }
 
 // queues reports whether m, to which d belongs, needs room in queues. It does not if it clears a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -98,7 +99,10 @@ func (s *subscriber) revoke(filter string) {
 	if s.revoked.Load() == nil {
 		s.revoked.CompareAndSwap(nil, new(filterSet))
 	}
-	s.revoked.Load().add(filter)
+	if revoked := s.revoked.Load(); !revoked.has(filter) {
+		revoked.add(filter)
+		s.Meter().Grow(charge.Session, filterCost(filter))
+	}
 }
 
 // isRevoked reports whether a topic name matches only subscriptions that were revoked.

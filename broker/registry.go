@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -36,6 +37,8 @@ type subscriber struct {
 	// group. nil: none. They are not stored, so a restart forgets them.
 	revoked atomic.Pointer[filterSet]
 	allowed atomic.Pointer[allowed] // nil: no limits; only the holder of the session changes it
+	// meter is charged for the memory of the session. It is nil if nothing limits that.
+	meter atomic.Pointer[charge.Meter]
 }
 
 // ref returns the number of the session in the store. Zero: the session is not stored, and ends

@@ -16,6 +16,8 @@ type retainedMessage struct {
 	serial uint64
 	stale  atomic.Bool // the message was replaced or cleared
 	booked kinds       // of the accounts that count it; the lock of the ledger guards it
+	// charged is the same for the accounts that pay for its memory.
+	charged kinds
 }
 
 // retainedNames returns Broker.retained. If the field had this type, or if this were a method, Go
@@ -41,7 +43,8 @@ func (b *Broker) retain(bt *batch, m *message) {
 func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed bool) {
 	var old *retainedMessage
 	if len(m.Payload) == 0 {
-		if old, changed = retainedNames(b).Delete(m.Topic); !changed {
+		old, changed = retainedNames(b).Delete(m.Topic)
+		if !changed {
 			return nil, false
 		}
 	} else {

@@ -69,11 +69,15 @@ func (b *Broker) noRoom() bool { return b.room.Load() <= 0 }
 // muchRoom reports whether more than half of the most bytes from SetRoom are left.
 func (b *Broker) muchRoom() bool { return b.room.Load() > b.mostRoom.Load()/2 }
 
-// useRoom subtracts the bytes that a batch has added to the waiting messages.
-func (b *Broker) useRoom(bytes int64) {
-	if b.room.Load() != math.MaxInt64 {
-		b.room.Add(-bytes)
+// useRoom subtracts the bytes that the batch has added to the waiting messages. c is the connection
+// whose packets were read, or nil. If its buffers have a limit of their own, nothing is subtracted:
+// most of these bytes are free again soon, and until the next SetRoom others would be refused.
+func (bt *batch) useRoom(c *conn) {
+	limited := c != nil && c.Meter != nil && c.Meter.LimitsBuffers()
+	if !limited && bt.b.room.Load() != math.MaxInt64 {
+		bt.b.room.Add(-bt.grown)
 	}
+	bt.grown = 0
 }
 
 // SetShort says whether the program is short of memory. While it is, the broker refuses new

@@ -376,7 +376,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if !stored {
 		return t.send(bt, d)
 	}
-	if m.topic[0] == TenantRoot[0] && bt.refusesDelivery(sub) {
+	if m.topic[0] == TenantRoot[0] && bt.refusesDelivery(sub) || bt.lacksMemory(sub) {
 		return DropQueueFull
 	}
 	d.Message = bt.kept()

@@ -375,7 +375,8 @@ func (b *Broker) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
 
 // Subscribe adds a subscription, as if the client had subscribed, or replaces one. The filter is
 // that of the client, without the mount point. The Authorizer is not asked, but decides about each
-// message. If the client is connected, it gets the retained messages.
+// message. If the client is connected, it gets the retained messages. If the limits of its tenant
+// leave no room, the error wraps mqtt.QuotaExceeded.
 func (s Session) Subscribe(o store.Subscription) error {
 	if err := topic.ValidFilter(o.Filter); err != nil {
 		return fmt.Errorf("filter %q: %w", o.Filter, err)
@@ -394,6 +395,9 @@ func (s Session) Subscribe(o store.Subscription) error {
 		if err := c.consult(s.b.ctx, a); err != nil {
 			return err
 		}
+	}
+	if err := s.checkTenantLimits(o.Filter); err != nil {
+		return err
 	}
 	bt := s.b.newBatch()
 	defer bt.finish(nil)

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
@@ -44,6 +45,9 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		s := &p.Subscriptions[i]
 		if last != nil && last[s.Filter] != i {
 			continue
+		}
+		if c.Meter != nil && c.Stopped() { // the rules may make each filter expensive
+			return net.ErrClosed
 		}
 		if !bt.accepts(s.Filter) {
 			out.reasons[i] = mqtt.TopicFilterInvalid
@@ -160,6 +164,7 @@ func (c *conn) subscribe(
 	}
 	if c.sub.ref() != 0 {
 		bt.stage().Subscribe(c.sub.ref(), s)
+		bt.grown += int64(len(filter))
 	}
 	b.mode.announce(bt, promised(filter, o))
 	if event := b.options.Load().Events.Subscribed; event != nil {
@@ -227,6 +232,7 @@ func (b *Broker) subscribe(sub *subscriber, s store.Subscription) (added bool) {
 	if added {
 		sub.filters.add(s.Filter)
 		b.counters.shared.Add(int64(sharedCount(s.Filter)))
+		b.ledger.subscription(sub, s.Filter, 1)
 		b.mode.subscribed(sub, s.Filter)
 	}
 	return added
@@ -264,6 +270,7 @@ func (b *Broker) unsubscribe(sub *subscriber, filter string) bool {
 		return false
 	}
 	b.counters.shared.Add(-int64(sharedCount(filter)))
+	b.ledger.subscription(sub, filter, -1)
 	b.mode.unsubscribed(sub, filter)
 	return true
 }
@@ -293,6 +300,9 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 		kind: mqtt.UNSUBACK, id: p.PacketID, reasons: make([]mqtt.ReasonCode, len(p.Filters)),
 	}
 	for i, filter := range p.Filters {
+		if c.Meter != nil && c.Stopped() { // as for SUBSCRIBE
+			return net.ErrClosed
+		}
 		filter = c.mountFilter(filter)
 		if len(filter) > topic.MaxBytes {
 			out.reasons[i] = mqtt.TopicFilterInvalid

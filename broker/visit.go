@@ -39,7 +39,7 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	switch err := v.b.checkTopic(name); {
 	case err != nil:
 		return err
-	case Reserved(name) || IsControl(name):
+	case Reserved(name) || IsControl(name) || v.forges(name):
 		return fmt.Errorf("a topic of the broker: %w", mqtt.NotAuthorized)
 	case m.Retain && v.b.options.Load().RefuseRetained:
 		return byOption("retain_available", false, errRetain)
@@ -48,7 +48,15 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	case a.exceeds(CapPacketSize, m.Size()):
 		return a.Exceeded(CapPacketSize)
 	}
-	if err := v.may(ctx, a, Access{
+	if err := v.b.options.Load().mountResponseOf(c, &m); err != nil {
+		return err
+	}
+	if a != nil {
+		if _, err := a.Take(ActionPublish, v.size(&m), time.Now(), NoWait); err != nil {
+			return err
+		}
+	}
+	if err := v.Authorize(ctx, Access{
 		Action: ActionPublish, Topic: name, QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
 	}); err != nil {
 		return err
@@ -60,6 +68,21 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// forges is conn.forges for the client of a tenant.
+func (v Visit) forges(name []byte) bool {
+	if v.client.Tenant == nil {
+		return false
+	}
+	name = v.unmount(name)
+	return Reserved(name) || IsControl(name) ||
+		!WithoutRules(Access{Client: v.client, Action: ActionPublish, Topic: name})
+}
+
+// size returns the bytes for which the client's rates are charged: about those of a PUBLISH.
+func (v Visit) size(m *store.Message) int {
+	return len(v.unmount([]byte(m.Topic))) + len(m.Payload) + len(m.Properties)
 }
 
 func (v Visit) route(a *allowed, m store.Message) <-chan error {
@@ -95,8 +118,12 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 }
 
 // Charge counts a message against the client's rates, for a caller that publishes it in another
-// way. It returns an error if the message is beyond a rate, or too large.
+// way. It returns an error if the message is beyond a rate, or too large. The Response Topic of a
+// tenant's client is checked, and changed, as in a PUBLISH.
 func (v Visit) Charge(m *store.Message) error {
+	if err := v.b.options.Load().mountResponseOf(v.client, m); err != nil {
+		return err
+	}
 	a := v.b.allowance(v.client, TenantPrefix(v.client.TenantName()))
 	if a == nil {
 		return nil
@@ -105,7 +132,7 @@ func (v Visit) Charge(m *store.Message) error {
 	if a.exceeds(CapPacketSize, m.Size()) {
 		return a.Exceeded(CapPacketSize)
 	}
-	_, err := a.Take(ActionPublish, len(m.Payload), time.Now(), NoWait)
+	_, err := a.Take(ActionPublish, v.size(m), time.Now(), NoWait)
 	return err
 }
 

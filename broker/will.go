@@ -48,6 +48,9 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	}
 	w = new(*w) // a move repeats the CONNECT as it was sent
 	w.Topic = c.ns.MountPoint + w.Topic
+	if err := l.mountResponse(c.client, &w.Properties); err != nil {
+		return nil, fmt.Errorf("will: %w", err)
+	}
 	a := Access{
 		Client: c.client, Action: ActionWill, Topic: []byte(w.Topic), QoS: w.QoS, Retain: w.Retain,
 		Size: len(w.Payload),

@@ -128,6 +128,8 @@ type Config struct {
 	FlowAllowHosts []string
 	// TenantAllowHosts replaces it for the connectors of tenants.
 	TenantAllowHosts []string
+	// TenantResponseTopics translates the Response Topics of tenants' clients like their topics.
+	TenantResponseTopics bool
 	// FlowKeyFile has the keys that encrypt the connectors from the API: see FlowKey.
 	FlowKeyFile string
 	// SparkplugAware keeps the birth messages of Sparkplug below $sparkplug/certificates.

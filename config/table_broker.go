@@ -374,6 +374,9 @@ var globalOptions = []Option{
 			"flow_allow_hosts does not apply to them.",
 		set: setWords(func(c *Config) *[]string { return &c.TenantAllowHosts }),
 	},
+	brokerBool("tenant_response_topics", "false", "Adds the prefix of a tenant to the Response "+
+		"Topics that its clients send, and removes it from those that they get.",
+		func(c *Config) *bool { return &c.TenantResponseTopics }),
 	brokerBool("things", "false", "Enables the device services of AWS IoT: registry, policies, "+
 		"shadows, jobs and provisioning. See docs/things.md.",
 		func(c *Config) *bool { return &c.Things }).fixed(),

@@ -20,6 +20,7 @@ type bucket struct {
 	filled float64   // all tokens that were added
 	at     time.Time // of level
 	share  float64   // this node's part of rate
+	wills  float64   // tokens that wills have taken, and that the rate has not made up for yet
 	// Since the last call of use: the tokens added, and whether the bucket was full.
 	added   float64
 	wasFull bool
@@ -32,6 +33,7 @@ func (b *bucket) fill(now time.Time) {
 		return
 	}
 	n := d.Seconds() * b.rate * b.share
+	b.wills = max(b.wills-n, 0)
 	if room := b.max - b.level; n >= room {
 		n, b.wasFull = room, true
 	}
@@ -51,6 +53,23 @@ func (b *bucket) take(n float64, now time.Time, onCredit bool) (turn float64, ok
 		b.level -= n
 	}
 	return b.filled + lack, ok
+}
+
+// takeWill takes n tokens, on credit if necessary.
+func (b *bucket) takeWill(n float64, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fill(now)
+	b.level -= n
+	b.wills += n
+}
+
+// owesWills reports whether wills alone have taken more than a burst.
+func (b *bucket) owesWills(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fill(now)
+	return b.wills > b.max
 }
 
 // until returns how long it takes until a turn has come, or 0.

@@ -4,7 +4,8 @@
 // one user, address or tenant share buckets. No message waits for another node: the nodes tell each
 // other once a second what they use (cluster.go).
 //
-// The broker counts what is stored, and asks a quota whether more fits (quota.go).
+// The broker counts what is stored, and asks a quota whether more fits (quota.go). It also charges
+// for memory and CPU time (charge.go), which have defaults for tenants (defaults.go).
 //
 // The lock order is allowance, Limiter, bucket. That of recent is taken before the broker's ledger.
 package limit
@@ -20,6 +21,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -33,6 +35,9 @@ type Limiter struct {
 	sharing
 	recent recent
 	absent absent
+
+	charges  charge.Accounts
+	defaults string // the text of the defaults for tenants; only Prepare and its Use see it
 
 	mu      sync.Mutex
 	buckets map[uint64]*bucket
@@ -55,7 +60,20 @@ func New(b *broker.Broker, rules *acl.Authorizer, tenants Tenants) *Limiter {
 }
 
 // Prepare implements part.Part.
-func (*Limiter) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+func (l *Limiter) Prepare(cfg *config.Config) (part.Prepared, error) {
+	text := tenantDefaults(cfg)
+	defaults, err := acl.ParseTenantDefaults(text)
+	if err != nil || text == l.defaults {
+		return part.Prepared{}, err
+	}
+	return part.Prepared{Use: func() {
+		l.rules.SetTenantDefaults(defaults)
+		if l.defaults != "" {
+			l.broker.RecheckLimitsOf(func(s broker.Session) bool { return s.Tenant() != "" })
+		}
+		l.defaults = text
+	}}, nil
+}
 
 // Start implements part.Part.
 func (l *Limiter) Start() error {
@@ -63,6 +81,7 @@ func (l *Limiter) Start() error {
 	l.tending.Start(time.Second, func() {
 		now := time.Now()
 		l.sweep(now)
+		l.charges.Sweep()
 		l.endSubscriptions(now)
 		if l.rules.HadLimits() {
 			l.count(l.rules.Limits())

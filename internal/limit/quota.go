@@ -11,14 +11,32 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
 )
 
-// quota has the limits retained and stored of a client. The broker counts what they are about.
+// quota has the limits retained, stored and memory of a client. The broker counts what they are about.
 type quota struct {
 	limiter *Limiter
 	tenant  *broker.Tenant // may be nil
-	limits  []*acl.Limit
+	limits  []*acl.Limit   // retained and stored
+	memory  []*acl.Limit
+	unit    *unit // nil: the broker routes each message before it asks about the next one
+}
+
+// unit has the retained messages that a quota has accepted, and that the broker has not routed yet.
+type unit struct {
+	byTopic map[string]holding
+	tallies map[tally]int64
+	memory  int64
+}
+
+// ForUnit returns a quota for the messages of one broker.Unit, which are of one tenant.
+func (q *quota) ForUnit() broker.Quota {
+	counting := *q
+	counting.unit = &unit{byTopic: make(map[string]holding), tallies: make(map[tally]int64)}
+	return &counting
 }
 
 var accountKinds = map[string]broker.AccountKind{
@@ -41,21 +59,29 @@ func (l *Limiter) Quota(ctx context.Context, c *broker.Client) broker.Quota {
 }
 
 func (l *Limiter) quotaOf(c *broker.Client) broker.Quota {
-	limits := slices.DeleteFunc(l.rules.LimitsOf(c),
-		func(limit *acl.Limit) bool { return !limit.Of.IsStorage() })
-	if len(limits) == 0 {
+	q := &quota{limiter: l, tenant: c.Tenant}
+	for _, limit := range l.rules.LimitsOf(c) {
+		if limit.Of.IsStorage() {
+			q.limits = append(q.limits, limit)
+		} else if limit.Of == acl.Memory && limit.Per != acl.PerClient {
+			q.memory = append(q.memory, limit)
+		}
+	}
+	if len(q.limits)+len(q.memory) == 0 {
 		return nil
 	}
-	l.count(limits)
+	l.count(q.limits)
+	l.count(q.memory)
 	_, version := l.broker.Shards()
 	l.clustered.Store(version > 0)
-	return &quota{l, c.Tenant, limits}
+	return q
 }
 
 // count makes the broker count what limits need. It does so for tenants anyway.
 func (l *Limiter) count(limits []*acl.Limit) {
 	for _, limit := range limits {
-		if limit.Of == acl.Retained && limit.Source == acl.OfBroker && limit.Per != acl.PerTenant {
+		counts := limit.Of == acl.Retained || limit.Of == acl.Memory && limit.Per == acl.PerAddress
+		if counts && limit.Source == acl.OfBroker && limit.Per != acl.PerTenant {
 			l.broker.CountRetained(accountKinds[limit.Per])
 		}
 	}
@@ -66,11 +92,12 @@ type holding struct {
 	accounts [broker.AccountKinds]broker.Account
 	has      [broker.AccountKinds]bool
 	size     int64
+	memory   int64
 }
 
 func holdingOf(m *store.Message) (h holding) {
 	if m != nil && len(m.Payload) > 0 {
-		h.size = m.Size()
+		h.size, h.memory = m.Size(), charge.MessageCost(m)
 		for k := range broker.AccountKinds {
 			h.accounts[k], h.has[k] = broker.AccountOf(k, m)
 		}
@@ -85,6 +112,8 @@ func (h *holding) of(t tally) int64 {
 		return 0
 	case t.of == acl.Stored:
 		return h.size
+	case t.of == acl.Memory:
+		return h.memory
 	}
 	return 1
 }
@@ -137,6 +166,16 @@ func (q *quota) exceeded(d broker.Demand, take bool) *acl.Limit {
 			old, d.Unsure = h, false
 		}
 	}
+	var earlier unit
+	if q.unit != nil && d.Retained != nil {
+		earlier = *q.unit
+		if h, ok := earlier.byTopic[d.Retained.Topic]; ok {
+			old = h
+		}
+	}
+	if limit := q.exceededMemory(&now, &old, earlier.memory, d.Queued); limit != nil {
+		return limit
+	}
 	more := make(map[tally]int64)
 	for _, limit := range q.limits {
 		kind := accountKinds[limit.Per]
@@ -154,7 +193,7 @@ func (q *quota) exceeded(d broker.Demand, take bool) *acl.Limit {
 		if need <= 0 {
 			continue
 		}
-		used := l.known(t)
+		used := l.known(t) + earlier.tallies[t]
 		if clustered {
 			used = max(used, r.floors[t].older)
 		}
@@ -162,8 +201,50 @@ func (q *quota) exceeded(d broker.Demand, take bool) *acl.Limit {
 			return limit
 		}
 	}
-	if take && clustered && d.Retained != nil && !d.Unsure {
+	if !take || d.Retained == nil {
+		return nil
+	}
+	if clustered && !d.Unsure {
 		r.note(d.Retained.Topic, now, more, l.known)
+	}
+	if q.unit != nil {
+		q.unit.add(d.Retained.Topic, now, old, more)
+	}
+	return nil
+}
+
+func (u *unit) add(topic string, now, old holding, more map[tally]int64) {
+	u.byTopic[topic] = now
+	u.memory += now.memory - old.memory
+	for t, n := range more {
+		u.tallies[t] += n
+	}
+}
+
+// exceededMemory returns the limit for memory that refuses a demand, or nil. unrouted is what the
+// earlier messages of its Unit will need.
+func (q *quota) exceededMemory(now, old *holding, unrouted, queued int64) *acl.Limit {
+	if _, inMemory := q.limiter.broker.Store().(*memory.Store); !inMemory {
+		queued = 0
+	}
+	for _, limit := range q.memory {
+		var need int64
+		t := tally{now.accounts[broker.ByAddress], acl.Memory}
+		key := charge.Key{}
+		if limit.Per == acl.PerTenant {
+			t.Account, need = broker.Account{Tenant: q.tenant.Name}, queued
+			key = charge.Key{Kind: charge.OfTenant, Name: q.tenant.Name}
+		} else if now.has[broker.ByAddress] {
+			key = charge.AddressKey(t.Network)
+		}
+		need += now.of(t) - old.of(t)
+		if need <= 0 {
+			continue
+		}
+		used := q.limiter.charges.Used(key, charge.Memory) + unrouted
+		if !charge.ForMessage.Allows(used+need, limit.Max) {
+			return limit
+		}
 	}
 	return nil
 }

@@ -16,7 +16,11 @@ var reasons = [acl.Quantities]string{
 	acl.Retained: "too many retained messages", acl.Stored: "too many bytes are stored",
 	acl.Subscriptions: "too many subscriptions", acl.PacketSize: "a packet is too large",
 	acl.Queue: "its queue is full", acl.KeepAlive: "its keep alive is too long",
-	acl.SubscriptionTime: "the time of the subscription is over",
+	acl.SubscriptionTime:    "the time of the subscription is over",
+	acl.NameSize:            "its client id and user name are too long",
+	acl.SharedSubscriptions: "too many shared subscriptions",
+	acl.Memory:              "sessions, subscriptions and retained messages need too much memory",
+	acl.Buffered:            "too many bytes are buffered",
 }
 
 // errorOf says that a limit acts. A client may read it, so it names no file.
@@ -29,10 +33,23 @@ func errorOf(l *acl.Limit) error {
 		code = mqtt.ConnectionRateExceeded
 	case l.Of == acl.PacketSize:
 		code = mqtt.PacketTooLarge
-	case l.Of == acl.KeepAlive: // as for max_keepalive
+	case l.Of == acl.NameSize, l.Of == acl.KeepAlive: // as for max_keepalive
 		code = mqtt.ClientIdentifierNotValid
 	}
-	return &broker.OptionError{
+	err := &broker.OptionError{
 		Option: "limit", Limit: l.Text, Err: fmt.Errorf("%s: %w", reasons[l.Of], code),
 	}
+	if l.Of.IsResource() || l.Of == acl.NameSize { // the code does not tell these from other limits
+		return broker.WithReason(err, err.Error())
+	}
+	return err
+}
+
+// willsError refuses a client with a will, because earlier wills have overdrawn a rate.
+func willsError(l *acl.Limit) error {
+	err := &broker.OptionError{
+		Option: "limit", Limit: l.Text,
+		Err: fmt.Errorf("too many wills were published: %w", mqtt.QuotaExceeded),
+	}
+	return broker.WithReason(err, err.Error())
 }

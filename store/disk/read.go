@@ -138,12 +138,18 @@ func (s *Store) readAll() {
 	}
 }
 
+// shortRead is how many entries are read at once for an owner that cannot pay for more.
+const shortRead = 32
+
 // fill reads the next entries of a queue into memory. It returns the owner if the owner must be
 // woken.
 func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 	w.mu.Lock()
 	generation, after, to, room :=
 		w.generation, w.loaded, w.visible, windowMessages-w.held
+	if !w.mayReadAhead(windowBytes) {
+		room = min(room, shortRead)
+	}
 	w.mu.Unlock()
 	for {
 		if after < to {
@@ -170,6 +176,8 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 		if len(entries) > 0 || w.loaded == w.visible {
 			w.reading = false
 			if len(entries) > 0 {
+				// An owner that cannot pay for the messages must take them or give them up.
+				w.wakeable = w.wakeable || !w.mayReadAhead(0)
 				owner, wake = w.news()
 			}
 			w.mu.Unlock()

@@ -1,9 +1,11 @@
 package disk
 
 import (
+	"slices"
 	"sort"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
 )
 
@@ -27,6 +29,8 @@ type window struct {
 	entries    []entry // in order; a settled entry is removed when all before it are settled
 	held       int     // entries that hold a message
 	bytes      int64   // of these messages
+
+	meter *charge.Meter // of the owner, which is charged for the messages; may be nil
 }
 
 // The limits for the messages in a window. One message that is larger may exceed windowBytes.
@@ -36,6 +40,24 @@ const (
 )
 
 func (w *window) room() bool { return w.held < windowMessages && w.bytes < windowBytes }
+
+// mayReadAhead reports whether the owner can pay for more messages than it is waiting for.
+func (w *window) mayReadAhead(more int64) bool {
+	return w.meter == nil || w.bytes+more <= charge.SmallBuffer || w.meter.MayReadAhead(more)
+}
+
+// unload removes the entries above an ordinal from memory. A later read finds them again.
+func (w *window) unload(after uint64) {
+	first := w.firstAfter(after)
+	if first == len(w.entries) || w.reading {
+		return
+	}
+	w.loaded = w.entries[first].ordinal - 1
+	for i := first; i < len(w.entries); i++ {
+		w.dropMessage(&w.entries[i])
+	}
+	w.entries = slices.Clone(w.entries[:first])
+}
 
 // find returns the unsettled entry with the ordinal, if it is in memory.
 func (w *window) find(ordinal uint64) *entry {
@@ -69,6 +91,9 @@ func (w *window) arrive(e *entry) (owner any, wake bool) {
 	if !w.attached || !atEnd || !w.room() {
 		return nil, false // a read will find it; see wants
 	}
+	if !w.wakeable && !w.mayReadAhead(e.message.Size()) {
+		return nil, false
+	}
 	w.push(*e)
 	return w.news()
 }
@@ -88,6 +113,9 @@ func (w *window) push(e entry) {
 	w.entries = append(w.entries, e)
 	w.held++
 	w.bytes += e.message.Size()
+	if w.meter != nil {
+		w.meter.HoldMessage(charge.Buffered, e.message)
+	}
 }
 
 // dropMessage removes the entry's message from memory.
@@ -95,6 +123,9 @@ func (w *window) dropMessage(e *entry) {
 	if e.message != nil {
 		w.held--
 		w.bytes -= e.message.Size()
+		if w.meter != nil {
+			w.meter.ReleaseMessage(charge.Buffered, e.message)
+		}
 		e.message = nil
 	}
 }
@@ -133,10 +164,18 @@ func (w *window) markSent(to progress) {
 }
 
 // next appends deliveries to dst. It reports whether a reader should read more from the disk now.
+// If dst has no room at all, the owner cannot take more, and the window keeps only what the owner
+// can pay for.
 func (w *window) next(after uint64, dst []store.Delivery) (_ []store.Delivery, read bool) {
 	first := w.firstAfter(after)
 	for i := first - 1; i >= 0 && (w.entries[i].message != nil || w.entries[i].settled); i-- {
 		w.dropMessage(&w.entries[i]) // the owner has it
+	}
+	if w.meter != nil && cap(dst) == 0 && !w.meter.MayReadAhead(0) {
+		if w.bytes > charge.SmallBuffer {
+			w.unload(after)
+		}
+		return dst, false
 	}
 	w.wakeable = true
 	for i := first; i < len(w.entries); i++ {
@@ -150,7 +189,7 @@ func (w *window) next(after uint64, dst []store.Delivery) (_ []store.Delivery, r
 		}
 		dst = append(dst, w.delivery(e))
 	}
-	return dst, w.wants()
+	return dst, w.wants() && (w.wakeable || w.mayReadAhead(windowBytes))
 }
 
 // wants reports whether a read should begin.
@@ -178,6 +217,7 @@ func (w *window) attach(owner any) {
 	defer w.mu.Unlock()
 	w.reset()
 	w.attached, w.owner, w.wakeable, w.reading = true, owner, true, true
+	w.meter = charge.MeterOf(owner)
 }
 
 func (w *window) detach() {
@@ -193,6 +233,12 @@ func (w *window) reset() {
 	}
 	if len(w.entries) > 0 {
 		w.floor = w.entries[0].ordinal - 1
+	}
+	if w.meter != nil {
+		for i := range w.entries {
+			w.dropMessage(&w.entries[i])
+		}
+		w.meter = nil
 	}
 	w.attached, w.owner, w.entries, w.held, w.bytes, w.loaded, w.reading =
 		false, nil, nil, 0, 0, w.floor, false

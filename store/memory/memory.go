@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
 )
 
@@ -107,6 +108,7 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 	}
 	if old != nil {
 		old.owner, old.expires, old.wakeable = a.Owner, time.Time{}, true
+		old.useMeter(charge.MeterOf(a.Owner))
 		return store.Attached{
 			Ref: old.ref, Present: true, Received: maps.Clone(old.received), Newest: old.last,
 			Sent: old.sent,
@@ -117,11 +119,13 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 	}
 	sh.last++
 	sess := &session{key: key, ref: store.Ref(sh.last*shards + n), owner: a.Owner, wakeable: true}
+	sess.useMeter(charge.MeterOf(a.Owner))
 	sh.byKey[key], sh.byRef[sess.ref] = sess, sess
 	return store.Attached{Ref: sess.ref}, ended
 }
 
 func (sh *shard) remove(sess *session) {
+	sess.useMeter(nil)
 	delete(sh.byRef, sess.ref)
 	if sh.byKey[sess.key] == sess {
 		delete(sh.byKey, sess.key)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/store"
 )
@@ -30,6 +31,43 @@ type session struct {
 	waiting  int    // deliveries above sent
 	bytes    int64  // their size
 	received map[uint16]uint64
+
+	meter *charge.Meter // of the last owner, which is charged for the queue; may be nil
+}
+
+// useMeter moves the charge for the queue to another meter, which may be nil.
+func (s *session) useMeter(m *charge.Meter) {
+	if m == s.meter {
+		return
+	}
+	for i := range s.queue.Len() {
+		s.refundMessage(s.queue.At(i))
+	}
+	s.chargePlaces(-s.queue.Len())
+	s.meter = m
+	s.chargePlaces(s.queue.Len())
+	for i := range s.queue.Len() {
+		s.chargeMessage(s.queue.At(i))
+	}
+}
+
+// chargePlaces charges for places in the queue, which settled deliveries may still have.
+func (s *session) chargePlaces(n int) {
+	if s.meter != nil {
+		s.meter.Add(charge.Memory, int64(n)*charge.DeliveryCost)
+	}
+}
+
+func (s *session) chargeMessage(d *store.Delivery) {
+	if s.meter != nil && d.Message != nil {
+		s.meter.Hold(charge.Memory, d.Message, charge.MessageCost(d.Message))
+	}
+}
+
+func (s *session) refundMessage(d *store.Delivery) {
+	if s.meter != nil && d.Message != nil {
+		s.meter.Release(charge.Memory, d.Message)
+	}
 }
 
 func (s *session) expired(now time.Time) bool {
@@ -89,6 +127,8 @@ func (s *session) enqueue(c *store.Command) (wake bool) {
 		d.PacketID = s.lastID
 	}
 	s.queue.Push(d)
+	s.chargePlaces(1)
+	s.chargeMessage(&d)
 	s.grouped = s.grouped || d.Group != ""
 	s.waiting++
 	s.bytes += size
@@ -146,9 +186,11 @@ func (s *session) settle(ordinal uint64) {
 		return
 	}
 	s.setSent(ordinal)
+	s.refundMessage(d)
 	*d = store.Delivery{Ordinal: ordinal}
 	for s.queue.Len() > 0 && s.queue.At(0).Message == nil {
 		s.queue.Pop()
+		s.chargePlaces(-1)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/stack"
 )
 
@@ -60,6 +61,9 @@ type Round interface {
 // No goroutine waits for a socket while it holds the lock.
 type Conn struct {
 	sync.Mutex
+
+	// Meter is charged for the output, unless it is nil. Begin may set it, with the lock held.
+	Meter *charge.Meter
 
 	engine *Engine
 	owner  Owner
@@ -252,7 +256,7 @@ func (c *Conn) beginClosing(cause error) {
 func (c *Conn) Abort(cause error) {
 	c.Lock()
 	c.beginClosing(cause)
-	c.out, c.unread = nil, false
+	c.discardOutput()
 	writing := c.writing
 	c.Unlock()
 	if writing {

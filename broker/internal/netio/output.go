@@ -3,6 +3,8 @@ package netio
 import (
 	"sync"
 	"syscall"
+
+	"github.com/uniomq/unio/internal/lib/charge"
 )
 
 // Output is the data that waits for a socket, in the order in which it must be written. Small
@@ -21,6 +23,9 @@ type Output struct {
 	poke  bool   // see Poke
 	extra extra  // of all parts
 
+	meter    *charge.Meter // may be nil
+	overhead int64         // see chargeOverhead
+
 	// Only the goroutine that writes uses the fields below.
 	scratch *[]byte // a buffer from Buffers that joins small parts; nil: not used yet
 	gather  gather  // the data for write
@@ -36,7 +41,8 @@ type part struct {
 	// the block that contains p; nil: p is shared, or a later part in the same block has it
 	block  *block
 	buffer *Buffer // the reference that keeps a shared p valid; nil: it needs none
-	ends   int     // number of packets whose last byte is in p
+	ends   int32   // number of packets whose last byte is in p
+	shared bool    // p was added by Share
 	extra  extra   // those of them that are extra
 }
 
@@ -57,7 +63,7 @@ const (
 	// cheaper than a write of several parts.
 	ShareSize = 16 << 10
 	// shareBehind is the smallest payload, in bytes, that is shared if a block or more waits
-	// already.
+	// already, or if the output is charged for its copies.
 	shareBehind = 512
 	// maxSpare is the size, in bytes, above which a block is not used again.
 	maxSpare = 128 << 10
@@ -145,15 +151,21 @@ func (o *Output) End(p []byte) {
 	last.block.p = p
 	last.p = p[o.start:]
 	o.size += len(last.p) - was
+	if o.meter != nil {
+		o.meter.Add(charge.Buffered, int64(len(last.p)-was))
+	}
 }
 
 // Add adds a copy of a frame.
 func (o *Output) Add(frame []byte) { o.End(append(o.Begin(len(frame)), frame...)) }
 
-// Share adds p without copying it. p must not be changed any more.
+// Share adds p without copying it. p must not be empty, and must not be changed any more.
 func (o *Output) Share(p []byte) {
-	o.parts = append(o.parts, part{p: p})
+	o.parts = append(o.parts, part{p: p, shared: true})
 	o.size += len(p)
+	if o.meter != nil {
+		o.chargeShared(p)
+	}
 }
 
 // Hold keeps a reference to b until the bytes that were shared last are written.
@@ -176,14 +188,14 @@ func (o *Output) Extra(n int) {
 // contains its end is written.
 func (o *Output) Packets() (n int) {
 	for i := o.first; i < len(o.parts); i++ {
-		n += o.parts[i].ends
+		n += int(o.parts[i].ends)
 	}
 	return n
 }
 
 // Shares reports whether the next payload, of n bytes, should be added with Share and not with Add.
 func (o *Output) Shares(n int) bool {
-	return n >= ShareSize || n >= shareBehind && o.size >= BlockSize
+	return n >= ShareSize || n >= shareBehind && (o.size >= BlockSize || o.meter != nil)
 }
 
 // Next returns the bytes to write next. It joins small parts. The result is valid until Advance.
@@ -197,6 +209,7 @@ func (o *Output) Next() []byte {
 	}
 	if o.scratch == nil {
 		o.scratch = Buffers.Get().(*[]byte)
+		o.chargeOverhead(int64(cap(*o.scratch)))
 	}
 	all := append((*o.scratch)[:0], p...)
 	for _, part := range o.parts[o.first+1:] {
@@ -243,6 +256,9 @@ func (o *Output) Advance(n int) {
 			break
 		}
 		n -= left
+		if o.meter != nil {
+			o.refund(first)
+		}
 		if first.block != nil {
 			o.giveBack(first.block)
 		}
@@ -278,6 +294,9 @@ func (o *Output) giveBack(b *block) {
 
 // release puts the Output back into the pool. Everything must have been written.
 func (o *Output) release() {
+	if o.meter != nil {
+		o.stopCharging()
+	}
 	if o.scratch != nil {
 		Buffers.Put(o.scratch)
 		o.scratch = nil

@@ -18,6 +18,7 @@ import (
 func (c *Conn) Output() *Output {
 	if c.out == nil {
 		c.out = NewOutput()
+		c.out.meter = c.Meter
 	}
 	return c.out
 }
@@ -159,6 +160,9 @@ func (c *Conn) Flush() {
 
 // startDrain starts drain in a goroutine. The lock is held, and startDrain releases it.
 func (c *Conn) startDrain() {
+	if c.out != nil {
+		c.out.chargeOverhead(drainCost)
+	}
 	c.writing = true
 	c.engine.running.Add(1)
 	c.Unlock()
@@ -267,7 +271,7 @@ func (c *Conn) broken(err error) {
 	c.engine.exit(c)
 	c.Lock()
 	c.beginClosing(err)
-	c.out, c.unread = nil, false
+	c.discardOutput()
 	c.writing = false
 	c.Unlock()
 	c.hangUp()

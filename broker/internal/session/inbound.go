@@ -28,6 +28,8 @@ type learned struct {
 	// how many messages of this connection are in received. If the client releases messages of an
 	// earlier connection, fresh may be too low, as the client's own count is.
 	fresh int
+	// aliasBytes is the length of all topics in aliases.
+	aliasBytes int
 }
 
 // Received holds the QoS 2 messages that the broker has acknowledged with PUBREC, and the client
@@ -83,6 +85,7 @@ func (in *Inbound) Resolve(p *mqtt.Publish) error {
 		p.Topic = known
 		return nil
 	}
+	l.aliasBytes += len(p.Topic) - len(l.aliases[alias-1])
 	// This is a new copy, because earlier messages of the same read may still use the old topic.
 	l.aliases[alias-1] = append([]byte(nil), p.Topic...)
 	return nil

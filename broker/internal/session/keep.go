@@ -41,6 +41,9 @@ func (o *Outbound) Keep(d *store.Delivery, m *store.Message, topic []byte) {
 		k.message.Payload, k.message.Properties = nil, nil
 	}
 	u.kept[d.PacketID] = k
+	if u.meter != nil {
+		u.chargeKept(k)
+	}
 }
 
 // unkeep forgets the delivery with a packet id, if Keep has kept one.
@@ -50,6 +53,9 @@ func (u *used) unkeep(id uint16) {
 		return
 	}
 	delete(u.kept, id)
+	if u.meter != nil {
+		u.refundKept(k)
+	}
 	if len(u.spare) < keptSpare && cap(k.body) <= keptBytes {
 		k.delivery, k.message = store.Delivery{}, store.Message{}
 		u.spare = append(u.spare, k)

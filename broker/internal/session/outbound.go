@@ -5,6 +5,7 @@ import (
 	"math"
 	"sort"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -44,6 +45,10 @@ type used struct {
 
 	kept  map[uint16]*kept // by packet id, see Keep
 	spare []*kept          // can be used again
+
+	meter *charge.Meter // may be nil
+	// These are the bytes that meter was charged for flights, and for the messages in kept.
+	flightsCost, keptCost int64
 }
 
 // use returns o.used, and makes it if necessary.
@@ -130,6 +135,9 @@ func (o *Outbound) Sent(d *store.Delivery, size int, state store.State) {
 	u.count++
 	u.bytes += int64(size)
 	o.lastID = d.PacketID
+	if u.meter != nil {
+		u.chargeFlights()
+	}
 }
 
 // Skip is called for a delivery that is dropped instead of sent. Its packet id is not used for the
@@ -217,6 +225,9 @@ func (o *Outbound) Push(d *store.Delivery) bool {
 	}
 	u.queue.Push(*d)
 	u.queuedBytes += size
+	if u.meter != nil {
+		u.meter.HoldMessage(charge.Buffered, d.Message)
+	}
 	return true
 }
 
@@ -258,6 +269,9 @@ func (o *Outbound) Front() *store.Delivery {
 func (o *Outbound) Pop() {
 	u := o.used
 	u.queuedBytes -= u.queue.At(0).Message.Size()
+	if u.meter != nil {
+		u.meter.ReleaseMessage(charge.Buffered, u.queue.At(0).Message)
+	}
 	u.queue.Pop()
 	if u.queue.Len() == 0 {
 		// most queues stay empty after this, so free the memory
@@ -277,7 +291,7 @@ func (o *Outbound) Alias(topic []byte) (alias uint16, known bool) {
 			return uint16(i + 1), true
 		}
 	}
-	if len(u.aliases) >= int(o.aliasMaximum) {
+	if len(u.aliases) >= int(o.aliasMaximum) || u.meter != nil && len(topic) > unchargedAlias {
 		return 0, false
 	}
 	u.aliases = append(u.aliases, string(topic))

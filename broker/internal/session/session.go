@@ -17,6 +17,7 @@ package session
 import (
 	"sync/atomic"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	WindowBytes      int64
 	SendAliasMaximum uint16      // number of topic aliases that the broker may use
 	Queue            store.Limit // limits the messages that wait until fewer are in flight
+	// Meter is charged for the messages that wait or are kept, until StopCharging. It may be nil.
+	Meter *charge.Meter
 }
 
 // Session is the state of one connected client.
@@ -67,6 +70,9 @@ func New(c Config) *Session {
 			window: int32(c.Window), windowBytes: c.WindowBytes, aliasMaximum: c.SendAliasMaximum,
 			limit: c.Queue,
 		},
+	}
+	if c.Meter != nil {
+		s.use().meter = c.Meter
 	}
 	if len(c.Received) > 0 {
 		s.learn().received = c.Received

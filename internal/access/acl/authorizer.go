@@ -21,8 +21,9 @@ type Options struct {
 // broker publishes below $SYS; the broker checks that before it calls the Authorizer. Set may be
 // called at any time.
 type Authorizer struct {
-	options   atomic.Pointer[inForce]
-	hadLimits atomic.Bool
+	options        atomic.Pointer[inForce]
+	hadLimits      atomic.Bool
+	tenantDefaults atomic.Pointer[Rules]
 }
 
 var _ broker.Authorizer = (*Authorizer)(nil)

@@ -13,7 +13,8 @@ import (
 // Quantity is what a Limit is about.
 type Quantity uint8
 
-// The quantities: rates, then numbers that clients share, then those of a single client.
+// The quantities: rates, then numbers that clients share, then those of a single client, and then
+// the resources of a node.
 const (
 	Messages Quantity = iota
 	Bytes
@@ -26,19 +27,25 @@ const (
 	Retained
 	Stored
 	Subscriptions
+	SharedSubscriptions
+	NameSize
 	PacketSize
 	Queue
 	SessionExpiry
 	KeepAlive
 	MessageExpiry
 	SubscriptionTime
+	Memory
+	Buffered
+	CPUs
 	Quantities // their number
 )
 
 var quantityNames = [Quantities]string{
 	"messages", "bytes", "deliveries", "delivered_bytes", "subscribes", "connects", "connections",
-	"sessions", "retained", "stored", "subscriptions", "packet_size", "queue", "session_expiry",
-	"keepalive", "message_expiry", "subscription_time",
+	"sessions", "retained", "stored", "subscriptions", "shared_subscriptions", "name_size",
+	"packet_size", "queue", "session_expiry", "keepalive", "message_expiry", "subscription_time",
+	"memory", "buffered", "cpus",
 }
 
 // String returns the key in a limit line.
@@ -49,6 +56,9 @@ func (q Quantity) IsRate() bool { return q <= Connects }
 
 // IsStorage reports whether the quantity is about what the broker stores.
 func (q Quantity) IsStorage() bool { return q == Retained || q == Stored }
+
+// IsResource reports whether the quantity is about the memory or the CPU time of a node.
+func (q Quantity) IsResource() bool { return q >= Memory }
 
 // The values of per and over.
 const (
@@ -92,7 +102,8 @@ func (l *Limit) String() string {
 }
 
 // LimitsOf returns the limits of a client: of each file, the first line that fits for each quantity
-// and per. The limits of its tenant count as the first lines of the broker's files.
+// and per. The limits of its tenant count as the first lines of the broker's files, and the
+// defaults for tenants as the last ones.
 func (a *Authorizer) LimitsOf(c *broker.Client) (all []*Limit) {
 	own := tenantRulesOf(c)
 	if own != nil {
@@ -101,6 +112,9 @@ func (a *Authorizer) LimitsOf(c *broker.Client) (all []*Limit) {
 	replacing := all
 	for _, r := range a.options.Load().rules(c.Listener) {
 		all = append(all, r.limitsOf(c, replacing)...)
+	}
+	if c.Tenant != nil {
+		all = append(all, a.tenantDefaults.Load().limitsOf(c, all)...)
 	}
 	if own != nil {
 		all = append(all, own.rules.limitsOf(c, nil)...)

@@ -44,10 +44,11 @@ func (p *rulesParser) limit(words []word) {
 	if err == nil && len(m.limits)+len(all) > maxLimits {
 		err = fmt.Errorf("expected at most %d limits in a file: use groups", maxLimits)
 	}
-	if given["per"] == PerTenant && given["retained"]+given["stored"] != "" &&
+	if given["per"] == PerTenant && given["retained"]+given["stored"]+given["memory"] != "" &&
 		slices.ContainsFunc(r.conditions, func(c condition) bool { return c.key.id != keyTenant }) {
 		// it must also be known for sessions whose client is not
-		err = errors.New("expected no condition but tenant with retained or stored per=tenant")
+		err = errors.New(
+			"expected no condition but tenant with retained or stored per=tenant, nor with memory")
 	}
 	if err != nil {
 		p.wrong("%v", err)
@@ -103,12 +104,19 @@ func limitsOf(given map[string]string) (all []*Limit, _ error) {
 
 var (
 	numberUnits = map[string]int64{"": 1, "k": 1e3, "M": 1e6, "G": 1e9}
+	noUnits     = map[string]int64{"": 1}
 	timeUnits   = map[string]int64{"s": 1, "m": 60, "h": 3600, "d": 86400}
 )
 
 func (l *Limit) setValue(text, burst string) error {
 	form := "a number from 1 to 2G, such as 20 or 256k"
 	switch shared := l.Of >= Connections && l.Of <= Stored; {
+	case l.Of.IsResource() && l.Per == PerUser:
+		return fmt.Errorf("expected per=client, address or tenant with %s", l.Of)
+	case l.Of == CPUs:
+		form, l.Max = "a whole number of processors, such as 2", amount(text, noUnits, maxCPUs)
+	case l.Of.IsResource():
+		form, l.Max = "a number of bytes, such as 500M", amount(text, numberUnits, maxStored)
 	case l.Of == Stored && l.Per != PerTenant:
 		return errors.New("expected per=tenant with stored")
 	case l.Of == Stored:
@@ -142,7 +150,7 @@ func (l *Limit) setValue(text, burst string) error {
 	return nil
 }
 
-const maxRate, maxStored = 1e12, 1e15
+const maxRate, maxStored, maxCPUs = 1e12, 1e15, 1e6
 
 // amount reads digits and a unit. It returns 0 for a mistake.
 func amount(text string, units map[string]int64, most int64) int64 {

@@ -15,6 +15,7 @@ import (
 type TenantRules struct {
 	limits *Rules // nil: none
 	rules  *Rules // nil: none
+	size   int    // bytes of the text of rules
 }
 
 // A TenantOwner is a broker.Tenant.Owner with rules.
@@ -30,7 +31,7 @@ func ParseTenant(name, limits, rules string) (*TenantRules, []config.Warning, er
 	if strings.TrimSpace(limits+rules) == "" {
 		return nil, nil, nil
 	}
-	t := new(TenantRules)
+	t := &TenantRules{size: len(rules)}
 	var err error
 	if t.limits, _, err = parseTenantText("(limits of "+name+")", limits,
 		OfTenantLimits); err != nil {
@@ -59,6 +60,10 @@ func parseTenantText(file, text string, source Source) (*Rules, []config.Warning
 			return nil, nil, config.Errors{}.Add(errors.New("expected per=user or tenant with "+
 				"retained: an address is counted for the whole broker"), file, l.Line.Line, "")
 		}
+		if l.Of.IsResource() && l.Per == PerAddress {
+			return nil, nil, config.Errors{}.Add(fmt.Errorf("expected per=client or tenant with "+
+				"%s: an address is counted for the whole broker", l.Of), file, l.Line.Line, "")
+		}
 		l.Source = source
 		l.ID = file + l.ID // the same line of another tenant has other buckets
 	}
@@ -75,6 +80,30 @@ func onlyLimits(file, text string) error {
 		}
 	}
 	return nil
+}
+
+// TenantDefaults are limit lines that count for a tenant after its limits and those of the broker.
+type TenantDefaults struct{ rules *Rules }
+
+// ParseTenantDefaults reads limit lines.
+func ParseTenantDefaults(text string) (TenantDefaults, error) {
+	rules, _, err := parseTenantText("(defaults for tenants)", text, OfTenantLimits)
+	return TenantDefaults{rules}, err
+}
+
+// SetTenantDefaults replaces the defaults. They apply to later calls of LimitsOf.
+func (a *Authorizer) SetTenantDefaults(d TenantDefaults) { a.tenantDefaults.Store(d.rules) }
+
+// cheapRules is how many bytes of rules cost about as much in a check as a delivery does.
+const cheapRules = 512
+
+// RuleCost returns about how many times as much a delivery to the client may cost because of the
+// rules that its tenant has written.
+func RuleCost(c *broker.Client) int {
+	if own := tenantRulesOf(c); own != nil {
+		return 1 + own.size/cheapRules
+	}
+	return 1
 }
 
 // tenantRulesOf may return nil.

@@ -94,9 +94,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	}
 	t := admin.CallerOf(ctx).Held()
 	if t != nil {
-		// The rates count the packet that a client would have sent, with its topic and properties.
-		packet := &store.Message{Payload: append(frame, payload...)}
-		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(packet); err != nil {
+		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
 			return nil, admin.NewProblem(http.StatusTooManyRequests, "limited",
 				"the message is beyond the tenant's rate or packet size")
 		}

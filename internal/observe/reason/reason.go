@@ -137,7 +137,8 @@ var drops = [broker.DropCauses]struct {
 		code: mqtt.QuotaExceeded,
 	},
 	broker.DropStoreFull: {
-		text: "no room to store the message: the disk is full, or memory is short",
+		text: "no room to store the message: the disk is full, memory is short, or the " +
+			"queue of a flow or of shadows is full",
 		code: mqtt.QuotaExceeded,
 	},
 }

@@ -1,0 +1,52 @@
+package netio
+
+import "github.com/uniomq/unio/internal/lib/charge"
+
+// An Output with a meter charges it for each byte that it holds. A shared payload counts once for
+// all outputs of an account.
+
+const (
+	drainCost = 8 << 10 // bytes of the goroutine that waits for a full socket
+	partCost  = 128     // bytes of a shared part, and of the part that follows it
+)
+
+// chargeOverhead charges for memory that the Output keeps until everything is written.
+func (o *Output) chargeOverhead(bytes int64) {
+	if o.meter != nil {
+		o.overhead += bytes
+		o.meter.Add(charge.Buffered, bytes)
+	}
+}
+
+func (o *Output) chargeShared(p []byte) {
+	o.meter.Add(charge.Buffered, partCost)
+	o.meter.Hold(charge.Buffered, &p[0], int64(len(p)))
+}
+
+// refund gives back what a part was charged.
+func (o *Output) refund(p *part) {
+	if !p.shared {
+		o.meter.Add(charge.Buffered, -int64(len(p.p)))
+		return
+	}
+	o.meter.Add(charge.Buffered, -partCost)
+	o.meter.Release(charge.Buffered, &p.p[0])
+}
+
+// stopCharging gives back all that the Output was charged. It changes no part, because another
+// goroutine may be writing them.
+func (o *Output) stopCharging() {
+	for i := o.first; i < len(o.parts); i++ {
+		o.refund(&o.parts[i])
+	}
+	o.meter.Add(charge.Buffered, -o.overhead)
+	o.meter, o.overhead = nil, 0
+}
+
+// discardOutput drops what is not written yet. The lock is held.
+func (c *Conn) discardOutput() {
+	if c.out != nil && c.out.meter != nil {
+		c.out.stopCharging()
+	}
+	c.out, c.unread = nil, false
+}

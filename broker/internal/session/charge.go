@@ -1,0 +1,74 @@
+package session
+
+import (
+	"unsafe"
+
+	"github.com/uniomq/unio/internal/lib/charge"
+)
+
+const (
+	// unchargedAlias is the length of the longest topic for which a session with a meter makes an
+	// alias. So its aliases need no charge.
+	unchargedAlias = 256
+	// receivedCost is about how many bytes an entry of Received needs.
+	receivedCost = 32
+)
+
+// Size returns about how many bytes the topic aliases and packet ids of the client need.
+func (in *Inbound) Size() int64 {
+	if in.learned == nil {
+		return 0
+	}
+	return int64(in.learned.aliasBytes + receivedCost*len(in.learned.received))
+}
+
+// Size returns about how many bytes the messages need that wait or are kept, as if no other session
+// had them. It is for a session with a meter.
+func (o *Outbound) Size() int64 {
+	return o.used.queuedBytes + int64(o.Waiting())*charge.DeliveryCost + o.used.keptCost
+}
+
+// chargeFlights follows the growth of flights, whose gaps a client can keep open.
+func (u *used) chargeFlights() {
+	cost := int64(cap(u.flights)) * int64(unsafe.Sizeof(flight{}))
+	if cost > charge.SmallBuffer && cost != u.flightsCost {
+		u.meter.Add(charge.Buffered, cost-u.flightsCost)
+		u.flightsCost = cost
+	}
+}
+
+// object returns what has the memory of the message, and its size.
+func (k *kept) object() (object any, bytes int64) {
+	if m := k.delivery.Message; m != nil {
+		return m, charge.MessageCost(m)
+	}
+	return k, int64(unsafe.Sizeof(*k)) + int64(cap(k.body))
+}
+
+func (u *used) chargeKept(k *kept) {
+	object, bytes := k.object()
+	u.meter.Hold(charge.Buffered, object, bytes)
+	u.keptCost += bytes
+}
+
+func (u *used) refundKept(k *kept) {
+	object, bytes := k.object()
+	u.meter.Release(charge.Buffered, object)
+	u.keptCost -= bytes
+}
+
+// StopCharging gives back all that the meter of the session was charged. The messages stay.
+func (o *Outbound) StopCharging() {
+	u := o.used
+	if u == nil || u.meter == nil {
+		return
+	}
+	for i := range u.queue.Len() {
+		u.meter.ReleaseMessage(charge.Buffered, u.queue.At(i).Message)
+	}
+	for _, k := range u.kept {
+		u.refundKept(k)
+	}
+	u.meter.Add(charge.Buffered, -u.flightsCost)
+	u.meter, u.flightsCost = nil, 0
+}

@@ -1,0 +1,247 @@
+package broker
+
+import (
+	"strings"
+
+	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// This file charges for what sessions and retained messages keep in memory (ADR 111). Each login
+// gets a new Meter, which replaces that of the session.
+
+// These are about the bytes that things need besides their texts. TestChargesFollowTheHeap compares
+// them with the heap.
+const (
+	sessionCost      = 1 << 10
+	connectionCost   = 2<<10 + 2*charge.SmallBuffer
+	tlsCost          = 16 << 10
+	subscriptionCost = 128
+	levelCost        = 64 // of a filter with wildcards
+	groupCost        = 256
+)
+
+var _ charge.Owner = (*subscriber)(nil)
+
+// Meter implements charge.Owner.
+func (s *subscriber) Meter() *charge.Meter { return s.meter.Load() }
+
+// filterCost returns about how many bytes a subscription needs. The filter has the mount point.
+func filterCost(filter string) int64 {
+	cost := subscriptionCost + len(filter)
+	_, rest, shared := topic.SplitShare(filter)
+	if shared {
+		cost += groupCost
+	}
+	if strings.ContainsAny(rest, "+#") {
+		_, own := SplitTenant(rest)
+		cost += len(own) + levelCost*topic.Levels(own) // the index may copy the levels
+	}
+	return int64(cost)
+}
+
+// loginCost returns about how many bytes a session keeps of the login of c.
+func loginCost(c *conn) int64 {
+	cost := sessionCost + 2*len(c.client.ID) + len(c.client.Username)
+	for name, values := range c.client.Attributes {
+		cost += len(name)
+		for _, v := range values {
+			cost += len(v)
+		}
+	}
+	if w := c.will(); w != nil {
+		return int64(cost) + charge.MessageCost(w.Message)
+	}
+	return int64(cost)
+}
+
+// meterFor returns the Meter for the login of c, or nil if no limit needs one. a may be nil.
+func (l *ledger) meterFor(c *conn, a *allowed) *charge.Meter {
+	limits := a.limits()
+	if len(limits) == 0 || l.charges == nil {
+		return nil
+	}
+	var keys []charge.Key
+	for _, limit := range limits {
+		keys = append(keys, limit.Key)
+	}
+	if t := c.client.Tenant; t != nil {
+		keys = append(keys, charge.Key{Kind: charge.OfTenant, Name: t.Name})
+	}
+	m := l.charges.NewMeter(keys...)
+	m.SetLimits(limits)
+	return m
+}
+
+// chargeLogin charges m for the login of c to the session sub, which the caller holds. It returns
+// an error if that does not fit. m may be nil.
+func chargeLogin(m *charge.Meter, c *conn, sub *subscriber, e Entry) error {
+	if m == nil {
+		return nil
+	}
+	login, connection := loginCost(c), int64(connectionCost)
+	if t := c.client.Transport; t != nil && t.TLS != "" {
+		connection += tlsCost
+	}
+	need, purpose := login+connection, charge.ForLogin
+	switch old := sub.conn.Load(); {
+	case e == AcceptedBefore:
+		need = 0
+	case old != nil:
+		need = login - loginCost(old)
+	case e == NewSession && c.expiry > 0:
+		purpose = charge.ForSubscription
+	}
+	if need > 0 {
+		if err := m.CheckMemory(purpose, need); err != nil {
+			return err
+		}
+	}
+	m.Set(charge.Session, login)
+	m.Set(charge.Connection, connection)
+	return nil
+}
+
+// refundLogin undoes chargeLogin for a login that is refused. If the session has adopted m already,
+// it keeps it. m may be nil.
+func refundLogin(m *charge.Meter, adopted bool) {
+	if m != nil && adopted {
+		m.Set(charge.Connection, 0)
+		return
+	}
+	m.Close()
+}
+
+// useMeter makes m the Meter of the session, and charges it for the subscriptions. m may be nil.
+// The caller holds s.
+func (s *subscriber) useMeter(m *charge.Meter) {
+	s.meter.Swap(m).Close()
+	if m == nil {
+		return
+	}
+	for _, filter := range s.filters.all() {
+		m.Grow(charge.Session, filterCost(filter))
+	}
+	if revoked := s.revoked.Load(); revoked != nil {
+		for _, filter := range revoked.all() {
+			m.Grow(charge.Session, filterCost(filter))
+		}
+	}
+}
+
+// restoreMeter gives a tenant's session from the store a Meter. It has no limits until the client
+// is back, so the session opens whole.
+func (l *ledger) restoreMeter(sub *subscriber, s *store.Session) {
+	tenant := sub.tenant()
+	if tenant == "" || l.charges == nil {
+		return
+	}
+	m := l.charges.NewMeter(charge.Key{Kind: charge.OfTenant, Name: tenant})
+	m.Set(charge.Session, int64(sessionCost+2*len(s.ClientID)))
+	if s.Will != nil {
+		m.Grow(charge.Session, charge.MessageCost(s.Will.Message))
+	}
+	sub.useMeter(m)
+}
+
+// subscription counts a subscription that begins (n is 1) or ends (n is -1).
+func (l *ledger) subscription(sub *subscriber, filter string, n int64) {
+	if m := sub.Meter(); m != nil {
+		m.Grow(charge.Session, n*filterCost(filter))
+	}
+	if sub.ref() == 0 {
+		return
+	}
+	if tenant := sub.tenant(); tenant != "" {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.add(Account{Tenant: tenant}, 0, n*int64(len(filter)))
+	}
+}
+
+// checkCost returns an error if the limits of a session leave no room for a new subscription.
+func (a *allowed) checkCost(sub *subscriber, filter string) error {
+	if _, shared := sub.filters.count(); a.charged != nil && sharedCount(filter) > 0 {
+		if err := a.charged.CheckShared(shared + 1); err != nil {
+			return err
+		}
+	}
+	if m := sub.Meter(); m != nil {
+		if err := m.CheckMemory(charge.ForSubscription, filterCost(filter)); err != nil {
+			return err
+		}
+	}
+	if a.quota != nil && sub.ref() != 0 && a.client.Tenant != nil {
+		return a.quota.Take(Demand{Queued: int64(len(filter))})
+	}
+	return nil
+}
+
+// checkTenantLimits is checkCost for a subscription that an operator adds to the session of a
+// tenant. The caller holds the session. It may wait for the limits of the tenant.
+func (s Session) checkTenantLimits(filter string) error {
+	a, hold := s.sub.allowed.Load(), s.b.options.Load().HoldTenant
+	if s.Tenant() == "" || s.sub.filters.has(filter) {
+		return nil
+	}
+	if a == nil && hold != nil { // the client has not connected since the session was restored
+		tenant, release := hold(s.b.ctx, s.Tenant())
+		if tenant == nil {
+			return mqtt.ServerUnavailable
+		}
+		defer release()
+		a = s.b.allowance(&Client{ID: s.ID(), Partial: true, Tenant: tenant}, s.MountPoint())
+		if a != nil {
+			defer a.End()
+		}
+		if m := s.sub.Meter(); m != nil {
+			m.SetLimits(a.limits())
+		}
+	}
+	if a == nil {
+		return nil
+	}
+	return a.checkCost(s.sub, filter)
+}
+
+// lacksMemory reports whether a store without a disk must not queue bt.message for a session.
+func (bt *batch) lacksMemory(sub *subscriber) bool {
+	m := sub.Meter()
+	if m == nil || bt.b.ledger.hasDisk {
+		return false
+	}
+	err := m.CheckMemory(charge.ForMessage, bt.message.size())
+	if a := sub.allowed.Load(); err != nil && a != nil {
+		a.tell(bt.o, bt.second, ActionReceive, err)
+	}
+	return err != nil
+}
+
+// chargeRetained charges the accounts of a retained message while this node has it in memory,
+// whoever owns its shard. mu is held.
+func (l *ledger) chargeRetained(r *retainedMessage) {
+	if l.charges == nil {
+		return
+	}
+	want := l.kindsFor(r.message.Topic)
+	if r.stale.Load() {
+		want = 0
+	}
+	for _, kind := range [...]AccountKind{ByTenant, ByAddress} {
+		a, ok := AccountOf(kind, r.message)
+		if !ok || want.has(kind) == r.charged.has(kind) {
+			continue
+		}
+		key, cost := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}, charge.MessageCost(r.message)
+		if kind == ByAddress {
+			key = charge.AddressKey(a.Network)
+		}
+		if !want.has(kind) {
+			cost = -cost
+		}
+		l.charges.AddMemory(key, cost)
+	}
+	r.charged = want
+}

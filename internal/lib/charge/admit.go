@@ -1,0 +1,90 @@
+package charge
+
+// Purpose says what Memory is needed for. Its value is the number of eighths of a limit that it may
+// fill. So an account that is full of messages can still subscribe and log in, and clean up.
+type Purpose int64
+
+// The purposes.
+const (
+	ForMessage      Purpose = 6 // a retained message, or one in the queue of a store without a disk
+	ForSubscription Purpose = 7 // also a new stored session
+	ForLogin        Purpose = 8
+)
+
+// Allows reports whether so many bytes are within the part of a limit that the purpose may fill.
+func (p Purpose) Allows(bytes, limit int64) bool { return bytes*8 <= limit*int64(p) }
+
+// CheckMemory returns an error if so many more bytes of Memory do not fit.
+func (m *Meter) CheckMemory(p Purpose, bytes int64) error {
+	for _, l := range m.limits.Load()[Memory] {
+		if !p.Allows(l.account.used[Memory].Load()+bytes, l.Max) {
+			return l.Exceeded()
+		}
+	}
+	return nil
+}
+
+// SmallBuffer is how many Buffered bytes a connection may always hold in each direction. The Memory
+// of the connection includes them.
+const SmallBuffer = 2 << 10
+
+// LimitsBuffers reports whether there is a limit for Buffered.
+func (m *Meter) LimitsBuffers() bool { return len(m.limits.Load()[Buffered]) > 0 }
+
+// CheckBacklog returns an error unless a connection may have so many bytes waiting for its client.
+// That is at most what its accounts have left. So one client that stalls gets half of a limit, and
+// those who keep up always find room.
+func (m *Meter) CheckBacklog(bytes int64) error {
+	if l := m.backlogLimit(bytes); l != nil {
+		return l.Exceeded()
+	}
+	return nil
+}
+
+// AllowsBacklog reports whether CheckBacklog would return nil, and counts nothing.
+func (m *Meter) AllowsBacklog(bytes int64) bool { return m.backlogLimit(bytes) == nil }
+
+func (m *Meter) backlogLimit(bytes int64) *accountLimit {
+	if bytes <= SmallBuffer {
+		return nil
+	}
+	all := m.limits.Load()[Buffered]
+	for i := range all {
+		if l := &all[i]; bytes > l.Max-l.account.used[Buffered].Load() {
+			return l
+		}
+	}
+	return nil
+}
+
+// CheckBuffered returns an error if an account has more Buffered bytes than it may.
+func (m *Meter) CheckBuffered() error {
+	for _, l := range m.limits.Load()[Buffered] {
+		if l.account.used[Buffered].Load() > l.Max {
+			return l.Exceeded()
+		}
+	}
+	return nil
+}
+
+// MayReadAhead reports whether a store may keep so many more bytes in memory that it could also
+// read again later. It gets half of a limit, so that it never crowds out what would be lost.
+func (m *Meter) MayReadAhead(bytes int64) bool {
+	for _, l := range m.limits.Load()[Buffered] {
+		if l.account.used[Buffered].Load()+bytes > l.Max/2 {
+			return false
+		}
+	}
+	return true
+}
+
+// OutrunsStore reports whether the unfinished transactions of an account are larger than one part
+// in n of its limit for Buffered.
+func (m *Meter) OutrunsStore(n int64) bool {
+	for _, l := range m.limits.Load()[Buffered] {
+		if l.account.uncommitted.Load() > l.Max/n {
+			return true
+		}
+	}
+	return false
+}
