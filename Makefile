@@ -23,7 +23,7 @@ RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/thin
 .DEFAULT_GOAL := help
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
-.PHONY: help build test e2e fullsize race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
+.PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
 	benchcheck compare growth durable second conformance interop sinks windows crash chaos simulate release installtest web webtest check
 
 help: ## list the targets
@@ -40,6 +40,10 @@ e2e: ## run the tests that need other programs, root or many processes (the pack
 
 fullsize: ## run the simulations and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e -timeout 30m $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
+
+GREED ?= 60s
+greedy: ## run a greedy tenant beside a quiet one for GREED, and the same on the public broker; then measure the quiet one's p99
+	go test -count=1 -vet=off -tags e2e -timeout 30m -v -bench . -benchtime 1x ./internal/e2e/greedy -greed $(GREED)
 
 race: ## run the quick tests of RACE_PACKAGES, by default the concurrent core, with the race detector
 	$(RACE_TEST) -tags pebblegozstd $(RACE_PACKAGES)

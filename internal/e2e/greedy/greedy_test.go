@@ -1,0 +1,116 @@
+//go:build e2e && linux
+
+package greedy
+
+import (
+	"flag"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/testkit/clitest"
+)
+
+var greedTime = flag.Duration("greed", 0, "how long the greedy user runs; 0 skips the tests")
+
+func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
+
+// scene is a broker with its two users.
+type scene struct {
+	quiet *quiet
+	greed *greed
+	acts  []act
+}
+
+func needGreed(t testing.TB) {
+	if *greedTime == 0 {
+		t.Skip("this takes long, and needs the flag -greed")
+	}
+}
+
+func amongTenants(t testing.TB) scene {
+	needGreed(t)
+	s := startTenants(t)
+	return scene{
+		newQuiet(s.addTenant("quiet", 2), 10*time.Millisecond),
+		&greed{user: s.addTenant("greedy", 3), largest: 1_990_000, maxParked: 1000},
+		slices.Concat(mqttActs, tenantActs),
+	}
+}
+
+func inPublic(t testing.TB) scene {
+	needGreed(t)
+	s := startPublic(t)
+	return scene{
+		newQuiet(s.anonymous(2), 60*time.Millisecond), // the example allows 20 messages a second
+		&greed{user: s.anonymous(3), largest: 255_000, maxParked: 42, backoff: 300 * time.Millisecond},
+		mqttActs,
+	}
+}
+
+// playQuietly runs the quiet user, and ends the test if anything is refused, lost or not answered.
+func (sc scene) playQuietly(length time.Duration) [2][]time.Duration {
+	s := sc.quiet.site
+	s.Helper()
+	trips, err := sc.quiet.run(length)
+	if err != nil {
+		s.Fatalf("round %d of the quiet user: %v\nThe broker's log ends with:\n%s",
+			sc.quiet.rounds, err, lastLines(s.process))
+	}
+	return trips
+}
+
+// play runs both users.
+func (sc scene) play() [2][]time.Duration {
+	defer sc.greed.start(sc.acts)()
+	return sc.playQuietly(*greedTime)
+}
+
+func (sc scene) test() {
+	s := sc.quiet.site
+	sc.play()
+	rss := s.peakRSS()
+	s.Logf("peak RSS %d MB, %d quiet rounds, greedy acts %v", rss/1e6, sc.quiet.rounds, sc.greed.worked)
+	if rss > 2*memoryLimit {
+		s.Errorf("the peak RSS is %d bytes", rss)
+	}
+	for _, a := range sc.acts {
+		if sc.greed.worked[a.name] == 0 {
+			s.Errorf("the greedy user never got as far as %q", a.name)
+		}
+	}
+	s.check(s.process.Stop())
+	for _, line := range s.process.Since(0) {
+		if strings.Contains(line, "panic") || strings.Contains(line, "memory_limit") {
+			s.Errorf("the log has: %.300s", line)
+		}
+	}
+	s.start()
+	s.check(sc.quiet.logIn())
+	sc.playQuietly(3 * time.Second)
+}
+
+func TestAGreedyTenantLeavesAQuietOneAlone(t *testing.T) { amongTenants(t).test() }
+
+func TestAGreedyAddressLeavesThePublicBrokerToOthers(t *testing.T) { inPublic(t).test() }
+
+// BenchmarkQuietUser reports the p99 of the quiet user's round trips, alone and beside the greedy
+// one. Both users run in this process, and share the machine with the broker.
+func BenchmarkQuietUser(b *testing.B) {
+	for name, start := range map[string]func(testing.TB) scene{
+		"tenants": amongTenants, "public": inPublic,
+	} {
+		b.Run(name, func(b *testing.B) {
+			sc := start(b)
+			for b.Loop() {
+				alone, beside := sc.playQuietly(*greedTime/2), sc.play()
+				for qos, unit := range []string{"qos0", "qos1"} {
+					b.ReportMetric(p99(alone[qos]).Seconds()*1000, unit+"-alone-p99-ms")
+					b.ReportMetric(p99(beside[qos]).Seconds()*1000, unit+"-beside-p99-ms")
+				}
+			}
+		})
+	}
+}
