@@ -92,6 +92,8 @@ func TestAHookChangesAndRefusesMessages(t *testing.T) {
 		`{"user_properties":[["\u0000",""]]}`,
 	} {
 		p.equal(answer, pub.Publish("a", "200"+answer, 1).Failed(), true)
+		// Five invalid answers in a row would open the circuit breaker.
+		p.equal("refused", pub.Publish("a", "422", 1), mqtt.PayloadFormatInvalid)
 	}
 	pub.Publish("a", `200{"topic":"new","payload":"eA==","user_properties":[["k","v"]]}`, 1)
 	p.equal("properties", fmt.Sprintf("%s", p.gets(sub, "new x").Properties.User), "[{k v}]")

@@ -10,7 +10,7 @@ var largeTypes = []struct {
 	name            string
 	methods, fields int
 }{
-	{name: "Broker", methods: 218, fields: 43},
+	{name: "Broker", methods: 217, fields: 43},
 	{name: "conn", methods: 205, fields: 27},
 }
 

@@ -92,6 +92,9 @@ func (m *machine) offline(tenant, id string) {
 
 const prefixSize = len("$tenant/acme/")
 
+// filterSize is what the subscription of an offline session counts for its tenant.
+const filterSize = int64(prefixSize + len("q"))
+
 func TestATenantRetainsUpToItsLimit(t *testing.T) {
 	t.Parallel()
 	m := single(t, "default allow\nlimit per=tenant retained=2", withTenants...)
@@ -162,7 +165,7 @@ func TestATenantRetainsUpToItsLimit(t *testing.T) {
 func TestATenantStoresUpToItsLimit(t *testing.T) {
 	t.Parallel()
 	m := single(t, "allow publish topic=$tenant/#\ndefault allow", withTenants...)
-	m.addTenant("acme", "limit per=tenant stored=1k")
+	m.addTenant("acme", fmt.Sprint("limit per=tenant stored=", 1000+filterSize))
 	m.addTenant("free", "")
 	payload := strings.Repeat("x", 100-prefixSize-1) // for 100 bytes
 	m.offline("acme", "stored")
@@ -187,13 +190,13 @@ func TestATenantStoresUpToItsLimit(t *testing.T) {
 	if s.Client().Tenant.Used(broker.UseRefusals) != 3 {
 		t.Error("the usage lacks the 3 refusals")
 	}
-	const line = "is limited: too many bytes are stored (limit stored=1k per=tenant)"
+	const line = "is limited: too many bytes are stored (limit stored=1014 per=tenant)"
 	testenv.Until(t, "the log has the reason",
 		func() bool { return strings.Contains(m.log.String(), line) })
 
 	m.stop()
 	m.start()
-	if got := fmt.Sprint(m.Broker().StoredByTenant()); got != "map[acme:1000 free:100]" {
+	if got := fmt.Sprint(m.Broker().StoredByTenant()); got != "map[acme:1014 free:114]" {
 		t.Errorf("after a restart: %s", got)
 	}
 	backend, passed := m.guest("backend"), -1
@@ -208,7 +211,7 @@ func TestATenantStoresUpToItsLimit(t *testing.T) {
 	for range 9 + passed {
 		sub.Acknowledge(sub.Message())
 	}
-	awaitStored(t, "acme", 100, m)
+	awaitStored(t, "acme", 100+filterSize, m)
 	c = m.member("acme", mqtt.Connect{ClientID: "c"})
 	for i := range 50 { // what is delivered makes room at once
 		if code := c.Publish("q", payload, 1); code.Failed() {

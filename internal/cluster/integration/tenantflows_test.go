@@ -148,7 +148,7 @@ func TestFlowsAndPresenceOfTenantsInACluster(t *testing.T) {
 func TestAFullTenantRefusesResultsOfFlowsAndOfTheAPI(t *testing.T) {
 	t.Parallel()
 	m := single(t, "default allow", withTenants...)
-	m.addTenant("acme", "limit per=tenant stored=1k")
+	m.addTenant("acme", fmt.Sprint("limit per=tenant stored=", 1000+filterSize))
 	m.offline("acme", "stored")
 	m.forTenant("acme", "PUT", "/flows/f", flow.Definition{
 		SQL: `SELECT payload FROM "in"`, Actions: []flow.Keys{{"topic": "q", "payload": "${payload}"}},
@@ -170,7 +170,7 @@ func TestAFullTenantRefusesResultsOfFlowsAndOfTheAPI(t *testing.T) {
 	})
 	err := m.try("POST", "/publish",
 		map[string]any{"topic": "$tenant/acme/q", "payload": []byte(payload), "qos": 1}, nil)
-	if err == nil || !strings.Contains(err.Error(), "stored=1k") {
+	if err == nil || !strings.Contains(err.Error(), "stored=1014") {
 		t.Errorf("publishing by the API: %v", err)
 	}
 	if n := m.Broker().Stats().Dropped[broker.DropQueueFull]; n != 0 {
