@@ -291,7 +291,8 @@ func (c *conn) pump(bt *batch) {
 	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
 		c.pull(bt)
 		if c.Meter != nil {
-			c.b.store.Next(c.sub.ref(), c.cursor, nil) // the store may give up what it has read ahead
+			// To ask for nothing lets the store give up what it has read ahead.
+			c.b.store.Next(c.sub.ref(), c.cursor, nil)
 		}
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {

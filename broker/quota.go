@@ -205,7 +205,7 @@ type unitDemand struct {
 
 // A unitQuota is a Quota that can count retained messages before the broker has them.
 type unitQuota interface {
-	// ForUnit returns a Quota that adds the retained messages that it has accepted to later demands.
+	// ForUnit returns a Quota that counts the retained messages which it has accepted.
 	ForUnit() Quota
 }
 

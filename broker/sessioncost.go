@@ -23,6 +23,10 @@ const (
 	groupCost        = 256
 )
 
+// ordinaryLogin is the largest loginCost with which a stored session can always be resumed, as long
+// as there is room for a connection.
+const ordinaryLogin = 4 << 10
+
 var _ charge.Owner = (*subscriber)(nil)
 
 // Meter implements charge.Owner.
@@ -86,19 +90,18 @@ func chargeLogin(m *charge.Meter, c *conn, sub *subscriber, e Entry) error {
 		connection += tlsCost
 	}
 	need, purpose := login+connection, charge.ForLogin
-	switch old := sub.conn.Load(); {
-	case e == AcceptedBefore:
-		need = 0
-	case old != nil:
-		need = login - loginCost(old)
-	case e == NewSession && c.expiry > 0:
-		purpose = charge.ForSubscription
+	if c.expiry > 0 && (e == NewSession || login > ordinaryLogin) {
+		purpose = charge.ForStoredSession
 	}
-	if need > 0 {
+	if old := sub.conn.Load(); old != nil {
+		need = login - loginCost(old)
+	}
+	if need > 0 && e != AcceptedBefore {
 		if err := m.CheckMemory(purpose, need); err != nil {
 			return err
 		}
 	}
+	m.Ephemeral = c.expiry == 0
 	m.Set(charge.Session, login)
 	m.Set(charge.Connection, connection)
 	return nil
@@ -169,7 +172,11 @@ func (a *allowed) checkCost(sub *subscriber, filter string) error {
 		}
 	}
 	if m := sub.Meter(); m != nil {
-		if err := m.CheckMemory(charge.ForSubscription, filterCost(filter)); err != nil {
+		purpose := charge.ForStoredSession
+		if m.Ephemeral {
+			purpose = charge.ForCleanSubscription
+		}
+		if err := m.CheckMemory(purpose, filterCost(filter)); err != nil {
 			return err
 		}
 	}
@@ -234,7 +241,8 @@ func (l *ledger) chargeRetained(r *retainedMessage) {
 		if !ok || want.has(kind) == r.charged.has(kind) {
 			continue
 		}
-		key, cost := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}, charge.MessageCost(r.message)
+		key := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}
+		cost := charge.MessageCost(r.message)
 		if kind == ByAddress {
 			key = charge.AddressKey(a.Network)
 		}

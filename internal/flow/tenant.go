@@ -69,7 +69,7 @@ func shortName(qualified string) string {
 const (
 	tenantItems      = 10   // flows, and connectors
 	allTenantsItems  = 1000 // flows and connectors together, which all nodes have in memory
-	reservedItems    = 4    // that a tenant may have beyond that, while all have fewer than twice it
+	reservedItems    = 4    // that a tenant may have beyond that, up to twice as many in all
 	tenantDefinition = 8 << 10
 	tenantActions    = 4
 	tenantWorkers    = 4

@@ -33,7 +33,8 @@ func TestChargesFollowTheHeap(t *testing.T) {
 	for name, filter := range map[string]string{
 		"exact": "plant/line/device%d/temperature", "wildcard": "plant/device%d/+",
 		"deep": "%d" + strings.Repeat("/x", 150) + "/#", "shared": "$share/g%d/plant/#",
-		"long": "%d/" + strings.Repeat("x", 20_000), "long level": "%d/+/" + strings.Repeat("x", 9000),
+		"long":       "%d/" + strings.Repeat("x", 20_000),
+		"long level": "%d/+/" + strings.Repeat("x", 9000),
 	} {
 		run(t, "limit per=address memory=1G", func(s *site) {
 			c := s.connect("stored", mqtt.Success)
@@ -96,7 +97,8 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 			leave(c)
 		}
 		time.Sleep(2 * time.Minute) // on the fake clock, until the sessions have expired
-		s.equal("memory and buffers", []int64{s.used(charge.Memory), s.used(charge.Buffered)}, "[0 0]")
+		s.equal("memory", s.used(charge.Memory), 0)
+		s.equal("buffers", s.used(charge.Buffered), 0)
 		if peak < 100_000 || peak > 400_000 {
 			t.Errorf("the buffers have had %d bytes", peak)
 		}

@@ -35,7 +35,8 @@ func (l *Limiter) Problems(c *admin.Caller) (all []api.Finding) {
 			all = append(all, api.Finding{
 				Kind: "limited", Severity: api.SeverityWarning, Tenant: name, Count: 1,
 				Text: fmt.Sprintf("the sessions and retained messages of the tenant %s need %.1f MB, "+
-					"which is beyond %s, so its logins are refused: remove some, or raise the limit",
+					"which is beyond %s, so it can store no more, and has few connections: "+
+					"remove some, or raise the limit",
 					name, float64(used[name])/1e6, limit.Text),
 			})
 		}

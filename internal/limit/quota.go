@@ -16,7 +16,8 @@ import (
 	"github.com/uniomq/unio/store/memory"
 )
 
-// quota has the limits retained, stored and memory of a client. The broker counts what they are about.
+// quota has the limits retained, stored and memory of a client. The broker counts what they are
+// about.
 type quota struct {
 	limiter *Limiter
 	tenant  *broker.Tenant // may be nil

@@ -73,7 +73,8 @@ func TestNodesKeepTheLimitsOfATenantTogether(t *testing.T) {
 			payload := strings.Repeat("x", 1000-prefixSize-1)
 			testenv.Until(t, "a message is accepted",
 				func() bool { return !pub.Publish("q", payload, 1).Failed() })
-			const stored = 2000 + 8*1000 // a message that is acknowledged is in all its queues
+			// A message that is acknowledged is in all its queues.
+			const stored = 2000 + 8*(1000+filterSize)
 			awaitStored(t, "acme", stored, a, b, c)
 			c.stop()
 			awaitStored(t, "acme", stored, a, b)
@@ -105,7 +106,7 @@ func TestNodesDropNothingThatStoredHasAccepted(t *testing.T) {
 			break
 		}
 	}
-	awaitStored(t, "acme", 4*1000*accepted, a, b, c)
+	awaitStored(t, "acme", 4*(1000*accepted+filterSize), a, b, c)
 }
 
 func TestNodesCountTheConnectionsOfATenant(t *testing.T) {

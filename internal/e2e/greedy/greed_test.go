@@ -90,7 +90,8 @@ func (g *greed) start(acts []act) (stop func()) {
 
 func (g *greed) perform(a act, random *rand.Rand) {
 	if a.do(g, random) != nil {
-		clock.Sleep(g.Context(), g.backoff) // a user whose logins are all refused would do little else
+		// A user whose logins are all refused would do little else.
+		clock.Sleep(g.Context(), g.backoff)
 		return
 	}
 	g.mu.Lock()
@@ -116,7 +117,9 @@ func size(random *rand.Rand, largest int) int {
 	return max(largest>>random.IntN(18), 1)
 }
 
-func text(random *rand.Rand, largest int) string { return strings.Repeat("x", size(random, largest)) }
+func text(random *rand.Rand, largest int) string {
+	return strings.Repeat("x", size(random, largest))
+}
 
 // client logs in with one of a few ids, and often with a clean start. So the user keeps giving up
 // old sessions for new ones, and is not only refused.
@@ -226,7 +229,8 @@ func (g *greed) neverAcknowledge(random *rand.Rand) error {
 }
 
 func (g *greed) sendIncomplete(random *rand.Rand) error {
-	packet := (&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, g.largest)}).Append(nil, mqtt.V5)
+	large := mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, g.largest)}
+	packet := large.Append(nil, mqtt.V5)
 	c, err := g.connect(hello("", false), impatience)
 	if err != nil {
 		return err
@@ -245,7 +249,8 @@ func (g *greed) flood(random *rand.Rand) error {
 }
 
 func (g *greed) leaveWills(random *rand.Rand) error {
-	p := hello(fmt.Sprint(random.IntN(200), text(random, []int{65_000, 7000, 900}[random.IntN(3)])), true)
+	longest := []int{65_000, 7000, 900}[random.IntN(3)]
+	p := hello(fmt.Sprint(random.IntN(200), text(random, longest)), true)
 	p.Will = &mqtt.Will{Topic: fanOutTopic, Payload: []byte(text(random, 30_000)), QoS: 1}
 	c, err := g.connect(p, impatience)
 	if err != nil {
@@ -305,7 +310,7 @@ func (g *greed) askAdmin(random *rand.Rand) (err error) {
 				"reported": object{"text": text(random, 8000)},
 			}}, nil)
 		default:
-			lists := []string{"/clients", "/subscriptions", "/retained", "/topics", "/top", "/things"}
+			lists := strings.Fields("/clients /subscriptions /retained /topics /top /things")
 			err = g.ask("GET", lists[random.IntN(len(lists))], nil, new(json.RawMessage))
 		}
 	}

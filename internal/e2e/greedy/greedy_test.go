@@ -45,7 +45,7 @@ func inPublic(t testing.TB) scene {
 	s := startPublic(t)
 	return scene{
 		newQuiet(s.anonymous(2), 60*time.Millisecond), // the example allows 20 messages a second
-		&greed{user: s.anonymous(3), largest: 255_000, maxParked: 42, backoff: 300 * time.Millisecond},
+		&greed{user: s.anonymous(3), largest: 255_000, maxParked: 42, backoff: time.Second / 3},
 		mqttActs,
 	}
 }

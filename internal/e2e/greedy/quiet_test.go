@@ -128,7 +128,8 @@ func (q *quiet) doChores(text string) error {
 	if code, err := c.TryPublish(retained); err != nil || code.Failed() {
 		return fmt.Errorf("retain: %w", errors.Join(code, err))
 	}
-	err = exchange(c, message("quiet/large", text+strings.Repeat(".", 100_000)), "quiet/large", text)
+	large := message("quiet/large", text+strings.Repeat(".", 100_000))
+	err = exchange(c, large, "quiet/large", text)
 	if err != nil || q.tenant == "" {
 		return err
 	}

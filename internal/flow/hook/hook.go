@@ -153,7 +153,7 @@ func (m *message) decode(answer []byte) error {
 	d := json.NewDecoder(bytes.NewReader(answer))
 	d.DisallowUnknownFields()
 	if err := d.Decode(m); err != nil {
-		return fmt.Errorf("expected fields of the request in the answer: %.300s", err)
+		return fmt.Errorf("expected fields of the request in the answer: %.300s", err.Error())
 	}
 	return nil
 }

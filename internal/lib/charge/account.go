@@ -49,6 +49,7 @@ func AddressKey(ip netip.Addr) Key {
 type account struct {
 	key         Key
 	used        [byteResources]atomic.Int64
+	ephemeral   atomic.Int64 // the part of used[Memory] that ends with connections
 	uncommitted atomic.Int64 // bytes of transactions that the store has not finished
 	shared      [byteResources]sharedObjects
 	turns       turns

@@ -1,23 +1,33 @@
 package charge
 
-// Purpose says what Memory is needed for. Its value is the number of eighths of a limit that it may
-// fill. So an account that is full of messages can still subscribe and log in, and clean up.
+// Purpose says what Memory is needed for. Its value is the number of sixteenths of a limit that it
+// may fill. So an account that is full of messages can still subscribe and log in, and clean up.
 type Purpose int64
 
 // The purposes.
 const (
-	ForMessage      Purpose = 6 // a retained message, or one in the queue of a store without a disk
-	ForSubscription Purpose = 7 // also a new stored session
-	ForLogin        Purpose = 8
+	// ForMessage is for a retained message, or one in the queue of a store without a disk.
+	ForMessage Purpose = 12
+	// ForStoredSession is for a new stored session, and for what such a session keeps.
+	ForStoredSession     Purpose = 14
+	ForCleanSubscription Purpose = 15
+	ForLogin             Purpose = 16
 )
 
 // Allows reports whether so many bytes are within the part of a limit that the purpose may fill.
-func (p Purpose) Allows(bytes, limit int64) bool { return bytes*8 <= limit*int64(p) }
+func (p Purpose) Allows(bytes, limit int64) bool { return bytes <= p.of(limit) }
 
-// CheckMemory returns an error if so many more bytes of Memory do not fit.
+func (p Purpose) of(limit int64) int64 { return limit * int64(p) / int64(ForLogin) }
+
+// CheckMemory returns an error if so many more bytes of Memory do not fit. What is stored beyond
+// its own part, because a limit is new or lower, does not take the room of connections.
 func (m *Meter) CheckMemory(p Purpose, bytes int64) error {
 	for _, l := range m.limits.Load()[Memory] {
-		if !p.Allows(l.account.used[Memory].Load()+bytes, l.Max) {
+		used := l.account.used[Memory].Load()
+		if p > ForStoredSession {
+			used = min(used, ForStoredSession.of(l.Max)+l.account.ephemeral.Load())
+		}
+		if !p.Allows(used+bytes, l.Max) {
 			return l.Exceeded()
 		}
 	}

@@ -57,10 +57,24 @@ func TestAnAccountOutlivesItsMetersWhileItHoldsSomething(t *testing.T) {
 
 func TestMessagesLeaveMemoryForSubscriptionsAndLogins(t *testing.T) {
 	m := limited(new(Accounts), Memory, 800)
-	for purpose, most := range map[Purpose]int64{ForMessage: 600, ForSubscription: 700, ForLogin: 800} {
+	ends := map[Purpose]int64{ForMessage: 600, ForStoredSession: 700, ForLogin: 800}
+	for purpose, most := range ends {
 		if m.CheckMemory(purpose, most) != nil || m.CheckMemory(purpose, most+1) == nil {
 			t.Errorf("the purpose %d does not end at %d", purpose, most)
 		}
+	}
+}
+
+func TestWhatIsStoredBeyondTheLimitLeavesRoomForConnections(t *testing.T) {
+	var all Accounts
+	all.AddMemory(acme, 5000)
+	m := limited(&all, Memory, 800)
+	if m.CheckMemory(ForStoredSession, 1) == nil || m.CheckMemory(ForLogin, 100) != nil {
+		t.Error("only connections should fit")
+	}
+	m.Set(Connection, 60)
+	if m.CheckMemory(ForLogin, 40) != nil || m.CheckMemory(ForLogin, 41) == nil {
+		t.Error("connections do not have an eighth")
 	}
 }
 
@@ -125,7 +139,8 @@ func TestGoroutinesOfAnAccountTakeTurnsInOrder(t *testing.T) {
 func TestAnAccountLeavesTheEventLoopUntilItHasPaid(t *testing.T) {
 	m, began := limited(new(Accounts), CPUs, 1), time.Now()
 	m.UsedLoop(began, 10*time.Millisecond)
-	if m.MayUseLoop(began.Add(30*time.Millisecond)) || !m.MayUseLoop(began.Add(40*time.Millisecond)) {
+	if m.MayUseLoop(began.Add(30*time.Millisecond)) ||
+		!m.MayUseLoop(began.Add(40*time.Millisecond)) {
 		t.Error("10 ms of a loop do not cost 40 ms")
 	}
 }

@@ -32,8 +32,8 @@ type Part uint8
 
 // The parts.
 const (
-	Session    Part = iota // Memory that outlives the connection
-	Connection             // Memory that does not
+	Session    Part = iota // Memory of the session and its subscriptions
+	Connection             // Memory of the connection
 	Input                  // Buffered bytes that have arrived and are not handled yet
 	parts
 )
@@ -45,6 +45,9 @@ type Meter struct {
 	limits   atomic.Pointer[limits]
 	// readerTurn has the limits for which the reader of the connection has a turn, or nil.
 	readerTurn atomic.Pointer[limits]
+
+	// Ephemeral says that the session ends with its connection. Set it before any part.
+	Ephemeral bool
 
 	mu     sync.Mutex
 	parts  [parts]int64
@@ -138,6 +141,11 @@ func (m *Meter) setLocked(p Part, bytes int64) {
 		resource = Buffered
 	}
 	m.Add(resource, bytes-m.parts[p])
+	if p == Connection || p == Session && m.Ephemeral {
+		for _, a := range m.accounts {
+			a.ephemeral.Add(bytes - m.parts[p])
+		}
+	}
 	m.parts[p] = bytes
 }
 

@@ -76,10 +76,12 @@ func TestATenantBeyondItsMemoryOpensWholeAndIsAProblem(t *testing.T) {
 	session, _ := s.Broker().Session("greedy", "$tenant/a/")
 	s.equal("restored filters", len(session.Subscriptions()), 43)
 	s.at(0, login("next", "ann@a", "a"), mqtt.QuotaExceeded)
+	s.connect("a", "greedy").Subscribe(fmt.Sprintf(longFilter, 0), 1)
+	s.connectClean("a", "clean").Subscribe("t", 1)
 	s.connect("b", "quiet")
 	var problems any
 	s.do("GET", "/problems", nil, &problems)
-	s.names("problems", fmt.Sprint(problems), "of the tenant a need 2.6 MB, which is beyond memory=1M")
+	s.names("problems", fmt.Sprint(problems), "tenant a need 2.6 MB, which is beyond memory=1M")
 }
 
 func TestRetainedMessagesLeaveMemoryForLogins(t *testing.T) {
@@ -168,7 +170,8 @@ func TestIncompletePacketsAreCharged(t *testing.T) {
 	s := start(t)
 	s.limit("a", "limit per=tenant buffered=500k")
 	c := s.connect("a", "c")
-	packet := (&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, 1_000_000)}).Append(nil, mqtt.V5)
+	large := mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, 1_000_000)}
+	packet := large.Append(nil, mqtt.V5)
 	_, _ = c.Write(packet[:len(packet)-1]) // the broker may close the connection earlier
 	end := servertest.Expect[*mqtt.Disconnect](c)
 	s.equal("DISCONNECT", end.Reason, mqtt.QuotaExceeded)
@@ -229,7 +232,8 @@ func request(response string) mqtt.Publish {
 func TestResponseTopicsStayInTheirTenant(t *testing.T) {
 	t.Parallel()
 	for option, seen := range map[string]string{"false": "reply", "true": "$tenant/a/reply"} {
-		s := newSite(t, "tenant_response_topics "+option, "allow_anonymous true", "rules_file DIR/rules")
+		s := newSite(t, "tenant_response_topics "+option, "allow_anonymous true",
+			"rules_file DIR/rules")
 		s.file("rules", "default allow\nallow read,write tenant!=* topic=$tenant/#")
 		s.run()
 		s.add("a")
@@ -242,7 +246,7 @@ func TestResponseTopicsStayInTheirTenant(t *testing.T) {
 		withWill.Will = &mqtt.Will{Topic: "ask", Properties: request("$tenant/b/cmd").Properties}
 		s.at(0, withWill, mqtt.NotAuthorized)
 
-		device.PublishPacket(request("reply"))
+		s.equal("PUBACK", device.PublishPacket(request("reply")), mqtt.Success)
 		s.equal("for the backend", string(backend.Message().Properties.ResponseTopic), seen)
 		s.equal("for the tenant", string(device.Message().Properties.ResponseTopic), "reply")
 	}

@@ -156,7 +156,7 @@ var kafkaProtocol = protocol{func(p *peer) {
 		request := p.read(int(binary.BigEndian.Uint32(p.read(4))))
 		key, version := kmsg.Key(request[1]), int16(request[3])
 		var response kmsg.Response
-		switch key { //nolint:exhaustive // the server offers no others
+		switch key {
 		case kmsg.ApiVersions:
 			response = &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
 				{ApiKey: 0, MaxVersion: 7}, {ApiKey: 3, MaxVersion: 9}, {ApiKey: 22, MaxVersion: 1},
