@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/store"
 )
 
@@ -101,7 +102,10 @@ func (s *Store) commitAll() {
 	}()
 	unchecked := 0 // bytes that were written after the last look at the free space
 	for {
-		g = &group{works: s.work.Take(nil)}
+		g, s.postponed = &group{works: s.postponed}, nil
+		if len(g.works) == 0 {
+			g.works = s.work.Take(nil)
+		}
 		if len(g.works) == 0 {
 			s.loseAll(g, store.ErrClosed)
 			if s.o.Replicator != nil {
@@ -134,7 +138,12 @@ func (s *Store) write(g *group) error {
 		return err
 	}
 	g.batch = s.db.NewBatch()
-	for i := range len(g.works) { // a Replicator adds more, which are done
+	full := batchLimit(quota.Memory(s.o.MemoryLimit))
+	for i, given := 0, len(g.works); i < given; i++ { // a Replicator adds more, which are done
+		if g.batch.Len() >= full {
+			s.postponed = g.postpone(i, given)
+			break
+		}
 		w := &g.works[i]
 		var err error
 		switch {
@@ -164,7 +173,7 @@ func (s *Store) write(g *group) error {
 		g.sync = false // the log of the Replicator is durable
 		s.propose()
 	}
-	g.size = g.batch.Len()
+	g.size, s.machine.aheadBytes = g.batch.Len()+s.machine.aheadBytes, 0
 	switch {
 	case g.batch.Empty():
 		g.sync = false

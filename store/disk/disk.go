@@ -134,6 +134,10 @@ type Store struct {
 	machine machine                  // only the committer uses it
 	owned   [store.Shards]*ownership // with a Replicator: of the committer
 	due     store.ShardSet           // whose units it proposes with this group
+	// These belong to the committer: see large.go.
+	postponed     []work // for the next group
+	proposedBytes int    // of the entries that have not come back
+	nextProposer  byte   // the shard whose large entries go first
 
 	// held for each step of the cleaner, and while a shard is replaced
 	cleaning sync.Mutex
@@ -204,6 +208,8 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	if o.Replicator != nil {
 		s.machine.cache.limit = min(maxCached, quota.Memory(o.MemoryLimit).MemTable())
+	} else {
+		s.machine.aheadFrom = batchLimit(quota.Memory(o.MemoryLimit))
 	}
 	s.windows.init()
 	s.work.Init()

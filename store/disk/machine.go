@@ -27,6 +27,9 @@ type machine struct {
 	spread   [store.Shards]spread // of the message that is being written
 	scratch  [2][]byte
 	commands [24]store.Command // memory for those of other nodes
+
+	aheadFrom  int // size of a batch from which large messages are written ahead; 0: never
+	aheadBytes int // that were written ahead of the current group
 }
 
 // session returns a session, or nil if it has ended.

@@ -133,33 +133,57 @@ func (s *Store) proposeAttach(g *group, a *attach) {
 	g.works = append(g.works, work{attach: a})
 }
 
-// propose proposes what the group has added, in one entry for each shard.
+// propose proposes what the group has added, in one entry for each shard. Shards whose large units
+// must wait stay due, and take turns.
 func (s *Store) propose() {
-	due := s.due
+	due, first := s.due, s.nextProposer
 	s.due = store.ShardSet{}
 	for shard := range due.All {
-		own := s.owned[shard]
-		if own == nil || len(own.units) == 0 {
-			continue
+		if shard >= first {
+			s.proposeShard(shard)
 		}
-		p := proposal{number: own.last, units: own.units}
-		own.last++
-		own.units, own.held = nil, 0
-		b := append(s.machine.scratch[1][:0], byte(max(1, s.level.Load())))
-		b = binary.AppendUvarint(binary.AppendUvarint(b, own.epoch), p.number)
-		for i := range p.units {
-			if u := &p.units[i]; u.attach != nil {
-				b = wire.AppendAttach(append(b, unitAttach), &u.attach.Attach)
-			} else {
-				b = wire.AppendCommands(append(b, unitCommands), u.commands)
-			}
-		}
-		if p.entry = slices.Clone(b); len(b) < 1<<20 {
-			s.machine.scratch[1] = b
-		}
-		own.proposed = append(own.proposed, p)
-		s.o.Replicator.Propose(shard, p.entry)
 	}
+	for shard := range due.All {
+		if shard < first {
+			s.proposeShard(shard)
+		}
+	}
+}
+
+func (s *Store) proposeShard(shard byte) {
+	own := s.owned[shard]
+	if own == nil {
+		return
+	}
+	n := s.proposable(own)
+	if n < len(own.units) {
+		if s.due.Empty() {
+			s.nextProposer = shard
+		}
+		s.due.Add(shard)
+	}
+	if n == 0 {
+		return
+	}
+	p := proposal{number: own.last, units: own.units[:n:n]}
+	own.last++
+	own.units, own.held = append([]unit(nil), own.units[n:]...), 0
+	b := append(s.machine.scratch[1][:0], byte(max(1, s.level.Load())))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, own.epoch), p.number)
+	for i := range p.units {
+		if u := &p.units[i]; u.attach != nil {
+			b = wire.AppendAttach(append(b, unitAttach), &u.attach.Attach)
+		} else {
+			b = wire.AppendCommands(append(b, unitCommands), u.commands)
+		}
+	}
+	p.entry = slices.Clone(b)
+	if len(b) < 1<<20 {
+		s.machine.scratch[1] = b
+	}
+	s.proposedBytes += len(p.entry)
+	own.proposed = append(own.proposed, p)
+	s.o.Replicator.Propose(shard, p.entry)
 }
 
 // repeat proposes again what has not come back for some time, and what was held long enough.

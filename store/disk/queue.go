@@ -114,18 +114,19 @@ func (m *machine) writeEntries(g *group, effects []effect, msg *store.Message) e
 	}
 	for i := range effects {
 		e, ref := &effects[i].entry, effects[i].ref
-		if in := &m.spread[ref.Shard()]; in.entries > 1 {
-			if in.body == 0 {
-				in.body = m.newID(ref.Shard())
-				m.bodies.add(in.body, in.entries)
-				m.scratch[1] = wire.AppendMessage(m.scratch[1][:0], msg)
-				err := g.batch.Set(refKey(m.scratch[0], kindBody, in.body), m.scratch[1], nil)
-				if err != nil {
-					return err
-				}
-			}
+		switch in := &m.spread[ref.Shard()]; {
+		case in.body != 0:
 			e.body = in.body
-		} else if m.cache.limit > 0 && m.cache.add(m.session(ref), e) {
+		case in.entries > 1 || m.writesAhead(g.batch, msg):
+			e.body = m.newID(ref.Shard())
+			if in.entries > 1 {
+				in.body = e.body
+			}
+			m.bodies.add(e.body, max(in.entries, 1))
+			if err := m.writeBody(g.batch, e.body, msg); err != nil {
+				return err
+			}
+		case m.cache.limit > 0 && m.cache.add(m.session(ref), e):
 			continue
 		}
 		if err := m.writeEntry(g.batch, ref, e); err != nil {
@@ -133,6 +134,14 @@ func (m *machine) writeEntries(g *group, effects []effect, msg *store.Message) e
 		}
 	}
 	return nil
+}
+
+func (m *machine) writeBody(b *pebble.Batch, id store.Ref, msg *store.Message) error {
+	if m.writesAhead(b, msg) {
+		return m.writeAhead(id, msg)
+	}
+	m.scratch[1] = wire.AppendMessage(m.scratch[1][:0], msg)
+	return b.Set(refKey(m.scratch[0], kindBody, id), m.scratch[1], nil)
 }
 
 func (m *machine) writeEntry(b *pebble.Batch, ref store.Ref, e *entry) error {

@@ -97,7 +97,7 @@ func (s *Store) Epoch(shard byte) uint64 { return s.epochs[shard] }
 func (s *Store) SetLevel(level int) { s.level.Store(int32(level)) }
 
 // Settle waits until everything that Apply has got before is in the database, and everything that
-// was committed before is proposed.
+// was committed before is proposed, unless it waits behind large messages.
 func (s *Store) Settle() error {
 	return s.onCommitter(func(*group) error {
 		s.due = store.AllShards
@@ -138,6 +138,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 			return err
 		}
 	}
+	s.proposedBytes -= len(own.proposed[0].entry)
 	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
 	if number == 0 {
 		s.open(g, shard, epoch)
@@ -223,6 +224,7 @@ func (s *Store) lose(g *group, shard byte, err error) {
 	s.owned[shard] = nil
 	s.opened[shard].Store(false)
 	for _, p := range own.proposed {
+		s.proposedBytes -= len(p.entry)
 		failUnits(g, p.units, err)
 	}
 	failUnits(g, own.units, err)
