@@ -287,7 +287,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 		}
 		d := cur.delivery(m, qos)
 		if c.sub.ref() != 0 && qos > 0 {
-			if bt.commands() == chunk {
+			if bt.commands() == chunk || c.Meter != nil && (chargedConn{c}).awaitsStore() {
 				cur.Back(m.Topic)
 				return false
 			}
@@ -409,7 +409,12 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 			found, goesOn, ok := bt.nextRetained(cur, &steps)
 			more = goesOn && (ok || c.fetchRest(cur, bt.now.Add(restLookup)))
 			for _, r := range found {
-				if qos, ok := c.wants(bt, cur, r); ok && qos > 0 {
+				qos, ok := c.wants(bt, cur, r)
+				switch {
+				case !ok || qos == 0:
+				case c.Meter != nil && c.Meter.OutrunsStore(1):
+					drop(c.b, c.sub, DropQueueFull, r.message.Topic, r.message.ClientID)
+				default:
 					bt.enqueueRetained(c.sub, cur.delivery(r.message, qos))
 				}
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // chargedConn is a connection with a Meter: its buffers and its CPU time are charged to a tenant,
@@ -55,6 +56,9 @@ func (c chargedConn) yields(bt *batch, frame []byte, handled int) bool {
 	return manyChecks || handled == 0 && !c.Meter.MayUseLoop(bt.now)
 }
 
+// One part in writeShare of the limit for buffers may wait for the store.
+const writeShare = 16
+
 // outrunsStore reports whether a packet must wait until the store has caught up with its account.
 // So transactions of one account neither fill the memory, nor make those of others wait for long.
 func (c chargedConn) outrunsStore(frame []byte) bool {
@@ -63,7 +67,7 @@ func (c chargedConn) outrunsStore(frame []byte) bool {
 	case kind == mqtt.PUBLISH && frame[0]&(publishQoS|publishRetain) == 0:
 		return c.Meter.OutrunsStore(2) // it rarely needs the store
 	case kind == mqtt.PUBLISH || kind == mqtt.SUBSCRIBE || kind == mqtt.UNSUBSCRIBE:
-		return c.Meter.OutrunsStore(16)
+		return c.Meter.OutrunsStore(writeShare)
 	}
 	return false
 }
@@ -73,9 +77,44 @@ const commandCost = 256
 
 // chargeCommit counts a transaction of the reader until the store has finished it.
 func (c chargedConn) chargeCommit(bt *batch, cm *commit) {
-	cm.meter, cm.bytes = c.Meter, bt.grown+commandCost*int64(len(cm.tx.Commands))
-	cm.meter.AddUncommitted(cm.bytes)
+	bytes := bt.grown + commandCost*int64(len(cm.tx.Commands))
+	for i := range cm.tx.Commands {
+		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {
+			bytes += cmd.Delivery.Message.Size() // the store may write a copy for each session
+		}
+	}
+	cm.charge(c.Meter, bytes)
 	bt.useRoom(c.conn)
+}
+
+// uncommitted is what a transaction counts for a Meter.
+type uncommitted struct {
+	meter *charge.Meter
+	bytes int64
+}
+
+func (cm *commit) charge(m *charge.Meter, bytes int64) {
+	m.AddUncommitted(bytes)
+	cm.charges = append(cm.charges, uncommitted{m, bytes})
+}
+
+func (cm *commit) refund() {
+	for _, u := range cm.charges {
+		u.meter.AddUncommitted(-u.bytes)
+	}
+	clear(cm.charges)
+	cm.charges = cm.charges[:0]
+}
+
+// awaitsStore reports whether retained messages must not be put into the queue of the session until
+// the store has caught up. If so, pump is called later. The caller holds the lock of c.
+func (c chargedConn) awaitsStore() bool {
+	a := c.sub.allowed.Load()
+	if a == nil || !c.Meter.OutrunsStore(writeShare) {
+		return false
+	}
+	a.fetchAfter(c.conn, bufferPoll)
+	return true
 }
 
 // loopDeliveries is how many deliveries one message may cause in an event loop, with cheap rules.

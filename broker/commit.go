@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -49,8 +48,7 @@ type commit struct {
 	// when the packets came that acks are for, and when the store got tx; zero: nobody measures
 	received, asked time.Time
 
-	meter *charge.Meter // counts bytes until the store has finished; may be nil
-	bytes int64
+	charges []uncommitted // that end when the store has finished
 
 	err error
 	// counts down the events that release must wait for: Done, the return of Commit, and what
@@ -201,9 +199,8 @@ func (cm *commit) event() {
 // [MQTT-4.6.0-3, MQTT-4.8.0-2]
 func (cm *commit) release(bt *batch) {
 	cm.endRetaining()
-	if cm.meter != nil {
-		cm.meter.AddUncommitted(-cm.bytes)
-		cm.meter = nil
+	if len(cm.charges) > 0 {
+		cm.refund()
 	}
 	if err := cm.failed.Load(); err != nil && cm.err == nil {
 		cm.err = *err

@@ -303,9 +303,14 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 		if c.Stopped() {
 			return false, net.ErrClosed
 		}
-		if c.Meter != nil && (chargedConn{c}).yields(bt, frame, packets) {
-			deferred = true
-			break
+		if c.Meter != nil {
+			if err := c.Meter.CheckBacklog(decodedCost(c.version, frame)); err != nil {
+				return false, err
+			}
+			deferred = chargedConn{c}.yields(bt, frame, packets)
+			if deferred {
+				break
+			}
 		}
 		if deferred, err = c.throttle(frame, bt); err != nil {
 			return false, err
@@ -360,9 +365,9 @@ func (c *conn) countReceived(bt *batch) {
 // short, see SetRoom.
 const largePartial = 64 << 10
 
-var errNoRoomForPacket = &OptionError{
+var errNoRoomForPacket = WithReason(&OptionError{
 	"memory_limit", "", fmt.Errorf("no room for a large packet: %w", mqtt.QuotaExceeded),
-}
+}, "the broker has no room for a large packet (memory_limit)")
 
 // mayWaitSize is a size in bytes. An event loop does not handle a larger SUBSCRIBE or UNSUBSCRIBE,
 // which can have hundreds of filters.

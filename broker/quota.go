@@ -306,6 +306,9 @@ func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
 	if bt.enqueue(sub, d, 0); !fits {
 		bt.commit.tx.Commands[bt.commands()-1].Limit.Messages = 1
 	}
+	if m := sub.Meter(); m != nil {
+		bt.commit.charge(m, d.Message.Size())
+	}
 }
 
 // bookQueues notes the results of the deliveries in a transaction.

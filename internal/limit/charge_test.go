@@ -99,7 +99,7 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 		time.Sleep(2 * time.Minute) // on the fake clock, until the sessions have expired
 		s.equal("memory", s.used(charge.Memory), 0)
 		s.equal("buffers", s.used(charge.Buffered), 0)
-		if peak < 100_000 || peak > 400_000 {
+		if peak < 30_000 || peak > 400_000 {
 			t.Errorf("the buffers have had %d bytes", peak)
 		}
 	})

@@ -61,20 +61,28 @@ func (ts *Tenants) flush(ctx context.Context, name string, date time.Time) error
 	return ts.usage.Flush(ctx, name)
 }
 
+// sampleStored notes what one tenant has stored now, or all if name is empty.
+func (ts *Tenants) sampleStored(name string, date time.Time) {
+	if !ts.inForce.Load().HasTenants() {
+		return
+	}
+	ids := make(map[string]string)
+	for _, l := range ts.held() {
+		ids[l.Name] = l.loaded.Load().ID
+	}
+	for tenant, bytes := range ts.o.Broker.StoredByTenant() {
+		if name == "" || name == tenant {
+			ts.usage.Add(usage.Tenant{Name: tenant, ID: ids[tenant]}, date,
+				usage.Figures{StoredBytes: bytes})
+		}
+	}
+}
+
 // closeMinute stores the usage of the minute that has just ended. Problems reports an error, and
 // the next minute retries.
 func (ts *Tenants) closeMinute(ctx context.Context) {
 	date := clock.Now().Add(-time.Minute / 2)
-	if ts.inForce.Load().HasTenants() {
-		ids := make(map[string]string)
-		for _, l := range ts.held() {
-			ids[l.Name] = l.loaded.Load().ID
-		}
-		for name, bytes := range ts.o.Broker.StoredByTenant() {
-			ts.usage.Add(usage.Tenant{Name: name, ID: ids[name]}, date,
-				usage.Figures{StoredBytes: bytes})
-		}
-	}
+	ts.sampleStored("", date)
 	_ = ts.flush(ctx, "", date)
 	for _, l := range ts.held() {
 		if len(ts.clientsOf(l)) > 0 {

@@ -87,6 +87,7 @@ func New(o Options) *Tenants {
 	ts.clearing = fanout.Add(o.Machines, "tenant-clear", ts.clearHere)
 	ts.flushing = fanout.Add(o.Machines, "tenant-usage",
 		func(ctx context.Context, name string) (struct{}, error) {
+			ts.sampleStored(name, clock.Now())
 			return struct{}{}, ts.flush(ctx, name, clock.Now())
 		})
 	return ts

@@ -3,14 +3,22 @@
 package greedy
 
 import (
+	"crypto/rand"
+	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 var greedTime = flag.Duration("greed", 0, "how long the greedy user runs; 0 skips the tests")
@@ -95,6 +103,58 @@ func (sc scene) test() {
 func TestAGreedyTenantLeavesAQuietOneAlone(t *testing.T) { amongTenants(t).test() }
 
 func TestAGreedyAddressLeavesThePublicBrokerToOthers(t *testing.T) { inPublic(t).test() }
+
+// rollOut sends one image to many stored sessions, first as a message and then as a retained one.
+func (u *user) rollOut(devices int) error {
+	image := mqtt.Publish{Topic: []byte("firmware"), QoS: 1, Retain: true}
+	image.Payload = make([]byte, 1e6)
+	_, _ = rand.Read(image.Payload) // it never fails
+	var all []*servertest.Client
+	for i := range devices + 1 {
+		c, err := u.connect(hello(fmt.Sprint("device", i), true), testenv.Patience)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		all = append(all, c)
+	}
+	publisher, all := all[0], all[1:]
+	for _, c := range all {
+		if _, err := c.TrySubscribe("firmware", 1); err != nil {
+			return err
+		}
+	}
+	if code, err := publisher.TryPublish(image); err != nil || code.Failed() {
+		return errors.Join(code, err)
+	}
+	err := eachAtOnce(all, func(c *servertest.Client) error { return expect(c, "firmware", "") })
+	return errors.Join(err, eachAtOnce(all, func(c *servertest.Client) error {
+		_, err := c.TrySubscribe("firmware", 1)
+		return errors.Join(err, expect(c, "firmware", ""))
+	}))
+}
+
+func eachAtOnce(all []*servertest.Client, do func(*servertest.Client) error) error {
+	var running errgroup.Group
+	for _, c := range all {
+		running.Go(func() error { return do(c) })
+	}
+	return running.Wait()
+}
+
+func TestAFirmwareRollOutArrivesAndRefusesNobody(t *testing.T) {
+	sc, ended := amongTenants(t), make(chan error, 1)
+	go func() { ended <- sc.greed.rollOut(300) }()
+	for len(ended) == 0 {
+		sc.playQuietly(time.Second)
+	}
+	sc.quiet.check(<-ended)
+	rss := sc.quiet.peakRSS()
+	t.Logf("peak RSS %d MB", rss/1e6)
+	if rss > 2*memoryLimit {
+		t.Errorf("the peak RSS is %d bytes", rss)
+	}
+}
 
 // BenchmarkQuietUser reports the p99 of the quiet user's round trips, alone and beside the greedy
 // one. Both users run in this process, and share the machine with the broker.

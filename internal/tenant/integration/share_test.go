@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -56,7 +57,9 @@ func TestSubscriptionsCountAsStoredAlsoAfterARestart(t *testing.T) {
 	s.equal("filters", n, 16)
 	s.names("reason", why, "stored=1M")
 	s.restart()
-	s.equal("usage", s.Broker().StoredByTenant()["a"], int64(16*(len("$tenant/a/")+60_004)))
+	var report json.RawMessage
+	s.do("GET", "/usage?tenant=a", nil, &report)
+	s.names("usage", string(report), fmt.Sprint(`"stored_bytes":`, 16*(len("$tenant/a/")+60_004)))
 	n, _ = s.subscribeUntilRefused(s.connect("a", "next"), longFilter)
 	s.equal("filters after the restart", n, 0)
 	s.connect("b", "quiet").Subscribe(fmt.Sprintf(longFilter, 0), 1)
@@ -176,6 +179,28 @@ func TestIncompletePacketsAreCharged(t *testing.T) {
 	end := servertest.Expect[*mqtt.Disconnect](c)
 	s.equal("DISCONNECT", end.Reason, mqtt.QuotaExceeded)
 	s.names("reason", string(end.Properties.ReasonString), "buffered=500k")
+}
+
+func TestAPacketOfVeryManyPartsIsChargedBeforeItIsDecoded(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.limit("a", "limit per=tenant buffered=8M")
+	properties := &mqtt.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1}
+	filters := &mqtt.Subscribe{PacketID: 1}
+	for range 100_000 {
+		properties.Properties.AddUser("", "")
+		filters.Subscriptions = append(filters.Subscriptions, mqtt.Subscription{Filter: "a"})
+	}
+	for _, p := range []mqtt.Packet{properties, filters} {
+		c := s.connectClean("a", "c")
+		c.Send(p)
+		s.ends(c, mqtt.QuotaExceeded)
+	}
+	c := s.connectClean("a", "c")
+	s.equal("zeros fail", c.Publish("t", strings.Repeat("\x00", 1_000_000), 1).Failed(), false)
+	filters.Subscriptions = filters.Subscriptions[:10_000]
+	c.Send(filters)
+	s.equal("reasons", len(servertest.Expect[*mqtt.Suback](c).Reasons), 10_000)
 }
 
 func TestQueuesWithoutPersistenceCountAsMemory(t *testing.T) {
