@@ -25,7 +25,7 @@ func (b *Broker) attach(
 		return err
 	}
 	rules, a := b.rechecks.Load(), b.allowance(c.client, c.ns.MountPoint)
-	meter, adopted := b.ledger.meterFor(c, a), false
+	meter, adopted := b.ledger.meterFor(c.client, a), false
 	if a != nil {
 		defer func() {
 			if c.sub == nil { // it is refused
@@ -307,8 +307,8 @@ func (b *Broker) detach(c *conn) {
 		if sub.conn.Load() != c {
 			return
 		}
-		if c.will() != nil {
-			defer c.Meter.AwaitTurn().End()
+		if c.Meter != nil && c.will() != nil {
+			defer chargedConn{c}.awaitWillTurn().End()
 		}
 		b.leave(sub, c)
 	}

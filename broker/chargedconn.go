@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -18,6 +19,22 @@ func (c chargedConn) awaitReaderTurn() {
 	defer c.endWait()
 	c.Meter.AwaitReaderTurn()
 }
+
+// awaitWillTurn returns the turn in which the will is published, when the store has caught up with
+// the account.
+func (c chargedConn) awaitWillTurn() charge.Turn {
+	for end := time.Now().Add(willPatience); ; {
+		turn := c.Meter.AwaitTurn()
+		if !c.Meter.OutrunsStore(1) || time.Now().After(end) || c.b.ctx.Err() != nil {
+			return turn
+		}
+		turn.End()
+		clock.Sleep(c.b.ctx, bufferPoll)
+	}
+}
+
+// willPatience is how long a will waits for the store at most. Its session is held meanwhile.
+const willPatience = 5 * time.Second
 
 // writeCost is about how long an event loop needs to flush one output at the end of its round.
 const writeCost = 5 * time.Microsecond

@@ -109,6 +109,9 @@ func (c *conn) connect(
 		c.refuse(err)
 		return nil, err
 	}
+	if err := in.keepDecoded(&p); err != nil {
+		return nil, err
+	}
 	c.client.Version, c.client.CleanStart, c.client.HasWill, c.client.Bridge =
 		p.Version, p.CleanStart, p.Will != nil, p.Bridge
 	c.client.ID, c.client.Username = p.ClientID, p.Username
@@ -273,6 +276,20 @@ func (r *handshakeReader) first() ([]byte, error) {
 	frame, err := r.next()
 	r.kept, r.size = r.size, 0
 	return frame, err
+}
+
+// keepDecoded takes room for the user properties of a CONNECT, which need much more memory than in
+// the packet, and stay while the login waits.
+func (r *handshakeReader) keepDecoded(p *mqtt.Connect) error {
+	n := cap(p.Properties.User)
+	if p.Will != nil {
+		n += cap(p.Will.Properties.User)
+	}
+	if n == 0 {
+		return nil
+	}
+	r.kept += n * partCost
+	return r.c.b.handshakeRoom.hold(r.handshakeShare, r.kept)
 }
 
 // foreignProtocol returns the name of the protocol that data with the first bytes p belongs to,

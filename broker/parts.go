@@ -13,7 +13,7 @@ import (
 const (
 	// fewParts is the size in bytes up to which a packet is not looked at.
 	fewParts = 16 << 10
-	// partCost is about how many bytes the broker needs for each zero byte in a list of parts.
+	// partCost is at least how many bytes the broker needs for one part.
 	partCost = 128
 )
 

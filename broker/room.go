@@ -110,7 +110,8 @@ func (c *conn) needsStalledStore() bool {
 // connected, and only not stored.
 func (c *conn) hasNoRoom(bt *batch) bool {
 	b, m := c.b, &bt.message
-	if !b.HasRoom() {
+	// The last eighth of the memory is for those who have not used it up.
+	if !b.HasRoom() && (b.full() || c.Meter == nil || !c.Meter.IsLight()) {
 		stalled := b.Stalled() != nil
 		switch {
 		case m.qos == 0:

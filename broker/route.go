@@ -381,6 +381,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	d.Message = bt.kept()
 	bt.enqueue(sub, *d, s.Options)
+	if meter := sub.Meter(); meter != nil && bt.source == nil && sub.tenant() != "" {
+		bt.commit.charge(meter, m.size()) // no connection pays for a will, a flow or the API
+	}
 	if bt.o.DropOldest && sub.mailbox.Load() == nil && s.Options&ownLimit == 0 {
 		bt.addSlack(sub)
 	}

@@ -61,8 +61,8 @@ func loginCost(c *conn) int64 {
 	return int64(cost)
 }
 
-// meterFor returns the Meter for the login of c, or nil if no limit needs one. a may be nil.
-func (l *ledger) meterFor(c *conn, a *allowed) *charge.Meter {
+// meterFor returns the Meter for a client, or nil if no limit needs one. a may be nil.
+func (l *ledger) meterFor(c *Client, a *allowed) *charge.Meter {
 	limits := a.limits()
 	if len(limits) == 0 || l.charges == nil {
 		return nil
@@ -71,7 +71,7 @@ func (l *ledger) meterFor(c *conn, a *allowed) *charge.Meter {
 	for _, limit := range limits {
 		keys = append(keys, limit.Key)
 	}
-	if t := c.client.Tenant; t != nil {
+	if t := c.Tenant; t != nil {
 		keys = append(keys, charge.Key{Kind: charge.OfTenant, Name: t.Name})
 	}
 	m := l.charges.NewMeter(keys...)

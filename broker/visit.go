@@ -118,8 +118,9 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 }
 
 // Charge counts a message against the client's rates, for a caller that publishes it in another
-// way. It returns an error if the message is beyond a rate, or too large. The Response Topic of a
-// tenant's client is checked, and changed, as in a PUBLISH.
+// way. It returns an error if the message is beyond a rate or too large, or if too much
+// of its tenant waits for the store. The Response Topic of a tenant's client is checked, and
+// changed, as in a PUBLISH.
 func (v Visit) Charge(m *store.Message) error {
 	if err := v.b.options.Load().mountResponseOf(v.client, m); err != nil {
 		return err
@@ -131,6 +132,12 @@ func (v Visit) Charge(m *store.Message) error {
 	defer a.End()
 	if a.exceeds(CapPacketSize, m.Size()) {
 		return a.Exceeded(CapPacketSize)
+	}
+	if meter := v.b.ledger.meterFor(v.client, a); meter != nil {
+		defer meter.Close()
+		if err := meter.CheckWrites(); err != nil {
+			return err
+		}
 	}
 	_, err := a.Take(ActionPublish, v.size(m), time.Now(), NoWait)
 	return err

@@ -21,6 +21,7 @@ func limits(cfg *config.Config) broker.Limits {
 		MaxSessionExpiry:       cfg.PersistentClientExpiration,
 		MaxConnections:         max(cfg.MaxConnections, 0),
 		MaxUnaccepted:          cfg.MaxUnauthenticated,
+		MaxUnacceptedBytes:     int(min(cfg.MemoryLimit/8, 16<<20)),
 		MaxConnectionRate:      cfg.MaxConnectionRate,
 		ConnectTimeout:         cfg.ConnectTimeout,
 		MaxSessions:            max(cfg.MaxClients, 0),

@@ -105,6 +105,18 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 	})
 }
 
+func TestTheLastEighthOfTheMemoryIsForThoseWhoUseLittle(t *testing.T) {
+	t.Parallel()
+	run(t, "limit memory=1M buffered=1M", func(s *site) {
+		light, heavy := s.connect("light", mqtt.Success), s.connect("heavy", mqtt.Success)
+		heavy.Subscribe(strings.Repeat("x", 60_000), 0)
+		s.broker.SetRoom(0)
+		retained := mqtt.Publish{Topic: []byte("t"), Payload: []byte("x"), QoS: 1, Retain: true}
+		s.equal("the light one fails", light.PublishPacket(retained).Failed(), false)
+		s.equal("the heavy one", heavy.PublishPacket(retained), mqtt.QuotaExceeded)
+	})
+}
+
 func TestWillsCountForTheRate(t *testing.T) {
 	t.Parallel()
 	run(t, "limit per=address messages=2/m", func(s *site) {

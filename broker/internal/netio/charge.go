@@ -6,8 +6,9 @@ import "github.com/uniomq/unio/internal/lib/charge"
 // all outputs of an account.
 
 const (
-	drainCost = 8 << 10 // bytes of the goroutine that waits for a full socket
-	partCost  = 128     // bytes of a shared part, and of the part that follows it
+	drainCost = 8 << 10  // bytes of the goroutine that waits for a full socket
+	layerCost = 48 << 10 // bytes that layers such as TLS and WebSocket hold for a full socket
+	partCost  = 128      // bytes of a shared part, and of the part that follows it
 )
 
 // chargeOverhead charges for memory that the Output keeps until everything is written.
@@ -16,6 +17,20 @@ func (o *Output) chargeOverhead(bytes int64) {
 		o.overhead += bytes
 		o.meter.Add(charge.Buffered, bytes)
 	}
+}
+
+// chargeDrain charges for what a connection needs while its socket is full. It returns an error if
+// its account is then far beyond its limit: what is in the output cannot be refused any more. The
+// lock is held.
+func (c *Conn) chargeDrain() error {
+	if c.out == nil || c.out.meter == nil || c.out.size == 0 {
+		return nil
+	}
+	c.out.chargeOverhead(drainCost)
+	if c.layer() != nil {
+		c.out.chargeOverhead(layerCost)
+	}
+	return c.out.meter.CheckOverdraft()
 }
 
 func (o *Output) chargeShared(p []byte) {

@@ -160,20 +160,23 @@ func (c *Conn) Flush() {
 
 // startDrain starts drain in a goroutine. The lock is held, and startDrain releases it.
 func (c *Conn) startDrain() {
-	if c.out != nil {
-		c.out.chargeOverhead(drainCost)
-	}
+	err := c.chargeDrain()
 	c.writing = true
 	c.engine.running.Add(1)
 	c.Unlock()
-	go c.drain()
+	go c.drain(err)
 }
 
 // drain writes the output, and waits for the socket. It aborts the connection if the client takes
-// too little within the write timeout, see Engine.SetWriteTimeout.
-func (c *Conn) drain() {
+// too little within the write timeout, see Engine.SetWriteTimeout. If refusal is not nil, it aborts
+// the connection at once.
+func (c *Conn) drain(refusal error) {
 	defer c.engine.running.Done()
 	c.engine.enter(c)
+	if refusal != nil {
+		c.broken(refusal)
+		return
+	}
 	for {
 		c.Lock()
 		if c.out != nil && !c.out.Ready() {

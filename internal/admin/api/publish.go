@@ -96,7 +96,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	if t != nil {
 		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
 			return nil, admin.NewProblem(http.StatusTooManyRequests, "limited",
-				"the message is beyond the tenant's rate or packet size")
+				"the message is beyond a limit of the tenant: "+err.Error())
 		}
 	}
 	err := s.Broker.Publish(m)

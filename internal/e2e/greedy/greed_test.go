@@ -52,6 +52,7 @@ var mqttActs = []act{
 	{"no acknowledgements", (*greed).neverAcknowledge},
 	{"incomplete packets", (*greed).sendIncomplete},
 	{"flood", (*greed).flood},
+	{"many parts", (*greed).sendManyParts},
 	{"names, aliases and wills", (*greed).leaveWills},
 }
 
@@ -246,6 +247,31 @@ func (g *greed) flood(random *rand.Rand) error {
 	return g.publish(random, 20_000, func(int) *mqtt.Publish {
 		return &mqtt.Publish{Topic: []byte(name), Payload: payload, QoS: qos}
 	})
+}
+
+// sendManyParts sends packets of empty user properties, before and after its login.
+func (g *greed) sendManyParts(random *rand.Rand) error {
+	connect := hello("parts", false)
+	connect.Username, connect.HasUsername = "nobody@"+g.tenant, true
+	addEmpty(&connect.Properties, 12_000)
+	packet := connect.Append(nil, mqtt.V5)
+	for range g.maxParked / 4 {
+		conn, err := g.from.Dial("tcp", g.mqtt)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, _ = conn.Write(packet) // the broker may have closed the connection
+	}
+	p := &mqtt.Publish{Topic: []byte("t")}
+	addEmpty(&p.Properties, size(random, g.largest/5))
+	return g.publish(random, 3, func(int) *mqtt.Publish { return p })
+}
+
+func addEmpty(p *mqtt.Properties, n int) {
+	for range n {
+		p.AddUser("", "")
+	}
 }
 
 func (g *greed) leaveWills(random *rand.Rand) error {

@@ -1,5 +1,7 @@
 package charge
 
+import "slices"
+
 // Purpose says what Memory is needed for. Its value is the number of sixteenths of a limit that it
 // may fill. So an account that is full of messages can still subscribe and log in, and clean up.
 type Purpose int64
@@ -68,13 +70,33 @@ func (m *Meter) backlogLimit(bytes int64) *accountLimit {
 }
 
 // CheckBuffered returns an error if an account has more Buffered bytes than it may.
-func (m *Meter) CheckBuffered() error {
+func (m *Meter) CheckBuffered() error { return m.checkBuffered(100) }
+
+// CheckOverdraft returns an error if an account has half as many again.
+func (m *Meter) CheckOverdraft() error { return m.checkBuffered(150) }
+
+func (m *Meter) checkBuffered(percent int64) error {
 	for _, l := range m.limits.Load()[Buffered] {
-		if l.account.used[Buffered].Load() > l.Max {
+		if l.account.used[Buffered].Load() > l.Max*percent/100 {
 			return l.Exceeded()
 		}
 	}
 	return nil
+}
+
+// lightShare says that an account is light while it uses one part in so many of its limits.
+const lightShare = 16
+
+// IsLight reports whether the accounts have limits for Memory and Buffered, and use little of them.
+func (m *Meter) IsLight() bool {
+	all := m.limits.Load()
+	for r := range byteResources {
+		heavy := func(l accountLimit) bool { return l.account.used[r].Load() > l.Max/lightShare }
+		if len(all[r]) == 0 || slices.ContainsFunc(all[r], heavy) {
+			return false
+		}
+	}
+	return true
 }
 
 // MayReadAhead reports whether a store may keep so many more bytes in memory that it could also
@@ -90,11 +112,22 @@ func (m *Meter) MayReadAhead(bytes int64) bool {
 
 // OutrunsStore reports whether the unfinished transactions of an account are larger than one part
 // in n of its limit for Buffered.
-func (m *Meter) OutrunsStore(n int64) bool {
-	for _, l := range m.limits.Load()[Buffered] {
-		if l.account.uncommitted.Load() > l.Max/n {
-			return true
+func (m *Meter) OutrunsStore(n int64) bool { return m.writeLimit(n) != nil }
+
+// CheckWrites returns an error if they are larger than the whole limit.
+func (m *Meter) CheckWrites() error {
+	if l := m.writeLimit(1); l != nil {
+		return l.Exceeded()
+	}
+	return nil
+}
+
+func (m *Meter) writeLimit(n int64) *accountLimit {
+	all := m.limits.Load()[Buffered]
+	for i := range all {
+		if l := &all[i]; l.account.uncommitted.Load() > l.Max/n {
+			return l
 		}
 	}
-	return false
+	return nil
 }

@@ -17,3 +17,6 @@ func Sample[T any](small, full T) T {
 	}
 	return Size(small, full)
 }
+
+// Race reports whether the race detector is on. It slows tests down, and makes pools forget.
+const Race = race

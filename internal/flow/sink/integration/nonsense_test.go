@@ -217,8 +217,12 @@ func (to target) attempt(t *testing.T, m *mock, ca []byte) error {
 	runtime.ReadMemStats(&before)
 	err := to.try(ctx, t, address, ca)
 	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > to.allocation {
-		t.Errorf("%.80q: allocated %d bytes, want at most %d", m.fault, n, to.allocation)
+	most := to.allocation
+	if testenv.Race {
+		most *= 4 // pooled memory is allocated again and again
+	}
+	if n := after.TotalAlloc - before.TotalAlloc; n > most {
+		t.Errorf("%.80q: allocated %d bytes, want at most %d", m.fault, n, most)
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		t.Errorf("%.80q: the client keeps the connection", m.fault)
