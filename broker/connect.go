@@ -103,13 +103,13 @@ func (c *conn) connect(
 	if err != nil {
 		return nil, err
 	}
+	if err := in.roomToDecode(frame); err != nil {
+		return nil, err
+	}
 	err = p.Decode(0, frame)
 	c.setVersion(p.Version, err)
 	if err != nil {
 		c.refuse(err)
-		return nil, err
-	}
-	if err := in.keepDecoded(&p); err != nil {
 		return nil, err
 	}
 	c.client.Version, c.client.CleanStart, c.client.HasWill, c.client.Bridge =
@@ -278,13 +278,10 @@ func (r *handshakeReader) first() ([]byte, error) {
 	return frame, err
 }
 
-// keepDecoded takes room for the user properties of a CONNECT, which need much more memory than in
+// roomToDecode takes room for the user properties of a CONNECT. They need much more memory than in
 // the packet, and stay while the login waits.
-func (r *handshakeReader) keepDecoded(p *mqtt.Connect) error {
-	n := cap(p.Properties.User)
-	if p.Will != nil {
-		n += cap(p.Will.Properties.User)
-	}
+func (r *handshakeReader) roomToDecode(frame []byte) error {
+	n := bytes.Count(frame, []byte{byte(mqtt.PropUser), 0}) // those with short names
 	if n == 0 {
 		return nil
 	}
