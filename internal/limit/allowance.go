@@ -65,7 +65,7 @@ func (l *Limiter) Allowance(c *broker.Client, mountPoint string) broker.Allowanc
 func (a *allowance) Enter(old broker.Allowance, e broker.Entry) error {
 	force := e == broker.AcceptedBefore
 	if !force {
-		if err := a.checkConnect(); err != nil {
+		if err := a.checkConnect(e); err != nil {
 			return err
 		}
 		if _, err := a.Take(broker.ActionConnect, 0, time.Now(), broker.NoWait); err != nil {

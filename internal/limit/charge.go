@@ -70,10 +70,13 @@ func (a *allowance) ChargeWill(size int) {
 
 // checkConnect returns an error if the names of the client are too long, or if it has a will while
 // earlier wills have overdrawn its rates. A will itself is never dropped for a rate.
-func (a *allowance) checkConnect() error {
+func (a *allowance) checkConnect(e broker.Entry) error {
 	c := a.client
 	if m := a.lowest(acl.NameSize); m != nil && int64(len(c.ID)+len(c.Username)) > m.Max {
-		return a.exceeded(m)
+		olderThanLimit := e == broker.ExistingSession && int64(len(c.ID)) > m.Max
+		if !olderThanLimit {
+			return a.exceeded(m)
+		}
 	}
 	for i := range a.meters {
 		m := &a.meters[i]

@@ -231,6 +231,10 @@ func TestTheDefaultsOfTenantsCanBeRaisedOnlyByTheBroker(t *testing.T) {
 	s.names("reason", why, "shared_subscriptions=100")
 	n, _ = s.subscribeUntilRefused(s.connect("b", longID), "$share/g%d/#")
 	s.equal("groups with a limit line", n, 200)
+
+	s.limit("b", "")
+	s.restart()
+	s.connect("b", longID).Subscribe("$share/g199/#", 1) // what is stored stays usable
 }
 
 func TestAFlowCannotRetainMoreThanTheLimitAtOnce(t *testing.T) {

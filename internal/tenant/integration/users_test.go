@@ -1,3 +1,7 @@
+// With the race detector, counting 100,000 users takes longer than a request may.
+
+//go:build !race
+
 package integration_test
 
 import (
@@ -8,15 +12,11 @@ import (
 	adminclient "github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
 
 func TestTheOperatorOfATenantAddsUsersUpToALimit(t *testing.T) {
 	t.Parallel()
-	if testenv.Race {
-		t.Skip("with the race detector, counting 100,000 users takes longer than a request may")
-	}
 	s := start(t)
 	s.check(state.Commit(s.Broker().Store(), func(tx *store.Tx) error {
 		for i := range 100_000 - 2 { // ann is there already

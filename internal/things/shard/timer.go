@@ -20,6 +20,7 @@ type Timer struct {
 	table  string
 	period time.Duration
 	fire   func(c iot.Call, key string) (busy bool, _ error)
+	rounds *rounds
 }
 
 // due has the times of one key, in seconds since 1970 by tenant.
@@ -32,7 +33,7 @@ type due struct {
 func NewTimer(
 	s *Service, name string, period time.Duration, fire func(iot.Call, string) (bool, error),
 ) *Timer {
-	t := &Timer{s, format.ThingTables + "$due/" + name, period, fire}
+	t := &Timer{s, format.ThingTables + "$due/" + name, period, fire, newRounds()}
 	s.timers = append(s.timers, t)
 	return t
 }
@@ -67,23 +68,29 @@ func (t *Timer) Set(tx *Tx, at int64) {
 const maxRest = 2 * time.Second
 
 func (t *Timer) run(ctx context.Context) {
-	for pause := min(t.period, time.Minute); clock.Sleep(ctx, pause); {
+	defer t.rounds.wait()
+	for pause := min(t.period, time.Minute); t.rounds.sleep(ctx, pause); {
 		began := time.Now()
 		busy, firing, err := t.poll(ctx)
 		if ctx.Err() == nil {
-			t.s.note(t.table, err)
+			t.s.note(t.table, cmp.Or(err, t.rounds.takeError()))
 		}
 		scanning := time.Since(began) - firing
-		if pause = max(t.period, 9*scanning, min(9*firing, maxRest)); err != nil {
+		pause = max(t.period, 9*scanning, min(9*firing, maxRest))
+		switch {
+		case err != nil:
 			pause = t.period
-		} else if busy {
+		case busy:
 			pause = 0
 		}
+		t.rounds.leastPause = 9 * scanning
 	}
 }
 
+// poll fires for the broker's own keys, and starts a round for each tenant that has none.
 func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, failed error) {
 	var more atomic.Bool
+	ofTenants, working := make(map[string][]string), t.rounds.tenants()
 	err := sharded.Scanner(t.s.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
 		func(some []store.Value) (string, error) {
 			g, began := t.s.newGroup(), time.Time{}
@@ -91,23 +98,38 @@ func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, fail
 				d, err := decode[due](v.Data)
 				failed = cmp.Or(failed, err)
 				for tenant, at := range cmp.Or(d, new(due)).At {
-					if at <= clock.Now().Unix() {
+					switch {
+					case at > clock.Now().Unix() || working[tenant]:
+					case tenant == "":
 						began = cmp.Or(began, time.Now())
-						g.run(func() error {
-							busy, err := t.fire(iot.Call{Context: ctx, Tenant: tenant}, v.Key)
-							if iot.Is(err, iot.LimitExceeded) && t.s.RecordsFull(tenant) != nil {
-								return nil // It is the tenant's problem, and is retried.
-							}
-							more.CompareAndSwap(false, busy)
-							return err
-						})
+						g.run(func() error { return t.fireFor(ctx, "", v.Key, &more) })
+					case len(ofTenants[tenant]) < roundKeys:
+						ofTenants[tenant] = append(ofTenants[tenant], v.Key)
 					}
 				}
 			}
-			if failed = cmp.Or(failed, g.Wait()); !began.IsZero() {
+			failed = cmp.Or(failed, g.Wait())
+			if !began.IsZero() {
 				firing += time.Since(began)
 			}
 			return "", ctx.Err()
 		})
+	for tenant, keys := range ofTenants {
+		t.rounds.start(ctx, tenant, keys, t.fireFor)
+	}
 	return more.Load(), firing, cmp.Or(err, failed)
+}
+
+// fireFor calls fire, and sets more if that is busy.
+func (t *Timer) fireFor(ctx context.Context, tenant, key string, more *atomic.Bool) error {
+	var busy bool
+	err := t.s.recovered(func() (err error) {
+		busy, err = t.fire(iot.Call{Context: ctx, Tenant: tenant}, key)
+		return err
+	})
+	if iot.Is(err, iot.LimitExceeded) && t.s.RecordsFull(tenant) != nil {
+		return nil // It is the tenant's problem, and is retried.
+	}
+	more.CompareAndSwap(false, busy)
+	return err
 }
