@@ -122,7 +122,8 @@ func TestWillsCountForTheRate(t *testing.T) {
 	run(t, "limit per=address messages=2/m", func(s *site) {
 		watcher := s.connect("watcher", mqtt.Success)
 		watcher.Subscribe("will", 0)
-		connect := mqtt.Connect{ClientID: "c", Will: &mqtt.Will{Topic: "will", Payload: []byte("x")}}
+		will := &mqtt.Will{Topic: "will", Payload: []byte("x")}
+		connect := mqtt.Connect{ClientID: "c", Will: will}
 		for range 3 {
 			c, ack := s.login(connect)
 			s.equal("CONNACK", ack.Reason, mqtt.Success)
