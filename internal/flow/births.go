@@ -148,7 +148,8 @@ func (b *births) edit(name string, change func(*birthsOf) bool) {
 	if change(one) {
 		b.touch(name)
 	}
-	for b.size += one.Size(); b.size > b.maxSize(); {
+	b.size += one.Size()
+	for b.size > b.maxSize() {
 		oldest, left := one, 16
 		for _, other := range b.all { // a sample
 			if other.Last() < oldest.Last() || b.all[oldest.Topic] != oldest {

@@ -38,7 +38,8 @@ func (p topicPattern) matches(name string) bool {
 		return ok && rest == ""
 	}
 	for _, text := range p[1 : len(p)-1] {
-		if _, rest, ok = strings.Cut(rest, text); !ok {
+		_, rest, ok = strings.Cut(rest, text)
+		if !ok {
 			return false
 		}
 	}

@@ -204,7 +204,8 @@ func (l *Log) take(event string, attrs []slog.Attr) (ok bool, missing int) {
 	if !ok {
 		return false, 0
 	}
-	if ok, missing = l.all.TakeFor(now, tenant, struct{}{}); !ok {
+	ok, missing = l.all.TakeFor(now, tenant, struct{}{})
+	if !ok {
 		l.each.Refuse(hidden)
 	}
 	return ok, missing + hidden
