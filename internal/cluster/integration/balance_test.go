@@ -26,15 +26,6 @@ func TestSessionsAreBalancedAtOnce(t *testing.T) {
 	}
 }
 
-func balance(a, b, c *machine) {
-	a.do("POST", "/nodes/rebalance", nil, nil)
-	for _, m := range []*machine{a, b, c} {
-		b.await(m, func(n *api.Node) bool {
-			return n.Moving == 0 && n.Copies == 100 && n.Sessions >= 33 && n.Sessions <= 34
-		})
-	}
-}
-
 func TestANodeIsNotDrainedWhileItProxiesClients(t *testing.T) {
 	a := newMachine(t, "", "")
 	b := newMachine(t, a.address(), "")

@@ -25,6 +25,16 @@ func three(t *testing.T, lines ...string) (a, b, c *machine) {
 	return trio(t, "", append([]string{"sys_interval 1"}, lines...)...)
 }
 
+// balance waits until each node owns a third of the shards, and none moves.
+func balance(a, b, c *machine) {
+	a.do("POST", "/nodes/rebalance", nil, nil)
+	for _, m := range []*machine{a, b, c} {
+		b.await(m, func(n *api.Node) bool {
+			return n.Moving == 0 && n.Copies == 100 && n.Sessions >= 33 && n.Sessions <= 34
+		})
+	}
+}
+
 // name returns the name that operators have for the machine.
 func (m *machine) name() string {
 	m.t.Helper()

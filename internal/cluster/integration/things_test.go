@@ -11,6 +11,7 @@ func TestShadowsAndJobsOfATenantWorkAtEachNode(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, "things true", "tenant_from user:@")
 	nodes := []*machine{a, b, c}
+	balance(a, b, c) // a message at QoS 0 may be lost while its shard moves
 	b.tenantWithFlow("acme")
 	for i := range 18 {
 		thing, qos := fmt.Sprint("t", i), byte(i/3%3)
