@@ -18,9 +18,9 @@ const (
 	sessionCost      = 1 << 10
 	connectionCost   = 2<<10 + 2*charge.SmallBuffer
 	tlsCost          = 16 << 10
-	subscriptionCost = 128
+	subscriptionCost = 192
 	levelCost        = 64 // of a filter with wildcards
-	groupCost        = 256
+	groupCost        = 128
 )
 
 // ordinaryLogin is the largest loginCost with which a stored session can always be resumed, as long
