@@ -24,7 +24,7 @@ RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/thin
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second conformance interop sinks windows crash chaos simulate release installtest web webtest check
+	benchcheck compare growth durable second conformance interop sinks windows crash chaos simulate release installtest kubernetes web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -136,12 +136,17 @@ crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its
 chaos: ## make trouble for a cluster, for TIME (5m) with each of SEEDS (20) seeds, the first one is FROM (1): nothing acknowledged may be lost
 	tools/clock.sh bin/unio-clock
 	for seed in $$(seq $(or $(FROM),1) $$(( $(or $(FROM),1) + $(or $(SEEDS),20) - 1 ))); do \
-		case $$(( seed % 4 )) in \
-		1) with='-full -namespaces' ;; 2) with='-full -namespaces -nodes 5' ;; 3) with=-full ;; 0) with= ;; \
+		case $$(( seed % 8 )) in \
+		1 | 5) with='-full -namespaces' ;; \
+		2) with='-full -namespaces -nodes 5 -zones 3' ;; \
+		6) with='-full -namespaces -nodes 6 -zones 3 -replicas 3' ;; \
+		3) with='-full -nodes 4' ;; \
+		7) with=-full ;; \
+		0 | 4) with= ;; \
 		esac; \
 		echo "seed $$seed $$with"; \
-		go run ./internal/e2e/crash -cluster -unio bin/unio-clock -clocks -v -rounds 0 -time $(or $(TIME),5m) \
-			-seed $$seed $$with || exit; \
+		go run ./internal/e2e/crash -cluster -unio bin/unio-clock -clocks -operations -v \
+			-rounds $(or $(LEAST),0) -time $(or $(TIME),5m) -seed $$seed $$with || exit; \
 	done
 
 release: export COMMIT_DATE = $(shell git log -1 --format=%cI)
@@ -151,9 +156,12 @@ release: ## build all files of a release into bin/release and bin/packages: that
 	if [ -z "$$VERSION$$(git status --porcelain)" ] && git describe --tags --exact-match; then snapshot=; fi; \
 	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce $$snapshot
 
-installtest: ## check that releases are reproducible, and test the manifests, the deb and the image (Debian's mosquitto, logrotate and runc; root)
+installtest: ## check that releases are reproducible, and test the manifests, the deb and the image (the packages of .ci/long; root)
 	go test -C deploy ./...
 	packaging/release_test.sh
+
+kubernetes: ## install the chart and the manifest on a Kubernetes control plane, and run their pods (the programs of .ci/long; root)
+	go test -C deploy -count=1 -tags e2e -timeout 25m ./...
 
 web: ## build the web console, web/dist (Node.js and npm)
 	cd web && npm ci --no-audit --no-fund && npm run build

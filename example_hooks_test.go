@@ -2,6 +2,7 @@ package unio_test
 
 import (
 	"context"
+	"crypto/subtle"
 	"fmt"
 	"net"
 	"strings"
@@ -14,23 +15,16 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// accounts are the users of the program. Those of the configuration may log in, too.
-type accounts map[string]string
-
-// Authenticate implements broker.Authenticator.
-func (a accounts) Authenticate(_ context.Context, c *broker.Client, password []byte) error {
-	switch want, known := a[c.Username]; {
-	case !known:
+// checkPassword checks the password of the program's only user. For any other user name, the
+// server goes on to the password file and the other backends of the configuration.
+func checkPassword(_ context.Context, c *broker.Client, password []byte) error {
+	if c.Username != "ann" {
 		return unio.ErrUnknownUser
-	case want != string(password):
+	}
+	if subtle.ConstantTimeCompare(password, []byte("secret")) == 0 {
 		return mqtt.BadUserNameOrPassword
 	}
 	return nil
-}
-
-// Exchange implements broker.Authenticator.
-func (accounts) Exchange(context.Context, *broker.Client, string) (broker.Exchange, error) {
-	return nil, mqtt.BadAuthenticationMethod
 }
 
 // ownTopics lets clients publish only below their user name.
@@ -57,7 +51,7 @@ func ExampleHooks() {
 		return
 	}
 	server, err := unio.New(cfg, nil, unio.Hooks{
-		Authenticator: accounts{"ann": "secret"},
+		Authenticator: broker.AuthenticatorFunc(checkPassword),
 		Authorizer:    ownTopics{},
 		Events: broker.Events{
 			Connected: func(c *broker.Client) { fmt.Println("connected:", c.Username) },

@@ -23,6 +23,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/limit"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/presence"
@@ -100,6 +101,10 @@ type (
 	withProblems interface {
 		Problems(*admin.Caller) []api.Finding
 	}
+	// ResumeOutages is called once, when the features and the history of problems have started.
+	withOutages interface{ ResumeOutages(*incident.Log) }
+	// Pending describes the changes of a reload that are not in force yet.
+	withPending   interface{ Pending() []string }
 	withMetrics   interface{ Metrics() []metrics.Metric }
 	withDocuments interface{ Documents() []documents.Kind }
 	// AddHooks follows the hooks of an embedding program, and AddFirstHooks precedes them.
@@ -174,9 +179,15 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 		all = append(all, f.Problems(c)...)
 	}
 	all = append(all, s.tenants.Problems(c)...)
-	for _, text := range append(s.listening.Unloaded(), s.admin.Unloaded()...) {
+	all = append(all, api.EventLogProblems(s.eventLog)...)
+	for _, text := range s.pendingSettings() {
+		all = append(all, api.Finding{
+			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,
+		})
+	}
+	for _, text := range append(s.access.Authenticator.SkippedKeys(), s.admin.SkippedKeys()...) {
 		all = append(all,
-			api.Finding{Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text})
+			api.Finding{Kind: "settings", Severity: api.SeverityInfo, Count: 1, Text: text})
 	}
 	for _, text := range s.access.Authenticator.Faults() {
 		all = append(all,
@@ -195,4 +206,12 @@ func (s *Server) export() (map[string]string, error) {
 		maps.Copy(all, some)
 	}
 	return all, nil
+}
+
+// resumeOutages lets the features continue the outages that lasted when the broker stopped.
+func (s *Server) resumeOutages() error {
+	for _, f := range having[withOutages](s.features) {
+		f.ResumeOutages(s.incidents)
+	}
+	return nil
 }

@@ -18,8 +18,10 @@ import (
 // Afterwards the server disconnects clients that could not log in any more, and ends subscriptions
 // that the new rules deny.
 //
-// A running server cannot change its listeners, its user and its pid_file. If they differ, Reload
-// logs a warning. The log does not belong to the server, see [Log].
+// A running server cannot change some options, such as its listeners, its user and its pid_file,
+// and a connected bridge keeps its old settings unless it has bridge_reload_type immediate. Reload
+// logs a warning for each such change, and lists it as a problem until it is in force. The log does
+// not belong to the server, see [Log].
 //
 // In a cluster most machines must agree before a changed file is in force. Reload waits for that
 // for some seconds.
@@ -77,7 +79,7 @@ func (s *Server) reload(cfg *config.Config) error {
 	for _, w := range slices.Concat(cfg.Warnings, next.Warnings) {
 		s.log.Warn(w.String())
 	}
-	pending := slices.Concat(next.Restart, unchangeable(s.first, cfg))
+	pending := needingRestart(s.first, cfg, next.Restart)
 	for i := range pending {
 		pending[i] += "; this needs a restart"
 		s.log.Warn(pending[i])
@@ -85,18 +87,10 @@ func (s *Server) reload(cfg *config.Config) error {
 	s.pending.Store(&pending)
 	s.inForce.Store(cfg)
 	next.Use()
+	for _, f := range having[withPending](s.features) {
+		for _, text := range f.Pending() {
+			s.log.Warn(text)
+		}
+	}
 	return nil
-}
-
-// unchangeable returns the settings of the process that differ. A running process cannot change
-// them.
-func unchangeable(old, cfg *config.Config) []string {
-	var changes []string
-	if cfg.User != old.User {
-		changes = append(changes, "user has changed")
-	}
-	if cfg.PIDFile != old.PIDFile {
-		changes = append(changes, "pid_file has changed")
-	}
-	return changes
 }

@@ -1,7 +1,6 @@
 package unio
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/tenant"
@@ -38,9 +36,10 @@ func (s *Server) sources() api.Sources {
 		ChangeUsers: s.changeUsers, Visit: s.listening.Visit,
 		Config: s.inForce.Load, CheckFiles: CheckFiles,
 		Read: s.readConfig, Reload: s.reloadConfig,
-		Pending:  func() []string { return *s.pending.Load() },
+		Pending: s.notInForce, Incidents: s.incidents,
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
 		Console: s.console, Export: s.export,
+		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 	}
 }
 
@@ -115,7 +114,11 @@ func (s *Server) ready() error {
 		return errors.New("the broker is shutting down")
 	case !s.running.Load():
 		return s.starts()
-	case s.broker.Draining() && !errors.Is(s.cluster.Apart(), cluster.ErrRemoved):
+	}
+	if _, err := s.cluster.State(); err != nil {
+		return err
+	}
+	if s.broker.Draining() { // A program may drain a broker that is in no cluster.
 		return errors.New("the broker is drained, so that it can be stopped")
 	}
 	return s.fault()
@@ -123,8 +126,8 @@ func (s *Server) ready() error {
 
 // starts returns the error for requests that come during the start.
 func (s *Server) starts() error {
-	if why := s.cluster.Waits(); why != "" {
-		return errors.New("the broker is starting: " + why)
+	if _, err := s.cluster.State(); err != nil {
+		return fmt.Errorf("the broker is starting: %w", err)
 	}
 	return errors.New("the broker is starting")
 }
@@ -137,11 +140,11 @@ func (s *Server) fault() error {
 	if err := s.engine.Damaged(); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.broker.Stalled(), s.cluster.Stalled()); err != nil {
-		return fmt.Errorf("nothing can be written, so all that must be stored is refused: %w", err)
-	}
-	if err := s.cluster.Apart(); err != nil {
+	if state, err := s.cluster.State(); state.Impaired() {
 		return err
+	}
+	if err := s.broker.Stalled(); err != nil {
+		return fmt.Errorf("nothing can be written, so all that must be stored is refused: %w", err)
 	}
 	if s.broker.Stats().StoreFull {
 		return errors.New("the disk is full, so messages that must be stored are refused")

@@ -1,18 +1,50 @@
-// Package unio makes a running server from a configuration. It connects all features; package
-// broker is the engine alone.
+// Package unio is the whole Unio server as a library: everything that unio.conf can configure,
+// including access rules, bridges, flows, clustering and the web console. If your program needs
+// only an MQTT engine, embed the smaller package broker instead.
 //
 //	cfg, err := config.Load("unio.conf")
-//	log, err := unio.OpenLog(cfg.Log)
-//	s, err := unio.New(cfg, log.Logger)
+//	s, err := unio.New(cfg, slog.Default())
 //	err = s.Run(ctx) // until ctx ends
 //
-// A Server is a list of parts. Server.make makes them, and each part has a package of its own.
-// Shutdown ends all goroutines of the server. A [Log] has one goroutine for each destination, until
-// Log.Close.
+// # Common tasks
 //
-// The package handles no signals. It writes only the logs, the store, the files of dynamic
-// security, and certificates from ACME. Everything else that concerns the process is done by the
-// command.
+// docs/guides/embedding.md goes through these in the same order. A configuration need not be a
+// file: [config.Parse] reads one from a string, and [config.Default] returns one to fill in.
+//
+//  1. Start and stop: [New] and [Server.Run], or [Server.Start] and [Server.Shutdown].
+//  2. Serve a socket that your program has opened: Server.Sockets.
+//  3. Serve WebSocket: the option "protocol websockets" of a listener.
+//  4. Serve TLS: the options certfile and keyfile of a listener.
+//  5. Check passwords: a [broker.AuthenticatorFunc] in [Hooks], or the option password_file.
+//  6. Decide who may use which topics: a [broker.Authorizer] in Hooks, or the option acl_file.
+//  7. Publish and subscribe inside the process: the methods Publish and Consume of [Server.Broker].
+//  8. React to connects and messages: the Events, Interceptors and Deliveries of Hooks.
+//  9. Keep sessions and messages across restarts: the options persistence and
+//     persistence_location.
+//  10. Log and export metrics: pass any [slog.Logger] to New, or that of [OpenLog], which follows
+//     the log options. The option admin_listener serves metrics for Prometheus.
+//
+// [Server.Reload] applies a changed configuration while clients stay connected.
+//
+// # What the server leaves to your program
+//
+// The package handles no signals, and does not change the user of the process. It writes only the
+// logs, the store, and the files that configured features keep, such as those of dynamic security
+// and ACME. Shutdown ends all goroutines of the server. A [Log] has one goroutine for each
+// destination, until Log.Close.
+//
+// # Plumbing
+//
+// These names are exported for the unio command. They stay compatible, but a program that embeds
+// the server can ignore them:
+//
+//   - Checks without a running server: [CheckFiles], [Explain], [ParseQuestion], [ListenerName] and
+//     [StoreSync], with the types [Question], [Answer], [Explanation], [NearMiss], [Replacement]
+//     and [RuleReference].
+//   - Dropping root privileges: [Server.Listen], [Server.Folders], [Server.MadeFiles] and
+//     [Server.GiveAuditTo].
+//   - Signals and service managers: [Server.Save], [Server.ReopenAudit], [Server.ReloadRefused],
+//     [Server.PrintSubscriptions], and the fields KeyLog, Progress and HoldLogin of [Server].
 package unio
 
 import (
@@ -21,6 +53,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +73,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
@@ -66,6 +101,9 @@ type ListenError = transport.Error
 type Server struct {
 	// Version is published on $SYS/broker/version. Set it before Start.
 	Version string
+	// Manual is served at /manual of the admin listener, where the console links to it. Package
+	// docs has one. With nil those links lead to the manual on the web. Set it before Start.
+	Manual http.Handler
 	// KeyLog gets the secrets of TLS connections, in the format of SSLKEYLOGFILE. With nil they are
 	// not written. Set it before Listen.
 	KeyLog io.Writer
@@ -99,6 +137,7 @@ type Server struct {
 	control  *control.Endpoints
 	timeline *timeline.Timeline
 	lastSeen *lastseen.Log
+	eventLog *eventlog.Log
 	unserved unserved.Uses
 	reasons  *reason.Finder
 	program  []Hooks
@@ -121,6 +160,7 @@ type Server struct {
 	admin     *admin.Part
 	operators *accounts.Accounts
 	machines  *fanout.Machines
+	incidents *incident.Log
 
 	failed  chan error  // the error of a listener that ended by itself, or of the store
 	running atomic.Bool // Start has succeeded
@@ -154,7 +194,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
 		first: cfg,
 	}
-	find.Broker = s.broker
+	find.Broker, find.ForTenant = s.broker, tenant.ExplainRefusal
 	s.pending.Store(new([]string))
 	s.make()
 	s.cluster.Recall(cfg, s.documents())
@@ -173,7 +213,10 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 // make makes the parts.
 func (s *Server) make() {
 	log, b := s.log, s.broker
-	s.control, s.lastSeen = control.New(b), lastseen.New(log, s.timeline)
+	s.control, s.lastSeen = control.New(b), lastseen.New(s.timeline)
+	s.eventLog = eventlog.New(
+		eventlog.Options{Log: log, Timeline: s.timeline, Heartbeat: metrics.HistoryFile})
+	s.incidents = incident.New(log)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
 		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
@@ -189,6 +232,7 @@ func (s *Server) make() {
 	s.admin = admin.NewPart(admin.Options{
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
 		Log: log, Audit: s.access.Audit.Write, Version: s.version,
+		Manual: func() http.Handler { return s.Manual },
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
@@ -229,7 +273,7 @@ func (s *Server) make() {
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
-		Gaps: s.cluster.Gaps,
+		Gaps: s.cluster.Gaps, State: s.cluster.State,
 	}}
 	s.listening = transport.New(transport.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
@@ -249,10 +293,11 @@ func (s *Server) make() {
 		f.Routes(s.admin.API, s.machines)
 	}
 	s.parts = part.List{
-		s.lastSeen, // it closes last, when all clients have left
+		s.eventLog, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
+		part.Starter(s.eventLog.BeginSaving), s.lastSeen,
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
-		s.features, operations,
+		s.features, s.incidents, part.Starter(s.resumeOutages), operations,
 	}
 }
 
@@ -412,6 +457,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	close(s.stopping)
 	s.changing <- struct{}{} // a reload that has begun ends first
 	defer func() { <-s.changing }()
+	s.timeline.BeginShutdown()
+	s.cluster.BeginShutdown()
 	s.engine.StopWaiting()
 	return s.parts.Close(ctx)
 }

@@ -65,6 +65,7 @@ func (b *Broker) attach(
 		err = c.consultSession(ctx, sub)
 	}
 	if err == nil {
+		b.cluster.moves.delete(sub)
 		at, err = b.attachStore(c, sub, fresh, replaced)
 	}
 	if err == nil && !fresh && at.Ref != sub.ref() {
@@ -149,6 +150,9 @@ func (c *conn) take(sub *subscriber, state *session.Session) {
 		state.Resume(away.tally.Load())
 	}
 	c.sub, c.sess = sub, state
+	if t := c.b.mode.termOf(sub); t != nil {
+		c.withExtra().term = t
+	}
 	if m := sub.Meter(); m != nil {
 		c.Lock()
 		c.Meter = m
@@ -235,6 +239,7 @@ func (b *Broker) replaceSession(
 		// The Attach that follows ends the session in the store. So CONNACK is sent only after
 		// that.
 		replaced = sub.ref() != 0
+		b.cluster.moves.delete(sub)
 		b.endSession(sub) // [MQTT-3.1.2-4]
 	}
 	if fresh = sub.dead; fresh {
@@ -416,6 +421,7 @@ func (b *Broker) endSession(sub *subscriber) {
 // removeSession removes a session from the broker and from the store. c is the connection whose end
 // also ends the session, or nil. The caller holds sub.
 func (b *Broker) removeSession(sub *subscriber, c *conn) {
+	b.cluster.moves.delete(sub)
 	b.endSession(sub)
 	if sub.ref() != 0 {
 		bt := b.newBatch()
@@ -486,7 +492,7 @@ func (b *Broker) feedSession(s store.Session) error {
 	}
 	b.counters.sessions.Add(1)
 	sub.placed = true
-	left := new(away)
+	left := &away{restored: true}
 	left.moving.Store(b.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)

@@ -25,6 +25,10 @@ import (
 // what it settles, are in the outbox of its shard first. They leave it when all others have them.
 // So they arrive exactly once, even if this broker ends. Its retained messages take that way, too.
 //
+// A retry of the publisher has no effect, because only the latest connection of a stored session
+// changes it: what an earlier one has left unread is never handled, even by a broker that has got
+// the shard back. ADR 115 has the whole argument.
+//
 // The broker calls the methods without locks. They must not wait.
 type Cluster interface {
 	// Node returns the number of this broker. It is another one after each start.
@@ -145,21 +149,30 @@ func (b *Broker) routeParcels(bt *batch) int {
 			bt.beginRetaining()
 		}
 	}
-	n := b.spread(bt, "")
 	others := p
-	if isSys(m.topic) && !isBridgeState(m.topic) && !isBelow(nodeEvents, inTenant(m.topic)) {
-		others = new(Parcel) // each broker tells its own clients about itself
+	if staysOnNode(m.topic) {
+		others = new(Parcel)
+		if m.outbox == 0 {
+			// A Parcel would follow a shard to its next owner, and overwrite what that one says.
+			bt.parcel = nil
+		}
 	}
+	n := b.spread(bt, "")
 	all := b.cluster.Route(m.topic, m.qos, others)
 	for i, group := range all {
 		all[i] = bt.placeByKey(group)
 	}
 	all = append(all, p)
-	bt.parcel = nil
-	if _, now := b.cluster.shards.get(); now != version {
+	if _, now := b.cluster.shards.get(); now != version && bt.parcel != nil {
 		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
 	}
+	bt.parcel = nil
 	return n + b.dispatch(bt, all...)
+}
+
+// staysOnNode reports whether each broker publishes a topic for its own sessions.
+func staysOnNode(topic []byte) bool {
+	return isSys(topic) && !isBridgeState(topic) && !isBelow(nodeEvents, inTenant(topic))
 }
 
 // dispatch sends bt.message to the places of some Parcels, or puts it into the outbox. It returns
@@ -203,15 +216,17 @@ func (b *Broker) countUnretained(p *Parcel) func(error) {
 func (bt *batch) sendParcels(cm *commit, c *conn) {
 	ready := cm.heard
 	cm.events.Add(int32(len(bt.parcels)))
-	isWill := func(p *Parcel) bool { return p.Message.Origin == store.OriginWill }
+	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
+	unattended := c == nil && cm.then == nil
+	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
 	if all := bt.b.cluster.batcher; all != nil && len(bt.parcels) > 0 &&
-		!slices.ContainsFunc(bt.parcels, isWill) {
+		!slices.ContainsFunc(bt.parcels, sentOnce) {
 		all.SendAll(bt.parcels, ready)
 		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
 	}
 	for i, p := range bt.parcels {
 		done := ready
-		if m := p.Message; isWill(p) { // nobody sends it again
+		if m := p.Message; sentOnce(p) {
 			done = func(err error) {
 				if err != nil {
 					lose(cm.b, cm.b.sessionOf(m), DropStoreFull, m.Topic)
@@ -376,9 +391,10 @@ func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.cl
 // loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
 // nothing in the store: another broker continues with them.
 func (b *Broker) loseShard(shard byte) {
-	b.cluster.shards.lose(shard)
 	b.cluster.loading.end(shard)
+	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
 	b.cluster.Lost(shard)
+	b.cluster.shards.lose(shard)
 	b.bookShard(shard, false)
 	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
 		if sub.ref() == 0 {

@@ -27,6 +27,7 @@ type ack struct {
 type commit struct {
 	b         *Broker
 	tx        store.Tx
+	term      *term // in which tx must take effect; nil: in any
 	c         *conn // gets the acks; nil: there are no acks
 	acks      []ack
 	owed      int              // number of PUBACKs in acks
@@ -93,6 +94,9 @@ func (bt *batch) settleUp(c *conn) {
 		return
 	}
 	bt.commit = nil
+	if c != nil && c.extra != nil {
+		cm.term = c.extra.term
+	}
 	if c != nil && c.Meter != nil {
 		chargedConn{c}.chargeCommit(bt, cm)
 	}
@@ -124,7 +128,7 @@ func (bt *batch) settleUp(c *conn) {
 		cm.asked = time.Time{}
 		cm.durable(nil)
 	} else {
-		cm.b.store.Commit(&cm.tx)
+		cm.term.commit(cm.b.store, &cm.tx)
 	}
 	if cm.events.Add(-1) == 0 {
 		cm.release(bt)
@@ -313,6 +317,7 @@ func (cm *commit) free() {
 	cm.staged, cm.arrival, cm.trims, cm.books = nil, nil, nil, false
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
+	cm.term = nil
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }

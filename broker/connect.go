@@ -236,6 +236,12 @@ func (c *conn) refuse(err error) {
 	if c.phase != session.Authenticating {
 		return
 	}
+	if c.client.Tenant != nil {
+		// The client has got its tenant since CONNECT arrived, so more traces may select it now.
+		earlier := c.marks.Load()
+		c.join()
+		c.marks.Or(earlier)
+	}
 	connack := mqtt.Connack{Reason: code.In(mqtt.CONNACK)}
 	setReason(&connack.Properties, err, c.maxPacket)
 	if bt.packet(c, &connack) {

@@ -215,7 +215,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			c.unsettled.Add(-1)
 		}
 	}
-	bt.commit.then = done
+	bt.commit.then, bt.commit.term = done, c.mailbox.term
 	return nil
 }
 

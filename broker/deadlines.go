@@ -125,7 +125,7 @@ func (b *Broker) awaitStore(result <-chan error) error {
 func (a *away) clone() *away {
 	c := &away{
 		will: a.will, unsaved: a.unsaved, recorded: a.recorded, due: a.due, since: a.since,
-		cause: a.cause, username: a.username, counted: a.counted,
+		cause: a.cause, username: a.username, counted: a.counted, restored: a.restored,
 	}
 	c.moving.Store(a.moving.Load())
 	c.tally.Store(a.tally.Load())

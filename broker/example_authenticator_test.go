@@ -12,27 +12,18 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// passwordsOf has a password for each user.
-type passwordsOf map[string]string
-
-// Authenticate implements broker.Authenticator. It may wait, for example for a database.
-func (u passwordsOf) Authenticate(_ context.Context, c *broker.Client, password []byte) error {
-	want, known := u[c.Username]
-	if !known || subtle.ConstantTimeCompare([]byte(want), password) == 0 {
-		return mqtt.BadUserNameOrPassword
+// A broker that checks passwords. The function may block, for example to query a database.
+func ExampleAuthenticatorFunc() {
+	passwords := map[string]string{"ann": "secret"}
+	login := func(_ context.Context, c *broker.Client, password []byte) error {
+		want, known := passwords[c.Username]
+		if !known || subtle.ConstantTimeCompare([]byte(want), password) == 0 {
+			return mqtt.BadUserNameOrPassword
+		}
+		c.LoggedIn = true
+		return nil
 	}
-	c.LoggedIn = true
-	return nil
-}
-
-// Exchange implements broker.Authenticator. It is for the AUTH packets of MQTT 5.
-func (passwordsOf) Exchange(context.Context, *broker.Client, string) (broker.Exchange, error) {
-	return nil, mqtt.BadAuthenticationMethod
-}
-
-// An Authenticator that knows the passwords of its users.
-func ExampleAuthenticator() {
-	b, err := broker.New(broker.Options{Authenticator: passwordsOf{"ann": "secret"}})
+	b, err := broker.New(broker.Options{Authenticator: broker.AuthenticatorFunc(login)})
 	if err != nil {
 		fmt.Println(err)
 		return

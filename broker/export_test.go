@@ -56,3 +56,15 @@ func serveOn(t testing.TB, b *Broker, l net.Listener) (shutdown func()) {
 	t.Cleanup(shutdown)
 	return shutdown
 }
+
+// FullCluster is a Cluster with all optional methods that join looks for.
+type FullCluster interface {
+	Cluster
+	orderly
+	willKeeper
+	suspendable
+	batcher
+	keyedRouter
+	caller
+	ticketChecker
+}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"testing"
@@ -41,4 +42,12 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("lookup %x %x", r.Append(nil), page.Append(nil, op)))
 	}
 	golden.Level(t, "calls", lines)
+}
+
+func TestAMoveRecordKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	now := fmt.Appendf(nil, "%s %x\n", moveTable, moveRecord(1<<63|7, 300))
+	if was := golden.Read(t, "move-1.txt", now); !bytes.Equal(was, now) {
+		t.Errorf("got %s, want %s", now, was)
+	}
 }

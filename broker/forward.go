@@ -77,7 +77,8 @@ func (c *conn) delegate(
 	ctx context.Context, p *mqtt.Connect, frame []byte, in *handshakeReader,
 ) error {
 	nc, began := c.Net(), time.Now()
-	node, err := c.home(ctx, c.expiry > 0 || !p.CleanStart)
+	stored := c.expiry > 0 || !p.CleanStart
+	node, err := c.home(ctx, stored)
 	if _, again := nc.(*forwardedConn); again && err == nil {
 		if node != c.b.cluster.Node() {
 			err = errMoved // the session has moved while the client was on its way
@@ -87,8 +88,10 @@ func (c *conn) delegate(
 	var there net.Conn
 	var number uint64
 	if err == nil && node != c.b.cluster.Node() {
-		if err := c.redirect(node); err != nil {
-			return err
+		if stored {
+			if err := c.redirect(node); err != nil {
+				return err
+			}
 		}
 		number = c.b.relayed.number()
 		defer func() {
@@ -121,15 +124,18 @@ func (c *conn) delegate(
 // gone must not take the session from its next connection.
 const longWait = 100 * time.Millisecond
 
-// home returns the broker that serves the client. That is another one only for stored sessions.
-func (c *conn) home(ctx context.Context, stored bool) (uint64, error) {
+// home returns the broker that serves the client.
+func (c *conn) home(ctx context.Context, stored bool) (node uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
 	c.b.cluster.Awake(ctx)
 	if !stored {
-		return c.b.cluster.Node(), nil
+		return c.b.cluster.admission.cleanHome(ctx, c), nil
 	}
-	node, err := c.b.cluster.Home(ctx, store.ShardOf(c.sessionKey()))
+	err = c.b.cluster.admission.awaitResumption(ctx)
+	if err == nil {
+		node, err = c.b.cluster.Home(ctx, store.ShardOf(c.sessionKey()))
+	}
 	if err != nil && c.b.Stalled() != nil {
 		err = errStoreFull
 	} else if err != nil {

@@ -90,7 +90,7 @@ const (
 	AttributeRole  = "role"  // names of roles
 )
 
-// An Authenticator decides who may connect.
+// An Authenticator decides who may connect. To check only passwords, use [AuthenticatorFunc].
 //
 // Its methods run in a goroutine of the connection, and may block until ctx ends. [Gone] tells
 // whether the client is still connected. If a method returns an error, the client is refused. The
@@ -102,6 +102,20 @@ type Authenticator interface {
 	// Exchange begins an enhanced authentication (AUTH, v5) with the method that the client has
 	// named. It is called at CONNECT, and again each time the client re-authenticates.
 	Exchange(ctx context.Context, c *Client, method string) (Exchange, error)
+}
+
+// AuthenticatorFunc is an [Authenticator] that checks user names and passwords by calling a
+// function. It refuses clients that ask for enhanced authentication.
+type AuthenticatorFunc func(ctx context.Context, c *Client, password []byte) error
+
+// Authenticate calls f.
+func (f AuthenticatorFunc) Authenticate(ctx context.Context, c *Client, password []byte) error {
+	return f(ctx, c, password)
+}
+
+// Exchange returns mqtt.BadAuthenticationMethod for every method.
+func (AuthenticatorFunc) Exchange(context.Context, *Client, string) (Exchange, error) {
+	return nil, mqtt.BadAuthenticationMethod
 }
 
 // A Revalidator is an Authenticator that can decide again about a client that it has accepted.

@@ -25,6 +25,8 @@ type mailbox struct {
 	o   MailboxOptions
 	// gets the messages; nil: a Link, which gets them only while it is connected
 	consumer *Consumer
+	// term is that in which the mailbox was opened. It is nil if no other broker can get it.
+	term *term
 
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
@@ -165,6 +167,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 			return nil, err
 		}
 		sub.setRef(at.Ref)
+		m.term = b.mode.termOf(sub)
 		m.newest.Store(at.Newest)
 		m.taken.Store(at.Sent)
 	}

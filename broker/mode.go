@@ -40,6 +40,8 @@ type sessionMode interface {
 
 	// owns reports whether this broker may change a stored session.
 	owns(sub *subscriber) bool
+	// termOf returns the term in which this broker has a session; nil: it cannot lose the session.
+	termOf(sub *subscriber) *term
 	// awake returns when this broker knows what has changed while it did not run.
 	awake(ctx context.Context)
 	// reference returns where a client of a drained broker should go; empty: nowhere.
@@ -82,6 +84,7 @@ func (alone) accept(context.Context, *conn, *subscriber) error     { return nil 
 func (alone) attached(*conn, *subscriber)                          {}
 func (alone) release(*conn)                                        {}
 func (alone) owns(*subscriber) bool                                { return true }
+func (alone) termOf(*subscriber) *term                             { return nil }
 func (alone) awake(context.Context)                                {}
 func (alone) reference(Door) string                                { return "" }
 func (alone) subscribed(*subscriber, string)                       {}
@@ -116,6 +119,9 @@ type member struct {
 	obsolete refs                      // sessions in a shard that is being gained, which must end
 	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
 	stopping atomic.Bool               // see HandOver
+
+	admission admission
+	moves     moveRecords
 }
 
 // join makes the broker a member of a cluster, and r tell it of its shards.
@@ -130,6 +136,12 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m.caller, _ = c.(caller)
 	m.lookup = lookup.New(m.caller)
 	m.keeper, _ = c.(willKeeper)
+	m.moves.b = b
+	m.moves.cluster, _ = c.(ticketChecker)
+	m.admission.b = b
+	if s, ok := c.(suspendable); ok {
+		s.OnSuspend(m.admission.suspend)
+	}
 	r.RetainedOf, r.Parcel = b.loadRetained, b.feedParcel
 	r.Gained, r.Lost = b.gainShard, b.loseShard
 }

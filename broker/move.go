@@ -203,6 +203,7 @@ func (c *conn) tryMove() <-chan error {
 		c.extra.lease.Stop()
 	}
 	c.takeBacklog() // the ticket has it
+	b.cluster.moves.write(c)
 	b.leave(c.sub, c)
 	if m.forwarded {
 		c.Close(ErrHandedOver)

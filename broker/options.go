@@ -228,6 +228,9 @@ type ListenerOptions struct {
 	// under two mount points have the same client id, they are different clients, with different
 	// sessions.
 	MountPoint string
+	// DropDeniedWill accepts a client whose will is not authorized, and drops the will. Otherwise
+	// the client is refused with reason code 0x87.
+	DropDeniedWill bool
 	// TenantOf, if it is set, returns the [Tenant] that a client asks for, or nil. It is called
 	// before the login, and may change Username and HasUsername. The tenant's prefix replaces
 	// MountPoint.

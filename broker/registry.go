@@ -52,8 +52,9 @@ func (s *subscriber) setRef(ref store.Ref) { s.stored.Store(uint64(ref)) }
 // holder of the session may use will, unsaved and recorded. The next fields do not change. Times
 // are instants, see package clock.
 type away struct {
-	will    *will // the delayed will; nil: none
-	unsaved bool  // the store must get the deadlines again
+	will     *will // the delayed will; nil: none
+	unsaved  bool  // the store must get the deadlines again
+	restored bool  // see Absence.Restored
 	// the last connection may come with a ticket; any goroutine may clear it
 	moving atomic.Bool
 	// due in the store, in nanoseconds since 1970, if it is from another run or broker; otherwise 0

@@ -148,6 +148,9 @@ type Absence struct {
 	Cause    error     // why the connection ended; nil after DISCONNECT, and if Since is not known
 	Username string
 	Expires  time.Time // when the session ends; zero: never
+	// Restored says that the client left before this broker got the session from the store. Cause
+	// and Username are then not known, and Since only if the session expires.
+	Restored bool
 }
 
 // Absence returns since when the client is away, and why. ok is false while it is connected.
@@ -156,7 +159,10 @@ func (s Session) Absence() (a Absence, ok bool) {
 	if away == nil {
 		return a, false
 	}
-	return Absence{clock.Date(away.since), away.cause, away.username, clock.Date(away.due)}, true
+	return Absence{
+		Since: clock.Date(away.since), Cause: away.cause, Username: away.username,
+		Expires: clock.Date(away.due), Restored: away.restored,
+	}, true
 }
 
 // Subscriptions returns the subscriptions of the session, in no order. The filters are those inside

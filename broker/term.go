@@ -12,7 +12,7 @@ type shardsHere struct {
 	mu      sync.Mutex
 	set     store.ShardSet
 	version uint64 // grows with each change
-	terms   map[byte]term
+	terms   map[byte]*term
 	more    chan struct{} // closed when the broker gains a shard; nil: nobody waits
 }
 
@@ -20,6 +20,47 @@ type shardsHere struct {
 type term struct {
 	ctx context.Context
 	end context.CancelCauseFunc
+	// fence is read-locked while the store takes a transaction of the term. The end of the term
+	// locks it for ever.
+	fence sync.RWMutex
+}
+
+// commit gives the store a transaction that rests on what the broker knew during the term. After
+// the term it fails, even if the broker owns the shard again: other owners may have changed the
+// session in between (ADR 115). A nil term never ends.
+//
+// The store opens a shard again only after loseShard has returned. So a transaction that passes the
+// fence takes effect before any transaction of a later owner, or never.
+func (t *term) commit(s store.Store, tx *store.Tx) {
+	if t == nil {
+		s.Commit(tx)
+		return
+	}
+	if !t.fence.TryRLock() {
+		tx.Done(store.ErrNotOwner)
+		return
+	}
+	defer t.fence.RUnlock()
+	s.Commit(tx)
+}
+
+func (m *member) termOf(sub *subscriber) *term {
+	if sub.ref() == 0 {
+		return nil
+	}
+	return m.shards.term(sub.ref().Shard())
+}
+
+// term returns the current term of a shard, or an ended one if the broker does not own the shard.
+func (h *shardsHere) term(shard byte) *term {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	t := h.terms[shard]
+	if t == nil {
+		t = new(term)
+		t.fence.Lock()
+	}
+	return t
 }
 
 // Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
@@ -45,14 +86,14 @@ func (h *shardsHere) join() {
 }
 
 func (h *shardsHere) gain(shard byte) {
-	var t term
+	t := new(term)
 	t.ctx, t.end = context.WithCancelCause(context.Background())
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.set.Add(shard)
 	h.version++
 	if h.terms == nil {
-		h.terms = make(map[byte]term)
+		h.terms = make(map[byte]*term)
 	}
 	h.terms[shard] = t
 	if h.more != nil {
@@ -69,6 +110,7 @@ func (h *shardsHere) lose(shard byte) {
 	delete(h.terms, shard)
 	h.mu.Unlock()
 	if ok {
+		t.fence.Lock()
 		t.end(errMoved)
 	}
 }

@@ -170,7 +170,8 @@ func (b *Broker) publishHeld(sub *subscriber) {
 // that it has been away.
 func (t *ticket) fits(c *conn, sub *subscriber) bool {
 	away := sub.awaitedMove()
-	return away != nil && sub.ref() == t.ref && (c.will() == nil || away.will != nil)
+	return away != nil && sub.ref() == t.ref && (c.will() == nil || away.will != nil) &&
+		c.b.cluster.moves.admits(c)
 }
 
 // redeem continues where the last owner has stopped. The caller holds the lock of c.

@@ -19,7 +19,8 @@ import (
 type Tracer struct {
 	// Selects reports whether the connection of a client belongs to the trace. Nil: all do. The
 	// broker asks about each connection when the trace begins, when CONNECT has arrived, and again
-	// before CONNACK, because the broker may have changed the client id or the user name.
+	// before CONNACK, because the broker may have changed the client id, the user name or the
+	// tenant.
 	Selects func(c *Client) bool
 	// Concerns selects PUBLISH packets by their topic, which has the mount point of the listener.
 	// Packets of other types then do not belong to the trace. Nil: all packets do.

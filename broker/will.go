@@ -55,16 +55,24 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 		Client: c.client, Action: ActionWill, Topic: []byte(w.Topic), QoS: w.QoS, Retain: w.Retain,
 		Size: len(w.Payload),
 	}
+	var denial error
 	switch {
 	case c.forges(a.Topic) && isBridgeState(c.unmount(a.Topic)): // as below
 		return nil, nil
 	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic):
-		return nil, errWillReserved
+		denial = errWillReserved
 	case c.b.counters.judged(a.Action, l.may(&a)):
 	case isBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
 		return nil, nil
 	default:
-		return nil, l.denial(a)
+		denial = l.denial(a)
+	}
+	if denial != nil && c.ns.DropDeniedWill {
+		lose(c.b, c.client.tenantKey(), DropUnauthorized, w.Topic)
+		return nil, nil
+	}
+	if denial != nil {
+		return nil, denial
 	}
 	p := &w.Properties
 	var address *netip.Addr
@@ -105,11 +113,15 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	}
 	ref := sub.ref()
 	arrived, anyQoS := b.mode.beginWill(w.client.ID)
-	publish := func(bt *batch) {
+	// clearedIn is the term in which an earlier transaction has cleared the will, or nil.
+	publish := func(bt *batch, clearedIn *term) {
 		switch m := b.acceptWill(w); {
 		case m == nil:
 		case m.QoS > 0 || anyQoS:
 			bt.routeWill(w.client, sub, m, ref)
+			if clearedIn != nil {
+				bt.finishWillIn(clearedIn, m)
+			}
 		default:
 			bt.routeWill(w.client, sub, m, 0)
 		}
@@ -125,10 +137,27 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	if b.mayBlockOn(w) {
 		// the session may have another will when this one is published, so it is cleared now
 		bt.finish(nil)
-		b.wg.Go(func() { publish(b.newBatch()) })
+		clearedIn := b.mode.termOf(sub)
+		b.wg.Go(func() { publish(b.newBatch(), clearedIn) })
 		return
 	}
-	publish(bt)
+	publish(bt, nil)
+}
+
+// finishWillIn ties a will that the batch has routed to the term in which it was cleared. After
+// that term, the next owner may have published it, or may not have it any more. So it is counted as
+// dropped, and not published.
+func (bt *batch) finishWillIn(t *term, m *store.Message) {
+	b, cm := bt.b, bt.commit
+	if cm == nil { // nobody has subscribed
+		return
+	}
+	cm.term = t
+	cm.then = func(err error) {
+		if err != nil {
+			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
+		}
+	}
 }
 
 // mayBlockOn reports whether a hook may wait when it is asked about a will.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,6 +16,10 @@ type Auth struct {
 	// Chain is auth_chain: the order in which backends are asked; nil: all backends that are
 	// configured, in the order of AuthLinks.
 	Chain []string
+	// Compat is auth_compat: none, or go-auth.
+	Compat string
+	// DenySpecialChars gives no rights to clients with + or # in their user name or client id.
+	DenySpecialChars bool
 	// Timeout is the longest time for the answer of a backend that asks another server.
 	Timeout time.Duration
 	// CacheSize limits how many answers of each backend are remembered: so many positive and so
@@ -28,6 +33,8 @@ type Auth struct {
 	LDAP  AuthLDAP
 	SQL   AuthSQL
 	Redis AuthRedis
+	// UserToken is for tokens that clients send as their user name.
+	UserToken AuthUserToken
 	// SCRAMFile is the file with the credentials for SCRAM; empty for none.
 	SCRAMFile string
 }
@@ -37,7 +44,7 @@ func (a *Auth) String() string { return fmt.Sprintf("%+v", *a) }
 
 // AuthLinks are the backends that auth_chain may name.
 var AuthLinks = []string{
-	"transport", "password_file", "scram", "jwt", "sql", "redis", "ldap", "http",
+	"transport", "password_file", "scram", "jwt", "sql", "redis", "ldap", "http", "user_token",
 }
 
 // AuthJWT are the options auth_jwt_...
@@ -57,6 +64,9 @@ type AuthHTTP struct {
 	URL, Method, Format, Reply, CAFile, HeaderFile string
 	Fields                                         [][2]string // name and template
 	ACLURL, SuperuserURL                           string
+	ACLFields                                      [][2]string
+	SkipAnonymous                                  bool
+	Bearer, Insecure                               bool
 }
 
 // AuthLDAP are the options auth_ldap_...
@@ -67,6 +77,8 @@ type AuthLDAP struct {
 	DN                                     string
 	BindDN, BindPasswordFile, Base, Filter string
 	GroupBase, GroupFilter, GroupAttribute string
+	SuperuserFilter, ACLBase, ACLFilter    string
+	ACLTopicAttribute, ACLAccessAttribute  string
 }
 
 // AuthSQL are the options auth_sql_...
@@ -74,6 +86,7 @@ type AuthSQL struct {
 	URL, PasswordFile, Query, GroupQuery string
 	Connections                          int
 	ACLQuery, SuperuserQuery             string
+	Hash                                 string
 }
 
 // AuthRedis are the options auth_redis_...
@@ -81,7 +94,18 @@ type AuthRedis struct {
 	URL, PasswordFile, CAFile, Key, Field string
 	Attributes                            []string
 	ACLKey, Layout                        string
+	Hash                                  string
+	Checks                                []string // nil for all
 }
+
+// AuthUserToken are the options auth_user_token_...
+type AuthUserToken struct {
+	SecretFile, Claim, CheckExpiry string
+	SQL                            AuthSQL
+}
+
+// IsGoAuth reports whether backends decide as in mosquitto-go-auth. a may be nil.
+func (a *Auth) IsGoAuth() bool { return a != nil && a.Compat == "go-auth" }
 
 // Links returns the backends of the listener in the order in which they are asked.
 func (l *Listener) Links() []string {
@@ -99,7 +123,7 @@ func (l *Listener) Links() []string {
 		"jwt": a.JWT.JWKSURL != "" || a.JWT.JWKSFile != "" || a.JWT.SecretFile != "" ||
 			a.JWT.KeyFiles != nil,
 		"sql": a.SQL.URL != "", "redis": a.Redis.URL != "", "ldap": a.LDAP.URLs != nil,
-		"http": a.HTTP.URL != "" || a.HTTP.ACLURL != "",
+		"http": a.HTTP.URL != "" || a.HTTP.ACLURL != "", "user_token": a.UserToken.SQL.URL != "",
 	}
 	return slices.DeleteFunc(slices.Clone(AuthLinks), func(name string) bool {
 		return !given[name]
@@ -108,8 +132,13 @@ func (l *Listener) Links() []string {
 
 // HasACL reports whether a backend has the ACLs of all clients. a may be nil.
 func (a *Auth) HasACL() bool {
-	return a != nil &&
-		(a.SQL.ACLQuery+a.Redis.ACLKey+a.HTTP.ACLURL != "" || a.Redis.Layout == "go-auth")
+	if a == nil {
+		return false
+	}
+	onlyLogins := slices.Equal(a.Redis.Checks, []string{"user"})
+	return a.Redis.Layout == "go-auth" && !onlyLogins ||
+		cmp.Or(a.SQL.ACLQuery, a.Redis.ACLKey, a.HTTP.ACLURL, a.LDAP.ACLFilter,
+			a.LDAP.SuperuserFilter, a.UserToken.SQL.ACLQuery) != ""
 }
 
 // Files returns the paths of all files that the options name.
@@ -120,7 +149,7 @@ func (a *Auth) Files() []string {
 	all := append([]string{
 		a.JWT.JWKSFile, a.JWT.CAFile, a.JWT.SecretFile, a.HTTP.CAFile, a.HTTP.HeaderFile,
 		a.LDAP.CAFile, a.LDAP.BindPasswordFile, a.SQL.PasswordFile, a.Redis.PasswordFile,
-		a.Redis.CAFile, a.SCRAMFile,
+		a.Redis.CAFile, a.SCRAMFile, a.UserToken.SecretFile, a.UserToken.SQL.PasswordFile,
 	}, a.JWT.KeyFiles...)
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Cluster says with which other machines the broker shares its sessions. See docs/cluster.md.
@@ -33,6 +34,11 @@ type Cluster struct {
 	RetainedCache int64
 	// ShareAccess makes all machines have the same files that say who may do what.
 	ShareAccess bool
+	// Zone names the nodes that may fail together with this one. It may be empty.
+	Zone string
+	// FailureTimeout is how long a node may be silent before the others take over from it. If it is
+	// zero, it is one second.
+	FailureTimeout time.Duration
 }
 
 // DefaultClusterPort is the port of cluster_listener if a file names none.
@@ -67,8 +73,9 @@ var clusterOptions = []Option{
 	},
 	{
 		Name: "cluster_bootstrap", Kind: Bool, Default: "true", Fixed: true,
-		Doc: "Lets a node without data create the cluster, if cluster_seed names it first or is " +
-			"not set. With false it only joins. unio cluster init writes false, because it has " +
+		Doc: "Allows a node that has no data yet to create the cluster, if it is the first node " +
+			"in cluster_seed or if cluster_seed is not set. With false, the node can only join " +
+			"an existing cluster. unio cluster init writes false, because that command has " +
 			"already created the cluster.",
 		set: func(t *target, v value) error {
 			t.cfg.Cluster.JoinOnly = !v.on
@@ -76,14 +83,14 @@ var clusterOptions = []Option{
 		},
 	},
 	brokerNumber("cluster_copy_rate", 0, 1<<40, "bytes", "100000000",
-		"The bytes per second that this node copies from the others when it is new or was "+
-			"offline for long; 0 for no limit. A lower rate leaves more network and disk "+
-			"bandwidth for clients.",
+		"How many bytes per second this node copies from the other nodes when it is new or has "+
+			"been offline for a long time; 0 for no limit. A lower rate leaves more network and "+
+			"disk bandwidth for clients.",
 		func(c *Config) *int64 { return &c.Cluster.CopyRate }),
 	brokerNumber("cluster_retained_cache", 0, 1<<40, "bytes", "64000000",
-		"Every node holds all retained messages while they fit in this much memory. Beyond that "+
-			"they are partitioned, and a subscription fetches them from their owners. Use the "+
-			"same value on all nodes.",
+		"As long as all retained messages fit in this much memory, every node holds all of "+
+			"them. Beyond that, they are divided between the nodes, and a new subscription "+
+			"fetches them from the nodes that have them. Use the same value on all nodes.",
 		func(c *Config) *int64 { return &c.Cluster.RetainedCache }),
 	brokerBool(
 		"cluster_data",
@@ -92,11 +99,23 @@ var clusterOptions = []Option{
 			"and their persistent sessions live on other nodes. Requires cluster_seed.",
 		func(c *Config) *bool { return &c.Cluster.Data },
 	).fixed(),
+	{
+		Name: "cluster_failure_timeout", Kind: Number, Min: 1, Max: 8, Unit: "seconds",
+		Default: "1", Fixed: true,
+		Doc: "How long a node may be silent before the others take over its sessions. Raise it " +
+			"if hosts, disks or the network stall for longer: clients then stay connected, but " +
+			"the time to detect a real failure grows in proportion. Use the same value on all " +
+			"nodes.",
+		set: func(t *target, v value) error {
+			t.cfg.Cluster.FailureTimeout = time.Duration(v.number) * time.Second
+			return nil
+		},
+	},
 	brokerBool(
 		"cluster_insecure",
 		"false",
-		"Allows connections between nodes without TLS, for isolated networks. Otherwise a node "+
-			"without a secret talks only to nodes on the same host.",
+		"Allows connections between nodes without TLS, for isolated networks. Without this "+
+			"option, a node that has no cluster secret talks only to nodes on the same host.",
 		func(c *Config) *bool { return &c.Cluster.Insecure },
 	),
 	{
@@ -121,9 +140,10 @@ var clusterOptions = []Option{
 		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.Name, v.text) },
 	},
 	brokerNumber("cluster_replicas", 3, 9, "", "",
-		"The number of replicas of each shard. With 3, one node can fail; with 5, two. If nodes "+
-			"disagree, the highest value wins. If no node sets it, there are 3 replicas, or 5 "+
-			"with five or more data nodes. A cluster created by 0.2.0 stays at 3.",
+		"How many nodes keep a copy of each shard, that is, of each part of the stored data. "+
+			"With 3 replicas, one node can fail; with 5, two can. If the nodes have different "+
+			"values, the highest wins. If no node sets the option, there are 3 replicas, or 5 "+
+			"once five or more nodes store data. A cluster that release 0.2.0 created stays at 3.",
 		func(c *Config) *int { return &c.Cluster.Replicas }),
 	{
 		Name: "cluster_secret_file", Kind: Text, Fixed: true,
@@ -138,10 +158,10 @@ var clusterOptions = []Option{
 		Kind:     Fields,
 		Repeated: true,
 		Syntax:   "host:port, several with blanks",
-		Doc: "The nodes that a new node contacts to join; it then learns all others. A name may " +
-			"resolve to several addresses. The first node listed creates a new cluster once all " +
-			"others have reported that none exists. Without this option the node creates one on " +
-			"its own.",
+		Doc: "The nodes that a new node contacts to join the cluster. It learns about all other " +
+			"nodes from them. A name may resolve to several addresses. The first node in the " +
+			"list creates a new cluster once all other listed nodes have reported that none " +
+			"exists. Without this option, the node creates a new cluster by itself.",
 		set: func(t *target, v value) error {
 			for seed := range strings.FieldsSeq(v.text) {
 				if _, _, err := net.SplitHostPort(seed); err != nil {
@@ -160,4 +180,12 @@ var clusterOptions = []Option{
 			"distribute these files yourself.",
 		func(c *Config) *bool { return &c.Cluster.ShareAccess },
 	).fixed(),
+	{
+		Name: "cluster_zone", Kind: Text,
+		Doc: "The availability zone, rack or site of this node. If there are enough zones, the " +
+			"cluster places the replicas of each shard so that no zone has a majority of them. " +
+			"Default: the environment variable UNIO_CLUSTER_ZONE. If that is not set either, " +
+			"the node counts as a zone of its own.",
+		set: func(t *target, v value) error { return setOnce(&t.cfg.Cluster.Zone, v.text) },
+	},
 }

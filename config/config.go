@@ -93,6 +93,8 @@ type Config struct {
 	// PersistenceReserve is the number of bytes that must stay free on the volume of StorePath. 0:
 	// the store decides.
 	PersistenceReserve int64
+	// EventHistory says how the events of clients are kept across restarts. It needs Persistence.
+	EventHistory EventHistory
 	// RetainExpiryInterval is the time between two sweeps of expired retained messages; 0 for none.
 	RetainExpiryInterval time.Duration
 	// MemoryLimit is the size of the heap, in bytes, at which the broker refuses work; 0 for no
@@ -162,6 +164,9 @@ type Config struct {
 	// Warnings are the things that the file asks for and Unio does not do, in the order of the
 	// file.
 	Warnings []Warning
+	// Problems come from the program that has generated the configuration, for example about a
+	// listener that it had to leave out. The console and `unio status` list them as warnings.
+	Problems []string
 
 	// the lines of the files and of the command line that set a value, see Settings
 	lines     []line
@@ -285,9 +290,16 @@ func (c *Config) UsePorts(ports ...uint16) {
 	}
 }
 
-// loopback returns two copies of l, one that listens on 127.0.0.1 and one on ::1.
+// loopback returns two copies of l, one that listens on 127.0.0.1 and one on ::1. With a
+// socket domain it returns only the copy of that domain.
 func loopback(l Listener) []Listener {
 	v4, v6 := l, l
 	v4.Address, v6.Address = "127.0.0.1", "::1"
+	switch l.SocketDomain {
+	case "ipv4":
+		return []Listener{v4}
+	case "ipv6":
+		return []Listener{v6}
+	}
 	return []Listener{v4, v6}
 }

@@ -95,6 +95,9 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 		MaxSharedSubscriptions: 1000, CheckRetainSource: true, MaxPacketSize: 2_000_000,
 		RetainAvailable: true, SetTCPNoDelay: true, ConnectionMessages: true,
 		MaxUnauthenticated: 10000, ConnectTimeout: 10 * time.Second,
+		EventHistory: config.EventHistory{
+			MaxBytes: 8_000_000, MaxAge: 30 * 24 * time.Hour, Interval: time.Minute,
+		},
 		Ban: config.Ban{
 			Attempts: 20, Window: 5 * time.Minute, Time: 10 * time.Minute, Delay: 2 * time.Second,
 			Exempt: []netip.Prefix{
@@ -105,6 +108,7 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 		OTLP: config.OTLP{SampleRatio: 1}, ACLRefresh: 300,
 		Cluster: config.Cluster{
 			Data: true, ShareAccess: true, CopyRate: 100_000_000, RetainedCache: 64_000_000,
+			FailureTimeout: time.Second,
 		},
 		Log: config.Log{
 			Facility: config.NoFacility,
@@ -115,6 +119,26 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 	}
 	if !reflect.DeepEqual(cfg, want) {
 		t.Errorf("got  %+v\nwant %+v", cfg, want)
+	}
+}
+
+func TestLocalOnlyModeListensOnlyInTheSocketDomain(t *testing.T) {
+	for domain, want := range map[string]string{"ipv4": "127.0.0.1", "ipv6": "::1"} {
+		listeners := parse(t, "socket_domain "+domain+"\n").Listeners
+		if len(listeners) != 1 || listeners[0].Address != want {
+			t.Errorf("%s: got %+v, want only %s", domain, listeners, want)
+		}
+	}
+}
+
+func TestDefaultValuesAboveAListenerDoNotTakeItsPort(t *testing.T) {
+	for line, want := range map[string]int{
+		"max_connections -1": 1, "require_certificate false": 1, "protocol mqtt": 1,
+		"max_connections 5": 2, "listener_allow_anonymous false": 2,
+	} {
+		if got := parse(t, line+"\nlistener 1883 127.0.0.1\n").Listeners; len(got) != want {
+			t.Errorf("%s: got %d listeners, want %d", line, len(got), want)
+		}
 	}
 }
 

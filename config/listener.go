@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,16 +166,34 @@ func (p *parser) finish() {
 		return
 	}
 	for _, s := range p.sections {
+		if p.isNeedless(s) {
+			continue
+		}
 		if !s.asked {
 			p.cfg.Warnings = append(p.cfg.Warnings, Warning{
 				File: p.file,
-				Msg:  "a listener option above the first listener also opens port 1883, as in Mosquitto",
+				Msg: "a listener option above the first listener also opens port 1883 of all " +
+					"addresses, as in Mosquitto 2.1; to avoid that, move it below a listener line",
 			})
 		}
 		p.cfg.Listeners = append(p.cfg.Listeners, p.listener(s, false))
 		p.cfg.sectionOf = append(p.cfg.sectionOf, s.number)
 	}
 	p.checkMountPoints()
+}
+
+// isNeedless reports whether a section is a default listener that has only default values, and
+// whose port a listener line uses. Mosquitto 2.0 does not open it, so such files exist.
+func (p *parser) isNeedless(s *section) bool {
+	isTaken := slices.ContainsFunc(p.sections, func(other *section) bool {
+		return other.asked && other.Port == DefaultPort
+	})
+	if s.asked || !isTaken {
+		return false
+	}
+	defaults := p.newSection()
+	defaults.number = s.number
+	return reflect.DeepEqual(s, defaults)
 }
 
 // checkMountPoints warns about a mount point whose clients can reach the topics of another one.

@@ -16,7 +16,7 @@ import (
 const manual = "../docs/unio.conf.md"
 
 // optionTable finds the tables of options that work. The comment before a table names its options,
-// and a star in a name stands for any text. The last table has all that no other table names.
+// and a star in a name stands for any text. Each option must be named by one table.
 var optionTable = regexp.MustCompile(`(?s)(<!-- options: ([^\n]*) -->\n).*?(<!-- end -->)`)
 
 // TestManualHasEveryOption checks the tables of the manual; -update writes them. The table of an
@@ -38,7 +38,7 @@ func TestManualHasEveryOption(t *testing.T) {
 				}
 				return found && err == nil
 			})
-			if len(rows) == before && pattern != "*" {
+			if len(rows) == before {
 				t.Errorf("%s: no option %s is left for the table %q", manual, pattern, m[2])
 			}
 		}
@@ -55,7 +55,7 @@ func TestManualHasEveryOption(t *testing.T) {
 // available returns the table of options that work.
 func available(options []config.Option) string {
 	var b strings.Builder
-	b.WriteString("| Option | For | Values | Default | Reload | Since | |\n")
+	b.WriteString("| Option | For | Values | Default | Reload | Since | Meaning |\n")
 	b.WriteString("|---|---|---|---|---|---|---|\n")
 	for _, o := range options {
 		def, reload := "none", "yes"
@@ -66,18 +66,25 @@ func available(options []config.Option) string {
 			reload = "no"
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n",
-			names(o), o.Scope, o.Values(), def, reload, o.Since, o.Doc)
+			names(o), o.Scope, o.Values(), def, reload, o.Since, withLinks(o.Doc))
 	}
 	return b.String()
 }
 
+// pagePath finds the path of a page of the manual in the text of an option.
+var pagePath = regexp.MustCompile(`docs/([a-z-]+\.md)`)
+
+// withLinks turns the paths of pages into links. The options' texts have no Markdown, because the
+// API and the console show them, too.
+func withLinks(doc string) string { return pagePath.ReplaceAllString(doc, "[$1]($1)") }
+
 // others returns the table of the options in a state other than Available.
 func others(state config.State) string {
 	var b strings.Builder
-	b.WriteString("| Option | Scope | Comes with | |\n|---|---|---|---|\n")
+	b.WriteString("| Option | For | Why |\n|---|---|---|\n")
 	for _, o := range config.Options() {
 		if o.State == state {
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", names(o), o.Scope, o.Later, o.Doc)
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", names(o), o.Scope, o.Doc)
 		}
 	}
 	return b.String()

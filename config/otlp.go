@@ -20,7 +20,7 @@ var otlpOptions = []Option{
 	{
 		Name: "otlp_endpoint", Kind: Text,
 		Doc: "The URL of an OpenTelemetry collector that accepts OTLP over HTTP, such as " +
-			"http://localhost:4318. Setting it enables spans for messages and logins.",
+			"http://localhost:4318. The broker then sends it trace spans for messages and logins.",
 		set: func(t *target, v value) error { return setEndpoint(&t.cfg.OTLP, v.text) },
 	},
 	brokerText("otlp_header_file", "A file with headers for the requests to otlp_endpoint, for "+
@@ -28,8 +28,9 @@ var otlpOptions = []Option{
 		func(c *Config) *string { return &c.OTLP.HeaderFile }),
 	{
 		Name: "otlp_sample_ratio", Kind: Fields, Syntax: "a number from 0 to 1", Default: "1",
-		Doc: "The fraction of messages and logins that are sampled: 0.01 for one in a hundred. A " +
-			"client that sends a traceparent decides for itself.",
+		Doc: "The fraction of messages and logins that are sampled: 0.01 for one in a hundred. " +
+			"If a client sends a traceparent, the sampling decision in that traceparent applies " +
+			"instead.",
 		set: func(t *target, v value) error {
 			ratio, err := strconv.ParseFloat(v.text, 64)
 			if err != nil || !(ratio >= 0 && ratio <= 1) {

@@ -234,7 +234,7 @@ func (p *parser) readLine(line string) {
 func (p *parser) unavailable(o *Option, v value) {
 	asked := o.inert == "" || v.text != o.inert && (o.Kind != Bool || v.on != (o.inert == "true"))
 	if asked && o.State == Refused {
-		p.fail(problem("not available yet: " + o.Doc))
+		p.fail(problem("not supported: " + o.Doc))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 // bridges. Each part is in alphabetical order.
 func Options() []Option {
 	var all []Option
-	global := slices.Concat(
-		globalOptions, adminOptions, oidcOptions, authOptions, otlpOptions, clusterOptions)
+	global := slices.Concat(globalOptions, adminOptions, oidcOptions, authOptions, goAuthOptions,
+		otlpOptions, clusterOptions)
 	broker := slices.SortedFunc(slices.Values(global),
 		func(a, b Option) int {
 			return strings.Compare(a.Name, b.Name)

@@ -5,7 +5,8 @@ var adminOptions = []Option{
 	{
 		Name: "admin_file", Kind: Text,
 		Doc: "The file with the operators and API keys of the admin listener. Default: " +
-			"admin.json in persistence_location, or memory only with persistence false.",
+			"admin.json in persistence_location. With persistence false, accounts are by " +
+			"default kept only in memory.",
 		set:   func(t *target, v value) error { return setOnce(&t.cfg.Admin.File, v.text) },
 		Fixed: true,
 	},
@@ -25,7 +26,8 @@ var adminOptions = []Option{
 	},
 	{
 		Name: "admin_proxy_admin", Kind: Text, Repeated: true,
-		Doc: "A user of admin_proxy_auth who has the role admin. All others are viewers.",
+		Doc: "The name of a user who gets the role admin when the proxy of admin_proxy_auth has " +
+			"authenticated them. All other users of that proxy are viewers.",
 		set: func(t *target, v value) error {
 			t.cfg.Admin.Proxy.Admins = append(t.cfg.Admin.Proxy.Admins, v.text)
 			return nil

@@ -30,14 +30,17 @@ var bridgeOptions = []Option{
 	bridgeText("bridge_cafile", "A PEM file with the CA certificates for the remote broker. This "+
 		"option, bridge_capath, bridge_tls_use_os_certs and bridge_identity each enable TLS.",
 		func(b *Bridge) *string { return &b.TLS.CAFile }),
-	bridgeText("bridge_capath", "A directory of such files, named as for capath.",
+	bridgeText("bridge_capath", "A directory of PEM files with the CA certificates for the "+
+		"remote broker. The files must be named as for capath.",
 		func(b *Bridge) *string { return &b.TLS.CAPath }),
 	bridgeText("bridge_certfile", "A PEM file with the bridge's client certificate, if the "+
 		"remote broker requires one.",
 		func(b *Bridge) *string { return &b.TLS.CertFile }),
-	bridgeText("bridge_ciphers", "Like ciphers, for the bridge.",
+	bridgeText("bridge_ciphers", "The cipher suites that the bridge offers for TLS 1.2, in the "+
+		"format of the option ciphers.",
 		func(b *Bridge) *string { return &b.TLS.Ciphers }),
-	bridgeText("bridge_ciphers_tls1.3", "Like ciphers_tls1.3, for the bridge.",
+	bridgeText("bridge_ciphers_tls1.3", "The cipher suites that the bridge offers for TLS 1.3. "+
+		"As with ciphers_tls1.3, all three are always in use.",
 		func(b *Bridge) *string { return &b.TLS.Ciphers13 }),
 	bridgeText("bridge_identity", "The bridge's TLS-PSK identity. bridge_psk is the key.",
 		func(b *Bridge) *string { return &b.TLS.PSKIdentity }),
@@ -47,9 +50,10 @@ var bridgeOptions = []Option{
 	bridgeText("bridge_keyfile", "A PEM file with the unencrypted private key for bridge_certfile.",
 		func(b *Bridge) *string { return &b.TLS.KeyFile }),
 	bridgeNumber("bridge_max_inflight_qos2", 0, math.MaxUint16, "messages", "0",
-		"The maximum number of QoS 2 messages in flight to the remote broker. 0 means one before "+
-			"5.0, and with 5.0 as many as the remote broker allows. More is faster, but "+
-			"Mosquitto 2.0 discards those beyond its max_inflight_messages.",
+		"The maximum number of QoS 2 messages in flight to the remote broker. With MQTT 5.0, "+
+			"the value 0 means as many as the remote broker allows; with earlier versions it "+
+			"means one. A higher number is faster, but Mosquitto 2.0 discards the messages that "+
+			"exceed its max_inflight_messages.",
 		func(b *Bridge) *int { return &b.MaxInflightQoS2 }),
 	bridgeNumber("bridge_max_message_rate", 0, 1_000_000, "messages", "0",
 		"The maximum number of messages that the bridge sends per second; 0 for no limit. The "+
@@ -64,18 +68,21 @@ var bridgeOptions = []Option{
 		func(b *Bridge) *int { return &b.MaxPayloadSize }),
 	bridgeNumber("bridge_max_queued_messages", -1, math.MaxInt32, "messages", "-1",
 		"The maximum number of QoS 1 and 2 messages queued for the remote broker; 0 for no "+
-			"limit. -1 means max_queued_messages or, with persistence and that option not set, "+
-			"1000000 messages and 1 GiB. See bridge_queue_full.",
+			"limit. With -1, the value of max_queued_messages applies. If that option is not "+
+			"set and persistence is on, the limit is 1000000 messages and 1 GiB. "+
+			"bridge_queue_full says what happens at the limit.",
 		func(b *Bridge) *int { return &b.MaxQueuedMessages }),
 	bridgeNumber("bridge_max_topic_alias", 0, math.MaxUint16, "aliases", "10",
-		"The number of topic aliases that the remote broker may use, with 5.0; 0 for none.",
+		"With MQTT 5.0, the number of topic aliases that the remote broker may use in the "+
+			"messages that it sends to the bridge; 0 for none.",
 		func(b *Bridge) *uint16 { return &b.MaxTopicAlias }),
 	bridgeNumber("bridge_max_topic_length", 0, math.MaxUint16, "bytes", "0",
 		"The longest topic that the bridge sends, as the remote broker sees it; 0 for no limit. "+
-			"Other messages are dropped. The prefix $aws/rules/NAME/ does not count.",
+			"Messages with longer topics are dropped. The prefix $aws/rules/NAME/ does not count.",
 		func(b *Bridge) *int { return &b.MaxTopicLength }),
 	bridgeNumber("bridge_max_topic_levels", 0, math.MaxUint16, "levels", "0",
-		"Like bridge_max_topic_length, for the number of levels.",
+		"The most levels that a topic sent by the bridge may have, counted as for "+
+			"bridge_max_topic_length; 0 for no limit. Messages with more levels are dropped.",
 		func(b *Bridge) *int { return &b.MaxTopicLevels }),
 	bridgeBool("bridge_mptcp", "false", "Connects with Multipath TCP, if both hosts support it, "+
 		"and otherwise with plain TCP.",
@@ -123,17 +130,17 @@ var bridgeOptions = []Option{
 	{
 		Name: "bridge_queue_full", Kind: Word, Words: []string{"drop", "refuse"}, Default: "drop",
 		Scope: PerBridge,
-		Doc: "What happens to a QoS 1 or 2 message when the bridge's queue is full. drop: the " +
-			"bridge misses it, and other subscribers get it. refuse: the broker rejects it, and " +
-			"the publisher may retry later.",
+		Doc: "What happens to a QoS 1 or 2 message when the bridge's queue is full. With drop, " +
+			"the bridge misses the message, but other subscribers get it. With refuse, the " +
+			"broker rejects the message, and the publisher may retry later.",
 		set: func(t *target, v value) error {
 			t.bridge.RefuseWhenFull = v.text == "refuse"
 			return nil
 		},
 	},
 	bridgeNumber("bridge_receive_maximum", 1, math.MaxUint16, "messages", "",
-		"The number of QoS 1 and 2 messages that the remote broker may send without an "+
-			"acknowledgement, with 5.0. Without it the value of max_inflight_messages.",
+		"With MQTT 5.0, the number of QoS 1 and 2 messages that the remote broker may send "+
+			"before the bridge acknowledges them. Default: the value of max_inflight_messages.",
 		func(b *Bridge) *uint16 { return &b.ReceiveMaximum }),
 	{
 		Name: "bridge_reload_type", Kind: Word, Words: []string{"lazy", "immediate"},
@@ -149,8 +156,9 @@ var bridgeOptions = []Option{
 		"an OCSP response that its certificate is not revoked.",
 		func(b *Bridge) *bool { return &b.TLS.RequireOCSP }),
 	bridgeNumber("bridge_session_expiry_interval", 0, math.MaxUint32, "seconds", "4294967295",
-		"The session expiry interval on the remote broker, with 5.0; 4294967295 for never. With "+
-			"0, messages around a disconnect are lost or duplicated.",
+		"With MQTT 5.0, how long the remote broker keeps the bridge's session after a "+
+			"disconnect; 4294967295 means forever. With 0, messages that are in flight or "+
+			"published during a disconnect are lost or duplicated.",
 		func(b *Bridge) *uint32 { return &b.SessionExpiry }),
 	{
 		Name: "bridge_tcp_keepalive", Kind: Fields, Scope: PerBridge,
@@ -168,7 +176,8 @@ var bridgeOptions = []Option{
 		func(b *Bridge) *bool { return &b.TLS.UseOSCerts }),
 	{
 		Name: "bridge_tls_version", Kind: Text, Scope: PerBridge,
-		Doc: "Like tls_version, for the bridge.",
+		Doc: "The minimum TLS version that the bridge accepts, with the same values as " +
+			"tls_version.",
 		set: func(t *target, v value) error {
 			return t.setTLSVersion(&t.bridge.TLS.Version, v.text)
 		},
@@ -201,8 +210,8 @@ var bridgeOptions = []Option{
 		func(b *Bridge) *uint16 { return &b.KeepAlive }).lowest(),
 	{
 		Name: "local_cleansession", Kind: Bool, Scope: PerBridge,
-		Doc: "Like cleansession, for the bridge's local session, which queues the messages for " +
-			"the remote broker. Default: the value of cleansession.",
+		Doc: "Uses a clean session for the bridge on this broker. That session queues the " +
+			"messages for the remote broker. Default: the value of cleansession.",
 		set: func(t *target, v value) error {
 			t.bridge.localClean = &v.on
 			return nil
@@ -216,13 +225,14 @@ var bridgeOptions = []Option{
 	bridgeString("local_username", "The bridge's username on this broker. This user's access "+
 		"rules apply to its messages.",
 		func(b *Bridge) *string { return &b.LocalUsername }),
-	bridgeString("notification_topic", "The topic for notifications. Default: "+
-		"$SYS/broker/connection/ID/state, where ID is the remote_clientid.",
+	bridgeString("notification_topic", "The topic on which the bridge publishes whether it is "+
+		"connected. Default: $SYS/broker/connection/ID/state, where ID is the remote_clientid.",
 		func(b *Bridge) *string { return &b.NotificationTopic }),
 	bridgeBool("notifications", "true", "Publishes a retained message about the bridge on both "+
 		"brokers: 1 when it is connected, 0 when it is not.",
 		func(b *Bridge) *bool { return &b.Notifications }),
-	bridgeBool("notifications_local_only", "false", "Publishes notifications only on this broker.",
+	bridgeBool("notifications_local_only", "false", "Publishes the bridge's connection state "+
+		"only on this broker, and not on the remote one.",
 		func(b *Bridge) *bool { return &b.NotificationsLocalOnly }),
 	bridgeString("remote_clientid", "The bridge's client id on the remote broker. Default: "+
 		"HOST.NAME, from the host name and the connection name. A cluster requires this option, "+
@@ -235,9 +245,10 @@ var bridgeOptions = []Option{
 	{
 		Name: "restart_timeout", Kind: Fields, Default: "5 30", Scope: PerBridge,
 		Syntax: "SECONDS, or BASE CAP [STABLE]",
-		Doc: "The reconnect delay. With one number it is constant. With two it is a random " +
-			"backoff from about BASE seconds up to CAP. It resets to BASE after a connection " +
-			"that lasted STABLE seconds.",
+		Doc: "How long the bridge waits before it reconnects. A single number is a constant " +
+			"delay. With two numbers, the delay is random, and grows from about BASE seconds up " +
+			"to CAP seconds. It returns to BASE after a connection that has lasted STABLE " +
+			"seconds.",
 		set: setRestart,
 	},
 	bridgeBool("round_robin", "false", "Treats all brokers in address alike: the bridge stays "+
@@ -247,8 +258,9 @@ var bridgeOptions = []Option{
 	{
 		Name: "start_type", Kind: Word, Words: []string{"automatic", "lazy", "once"},
 		Default: "automatic", Scope: PerBridge,
-		Doc: "When the bridge connects. automatic: at startup and after every disconnect. lazy: " +
-			"when threshold messages are queued. once: only at startup.",
+		Doc: "When the bridge connects. With automatic, it connects at startup and after every " +
+			"disconnect. With lazy, it connects when as many messages are queued as the option " +
+			"threshold says. With once, it connects only at startup.",
 		set: func(t *target, v value) error {
 			t.bridge.Start = map[string]BridgeStart{
 				"automatic": StartAutomatic, "lazy": StartLazy, "once": StartOnce,

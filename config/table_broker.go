@@ -21,9 +21,9 @@ var globalOptions = []Option{
 			return nil
 		},
 	},
-	brokerBool("allow_duplicate_messages", "false", "Sends a 3.1 or 3.1.1 client one copy of a "+
-		"message for each matching subscription; 5.0 clients always get that. With false it gets "+
-		"one copy, at the highest QoS.",
+	brokerBool("allow_duplicate_messages", "false", "Sends an MQTT 3.1 or 3.1.1 client one copy "+
+		"of a message for each of its matching subscriptions, as MQTT 5.0 clients always get. "+
+		"With false, such a client gets a single copy, at the highest QoS of those subscriptions.",
 		func(c *Config) *bool { return &c.AllowDuplicateMessages }),
 	{
 		Name: "allow_zero_length_clientid", Kind: Bool, Scope: Security, Default: "true",
@@ -42,11 +42,13 @@ var globalOptions = []Option{
 	},
 	noEffect("autosave_interval", Global, Number, "There is no need to save: with persistence "+
 		"true everything is written immediately, and synced according to persistence_sync."),
-	noEffect("autosave_on_changes", Global, Bool, "See autosave_interval."),
+	noEffect("autosave_on_changes", Global, Bool, "Unio writes every change immediately, so it "+
+		"has no periodic save to configure."),
 	brokerBool(
 		"check_retain_source",
 		"true",
-		"Delivers a retained message only if the access rules still allow its publisher to publish it.",
+		"Delivers a retained message only if the access rules still allow its publisher to "+
+			"publish it.",
 		func(c *Config) *bool { return &c.CheckRetainSource },
 	),
 	brokerText("clientid_prefixes",
@@ -54,8 +56,9 @@ var globalOptions = []Option{
 		func(c *Config) *string { return &c.ClientIDPrefix }),
 	{
 		Name: "connect_timeout", Kind: Number, Min: 1, Max: 3600, Unit: "seconds", Default: "10",
-		Doc: "The timeout for a new connection's CONNECT to be accepted. It includes the PROXY " +
-			"header, the TLS handshake, the WebSocket upgrade and AUTH exchanges.",
+		Doc: "How long a new connection may take until its CONNECT is accepted. This time " +
+			"includes the PROXY header, the TLS handshake, the WebSocket upgrade and AUTH " +
+			"exchanges.",
 		set: func(t *target, v value) error {
 			t.cfg.ConnectTimeout = time.Duration(v.number) * time.Second
 			return nil
@@ -67,6 +70,9 @@ var globalOptions = []Option{
 		"clients publish to $CONTROL/broker/v1. acl_file or rules_file decide who may publish "+
 		"there; without them all clients may.",
 		func(c *Config) *bool { return &c.EnableControlAPI }),
+	eventHistoryAge,
+	eventHistoryInterval,
+	eventHistorySize,
 	brokerBool("explain_to_client", "false", "Tells 5.0 clients, in the reason string, which "+
 		"rule in which file denied their request. This reveals file names and rules, so use it "+
 		"only for debugging.",
@@ -93,8 +99,8 @@ var globalOptions = []Option{
 	),
 	brokerNumber("global_max_clients", NoLimit, 1<<31-1, "clients", "-1",
 		"The maximum number of clients with a session, connected or not; 0 or -1 for no limit. "+
-			"Further clients are refused with 0x89 (server busy), before 5.0 with 3 (server "+
-			"unavailable).",
+			"Further clients are refused with 0x89 (server busy), or before MQTT 5.0 with 3 "+
+			"(server unavailable).",
 		func(c *Config) *int { return &c.MaxClients }).lowest(),
 	brokerNumber("global_max_connections", NoLimit, 1<<31-1, "connections", "-1",
 		"The maximum number of connected clients across all listeners; 0 or -1 for no limit.",
@@ -130,10 +136,11 @@ var globalOptions = []Option{
 	},
 	{
 		Name: "log_format", Kind: Word, Words: []string{"text", "json"}, Default: "text",
-		Doc: "text writes lines as Mosquitto does. json writes one JSON object per line with " +
-			"time, level and msg. Client events add event, client and, if known, user, address " +
-			"and listener. Failures add cause, reason, option and limit: the option responsible, " +
-			"and its value. docs/reasons.md explains them.",
+		Doc: "The format of the log. With text, lines look as they do in Mosquitto. With json, " +
+			"each line is an object with time, level and msg. An event of a client also has " +
+			"event, client and, if they are known, user, address and listener. A failure also " +
+			"has cause and reason, and names the responsible option and its value in option and " +
+			"limit. See docs/reasons.md.",
 		set: func(t *target, v value) error {
 			t.cfg.Log.JSON = v.text == "json"
 			return nil
@@ -185,28 +192,31 @@ var globalOptions = []Option{
 		func(c *Config) *int { return &c.MaxQueuedMessages }).lowest(),
 	brokerNumber("max_shared_subscriptions", 0, 1<<31-1, "subscriptions", "1000",
 		"The number of shared subscriptions ($share) that one session may have; 0 for no limit. "+
-			"They also count towards max_subscriptions. Each group gets every matching message, "+
-			"so a client in many groups makes each message expensive. Further ones are refused "+
-			"with 0x97, before 5.0 with 0x80.",
+			"Further ones are refused with 0x97 (quota exceeded), or before MQTT 5.0 with 0x80. "+
+			"They also count towards max_subscriptions. The limit exists because each group "+
+			"gets every matching message, so a client in many groups makes each message "+
+			"expensive.",
 		func(c *Config) *int { return &c.MaxSharedSubscriptions }),
 	brokerNumber("max_subscriptions", 0, 1<<31-1, "subscriptions", "10000",
 		"The number of subscriptions that one session may have, connected or not; 0 for no "+
-			"limit. Further ones are refused with 0x97, before 5.0 with 0x80. Existing "+
-			"subscriptions can still be replaced. Mosquitto has no limit.",
+			"limit. Further ones are refused with 0x97 (quota exceeded), or before MQTT 5.0 "+
+			"with 0x80. Existing subscriptions can still be replaced. Mosquitto has no limit.",
 		func(c *Config) *int { return &c.MaxSubscriptions }),
 	brokerNumber("max_unauthenticated_connections", 0, 1<<31-1, "connections", "10000",
 		"The maximum number of connections whose CONNECT is not yet accepted, including those in "+
 			"an AUTH exchange; further ones are closed immediately. 0 for no limit.",
 		func(c *Config) *int { return &c.MaxUnauthenticated }),
-	brokerNumber("memory_limit", 0, 1<<53, "bytes", "0", "The maximum heap size; 0 for no limit. "+
-		"Above seven eighths of the limit, client queues stop growing. A message at QoS 0 is "+
-		"dropped if more than 32 KiB are already queued for the client, and one at QoS 1 or 2 if "+
-		"the client's in-flight window is full. A message that would have to be stored is "+
-		"refused with 0x97, before 5.0 without an acknowledgement; at QoS 0 connected "+
-		"subscribers still get it. A client that sends a packet of more than 64 KiB is "+
-		"disconnected with 0x97. Above the whole limit, new clients are refused with 0x97, "+
-		"before 5.0 with 3. Near the limit, garbage is collected more often. The limit must be "+
-		"at least 8 MB, with persistence 16 MB, and in a cluster 32 MB.",
+	brokerNumber("memory_limit", 0, 1<<53, "bytes", "0", "The maximum size of the broker's "+
+		"heap; 0 for no limit. It must be at least 8 MB, or 16 MB with persistence, or 32 MB in "+
+		"a cluster. When seven eighths of the limit are in use, the broker stops the queues of "+
+		"clients from growing. It then drops a QoS 0 message if more than 32 KiB are already "+
+		"queued for the client, and a QoS 1 or 2 message if the client already has the maximum "+
+		"number in flight. It refuses a message that it would have to store with 0x97 (quota "+
+		"exceeded), or before MQTT 5.0 by not acknowledging it, although connected subscribers "+
+		"still get such a message at QoS 0. It disconnects a client that sends a packet of more "+
+		"than 64 KiB, also with 0x97. When the whole limit is in use, it refuses new clients "+
+		"with 0x97, or before MQTT 5.0 with 3 (server unavailable). Near the limit, the broker "+
+		"also collects garbage more often.",
 		func(c *Config) *int64 { return &c.MemoryLimit }),
 	brokerNumber("message_size_limit", 0, 268435455, "bytes", "0",
 		"The largest payload that is accepted; 0 for no limit except max_packet_size. A message "+
@@ -231,9 +241,9 @@ var globalOptions = []Option{
 		func(c *Config) *bool { return &c.Persistence }).fixed().alias("retained_persistence"),
 	{
 		Name: "persistence_file", Kind: Text, Default: "mosquitto.db", Fixed: true,
-		Doc: "The name of Mosquitto's file in persistence_location. Unio stores its data in a " +
-			"directory next to it, with .unio appended to the name. Only unio migrate reads " +
-			"Mosquitto's file, and nothing changes it.",
+		Doc: "The name of Mosquitto's database file in persistence_location. Unio stores its " +
+			"own data in a directory next to that file, whose name is the file's name followed " +
+			"by .unio. Unio never changes Mosquitto's file, and only unio migrate reads it.",
 		set: func(t *target, v value) error {
 			t.cfg.PersistenceFile = v.text
 			return nil
@@ -244,20 +254,21 @@ var globalOptions = []Option{
 		"time can use the directory.",
 		func(c *Config) *string { return &c.PersistenceLocation }).fixed(),
 	brokerNumber("persistence_reserve", 1_000_000, 1<<53, "bytes", "",
-		"The minimum free space on the volume of persistence_location. With less, the broker "+
-			"refuses new sessions, and messages that must be stored. It accepts them again when "+
-			"a quarter more is free. Default: 64 MiB, or half of a volume that is smaller than "+
-			"128 MiB. With too small a value the volume can become completely full. Then clients "+
-			"cannot resume their sessions either.",
+		"How much space must stay free on the volume of persistence_location. When less is "+
+			"free, the broker refuses new sessions and messages that must be stored, until the "+
+			"free space is 25 % above this value. Default: 64 MiB, or half of a volume that is "+
+			"smaller than 128 MiB. If the value is too small, the volume can fill up "+
+			"completely, and then clients cannot resume their sessions either.",
 		func(c *Config) *int64 { return &c.PersistenceReserve }).fixed(),
 	{
 		Name: "persistence_sync", Kind: Fields, Syntax: "always, interval MS or never",
 		Default: "always", Fixed: true,
-		Doc: "When data is synced to disk. always: before the broker acknowledges anything, so " +
-			"that neither kill -9 nor a power cut loses acknowledged data. interval MS: every MS " +
-			"milliseconds, from 1 to 60000; a power cut can lose data acknowledged since then, " +
-			"but kill -9 loses nothing. never: when the operating system decides, often after 30 " +
-			"s; the risk is the same as with an interval.",
+		Doc: "When the broker syncs its data to disk. With always, it syncs before it " +
+			"acknowledges anything, so neither kill -9 nor a power cut loses acknowledged data. " +
+			"With interval MS, it syncs every MS milliseconds, from 1 to 60000. A power cut can " +
+			"then lose what was acknowledged since the last sync, but kill -9 loses nothing. " +
+			"With never, the operating system decides when to sync, often after 30 s, and the " +
+			"risk is the same as with an interval.",
 		set: func(t *target, v value) error { return setPersistenceSync(t.cfg, v.text) },
 	},
 	{
@@ -269,8 +280,9 @@ var globalOptions = []Option{
 			return nil
 		},
 	},
-	brokerText("pid_file", "A file for the process id. The broker removes it at shutdown, or "+
-		"empties it if the user may not remove it. Root does not follow a symlink.",
+	brokerText("pid_file", "A file to which the broker writes its process id. At shutdown the "+
+		"broker removes the file, or empties it if its user may not remove it. When it runs as "+
+		"root, the broker refuses a symlink at this path.",
 		func(c *Config) *string { return &c.PIDFile }).fixed(),
 	{
 		Name: "plugin", Kind: Text, Scope: Security, Repeated: true,
@@ -297,13 +309,13 @@ var globalOptions = []Option{
 	},
 	{
 		Name: "plugin_opt_*", Kind: Text, Aliases: []string{"auth_opt_*"},
-		Doc: "An option of the plugin above it. For mosquitto_dynamic_security: config_file and " +
-			"password_init_file, see docs/dynamic-security.md. For mosquitto_acl_file: acl_file. " +
-			"For mosquitto_password_file: password_file. For mosquitto_persist_sqlite: sync, " +
-			"where off means persistence_sync never and the other values change nothing; " +
-			"db_file, whose directory becomes persistence_location; both only if those options " +
-			"are not set; flush_period and page_size have no effect, because everything is " +
-			"written immediately.",
+		Doc: "An option of the plugin above this line. mosquitto_dynamic_security takes " +
+			"config_file and password_init_file; see docs/dynamic-security.md. " +
+			"mosquitto_acl_file takes acl_file, and mosquitto_password_file takes " +
+			"password_file. For mosquitto_persist_sqlite, sync off means persistence_sync " +
+			"never, and the directory of db_file becomes persistence_location, unless those two " +
+			"options are set themselves. Other values of sync change nothing. flush_period and " +
+			"page_size have no effect, because everything is written immediately.",
 		set: setPluginOption,
 	},
 	{
@@ -317,12 +329,14 @@ var globalOptions = []Option{
 	brokerBool("message_timestamp", "false", "Adds the user property timestamp, with the time of "+
 		"arrival, to the messages that MQTT 5.0 clients receive.",
 		func(c *Config) *bool { return &c.MessageTimestamp }),
-	brokerBool("presence", "false", "Publishes connects, disconnects and the retained state of "+
-		"each client. See docs/messaging.md.",
+	brokerBool("presence", "false", "Publishes a message whenever a client connects or "+
+		"disconnects, and keeps the current state of each client in a retained message. See "+
+		"docs/messaging.md.",
 		func(c *Config) *bool { return &c.Presence }).fixed(),
 	{
 		Name: "queue_full", Kind: Word, Words: []string{"newest", "oldest"}, Default: "newest",
-		Doc: "Which message a client's full queue drops.",
+		Doc: "Which message the broker drops when a client's queue is full: the new message, or " +
+			"the oldest one in the queue.",
 		set: func(t *target, v value) error {
 			t.cfg.DropOldest = v.text == "oldest"
 			return nil
@@ -330,8 +344,10 @@ var globalOptions = []Option{
 	},
 	{
 		Name: "shared_strategy", Kind: Fields, Syntax: sharedSyntax, Repeated: true,
-		Doc: "How a shared subscription chooses its member. With topic or client, one member " +
-			"gets all messages of a topic or a publisher. The group * stands for all others.",
+		Doc: "How the shared subscriptions of a group choose the member that gets a message. " +
+			"With round_robin, the members take turns. With topic, one member gets all messages " +
+			"of a topic, and with client, all messages of a publisher. The group name * stands " +
+			"for all groups without a line of their own.",
 		set: setSharedStrategy,
 	},
 	brokerBool("queue_qos0_messages", "false",
@@ -343,25 +359,26 @@ var globalOptions = []Option{
 	{
 		Name: "retain_expiry_interval", Kind: Number, Min: 0, Max: 1 << 24, Unit: "minutes",
 		Default: "0",
-		Doc: "The interval at which expired retained messages are removed; 0 for never. Expired " +
-			"messages are never delivered, whatever the value is.",
+		Doc: "How often the broker removes expired retained messages from its store; 0 for " +
+			"never. An expired message is never delivered, whatever this value is.",
 		set: func(t *target, v value) error {
 			t.cfg.RetainExpiryInterval = time.Duration(v.number) * time.Minute
 			return nil
 		},
 	},
-	noEffect("retry_interval", Global, Number, "Mosquitto no longer has it either. Messages are "+
-		"resent only after a reconnect [MQTT-4.4.0-1]."),
+	noEffect("retry_interval", Global, Number, "Mosquitto has removed this option too. Messages "+
+		"are resent only after a reconnect [MQTT-4.4.0-1]."),
 	securityText("rules_file", "A file with conditional access rules; see docs/rules.md. If "+
 		"there is also an acl_file, a client may do only what both allow.",
 		func(s *security) *string { return &s.rulesFile }),
 	brokerBool("set_tcp_nodelay", "true",
 		"Disables Nagle's algorithm on client connections. Mosquitto's default is false.",
 		func(c *Config) *bool { return &c.SetTCPNoDelay }),
-	noEffect("store_clean_interval", Global, Number, "Mosquitto no longer has it either."),
+	noEffect("store_clean_interval", Global, Number, "Mosquitto has removed this option too, "+
+		"and Unio cleans up its store by itself."),
 	{
 		Name: "sys_interval", Kind: Number, Min: 0, Max: 65535, Unit: "seconds", Default: "10",
-		Doc: "The update interval of the $SYS topics; 0 for none.",
+		Doc: "How often the broker updates the $SYS topics; 0 turns the updates off.",
 		set: func(t *target, v value) error {
 			t.cfg.SysInterval = time.Duration(v.number) * time.Second
 			return nil
@@ -374,8 +391,9 @@ var globalOptions = []Option{
 			"flow_allow_hosts does not apply to them.",
 		set: setWords(func(c *Config) *[]string { return &c.TenantAllowHosts }),
 	},
-	brokerBool("tenant_response_topics", "false", "Adds the prefix of a tenant to the Response "+
-		"Topics that its clients send, and removes it from those that they get.",
+	brokerBool("tenant_response_topics", "false", "Adds a tenant's prefix to the Response Topic "+
+		"of each message that its clients publish, and removes the prefix from the messages "+
+		"that they receive. A service outside the tenant can then answer their requests.",
 		func(c *Config) *bool { return &c.TenantResponseTopics }),
 	brokerBool("things", "false", "Enables the device services of AWS IoT: registry, policies, "+
 		"shadows, jobs and provisioning. See docs/things.md.",
@@ -385,12 +403,11 @@ var globalOptions = []Option{
 		func(c *Config) *bool { return &c.UpgradeOutgoingQoS }),
 	{
 		Name: "user", Kind: Text, Default: defaultUser,
-		Doc: "The user that the broker runs as if root starts it. The broker changes to this " +
-			"user and its groups before it accepts connections. The environment variables PUID " +
-			"and PGID override it; without PGID the group is that of the user PUID, or has the " +
-			"same number. If the system has no user mosquitto, the broker runs as the user " +
-			"nobody. Any other user that does not exist is an error. With the value root the " +
-			"broker stays root.",
+		Doc: "The system user that the broker runs as if root starts it. The broker changes to " +
+			"this user and its groups before it accepts connections. The environment variables " +
+			"PUID and PGID override the user and the group. If the default user mosquitto does " +
+			"not exist, the broker runs as the user nobody, but any other user that does not " +
+			"exist is an error. With the value root, the broker stays root.",
 		set: func(t *target, v value) error {
 			if !t.first {
 				return problem("is given twice; it can have one value only")
@@ -401,7 +418,7 @@ var globalOptions = []Option{
 		Fixed: true,
 	},
 	noEffect("websockets_log_level", Global, Number,
-		"An option of a library that Unio does not use."),
+		"It sets the log level of libwebsockets, which Unio does not use."),
 }
 
 // defaultIDPrefix is the beginning of the client ids that the broker generates. maxIDPrefix is the

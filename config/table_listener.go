@@ -11,10 +11,11 @@ var listenerOptions = []Option{
 			"refused with the matching reason code.",
 		set: setVersions,
 	},
-	listenerText("acme_cache", "The directory for the account and certificates of acme_domain. "+
-		"Default: acme in persistence_location.",
+	listenerText("acme_cache", "The directory in which the broker keeps the ACME account and "+
+		"the certificates for acme_domain. Default: the directory acme in persistence_location.",
 		func(l *Listener) *string { return &l.TLS.ACME.Cache }).fixed(),
-	listenerText("acme_directory", "The directory URL of another ACME certificate authority.",
+	listenerText("acme_directory", "The directory URL of the ACME certificate authority to use "+
+		"instead of Let's Encrypt.",
 		func(l *Listener) *string { return &l.TLS.ACME.Directory }).fixed(),
 	{
 		Name: "acme_domain", Kind: Text, Scope: PerListener, Repeated: true,
@@ -28,22 +29,24 @@ var listenerOptions = []Option{
 		Fixed: true,
 	},
 	listenerText("acme_email",
-		"The contact address that the CA notifies of problems.",
+		"The email address to which the ACME certificate authority reports problems.",
 		func(l *Listener) *string { return &l.TLS.ACME.Email }).fixed(),
 	{
 		Name: "admin_listener", Kind: Fields, Scope: PerListener, Repeated: true,
 		Syntax: "PORT [ADDRESS], 0 PATH for a Unix socket, or off",
-		Doc: "The listener for operators: the console, the API, metrics and unio's commands. " +
-			"Without an address it listens on 127.0.0.1 only. The unio command adds port 9883 on " +
-			"127.0.0.1 unless a line names a port, and a Unix socket for its own commands unless " +
-			"a line names a socket. With off it adds neither, and opens only what other lines " +
-			"name. The TLS options, max_connections and unix_socket_mode may follow this line.",
+		Doc: "Opens a listener for the console, the admin API, metrics and the unio commands. " +
+			"Without an address it listens only on 127.0.0.1. By default the broker opens port " +
+			"9883 on 127.0.0.1, and a Unix socket for its own commands. A line with a port " +
+			"replaces the default port, and a line with a socket replaces the default socket. " +
+			"The value off removes both defaults, but not what other lines open. The TLS " +
+			"options, max_connections and unix_socket_mode may follow this line.",
 		set:   setAdminListener,
 		Fixed: true,
 	},
 	{
 		Name: "bind_address", Kind: Text, Scope: PerListener,
-		Doc: "The address of the listener that port configures; deprecated, use listener.",
+		Doc: "The address of the listener that the option port opens. It is deprecated: use " +
+			"listener instead.",
 		set: func(t *target, v value) error {
 			t.useDefaultSection()
 			return setOnce(&t.section.Address, v.text)
@@ -55,8 +58,9 @@ var listenerOptions = []Option{
 		func(l *Listener) *string { return &l.BindInterface }).fixed(),
 	listenerText("cafile", "A PEM file with the CA certificates that sign client certificates.",
 		func(l *Listener) *string { return &l.TLS.CAFile }),
-	listenerText("capath", "A directory of such files. The broker reads every file whose name "+
-		"ends in .pem, .crt or .cer, and those named by OpenSSL's rehash.",
+	listenerText("capath", "A directory of PEM files with the CA certificates that sign client "+
+		"certificates. The broker reads every file whose name ends in .pem, .crt or .cer, and "+
+		"those named by OpenSSL's rehash.",
 		func(l *Listener) *string { return &l.TLS.CAPath }),
 	listenerText("certfile", "A PEM file with the broker's certificate, followed by any "+
 		"intermediate certificates. With keyfile it enables TLS. If the file has only one "+
@@ -66,14 +70,15 @@ var listenerOptions = []Option{
 	listenerText("ciphers", "The cipher suites for TLS 1.2 and pre-shared keys, as a "+
 		"colon-separated list of OpenSSL names. Default: all secure suites.",
 		func(l *Listener) *string { return &l.TLS.Ciphers }),
-	listenerText("ciphers_tls1.3", "The cipher suites for TLS 1.3. All three are always in use, "+
-		"because they are equally safe. A shorter list gives a warning.",
+	listenerText("ciphers_tls1.3", "The cipher suites for TLS 1.3. The broker always offers all "+
+		"three suites, because they are equally safe, and warns if the list names fewer.",
 		func(l *Listener) *string { return &l.TLS.Ciphers13 }),
 	listenerText("crlfile", "A file with certificate revocation lists (CRLs). Clients with a "+
 		"revoked certificate are refused. Once a CRL expires, all clients with a certificate "+
 		"from its issuer are refused.",
 		func(l *Listener) *string { return &l.TLS.CRLFile }),
-	noEffect("dhparamfile", PerListener, Text, "Mosquitto no longer uses it either."),
+	noEffect("dhparamfile", PerListener, Text, "Unio's TLS needs no Diffie-Hellman parameters, "+
+		"and Mosquitto no longer uses this file either."),
 	listenerBool("disable_client_cert_date_checks", "false",
 		"Accepts client certificates that are expired or not valid yet.",
 		func(l *Listener) *bool { return &l.TLS.NoDateChecks }),
@@ -99,7 +104,8 @@ var listenerOptions = []Option{
 	},
 	{
 		Name: "listener_allow_anonymous", Kind: Bool, Scope: PerListener,
-		Doc: "Like allow_anonymous, for this listener. Default: the global value.",
+		Doc: "Accepts or refuses clients without a username on this listener only. Default: the " +
+			"value of allow_anonymous.",
 		set: func(t *target, v value) error {
 			t.section.anonymous = &v.on
 			return nil
@@ -107,41 +113,44 @@ var listenerOptions = []Option{
 	},
 	{
 		Name: "listener_auto_id_prefix", Kind: Text, Scope: PerListener,
-		Doc: "Like auto_id_prefix, for this listener. Default: the global value.",
+		Doc: "The prefix of generated client ids on this listener only. Default: the value of " +
+			"auto_id_prefix.",
 		set: func(t *target, v value) error { return setIDPrefix(&t.section.security, v) },
 	},
 	listenerNumber("max_connections", NoLimit, 1<<31-1, "connections", "-1",
 		"The maximum number of clients connected to the listener; 0 or -1 for no limit.",
 		func(l *Listener) *int { return &l.MaxConnections }).lowest(),
 	listenerNumber("max_http_connections", 0, 1<<31-1, "connections", "1000",
-		"The number of connections to a WebSocket listener that are not upgraded yet; further "+
-			"ones are closed immediately. 0 for no limit. They count towards neither "+
-			"max_connections nor max_unauthenticated_connections. For the HTTP API, "+
-			"max_connections applies instead.",
+		"The maximum number of connections to a WebSocket listener that have not yet completed "+
+			"the WebSocket upgrade; 0 for no limit. Further connections are closed immediately. "+
+			"These connections count towards neither max_connections nor "+
+			"max_unauthenticated_connections. For an HTTP API listener, max_connections applies "+
+			"instead.",
 		func(l *Listener) *int { return &l.MaxHTTPConnections }),
 	listenerNumber("max_qos", 0, 2, "", "2",
 		"The highest QoS with which a client may publish. It is announced to 5.0 clients. A "+
 			"client that uses a higher QoS is disconnected.",
 		func(l *Listener) *byte { return &l.MaxQoS }).alias("maximum_qos"),
 	listenerNumber("max_topic_alias", 0, 65535, "aliases", "10",
-		"The number of topic aliases that a 5.0 client may use; 0 for none.",
+		"The number of topic aliases that an MQTT 5.0 client may use in the messages that it "+
+			"publishes; 0 for none.",
 		func(l *Listener) *uint16 { return &l.MaxTopicAlias }),
 	listenerNumber("max_topic_alias_broker", 0, 65535, "aliases", "10",
-		"The number of topic aliases that the broker uses for a 5.0 client, if the client allows "+
-			"that many; 0 for none.",
+		"The number of topic aliases that the broker uses in the messages that it sends to an "+
+			"MQTT 5.0 client, if the client allows that many; 0 for none.",
 		func(l *Listener) *uint16 { return &l.MaxTopicAliasBroker }),
 	{
 		Name: "mount_point", Kind: Text, Scope: PerListener,
-		Doc: "A prefix that the broker adds to all topics of the listener's clients. Clients " +
-			"never see it. Usually it ends in a slash. Clients with the same client id, but " +
-			"different mount points, have different sessions. Topics that would be longer than " +
-			"65,535 bytes with it are refused.",
+		Doc: "A prefix that the broker adds to all topics of the listener's clients, which " +
+			"never see it. It usually ends in a slash. Clients with the same client id but " +
+			"different mount points have different sessions. A topic is refused if the prefix " +
+			"would make it longer than 65,535 bytes.",
 		Fixed: true, set: setMountPoint,
 	},
 	{
 		Name: "mptcp", Kind: Bool, Scope: PerListener, Default: "false",
 		Doc: "Accepts Multipath TCP as well as plain TCP. If the operating system does not " +
-			"support it, only plain TCP.",
+			"support Multipath TCP, the listener accepts only plain TCP.",
 		set: func(t *target, v value) error {
 			t.section.MPTCP = v.on
 			return nil
@@ -150,7 +159,8 @@ var listenerOptions = []Option{
 	},
 	{
 		Name: "port", Kind: Number, Min: 1, Max: 65535, Scope: PerListener,
-		Doc: "The port of one more listener, in addition to those of listener lines; deprecated, use listener.",
+		Doc: "Opens one more listener on this port, in addition to those of the listener lines. " +
+			"It is deprecated: use listener instead.",
 		set: func(t *target, v value) error {
 			t.useDefaultSection()
 			t.section.Port = uint16(v.number)
@@ -168,8 +178,8 @@ var listenerOptions = []Option{
 	listenerBool("proxy_protocol_v2_require_tls", "false",
 		"Refuses clients that are connected to the load balancer without TLS.",
 		func(l *Listener) *bool { return &l.ProxyRequireTLS }),
-	listenerText("psk_hint", "Enables TLS-PSK; psk_file has the keys. The broker sends this hint "+
-		"to clients.",
+	listenerText("psk_hint", "Enables TLS with pre-shared keys, which are read from psk_file. "+
+		"The broker sends this text to clients as the identity hint.",
 		func(l *Listener) *string { return &l.TLS.PSKHint }),
 	listenerBool("require_certificate", "false", "Refuses clients without a certificate from a "+
 		"CA in cafile or capath. With enable_proxy_protocol 2, the load balancer must have "+
@@ -178,8 +188,8 @@ var listenerOptions = []Option{
 	{
 		Name: "server_reference", Kind: Text, Scope: PerListener,
 		Doc: "The host and port at which clients reach this listener, such as " +
-			"node1.example:1883. In a cluster, other nodes redirect 5.0 clients there if their " +
-			"session is on this node. Use it only if your clients follow a Server Reference.",
+			"node1.example:1883. In a cluster, other nodes redirect 5.0 clients there if this " +
+			"node has their session. Use it only if your clients follow a Server Reference.",
 		set: func(t *target, v value) error {
 			if _, _, err := net.SplitHostPort(v.text); err != nil {
 				return expected("a host and a port, such as node1.example:1883, not %q", v.text)
@@ -198,8 +208,9 @@ var listenerOptions = []Option{
 	},
 	{
 		Name: "tenant_create", Kind: Bool, Scope: PerListener, Default: "false",
-		Doc: "The first login to an unknown tenant creates it as a [room](tenants.md#rooms), with " +
-			"the password of that login. It needs `tenant_from user:SEPARATOR` or `host`.",
+		Doc: "Lets clients create tenants: the first login to an unknown tenant creates a " +
+			"temporary tenant, called a room, whose password is the password of that login. It " +
+			"needs tenant_from user:SEPARATOR or tenant_from host. See docs/tenants.md.",
 		set: func(t *target, v value) error {
 			t.section.Tenants.Create = v.on
 			return nil
@@ -207,15 +218,20 @@ var listenerOptions = []Option{
 	},
 	{
 		Name: "tenant_from", Kind: Text, Scope: PerListener,
-		Doc: "Where the listener's clients name their [tenant](tenants.md): `name:NAME` for a " +
-			"fixed one, `user:@` for the end of the username after this separator, `host` for the " +
-			"first label of the TLS server name, `certificate:OU`, `certificate:O` or " +
-			"`certificate:CN`, or `attribute:NAME` for a claim or another result of the login.",
+		Doc: "How the broker finds the tenant of a client on this listener. With name:NAME, all " +
+			"clients belong to the tenant NAME. With user:@, the tenant is the part of the " +
+			"username after the separator @. With host, it is the first label of the TLS server " +
+			"name. With certificate:OU, certificate:O or certificate:CN, it is that field of " +
+			"the client's certificate. With attribute:NAME, it is an attribute from the login, " +
+			"such as a claim of a token. See docs/tenants.md.",
 		set: setTenantFrom,
 	},
-	refused("tls_engine", PerListener, Text, "", "Hardware keys through OpenSSL."),
-	refused("tls_engine_kpass_sha1", PerListener, Text, "", "Hardware keys through OpenSSL."),
-	refused("tls_keyform", PerListener, Text, "pem", "Hardware keys through OpenSSL."),
+	refused("tls_engine", PerListener, Text, "", "Unio cannot use a private key in hardware "+
+		"through an OpenSSL engine. Use keyfile with a PEM file."),
+	refused("tls_engine_kpass_sha1", PerListener, Text, "", "Unio cannot use a private key in "+
+		"hardware through an OpenSSL engine. Use keyfile with a PEM file."),
+	refused("tls_keyform", PerListener, Text, "pem", "Unio reads private keys only from PEM "+
+		"files, so the only accepted value is pem."),
 	{
 		Name: "tls_version", Kind: Text, Scope: PerListener,
 		Doc: "The minimum TLS version, tlsv1.2 or tlsv1.3. Default: tlsv1.2. tlsv1.1 gives a " +
@@ -235,7 +251,8 @@ var listenerOptions = []Option{
 		"client without such a name is refused.",
 		func(l *Listener) *bool { return &l.IdentityAsUsername }),
 	listenerBool("use_subject_as_username", "false",
-		"The same with the whole subject of the certificate, in the format of RFC 2253.",
+		"Uses the whole subject of the client's certificate, in the format of RFC 2253, as the "+
+			"username. The client needs no password.",
 		func(l *Listener) *bool { return &l.SubjectAsUsername }),
 	{
 		Name: "use_username_as_clientid", Kind: Bool, Scope: PerListener, Default: "false",
@@ -249,11 +266,11 @@ var listenerOptions = []Option{
 	{
 		Name: "websockets_forwarded_for", Kind: Fields, Scope: PerListener, Default: "false",
 		Syntax: "false, or a list of addresses and networks, such as 10.0.0.0/8",
-		Doc: "The proxies trusted to report the address of a WebSocket client, or of an operator " +
-			"of an admin_listener, in X-Forwarded-For. The header from other addresses is " +
-			"ignored, because anyone can set it. On a Unix socket every client counts as such a " +
-			"proxy. true trusts everyone, as Mosquitto does. It is deprecated, and an error for " +
-			"an admin_listener.",
+		Doc: "The proxies whose X-Forwarded-For header the broker trusts to give the real " +
+			"address of a WebSocket client, or of an operator at an admin_listener. The header " +
+			"is ignored in requests from other addresses, because anyone can set it. On a Unix " +
+			"socket, every client counts as a trusted proxy. The value true trusts everyone, as " +
+			"Mosquitto does; it is deprecated, and is an error for an admin_listener.",
 		set: setForwardedFor, Fixed: true,
 	},
 	{

@@ -27,6 +27,7 @@ var newOptions = map[string]string{
 	"cluster_retained_cache": "Unio", "admin_proxy_admin": "Unio", "admin_proxy_auth": "Unio",
 	"audit_log": "Unio", "log_format": "Unio", "persistence_sync": "Unio",
 	"persistence_reserve": "Unio", "flow_allow_hosts": "Unio", "flow_key_file": "Unio",
+	"event_history_age": "Unio", "event_history_interval": "Unio", "event_history_size": "Unio",
 	"explain_to_client": "Unio", "flow_file": "Unio", "rules_file": "Unio",
 	"acme_cache": "Unio", "acme_directory": "Unio", "acme_domain": "Unio", "acme_email": "Unio",
 	"connect_timeout": "Unio", "max_connection_rate": "Unio",
@@ -39,7 +40,7 @@ var newOptions = map[string]string{
 	"bridge_max_payload_size": "Unio", "bridge_max_topic_length": "Unio",
 	"bridge_max_topic_levels": "Unio", "auth_acl_refresh": "Unio", "http_topics": "Unio",
 	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio",
-	"shared_strategy": "Unio",
+	"shared_strategy": "Unio", "cluster_failure_timeout": "Unio", "cluster_zone": "Unio",
 }
 
 // laterWorks names the planned work that will add each option that is not available. A "*" at the

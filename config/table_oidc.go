@@ -25,34 +25,36 @@ var oidcOptions = []Option{
 	brokerText("admin_oidc_issuer", "The issuer URL of the OpenID Connect provider that "+
 		"operators log in with, exactly as the provider writes it. See docs/admin.md.",
 		func(c *Config) *string { return &c.Admin.OIDC.Issuer }),
-	brokerText("admin_oidc_client_id", "The broker's client id at the provider.",
+	brokerText("admin_oidc_client_id", "The broker's client id at the OpenID Connect provider.",
 		func(c *Config) *string { return &c.Admin.OIDC.ClientID }),
-	brokerText("admin_oidc_client_secret_file", "A file with the client secret. Without it the "+
-		"broker is a public client, protected by PKCE alone.",
+	brokerText("admin_oidc_client_secret_file", "A file with the broker's client secret for the "+
+		"OpenID Connect provider. Without it the broker is a public client, protected by PKCE "+
+		"alone.",
 		func(c *Config) *string { return &c.Admin.OIDC.SecretFile }),
-	brokerText("admin_oidc_cafile", "A PEM file with the CA certificates for the provider. "+
-		"Default: the system's.",
+	brokerText("admin_oidc_cafile", "A PEM file with the CA certificates for the OpenID Connect "+
+		"provider. Default: the system's.",
 		func(c *Config) *string { return &c.Admin.OIDC.CAFile }),
-	brokerText("admin_oidc_redirect_url", "The redirect URL. It ends in "+
-		"/api/v1/login/oidc/callback. By default it uses the host name with which the browser "+
-		"reached the broker.",
+	brokerText("admin_oidc_redirect_url", "The URL to which the provider sends the browser back "+
+		"after a login. It ends in /api/v1/login/oidc/callback. By default it uses the host "+
+		"name with which the browser reached the broker.",
 		func(c *Config) *string { return &c.Admin.OIDC.RedirectURL }),
 	oidcList("admin_oidc_scopes", "a list of scopes",
-		"The scopes to request. Default: openid profile email.",
+		"The scopes that the broker requests from the OpenID Connect provider. Default: openid "+
+			"profile email.",
 		func(o *OIDC) *[]string { return &o.Scopes }),
 	oidcList("admin_oidc_role_claim", "a list of claims",
-		"The claims that admin_oidc_role compares. A dot selects a member of an object, as in "+
-			"realm_access.roles. Default: groups roles.",
+		"The claims in which admin_oidc_role looks for its values. A dot selects a member of an "+
+			"object, as in realm_access.roles. Default: groups roles.",
 		func(o *OIDC) *[]string { return &o.RoleClaims }),
-	brokerText("admin_oidc_label", "The label of the provider's login button. Default: Single "+
-		"sign-on.",
+	brokerText("admin_oidc_label", "The text on the console's button for logging in through the "+
+		"provider. Default: Single sign-on.",
 		func(c *Config) *string { return &c.Admin.OIDC.Label }),
 	{
 		Name: "admin_oidc_role", Kind: Fields, Repeated: true,
 		Syntax: "ROLE VALUE, where ROLE is viewer, operator or admin",
 		Doc: "Grants a role to users who have this value, such as a group, in one of the claims " +
 			"of admin_oidc_role_claim. The value * matches everyone who can log in at the " +
-			"provider. The highest matching role wins. Without any, the login is refused.",
+			"provider. The highest matching role wins. A user who matches no line is refused.",
 		set: setRole,
 	},
 }

@@ -121,7 +121,8 @@ jobs:
           PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
       - name: Publish the chart, with the image of this release as its default
         run: |
-          sed -i "s|^image: .*|image: $REGISTRY/unio:$VERSION|" deploy/helm/unio/values.yaml
+          sed -i -e "s|^  repository: .*|  repository: $REGISTRY/unio|" \
+            -e "s|^  tag: .*|  tag: $VERSION|" deploy/helm/unio/values.yaml
           helm package deploy/helm/unio --version "$VERSION" --app-version "$VERSION"
           helm push "unio-$VERSION.tgz" "oci://$REGISTRY/charts"
 

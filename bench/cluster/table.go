@@ -45,6 +45,7 @@ const (
 	storedRow   = "persistent QoS 1, full load"
 	retainedRow = "retained QoS 1"
 	connectRow  = "connect and subscribe, persistent"
+	oneBroker   = "one broker"
 	threeNodes  = "3 nodes"
 	sixNodes    = "6 nodes"
 	nats        = "NATS, 3 nodes"
@@ -68,7 +69,7 @@ func columns() []column {
 		}
 	}
 	all := []column{
-		{"one broker", func(fl *fleet) error { return fl.start(nil, "") }},
+		{oneBroker, func(fl *fleet) error { return fl.start(nil, "") }},
 		{"1 node", nodes(1)},
 		{threeNodes, nodes(3)},
 		{sixNodes, nodes(6)},
@@ -119,7 +120,21 @@ func (f *figures) table() error {
 		}
 	}
 	fmt.Println(strings.Join(lines, "\n"))
+	f.retainedFactor()
 	return nil
+}
+
+// retainedFactor prints how much more a retained message costs in a cluster, if that was measured.
+func (f *figures) retainedFactor() {
+	one, three := f.micros[cell{retainedRow, oneBroker}], f.micros[cell{retainedRow, threeNodes}]
+	if one == 0 || three == 0 {
+		return
+	}
+	fmt.Printf("\nOn three nodes a retained message costs %.0f times as much as on one broker. "+
+		"The load is that of\n`unio bench retained -q 1 -n 10000`, while it stores. Each message "+
+		"is a Raft entry of its own:\n"+
+		"[ADR 94](../adr/0094-replicated-message-costs-one-raft-log-entry.md) has the profile.\n",
+		three/one)
 }
 
 // cost returns the median CPU time of a row, in microseconds.

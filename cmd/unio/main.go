@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime/debug"
 
+	"github.com/uniomq/unio/docs"
 	"github.com/uniomq/unio/internal/cli"
 )
 
@@ -17,5 +18,6 @@ func main() {
 		info, _ := debug.ReadBuildInfo() // it is nil if the binary has none
 		version = buildVersion(info)
 	}
-	os.Exit(cli.Main(version, cli.Arguments(os.Args), os.Stdout, os.Stderr))
+	program := cli.Program{Version: version, Manual: docs.Handler}
+	os.Exit(program.Main(cli.Arguments(os.Args), os.Stdout, os.Stderr))
 }

@@ -121,9 +121,11 @@ func (w Warning) String() string { return position(w.File, w.Line, w.Option) + w
 
 // position returns the part of a message before its text, with the space at its end.
 func position(file string, line int, option string) string {
-	s := file + ": "
+	var s string
 	if line > 0 {
 		s = fmt.Sprintf("%s:%d: ", file, line)
+	} else if file != "" {
+		s = file + ": "
 	}
 	if option != "" {
 		s += option + ": "

@@ -28,13 +28,22 @@ groups:
           description: "unio cluster status shows which. docs/cluster.md explains how to replace a lost one."
 
       - alert: UnioMajorityLost
-        expr: unio_cluster_quorum == 0
+        expr: unio_cluster_quorum == 0 unless ignoring (state) unio_cluster_state{state="stalled"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no quorum: it refuses clients with persistent sessions"
           description: "Restart the other nodes. See docs/cluster.md if the majority is lost for good."
+
+      - alert: UnioNodeStalled
+        expr: unio_cluster_state{state="stalled"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write: it refuses clients with persistent sessions"
+          description: "Its disk is full or does not respond. See docs/cluster.md."
 
       - alert: UnioShardsWithoutQuorum
         expr: unio_cluster_shards_without_quorum > 0 and unio_cluster_quorum == 1

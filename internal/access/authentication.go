@@ -77,6 +77,7 @@ func New(
 	}
 	a.loaded.Store(new(loadedFiles))
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
+	a.maker.KeysSkipped = func(report string) { a.log.Warn(report) }
 	a.Authenticator = auth.New(auth.Options{
 		Listener: auth.Listener{RefuseAnonymous: true}, Gate: gate,
 	})
@@ -146,6 +147,7 @@ func (a *Access) Close(context.Context) error {
 func (a *Access) use(s *security, build *wiring.Build) {
 	build.Keep()
 	s.auth.Guard, s.auth.Decided = a.forClients(), a.decided
+	s.auth.Skipped = a.skippedRules
 	a.program.ask(&s.auth)
 	s.auth.Extra, s.auth.Tenants, s.auth.Policies = a.extra, a.Tenants, a.Policies
 	a.takesExtra.Store(s.offerExtra())
@@ -226,6 +228,9 @@ func (a *Access) decided(c *broker.Client, d *auth.Decision) {
 	}
 	a.Audit.Write(event, append(describe(c), slog.String("reason", d.String()))...)
 }
+
+// skippedRules logs the invalid entries of an ACL that a backend has for a client.
+func (a *Access) skippedRules(err error) { a.fault("a backend with ACLs", err) }
 
 // describe returns the attributes of a client for an event.
 func describe(c *broker.Client) []slog.Attr {

@@ -324,14 +324,14 @@ func TestMistakesOfAuthenticationAreToldWithTheirLines(t *testing.T) {
 		"auth_jwt_secret_file " + dir +
 			"/short": "unio.conf:3: auth_jwt_secret_file: expected a secret of at least 32 bytes, not 5",
 		"auth_sql_url sqlite:x": "unio.conf:3: auth_sql_url: expected an auth_sql_query, too",
-		"auth_sql_url sqlite:x\nauth_sql_query SELECT h FROM u WHERE n = '%u'": "unio.conf:3: auth_sql_url: expected %u, %c and %a outside of quotes and comments: they are parameters",
+		"auth_sql_url sqlite:x\nauth_sql_query SELECT h FROM u WHERE n = '%u'": "unio.conf:4: auth_sql_query: expected %u, %c and %a outside of quotes and comments: they are parameters",
 		"auth_chain ldap":                   "unio.conf:3: auth_chain: expected an auth_ldap_url for ldap",
 		"auth_chain password_file scram":    "unio.conf:3: auth_chain: expected a password_file for password_file\nunio.conf:3: auth_chain: expected an auth_scram_file for scram",
 		"auth_scram_file " + dir + "/short": dir + "/short:1: expected USER:CREDENTIALS",
 		"auth_ldap_url ldap://h\nauth_ldap_dn uid=%u\nauth_ldap_bind_dn cn=x": "unio.conf:3: auth_ldap_url: expected auth_ldap_bind_dn and auth_ldap_bind_password_file together",
 		"auth_http_url https://h/\nauth_http_header_file " + dir +
 			"/short": "unio.conf:4: auth_http_header_file: expected lines NAME: VALUE",
-		"auth_redis_url redis://h:6379\nauth_redis_key users\nauth_redis_field hash": "unio.conf:3: auth_redis_url: expected a key with %u or %c: without one all users are the same",
+		"auth_redis_url redis://h:6379\nauth_redis_key users\nauth_redis_field hash": "unio.conf:4: auth_redis_key: expected a key with %u or %c: without one all users are the same",
 	} {
 		cfg := servertest.Configure(t, strings.Split(lines, "\n")...)
 		if _, err := check(cfg); err == nil || err.Error() != want {

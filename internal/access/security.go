@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/uniomq/unio/config"
@@ -64,6 +65,15 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 			Passwords: passwords[l.PasswordFile], RefuseAnonymous: !l.AllowAnonymous,
 			Tenants: l.Tenants,
 		}
+		if l.Auth != nil {
+			listener.GoAuth, listener.DenySpecialChars = l.Auth.IsGoAuth(), l.Auth.DenySpecialChars
+		}
+		hiddenPrefix := l.MountPoint
+		if listener.GoAuth { // The backends of go-auth see topics with the mount point.
+			listener.TopicPrefix, hiddenPrefix = l.MountPoint, ""
+		}
+		at := cfg.Origin(aclOption, i)
+		mistakes = mistakes.Add(rules.checkFormat(&l), at.File, at.Line, aclOption)
 		if build != nil {
 			listener.Chain = build.Chain(i, listener.Passwords)
 		} else {
@@ -79,7 +89,7 @@ func loadSecurity(cfg *config.Config, build *wiring.Build, open *opener) (*secur
 		s.auth.Listeners[l.Name()] = listener
 		s.acl.Listeners[l.Name()] = rules.of(l)
 		if l.Protocol != config.HTTPAPI {
-			s.acl.MountPoints[l.Name()] = l.MountPoint
+			s.acl.MountPoints[l.Name()] = hiddenPrefix
 			s.acl.Listeners[l.Name()] = append(rules.of(l), plugins...)
 		}
 	}
@@ -142,6 +152,17 @@ func (s *security) loadRules(open *opener, rules ruleFiles, file ruleFile) error
 	}
 	rules[file] = f.Compile()
 	s.warnings = append(s.warnings, f.Warnings()...)
+	return nil
+}
+
+// checkFormat returns an error if a file of go-auth would be read as Mosquitto's, which allows
+// more. That happens when a program has written the file anew.
+func (f ruleFiles) checkFormat(l *config.Listener) error {
+	if rules := f[ruleFile{aclOption, l.ACLFile}]; rules != nil && l.Auth.IsGoAuth() &&
+		!rules.IsGoAuth() {
+		return errors.New("expected the first line 'format go-auth' in " + l.ACLFile +
+			", because of auth_compat")
+	}
 	return nil
 }
 

@@ -13,9 +13,10 @@ import (
 
 // Routes lets operators ask for a refresh.
 func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
-	here := func(ctx context.Context, s Selection) ([]Refreshed, error) {
+	refreshLocal := func(ctx context.Context, s Selection) ([]Refreshed, error) {
 		done := make(chan Refreshed, 1)
-		p.running.Go(func() { done <- p.round(s) }) // it goes on if the operator stops waiting
+		// The refresh goes on if the operator stops waiting.
+		p.goroutines.Go(func() { done <- p.refresh(s) })
 		select {
 		case r := <-done:
 			return []Refreshed{r}, nil
@@ -23,11 +24,11 @@ func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
 			return nil, ctx.Err()
 		}
 	}
-	all := fanout.Add(m, "acl-refresh", here)
+	request := fanout.Add(m, "acl-refresh", refreshLocal)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/acl/refresh",
 		"refresh-acl", "Settings", "Fetch the ACLs of connected clients from their backends"),
 		func(ctx context.Context, s *Selection) (*admin.Items[Refreshed], error) {
-			found, err := all.Ask(ctx, *s, "")
+			found, err := request.Ask(ctx, *s, "")
 			if err != nil {
 				return nil, err
 			}

@@ -22,12 +22,21 @@ import (
 type site struct {
 	*testing.T
 	*uniotest.Node
+	mountPoint string
 }
 
+// serve starts a broker with a mount point, which the ACLs of backends must not see.
 func serve(t *testing.T, lines ...string) site {
 	t.Helper()
-	lines = append(lines, "auth_acl_refresh 1", "mount_point m/")
-	return site{t, uniotest.Start(t, servertest.Configure(t, lines...), nil)}
+	s := serveUnmounted(t, append(lines, "mount_point m/")...)
+	s.mountPoint = "m/"
+	return s
+}
+
+func serveUnmounted(t *testing.T, lines ...string) site {
+	t.Helper()
+	lines = append(lines, "auth_acl_refresh 1")
+	return site{T: t, Node: uniotest.Start(t, servertest.Configure(t, lines...), nil)}
 }
 
 func (s site) equal(what string, got, want any) {
@@ -81,7 +90,7 @@ func (s site) contract(revoke func()) {
 	s.equal("after a resume", string(joe.Message().Payload), "queued")
 	s.equal("before the change", joe.Publish("dev/joe/a", "", 1), mqtt.Success)
 	revoke()
-	session, _ := s.Broker().Session("joe", "m/")
+	session, _ := s.Broker().Session("joe", s.mountPoint)
 	testenv.Until(s.T, "the subscription ends", func() bool {
 		return len(session.Subscriptions()) == 0
 	})

@@ -26,7 +26,8 @@ func webService(t *testing.T, h http.HandlerFunc) string {
 func aclService(t *testing.T, allow func(topic string) bool) string {
 	return "auth_http_acl_url " + webService(t, func(w http.ResponseWriter, r *http.Request) {
 		var q question
-		if _ = json.NewDecoder(r.Body).Decode(&q); allow(q.Topic) {
+		_ = json.NewDecoder(r.Body).Decode(&q)
+		if allow(q.Topic) {
 			w.WriteHeader(http.StatusNoContent)
 		} else {
 			w.WriteHeader(http.StatusForbidden)
@@ -50,7 +51,7 @@ func hookService(t *testing.T, answer func(payload string) string) string {
 func open(t *testing.T, lines ...string) site {
 	t.Helper()
 	cfg := servertest.Configure(t, append(lines, "allow_anonymous true")...)
-	return site{t, uniotest.Start(t, cfg, nil)}
+	return site{T: t, Node: uniotest.Start(t, cfg, nil)}
 }
 
 func (s site) visitor() *servertest.Client {

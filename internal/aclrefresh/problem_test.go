@@ -25,7 +25,7 @@ func TestTheRefreshOfOneUserEndsItsProblem(t *testing.T) {
 	cfg := nodetest.OnSocket(t, "allow_anonymous false", "auth_http_reply status",
 		"auth_http_url "+web.URL, "auth_http_acl_url "+web.URL).Parse(t)
 	node := uniotest.Start(t, cfg, nil)
-	site{t, node}.login("joe", 0).Subscribe("t", 1)
+	site{T: t, Node: node}.login("joe", 0).Subscribe("t", 1)
 	for _, answer := range []int64{http.StatusInternalServerError, http.StatusOK} {
 		status.Store(answer)
 		var all struct{ Items []api.Finding }

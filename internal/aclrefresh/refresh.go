@@ -20,36 +20,47 @@ import (
 	"github.com/uniomq/unio/internal/part"
 )
 
-// workers leaves connections of the backends to logins.
-const workers = 2
+// maxConcurrentRefreshes is low, so that logins still get connections to the backends.
+const maxConcurrentRefreshes = 2
 
-// Part is the part of a server that refreshes ACLs.
+// Part fetches the ACLs of connected clients again from the backends that supplied them, so that
+// changed permissions take effect. It is one of the components of a server.
 type Part struct {
-	log      *slog.Logger
-	broker   *broker.Broker
-	ctx      context.Context // ends with Close
-	stop     context.CancelFunc
-	interval atomic.Int64 // seconds
+	// log is the broker's log.
+	log *slog.Logger
+	// broker is the MQTT broker of this node.
+	broker *broker.Broker
+	// ctx ends when the Part closes.
+	ctx context.Context
+	// cancel ends ctx.
+	cancel context.CancelFunc
+	// intervalSeconds is the time between two periodic refreshes. Zero turns them off.
+	intervalSeconds atomic.Int64
+	// reloaded is signaled when a configuration takes effect, which starts a refresh.
 	reloaded chan struct{}
-	running  sync.WaitGroup
+	// goroutines waits for the periodic goroutine and for the refreshes that operators have
+	// started.
+	goroutines sync.WaitGroup
+	// failures counts how often the refresh of one client has failed.
 	failures atomic.Int64
-	stale    sync.Map // *broker.Client to the error text of its last refresh
+	// lastErrors maps each *broker.Client whose last refresh has failed to the text of the error.
+	lastErrors sync.Map
 }
 
 // New returns the Part for the clients of a broker.
 func New(log *slog.Logger, b *broker.Broker) *Part {
 	p := &Part{log: log, broker: b, reloaded: make(chan struct{}, 1)}
-	p.ctx, p.stop = context.WithCancel(context.Background())
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
 // Prepare implements part.Part.
 func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	return part.Prepared{Use: func() {
-		p.interval.Store(int64(cfg.ACLRefresh))
+		p.intervalSeconds.Store(int64(cfg.ACLRefresh))
 		hasACL := func(l config.Listener) bool { return l.Auth.HasACL() }
 		if !slices.ContainsFunc(cfg.Listeners, hasACL) {
-			p.interval.Store(0)
+			p.intervalSeconds.Store(0)
 		}
 		select {
 		case p.reloaded <- struct{}{}:
@@ -60,10 +71,10 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 
 // Start implements part.Part.
 func (p *Part) Start() error {
-	p.running.Go(func() {
+	p.goroutines.Go(func() {
 		for {
 			var due <-chan time.Time
-			if n := p.interval.Load(); n > 0 {
+			if n := p.intervalSeconds.Load(); n > 0 {
 				due = time.After(time.Duration(n) * time.Second)
 			}
 			select {
@@ -72,7 +83,7 @@ func (p *Part) Start() error {
 			case <-p.reloaded:
 			case <-due:
 			}
-			p.round(Selection{})
+			p.refresh(Selection{})
 		}
 	})
 	return nil
@@ -80,74 +91,80 @@ func (p *Part) Start() error {
 
 // Close implements part.Part.
 func (p *Part) Close(context.Context) error {
-	p.stop()
-	p.running.Wait()
+	p.cancel()
+	p.goroutines.Wait()
 	return nil
 }
 
-// Selection selects connected clients.
+// Selection selects the connected clients whose ACLs are fetched again.
 type Selection struct {
 	User   string `query:"user" json:"user" doc:"only the clients of this user"`
 	Client string `query:"client" json:"client" doc:"only this client id"`
 }
 
-func (s Selection) has(c *broker.Client) bool {
-	names := func(asked, own string) bool {
-		return asked == "" || asked == own || asked == auth.Qualified(c, own)
+// matches reports whether a client is selected and has an ACL that was fetched from a backend.
+func (s Selection) matches(c *broker.Client) bool {
+	isNamed := func(asked, name string) bool {
+		return asked == "" || asked == name || asked == auth.Qualified(c, name)
 	}
-	return names(s.User, c.Username) && names(s.Client, c.ID) && auth.HasFetchedACL(c)
+	return isNamed(s.User, c.Username) && isNamed(s.Client, c.ID) && auth.HasFetchedACL(c)
 }
 
-// Refreshed is the result on one node.
+// Refreshed is the result of fetching the ACLs of connected clients again on one node.
 type Refreshed struct {
+	// Clients is the number of clients whose ACL was requested, including the failed ones.
 	Clients int    `json:"clients"`
 	Failed  int    `json:"failed" doc:"clients that keep their old ACL"`
 	Error   string `json:"error,omitempty" doc:"for one of them"`
-	Node    string `json:"node,omitempty"`
+	// Node is the node of these clients. It is empty without a cluster.
+	Node string `json:"node,omitempty"`
 }
 
-// round refreshes some clients, and ends the subscriptions that they may not have any more.
-func (p *Part) round(which Selection) (r Refreshed) {
-	var mu sync.Mutex // guards r and changed
+// refresh fetches the ACLs of the selected clients, and ends the subscriptions that the new ACLs
+// deny.
+func (p *Part) refresh(selection Selection) (result Refreshed) {
+	// mu guards result and changed.
+	var mu sync.Mutex
 	changed := make(map[*broker.Client]bool)
 	var work errgroup.Group
-	work.SetLimit(workers)
+	work.SetLimit(maxConcurrentRefreshes)
 	for _, c := range p.broker.Clients() {
-		if p.ctx.Err() != nil || !which.has(c) {
+		if p.ctx.Err() != nil || !selection.matches(c) {
 			continue
 		}
 		work.Go(func() error {
-			differs, err := p.one(c)
+			differs, err := p.refreshClient(c)
 			mu.Lock()
 			defer mu.Unlock()
-			if r.Clients++; differs {
+			result.Clients++
+			if differs {
 				changed[c] = true
 			}
 			if err == nil {
-				p.stale.Delete(c)
+				p.lastErrors.Delete(c)
 			} else {
-				r.Failed++
-				r.Error = fmt.Sprintf("client %.100q: %v", auth.Qualified(c, c.ID), err)
-				p.stale.Store(c, r.Error)
+				result.Failed++
+				result.Error = fmt.Sprintf("client %.100q: %v", auth.Qualified(c, c.ID), err)
+				p.lastErrors.Store(c, result.Error)
 			}
 			return err
 		})
 	}
 	if work.Wait() != nil && p.ctx.Err() == nil {
-		p.log.Error(fmt.Sprintf("The ACL refresh failed for %d clients, such as %s", r.Failed,
-			r.Error))
+		p.log.Error(fmt.Sprintf("The ACL refresh failed for %d clients, such as %s", result.Failed,
+			result.Error))
 	}
 	if len(changed) > 0 {
 		p.broker.Recheck(func(c *broker.Client) bool { return changed[c] })
 	}
 	p.staleClients()
-	return r
+	return result
 }
 
 // staleClients counts the connected clients whose last refresh has failed, and forgets the others.
-func (p *Part) staleClients() (r Refreshed) {
+func (p *Part) staleClients() (result Refreshed) {
 	var connected map[*broker.Client]bool
-	for c, text := range p.stale.Range {
+	for c, text := range p.lastErrors.Range {
 		if connected == nil {
 			connected = make(map[*broker.Client]bool)
 			for _, c := range p.broker.Clients() {
@@ -155,15 +172,18 @@ func (p *Part) staleClients() (r Refreshed) {
 			}
 		}
 		if connected[c.(*broker.Client)] {
-			r.Failed, r.Error = r.Failed+1, max(r.Error, text.(string))
+			result.Failed++
+			result.Error = max(result.Error, text.(string))
 		} else {
-			p.stale.Delete(c)
+			p.lastErrors.Delete(c)
 		}
 	}
-	return r
+	return result
 }
 
-func (p *Part) one(c *broker.Client) (changed bool, err error) {
+// refreshClient fetches the ACL of one client, and reports whether it has changed. A client that is
+// no longer a superuser is disconnected.
+func (p *Part) refreshClient(c *broker.Client) (changed bool, err error) {
 	changed, err = auth.RefreshACL(p.ctx, c)
 	if errors.Is(err, auth.ErrDemoted) {
 		p.broker.DisconnectClient(c, err)

@@ -3,10 +3,13 @@
 package aclrefresh_test
 
 import (
+	"errors"
 	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/go-ldap/ldap/v3"
 
 	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/internal/testkit/servers"
@@ -36,7 +39,7 @@ func migrated(t *testing.T, options ...string) site {
 	if strings.Contains(text, servers.Password) {
 		t.Errorf("the password is still in\n%s", text)
 	}
-	return serve(t, text)
+	return serveUnmounted(t, text) // As in go-auth, the backends would see a mount point.
 }
 
 // shell returns a function that gives text to the client of a database.
@@ -103,4 +106,52 @@ func TestACLsComeFromRedis(t *testing.T) {
 	serve(t, "auth_redis_url redis://"+u.Host+"/1", "auth_redis_password_file "+passwordFile(t),
 		"auth_redis_attributes is_superuser", "auth_redis_acl_key mqtt_acl:%u",
 	).contract(func() { redis("DEL mqtt_acl:joe\n") })
+}
+
+func TestRedisIsReadAsByGoAuth(t *testing.T) {
+	t.Parallel()
+	u, _ := url.Parse(servers.Redis(t))
+	redis := shell(t, "redis-cli", "-h", u.Hostname(), "-p", u.Port(), "-n", "1",
+		"-a", servers.Password)
+	redis("MSET joe " + sha512 + " joe:su true\nSADD joe:wacls own/%u old#\nSADD common:wacls all/%u\n")
+	s := migrated(t, "backends redis", "redis_host "+u.Hostname(), "redis_port "+u.Port(),
+		"redis_password "+servers.Password, "redis_disable_superuser true")
+	joe := s.login("joe", 0)
+	s.equal("a common set", joe.Publish("all/joe", "", 1), mqtt.NoMatchingSubscribers)
+	s.equal("an own set", joe.Publish("own/joe", "", 1), mqtt.NotAuthorized)
+}
+
+func TestACLsComeFromLDAP(t *testing.T) {
+	t.Parallel()
+	ldif := "dn: " + servers.Suffix + "\nobjectClass: domain\ndc: example\n\n"
+	for _, user := range []string{"joe", "root"} {
+		ldif += "dn: uid=" + user + "," + servers.Suffix + "\nobjectClass: inetOrgPerson\nuid: " +
+			user + "\ncn: " + user + "\nsn: x\nuserPassword: secret\n\n"
+	}
+	for name, rights := range map[string]string{
+		"own":  "description: dev/joe/#\ndescription: old#",
+		"read": "description: secret/#\nou: 1", "odd": "description: #\nou: all",
+	} {
+		ldif += "dn: cn=" + name + "," + servers.Suffix + "\nobjectClass: groupOfNames\n" +
+			"cn: " + name + "\nmember: uid=joe," + servers.Suffix + "\n" + rights + "\n\n"
+	}
+	address := servers.LDAP(t, ldif).URL
+	conn, err := ldap.DialURL(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	revoke := func() {
+		err := errors.Join(conn.Bind(servers.RootDN, servers.Password),
+			conn.Del(ldap.NewDelRequest("cn=own,"+servers.Suffix, nil)))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	migrated(t, "backends ldap", "ldap_url "+address, "ldap_bind_dn "+servers.RootDN,
+		"ldap_bind_password "+servers.Password, "ldap_user_dn "+servers.Suffix,
+		"ldap_user_filter (uid=%s)", "ldap_superuser_filter (&(uid=%s)(cn=root))",
+		"ldap_group_dn "+servers.Suffix, "ldap_group_filter (member=uid=%s,"+servers.Suffix+")",
+		"ldap_acl_topic_pattern_attribute description", "ldap_acl_acc_attribute ou",
+	).contract(revoke)
 }

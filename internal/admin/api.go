@@ -34,6 +34,8 @@ type Options struct {
 	Audit func(event string, attrs ...slog.Attr)
 	// Version returns the version that the description of the API names. It may be nil.
 	Version func() string
+	// Manual returns the handler for the paths below /manual. It may be nil, or return nil.
+	Manual func() http.Handler
 }
 
 // Settings are the options of the configuration that a reload may change.

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/url"
 	"os"
@@ -33,7 +34,7 @@ type configured struct {
 
 // provider returns the identity provider; nil for none. old is the one in use: it stays if only the
 // label or the redirect URL change.
-func (c *configured) provider(old *Provider) *Provider {
+func (c *configured) provider(old *Provider, log *slog.Logger) *Provider {
 	o := &c.cfg.Admin.OIDC
 	if o.Issuer == "" {
 		for _, other := range config.Options() {
@@ -63,7 +64,7 @@ func (c *configured) provider(old *Provider) *Provider {
 		return p
 	}
 	var err error
-	if p.Provider, err = oidc.New(p.options); err != nil {
+	if p.Provider, err = oidc.New(p.options, log); err != nil {
 		c.wrong("admin_oidc_issuer", err)
 	}
 	return p

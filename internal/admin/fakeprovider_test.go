@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ type identityProvider struct {
 	info     object     // for the answer about the user
 	key      *ecdsa.PrivateKey
 	keyID    string
+	oddKeys  bool                  // the JWKS has an invalid key, and a thumbprint that is not one
 	codes    map[string]url.Values // the request for each code that was not used yet
 	requests map[string]int        // by path
 	down     bool
@@ -107,7 +109,14 @@ func (p *identityProvider) keys(w http.ResponseWriter, r *http.Request) {
 	keys := oidctest.Server{PublicKeys: []oidctest.PublicKey{
 		{PublicKey: p.key.Public(), KeyID: p.keyID, Algorithm: gooidc.ES256},
 	}}
-	keys.ServeHTTP(w, r)
+	plain := httptest.NewRecorder()
+	keys.ServeHTTP(plain, r)
+	text := plain.Body.String()
+	if p.oddKeys {
+		text = strings.Replace(text, `"kty"`, `"x5t":"AQ","kty"`, 1)
+		text = strings.Replace(text, "[", `[{"kty":"RSA","kid":"broken"},`, 1)
+	}
+	reply(w, http.StatusOK, json.RawMessage(text))
 }
 
 // authorize lets the user in, and sends the browser back.

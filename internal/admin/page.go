@@ -31,6 +31,7 @@ func (a *API) addPages() {
 			NotFound("unknown_path", "there is no "+r.Method+" "+r.URL.Path+"; see /api").Write(w)
 		}
 	})
+	a.addManual()
 	// below /api no file of the console can have the same name
 	a.mux.HandleFunc("GET /api/style.css", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
@@ -63,6 +64,26 @@ func (a *API) addPages() {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_, _ = io.WriteString(w, page()) // fails if the client has disconnected
 	})
+}
+
+// publishedManual is where the manual is for a program that does not have it.
+const publishedManual = "https://github.com/uniomq/unio/tree/main/docs"
+
+// addManual serves the manual. Like the console's files, it needs no login.
+func (a *API) addManual() {
+	a.mux.HandleFunc("GET /manual", func(w http.ResponseWriter, _ *http.Request) {
+		// The mux would send an absolute path, which is wrong behind a proxy with a prefix.
+		w.Header().Set("Location", "manual/")
+		w.WriteHeader(http.StatusMovedPermanently)
+	})
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		if a.o.Manual == nil || a.o.Manual() == nil {
+			http.Redirect(w, r, publishedManual+r.URL.EscapedPath(), http.StatusFound)
+			return
+		}
+		a.o.Manual().ServeHTTP(w, r)
+	}
+	a.mux.Handle("GET /manual/", http.StripPrefix("/manual", http.HandlerFunc(serve)))
 }
 
 // description is what the page /api shows.

@@ -77,7 +77,7 @@ func (p *Part) prepare(cfg *config.Config) (use func(), warnings []config.Warnin
 		c.warn("admin_proxy_admin", "has no effect without admin_proxy_auth")
 	}
 	old := p.settings.Load().Provider
-	provider := c.provider(old)
+	provider := c.provider(old, p.o.Log)
 	if len(c.mistakes) > 0 {
 		return nil, nil, c.mistakes
 	}
@@ -129,6 +129,14 @@ func (p *Part) CertificateEnds(fn func(listener string, end time.Time)) {
 
 // Unloaded describes the admin listeners whose new TLS files are broken.
 func (p *Part) Unloaded() []string { return p.listening.Unloaded() }
+
+// SkippedKeys reports the keys of the identity provider that cannot be used.
+func (p *Part) SkippedKeys() []string {
+	if provider := p.settings.Load().Provider; provider != nil && provider.SkippedKeys() != "" {
+		return []string{provider.SkippedKeys()}
+	}
+	return nil
+}
 
 // SetupLink returns a link with which somebody on this machine makes the first operator. It is
 // empty if there are operators, or if browsers on this machine reach no port by a loopback address.

@@ -23,6 +23,8 @@ type Problem struct {
 	Detail string `json:"detail" doc:"what is wrong, and what to do"`
 	Field  string `json:"field,omitempty" doc:"the part of the request that is wrong"`
 
+	Summary string `json:"summary,omitempty" doc:"one sentence, if detail quotes another server"`
+
 	Errors []*huma.ErrorDetail `json:"errors,omitempty" doc:"all errors in the request"`
 
 	headers http.Header

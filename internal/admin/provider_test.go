@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -35,7 +36,7 @@ func openWith(t *testing.T, p *identityProvider) *door {
 			{Role: accounts.Operator, Value: "bob@example.com"},
 		},
 		RoleClaims: []string{"groups", "roles", "email"},
-	})
+	}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +105,16 @@ func TestAnIdentityProviderSaysWhoSomebodyIs(t *testing.T) {
 	}
 	d.expect(c, "POST", "/api/v1/logout", nil, 204, "")
 	d.expect(c, "GET", "/api/v1/me", nil, 401, "not_logged_in")
+}
+
+func TestAnOddKeyOfTheProviderStopsNoLogin(t *testing.T) {
+	t.Parallel()
+	p := newIdentityProvider(t)
+	p.set(func() { p.oddKeys = true })
+	d := openWith(t, p)
+	if status, text := d.visit(browser(t), d.url+providerPath); status != 200 {
+		t.Errorf("status %d: %s", status, text)
+	}
 }
 
 func TestTheHighestRoleOfAllClaimsCounts(t *testing.T) {

@@ -42,6 +42,26 @@ func TestArchitectureNamesNoPackageThatIsGone(t *testing.T) {
 	}
 }
 
+const decisionIndex = "docs/adr/README.md"
+
+func isDecision(file string) bool { return path.Dir(file) == "docs/adr" && file != decisionIndex }
+
+func TestIndexListsEachDecisionWithItsTitle(t *testing.T) {
+	t.Parallel()
+	tr := loadTree(t)
+	index := tr.read(t, decisionIndex)
+	for _, file := range tr.texts {
+		if !isDecision(file) {
+			continue
+		}
+		firstLine, _, _ := strings.Cut(tr.read(t, file), "\n")
+		entry := fmt.Sprintf("- [%s](%s)", strings.TrimPrefix(firstLine, "# "), path.Base(file))
+		if strings.Count(index, "\n"+entry+"\n") != 1 {
+			t.Errorf("%s must have this line once, under its subject:\n%s", decisionIndex, entry)
+		}
+	}
+}
+
 func TestDecisionsAreComplete(t *testing.T) {
 	t.Parallel()
 	tr := loadTree(t)
@@ -51,7 +71,7 @@ func TestDecisionsAreComplete(t *testing.T) {
 	}
 	seen := make(map[int]string)
 	for _, file := range tr.texts {
-		if path.Dir(file) != "docs/adr" {
+		if !isDecision(file) {
 			continue
 		}
 		text := tr.read(t, file)

@@ -141,3 +141,14 @@ func TestChartAndAppHaveTheVersionOfTheNewestRelease(t *testing.T) {
 		}
 	}
 }
+
+// The Supervisor builds the app with a cache, so the build must change with each release.
+func TestTheAppBuildsTheNewestRelease(t *testing.T) {
+	t.Parallel()
+	tr := loadTree(t)
+	releases := tr.releases(t)
+	want := "\nARG UNIO_VERSION=" + releases[len(releases)-1].shortCommit
+	if !strings.Contains(tr.read(t, "deploy/home-assistant/Dockerfile"), want) {
+		t.Errorf("the app's Dockerfile lacks %q", strings.TrimSpace(want))
+	}
+}

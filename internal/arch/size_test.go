@@ -36,3 +36,40 @@ func TestLargeTypesOfTheBrokerDoNotGrow(t *testing.T) {
 		check("fields", spec.Type.(*ast.StructType).Fields.NumFields(), large.fields)
 	}
 }
+
+// maxMethods is how many methods a type may have.
+const maxMethods = 60
+
+// mayHaveMoreMethods lists the types that were larger before this rule. Add none.
+var mayHaveMoreMethods = map[string]bool{
+	"broker.Broker": true, "broker.batch": true, "broker.conn": true,
+	"broker/internal/netio.Conn": true, "internal/cluster.Part": true,
+	"internal/cluster/replica.Replica": true, "internal/flow.Flows": true,
+	"internal/tenant.Tenants": true, "internal/things/registry.Registry": true,
+	"store/disk.Store": true,
+}
+
+func TestNoTypeHasTooManyMethods(t *testing.T) {
+	t.Parallel()
+	methods := make(map[string]int)
+	for _, p := range loadTree(t).sorted() {
+		for _, f := range p.files {
+			for _, d := range f.ast.Decls {
+				if fn, ok := d.(*ast.FuncDecl); ok && !f.test && fn.Recv != nil {
+					methods[p.dir+"."+typeName(fn.Recv.List[0].Type)]++
+				}
+			}
+		}
+	}
+	for name, count := range methods {
+		if count > maxMethods && !mayHaveMoreMethods[name] {
+			t.Errorf("%s has %d methods, and may have %d: find the state that belongs together, "+
+				"and give it a type of its own", name, count, maxMethods)
+		}
+	}
+	for name := range mayHaveMoreMethods {
+		if methods[name] <= maxMethods {
+			t.Errorf("stale exception: %s has only %d methods", name, methods[name])
+		}
+	}
+}

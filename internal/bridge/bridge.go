@@ -41,6 +41,10 @@ type bridge struct {
 	// replaced if its session has ended with a connection; nil: the bridge does not run here
 	link atomic.Pointer[broker.Link]
 
+	// outdated is set while a reload has other settings for the bridge, which wait for the end of
+	// its connection.
+	outdated atomic.Bool
+
 	// Only the goroutine of the bridge uses these.
 	former  topics // removed lines: see recallTopics
 	address int    // index of the address to connect to
@@ -126,6 +130,7 @@ func (b *bridge) leave() {
 		l.Close(false)
 	}
 	b.status.enter(Elsewhere, nil)
+	b.status.forgetOutage()
 	b.hide(b.cfg.NotificationTopic)
 	b.hide(b.cfg.NotificationTopic + "/reason")
 	b.ended = false

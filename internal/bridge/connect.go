@@ -83,6 +83,11 @@ func (b *bridge) connect(ctx context.Context, m manner) error {
 	a := b.cfg.Addresses[b.address]
 	name := net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port)))
 	b.status.dial(name)
+	for b.outdated.Load() { // Bridges.report is about to replace the bridge
+		if !clock.Sleep(ctx, lazyCheck) {
+			return ctx.Err()
+		}
+	}
 	nc, err := dial(ctx, b.cfg, a)
 	if err != nil {
 		return err

@@ -70,6 +70,17 @@ func (s stored) open(name string, keys []string) (d Definition, ok bool) {
 	return d, ok
 }
 
+// Locked returns the names of the bridges in a Document whose secrets none of the keys decrypts.
+func Locked(document []byte, keys []string) (names []string, _ error) {
+	m, err := parseMade(document)
+	for _, name := range slices.Sorted(maps.Keys(m.Bridges)) {
+		if _, ok := m.Bridges[name].open(name, keys); !ok {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
 // Use puts another Document in force.
 func (s *Bridges) Use(text []byte) error {
 	m, err := parseMade(text)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -195,10 +196,12 @@ func (s *Bridges) apply() error {
 		keep := needed[b.cfg.LocalClientID]
 		switch cfg := next[name]; {
 		case reflect.DeepEqual(cfg, b.cfg):
+			b.outdated.Store(false)
 		case cfg == nil || cfg.ReloadNow || b.cfg.reach.Confined || b.status.now() != Connected:
 			errs = append(errs, b.end(!keep))
 			delete(s.running, name)
 		default:
+			b.outdated.Store(true)
 			s.changed = true // report applies it when the connection has ended
 		}
 	}
@@ -209,6 +212,7 @@ func (s *Bridges) apply() error {
 		b := &bridge{log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics)}
 		if old := before[name]; old != nil {
 			b.status.inherit(&old.status)
+			s.log.Info("Bridge " + name + " has its new settings.")
 		}
 		if s.clustered {
 			b.cluster = s.o.Cluster
@@ -225,6 +229,30 @@ func (s *Bridges) apply() error {
 	}
 	s.byID.Store(&byID)
 	return errors.Join(errs...)
+}
+
+// PendingAdvice says why a bridge whose Status is Pending has its old settings, and what to do.
+const PendingAdvice = "keeps its old settings until its connection ends. To apply the new ones " +
+	"now, add 'bridge_reload_type immediate' to the bridge, and reload"
+
+// Pending describes the bridges whose changes are not in force yet.
+func (s *Bridges) Pending() (all []string) {
+	for _, b := range s.List() {
+		if b.Pending {
+			all = append(all, "bridge "+b.Name+" "+PendingAdvice)
+		}
+	}
+	return all
+}
+
+// ResumeOutage tells a bridge that it was down when the broker stopped. Its Status says so until it
+// has connected.
+func (s *Bridges) ResumeOutage(name string, since time.Time, cause string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b := s.running[name]; b != nil {
+		b.status.resumeOutage(since, errors.New(cause))
+	}
 }
 
 // Dropped is for broker.Events. It counts the messages that bridges do not get.

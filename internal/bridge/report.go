@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/errortext"
 	"github.com/uniomq/unio/store"
 )
 
@@ -109,6 +110,7 @@ func (b *bridge) report() Status {
 	}
 	s := b.status.report(b.cfg.Name, got, waiting)
 	s.Age = max(s.Age, stored.Seconds())
+	s.Pending, s.Summary = b.outdated.Load(), errortext.Sentence(s.Cause)
 	return s
 }
 

@@ -29,6 +29,11 @@ type Status struct {
 	Address string    `json:"address"` // of the other broker: the current one, or the last one
 	State   State     `json:"state"`
 	Since   time.Time `json:"since"` // of the state
+	// DownSince is when the bridge lost its last connection, or first failed to connect. Unlike
+	// Since, it does not change with each attempt. It is zero unless the last attempt has failed.
+	DownSince time.Time `json:"down_since,omitzero"`
+	// Pending says that a reload has changed the bridge, but it still has its old settings.
+	Pending bool `json:"pending,omitempty"`
 	// Session is the client id of its queue.
 	Session string `json:"session,omitempty"`
 	// Node is the machine of the cluster that runs the bridge. It is empty if the broker is alone,
@@ -36,6 +41,8 @@ type Status struct {
 	Node string `json:"node,omitempty"`
 	// Cause is why the bridge is not connected, or is blocked; empty if it has not tried yet.
 	Cause string `json:"cause,omitempty"`
+	// Summary is Cause in one short sentence.
+	Summary string `json:"summary,omitempty"`
 	// Queue is the number of messages that the other broker has not accepted yet. Age is how many
 	// seconds the oldest one has waited, at least.
 	Queue int     `json:"queue"`
@@ -73,6 +80,8 @@ type status struct {
 	mu       sync.Mutex
 	state    State
 	since    time.Time
+	down     time.Time // see Status.DownSince
+	earlier  error     // the cause of an outage from before the restart, until a connection
 	address  string
 	node     string
 	cause    error
@@ -85,8 +94,11 @@ type status struct {
 	queue    queue
 }
 
-// inherit keeps the losses of a bridge visible after it was changed.
+// inherit keeps the losses and the outage of a bridge visible after it was changed.
 func (s *status) inherit(old *status) {
+	old.mu.Lock()
+	s.down = old.down
+	old.mu.Unlock()
 	s.rejected.Store(old.rejected.Load())
 	for i := range s.dropped {
 		s.dropped[i].Store(old.dropped[i].Load())
@@ -142,11 +154,15 @@ func (s *status) deny(cause error) {
 func (s *status) enter(state State, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	wasAtRest := s.state == Elsewhere || s.state == Idle
+	if s.earlier != nil && wasAtRest && time.Since(s.since) > maxRestInOutage {
+		s.earlier, s.down = nil, time.Time{}
+	}
 	s.state, s.since, s.denied = state, time.Now(), nil
 	switch state {
 	case Connected:
 		s.accepted++
-		s.cause = nil
+		s.cause, s.earlier, s.down = nil, nil, time.Time{}
 	case Waiting:
 		s.cause = cause
 	case Elsewhere:
@@ -171,10 +187,36 @@ func (s *status) dial(address string) {
 func (s *status) fail(cause error) (news bool) {
 	s.mu.Lock()
 	s.failures++
+	if s.down.IsZero() {
+		s.down = time.Now()
+		if s.obstacle != nil { // the outage began when the messages stood still
+			s.down = s.blocked
+		}
+	}
 	news = s.cause == nil || s.cause.Error() != cause.Error()
 	s.mu.Unlock()
 	s.enter(Waiting, cause)
 	return news
+}
+
+// forgetOutage is called when another node takes the bridge over.
+func (s *status) forgetOutage() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.earlier, s.down = nil, time.Time{}
+}
+
+// maxRestInOutage is how long after a restart a bridge may be idle, or on another node, and still
+// continue its earlier outage.
+const maxRestInOutage = time.Minute
+
+// resumeOutage continues an outage from before the restart, unless the bridge has connected since.
+func (s *status) resumeOutage(since time.Time, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.accepted == 0 {
+		s.down, s.earlier = since, cause
+	}
 }
 
 func (s *status) now() State {
@@ -200,7 +242,9 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 		Ignored: s.ignored.Load(), Retried: s.retried.Load(), Lossy: s.lossy.Load(),
 	}
 	if s.cause != nil {
-		r.Cause = s.cause.Error()
+		r.Cause, r.DownSince = s.cause.Error(), s.down
+	} else if s.earlier != nil && (s.state == Waiting || s.state == Connecting) {
+		r.Cause, r.DownSince = s.earlier.Error(), s.down
 	}
 	if s.denied != nil {
 		r.State, r.Cause = Blocked, s.denied.Error()

@@ -57,6 +57,7 @@ auth_chain scram transport`,
 	`auth_http_url https://127.0.0.1:1/auth
 auth_http_acl_url https://127.0.0.1:1/acl
 auth_http_superuser_url https://127.0.0.1:1/super
+auth_http_acl_field topic ${topic}
 auth_http_cafile =CERT
 auth_http_field user %u
 auth_http_field from %a
@@ -96,6 +97,7 @@ auth_redis_attributes groups site
 auth_redis_acl_key acl:%u
 auth_redis_layout hash
 auth_redis_cafile =CERT
+auth_redis_hash bcrypt
 auth_redis_field hash
 auth_redis_key u:%u
 auth_redis_password_file =PASSWORD`,
@@ -103,9 +105,35 @@ auth_redis_password_file =PASSWORD`,
 auth_sql_acl_query SELECT t FROM a WHERE n = %u AND rw = %r
 auth_sql_superuser_query SELECT s FROM u WHERE n = %u
 auth_sql_connections 2
+auth_sql_hash sha256 suffix
 auth_sql_group_query SELECT g FROM m WHERE n = %u
 auth_sql_password_file =PASSWORD
 auth_sql_query SELECT h FROM u WHERE n = %u`,
+	`auth_compat go-auth
+auth_deny_special_chars true
+auth_http_url https://127.0.0.1:1/auth
+auth_http_bearer true
+auth_http_insecure false
+auth_http_skip_anonymous true
+auth_redis_url redis://127.0.0.1:1/0
+auth_redis_layout go-auth
+auth_redis_check user`,
+	`auth_ldap_url ldaps://127.0.0.1:1
+auth_ldap_base dc=x
+auth_ldap_filter (uid=%u)
+auth_ldap_acl_base ou=groups,dc=x
+auth_ldap_acl_filter (memberUid=%u)
+auth_ldap_acl_topic_attribute topic
+auth_ldap_acl_access_attribute access
+auth_ldap_superuser_filter (&(uid=%u)(title=admin))`,
+	`auth_user_token_sql_url postgres://mqtt@127.0.0.1:1/mqtt
+auth_user_token_sql_password_file =PASSWORD
+auth_user_token_sql_query SELECT count(*) FROM u WHERE n = %u
+auth_user_token_sql_acl_query SELECT t FROM a WHERE n = %u AND rw = %r
+auth_user_token_sql_superuser_query SELECT s FROM u WHERE n = %u
+auth_user_token_secret_file =SECRET
+auth_user_token_claim username
+auth_user_token_check_expiry login`,
 }
 
 func TestEachOptionOfAuthenticationStarts(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -27,11 +28,21 @@ import (
 	"github.com/uniomq/unio/internal/cli/stored"
 )
 
+// Program has what package main adds to the command.
+type Program struct {
+	Version string
+	// Manual returns the manual that the broker serves. It may be nil.
+	Manual func() http.Handler
+}
+
 // Command returns the command unio with all its subcommands. Its man pages are made from it.
-func Command(version string) *cobra.Command {
-	root := newRoot(version)
+func Command(version string) *cobra.Command { return Program{Version: version}.command() }
+
+func (p Program) command() *cobra.Command {
+	version := p.Version
+	root := newRoot(p)
 	root.AddCommand(testCommand(), passwd.Command(), cert.Command(), explainCommand(),
-		signalCommand(), serviceCommand(version))
+		signalCommand(), serviceCommand(p))
 	root.AddCommand(topics()...)
 	root.SetHelpCommand(helpCommand())
 	root.AddCommand(versionCommand(version), healthCommand(), advise.Command())
@@ -39,10 +50,14 @@ func Command(version string) *cobra.Command {
 	root.AddCommand(stored.Commands(load)...)
 	root.AddCommand(bridges.Command(load), flows.Command(), setup.Command())
 	root.AddCommand(operator.Commands(load)...)
-	root.AddCommand(homeassistant.Command(func(c *cobra.Command, file string, ready func()) error {
-		f := &flags{configFile: file, adminSocket: sync.OnceValues(client.DefaultSocket)}
-		return serve(c.Context(), c, version, f, ready)
-	}))
+	serveApp := func(c *cobra.Command, file string, problems []string, ready func()) error {
+		f := &flags{
+			configFile: file, problems: problems,
+			adminSocket: sync.OnceValues(client.DefaultSocket),
+		}
+		return serve(c.Context(), c, p, f, ready)
+	}
+	root.AddCommand(homeassistant.Command(load, serveApp))
 	group(root)
 	return root
 }
@@ -50,7 +65,12 @@ func Command(version string) *cobra.Command {
 // Main runs the command and returns its exit status. The arguments are those that follow the
 // command's name, see [Arguments]. The flag --version prints the version.
 func Main(version string, args []string, stdout, stderr io.Writer) int {
-	root := Command(version)
+	return Program{Version: version}.Main(args, stdout, stderr)
+}
+
+// Main is like the function [Main].
+func (p Program) Main(args []string, stdout, stderr io.Writer) int {
+	root := p.command()
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestWrongUsagePointsToTheHelpOfItsCommand(t *testing.T) {
@@ -53,6 +54,25 @@ func TestTheHelpListsCommandsByWhatTheyAreFor(t *testing.T) {
 	}
 	if got := strings.Join(names, " "); !found || got != "completion help version" {
 		t.Errorf("in no group: %s", got)
+	}
+}
+
+func TestTheManualListsEveryCommand(t *testing.T) {
+	t.Parallel()
+	manual := string(testenv.ReadFile(t, "../../docs/tools.md"))
+	_, completions, _ := clitest.Unio("__complete", "")
+	if !strings.Contains(completions, "\nstatus\t") {
+		t.Fatalf("the shell is offered no commands:\n%s", completions)
+	}
+	for line := range strings.Lines(completions) {
+		name, _, isCommand := strings.Cut(line, "\t")
+		// The manual describes these two below its table.
+		if !isCommand || name == "help" || name == "completion" {
+			continue
+		}
+		if !strings.Contains(manual, "\n| `unio "+name+"` |") {
+			t.Errorf("the table in docs/tools.md lacks unio %s", name)
+		}
 	}
 }
 

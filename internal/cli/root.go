@@ -23,13 +23,14 @@ type flags struct {
 	testConfig bool
 	daemon     bool
 	keyLog     string
+	problems   []string // They become Config.Problems.
 	// adminSocket returns the Unix socket for operators if the configuration names none. It is the
 	// same after the process has changed its user.
 	adminSocket func() (string, error)
 }
 
 // newRoot returns the command unio with its subcommands.
-func newRoot(version string) *cobra.Command {
+func newRoot(program Program) *cobra.Command {
 	f := flags{adminSocket: sync.OnceValues(client.DefaultSocket)}
 	root := &cobra.Command{
 		Use:   "unio [-c FILE] [-d] [-p PORT] [-q] [-v] [--test-config]",
@@ -41,9 +42,9 @@ accepts all clients. The file has the syntax of mosquitto.conf(5).
 
 'unio init' writes a configuration with LAN access, a user, TLS and persistence.
 The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
-		Version: version,
+		Version: program.Version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serve(context.Background(), cmd, version, &f, func() {})
+			return serve(context.Background(), cmd, program, &f, func() {})
 		},
 		DisableFlagsInUseLine: true,
 		SilenceErrors:         true, // also for all subcommands, like the flag errors below

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -23,6 +24,7 @@ import (
 // process is a running broker.
 type process struct {
 	version string
+	manual  func() http.Handler // It may be nil.
 	flags   *flags
 	cfg     *config.Config // at the start
 	log     *unio.Log
@@ -33,7 +35,7 @@ type process struct {
 
 // serve runs the broker until SIGTERM or SIGINT, or until ctx ends. It calls ready when clients are
 // served.
-func serve(ctx context.Context, cmd *cobra.Command, version string, f *flags, ready func()) error {
+func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, ready func()) error {
 	// This comes before the first listener is open: as soon as clients can connect, a signal must
 	// be able to stop the broker.
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
@@ -55,7 +57,10 @@ func serve(ctx context.Context, cmd *cobra.Command, version string, f *flags, re
 		return complain(exit.Invalid, err)
 	}
 	defer func() { _ = log.Close() }() // no log is left that could report the error
-	p := &process{version: version, flags: f, cfg: cfg, log: log, reloads: reloads}
+	version := program.Version
+	p := &process{
+		version: version, manual: program.Manual, flags: f, cfg: cfg, log: log, reloads: reloads,
+	}
 	p.greet()
 	defer p.answerReloads()()
 	defer clock.Follow(os.Getenv(clock.Variable))()
@@ -104,6 +109,9 @@ func (p *process) start(ctx context.Context) error {
 	p.server.ReadConfig = func() (*config.Config, error) { return configure(p.flags) }
 	p.server.ReloadConfig, p.server.HoldLogin = p.reload, p.reloads.holdLogin
 	p.server.Progress = extendStart
+	if p.manual != nil {
+		p.server.Manual = p.manual()
+	}
 	if p.flags.keyLog != "" {
 		keys, _, err := files.Append(p.flags.keyLog, 0o600)
 		if err != nil {
@@ -212,6 +220,7 @@ func configure(f *flags) (*config.Config, error) {
 		return nil, err
 	}
 	cfg.UsePorts(f.ports...)
+	cfg.Problems = f.problems
 	switch {
 	case f.quiet:
 		cfg.SetLogTypes(config.LogNone)

@@ -12,7 +12,7 @@ import (
 
 // serviceCommand returns the command "unio service". On this system it only says that the system's
 // service manager starts unio.
-func serviceCommand(string) *cobra.Command {
+func serviceCommand(Program) *cobra.Command {
 	return &cobra.Command{
 		Use:    "service",
 		Short:  "Run the broker as a Windows service",

@@ -61,7 +61,7 @@ func (w windowsService) Execute(
 }
 
 // serviceCommand returns the command "unio service".
-func serviceCommand(version string) *cobra.Command {
+func serviceCommand(program Program) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "service {install [-c FILE] | uninstall | start | stop | run [-c FILE]}",
@@ -74,7 +74,7 @@ func serviceCommand(version string) *cobra.Command {
 			if args[0] == "run" {
 				return svc.Run(serviceName,
 					windowsService{run: func(ctx context.Context, ready func()) error {
-						return serve(ctx, cmd, version, &f, ready)
+						return serve(ctx, cmd, program, &f, ready)
 					}})
 			}
 			if err := controlService(args[0], f.configFile); err != nil {

@@ -140,7 +140,7 @@ func switchOn(t *testing.T, o *config.Option, word, value string) {
 	}
 	status := p.Status()
 	missing := regexp.MustCompile(regexp.QuoteMeta(path) + `:\d+: ` + regexp.QuoteMeta(word) +
-		`: .*not available yet`)
+		`: .*not supported`)
 	if !slices.Contains([]int{exit.Invalid, exit.Plugin}, status) ||
 		!missing.MatchString(p.Text()) {
 		t.Errorf("%s: status %d:\n%s", line, status, p.Text())

@@ -52,6 +52,19 @@ type Timeouts struct {
 	Silence   time.Duration // see mesh.Options
 	Tick      time.Duration // see replica.Options
 	CareEvery int           // see replica.Options
+	// ElectionTicks and LeaseTicks are as in replica.Options.
+	ElectionTicks, LeaseTicks int
+}
+
+// scaled returns the times for a value of cluster_failure_timeout. They are meant for one second.
+func (t Timeouts) scaled(failureTimeout time.Duration) Timeouts {
+	factor := max(failureTimeout/time.Second, 1)
+	t.Grace *= factor
+	t.Silence *= factor
+	t.ElectionTicks *= int(factor)
+	t.LeaseTicks *= int(factor)
+	t.Ack = max(t.Ack, 4*failureTimeout) // A publisher must outlast a failover.
+	return t
 }
 
 // DefaultTimeouts are those of a new Part. Only the tests in the folder integration change them:
@@ -60,7 +73,7 @@ var DefaultTimeouts = Timeouts{
 	Grace: 1500 * time.Millisecond, Ack: 20 * time.Second, Ready: 30 * time.Second,
 	Agree: 10 * time.Second, Ask: 2 * time.Second, Leave: 3 * time.Second,
 	JoinRetry: time.Second, Found: 2 * time.Second, Watch: 500 * time.Millisecond,
-	Hold: 5 * time.Second,
+	Hold: 5 * time.Second, Silence: time.Second, ElectionTicks: 10, LeaseTicks: 25,
 }
 
 // Part is the part of a server that connects it with the others of its cluster. Without
@@ -90,7 +103,10 @@ type Part struct {
 	copySlots   chan struct{}
 	members     atomic.Pointer[[]replica.Member]
 	full        *fullness
-	trunks      sync.Map // a *trunk for each way
+	trunks      sync.Map     // a *trunk for each way
+	zone        atomic.Value // It holds cluster_zone as a string.
+	started     atomic.Bool
+	enforced    atomic.Pointer[assessment] // It is nil until the start has ended.
 	stopping    atomic.Bool
 	estranged   sync.Map               // IDs of lost members that are in another cluster
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
@@ -150,6 +166,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			p.node.SetRetainedCache(c.RetainedCache)
 		}
 		p.replicas.Store(int32(c.Replicas))
+		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
 		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
 	}}
 	if p.cfg != nil {
@@ -176,7 +193,22 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		)
 	}
 	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error
+	ready.Warnings = append(ready.Warnings, checkAdvertised(cfg)...)
 	return ready, nil
+}
+
+// checkAdvertised warns of a cluster_address that leads nodes on other hosts to themselves.
+func checkAdvertised(cfg *config.Config) []config.Warning {
+	host, _, err := net.SplitHostPort(cfg.Cluster.Advertised)
+	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
+		return nil
+	}
+	at := cfg.Origin("cluster_address", -1)
+	return []config.Warning{{
+		File: at.File, Line: at.Line, Option: "cluster_address",
+		Msg: "nodes on other hosts cannot reach this one at " + cfg.Cluster.Advertised + ": name " +
+			"this host here, and put the address to listen on into cluster_listener",
+	}}
 }
 
 // Open opens what the store and the broker need of the cluster. Both results are nil without one.
@@ -202,6 +234,7 @@ func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Te
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
 	p.front = !c.Data
+	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
 	if _, err := CheckSecret(p.cfg); err != nil {
 		return err
 	}
@@ -287,8 +320,10 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
 		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
 		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
+		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
 		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
-		Leaving: func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
+		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
+		Leaving:     func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
 	}
 	if p.id.Founder {
 		ro.Founders = []replica.Member{p.member(p.id.Machine)}
@@ -314,10 +349,11 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	p.self.Init()
 	p.node = routing.New(p.b, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
-		Kept: kept, Keep: p.keepOwnerless,
+		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
+	o.Address = p.address
 	p.meshOptions = o
 	return nil
 }
@@ -325,9 +361,10 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 // member describes this machine, which has a number already, but perhaps no cluster yet.
 func (p *Part) member(id uint64) replica.Member {
 	name, _ := os.Hostname()
+	zone, _ := p.zone.Load().(string)
 	return replica.Member{
 		ID: id, Name: name, Address: p.address, Level: wire.Newest(), Front: p.front,
-		Replicas: int(p.replicas.Load()),
+		Replicas: int(p.replicas.Load()), Zone: zone,
 	}
 }
 
@@ -370,6 +407,7 @@ type joinAnswer struct {
 	Cluster string           `json:"cluster"`
 	Members []replica.Member `json:"members"`
 	Error   string           `json:"error,omitempty"`
+	Keys    []string         `json:"keys,omitempty"` // see Part.ShareKeys
 }
 
 // Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
@@ -418,11 +456,18 @@ func (p *Part) Start() error {
 	}
 	p.mesh.Start() // only now can requests of other nodes be served
 	p.wg.Go(p.announce)
+	p.wg.Go(p.greetSeeds)
+	p.wg.Go(p.keepKeysEqual)
 	p.wg.Go(p.tellFull)
 	p.wg.Go(p.watch)
 	p.wg.Go(p.watchRemoval)
+	defer func() {
+		p.started.Store(true)
+		p.enforceState()
+		p.wg.Go(p.watchState)
+	}()
 	patience := p.Timeouts.Ready
-	if p.Stalled() != nil {
+	if p.replica.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
 	}
 	select {
@@ -463,40 +508,23 @@ func (p *Part) Patience() time.Duration {
 	return p.Timeouts.Hold
 }
 
-// Waits returns what a machine that starts is waiting for, or an empty text. It may be called at
-// any time.
-func (p *Part) Waits() string {
-	if why := p.outside.Load(); why != nil {
-		return *why
-	}
-	if p.Members() == nil {
-		return ""
-	}
-	if p.isRemoved(p.Members()) {
-		return ErrRemoved.Error()
-	}
+// awaited returns what a node that starts is waiting for.
+func (p *Part) awaited() error {
 	if lost := p.unlinked(); len(lost) > 0 {
-		return "waiting for a quorum, with no link to " + strings.Join(lost, ", ")
+		return errors.New("waiting for a quorum, with no link to " + strings.Join(lost, ", "))
 	}
-	return "waiting for all shards to have an owner"
-}
-
-// Stalled returns why the machine cannot write for now, or nil. It may be called after Start.
-func (p *Part) Stalled() error {
-	if p.replica == nil {
-		return nil
-	}
-	return p.replica.Stalled()
+	return errors.New("waiting for all shards to have an owner")
 }
 
 // agree makes this machine have the same files as all others.
 func (p *Part) agree() error {
 	patience := p.Timeouts.Agree
-	if p.Stalled() != nil {
+	if p.replica.Stalled() != nil {
 		patience = 0 // the machine can propose nothing
 	}
 	ctx, cancel := context.WithTimeout(p.sound, patience)
 	defer cancel()
+	p.syncKeys(ctx, make(offeredKeys))
 	return p.Files.Agree(ctx)
 }
 
@@ -512,6 +540,9 @@ func (p *Part) announce() {
 			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
 			if p.Level() < replica.ReportLevel {
 				now.Replicas = 0 // an earlier release would place the groups without it
+			}
+			if p.Level() < replica.ZoneLevel {
+				now.Zone = ""
 			}
 			if now != all[i] {
 				_ = p.replica.Set(now) // it is tried again
@@ -552,6 +583,9 @@ func (p *Part) Close(ctx context.Context) error {
 	p.node.EndWills(wills)
 	cancel()
 	p.handOver(ctx)
+	events, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
+	p.node.Flush(events)
+	cancel()
 	err := p.replica.Close()
 	p.Files.Close()
 	for shard := range store.Shards {
@@ -603,7 +637,7 @@ func (p *Part) membersChanged(all []replica.Member) {
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.node.SetLevel(p.Level())
-	data := slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool { return m.Front })
+	data := voters(all, p.Level())
 	p.node.SetVoters(len(data), func(node uint64) bool {
 		id := p.id.Machine
 		if node != p.node.Node() {
@@ -613,6 +647,17 @@ func (p *Part) membersChanged(all []replica.Member) {
 	})
 	p.node.SetMembers(len(all))
 	p.follow(all)
+}
+
+// voterLevel is the level from which a node that leaves has no vote in routing, as it has none in
+// the group with the members.
+const voterLevel = 5
+
+// voters returns the members that count for a majority.
+func voters(all []replica.Member, level int) []replica.Member {
+	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
+		return m.Front || m.Leaving && level >= voterLevel
+	})
 }
 
 // Up implements mesh.Handler.
@@ -673,8 +718,9 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		a := joinAnswer{Cluster: p.id.Cluster}
 		if err := p.letIn(*r.Join); err != nil {
 			a.Error = err.Error()
+		} else {
+			a.Members, a.Keys = p.replica.Members(), p.storedKeys()
 		}
-		a.Members = p.replica.Members()
 		_ = json.NewEncoder(conn).Encode(a)
 	}
 }

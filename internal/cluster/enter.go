@@ -45,7 +45,7 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 		}
 		for _, member := range members {
 			if why = p.join(o, id, member); why == nil {
-				return id, nil
+				return id, discardEmptyStore(p.cfg)
 			}
 		}
 		switch {
@@ -128,8 +128,36 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 		return fmt.Errorf("%s: %s", seed, a.Error)
 	}
 	id.Cluster, id.Members = a.Cluster, a.Members
+	p.handlers.TakeKeys(a.Keys) // before this node has replicas of what they decrypt
 	p.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", o.Cluster, seed))
 	return nil
+}
+
+// greetSeeds looks for lost members at the addresses in cluster_seed, until the part stops.
+//
+// A node with a new address returns without this, because it invites each member to which it has
+// no link, and that greeting has its address. The seeds are for members that have all moved, so
+// that none of them knows where another one is.
+func (p *Part) greetSeeds() {
+	seeds, _ := seedsOf(p.cfg, p.address)
+	isLost := func(m replica.Member) bool { return !p.linked(m.ID) }
+	t := time.NewTicker(p.Timeouts.JoinRetry)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+		if !slices.ContainsFunc(p.Members(), isLost) {
+			continue
+		}
+		var greeting sync.WaitGroup
+		for _, seed := range seeds {
+			greeting.Go(func() { _ = p.mesh.ExchangeAddresses(p.stop, seed) }) // it may be down
+		}
+		greeting.Wait()
+	}
 }
 
 // callTime is how long a seed may take. To let a node in, it may change the members twice.

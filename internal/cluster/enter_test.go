@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
@@ -92,5 +93,26 @@ func TestANodeOfInitThatHasLostItsFolderDoesNotStart(t *testing.T) {
 	_, err := n.enter(&n.o)
 	if err = errors.Join(made, err); err == nil || !strings.Contains(err.Error(), "lost its data") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestANodeThatIsRefusedGetsNoKeys(t *testing.T) {
+	t.Parallel()
+	member := New(slog.New(slog.DiscardHandler), nil, Handlers{
+		TakeKeys: func([]string) []string { return []string{"secret"} },
+	})
+	member.id = &identity{Machine: 1}
+	wanted, err := json.Marshal(request{Join: &replica.Member{Address: "no port"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, client := testenv.Loopback(t)
+	member.Serve(wanted, server)
+	var answer joinAnswer
+	if err := json.NewDecoder(client).Decode(&answer); err != nil {
+		t.Fatal(err)
+	}
+	if answer.Error == "" || len(answer.Keys) > 0 {
+		t.Errorf("the answer is %+v", answer)
 	}
 }

@@ -33,7 +33,7 @@ func (p *Part) Health() (h Health, ok bool) {
 	const shards = ShardsPerGroup
 	of := p.replica.Health()
 	return Health{
-		Quorum: of.Quorum, Replicas: of.Replicas, Tolerates: of.Spare,
+		Quorum: p.hasQuorum(of), Replicas: of.Replicas, Tolerates: of.Spare,
 		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
 		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
 		linked: len(p.unlinked()) == 0,
@@ -49,6 +49,19 @@ func (p *Part) relayed() (ids []uint64) {
 	}
 	return ids
 }
+
+// unreachable returns the linked nodes that this one does not find at their addresses.
+func (p *Part) unreachable() (ids []uint64) {
+	for _, m := range p.Members() {
+		if p.mesh.Unreachable(m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+const isUnreachable = "has a link, but cannot be reached at its address, so other nodes cannot " +
+	"pass on clients to it. Check its cluster_address"
 
 // unlinked returns the addresses of the data nodes to which this one has no link.
 func (p *Part) unlinked() (lost []string) {
@@ -75,24 +88,6 @@ func (p *Part) noQuorum() error {
 }
 
 const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
-
-// ErrRemoved is the problem of a node that is no member any more.
-var ErrRemoved = errors.New("this node was removed from its cluster: stop it")
-
-// Apart returns why this node cannot serve stored sessions at all, or nil.
-func (p *Part) Apart() error {
-	switch h, ok := p.Health(); {
-	case !ok:
-		return nil
-	case p.isRemoved(p.Members()):
-		return ErrRemoved
-	case h.apart():
-		return p.noQuorum()
-	}
-	return nil
-}
-
-func (h *Health) apart() bool { return !h.Quorum || h.WithoutQuorum == store.Shards }
 
 func (h *Health) lacksQuorum() string {
 	also := ""
@@ -143,7 +138,12 @@ func (h *Health) Discount(all []Machine) {
 func (h *Health) Problems(all []Machine) (found []string) {
 	othersServe := slices.ContainsFunc(all,
 		func(m Machine) bool { return !m.Here && m.About != nil && m.Leads > 0 })
-	if h.apart() && othersServe {
+	stalled := slices.ContainsFunc(all,
+		func(m Machine) bool { return m.Here && m.About != nil && m.State == Stalled })
+	if stalled && othersServe {
+		found = append(found, "this node cannot write, and others serve its sessions. Check its "+
+			"disk, and ask one of those for the status")
+	} else if !h.Quorum && othersServe {
 		found = append(found, "this node has no quorum, but others have one and serve clients. "+
 			"Check the network between them, and ask one of those for the status")
 	} else if h.WithoutQuorum > 0 {
@@ -154,7 +154,12 @@ func (h *Health) Problems(all []Machine) (found []string) {
 	}
 	for i := range all {
 		m := &all[i]
+		misses := func(other Machine) bool {
+			return other.About != nil && slices.Contains(other.Unreachable, m.ID)
+		}
 		switch {
+		case slices.ContainsFunc(all, misses):
+			found = append(found, m.Name+" "+isUnreachable)
 		case m.About == nil && m.linked:
 			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
 				"responded in time")
@@ -162,6 +167,8 @@ func (h *Health) Problems(all []Machine) (found []string) {
 			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
 		case m.Copies == 0 && m.Hosts():
 			found = append(found, m.Name+" has no data yet")
+		case m.State == Copying:
+			found = append(found, m.Name+" is still copying its replicas")
 		}
 		for k := range all[:i] {
 			if m.relays(all[k].ID) || all[k].relays(m.ID) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
@@ -96,5 +97,71 @@ func TestTheLogTellsACountThatLasts(t *testing.T) {
 	}
 	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "7 shards") {
 		t.Errorf("the log is\n%s", got)
+	}
+}
+
+func TestAZoneIsSurvivableOnlyIfNoLeaderNeedsIt(t *testing.T) {
+	t.Parallel()
+	all := []Machine{
+		{Member: replica.Member{Zone: "b"}, About: &About{CriticalZones: []string{"a"}}},
+		{Member: replica.Member{Zone: "a"}, About: new(About)},
+		{Member: replica.Member{Zone: "a"}, About: new(About)},
+		{Member: replica.Member{Zone: "front", Front: true}, About: new(About)},
+	}
+	healthy := &Health{Quorum: true}
+	if got := healthy.Zones(all); !slices.Equal(got, []Zone{{"a", 2, false}, {"b", 1, true}}) {
+		t.Errorf("the zones are %+v", got)
+	}
+	all[1].About = nil
+	if got := healthy.Zones(all); got[1].Survivable {
+		t.Errorf("with a node that is lost unnoticed, the zones are %+v", got)
+	}
+}
+
+func TestTheFailureTimeoutScalesTheTimesOfAFailover(t *testing.T) {
+	t.Parallel()
+	if got := DefaultTimeouts.scaled(0); got != DefaultTimeouts {
+		t.Errorf("without the option the times are %+v", got)
+	}
+	got := DefaultTimeouts.scaled(8 * time.Second)
+	election := time.Duration(got.ElectionTicks) * 100 * time.Millisecond
+	if got.Silence != 8*time.Second || election != 8*time.Second || got.Grace <= got.Silence ||
+		got.Ack <= 2*election || got.LeaseTicks <= 2*got.ElectionTicks {
+		t.Errorf("the times are %+v", got)
+	}
+}
+
+func TestADrainedNodeDoesNotCountForTheMajority(t *testing.T) {
+	t.Parallel()
+	all := []replica.Member{{ID: 1}, {ID: 2, Leaving: true}, {ID: 3, Front: true}}
+	if got := voters(all, voterLevel); !slices.Equal(got, all[:1]) {
+		t.Errorf("the voters are %+v", got)
+	}
+	if got := voters(all, voterLevel-1); !slices.Equal(got, all[:2]) {
+		t.Errorf("beside older nodes the voters are %+v", got)
+	}
+}
+
+func TestANodeLearnsThatOthersDoNotFindIt(t *testing.T) {
+	t.Parallel()
+	got := (&Health{Quorum: true}).Problems([]Machine{
+		{Member: replica.Member{ID: 1, Name: "a"}, Here: true, About: &About{Copies: Groups}},
+		{Member: replica.Member{ID: 2}, About: &About{Copies: Groups, Unreachable: []uint64{1}}},
+	})
+	if !slices.Equal(got, []string{"a " + isUnreachable}) {
+		t.Errorf("the problems are %q", got)
+	}
+}
+
+func TestAnAddressWithoutAHostGetsAWarning(t *testing.T) {
+	t.Parallel()
+	for address, warnings := range map[string]int{
+		"0.0.0.0:7883": 1, "[::]:7883": 1, ":7883": 1, "": 0, "%h:7883": 0, "10.0.0.1:7883": 0,
+	} {
+		cfg := config.Default()
+		cfg.Cluster.Advertised = address
+		if got := checkAdvertised(cfg); len(got) != warnings {
+			t.Errorf("%q: %v", address, got)
+		}
 	}
 }

@@ -112,17 +112,6 @@ func (p *Part) noteStart() {
 	}
 }
 
-// checkEmpty returns an error if a machine without an identity cannot join, because it has data.
-func checkEmpty(cfg *config.Config) error {
-	if err := disk.CheckEmpty(cfg.StorePath()); err != nil && !unused(cfg.StorePath()) {
-		return fmt.Errorf("there is no %s, so this node joins as a new one and must have no "+
-			"data: %w. Move the data away, or create the cluster with this node. If it was in "+
-			"the cluster before, %s",
-			filepath.Join(cfg.ClusterFolder(), identityFile), err, replica.IfLost)
-	}
-	return nil
-}
-
 // CheckState returns the error with which a start would refuse what this node keeps about itself.
 // It says nothing about files that the caller may not read.
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {

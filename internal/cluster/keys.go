@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -42,28 +44,82 @@ func (p *Part) otherNodes() []replica.Member {
 }
 
 // ShareKeys calls TakeKeys on all other nodes, and returns their answers; nil for one that gives
-// none. The keys of connectors go this way, so that they are in no log. It needs level 2.
+// none. The keys of flow_key_file go this way, so that they are in no log. It needs level 2.
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
-	defer cancel()
 	others := p.otherNodes()
 	answers := make([][]string, len(others))
 	var asked sync.WaitGroup
 	for i, m := range others {
 		asked.Go(func() {
-			conn, err := p.mesh.Open(ctx, m.ID, request{Keys: true})
-			if err != nil {
-				return
-			}
-			defer func() { _ = conn.Close() }()
-			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if json.NewEncoder(conn).Encode(keys) == nil {
-				answers[i], _ = receiveKeys(conn) // then there is no answer
-			}
+			answers[i], _ = p.exchangeKeys(ctx, m.ID, keys) // after an error there is no answer
 		})
 	}
 	asked.Wait()
 	return answers
+}
+
+// exchangeKeys gives keys to another node, and returns those that it has stored.
+func (p *Part) exchangeKeys(ctx context.Context, id uint64, keys []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
+	defer cancel()
+	conn, err := p.mesh.Open(ctx, id, request{Keys: true})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := json.NewEncoder(conn).Encode(keys); err != nil {
+		return nil, err
+	}
+	return receiveKeys(conn)
+}
+
+// storedKeys returns the keys in this node's flow_key_file.
+func (p *Part) storedKeys() []string { return p.handlers.TakeKeys(nil) }
+
+// offeredKeys has, by the ID of a member, the keys that this node gave it in their last exchange.
+type offeredKeys map[uint64][]string
+
+// keepKeysEqual gives each node all keys, whether or not it uses them, until the part stops.
+// Otherwise a key would be lost with the nodes that were members when it was made.
+func (p *Part) keepKeysEqual() {
+	offered := make(offeredKeys)
+	t := time.NewTicker(p.Timeouts.Watch)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			p.syncKeys(p.stop, offered)
+		case <-p.stop.Done():
+			return
+		}
+	}
+}
+
+// syncKeys exchanges keys with each linked member whose link is new, or that has not been offered
+// the keys that this node has now. It updates offered. The next call retries what has failed.
+func (p *Part) syncKeys(ctx context.Context, offered offeredKeys) {
+	if p.Level() < replica.ReportLevel {
+		return
+	}
+	maps.DeleteFunc(offered, func(id uint64, _ []string) bool { return !p.linked(id) })
+	keys := p.storedKeys()
+	due := slices.DeleteFunc(p.otherNodes(), func(m replica.Member) bool {
+		last, exchanged := offered[m.ID]
+		return !p.linked(m.ID) || exchanged && slices.Equal(last, keys)
+	})
+	answers, errs := make([][]string, len(due)), make([]error, len(due))
+	var asked sync.WaitGroup
+	for i, m := range due {
+		asked.Go(func() { answers[i], errs[i] = p.exchangeKeys(ctx, m.ID, keys) })
+	}
+	asked.Wait()
+	for i, m := range due {
+		if errs[i] == nil {
+			p.handlers.TakeKeys(answers[i])
+			offered[m.ID] = keys
+		}
+	}
 }
 
 // PurgeLogs removes the earlier versions of shared documents from the disk of this node.

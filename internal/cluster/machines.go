@@ -37,6 +37,12 @@ type About struct {
 	Proxied int `json:"proxied,omitempty"` // clients whose sockets it has for an owner
 	// Relayed are the nodes to which its direct link is broken.
 	Relayed []uint64 `json:"relayed,omitempty"`
+	// Unreachable are the linked nodes that it does not find at their addresses.
+	Unreachable []uint64 `json:"unreachable,omitempty"`
+	// State is empty for a node before level 5.
+	State State `json:"state,omitempty"`
+	// CriticalZones are the zones that a group which the node leads cannot do without.
+	CriticalZones []string `json:"critical_zones,omitempty"`
 	// Description is what Handlers.Describe has returned.
 	Description json.RawMessage `json:"description"`
 }
@@ -182,9 +188,11 @@ func (p *Part) about() *About {
 	if err != nil {
 		description = []byte("{}")
 	}
+	state, _ := p.State()
 	return &About{
-		Self:  p.id.Machine,
-		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
+		Self: p.id.Machine, State: state, CriticalZones: p.replica.CriticalZones(),
+		Unreachable: p.unreachable(),
+		Leads:       p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
 		Proxied: p.b.Proxied(),
 		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
@@ -217,12 +225,14 @@ func (p *Part) Resume(id uint64) error {
 	})
 }
 
-// Remove removes a machine that is lost, or that was drained.
+// Remove removes a machine that is lost or stalled, or that was drained.
 func (p *Part) Remove(ctx context.Context, id uint64) error {
 	return p.change(id, func(m *replica.Member, _ []replica.Member) error {
 		ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
 		defer cancel()
-		if a := p.ask(ctx, id); a != nil && (!m.Leaving || a.Copies > 0) {
+		a := p.ask(ctx, id)
+		takesPart := a != nil && a.State != Stalled
+		if takesPart && (!m.Leaving || a.Copies > 0) {
 			return fmt.Errorf("%w: it is running and holds replicas. Drain it first, and wait "+
 				"until that is done",
 				ErrNeeded)

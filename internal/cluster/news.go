@@ -20,8 +20,9 @@ type fact struct {
 
 // facts returns how the cluster is, by the name of each thing.
 func (p *Part) facts(all []replica.Member) map[string]fact {
-	if p.isRemoved(all) {
-		return map[string]fact{"quorum": {"removed", slog.LevelWarn, ErrRemoved.Error()}}
+	state, cause := p.State()
+	if state == Removed {
+		return map[string]fact{"quorum": {string(state), slog.LevelWarn, cause.Error()}}
 	}
 	h, _ := p.Health()
 	facts := map[string]fact{
@@ -32,9 +33,13 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 				h.Tolerance()),
 		},
 	}
-	switch err := p.Apart(); {
-	case err != nil:
-		facts["quorum"], facts["shards"] = fact{"none", slog.LevelError, err.Error()}, fact{}
+	switch {
+	case state.Impaired():
+		facts["quorum"] = fact{string(state), slog.LevelError, cause.Error()}
+		facts["shards"] = fact{}
+	case !h.Quorum: // The node is still joining.
+		facts["quorum"] = fact{string(WithoutQuorum), slog.LevelError, p.noQuorum().Error()}
+		facts["shards"] = fact{}
 	case h.WithoutQuorum > 0:
 		state := fmt.Sprint("leaderless", h.blocked)
 		facts["shards"] = fact{state, slog.LevelError, h.lacksQuorum()}
@@ -47,6 +52,8 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		if via := p.mesh.Via(m.ID); via != 0 {
 			f = fact{"relayed", slog.LevelWarn, fmt.Sprintf("the link to %s is broken, and %s "+
 				"relays it", m.Address, p.nameOf(via))}
+		} else if p.mesh.Unreachable(m.ID) {
+			f = fact{"unreachable", slog.LevelError, m.Address + " " + isUnreachable}
 		} else if !p.linked(m.ID) {
 			loss := p.loss(m.ID)
 			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
@@ -56,6 +63,10 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if own, most := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < most {
 		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(
 			"cluster_replicas is %d here, but another node's %d applies", own, most)}
+	}
+	if zone, _ := p.zone.Load().(string); zone != "" && p.Level() < replica.ZoneLevel {
+		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
+			"are upgraded"}
 	}
 	return facts
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/uniomq/unio/config"
@@ -44,14 +45,25 @@ func (p *Part) readOwnerless() (routing.Records, error) {
 	return nil, files.Remove(path)
 }
 
-// keepOwnerless is cluster.Options.Keep. It removes the file if it cannot write it.
+// keepOwnerless is cluster.Options.Keep. It removes the file if it cannot write it. A stalled node
+// does not try to write, because the subscriptions of all nodes would wait for its disk.
 func (p *Part) keepOwnerless(all routing.Records) error {
-	path := ownerlessPath(p.cfg)
+	state, _ := p.State()
+	if state == Stalled {
+		all = nil
+	}
+	return replaceOwnerless(ownerlessPath(p.cfg), all)
+}
+
+func replaceOwnerless(path string, all routing.Records) error {
 	if len(all) > 0 {
 		data, err := ownerlessVersion.Marshal(ownerless{all})
 		if err == nil && files.Replace(path, data) == nil {
 			return nil
 		}
+	}
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil // Even the removal of a missing file waits for a frozen file system.
 	}
 	return files.Remove(path)
 }

@@ -16,7 +16,7 @@ import (
 func (p *Part) watchRemoval() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
-	for p.replica.Health().Quorum || !slices.ContainsFunc(p.Members(), p.hasRemovedUs) {
+	for p.hasQuorum(p.replica.Health()) || !slices.ContainsFunc(p.Members(), p.hasRemovedUs) {
 		select {
 		case <-t.C:
 		case <-p.stop.Done():

@@ -14,7 +14,7 @@ import (
 func (p *Part) watch() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
-	var inviting sync.Map // by the ID of a member
+	var contacting sync.Map // by the ID of a member
 	news := newsOf(p.log)
 	for warned := false; ; {
 		select {
@@ -29,13 +29,17 @@ func (p *Part) watch() {
 		}
 		news.tell(time.Now(), p.facts(all))
 		for _, m := range all {
-			if p.linked(m.ID) || p.Level() < replica.ReportLevel {
+			contact := p.invite
+			switch {
+			case p.mesh.Unproven(m.ID):
+				contact = p.probe
+			case p.linked(m.ID) || p.Level() < replica.ReportLevel:
 				continue
 			}
-			if _, busy := inviting.LoadOrStore(m.ID, nil); !busy {
+			if _, busy := contacting.LoadOrStore(m.ID, nil); !busy {
 				p.wg.Go(func() {
-					defer inviting.Delete(m.ID)
-					p.invite(&m)
+					defer contacting.Delete(m.ID)
+					contact(&m)
 				})
 			}
 		}
@@ -43,6 +47,14 @@ func (p *Part) watch() {
 }
 
 func (p *Part) linked(id uint64) bool { return id == p.id.Machine || p.mesh.Linked(id) }
+
+// probe makes the mesh find out whether a linked node is at its address.
+func (p *Part) probe(m *replica.Member) {
+	conn, err := p.mesh.Open(p.stop, m.ID, request{})
+	if err == nil {
+		_ = conn.Close()
+	}
+}
 
 // invite tells whoever is at the address of a lost node that the cluster exists.
 func (p *Part) invite(m *replica.Member) {

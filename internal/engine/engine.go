@@ -45,6 +45,7 @@ type Engine struct {
 
 	o       Options
 	cfg     *config.Config // in force
+	first   *config.Config // with which the store was opened
 	started bool
 	store   *disk.Store  // nil: nothing is kept
 	path    string       // of store
@@ -69,13 +70,13 @@ func (e *Engine) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if err := e.checkMemory(cfg); err != nil || !e.started {
 		return p, err
 	}
-	if cfg.Persistence != e.cfg.Persistence || cfg.StorePath() != e.cfg.StorePath() {
+	if cfg.Persistence != e.first.Persistence || cfg.StorePath() != e.first.StorePath() {
 		p.Restart = append(p.Restart, "persistence or persistence_location has changed")
 	}
-	if cfg.PersistenceSync != e.cfg.PersistenceSync || cfg.SyncInterval != e.cfg.SyncInterval {
+	if cfg.PersistenceSync != e.first.PersistenceSync || cfg.SyncInterval != e.first.SyncInterval {
 		p.Restart = append(p.Restart, "persistence_sync has changed")
 	}
-	if cfg.PersistenceReserve != e.cfg.PersistenceReserve {
+	if cfg.PersistenceReserve != e.first.PersistenceReserve {
 		p.Restart = append(p.Restart, "persistence_reserve has changed")
 	}
 	return p, nil
@@ -118,7 +119,7 @@ func (e *Engine) Start() error {
 		}
 		return err
 	}
-	e.started = true
+	e.first, e.started = e.cfg, true
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -179,19 +178,22 @@ func (b *births) remove(one *birthsOf) {
 	}
 }
 
-// metricsOf returns what a birth declares. If that is too much work for now, it returns the whole
-// payload, which says the same.
-func (r *runner) metricsOf(m *store.Message, budget *value.Budget) (metrics []byte) {
+// metricsOf returns what a birth declares, or nil if the user of the flow may not read it.
+func (r *runner) metricsOf(m *store.Message, budget *value.Budget) []byte {
 	if !r.f.may(broker.ActionReceive, m) {
 		return nil
 	}
-	if contained(func() error {
-		metrics = schema.BirthOf(budget, m.Payload)
-		return nil
-	}) != nil && len(m.Payload) <= value.MaxDocument {
-		return bytes.Clone(m.Payload)
-	}
-	return metrics
+	return declaredMetrics(m, budget)
+}
+
+// noteInMemory adds a birth that has just arrived, to births that are never stored.
+func (b *births) noteInMemory(m *store.Message, metrics []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.edit(m.Topic, func(one *birthsOf) bool {
+		one.Born(m.Accepted, metrics)
+		return false
+	})
 }
 
 // noteBirth is told of each message while the broker routes. isBirth says whether it is one.
@@ -364,6 +366,7 @@ func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(),
 	if err := b.load(s, r.filters(), r.standby); err != nil {
 		return nil, err
 	}
+	r.adoptBirths(ctx)
 	var done sync.WaitGroup
 	done.Go(func() {
 		for ended := false; !ended; {

@@ -88,6 +88,8 @@ type Flows struct {
 	unsent   unsent
 	discards discards
 
+	birthWatches birthWatches
+
 	crashes  crashReports
 	compiled compiledFlows
 
@@ -116,6 +118,8 @@ type inForce struct {
 	validators []*validator
 	wanted     *wanted
 	things     bool // the option; it cannot change after the start
+
+	sparkplugAware bool // The plugin keeps the certificates of births up to date.
 
 	bounds        tenantBounds
 	tenantActions map[string]int64 // how many actions the flows of each tenant have
@@ -202,6 +206,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 			}
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
 			next.things, next.bounds = things, bounds
+			next.sparkplugAware = cfg.SparkplugAware
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {
@@ -237,9 +242,6 @@ func load(name string) (*source, error) {
 // Start implements part.Part.
 func (s *Flows) Start() (err error) {
 	s.events.start()
-	if m, err := s.recall(); err == nil && len(m.locked()) > 0 { // the node is new, or was away
-		_, _, _ = s.secrets.keys.Exchange(context.Background()) // its goroutine retries
-	}
 	crashes := s.watchCrashes()
 	s.change(func(next *inForce) {
 		var m *made
@@ -270,6 +272,7 @@ func (s *Flows) Close(context.Context) error {
 	s.crashes.stopRecording()
 	s.secrets.end()
 	s.events.end()
+	s.birthWatches.stopAll()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.started = false

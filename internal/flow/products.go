@@ -102,7 +102,7 @@ func (s *Flows) TestConnector(
 		if loggedIn, err = p.Ping(ctx); err != nil && ctx.Err() != nil {
 			return false, Mistake{fmt.Errorf("the server did not respond within %v", testTimeout)}
 		} else if err != nil {
-			return false, Mistake{from.tell(err)}
+			return false, Mistake{TargetError{from.tell(err)}}
 		}
 	}
 	return loggedIn, nil

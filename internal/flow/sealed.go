@@ -93,12 +93,11 @@ func (m *made) encode() ([]byte, error) {
 	return madeVersion.Marshal(stored)
 }
 
-// Locked returns the names of the connectors in a Document that no key in a file decrypts.
-func Locked(document []byte, keyFile string) ([]string, error) {
+// Locked returns the names of the connectors in a Document that none of the keys decrypts.
+func Locked(document []byte, keys []string) ([]string, error) {
 	m, err := parseMade(document)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := keyring.Read(keyFile)
-	return m.opened(keys).locked(), err
+	return m.opened(keys).locked(), nil
 }

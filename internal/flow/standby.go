@@ -37,7 +37,7 @@ func (r *runner) standBy() (stop func()) {
 		Match: func(m *store.Message, memo *broker.Memo) bool {
 			matches := func(filter string) bool { return topic.Match(filter, m.Topic) }
 			if sparkplug.BirthTopic(m.Topic) == m.Topic && slices.ContainsFunc(filters, matches) {
-				r.standby.note(m, r.metricsOf(m, &r.decode(m, memo).Budget))
+				r.standby.seen.noteInMemory(m, r.metricsOf(m, &r.decode(m, memo).Budget))
 			}
 			return false
 		},
@@ -77,15 +77,6 @@ func (r *runner) hasRun(ctx context.Context) bool {
 	r.births.mu.Lock()
 	defer r.births.mu.Unlock()
 	return r.births.loaded != 0
-}
-
-func (s *standby) note(m *store.Message, metrics []byte) {
-	s.seen.mu.Lock()
-	defer s.seen.mu.Unlock()
-	s.seen.edit(m.Topic, func(one *birthsOf) bool {
-		one.Born(m.Accepted, metrics)
-		return false
-	})
 }
 
 // births returns a copy of what was seen, and whether it is complete. s may be nil.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/errortext"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -44,6 +45,7 @@ type ActionStatus struct {
 	State       State            `json:"state" enum:"running,failing,paused,elsewhere"`
 	Since       time.Time        `json:"since"`
 	Cause       string           `json:"cause,omitempty" doc:"why it is failing"`
+	Summary     string           `json:"summary,omitempty" doc:"cause in one short sentence"`
 	LastFailure string           `json:"last_failure,omitempty" doc:"why the last message failed permanently"`
 	Queue       int              `json:"queue" doc:"queued messages"`
 	Lag         float64          `json:"lag" doc:"the age of the oldest queued message, in seconds"`
@@ -87,12 +89,65 @@ type status struct {
 	noted   string // the last failure
 	latency time.Duration
 	logged  map[string]time.Time // when the log has said each thing
+	// earlier is an outage from before the restart. It is nil once an attempt has had a result.
+	earlier *outage
+}
+
+// An outage is a time in which all attempts of an action have failed.
+type outage struct {
+	since time.Time
+	cause string
+}
+
+// maxElsewhereInOutage is how long after a restart an action may be on another node, and still
+// continue its earlier outage.
+const maxElsewhereInOutage = time.Minute
+
+// ResumeOutage tells an action of a flow with a qualified name that it was failing when the broker
+// stopped. The action is Failing until its target responds.
+func (s *Flows) ResumeOutage(flow, action string, since time.Time, cause string) {
+	f := s.current.Load().flows[flow]
+	if f == nil {
+		return
+	}
+	for _, r := range f.runners {
+		if r.a.Name == action {
+			r.status.resumeOutage(outage{since: since, cause: cause})
+		}
+	}
+}
+
+func (s *status) resumeOutage(o outage) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.sent.Load() > 0: // the action has already recovered
+	case s.state == Failing:
+		s.since = o.since
+	case s.state == Running:
+		s.state, s.since, s.cause, s.earlier = Failing, o.since, o.cause, &o
+	default:
+		s.earlier = &o
+	}
+}
+
+// endEarlierOutage is called when the target has responded. mu is held.
+func (s *status) endEarlierOutage() {
+	if s.earlier != nil {
+		s.state, s.since, s.cause, s.earlier = Running, time.Now(), "", nil
+	}
 }
 
 func (s *status) enter(state State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.state != Elsewhere || time.Since(s.since) > maxElsewhereInOutage {
+		s.earlier = nil
+	}
 	s.state, s.since, s.cause = state, time.Now(), ""
+	if state == Running && s.earlier != nil {
+		s.state, s.since, s.cause = Failing, s.earlier.since, s.earlier.cause
+	}
 	s.failing.Store(0)
 }
 
@@ -117,7 +172,7 @@ func (r *runner) fail(what string, cause error) {
 	if s.state != Failing {
 		s.state, s.since = Failing, time.Now()
 	}
-	s.cause = r.f.tell(cause).Error()
+	s.cause, s.earlier = r.f.tell(cause).Error(), nil
 	r.say(what, ": "+s.cause)
 }
 
@@ -145,6 +200,7 @@ func (w *worker) works() {
 func (s *status) answered(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.endEarlierOutage()
 	s.latency = cmp.Or(s.latency, took)
 	s.latency += (took - s.latency) / 8
 }
@@ -180,6 +236,9 @@ func (r *runner) note(kind int, cause error) {
 	s.failed[kind].Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if kind == byTarget {
+		s.endEarlierOutage()
+	}
 	s.noted = cause.Error()
 	r.say("gives up on a message", ": "+s.noted)
 }
@@ -190,7 +249,7 @@ func (r *runner) report() ActionStatus {
 	defer s.mu.Unlock()
 	a := ActionStatus{
 		Name: r.a.Name, Connector: r.a.Connector, State: s.state, Since: s.since, Cause: s.cause,
-		LastFailure: s.noted, Latency: s.latency.Seconds(),
+		Summary: errortext.Sentence(s.cause), LastFailure: s.noted, Latency: s.latency.Seconds(),
 		Queue:   waiting(&s.consumer) + int(s.unstored.Load()),
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
 		Without: s.without.Load(), Retries: s.retries.Load(), Filtered: s.filtered.Load(),

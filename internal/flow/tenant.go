@@ -163,7 +163,8 @@ func (m *made) checkItems(tenant string) error {
 	all := m.itemsOf(allTenants)
 	switch {
 	case max(len(namesOf(tenant, m.Flows)), len(m.connectorsOf(tenant))) > tenantItems:
-		return Mistake{fmt.Errorf("a tenant has at most %d flows and %[1]d connectors", tenantItems)}
+		return Mistake{fmt.Errorf("a tenant has at most %d flows and %[1]d connectors",
+			tenantItems)}
 	case all > 2*allTenantsItems:
 		return Mistake{fmt.Errorf("the broker has no room for more than %d flows and connectors "+
 			"of tenants", 2*allTenantsItems)}
@@ -221,6 +222,7 @@ func (s *Flows) ForgetTenant(tenant string) error {
 		}
 	}
 	s.discards.forget(tenant)
+	s.birthWatches.stop(tenant)
 	s.events.lostByOwner.Delete(tenant)
 	return err
 }
@@ -248,8 +250,8 @@ func checkForTenant(f *flowfile.Flow) error {
 	}
 	for _, filter := range f.Statement.Topics() {
 		if asked := eventsOf(filter); asked.has(delivered) || asked.has(acked) {
-			return fmt.Errorf("sql: %s includes message/delivered or message/acked, which the flows "+
-				"of a tenant cannot have", filter)
+			return fmt.Errorf("sql: %s includes message/delivered or message/acked, which the "+
+				"flows of a tenant cannot have", filter)
 		}
 	}
 	for _, a := range f.Actions {

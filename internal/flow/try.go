@@ -12,7 +12,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/store"
 )
 
@@ -22,9 +24,11 @@ type Step struct {
 	ClientID string   `json:"clientid,omitempty"`
 	Payload  string   `json:"payload" doc:"its first 4096 characters"`
 	Action   string   `json:"action,omitempty"`
-	Outcome  string   `json:"outcome" enum:"other_topic,filtered,passed,sent,retried,failed"`
+	Outcome  string   `json:"outcome" enum:"other_topic,filtered,passed,incomplete,sent,retried,failed" doc:"incomplete: the results lack names or signs, because of missing_birth"`
 	Results  []string `json:"results" doc:"the first 20, as JSON; each is cut like the payload"`
 	Error    string   `json:"error,omitempty"`
+
+	MissingBirth string `json:"missing_birth,omitempty" doc:"the topic of a Sparkplug birth that the message needs, and that is not known"`
 }
 
 // explainTimeout is how long explain waits for a shadow.
@@ -45,10 +49,13 @@ func (f *running) explain(ctx context.Context, m *store.Message, id string, know
 		f.fill(&decoded, m, id)
 		known.use(&decoded)
 		passes, err := f.Statement.Check(&decoded)
-		if step.Outcome = "filtered"; !passes {
+		step.Outcome = "filtered"
+		if !passes {
+			step.MissingBirth = missingBirth(&decoded)
 			return err
 		}
 		all, err := f.Statement.Results(&decoded)
+		step.MissingBirth = missingBirth(&decoded)
 		step.Outcome, step.Results = "passed", step.Results[:0]
 		for _, text := range all[:min(len(all), 20)] {
 			step.Results = append(step.Results, fmt.Sprintf("%.4096s", text))
@@ -57,8 +64,27 @@ func (f *running) explain(ctx context.Context, m *store.Message, id string, know
 	}, func(id shadowID) (string, error) { return f.readShadow(ctx, id, explainTimeout) })
 	if err != nil {
 		step.Outcome, step.Error = "failed", err.Error()
+	} else if step.Outcome == "passed" && step.MissingBirth != "" {
+		step.Outcome = "incomplete"
 	}
 	return step
+}
+
+// missingBirth returns the topic of the birth without which a message cannot be decoded in full, or
+// "" if there is none.
+func missingBirth(m *lang.Message) string {
+	if m.Birth == nil {
+		return ""
+	}
+	m.Budget.Reset() // The statement may have used it up.
+	err := contained(func() error {
+		_, err := schema.DecodeSparkplug(&m.Budget, string(m.Payload), m.Birth(m))
+		return err
+	})
+	if !errors.Is(err, schema.ErrNoBirth) {
+		return ""
+	}
+	return sparkplug.BirthTopic(m.Topic)
 }
 
 // size returns about how many bytes a Step takes.
@@ -127,9 +153,12 @@ func (s *Flows) Try(
 	if err := s.whyNoShadows(s.current.Load().things); f.shadows && err != nil {
 		return nil, Mistake{err}
 	}
+	if err := f.watchBirths(ctx); err != nil {
+		return nil, err
+	}
 	if m != nil {
 		m.Topic = file.mount + m.Topic
-		return []Step{f.explain(ctx, m, "0", nil)}, nil
+		return []Step{f.explain(ctx, m, "0", f.birthsForDryRun(m))}, nil
 	}
 	left := new(atomic.Int64)
 	left.Store(int64(n))
@@ -150,7 +179,7 @@ func (s *Flows) Try(
 		case <-ctx.Done():
 		}
 		for _, d := range c.Next(make([]store.Delivery, 0, n)) {
-			all = append(all, f.explain(ctx, d.Message, "0", nil))
+			all = append(all, f.explain(ctx, d.Message, "0", f.birthsForDryRun(d.Message)))
 			if ctx.Err() != nil || hasEnoughSteps(tenant, all, n) {
 				break
 			}

@@ -11,24 +11,29 @@ import (
 	"github.com/uniomq/unio/internal/metrics"
 )
 
-// ActiveLimit is a limit on one node.
+// ActiveLimit describes, for the admin API, a rate limit or quota that is in force on one node.
 type ActiveLimit struct {
-	File  string `json:"file"`
+	// File is the rules file that has the limit.
+	File string `json:"file"`
+	// Line is the number of the limit's line in File.
 	Line  int    `json:"line"`
 	Limit string `json:"limit" doc:"with its conditions"`
 	Hits  int64  `json:"hits" doc:"how often it has delayed or refused something since the rules were loaded"`
-	Node  string `json:"node,omitempty"`
+	// Node is the node that reports the limit. It is empty without a cluster.
+	Node string `json:"node,omitempty"`
 }
 
-// Routes adds the list of limits, and what the nodes ask each other.
+// Routes adds the route that lists the limits, and the request by which nodes exchange their usage.
 func (l *Limiter) Routes(a *admin.API, m *fanout.Machines) {
-	l.join(m)
+	l.register(m)
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/limits", "list-limits",
 		"Settings", "List each node's limits, and how often they have acted"),
-		fanout.ListOfAll(m, "limits", l.list, func(a *ActiveLimit, node string) { a.Node = node }))
+		fanout.ListOfAll(m, "limits", l.activeLimits,
+			func(a *ActiveLimit, node string) { a.Node = node }))
 }
 
-func (l *Limiter) list() (all []ActiveLimit) {
+// activeLimits returns the limits of the broker's rules, with their hits on this node.
+func (l *Limiter) activeLimits() (all []ActiveLimit) {
 	for _, limit := range l.rules.Limits() {
 		all = append(all, ActiveLimit{
 			File: limit.Line.File, Line: limit.Line.Line, Limit: limit.ID, Hits: limit.Hits.Load(),
@@ -41,7 +46,7 @@ func (l *Limiter) list() (all []ActiveLimit) {
 func (l *Limiter) Metrics() []metrics.Metric {
 	m := metrics.Metric{
 		Name: "unio_limit_hits_total", Kind: metrics.Counter, Labels: []string{"limit"},
-		Help: "Requests and messages that a limit line has delayed or refused, by its key.",
+		Help: "Requests and messages that a limit option delayed or refused, by kind of limit.",
 	}
 	return []metrics.Metric{metrics.NewSource(l.rules.Limits).Metric(m,
 		func(all []*acl.Limit, add metrics.Adder) {

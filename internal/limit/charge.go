@@ -19,6 +19,7 @@ var (
 // Accounts implements charge.Limiter.
 func (l *Limiter) Accounts() *charge.Accounts { return &l.charges }
 
+// resources maps the quantities that the broker charges for to the resources of package charge.
 var resources = map[acl.Quantity]charge.Resource{
 	acl.Memory: charge.Memory, acl.Buffered: charge.Buffered, acl.CPUs: charge.CPUs,
 }
@@ -30,13 +31,14 @@ func (a *allowance) Limits() (all []charge.Limit) {
 		if resource, ok := resources[m.Of]; ok {
 			all = append(all, charge.Limit{
 				Key: a.accountKey(m.Per), Of: resource, Max: m.Max,
-				Exceeded: func() error { return a.exceeded(m) },
+				Exceeded: func() error { return a.refuse(m) },
 			})
 		}
 	}
 	return all
 }
 
+// accountKey returns the account that a limit with this value of per is charged to.
 func (a *allowance) accountKey(per string) charge.Key {
 	switch per {
 	case acl.PerTenant:
@@ -52,8 +54,8 @@ func (a *allowance) RuleCost() int { return acl.RuleCost(a.client) }
 
 // CheckShared implements charge.Allowance.
 func (a *allowance) CheckShared(n int) error {
-	if m := a.lowest(acl.SharedSubscriptions); m != nil && int64(n) > m.Max {
-		return a.exceeded(m)
+	if m := a.strictest(acl.SharedSubscriptions); m != nil && int64(n) > m.Max {
+		return a.refuse(m)
 	}
 	return nil
 }
@@ -72,17 +74,17 @@ func (a *allowance) ChargeWill(size int) {
 // earlier wills have overdrawn its rates. A will itself is never dropped for a rate.
 func (a *allowance) checkConnect(e broker.Entry) error {
 	c := a.client
-	if m := a.lowest(acl.NameSize); m != nil && int64(len(c.ID)+len(c.Username)) > m.Max {
+	if m := a.strictest(acl.NameSize); m != nil && int64(len(c.ID)+len(c.Username)) > m.Max {
 		olderThanLimit := e == broker.ExistingSession && int64(len(c.ID)) > m.Max
 		if !olderThanLimit {
-			return a.exceeded(m)
+			return a.refuse(m)
 		}
 	}
 	for i := range a.meters {
 		m := &a.meters[i]
-		if c.HasWill && m.action == broker.ActionPublish && m.bucket.owesWills(time.Now()) {
+		if c.HasWill && m.action == broker.ActionPublish && m.bucket.overdrawnByWills(time.Now()) {
 			a.mu.Lock()
-			a.hit(m, true)
+			a.recordHit(m, true)
 			a.mu.Unlock()
 			return willsError(m.Limit)
 		}

@@ -14,111 +14,129 @@ import (
 	"github.com/uniomq/unio/internal/admin/fanout"
 )
 
-// maxShared is how many buckets a node tells the others about: those that it uses most.
-const maxShared = 10_000
+// maxReported is the number of buckets, and of counters of each kind, that a node reports to the
+// others. It reports those that it uses most.
+const maxReported = 10_000
 
-// usage has the part of its limit that a node uses or wants of each bucket, by key. It also has
-// the value of each tally.
-type usage = map[uint64]float64
+// usageReport is what a node reports to the others. For the key of a bucket it has the fraction of
+// the limit that the node uses or wants. For the key of a storageCounter it has the node's count.
+type usageReport = map[uint64]float64
 
-// sharing is what the nodes know of each other. A node that does not answer uses nothing.
-type sharing struct {
-	machines  *fanout.Machines
-	question  *fanout.Question[struct{}, usage]
-	last      time.Time // of exchange
+// clusterUsage is what this node knows about the usage of limits in the cluster. A node that does
+// not answer counts as using nothing.
+type clusterUsage struct {
+	// nodes reaches the nodes of the cluster.
+	nodes *fanout.Machines
+	// reportRequest asks the nodes how much of each limit their clients use.
+	reportRequest *fanout.Question[struct{}, usageReport]
+	// lastMeasured is when this node last measured its usage.
+	lastMeasured time.Time
+	// clustered is true if the broker was part of a cluster when a client's limits on storage and
+	// memory were last looked up.
 	clustered atomic.Bool
-	own       atomic.Pointer[usage]
-	others    atomic.Pointer[map[uint64][]float64] // in ascending order
+	// localReport is this node's latest measurement of how much of each limit its clients use.
+	localReport atomic.Pointer[usageReport]
+	// remoteValues has the usage that each of the other nodes has reported, in ascending order, by
+	// the hash that identifies a limit and whose usage it counts.
+	remoteValues atomic.Pointer[map[uint64][]float64]
 }
 
-func (s *sharing) join(m *fanout.Machines) {
-	s.machines = m
-	s.question = fanout.Add(m, "limit-usage",
-		func(context.Context, struct{}) (usage, error) { return *s.own.Load(), nil })
+// register makes this node answer the other nodes' requests for its report.
+func (s *clusterUsage) register(m *fanout.Machines) {
+	s.nodes = m
+	s.reportRequest = fanout.Add(m, "limit-usage",
+		func(context.Context, struct{}) (usageReport, error) { return *s.localReport.Load(), nil })
 }
 
-func (s *sharing) elsewhere(key uint64) []float64 { return (*s.others.Load())[key] }
+// onOtherNodes returns the values that the other nodes have reported for a key, in ascending order.
+func (s *clusterUsage) onOtherNodes(key uint64) []float64 { return (*s.remoteValues.Load())[key] }
 
-// room returns how many connections or sessions a bucket may count on this node.
-func (s *sharing) room(b *bucket) float64 {
-	room := b.max
-	for _, part := range s.elsewhere(b.key) {
-		room -= math.Round(part * b.max)
+// localCapacity returns how many connections or sessions a bucket may count on this node.
+func (s *clusterUsage) localCapacity(b *bucket) float64 {
+	capacity := b.capacity
+	for _, fraction := range s.onOtherNodes(b.key) {
+		capacity -= math.Round(fraction * b.capacity)
 	}
-	return room
+	return capacity
 }
 
-// exchange measures what this node uses, and asks the others.
-func (l *Limiter) exchange(now time.Time) {
-	shared := func(limit *acl.Limit) bool { return limit.Per != acl.PerClient }
-	if l.machines.Here() == "" ||
-		!l.rules.HasTenants() && !slices.ContainsFunc(l.rules.Limits(), shared) {
+// exchangeUsage measures what this node uses, and fetches the reports of the other nodes.
+func (l *Limiter) exchangeUsage(now time.Time) {
+	isShared := func(limit *acl.Limit) bool { return limit.Per != acl.PerClient }
+	if l.nodes.Here() == "" ||
+		!l.rules.HasTenants() && !slices.ContainsFunc(l.rules.Limits(), isShared) {
 		return
 	}
-	own := l.measure(now)
-	addTallies(own, l.broker.Accounts())
-	l.own.Store(&own)
-	l.ask()
+	report := l.measureUsage(now)
+	addStorageCounters(report, l.broker.Accounts())
+	l.localReport.Store(&report)
+	l.fetchReports()
 }
 
-// measure returns what this node has used since the last call, and adjusts its shares.
-func (l *Limiter) measure(now time.Time) usage {
+// measureUsage returns what this node has used since the last call, and adjusts its shares.
+func (l *Limiter) measureUsage(now time.Time) usageReport {
 	l.mu.Lock()
 	all := slices.Collect(maps.Values(l.buckets))
 	l.mu.Unlock()
-	own := make(usage)
+	report := make(usageReport)
 	used := all[:0]
 	for _, b := range all {
 		if !b.shared {
 			continue
 		}
-		if part := b.use(now, now.Sub(l.last), l.elsewhere(b.key)); part > 0 {
-			own[b.key], used = part, append(used, b)
+		if fraction := b.endPeriod(now, now.Sub(l.lastMeasured),
+			l.onOtherNodes(b.key)); fraction > 0 {
+			report[b.key] = fraction
+			used = append(used, b)
 		}
 	}
-	l.last = now
-	if len(used) <= maxShared {
-		return own
+	l.lastMeasured = now
+	if len(used) <= maxReported {
+		return report
 	}
 	// The pools take turns, so that none crowds out the others.
-	slices.SortFunc(used, func(a, b *bucket) int { return cmp.Compare(own[b.key], own[a.key]) })
-	turn, had := make(map[*bucket]int), make(map[pool]int)
+	slices.SortFunc(used,
+		func(a, b *bucket) int { return cmp.Compare(report[b.key], report[a.key]) })
+	rank := make(map[*bucket]int)
+	countByPool := make(map[idlePool]int)
 	for _, b := range used {
-		turn[b] = had[b.pool]
-		had[b.pool]++
+		rank[b] = countByPool[b.pool]
+		countByPool[b.pool]++
 	}
-	slices.SortStableFunc(used, func(a, b *bucket) int { return cmp.Compare(turn[a], turn[b]) })
-	for _, b := range used[maxShared:] {
-		delete(own, b.key)
+	slices.SortStableFunc(used, func(a, b *bucket) int { return cmp.Compare(rank[a], rank[b]) })
+	for _, b := range used[maxReported:] {
+		delete(report, b.key)
 	}
-	return own
+	return report
 }
 
-func (s *sharing) ask() {
+// fetchReports asks the other nodes for their reports.
+func (s *clusterUsage) fetchReports() {
 	ctx, cancel := context.WithTimeout(context.Background(), 800*time.Millisecond)
 	defer cancel()
 	ctx = admin.WithCaller(ctx, new(admin.Caller))
-	found, _ := s.question.Ask(ctx, struct{}{}, "") // the answers that came in time count
-	if found == nil {
+	// After an error, the answers that came in time are still used.
+	answers, _ := s.reportRequest.Ask(ctx, struct{}{}, "")
+	if answers == nil {
 		return
 	}
-	var all []usage
-	for _, a := range found.All {
-		if a.Node != s.machines.Here() {
-			all = append(all, a.Value)
+	var reports []usageReport
+	for _, a := range answers.All {
+		if a.Node != s.nodes.Here() {
+			reports = append(reports, a.Value)
 		}
 	}
-	s.learn(all)
+	s.setRemoteReports(reports)
 }
 
-// learn notes what the other nodes use.
-func (s *sharing) learn(all []usage) {
+// setRemoteReports replaces what this node knows about the usage of the other nodes.
+func (s *clusterUsage) setRemoteReports(reports []usageReport) {
 	others := make(map[uint64][]float64)
-	for _, u := range all {
-		for key, part := range u {
-			others[key] = append(others[key], part)
+	for _, report := range reports {
+		for key, value := range report {
+			others[key] = append(others[key], value)
 			slices.Sort(others[key])
 		}
 	}
-	s.others.Store(&others)
+	s.remoteValues.Store(&others)
 }

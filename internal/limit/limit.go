@@ -7,7 +7,8 @@
 // The broker counts what is stored, and asks a quota whether more fits (quota.go). It also charges
 // for memory and CPU time (charge.go), which have defaults for tenants (defaults.go).
 //
-// The lock order is allowance, Limiter, bucket. That of recent is taken before the broker's ledger.
+// The lock order is allowance, Limiter, bucket. The lock of recentRetained is taken before the
+// lock of the broker's ledger.
 package limit
 
 import (
@@ -25,37 +26,64 @@ import (
 	"github.com/uniomq/unio/internal/part"
 )
 
-// Limiter is the part of a server that enforces limits.
+// Limiter is the component of a server that enforces rate limits and quotas. It tracks what a
+// client, user, address or tenant has used of a limit in a bucket, which is a token bucket or a
+// count.
 type Limiter struct {
-	broker  *broker.Broker
-	rules   *acl.Authorizer
-	hits    [acl.Quantities]atomic.Int64
-	limited atomic.Pointer[func(*broker.Client, string, error)] // the broker's event
-	tending part.Periodic
-	sharing
-	recent recent
-	absent absent
+	// broker is the MQTT broker of this node.
+	broker *broker.Broker
+	// rules are the access rules, whose lines that begin with "limit" set each client's limits.
+	rules *acl.Authorizer
+	// hits counts how often a limit has delayed or refused something, for each quantity that can be
+	// limited, such as messages or connections.
+	hits [acl.Quantities]atomic.Int64
+	// onLimited points to the callback that tells the broker that a limit has delayed or refused a
+	// client.
+	onLimited atomic.Pointer[func(*broker.Client, string, error)]
+	// maintenance runs the Limiter's housekeeping once a second.
+	maintenance part.Periodic
+	clusterUsage
+	// recentRetained holds the retained messages that this node has admitted in the last seconds.
+	// It is used only in a cluster.
+	recentRetained recentRetained
+	// heldTenants keeps a tenant's rules in memory if its limits were needed for a client that is
+	// not connected.
+	heldTenants tenantCache
 
-	charges  charge.Accounts
-	defaults string // the text of the defaults for tenants; only Prepare and its Use see it
+	// charges has the memory and CPU time that the broker has charged to each client, address and
+	// tenant.
+	charges charge.Accounts
+	// tenantDefaults is the text of the default limits for tenants that are in force. It is
+	// accessed only while a configuration is loaded, by Prepare and its Use function.
+	tenantDefaults string
 
-	mu      sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// buckets holds all buckets, unused ones included, by a hash of the limit and of whose usage it
+	// counts.
 	buckets map[uint64]*bucket
-	idle    map[pool]map[*bucket]bool
-	idlers  int                 // in all pools
-	timed   map[*allowance]bool // connected clients with a subscription_time
+	// idleBuckets holds the buckets that no session uses and that have not refilled yet. They are
+	// grouped in pools, so that one tenant cannot evict the buckets of another.
+	idleBuckets map[idlePool]map[*bucket]bool
+	// idleCount is the number of buckets that are kept although no session uses them.
+	idleCount int
+	// timedAllowances has the limits of each connected client whose subscriptions end after some
+	// time, as the limit subscription_time demands.
+	timedAllowances map[*allowance]bool
 }
 
 // New returns the Limiter of a server. tenants may be nil.
 func New(b *broker.Broker, rules *acl.Authorizer, tenants Tenants) *Limiter {
 	l := &Limiter{
 		broker: b, rules: rules, buckets: make(map[uint64]*bucket),
-		idle: make(map[pool]map[*bucket]bool), timed: make(map[*allowance]bool),
+		idleBuckets:     make(map[idlePool]map[*bucket]bool),
+		timedAllowances: make(map[*allowance]bool),
 	}
-	l.absent.tenants, l.absent.byName = tenants, make(map[string]*held)
-	l.absent.ctx, l.absent.stop = context.WithCancel(context.Background())
-	l.others.Store(new(map[uint64][]float64))
-	l.own.Store(new(usage))
+	l.heldTenants.tenants = tenants
+	l.heldTenants.byName = make(map[string]*heldTenant)
+	l.heldTenants.ctx, l.heldTenants.cancel = context.WithCancel(context.Background())
+	l.remoteValues.Store(new(map[uint64][]float64))
+	l.localReport.Store(new(usageReport))
 	return l
 }
 
@@ -63,53 +91,53 @@ func New(b *broker.Broker, rules *acl.Authorizer, tenants Tenants) *Limiter {
 func (l *Limiter) Prepare(cfg *config.Config) (part.Prepared, error) {
 	text := tenantDefaults(cfg)
 	defaults, err := acl.ParseTenantDefaults(text)
-	if err != nil || text == l.defaults {
+	if err != nil || text == l.tenantDefaults {
 		return part.Prepared{}, err
 	}
 	return part.Prepared{Use: func() {
 		l.rules.SetTenantDefaults(defaults)
-		if l.defaults != "" {
+		if l.tenantDefaults != "" {
 			l.broker.RecheckLimitsOf(func(s broker.Session) bool { return s.Tenant() != "" })
 		}
-		l.defaults = text
+		l.tenantDefaults = text
 	}}, nil
 }
 
 // Start implements part.Part.
 func (l *Limiter) Start() error {
-	l.count(l.rules.Limits())
-	l.tending.Start(time.Second, func() {
+	l.enableCounting(l.rules.Limits())
+	l.maintenance.Start(time.Second, func() {
 		now := time.Now()
-		l.sweep(now)
+		l.evictFullBuckets(now)
 		l.charges.Sweep()
-		l.endSubscriptions(now)
+		l.endExpiredSubscriptions(now)
 		if l.rules.HadLimits() {
-			l.count(l.rules.Limits())
+			l.enableCounting(l.rules.Limits())
 		}
 		l.broker.MeasureQueues()
-		l.absent.age(holdSeconds)
-		l.exchange(now)
-		l.recent.age(l.known)
+		l.heldTenants.expire(holdSeconds)
+		l.exchangeUsage(now)
+		l.recentRetained.tick(l.clusterTotal)
 	})
 	return nil
 }
 
 // Close implements part.Part.
 func (l *Limiter) Close(context.Context) error {
-	l.tending.Stop()
-	l.absent.close()
+	l.maintenance.Stop()
+	l.heldTenants.close()
 	return nil
 }
 
 // AddHooks makes the broker ask the Limiter.
 func (l *Limiter) AddHooks(o *broker.Options) {
 	o.Limiter = l
-	l.limited.Store(new(o.Events.Limited))
+	l.onLimited.Store(new(o.Events.Limited))
 }
 
-// keyOf returns the key of a client's bucket. It is the same on all nodes, and a client cannot
+// bucketKey returns the key of a client's bucket. It is the same on all nodes, and a client cannot
 // choose a name that has the key of another.
-func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
+func bucketKey(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 	owner := mountPoint + "\x00" + c.ID
 	switch limit.Per {
 	case acl.PerUser:
@@ -117,45 +145,57 @@ func keyOf(limit *acl.Limit, c *broker.Client, mountPoint string) uint64 {
 	case acl.PerTenant:
 		owner = c.TenantName()
 	case acl.PerAddress:
-		network, _ := c.IP().Prefix(min(c.IP().BitLen(), 64)) // clients without one share a bucket
-		if owner = network.String(); !network.IsValid() {
-			owner += c.TenantName() // such as the flows of a tenant
+		// Clients without an address share a bucket.
+		network, _ := c.IP().Prefix(min(c.IP().BitLen(), 64))
+		owner = network.String()
+		if !network.IsValid() {
+			// Each tenant has its own bucket for such clients, which include its flows.
+			owner += c.TenantName()
 		}
 	}
 	if limit.Rate > 0 && poolOf(limit, c).tenant != "" {
-		owner += "\x00" + c.Tenant.ID // the next tenant of this name starts with full buckets
+		// The next tenant of this name starts with full buckets.
+		owner += "\x00" + c.Tenant.ID
 	}
 	sum := sha256.Sum256([]byte(limit.ID + "\x00" + owner))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// acquire returns a bucket, which the caller must release.
-func (l *Limiter) acquire(key uint64, limit *acl.Limit, in pool) *bucket {
+// acquireBucket returns the bucket with the key, and creates it if necessary. The caller must call
+// releaseBucket.
+func (l *Limiter) acquireBucket(key uint64, limit *acl.Limit, pool idlePool) *bucket {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.buckets[key]
 	if b == nil {
 		b = &bucket{
-			key: key, max: float64(limit.Max), level: float64(limit.Max), rate: limit.Rate,
-			pool:   in,
-			shared: limit.Per != acl.PerClient, at: time.Now(), share: fairShare(l.elsewhere(key)),
+			key:        key,
+			pool:       pool,
+			capacity:   float64(limit.Max),
+			rate:       limit.Rate,
+			shared:     limit.Per != acl.PerClient,
+			tokens:     float64(limit.Max),
+			lastRefill: time.Now(),
+			nodeShare:  fairShare(l.onOtherNodes(key)),
 		}
 		l.buckets[key] = b
 	}
-	b.users++
-	l.wake(b)
+	b.refCount++
+	l.removeIdle(b)
 	return b
 }
 
-func (l *Limiter) release(b *bucket) {
+// releaseBucket ends one use of a bucket. After the last use, the bucket is kept until it is full.
+func (l *Limiter) releaseBucket(b *bucket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if b.users--; b.users > 0 {
+	b.refCount--
+	if b.refCount > 0 {
 		return
 	}
 	if b.isFull(time.Now()) {
 		delete(l.buckets, b.key)
 		return
 	}
-	l.keepIdle(b)
+	l.addIdle(b)
 }

@@ -32,7 +32,7 @@ func run(t *testing.T, lines string, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := broker.Make()
 		s := &site{t, New(b, acl.New(acl.Options{}), nil), memnet.Listen(), time.Now()}
-		s.join(fanout.New(nil, nil))
+		s.register(fanout.New(nil, nil))
 		o := broker.Options{Events: broker.Events{Limited: func(*broker.Client, string, error) {}}}
 		s.AddHooks(&o)
 		if err := errors.Join(b.Start(o), s.Start()); err != nil {
@@ -260,7 +260,8 @@ func TestNodesSplitARateByDemand(t *testing.T) {
 		now, sent := time.Now(), 0
 		var nodes []*bucket
 		for range demands {
-			nodes = append(nodes, &bucket{max: 100, level: 100, rate: 100, share: 1, at: now})
+			nodes = append(nodes,
+				&bucket{capacity: 100, tokens: 100, rate: 100, nodeShare: 1, lastRefill: now})
 		}
 		uses := make([]float64, len(nodes))
 		for ms := range 100_000 {
@@ -268,7 +269,7 @@ func TestNodesSplitARateByDemand(t *testing.T) {
 			for i, b := range nodes {
 				if ms%1000 == 0 {
 					others := slices.Delete(slices.Clone(uses), i, i+1)
-					uses[i] = b.use(now, time.Second, slices.Sorted(slices.Values(others)))
+					uses[i] = b.endPeriod(now, time.Second, slices.Sorted(slices.Values(others)))
 				}
 				if ms*demands[i]%1000 >= demands[i] {
 					continue

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// noticeable is the memory from which a tenant is compared with its limit.
-	noticeable = 1e6
+	// minCheckedMemory is the memory, in bytes, from which Problems compares a tenant with its
+	// limit.
+	minCheckedMemory = 1e6
 	// problemsTimeout bounds the wait for the limits of tenants that have no connected client.
 	problemsTimeout = time.Second
 )
@@ -24,9 +25,9 @@ const (
 // Problems lists the tenants that hold more memory than they may. That happens if a limit was
 // lowered, or if the store has sessions from before the limit.
 func (l *Limiter) Problems(c *admin.Caller) (all []api.Finding) {
-	ctx, cancel := context.WithTimeout(l.absent.ctx, problemsTimeout)
+	ctx, cancel := context.WithTimeout(l.heldTenants.ctx, problemsTimeout)
 	defer cancel()
-	used := l.charges.Above(charge.OfTenant, noticeable)
+	used := l.charges.Above(charge.OfTenant, minCheckedMemory)
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		if c != nil && c.Tenant != "" && c.Tenant != name {
 			continue
@@ -54,7 +55,7 @@ func (l *Limiter) memoryLimitOf(ctx context.Context, name string) (lowest *acl.L
 	if !ok {
 		return nil
 	}
-	for _, limit := range q.memory {
+	for _, limit := range q.memoryLimits {
 		if limit.Per == acl.PerTenant && (lowest == nil || limit.Max < lowest.Max) {
 			lowest = limit
 		}

@@ -5,9 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
@@ -16,30 +14,47 @@ import (
 	"github.com/uniomq/unio/store/memory"
 )
 
-// quota has the limits retained, stored and memory of a client. The broker counts what they are
-// about.
+// quota holds a client's limits on retained messages, stored bytes and memory. The broker counts
+// the usage, and the quota compares it with the limits.
 type quota struct {
+	// limiter enforces the limits of all clients on this node.
 	limiter *Limiter
-	tenant  *broker.Tenant // may be nil
-	limits  []*acl.Limit   // retained and stored
-	memory  []*acl.Limit
-	unit    *unit // nil: the broker routes each message before it asks about the next one
+	// tenant is the client's tenant, or nil if it has none.
+	tenant *broker.Tenant
+	// storageLimits are the limits on retained messages and on stored bytes.
+	storageLimits []*acl.Limit
+	// memoryLimits are the limits on the memory of a tenant or an address.
+	memoryLimits []*acl.Limit
+	// unrouted has the retained messages that the quota has accepted for one atomic commit (a
+	// broker.Unit), and that the broker has not counted yet. It is nil if the broker routes each
+	// message before it asks about the next one.
+	unrouted *unroutedMessages
 }
 
-// unit has the retained messages that a quota has accepted, and that the broker has not routed yet.
-type unit struct {
-	byTopic map[string]holding
-	tallies map[tally]int64
-	memory  int64
+// unroutedMessages are the retained messages that a quota has accepted, and that the broker has not
+// routed yet.
+type unroutedMessages struct {
+	// byTopic has, for each topic, what its last accepted message counts against the limits.
+	byTopic map[string]footprint
+	// deltas is how much each usage counter, such as a tenant's stored bytes, will change when the
+	// messages are routed.
+	deltas map[storageCounter]int64
+	// memoryDelta is how many more bytes of memory the messages will need than those that they
+	// replace.
+	memoryDelta int64
 }
 
 // ForUnit returns a quota for the messages of one broker.Unit, which are of one tenant.
 func (q *quota) ForUnit() broker.Quota {
 	counting := *q
-	counting.unit = &unit{byTopic: make(map[string]holding), tallies: make(map[tally]int64)}
+	counting.unrouted = &unroutedMessages{
+		byTopic: make(map[string]footprint), deltas: make(map[storageCounter]int64),
+	}
 	return &counting
 }
 
+// accountKinds maps the value of per in a limit line to the kind of account that the broker counts
+// by.
 var accountKinds = map[string]broker.AccountKind{
 	acl.PerTenant: broker.ByTenant, acl.PerUser: broker.ByUser, acl.PerAddress: broker.ByAddress,
 }
@@ -59,186 +74,210 @@ func (l *Limiter) Quota(ctx context.Context, c *broker.Client) broker.Quota {
 	return l.quotaOf(c)
 }
 
+// quotaOf returns the quota of a client, or nil if no limit on storage or memory applies to it.
 func (l *Limiter) quotaOf(c *broker.Client) broker.Quota {
 	q := &quota{limiter: l, tenant: c.Tenant}
 	for _, limit := range l.rules.LimitsOf(c) {
 		if limit.Of.IsStorage() {
-			q.limits = append(q.limits, limit)
+			q.storageLimits = append(q.storageLimits, limit)
 		} else if limit.Of == acl.Memory && limit.Per != acl.PerClient {
-			q.memory = append(q.memory, limit)
+			q.memoryLimits = append(q.memoryLimits, limit)
 		}
 	}
-	if len(q.limits)+len(q.memory) == 0 {
+	if len(q.storageLimits)+len(q.memoryLimits) == 0 {
 		return nil
 	}
-	l.count(q.limits)
-	l.count(q.memory)
+	l.enableCounting(q.storageLimits)
+	l.enableCounting(q.memoryLimits)
 	_, version := l.broker.Shards()
 	l.clustered.Store(version > 0)
 	return q
 }
 
-// count makes the broker count what limits need. It does so for tenants anyway.
-func (l *Limiter) count(limits []*acl.Limit) {
+// enableCounting makes the broker count retained messages by user or address, if one of the limits
+// needs that. The broker always counts them by tenant.
+func (l *Limiter) enableCounting(limits []*acl.Limit) {
 	for _, limit := range limits {
-		counts := limit.Of == acl.Retained || limit.Of == acl.Memory && limit.Per == acl.PerAddress
-		if counts && limit.Source == acl.OfBroker && limit.Per != acl.PerTenant {
+		needsCount := limit.Of == acl.Retained ||
+			limit.Of == acl.Memory && limit.Per == acl.PerAddress
+		if needsCount && limit.Source == acl.OfBroker && limit.Per != acl.PerTenant {
 			l.broker.CountRetained(accountKinds[limit.Per])
 		}
 	}
 }
 
-// holding is what a retained message uses. It is zero for none.
-type holding struct {
+// footprint is what one retained message counts against the limits. The zero value stands for no
+// message. An account is a party whose usage the broker counts, such as a tenant.
+type footprint struct {
+	// accounts has the account that the message is charged to, for each kind of account.
 	accounts [broker.AccountKinds]broker.Account
-	has      [broker.AccountKinds]bool
-	size     int64
-	memory   int64
+	// hasAccount is true for each kind of which the message has an account.
+	hasAccount [broker.AccountKinds]bool
+	// storedBytes is the size of the message in the store.
+	storedBytes int64
+	// memoryBytes is the memory that the broker charges for the message.
+	memoryBytes int64
 }
 
-func holdingOf(m *store.Message) (h holding) {
+// footprintOf returns the footprint of m, which is zero if m is nil or deletes a retained message.
+func footprintOf(m *store.Message) (f footprint) {
 	if m != nil && len(m.Payload) > 0 {
-		h.size, h.memory = m.Size(), charge.MessageCost(m)
+		f.storedBytes = m.Size()
+		f.memoryBytes = charge.MessageCost(m)
 		for k := range broker.AccountKinds {
-			h.accounts[k], h.has[k] = broker.AccountOf(k, m)
+			f.accounts[k], f.hasAccount[k] = broker.AccountOf(k, m)
 		}
 	}
-	return h
+	return f
 }
 
-// of returns how much the message counts for a tally.
-func (h *holding) of(t tally) int64 {
+// amountFor returns how much the message adds to a counter.
+func (f *footprint) amountFor(counter storageCounter) int64 {
 	switch {
-	case !h.has[t.Kind] || h.accounts[t.Kind] != t.Account:
+	case !f.hasAccount[counter.Kind] || f.accounts[counter.Kind] != counter.Account:
 		return 0
-	case t.of == acl.Stored:
-		return h.size
-	case t.of == acl.Memory:
-		return h.memory
+	case counter.quantity == acl.Stored:
+		return f.storedBytes
+	case counter.quantity == acl.Memory:
+		return f.memoryBytes
 	}
 	return 1
 }
 
-// tally is the number of retained messages, or of stored bytes, of an account.
-type tally struct {
+// storageCounter identifies one usage counter: the retained messages, the stored bytes or the
+// memory of one account. An account is a party whose usage the broker counts, such as a tenant.
+type storageCounter struct {
 	broker.Account
-	of acl.Quantity
+	// quantity says what is counted: acl.Retained (messages), acl.Stored (bytes in the store) or
+	// acl.Memory.
+	quantity acl.Quantity
 }
 
-// key is the same on all nodes.
-func (t tally) key() uint64 {
-	text := append(make([]byte, 0, 128), 0, byte(t.of), byte(t.Kind))
-	text = append(append(append(text, t.Tenant...), 0), t.User...)
-	sum := sha256.Sum256(t.Network.AppendTo(text))
+// key returns the counter's key in a usageReport. It is the same on all nodes.
+func (c storageCounter) key() uint64 {
+	text := append(make([]byte, 0, 128), 0, byte(c.quantity), byte(c.Kind))
+	text = append(text, c.Tenant...)
+	text = append(text, 0)
+	text = append(text, c.User...)
+	sum := sha256.Sum256(c.Network.AppendTo(text))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (t tally) in(s broker.Stored) int64 {
-	if t.of == acl.Stored {
+// valueIn returns the counter's value from the broker's figures for the account.
+func (c storageCounter) valueIn(s broker.Stored) int64 {
+	if c.quantity == acl.Stored {
 		return s.Bytes
 	}
 	return s.Retained
 }
 
 // Fits implements broker.Quota.
-func (q *quota) Fits(d broker.Demand) bool { return q.exceeded(d, false) == nil }
+func (q *quota) Fits(d broker.Demand) bool { return q.exceededLimit(d, false) == nil }
 
 // Take implements broker.Quota.
 func (q *quota) Take(d broker.Demand) error {
-	limit := q.exceeded(d, true)
+	limit := q.exceededLimit(d, true)
 	if limit == nil {
 		return nil
 	}
 	limit.Hits.Add(1)
 	q.limiter.hits[limit.Of].Add(1)
 	q.tenant.Add(broker.UseRefusals, 1)
-	return errorOf(limit)
+	return limitError(limit)
 }
 
-// exceeded returns the limit that refuses a demand, or nil.
-func (q *quota) exceeded(d broker.Demand, take bool) *acl.Limit {
-	l, r := q.limiter, &q.limiter.recent
-	now, old := holdingOf(d.Retained), holdingOf(d.Old)
+// exceededLimit returns the limit that refuses a demand, or nil. With take, it records an accepted
+// retained message, so that the next demands count it.
+func (q *quota) exceededLimit(demand broker.Demand, take bool) *acl.Limit {
+	l := q.limiter
+	recent := &q.limiter.recentRetained
+	next := footprintOf(demand.Retained)
+	old := footprintOf(demand.Old)
 	clustered := l.clustered.Load()
 	if clustered {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if h, ok := r.find(d.Retained); ok {
-			old, d.Unsure = h, false
+		recent.mu.Lock()
+		defer recent.mu.Unlock()
+		if admitted, ok := recent.find(demand.Retained); ok {
+			old = admitted
+			demand.Unsure = false
 		}
 	}
-	var earlier unit
-	if q.unit != nil && d.Retained != nil {
-		earlier = *q.unit
-		if h, ok := earlier.byTopic[d.Retained.Topic]; ok {
-			old = h
+	var earlier unroutedMessages
+	if q.unrouted != nil && demand.Retained != nil {
+		earlier = *q.unrouted
+		if admitted, ok := earlier.byTopic[demand.Retained.Topic]; ok {
+			old = admitted
 		}
 	}
-	if limit := q.exceededMemory(&now, &old, earlier.memory, d.Queued); limit != nil {
-		return limit
+	memoryLimit := q.exceededMemoryLimit(&next, &old, earlier.memoryDelta, demand.Queued)
+	if memoryLimit != nil {
+		return memoryLimit
 	}
-	more := make(map[tally]int64)
-	for _, limit := range q.limits {
+	deltas := make(map[storageCounter]int64)
+	for _, limit := range q.storageLimits {
 		kind := accountKinds[limit.Per]
-		t := tally{now.accounts[kind], limit.Of}
+		counter := storageCounter{next.accounts[kind], limit.Of}
 		switch {
 		case kind == broker.ByTenant:
-			t.Account = broker.Account{Tenant: q.tenant.Name}
-		case !now.has[kind]:
-			t.Account = old.accounts[kind]
+			counter.Account = broker.Account{Tenant: q.tenant.Name}
+		case !next.hasAccount[kind]:
+			counter.Account = old.accounts[kind]
 		}
-		need := now.of(t) - old.of(t)
-		if more[t] = need; limit.Of == acl.Stored {
-			need += d.Queued
+		need := next.amountFor(counter) - old.amountFor(counter)
+		deltas[counter] = need
+		if limit.Of == acl.Stored {
+			need += demand.Queued
 		}
 		if need <= 0 {
 			continue
 		}
-		used := l.known(t) + earlier.tallies[t]
+		used := l.clusterTotal(counter) + earlier.deltas[counter]
 		if clustered {
-			used = max(used, r.floors[t].older)
+			used = max(used, recent.estimates[counter].fromPrevious)
 		}
 		if used+need > limit.Max {
 			return limit
 		}
 	}
-	if !take || d.Retained == nil {
+	if !take || demand.Retained == nil {
 		return nil
 	}
-	if clustered && !d.Unsure {
-		r.note(d.Retained.Topic, now, more, l.known)
+	if clustered && !demand.Unsure {
+		recent.add(demand.Retained.Topic, next, deltas, l.clusterTotal)
 	}
-	if q.unit != nil {
-		q.unit.add(d.Retained.Topic, now, old, more)
+	if q.unrouted != nil {
+		q.unrouted.add(demand.Retained.Topic, next, old, deltas)
 	}
 	return nil
 }
 
-func (u *unit) add(topic string, now, old holding, more map[tally]int64) {
-	u.byTopic[topic] = now
-	u.memory += now.memory - old.memory
-	for t, n := range more {
-		u.tallies[t] += n
+// add records an accepted message, which replaces old.
+func (u *unroutedMessages) add(topic string, next, old footprint, deltas map[storageCounter]int64) {
+	u.byTopic[topic] = next
+	u.memoryDelta += next.memoryBytes - old.memoryBytes
+	for counter, delta := range deltas {
+		u.deltas[counter] += delta
 	}
 }
 
-// exceededMemory returns the limit for memory that refuses a demand, or nil. unrouted is what the
-// earlier messages of its Unit will need.
-func (q *quota) exceededMemory(now, old *holding, unrouted, queued int64) *acl.Limit {
+// exceededMemoryLimit returns the memory limit that refuses a demand, or nil. unrouted is the
+// memory that the earlier messages of the same broker.Unit will need.
+func (q *quota) exceededMemoryLimit(next, old *footprint, unrouted, queued int64) *acl.Limit {
 	if _, inMemory := q.limiter.broker.Store().(*memory.Store); !inMemory {
 		queued = 0
 	}
-	for _, limit := range q.memory {
+	for _, limit := range q.memoryLimits {
 		var need int64
-		t := tally{now.accounts[broker.ByAddress], acl.Memory}
+		counter := storageCounter{next.accounts[broker.ByAddress], acl.Memory}
 		key := charge.Key{}
 		if limit.Per == acl.PerTenant {
-			t.Account, need = broker.Account{Tenant: q.tenant.Name}, queued
+			counter.Account = broker.Account{Tenant: q.tenant.Name}
+			need = queued
 			key = charge.Key{Kind: charge.OfTenant, Name: q.tenant.Name}
-		} else if now.has[broker.ByAddress] {
-			key = charge.AddressKey(t.Network)
+		} else if next.hasAccount[broker.ByAddress] {
+			key = charge.AddressKey(counter.Network)
 		}
-		need += now.of(t) - old.of(t)
+		need += next.amountFor(counter) - old.amountFor(counter)
 		if need <= 0 {
 			continue
 		}
@@ -250,109 +289,39 @@ func (q *quota) exceededMemory(now, old *holding, unrouted, queued int64) *acl.L
 	return nil
 }
 
-// known returns a tally as all nodes have reported it.
-func (l *Limiter) known(t tally) int64 {
-	n := t.in(l.broker.StoredBy(t.Account))
+// clusterTotal returns the value of a counter on this node plus what the other nodes have reported.
+func (l *Limiter) clusterTotal(counter storageCounter) int64 {
+	total := counter.valueIn(l.broker.StoredBy(counter.Account))
 	if l.clustered.Load() {
-		for _, part := range l.elsewhere(t.key()) {
-			n += int64(part)
+		for _, remote := range l.onOtherNodes(counter.key()) {
+			total += int64(remote)
 		}
 	}
-	return n
+	return total
 }
 
-// addTallies adds the largest tallies of each kind to what this node tells the others.
-func addTallies(own usage, accounts map[broker.Account]broker.Stored) {
-	add := func(kind broker.AccountKind, of acl.Quantity) {
+// addStorageCounters adds the largest counters of each kind to this node's report.
+func addStorageCounters(report usageReport, accounts map[broker.Account]broker.Stored) {
+	add := func(kind broker.AccountKind, quantity acl.Quantity) {
 		type entry struct {
-			tally
-			n int64
+			storageCounter
+			value int64
 		}
 		var all []entry
 		for a, s := range accounts {
-			if t := (tally{a, of}); a.Kind == kind && t.in(s) > 0 {
-				all = append(all, entry{t, t.in(s)})
+			if counter := (storageCounter{a, quantity}); a.Kind == kind && counter.valueIn(s) > 0 {
+				all = append(all, entry{counter, counter.valueIn(s)})
 			}
 		}
-		if len(all) > maxShared {
-			slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(b.n, a.n) })
+		if len(all) > maxReported {
+			slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(b.value, a.value) })
 		}
-		for _, e := range all[:min(len(all), maxShared)] {
-			own[e.key()] = float64(e.n)
+		for _, e := range all[:min(len(all), maxReported)] {
+			report[e.key()] = float64(e.value)
 		}
 	}
 	for kind := range broker.AccountKinds {
 		add(kind, acl.Retained)
 	}
 	add(broker.ByTenant, acl.Stored)
-}
-
-const (
-	recentSeconds = 3       // longer than the report of a message's owner takes
-	maxRecent     = 100_000 // topics in a period
-)
-
-// recent has the retained messages that this node of a cluster has admitted in the last two periods
-// of recentSeconds. Without it, a burst would pass before the owners report it.
-type recent struct {
-	mu           sync.Mutex
-	seconds      int
-	newer, older map[string]holding // by topic
-	floors       map[tally]floor
-}
-
-// floor is what was known of a tally when each period began, plus what this node has admitted
-// since.
-type floor struct {
-	newer, older int64
-	fresh        bool // the newer period has changed it
-}
-
-// find returns the last message that was admitted for the topic of m, which may be nil. mu is held.
-func (r *recent) find(m *store.Message) (h holding, ok bool) {
-	if m == nil {
-		return h, false
-	}
-	if h, ok = r.newer[m.Topic]; !ok {
-		h, ok = r.older[m.Topic]
-	}
-	return h, ok
-}
-
-// note adds an admitted message. mu is held.
-func (r *recent) note(topic string, h holding, more map[tally]int64, known func(tally) int64) {
-	if len(r.newer) >= maxRecent {
-		return
-	}
-	if r.newer == nil {
-		r.newer = make(map[string]holding)
-	}
-	if r.floors == nil {
-		r.floors = make(map[tally]floor)
-	}
-	for t, n := range more {
-		if n == 0 {
-			continue
-		}
-		f, ok := r.floors[t]
-		if !ok {
-			f.newer = known(t)
-			f.older = f.newer
-		}
-		r.floors[t], r.newer[topic] = floor{f.newer + n, f.older + n, true}, h
-	}
-}
-
-// age is called once a second.
-func (r *recent) age(known func(tally) int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.seconds++; r.seconds%recentSeconds != 0 {
-		return
-	}
-	r.newer, r.older = nil, r.newer
-	maps.DeleteFunc(r.floors, func(_ tally, f floor) bool { return !f.fresh })
-	for t, f := range r.floors {
-		r.floors[t] = floor{newer: known(t), older: f.newer}
-	}
 }

@@ -100,9 +100,9 @@ func TestATenantDisplacesOnlyItsOwnBuckets(t *testing.T) {
 	if got := accepted(); slices.Contains(got, true) || len(l.buckets) != maxIdleOfTenant+5 {
 		t.Errorf("accepted: %v; %d buckets", got, len(l.buckets))
 	}
-	told := l.measure(time.Now())
+	told := l.measureUsage(time.Now())
 	for _, b := range l.buckets {
-		if b.pool.whole && told[b.key] == 0 || len(told) != maxShared {
+		if b.pool.perTenant && told[b.key] == 0 || len(told) != maxReported {
 			t.Fatalf("%d buckets are reported, without that of %v", len(told), b.pool)
 		}
 	}
@@ -119,13 +119,15 @@ func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 			var nodes [3]*Limiter
 			var clients [3]broker.Allowance
 			var demand, phase [3]int
-			told, sent := make([]usage, 3), 0
+			told, sent := make([]usageReport, 3), 0
 			for i := range nodes {
 				nodes[i], phase[i] = newLimiter(t, ""), random.IntN(1000)
-				nodes[i].last, clients[i] = now, allowanceOf(nodes[i], tenant, fmt.Sprint(i))
+				nodes[i].lastMeasured, clients[i] = now, allowanceOf(nodes[i], tenant,
+					fmt.Sprint(i))
 			}
 			for ms := range seconds * 1000 {
-				if now = now.Add(time.Millisecond); ms%10_000 == 0 {
+				now = now.Add(time.Millisecond)
+				if ms%10_000 == 0 {
 					for i := range demand {
 						demand[i] = []int{0, 20, 100, 1000}[random.IntN(4)]
 					}
@@ -133,8 +135,8 @@ func TestThreeNodesKeepTheRateOfATenant(t *testing.T) {
 				}
 				for i, l := range nodes {
 					if ms%1000 == phase[i] {
-						told[i] = l.measure(now)
-						l.learn(slices.Delete(slices.Clone(told), i, i+1))
+						told[i] = l.measureUsage(now)
+						l.setRemoteReports(slices.Delete(slices.Clone(told), i, i+1))
 					}
 					if random.IntN(1000) >= demand[i] {
 						continue

@@ -28,6 +28,8 @@ type Sources struct {
 	Gaps func() (clients, shared int64)
 	// Health returns false without a cluster.
 	Health func() (cluster.Health, bool)
+	// State returns an empty state without a cluster.
+	State func() (cluster.State, error)
 }
 
 // storeMetrics are the numbers of the store on a disk.
@@ -117,8 +119,8 @@ func clusterMetrics() []Metric {
 		},
 		{
 			Name: "unio_cluster_shared_unconfirmed_total", Kind: Counter,
-			Help: "QoS 2 messages for a shared subscription whose clean-session member was lost " +
-				"with its node.",
+			Help: "QoS 2 messages for a shared subscription whose delivery is unconfirmed, " +
+				"because the subscriber had a clean session on a node that was lost.",
 			list: func(s *sample, add Adder) {
 				if s.source.Gaps != nil {
 					_, shared := s.source.Gaps()
@@ -126,6 +128,23 @@ func clusterMetrics() []Metric {
 				}
 			},
 		},
+	}
+}
+
+func listStates(s *sample, add Adder) {
+	if s.source.State == nil {
+		return
+	}
+	current, _ := s.source.State()
+	if current == "" {
+		return
+	}
+	for _, state := range cluster.States {
+		value := 0.0
+		if state == current {
+			value = 1
+		}
+		add(value, string(state))
 	}
 }
 
@@ -142,8 +161,14 @@ func healthMetrics() []Metric {
 		}}
 	}
 	return []Metric{
-		number("unio_cluster_quorum", "1 if this node reaches a majority of the data nodes, else "+
-			"0.",
+		{
+			Name: "unio_cluster_state", Kind: Gauge, Labels: []string{"state"},
+			Help: "1 for the state of this node and 0 for the others: joining, copying, serving, " +
+				"without_quorum, stalled, draining and removed.",
+			list: listStates,
+		},
+		number("unio_cluster_quorum", "1 if this node reaches a majority of the data nodes and is "+
+			"not stalled, else 0.",
 			func(h *cluster.Health) int {
 				if h.Quorum {
 					return 1
@@ -153,7 +178,7 @@ func healthMetrics() []Metric {
 		number("unio_cluster_replicas", "The target number of replicas per shard.",
 			func(h *cluster.Health) int { return h.Replicas }),
 		number("unio_cluster_tolerated_failures",
-			"How many more nodes can fail now, whichever they are.",
+			"How many more nodes, in any combination, can fail without stopping a shard.",
 			func(h *cluster.Health) int { return h.Tolerates }),
 		number("unio_cluster_shards_without_quorum", "Shards whose sessions are not served.",
 			func(h *cluster.Health) int { return h.WithoutQuorum }),

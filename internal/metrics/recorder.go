@@ -17,8 +17,8 @@ var levels = []history.Level{
 	{Step: 5 * time.Minute, Rows: 30 * 24 * 12, Stored: true},
 }
 
-// historyName is the file of the history in the folder of the store.
-const historyName = "history"
+// HistoryFile is the file of the history in the folder of the store. It is written every minute.
+const HistoryFile = "history"
 
 // saveInterval is the time between two writes to the file.
 const saveInterval = time.Minute
@@ -45,7 +45,7 @@ func newHistory(features ...Metric) *history.History {
 
 // open reads the history of an earlier process. folder is that of the store.
 func (r *recorder) open(folder string) {
-	if err := r.history.Open(filepath.Join(folder, historyName)); err != nil {
+	if err := r.history.Open(filepath.Join(folder, HistoryFile)); err != nil {
 		r.log.Warn("The metrics history starts over: " + err.Error())
 	}
 }

@@ -51,7 +51,8 @@ func processMetrics() []Metric {
 		},
 		{
 			Name: "unio_resident_bytes", Kind: Gauge, Unit: "bytes",
-			Help:   "Resident memory of the process. Except on Linux, only that of Go's runtime.",
+			Help: "Resident memory of the process. On systems other than Linux, it includes " +
+				"only the memory of the Go runtime.",
 			series: one(resident),
 		},
 		{
@@ -408,9 +409,10 @@ func latencyMetrics() []Metric {
 	all := make([]Metric, broker.Latencies)
 	for i, m := range [broker.Latencies]struct{ name, help string }{
 		broker.DeliveryLatency: {"delivery", "Latency from a PUBLISH to the write to its " +
-			"subscribers, for messages that need not be stored. One read in 32 is sampled."},
-		broker.AckLatency: {"ack", "Latency from a PUBLISH to its acknowledgement. One read in " +
-			"32 is sampled."},
+			"subscribers, for messages that need not be stored. Sampled on one in 32 " +
+			"socket reads."},
+		broker.AckLatency: {"ack", "Latency from a PUBLISH to its acknowledgement. Sampled on " +
+			"one in 32 socket reads."},
 		broker.CommitLatency: {"store_commit", "Latency of commits to the store. One in 32 is " +
 			"sampled."},
 		broker.AuthenticationLatency: {"authentication", "Authentication latency."},

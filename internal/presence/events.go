@@ -18,80 +18,97 @@ import (
 
 // Events wait in memory. Those beyond these limits are lost, and counted.
 const (
-	maxEvents = 1 << 15 // about clients without a tenant
-	// maxTenantBytes is the pool for the events of all tenants, or else a 32nd of memory_limit.
+	// maxEvents is the number of waiting events about clients without a tenant.
+	maxEvents = 1 << 15
+	// maxTenantBytes is the memory for the waiting events of all tenants together. A 32nd of
+	// memory_limit applies instead if that is less.
 	maxTenantBytes = 64 << 20
 )
 
+// event is one connect or disconnect of a client.
 type event struct {
 	client *broker.Client
-	up     bool
-	cause  error
-	at     time.Time
+	// connected is true for a connect, and false for a disconnect.
+	connected bool
+	// cause is why the client was disconnected. It is nil for a connect.
+	cause error
+	// at is when the client connected or disconnected.
+	at time.Time
 }
 
-// events publishes connects and disconnects with the topics and fields of EMQX.
-type events struct {
-	broker  *broker.Broker
+// eventPublisher publishes an MQTT message for each connect and disconnect, with the topics and
+// fields that the broker EMQX uses.
+type eventPublisher struct {
+	// broker is the MQTT broker of this node.
+	broker *broker.Broker
+	// reasons turns the cause of a disconnect into the reason that the event names.
 	reasons *reason.Finder
-	queue   pipe.Pipe[event]
-	lost    atomic.Int64
+	// queue holds the events that wait to be published.
+	queue pipe.Pipe[event]
+	// lost counts the events that did not fit into the queue, or that the broker refused.
+	lost atomic.Int64
 
-	// what waits in the queue
-	ofBroker  atomic.Int64 // events
-	ofTenants turns.Shares // bytes
+	// queuedWithoutTenant is the number of events in queue whose clients have no tenant.
+	queuedWithoutTenant atomic.Int64
+	// queuedTenantBytes has the bytes that each tenant's events take in queue.
+	queuedTenantBytes turns.Shares
 }
 
 // size returns about how much memory an event keeps after its client has left.
-func (one *event) size() int64 {
+func (ev *event) size() int64 {
 	const overhead = 1 << 10
-	return int64(overhead + len(one.client.ID) + len(one.client.Username))
+	return int64(overhead + len(ev.client.ID) + len(ev.client.Username))
 }
 
-func (e *events) add(one event) {
-	if !e.take(&one) {
+// enqueue queues an event, or counts it as lost if there is no space for it.
+func (e *eventPublisher) enqueue(ev event) {
+	if !e.reserve(&ev) {
 		e.lost.Add(1)
-	} else if !e.queue.Put(one) {
-		e.release(&one)
+	} else if !e.queue.Put(ev) {
+		e.release(&ev)
 	}
 }
 
-// take reports whether the share of an event's tenant has space for it, and charges it if so.
-func (e *events) take(one *event) bool {
-	if tenant := one.client.TenantName(); tenant != "" {
-		return e.ofTenants.Take(tenant, one.size())
+// reserve reports whether the queue has space for an event, and charges the event if so.
+func (e *eventPublisher) reserve(ev *event) bool {
+	if tenant := ev.client.TenantName(); tenant != "" {
+		return e.queuedTenantBytes.Take(tenant, ev.size())
 	}
-	if e.ofBroker.Add(1) > maxEvents {
-		e.ofBroker.Add(-1)
+	if e.queuedWithoutTenant.Add(1) > maxEvents {
+		e.queuedWithoutTenant.Add(-1)
 		return false
 	}
 	return true
 }
 
-func (e *events) release(one *event) {
-	if tenant := one.client.TenantName(); tenant != "" {
-		e.ofTenants.Add(tenant, -one.size())
+// release undoes reserve.
+func (e *eventPublisher) release(ev *event) {
+	if tenant := ev.client.TenantName(); tenant != "" {
+		e.queuedTenantBytes.Add(tenant, -ev.size())
 	} else {
-		e.ofBroker.Add(-1)
+		e.queuedWithoutTenant.Add(-1)
 	}
 }
 
 // run publishes events until ctx has ended and none is left.
-func (e *events) run(ctx context.Context, node func() string) {
+func (e *eventPublisher) run(ctx context.Context, node func() string) {
 	context.AfterFunc(ctx, e.queue.Close)
-	for all := e.queue.Take(nil); len(all) > 0; all = e.queue.Take(nil) {
-		for i := range all {
-			if e.publish(cmp.Or(node(), "unio"), all[i]) != nil {
+	for batch := e.queue.Take(nil); len(batch) > 0; batch = e.queue.Take(nil) {
+		for i := range batch {
+			if e.publish(cmp.Or(node(), "unio"), batch[i]) != nil {
 				e.lost.Add(1)
 			}
-			e.release(&all[i])
-			all[i] = event{}
+			e.release(&batch[i])
+			batch[i] = event{}
 		}
 	}
 }
 
-func (e *events) publish(node string, one event) error {
-	c, at, kind := one.client, clock.Date(one.at).UnixMilli(), "connected"
+// publish publishes an event below the $SYS topics of the node.
+func (e *eventPublisher) publish(node string, ev event) error {
+	c := ev.client
+	at := clock.Date(ev.at).UnixMilli()
+	kind := "connected"
 	fields := map[string]any{
 		"clientid": c.ID, "username": c.Username, "ipaddress": c.IP(), "ts": at,
 		"proto_name": "MQTT", "proto_ver": int(c.Version), "connected_at": c.ConnectedAtMilli(),
@@ -99,17 +116,20 @@ func (e *events) publish(node string, one event) error {
 	if local, ok := c.LocalAddr.(*net.TCPAddr); ok {
 		fields["sockport"] = local.Port
 	}
-	if one.up {
-		fields["keepalive"], fields["clean_start"] = c.KeepAlive, c.CleanStart
+	if ev.connected {
+		fields["keepalive"] = c.KeepAlive
+		fields["clean_start"] = c.CleanStart
 	} else {
 		kind = "disconnected"
-		fields["reason"], fields["disconnected_at"] = e.reasons.OfEnd(one.cause).Cause, at
+		fields["reason"] = e.reasons.OfEnd(ev.cause).Cause
+		fields["disconnected_at"] = at
 	}
 	payload, err := json.Marshal(fields)
 	if err != nil {
 		return err
 	}
-	if c.Tenant != nil { // tenants know nothing of nodes
+	// Tenants must not learn the names of nodes.
+	if c.Tenant != nil {
 		node = "unio"
 	}
 	topics := broker.TenantPrefix(c.TenantName()) + "$SYS/brokers/" + node

@@ -14,107 +14,151 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// patience is the silence after which the clients of a node count as disconnected.
-const patience = 3 * heartbeat
+// silenceTimeout is how long a node may be silent before its clients count as disconnected.
+const silenceTimeout = 3 * heartbeatInterval
 
-// here stands for the name of this node.
-const here = ""
+// localNode stands for this node where the name of a node is expected.
+const localNode = ""
 
-// Routes offers the roster to other nodes.
+// Routes lets the nodes of a cluster subscribe to this node's roster.
 func (p *Part) Routes(_ *admin.API, m *fanout.Machines) {
-	p.machines = m
-	p.feed = fanout.AddFeed(m, "presence",
-		func(ctx context.Context, _ struct{}, say func(update) error) error {
-			if !p.on {
+	p.nodes = m
+	p.rosterFeed = fanout.AddFeed(m, "presence",
+		func(ctx context.Context, _ struct{}, send func(update) error) error {
+			if !p.enabled {
 				return nil
 			}
-			return p.roster.tell(ctx, m.Here(), say)
+			return p.roster.stream(ctx, m.Here(), send)
 		})
 }
 
+// followOthers starts to follow each other node that joins the cluster, until ctx ends.
 func (p *Part) followOthers(ctx context.Context) {
 	for ok := true; ok; ok = clock.Sleep(ctx, time.Second) {
-		for _, peer := range p.machines.Peers() {
+		for _, peer := range p.nodes.Peers() {
 			if _, known := p.following.Load(peer.Name); !known && !peer.Here {
 				p.following.Store(peer.Name, false)
-				p.running.Go(func() { p.follow(ctx, peer.Name) })
+				p.goroutines.Go(func() { p.follow(ctx, peer.Name) })
 			}
 		}
 	}
 }
 
+// isMember reports whether a node belongs to the cluster.
 func (p *Part) isMember(node string) bool {
-	return node == here || slices.ContainsFunc(p.machines.Peers(),
+	return node == localNode || slices.ContainsFunc(p.nodes.Peers(),
 		func(p peer.Peer) bool { return p.Name == node })
 }
 
 // follow applies the roster of a node to the states, while the node is a member.
 func (p *Part) follow(ctx context.Context, node string) {
 	defer p.following.Delete(node)
-	v := view{states: &p.states, clients: map[string]bool{}}
-	for heard := time.Now(); p.isMember(node); {
+	defer p.synced.Delete(node)
+	replica := rosterCopy{states: &p.states, clients: map[string]bool{}, awaitsFirstSnapshot: true}
+	for lastHeard := time.Now(); p.isMember(node); {
 		stream, cancel := context.WithCancel(ctx)
-		watchdog := time.AfterFunc(patience, cancel)
-		_ = p.feed.From(stream, node, struct{}{}, func(u update) error { // it is asked again
-			if node != here && u.Node != node {
+		watchdog := time.AfterFunc(silenceTimeout, cancel)
+		// After an error, the next iteration subscribes again.
+		_ = p.rosterFeed.From(stream, node, struct{}{}, func(u update) error {
+			if node != localNode && u.Node != node {
 				return errors.New("the node has left")
 			}
 			watchdog.Stop()
-			v.apply(u)
-			watchdog.Reset(patience)
-			heard = time.Now()
+			replica.apply(u)
+			p.repeater.addRecent(u.Recent)
+			if u.EndsSnapshot {
+				p.synced.Store(node, true)
+			}
+			watchdog.Reset(silenceTimeout)
+			lastHeard = time.Now()
 			p.following.Store(node, false)
 			return nil
 		})
 		watchdog.Stop()
 		cancel()
-		if node != here && time.Since(heard) > patience {
-			v.apply(update{Begins: true, Ends: true})
+		if node != localNode && time.Since(lastHeard) > silenceTimeout {
+			replica.apply(update{BeginsSnapshot: true, EndsSnapshot: true})
 			p.following.Store(node, true)
 		}
 		if !clock.Sleep(ctx, time.Second) {
-			if node == here { // the broker stops, and stored sessions must not keep the state 1
+			// The broker stops, and stored sessions must not keep the state 1. If there are other
+			// nodes, they get these sessions, and know which clients stay connected.
+			if node == localNode && len(p.nodes.Peers()) <= 1 {
 				break
 			}
 			return
 		}
 	}
-	v.apply(update{Begins: true, Ends: true})
+	replica.apply(update{BeginsSnapshot: true, EndsSnapshot: true})
 }
 
-// view is a copy of one node's roster.
-type view struct {
-	states  *states
+// isSynced reports whether this node has had a snapshot of each node that is not silent.
+func (p *Part) isSynced() bool {
+	return !slices.ContainsFunc(p.nodes.Peers(), func(n peer.Peer) bool {
+		name := n.Name
+		if n.Here {
+			name = localNode
+		}
+		_, synced := p.synced.Load(name)
+		silent, _ := p.following.Load(name)
+		return !synced && silent != true
+	})
+}
+
+// rosterCopy is this node's copy of one node's roster, which is the list of the clients that are
+// connected there. That node sends a snapshot of the whole list, and then each change.
+type rosterCopy struct {
+	// states is told of each change of the copy, and publishes whether the client is connected.
+	states *statePublisher
+	// clients is the set of clients that are connected to the node, by client id and tenant prefix
+	// (change.ID).
 	clients map[string]bool
-	missing map[string]bool // from the snapshot so far
+	// unconfirmed has the clients that the snapshot in progress has not listed yet. It is nil
+	// outside a snapshot.
+	unconfirmed map[string]bool
+	// awaitsFirstSnapshot is true until the first snapshot has ended.
+	awaitsFirstSnapshot bool
 }
 
-func (v *view) apply(u update) {
-	if u.Begins {
-		v.missing = maps.Clone(v.clients)
+// apply applies an update. At the end of a snapshot, the clients that it did not list count as
+// disconnected.
+func (r *rosterCopy) apply(u update) {
+	if u.BeginsSnapshot {
+		r.unconfirmed = maps.Clone(r.clients)
+	}
+	from := reported
+	if r.awaitsFirstSnapshot {
+		from = initial
+	} else if r.unconfirmed != nil {
+		from = inferred
 	}
 	for _, c := range u.Changes {
-		delete(v.missing, c.ID)
-		v.set(c)
+		delete(r.unconfirmed, c.ID)
+		r.set(c, from)
 	}
-	if u.Ends {
-		for id := range v.missing {
-			v.set(change{ID: id})
+	if u.EndsSnapshot {
+		for id := range r.unconfirmed {
+			r.set(change{ID: id}, inferred)
 		}
-		v.missing = nil
+		r.unconfirmed = nil
+		r.awaitsFirstSnapshot = false
 	}
 }
 
-func (v *view) set(c change) {
-	if v.clients[c.ID] != c.Up {
-		if v.clients[c.ID] = true; !c.Up {
-			delete(v.clients, c.ID)
+// set applies one change, and passes it on to the states if it is new.
+func (r *rosterCopy) set(c change, from changeSource) {
+	if r.clients[c.ID] != c.Connected {
+		if c.Connected {
+			r.clients[c.ID] = true
+		} else {
+			delete(r.clients, c.ID)
 		}
-		v.states.set(c)
+		r.states.set(c, from)
 	}
 }
 
-// Problems reports what subscribers have not been told.
+// Problems reports silent nodes and dropped messages, since subscribers then have wrong or missing
+// states.
 func (p *Part) Problems(*admin.Caller) (all []api.Finding) {
 	warn := func(n int, text string) {
 		all = append(all,

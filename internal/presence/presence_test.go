@@ -11,12 +11,12 @@ import (
 
 func TestASlowReaderGetsASnapshot(t *testing.T) {
 	t.Parallel()
-	r, slow := &New(nil, nil).roster, new(reader)
-	r.take(slow)
+	r, slow := &New(nil, nil).roster, new(follower)
+	r.takeChanges(slow)
 	for i := range 2*maxPending + 1 {
-		r.note(change{"a", i%2 == 0})
+		r.apply(change{"a", i%2 == 0})
 	}
-	if got := fmt.Sprint(r.take(slow)); got != "[{a true}] true" {
+	if got := fmt.Sprint(r.takeChanges(slow)); got != "[{a true}] true" {
 		t.Errorf("got %.100s", got)
 	}
 }
@@ -29,12 +29,12 @@ func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
 	}
 	defer func() { _ = b.Shutdown(t.Context()) }()
 	s := &New(b, nil).states
-	nodes := []view{{s, map[string]bool{}, nil}, {s, map[string]bool{}, nil}}
+	nodes := []rosterCopy{{s, map[string]bool{}, nil, false}, {s, map[string]bool{}, nil, false}}
 	for i := range nodes {
 		nodes[i].apply(update{Changes: []change{{"a", true}}})
 	}
 	for i, want := range []string{"1", "0"} {
-		nodes[i].apply(update{Begins: true, Ends: true})
+		nodes[i].apply(update{BeginsSnapshot: true, EndsSnapshot: true})
 		m := b.Retained().Get("$SYS/broker/connection/client/a/state")
 		if string(m.Payload) != want {
 			t.Errorf("without node %d: %s", i, m.Payload)
@@ -45,13 +45,13 @@ func TestAClientIsPresentWhileAnyNodeHasIt(t *testing.T) {
 func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := New(nil, nil), &broker.Client{ID: "a"}
-		p.note(c, true, nil)
-		p.note(c, false, broker.ErrHandedOver)
+		p.onConnectionChange(c, true, nil)
+		p.onConnectionChange(c, false, broker.ErrHandedOver)
 		for _, want := range []int{1, 0} {
-			if all, _ := p.roster.take(new(reader)); len(all) != want {
+			if all, _ := p.roster.takeChanges(new(follower)); len(all) != want {
 				t.Errorf("got %v, want %d clients", all, want)
 			}
-			time.Sleep(moveTime + time.Second)
+			time.Sleep(handoverGrace + time.Second)
 		}
 	})
 }
@@ -59,11 +59,11 @@ func TestAClientStaysPresentWhileItsSessionMoves(t *testing.T) {
 func TestAFloodOfConnectionsCostsOnlyItsTenantEvents(t *testing.T) {
 	t.Parallel()
 	p := New(nil, nil) // It has not started, so all events wait.
-	p.events.ofTenants.SetSize(maxTenantBytes)
+	p.events.queuedTenantBytes.SetSize(maxTenantBytes)
 	connect := func(tenant string, times int) {
 		c := &broker.Client{ID: "a", Tenant: &broker.Tenant{Name: tenant}}
 		for range times {
-			p.note(c, true, nil)
+			p.onConnectionChange(c, true, nil)
 		}
 	}
 	connect("greedy", 2*maxEvents)

@@ -20,26 +20,34 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Tenant is a tenant as the API shows it.
+// Tenant is a tenant as the API shows it. A room is a tenant that a client has created by logging
+// in.
 type Tenant struct {
-	Name     string    `json:"name"`
-	State    string    `json:"state" enum:"active,suspended,deleting"`
+	// Name is unique among the tenants, and is part of the logins of the tenant's clients.
+	Name string `json:"name"`
+	// State is "active", "suspended" or "deleting".
+	State string `json:"state" enum:"active,suspended,deleting"`
+	// Created is when the tenant was created.
 	Created  time.Time `json:"created"`
 	Room     bool      `json:"room" doc:"a login has created it, and it ends after a week without use"`
 	Limits   string    `json:"limits" doc:"limit lines, which replace those of the broker"`
 	Rules    string    `json:"rules" doc:"as in a rules_file; empty: none"`
 	Warnings []string  `json:"warnings,omitempty" doc:"about the rules, after a change"`
+	// Logins has the listeners at which the clients of the tenant can log in.
+	Logins []TenantLogin `json:"logins,omitempty" doc:"how its clients log in; only when one tenant is read"`
 }
 
-func (r *record) describe(name string) Tenant {
+// toAPI returns the tenant as the API shows it.
+func (r *record) toAPI(name string) Tenant {
 	return Tenant{
-		Name: name, State: r.State, Created: r.Created, Room: r.Room != nil, Limits: r.Limits,
-		Rules: r.Rules,
+		Name: name, State: r.State, Created: r.Created.Truncate(time.Second),
+		Room: r.Room != nil, Limits: r.Limits, Rules: r.Rules,
 	}
 }
 
 // Named is the parameter of an operation about one tenant.
 type Named struct {
+	// Name is the name of the tenant.
 	Name string `path:"name" maxLength:"63"`
 }
 
@@ -47,41 +55,53 @@ type Named struct {
 type Paging struct {
 	Prefix string `query:"prefix" maxLength:"256" doc:"only names that begin with it"`
 	After  string `query:"after" maxLength:"256" doc:"next of the previous page"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	// Limit is the highest number of items in the page.
+	Limit int `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
 // TenantPage is a part of the tenants, in the order of their names.
 type TenantPage struct { //nolint:revive // its name in the description of the API
+	// Items are the tenants of this page.
 	Items []Tenant `json:"items" nullable:"false"`
 	Next  string   `json:"next,omitempty" doc:"the parameter after for the next page"`
 }
 
+// newTenant is the request that creates a tenant.
 type newTenant struct {
 	Body struct {
-		Name   string `json:"name" doc:"1 to 63 of a-z, 0-9 and -"`
+		Name string `json:"name" doc:"1 to 63 of a-z, 0-9 and -"`
+		// Limits has the tenant's rate limits and quotas, as lines of a rules file.
 		Limits string `json:"limits,omitempty" maxLength:"16384"`
-		Rules  string `json:"rules,omitempty" maxLength:"65536"`
+		// Rules has the tenant's own rules, as in a rules_file.
+		Rules string `json:"rules,omitempty" maxLength:"65536"`
 	}
 }
 
+// tenantChange is the request that changes a tenant's state or limits.
 type tenantChange struct {
 	Named
 	Body struct {
-		State  string  `json:"state,omitempty" enum:"active,suspended"`
+		// State is the new state. If it is empty, the state stays.
+		State string `json:"state,omitempty" enum:"active,suspended"`
+		// Limits replaces the tenant's rate limits and quotas. If it is nil, they stay.
 		Limits *string `json:"limits,omitempty" maxLength:"16384"`
 	}
 }
 
+// rulesChange is the request that replaces a tenant's rules.
 type rulesChange struct {
 	Named
 	Body struct {
+		// Rules is the new text, as in a rules_file.
 		Rules string `json:"rules" maxLength:"65536"`
 	}
 }
 
+// oneTenant is a response with one tenant.
 type oneTenant struct{ Body Tenant }
 
-func describe(method, path, name, summary string, status int) huma.Operation {
+// operation describes an operation of the API. A status of 0 means the default status.
+func operation(method, path, name, summary string, status int) huma.Operation {
 	op := admin.Describe(method, path, name, "Tenants", summary)
 	op.DefaultStatus = status
 	return op
@@ -90,29 +110,29 @@ func describe(method, path, name, summary string, status int) huma.Operation {
 // Routes adds the operations about tenants, their users and their usage.
 func (ts *Tenants) Routes(a *admin.API) {
 	const all, one = "/tenants", "/tenants/{name}"
-	admin.Add(a, accounts.ReadAccess, describe(http.MethodGet, all, "list-tenants",
-		"List the tenants", 0), ts.list)
-	admin.Add(a, accounts.WriteAccess, describe(http.MethodPost, all, "create-tenant",
-		"Create a tenant", http.StatusCreated), ts.post)
-	admin.Add(a, accounts.ReadAccess, admin.ForTenants(describe(http.MethodGet, one, "get-tenant",
-		"Get a tenant", 0)), ts.get)
-	admin.Add(a, accounts.WriteAccess, describe(http.MethodPatch, one, "change-tenant",
-		"Suspend or resume a tenant, or replace its limits", 0), ts.patch)
-	admin.Add(a, accounts.WriteAccess, describe(http.MethodDelete, one, "delete-tenant",
+	admin.Add(a, accounts.ReadAccess, operation(http.MethodGet, all, "list-tenants",
+		"List the tenants", 0), ts.listTenants)
+	admin.Add(a, accounts.WriteAccess, operation(http.MethodPost, all, "create-tenant",
+		"Create a tenant", http.StatusCreated), ts.createTenant)
+	admin.Add(a, accounts.ReadAccess, admin.ForTenants(operation(http.MethodGet, one, "get-tenant",
+		"Get a tenant", 0)), ts.getTenant)
+	admin.Add(a, accounts.WriteAccess, operation(http.MethodPatch, one, "change-tenant",
+		"Suspend or resume a tenant, or replace its limits", 0), ts.changeTenant)
+	admin.Add(a, accounts.WriteAccess, operation(http.MethodDelete, one, "delete-tenant",
 		"Begin to delete a tenant with all its data. It is listed until that has ended",
-		http.StatusAccepted), ts.delete)
-	admin.Add(a, accounts.WriteAccess, admin.ForTenants(describe(http.MethodPut, one+"/rules",
+		http.StatusAccepted), ts.deleteTenant)
+	admin.Add(a, accounts.WriteAccess, admin.ForTenants(operation(http.MethodPut, one+"/rules",
 		"set-tenant-rules", "Replace a tenant's rules. What they deny is ended", 0)), ts.putRules)
 	ts.userRoutes(a)
-	op := describe(http.MethodGet, "/usage", "get-usage", "Get the usage of tenants", 0)
+	op := operation(http.MethodGet, "/usage", "get-usage", "Get the usage of tenants", 0)
 	op.Responses = map[string]*huma.Response{"200": {
 		Description: "OK",
 		Content:     map[string]*huma.MediaType{"application/json": {}, "text/csv": {}},
 	}}
-	admin.Add(a, accounts.ReadClients, admin.ForTenants(op), ts.report)
+	admin.Add(a, accounts.ReadClients, admin.ForTenants(op), ts.getUsage)
 }
 
-// check returns an error unless the caller may know the tenant.
+// check returns an error unless the name is valid and the caller may access that tenant.
 func (n *Named) check(ctx context.Context) error {
 	admin.Note(ctx, slog.String("tenant", n.Name))
 	if own := admin.TenantOf(ctx); !broker.ValidTenant(n.Name) || own != "" && own != n.Name {
@@ -121,7 +141,7 @@ func (n *Named) check(ctx context.Context) error {
 	return nil
 }
 
-// Problem returns an error as the API sends it.
+// Problem converts an error of this package to the error that the API sends.
 func Problem(err error) error {
 	switch {
 	case errors.Is(err, ErrUnknown):
@@ -138,31 +158,41 @@ func Problem(err error) error {
 		return admin.NewProblem(http.StatusConflict, "tenant_deleting", err.Error())
 	case errors.Is(err, format.ErrNewer):
 		return admin.NewProblem(http.StatusConflict, "newer_format", err.Error())
-	case errors.Is(err, sharded.ErrUnavailable): // its details may name nodes and files
+		// The text of this error is not sent, because it may name nodes and files.
+	case errors.Is(err, sharded.ErrUnavailable):
 		return admin.NewProblem(http.StatusServiceUnavailable, "store_unavailable",
 			"the store is full, or a shard has no quorum: try again. If this was a change, it may "+
 				"have taken effect")
 	}
-	return cmp.Or(admin.Disagreement(err), err)
+	if disagreement := admin.Disagreement(err); disagreement != nil {
+		return disagreement
+	}
+	return err
 }
 
-// scan returns a page of the keys below a prefix, without that prefix.
-func (ts *Tenants) scan(
-	ctx context.Context, table, below string, p *Paging,
+// scanPage returns a page of the values whose keys begin with keyPrefix. It removes keyPrefix from
+// their keys.
+func (ts *Tenants) scanPage(
+	ctx context.Context, table, keyPrefix string, paging *Paging,
 ) (_ []store.Value, next string, _ error) {
-	all, err := ts.o.Values.Scan(ctx,
-		store.Range{Table: table, Prefix: below + p.Prefix, After: below + p.After}, p.Limit+1)
+	all, err := ts.opts.Values.Scan(ctx,
+		store.Range{
+			Table: table, Prefix: keyPrefix + paging.Prefix, After: keyPrefix + paging.After,
+		}, paging.Limit+1)
 	for i := range all {
-		all[i].Key = all[i].Key[len(below):]
+		all[i].Key = all[i].Key[len(keyPrefix):]
 	}
-	if len(all) > p.Limit {
-		all, next = all[:p.Limit], all[p.Limit-1].Key
+	if len(all) > paging.Limit {
+		all = all[:paging.Limit]
+		next = all[len(all)-1].Key
 	}
 	return all, next, Problem(err)
 }
 
-func (ts *Tenants) list(ctx context.Context, in *Paging) (*struct{ Body TenantPage }, error) {
-	all, next, err := ts.scan(ctx, format.TenantTable, "", in)
+func (ts *Tenants) listTenants(
+	ctx context.Context, in *Paging,
+) (*struct{ Body TenantPage }, error) {
+	all, next, err := ts.scanPage(ctx, format.TenantTable, "", in)
 	if err != nil {
 		return nil, err
 	}
@@ -172,21 +202,26 @@ func (ts *Tenants) list(ctx context.Context, in *Paging) (*struct{ Body TenantPa
 		if err != nil {
 			return nil, Problem(err)
 		}
-		page.Items[i] = r.describe(v.Key)
+		page.Items[i] = r.toAPI(v.Key)
 	}
 	return &struct{ Body TenantPage }{page}, nil
 }
 
-func (ts *Tenants) get(ctx context.Context, in *Named) (*oneTenant, error) {
+func (ts *Tenants) getTenant(ctx context.Context, in *Named) (*oneTenant, error) {
 	if err := in.check(ctx); err != nil {
 		return nil, err
 	}
-	r, err := ts.read(ctx, in.Name)
-	return &oneTenant{r.describe(in.Name)}, Problem(err)
+	r, err := ts.readRecord(ctx, in.Name)
+	out := &oneTenant{r.toAPI(in.Name)}
+	out.Body.Logins = loginsOf(ts.config.Load(), in.Name, r.Room != nil)
+	return out, Problem(err)
 }
 
-// checkTexts returns the warnings about limits and rules, or their mistakes.
-func checkTexts(ctx context.Context, name, limits, rules string) (warnings []string, _ error) {
+// checkLimitsAndRules parses the texts of limits and rules. It returns their warnings, or an error
+// for the API.
+func checkLimitsAndRules(
+	ctx context.Context, name, limits, rules string,
+) (warnings []string, _ error) {
 	if _, _, err := acl.ParseTenant(name, limits, ""); err != nil {
 		return nil, admin.Invalid("body.limits", err.Error())
 	}
@@ -201,62 +236,66 @@ func checkTexts(ctx context.Context, name, limits, rules string) (warnings []str
 	return warnings, nil
 }
 
-func (ts *Tenants) post(ctx context.Context, in *newTenant) (*oneTenant, error) {
+func (ts *Tenants) createTenant(ctx context.Context, in *newTenant) (*oneTenant, error) {
 	b := &in.Body
 	if !broker.ValidTenant(b.Name) {
 		return nil, admin.Invalid("body.name",
 			fmt.Sprintf("expected 1 to 63 of a-z, 0-9 and -, not %.80q", b.Name))
 	}
 	admin.Note(ctx, slog.String("tenant", b.Name))
-	if !ts.inForce.Load().HasTenants() {
+	if !ts.config.Load().HasTenants() {
 		return nil, admin.NewProblem(http.StatusConflict, "no_listener",
 			"no listener has tenants: add tenant_from to one, and reload")
 	}
-	warnings, err := checkTexts(ctx, b.Name, b.Limits, b.Rules)
+	warnings, err := checkLimitsAndRules(ctx, b.Name, b.Limits, b.Rules)
 	if err != nil {
 		return nil, err
 	}
-	r, err := ts.create(ctx, b.Name, record{Limits: b.Limits, Rules: b.Rules})
-	out := &oneTenant{r.describe(b.Name)}
+	r, err := ts.createRecord(ctx, b.Name, record{Limits: b.Limits, Rules: b.Rules})
+	out := &oneTenant{r.toAPI(b.Name)}
 	out.Body.Warnings = warnings
 	return out, Problem(err)
 }
 
-// edit changes a tenant for a request. limits and rules are the texts that it has brought.
-func (ts *Tenants) edit(
+// editTenant applies change to a tenant's record for a request. limits and rules are the texts in
+// the request, which are checked first.
+func (ts *Tenants) editTenant(
 	ctx context.Context, n *Named, limits, rules string, change func(*record),
 ) (*oneTenant, error) {
 	if err := n.check(ctx); err != nil {
 		return nil, err
 	}
-	warnings, err := checkTexts(ctx, n.Name, limits, rules)
+	warnings, err := checkLimitsAndRules(ctx, n.Name, limits, rules)
 	if err != nil {
 		return nil, err
 	}
-	r, err := ts.update(ctx, n.Name, func(r *record) error {
+	r, err := ts.updateRecord(ctx, n.Name, func(r *record) error {
 		change(r)
 		return nil
 	})
-	out := &oneTenant{r.describe(n.Name)}
+	out := &oneTenant{r.toAPI(n.Name)}
 	out.Body.Warnings = warnings
 	return out, Problem(err)
 }
 
-func (ts *Tenants) patch(ctx context.Context, in *tenantChange) (*oneTenant, error) {
+func (ts *Tenants) changeTenant(ctx context.Context, in *tenantChange) (*oneTenant, error) {
 	b := &in.Body
 	admin.Note(ctx, slog.String("state", b.State))
-	return ts.edit(ctx, &in.Named, *cmp.Or(b.Limits, new(string)), "", func(r *record) {
-		if r.State == suspended && b.State == active && r.Room != nil {
-			r.Room.Used = time.Now() // or it might end at once
+	return ts.editTenant(ctx, &in.Named, *cmp.Or(b.Limits, new(string)), "", func(r *record) {
+		if r.State == stateSuspended && b.State == stateActive && r.Room != nil {
+			// A room that was suspended for long would otherwise expire at once.
+			r.Room.LastUsed = time.Now()
 		}
-		r.State, r.Limits = cmp.Or(b.State, r.State), *cmp.Or(b.Limits, &r.Limits)
+		r.State = cmp.Or(b.State, r.State)
+		r.Limits = *cmp.Or(b.Limits, &r.Limits)
 	})
 }
 
 func (ts *Tenants) putRules(ctx context.Context, in *rulesChange) (*oneTenant, error) {
-	return ts.edit(ctx, &in.Named, "", in.Body.Rules, func(r *record) { r.Rules = in.Body.Rules })
+	return ts.editTenant(ctx, &in.Named, "", in.Body.Rules,
+		func(r *record) { r.Rules = in.Body.Rules })
 }
 
-func (ts *Tenants) delete(ctx context.Context, in *Named) (*oneTenant, error) {
-	return ts.edit(ctx, in, "", "", func(r *record) { r.State = deleting })
+func (ts *Tenants) deleteTenant(ctx context.Context, in *Named) (*oneTenant, error) {
+	return ts.editTenant(ctx, in, "", "", func(r *record) { r.State = stateDeleting })
 }

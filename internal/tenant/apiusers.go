@@ -21,6 +21,7 @@ type UserOfTenant struct {
 
 // UsersOfTenant is a part of a tenant's users, in the order of their names.
 type UsersOfTenant struct {
+	// Items are the users of this page.
 	Items []UserOfTenant `json:"items" nullable:"false"`
 	Next  string         `json:"next,omitempty" doc:"the parameter after for the next page"`
 }
@@ -28,14 +29,17 @@ type UsersOfTenant struct {
 // NamedUser are the parameters of an operation about one user.
 type NamedUser struct {
 	Named
+	// User is the user's name within the tenant.
 	User string `path:"user" maxLength:"256"`
 }
 
+// usersQuery has the parameters of a request for a page of users.
 type usersQuery struct {
 	Named
 	Paging
 }
 
+// passwordChange is the request that adds a user or changes a user's password.
 type passwordChange struct {
 	NamedUser
 	Body struct {
@@ -43,25 +47,26 @@ type passwordChange struct {
 	}
 }
 
+// userRoutes adds the operations about the users of a tenant.
 func (ts *Tenants) userRoutes(a *admin.API) {
 	const all, one = "/tenants/{name}/users", "/tenants/{name}/users/{user}"
-	admin.Add(a, accounts.ReadAccess, admin.ForTenants(describe(http.MethodGet, all,
+	admin.Add(a, accounts.ReadAccess, admin.ForTenants(operation(http.MethodGet, all,
 		"list-tenant-users", "List a tenant's users", 0)), ts.listUsers)
-	admin.Add(a, accounts.WriteAccess, admin.ForTenants(describe(http.MethodPut, one,
+	admin.Add(a, accounts.WriteAccess, admin.ForTenants(operation(http.MethodPut, one,
 		"set-tenant-user",
 		"Add a user, or change the password. Clients with the old one are disconnected", 0)),
 		ts.putUser)
-	admin.Add(a, accounts.WriteAccess, admin.ForTenants(describe(http.MethodDelete, one,
+	admin.Add(a, accounts.WriteAccess, admin.ForTenants(operation(http.MethodDelete, one,
 		"delete-tenant-user", "Delete a user, and disconnect the clients", 0)), ts.deleteUser)
 }
 
 func (ts *Tenants) listUsers(
 	ctx context.Context, in *usersQuery,
 ) (*struct{ Body UsersOfTenant }, error) {
-	if _, err := ts.get(ctx, &in.Named); err != nil {
+	if _, err := ts.getTenant(ctx, &in.Named); err != nil {
 		return nil, err
 	}
-	all, next, err := ts.scan(ctx, format.TenantUserTable, userKey(in.Name, ""), &in.Paging)
+	all, next, err := ts.scanPage(ctx, format.TenantUserTable, userKey(in.Name, ""), &in.Paging)
 	page := UsersOfTenant{Items: make([]UserOfTenant, len(all)), Next: next}
 	for i, v := range all {
 		page.Items[i].Name = v.Key
@@ -74,20 +79,23 @@ func (n *NamedUser) check(ctx context.Context) error {
 	if err := auth.CheckName(n.User); err != nil {
 		return admin.Invalid("path.user", err.Error())
 	}
-	if n.User == "." || n.User == ".." { // a browser would send its requests to the tenant
+	// A browser would resolve such a path, and send the request to the tenant instead.
+	if n.User == "." || n.User == ".." {
 		return admin.Invalid("path.user", "expected another name than . or ..")
 	}
 	return n.Named.check(ctx)
 }
 
-// putUser always hashes alike, so the time of a login does not tell which users exist.
+// putUser adds a user or changes a password. It always uses the same hash function, so that the
+// time of a login does not reveal which users exist.
 func (ts *Tenants) putUser(ctx context.Context, in *passwordChange) (*struct{}, error) {
 	if err := in.check(ctx); err != nil {
 		return nil, err
 	}
 	from := &broker.Client{RemoteAddr: admin.AddressOf(ctx)}
-	from.Tenant = admin.CallerOf(ctx).Held() // so the hash counts for its share of the cores
-	hash, err := ts.o.Gate.NewHash(ctx, from, auth.PBKDF2, []byte(in.Body.Password))
+	// The time for the hash is charged to the caller's tenant.
+	from.Tenant = admin.CallerOf(ctx).Held()
+	hash, err := ts.opts.Gate.NewHash(ctx, from, auth.PBKDF2, []byte(in.Body.Password))
 	if errors.Is(err, mqtt.ServerBusy) {
 		return nil, admin.NewProblem(http.StatusServiceUnavailable, "busy", err.Error())
 	}

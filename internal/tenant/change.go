@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"time"
 
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -17,45 +16,54 @@ var (
 	errNoUser   = errors.New("the tenant has no such user")
 )
 
-// create stores a new, active tenant.
-func (ts *Tenants) create(ctx context.Context, name string, r record) (record, error) {
-	if err := ts.o.Upgraded(); err != nil {
+// createRecord stores a new, active tenant.
+func (ts *Tenants) createRecord(ctx context.Context, name string, r record) (record, error) {
+	if err := ts.opts.Upgraded(); err != nil {
 		return r, err
 	}
-	r.ID, r.State, r.Created = rand.Text(), active, clock.Now().UTC().Truncate(time.Second)
-	began := clock.Now().UnixMilli() // what is later may be of a request that was faster
-	err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
+	r.ID = rand.Text()
+	r.State = stateActive
+	r.Created = clock.Now().UTC()
+	// Later messages may belong to a tenant that a concurrent request has created.
+	startedAt := clock.Now().UnixMilli()
+	err := ts.opts.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
 		if old == nil {
-			found, err := ts.deleteRetained(ctx, name, began) // by a backend, for an earlier tenant
+			// Clients of another backend may have retained messages for an earlier tenant.
+			found, err := ts.deleteRetained(ctx, name, startedAt)
 			if found {
-				ts.o.Log.Info("The retained messages from before the tenant " + name + " are deleted.")
+				ts.opts.Log.Info(
+					"The retained messages from before the tenant " + name + " are deleted.")
 			}
-			if err = errors.Join(err, ts.o.Disown(name)); err != nil {
+			err = errors.Join(err, ts.opts.Disown(name))
+			if err != nil {
 				return nil, err
 			}
 			return format.Tenant.Marshal(r)
 		}
-		if there, err := decodeRecord(name, old); err == nil && there.State == deleting {
+		if existing, err := decodeRecord(name, old); err == nil && existing.State == stateDeleting {
 			return nil, errDeleting
 		}
 		return nil, errExists
 	})
 	if err == nil {
-		ts.announce(ctx, name) // a node may still hold the last tenant of that name
+		// A node may still hold the previous tenant of this name.
+		ts.announceChange(ctx, name)
 	}
 	return r, err
 }
 
-// update changes the record of a tenant. When it returns, the nodes that respond have applied it.
-func (ts *Tenants) update(
+// updateRecord changes the record of a tenant. When it returns, the nodes that respond have applied
+// it.
+func (ts *Tenants) updateRecord(
 	ctx context.Context, name string, change func(*record) error,
 ) (r record, _ error) {
-	err := ts.o.Values.Update(ctx, format.TenantTable, name,
+	err := ts.opts.Values.Update(ctx, format.TenantTable, name,
 		func(old []byte) (_ []byte, err error) {
-			if r, err = decodeRecord(name, old); err != nil {
+			r, err = decodeRecord(name, old)
+			if err != nil {
 				return nil, err
 			}
-			wasDeleting := r.State == deleting
+			wasDeleting := r.State == stateDeleting
 			if err := change(&r); err != nil {
 				return nil, err
 			}
@@ -66,38 +74,40 @@ func (ts *Tenants) update(
 			return data, err
 		})
 	if err == nil {
-		ts.announce(ctx, name)
+		ts.announceChange(ctx, name)
 	}
 	return r, err
 }
 
-// announce tells all nodes of a change. One that fails to apply it retries: see poll.
-func (ts *Tenants) announce(ctx context.Context, name string) {
-	_, _ = ts.changed.Ask(sharded.AsNode(context.WithoutCancel(ctx)), name, "")
+// announceChange tells all nodes that a tenant has changed. A node that fails to apply the change
+// tries again in poll.
+func (ts *Tenants) announceChange(ctx context.Context, name string) {
+	_, _ = ts.changeRequest.Ask(sharded.AsNode(context.WithoutCancel(ctx)), name, "")
 }
 
-// setUser stores the hash of a user, or deletes the user if it is empty. Clients with the old
-// password are disconnected.
+// setUser stores the password hash of a user, or deletes the user if hash is empty. Clients with
+// the old password are disconnected.
 func (ts *Tenants) setUser(ctx context.Context, tenant, name, hash string) error {
-	r, err := ts.read(ctx, tenant)
+	r, err := ts.readRecord(ctx, tenant)
 	if err != nil {
 		return err
 	}
-	if r.State == deleting {
+	if r.State == stateDeleting {
 		return errDeleting
 	}
 	existed := false
-	err = ts.o.Values.Update(ctx, format.TenantUserTable, userKey(tenant, name),
+	err = ts.opts.Values.Update(ctx, format.TenantUserTable, userKey(tenant, name),
 		func(old []byte) ([]byte, error) {
-			if existed = old != nil; hash == "" {
+			existed = old != nil
+			if hash == "" {
 				return nil, nil
 			}
 			if !existed {
-				if err := ts.checkRoomForUser(ctx, tenant, r.ID); err != nil {
+				if err := ts.checkUserLimit(ctx, tenant, r.ID); err != nil {
 					return nil, err
 				}
 			}
-			return format.Tenant.Marshal(user{r.ID, hash})
+			return format.Tenant.Marshal(userRecord{r.ID, hash})
 		})
 	switch {
 	case err == nil && !existed && hash != "":
@@ -108,9 +118,10 @@ func (ts *Tenants) setUser(ctx context.Context, tenant, name, hash string) error
 	if err != nil || !existed && hash != "" && r.Room == nil {
 		return err
 	}
-	// Also for a user who is gone: an earlier request may have failed at this point.
-	_, err = ts.update(context.WithoutCancel(ctx), tenant, func(r *record) error {
-		r.Revoked++
+	// This is also done for a user who does not exist, because an earlier request may have deleted
+	// the user and failed at this point.
+	_, err = ts.updateRecord(context.WithoutCancel(ctx), tenant, func(r *record) error {
+		r.Revocations++
 		return nil
 	})
 	if err == nil && !existed && hash == "" {

@@ -17,83 +17,95 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The owner of a tenant's shard deletes it, in passes. Ending a session may publish a will, which
-// may be retained. So the record goes only after a second pass, or a later one, has found nothing.
+// The node that owns a tenant's shard deletes the tenant, in passes. Ending a session may publish a
+// will, which may be retained. So the record is deleted only after a second or later pass has found
+// nothing.
 
 const (
-	passTime  = 500 * time.Millisecond // between two passes
-	sweepTime = time.Hour              // between two searches for what has expired
-	chunk     = 256                    // retained messages in one transaction
+	// deletionPassInterval is the pause between two passes of a deletion.
+	deletionPassInterval = 500 * time.Millisecond
+	// sweepInterval is the time between two searches for expired rooms and unfinished deletions.
+	sweepInterval = time.Hour
+	// deleteBatchSize is the number of retained messages that one transaction deletes.
+	deleteBatchSize = 256
 )
 
-// deletion is a tenant that this node deletes. Tenants.mu guards err.
+// deletion is the progress of deleting one tenant. The deletion is attempted in passes, until
+// nothing of the tenant is left.
 type deletion struct {
+	// passes is the number of passes that this node has begun.
 	passes int
-	err    error // of the last pass
+	// lastErr is the error of the last pass, or nil. Tenants.mu guards it.
+	lastErr error
 }
 
-// noteDeletion begins to delete a tenant if its record says so, and this node owns it.
-func (ts *Tenants) noteDeletion(ctx context.Context, name string) error {
-	if owned := ts.o.Values.Owned(); !owned.Has(store.ShardOf(name)) {
+// beginDeletionIfDue begins to delete a tenant if its record has stateDeleting, and this node owns
+// the record's shard.
+func (ts *Tenants) beginDeletionIfDue(ctx context.Context, name string) error {
+	if owned := ts.opts.Values.Owned(); !owned.Has(store.ShardOf(name)) {
 		return nil
 	}
-	r, err := ts.read(ctx, name)
-	if err == nil && r.State == deleting {
+	r, err := ts.readRecord(ctx, name)
+	if err == nil && r.State == stateDeleting {
 		ts.beginDeletion(name)
 	}
 	return err
 }
 
+// beginDeletion hands a tenant to runDeletions.
 func (ts *Tenants) beginDeletion(name string) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	if ts.deleting[name] == nil {
-		ts.deleting[name] = new(deletion)
+	if ts.deletions[name] == nil {
+		ts.deletions[name] = new(deletion)
 	}
-	signal(ts.wake)
+	signal(ts.deletionWake)
 }
 
-// tidy runs the deletions. It searches the records at the start, when this node has gained shards,
-// and each sweepTime.
-func (ts *Tenants) tidy(ctx context.Context) {
-	var swept time.Time
-	var shards uint64
+// runDeletions runs the deletions until ctx ends. It calls sweep at the start, when the owners of
+// shards have changed, and every sweepInterval.
+func (ts *Tenants) runDeletions(ctx context.Context) {
+	var sweptHour time.Time
+	var sweptVersion uint64
 	for {
-		_, version := ts.o.Broker.Shards()
-		hour := time.Now().Truncate(sweepTime)
-		if (version != shards || !hour.Equal(swept)) && ts.sweep(ctx) == nil {
-			swept, shards = hour, version
+		_, version := ts.opts.Broker.Shards()
+		hour := time.Now().Truncate(sweepInterval)
+		if (version != sweptVersion || !hour.Equal(sweptHour)) && ts.sweep(ctx) == nil {
+			sweptHour = hour
+			sweptVersion = version
 		}
-		if ts.deleteAll(ctx) && !clock.Sleep(ctx, passTime) {
+		if ts.runDeletionPasses(ctx) && !clock.Sleep(ctx, deletionPassInterval) {
 			return
 		}
-		pause := sweepTime
-		if version != 0 || swept.IsZero() {
-			pause = pollTime
+		pause := sweepInterval
+		if version != 0 || sweptHour.IsZero() {
+			pause = pollInterval
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-ts.wake:
+		case <-ts.deletionWake:
 		case <-time.After(clock.UntilBeat(time.Now(), pause)):
 		}
 	}
 }
 
-// sweep finds deletions that are under way, and what has expired.
+// sweep resumes unfinished deletions, begins to delete expired rooms, and expires the lists of
+// created rooms. It reads only the shards that this node owns.
 func (ts *Tenants) sweep(ctx context.Context) error {
 	all := store.Range{Table: format.TenantTable}
-	err := sharded.Scanner(ts.o.Values.ScanOwned).Each(ctx, all,
-		func(some []store.Value) (_ string, failed error) {
-			for _, v := range some {
+	err := sharded.Scanner(ts.opts.Values.ScanOwned).Each(ctx, all,
+		func(page []store.Value) (_ string, failed error) {
+			for _, v := range page {
 				switch r, err := decodeRecord(v.Key, v.Data); {
-				case err != nil: // a login or a request reports it
-				case r.State == deleting:
+				case err != nil:
+					// The next login or request for this tenant reports the error.
+				case r.State == stateDeleting:
 					ts.beginDeletion(v.Key)
-				case r.abandoned():
-					_, err = ts.update(ctx, v.Key, func(r *record) error {
-						if r.abandoned() {
-							r.State = deleting
+				case r.isExpiredRoom():
+					_, err = ts.updateRecord(ctx, v.Key, func(r *record) error {
+						if r.isExpiredRoom() {
+							r.State = stateDeleting
 						}
 						return nil
 					})
@@ -102,153 +114,172 @@ func (ts *Tenants) sweep(ctx context.Context) error {
 			}
 			return "", failed
 		})
-	return errors.Join(err, ts.expireFounders(ctx))
+	return errors.Join(err, ts.expireRoomCreations(ctx))
 }
 
-// deleteAll makes one pass for each deletion. It reports whether another one is due.
-func (ts *Tenants) deleteAll(ctx context.Context) (more bool) {
-	owned := ts.o.Values.Owned()
+// runDeletionPasses makes one pass for each deletion. It reports whether another one is due.
+func (ts *Tenants) runDeletionPasses(ctx context.Context) (more bool) {
+	owned := ts.opts.Values.Owned()
 	ts.mu.Lock()
-	maps.DeleteFunc(ts.deleting,
+	maps.DeleteFunc(ts.deletions,
 		func(name string, _ *deletion) bool { return !owned.Has(store.ShardOf(name)) })
-	jobs := maps.Clone(ts.deleting)
+	deletions := maps.Clone(ts.deletions)
 	ts.mu.Unlock()
-	if len(jobs) == 0 {
+	if len(deletions) == 0 {
 		return false
 	}
-	busy, failed := ts.clearAll(ctx, slices.Collect(maps.Keys(jobs)))
-	for name, job := range jobs {
-		done, err := false, failed
+	hadSessions, sessionsErr := ts.endSessions(ctx, slices.Collect(maps.Keys(deletions)))
+	for name, deletion := range deletions {
+		done := false
+		err := sessionsErr
 		if err == nil {
-			job.passes++
-			done, err = ts.pass(ctx, name, job.passes > 1 && !busy[name])
+			deletion.passes++
+			done, err = ts.deletionPass(ctx, name, deletion.passes > 1 && !hadSessions[name])
 		}
 		ts.mu.Lock()
-		if job.err = err; done {
-			delete(ts.deleting, name)
+		deletion.lastErr = err
+		if done {
+			delete(ts.deletions, name)
 		}
 		ts.mu.Unlock()
 		more = more || !done
 	}
 	if more {
-		signal(ts.wake)
+		signal(ts.deletionWake)
 	}
 	return more
 }
 
-// pass removes all but the sessions of a tenant. If last is set and there was nothing, it removes
-// the record.
-func (ts *Tenants) pass(ctx context.Context, name string, last bool) (done bool, _ error) {
-	r, err := ts.read(ctx, name)
-	if errors.Is(err, ErrUnknown) || err == nil && r.State != deleting {
-		return true, nil // another node has finished
+// deletionPass deletes a tenant's data, except for its sessions. If mayFinish is set and no
+// retained message was left, it also deletes the record.
+func (ts *Tenants) deletionPass(
+	ctx context.Context, name string, mayFinish bool,
+) (done bool, _ error) {
+	r, err := ts.readRecord(ctx, name)
+	if errors.Is(err, ErrUnknown) || err == nil && r.State != stateDeleting {
+		// Another node has finished the deletion.
+		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	for _, step := range append(slices.Clip(ts.onDelete), ts.deleteUsers) {
+	for _, step := range append(slices.Clip(ts.deletionSteps), ts.deleteUsers) {
 		if err := step(ctx, name); err != nil {
 			return false, err
 		}
 	}
-	if found, err := ts.deleteRetained(ctx, name, math.MaxInt64); err != nil || found || !last {
+	found, err := ts.deleteRetained(ctx, name, math.MaxInt64)
+	if err != nil || found || !mayFinish {
 		return false, err
 	}
-	if err := ts.o.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
-		if now, _ := decodeRecord(name, old); now.ID != r.ID {
+	err = ts.opts.Values.Update(ctx, format.TenantTable, name, func(old []byte) ([]byte, error) {
+		if stored, _ := decodeRecord(name, old); stored.ID != r.ID {
 			return old, nil
 		}
 		return nil, nil
-	}); err != nil {
+	})
+	if err != nil {
 		return false, err
 	}
-	ts.announce(ctx, name)
-	ts.o.Log.Info("The tenant " + name + " is deleted.")
+	ts.announceChange(ctx, name)
+	ts.opts.Log.Info("The tenant " + name + " is deleted.")
 	return true, nil
 }
 
+// deleteUsers deletes all users of a tenant.
 func (ts *Tenants) deleteUsers(ctx context.Context, name string) error {
-	v, users := ts.o.Values, store.Range{Table: format.TenantUserTable, Prefix: userKey(name, "")}
+	v := ts.opts.Values
+	users := store.Range{Table: format.TenantUserTable, Prefix: userKey(name, "")}
 	return sharded.Scanner(v.Scan).Each(ctx, users,
-		func(some []store.Value) (string, error) { return "", v.Delete(ctx, some) })
+		func(page []store.Value) (string, error) { return "", v.Delete(ctx, page) })
 }
 
-// deleteRetained deletes the messages that were accepted until a time, in milliseconds since 1970.
+// deleteRetained deletes a tenant's retained messages that were accepted up to until, in
+// milliseconds since 1970. It reports whether the tenant had any retained message.
 func (ts *Tenants) deleteRetained(
 	ctx context.Context, name string, until int64,
 ) (found bool, _ error) {
 	var incomplete error
-	retained := ts.o.Broker.Retained()
+	retained := ts.opts.Broker.Retained()
 	for after := ""; ctx.Err() == nil; found = true {
-		some := make([]*store.Message, 0, chunk)
+		page := make([]*store.Message, 0, deleteBatchSize)
 		for m := range retained.Reporting(&incomplete).Match(broker.TenantPrefix(name)+"#", after) {
-			if some = append(some, m); len(some) == chunk {
+			page = append(page, m)
+			if len(page) == deleteBatchSize {
 				break
 			}
 		}
-		if incomplete != nil || len(some) == 0 {
+		if incomplete != nil || len(page) == 0 {
 			return found, incomplete
 		}
-		after = some[len(some)-1].Topic
-		some = slices.DeleteFunc(some, func(m *store.Message) bool { return m.Accepted > until })
-		if _, err := retained.Delete(some); err != nil {
+		after = page[len(page)-1].Topic
+		page = slices.DeleteFunc(page, func(m *store.Message) bool { return m.Accepted > until })
+		if _, err := retained.Delete(page); err != nil {
 			return true, err
 		}
 	}
 	return found, ctx.Err()
 }
 
-// cleared is what a node has found of tenants that are being deleted.
-type cleared struct {
-	Busy   map[string]bool // they had sessions
+// endedSessions is a node's answer to the request to end the sessions of tenants that are being
+// deleted. The names of its fields are part of the protocol between nodes.
+type endedSessions struct {
+	// Busy is the set of the tenants that still had sessions on the node.
+	Busy map[string]bool
+	// Shards are the shards that the node owns, and whose sessions it has therefore checked.
 	Shards store.ShardSet
 }
 
-// clearAll ends the sessions of tenants, and returns those that had some. All nodes must respond:
-// one that is cut off may still have clients, which must not meet the next tenant of that name.
-func (ts *Tenants) clearAll(ctx context.Context, names []string) (busy map[string]bool, _ error) {
-	found, err := ts.clearing.Ask(sharded.AsNode(ctx), names, "")
+// endSessions ends the sessions of tenants on all nodes, and returns the tenants that had some. All
+// nodes must respond: a node that is cut off may still have clients, which must not meet the next
+// tenant of the same name.
+func (ts *Tenants) endSessions(
+	ctx context.Context, names []string,
+) (hadSessions map[string]bool, _ error) {
+	answers, err := ts.endSessionsRequest.Ask(sharded.AsNode(ctx), names, "")
 	if err != nil {
 		return nil, err
 	}
-	if len(found.Missing) > 0 {
+	if len(answers.Missing) > 0 {
 		return nil, fmt.Errorf("it waits for node %s: start or remove it",
-			strings.Join(found.Missing, " and "))
+			strings.Join(answers.Missing, " and "))
 	}
-	busy = make(map[string]bool)
+	hadSessions = make(map[string]bool)
 	var sets []store.ShardSet
-	for _, a := range found.All {
-		maps.Copy(busy, a.Value.Busy)
+	for _, a := range answers.All {
+		maps.Copy(hadSessions, a.Value.Busy)
 		sets = append(sets, a.Value.Shards)
 	}
 	if !sharded.Complete(sets...) {
 		return nil, sharded.ErrUnavailable
 	}
-	return busy, nil
+	return hadSessions, nil
 }
 
-func (ts *Tenants) clearHere(ctx context.Context, names []string) (cleared, error) {
-	c := cleared{Busy: make(map[string]bool), Shards: ts.o.Values.Owned()}
-	doomed := make(map[string]bool)
+// endLocalSessions ends this node's sessions of those named tenants that are being deleted.
+func (ts *Tenants) endLocalSessions(ctx context.Context, names []string) (endedSessions, error) {
+	result := endedSessions{Busy: make(map[string]bool), Shards: ts.opts.Values.Owned()}
+	isDeleting := make(map[string]bool)
 	for _, name := range names {
-		r, err := ts.read(ctx, name) // the request may be late, and the name in use again
+		// The request may be late, and a new tenant may have the name by now.
+		r, err := ts.readRecord(ctx, name)
 		if err != nil && !errors.Is(err, ErrUnknown) {
-			return c, err
+			return result, err
 		}
-		if err := ts.refresh(ctx, name); err != nil {
-			return c, err
+		if err := ts.reloadIfHeld(ctx, name); err != nil {
+			return result, err
 		}
-		doomed[name] = r.State == deleting
+		isDeleting[name] = r.State == stateDeleting
 	}
-	for s := range ts.o.Broker.Sessions() {
-		if !doomed[s.Tenant()] || s.Internal() {
+	for s := range ts.opts.Broker.Sessions() {
+		if !isDeleting[s.Tenant()] || s.Internal() {
 			continue
 		}
-		c.Busy[s.Tenant()] = true
-		err := errors.Join(s.Remove(ctx, errDeletes), ctx.Err())
+		result.Busy[s.Tenant()] = true
+		err := errors.Join(s.Remove(ctx, errTenantDeleted), ctx.Err())
 		if err != nil && !errors.Is(err, broker.ErrNoSession) {
-			return c, err
+			return result, err
 		}
 	}
-	return c, nil
+	return result, nil
 }

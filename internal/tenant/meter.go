@@ -9,68 +9,83 @@ import (
 	"github.com/uniomq/unio/internal/tenant/usage"
 )
 
-// meter has what a tenant has used since the last account.
-type meter struct {
-	connections, peak int
-	since             time.Time
-	connected         time.Duration      // of all connections together
-	accounted         [broker.Uses]int64 // of the tenant's counters
+// usageMeter measures what a tenant has used on this node since its usage was last recorded for the
+// usage reports.
+type usageMeter struct {
+	// connections is the current number of connections.
+	connections int
+	// peakConnections is the highest number of connections.
+	peakConnections int
+	// updatedAt is the time up to which connectionTime has been added up.
+	updatedAt time.Time
+	// connectionTime is the sum of the durations of all connections.
+	connectionTime time.Duration
+	// recorded has the values that the tenant's counters, such as that of published messages, had
+	// when the usage was last recorded.
+	recorded [broker.Uses]int64
 }
 
-// set notes the number of connections.
-func (m *meter) set(connections int, now time.Time) {
-	m.connected += time.Duration(m.connections) * now.Sub(m.since)
-	m.connections, m.peak, m.since = connections, max(m.peak, connections), now
+// setConnections adds up the connection time until now, and sets the number of connections.
+func (m *usageMeter) setConnections(connections int, now time.Time) {
+	m.connectionTime += time.Duration(m.connections) * now.Sub(m.updatedAt)
+	m.connections = connections
+	m.peakConnections = max(m.peakConnections, connections)
+	m.updatedAt = now
 }
 
-// account moves what a tenant has used to the usage of a date's hour. mu is held.
-func (ts *Tenants) account(l *live, date time.Time) {
-	m, t := &l.meter, l.loaded.Load()
-	if t == nil { // it is unknown, and has had no clients
+// recordUsage moves what the tenant's meter has measured to the usage of the hour that contains
+// date. The caller holds mu.
+func (ts *Tenants) recordUsage(held *heldTenant, date time.Time) {
+	m := &held.meter
+	current := held.current.Load()
+	// A tenant whose record was never read has had no clients.
+	if current == nil {
 		return
 	}
-	m.set(m.connections, time.Now())
-	take := func(u broker.Use) int64 {
-		before := m.accounted[u]
-		m.accounted[u] = l.Used(u)
-		return m.accounted[u] - before
+	m.setConnections(m.connections, time.Now())
+	increase := func(u broker.Use) int64 {
+		before := m.recorded[u]
+		m.recorded[u] = held.Used(u)
+		return m.recorded[u] - before
 	}
-	ts.usage.Add(usage.Tenant{Name: l.Name, ID: t.ID}, date, usage.Figures{
-		ConnectionMinutes: m.connected.Minutes(), PeakConnections: int64(m.peak),
-		MessagesIn: take(broker.UseReceived), BytesIn: take(broker.UseReceivedBytes),
-		MessagesOut: take(broker.UseSent), BytesOut: take(broker.UseSentBytes),
-		FlowResults: take(broker.UseFlowResults), Refusals: take(broker.UseRefusals),
+	ts.usage.Add(usage.Tenant{Name: held.Name, ID: current.ID}, date, usage.Figures{
+		ConnectionMinutes: m.connectionTime.Minutes(), PeakConnections: int64(m.peakConnections),
+		MessagesIn: increase(broker.UseReceived), BytesIn: increase(broker.UseReceivedBytes),
+		MessagesOut: increase(broker.UseSent), BytesOut: increase(broker.UseSentBytes),
+		FlowResults: increase(broker.UseFlowResults), Refusals: increase(broker.UseRefusals),
 	})
-	m.connected, m.peak = 0, m.connections
+	m.connectionTime = 0
+	m.peakConnections = m.connections
 }
 
-// collect calls account for one tenant, or for all if name is empty.
-func (ts *Tenants) collect(name string, date time.Time) {
-	for _, l := range ts.held() {
-		if name == "" || l.Name == name {
+// collectUsage calls recordUsage for one tenant, or for all if name is empty.
+func (ts *Tenants) collectUsage(name string, date time.Time) {
+	for _, held := range ts.loadedTenants() {
+		if name == "" || held.Name == name {
 			ts.mu.Lock()
-			ts.account(l, date)
+			ts.recordUsage(held, date)
 			ts.mu.Unlock()
 		}
 	}
 }
 
-// flush stores the usage of one tenant, or of all if name is empty.
-func (ts *Tenants) flush(ctx context.Context, name string, date time.Time) error {
-	ts.collect(name, date)
+// flushUsage stores the usage of one tenant, or of all if name is empty.
+func (ts *Tenants) flushUsage(ctx context.Context, name string, date time.Time) error {
+	ts.collectUsage(name, date)
 	return ts.usage.Flush(ctx, name)
 }
 
-// sampleStored notes what one tenant has stored now, or all if name is empty.
-func (ts *Tenants) sampleStored(name string, date time.Time) {
-	if !ts.inForce.Load().HasTenants() {
+// sampleStoredBytes records how many bytes one tenant has in the store now, or all tenants if name
+// is empty.
+func (ts *Tenants) sampleStoredBytes(name string, date time.Time) {
+	if !ts.config.Load().HasTenants() {
 		return
 	}
 	ids := make(map[string]string)
-	for _, l := range ts.held() {
-		ids[l.Name] = l.loaded.Load().ID
+	for _, held := range ts.loadedTenants() {
+		ids[held.Name] = held.current.Load().ID
 	}
-	for tenant, bytes := range ts.o.Broker.StoredByTenant() {
+	for tenant, bytes := range ts.opts.Broker.StoredByTenant() {
 		if name == "" || name == tenant {
 			ts.usage.Add(usage.Tenant{Name: tenant, ID: ids[tenant]}, date,
 				usage.Figures{StoredBytes: bytes})
@@ -82,11 +97,11 @@ func (ts *Tenants) sampleStored(name string, date time.Time) {
 // the next minute retries.
 func (ts *Tenants) closeMinute(ctx context.Context) {
 	date := clock.Now().Add(-time.Minute / 2)
-	ts.sampleStored("", date)
-	_ = ts.flush(ctx, "", date)
-	for _, l := range ts.held() {
-		if len(ts.clientsOf(l)) > 0 {
-			ts.useRoom(ctx, l)
+	ts.sampleStoredBytes("", date)
+	_ = ts.flushUsage(ctx, "", date)
+	for _, held := range ts.loadedTenants() {
+		if len(ts.clientsOf(held)) > 0 {
+			ts.touchRoom(ctx, held)
 		}
 	}
 }

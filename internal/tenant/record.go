@@ -10,31 +10,43 @@ import (
 
 // The states of a tenant.
 const (
-	active    = "active"
-	suspended = "suspended"
-	deleting  = "deleting"
+	stateActive    = "active"
+	stateSuspended = "suspended"
+	stateDeleting  = "deleting"
 )
 
-// record is the value of a tenant's name in format.TenantTable.
+// record is the stored form of a tenant. Its key in format.TenantTable is the tenant's name.
 type record struct {
-	ID      string    `json:"id"` // tells it from earlier tenants of the same name
-	State   string    `json:"state"`
+	// ID is random, and distinguishes the tenant from earlier tenants of the same name.
+	ID string `json:"id"`
+	// State says whether the tenant is active, suspended or being deleted.
+	State string `json:"state"`
+	// Created is when the tenant was created.
 	Created time.Time `json:"created"`
-	Limits  string    `json:"limits,omitempty"`
-	Rules   string    `json:"rules,omitempty"`
-	// Revoked grows when a user is deleted or gets another password.
-	Revoked int   `json:"revoked,omitempty"`
-	Room    *room `json:"room,omitempty"`
+	// Limits has the rate limits and quotas that the broker's operators have set for the tenant, as
+	// lines of a rules file.
+	Limits string `json:"limits,omitempty"`
+	// Rules is the text of the tenant's own rules, as in a rules_file.
+	Rules string `json:"rules,omitempty"`
+	// Revocations is incremented when a user is deleted or gets another password. A node that sees
+	// it change checks the credentials of the tenant's clients again.
+	Revocations int `json:"revoked,omitempty"`
+	// Room has the shared password and the time of last use if a client has created the tenant by
+	// logging in. It is nil if an operator has created the tenant.
+	Room *room `json:"room,omitempty"`
 }
 
-// user is the value of a userKey in format.TenantUserTable.
-type user struct {
-	Tenant string `json:"tenant"` // record.ID
-	Hash   string `json:"hash"`
+// userRecord is the stored form of a tenant's user. Its key in format.TenantUserTable combines the
+// names of the tenant and the user.
+type userRecord struct {
+	// TenantID is the random id of the user's tenant. A later tenant of the same name has another.
+	TenantID     string `json:"tenant"`
+	PasswordHash string `json:"hash"`
 }
 
 func userKey(tenant, name string) string { return tenant + "/" + name }
 
+// decodeRecord decodes a value of format.TenantTable. It returns ErrUnknown if data is nil.
 func decodeRecord(name string, data []byte) (r record, _ error) {
 	if data == nil {
 		return r, ErrUnknown
@@ -45,32 +57,34 @@ func decodeRecord(name string, data []byte) (r record, _ error) {
 	return r, nil
 }
 
-func (ts *Tenants) read(ctx context.Context, name string) (record, error) {
-	data, err := ts.o.Values.Get(ctx, format.TenantTable, name)
+// readRecord reads a tenant's record from the store.
+func (ts *Tenants) readRecord(ctx context.Context, name string) (record, error) {
+	data, err := ts.opts.Values.Get(ctx, format.TenantTable, name)
 	if err != nil {
 		return record{}, err
 	}
 	return decodeRecord(name, data)
 }
 
-// hashOf returns the hash in a user's value, or "" if the tenant with this ID has no such user.
-func hashOf(id string, data []byte) (string, error) {
-	var u user
+// decodePasswordHash returns the password hash in a stored user. It returns "" if data is nil, or
+// if the user belongs to another tenant than the one with this ID.
+func decodePasswordHash(tenantID string, data []byte) (string, error) {
+	var u userRecord
 	if data == nil {
 		return "", nil
 	}
-	if err := format.Tenant.Unmarshal(data, &u); err != nil || u.Tenant != id {
+	if err := format.Tenant.Unmarshal(data, &u); err != nil || u.TenantID != tenantID {
 		return "", err
 	}
-	return u.Hash, nil
+	return u.PasswordHash, nil
 }
 
-// usable returns the error for a tenant that may have no clients.
-func (r *record) usable() error {
+// checkActive returns nil for an active tenant, and otherwise the error that refuses its clients.
+func (r *record) checkActive() error {
 	switch r.State {
-	case active:
+	case stateActive:
 		return nil
-	case suspended:
+	case stateSuspended:
 		return ErrSuspended
 	}
 	return ErrUnknown

@@ -25,8 +25,8 @@ func rewrite[T any](data []byte) ([]byte, error) {
 
 func TestStoredTenantsStayReadable(t *testing.T) {
 	golden.Document(t, "tenant", format.Tenant, rewrite[record])
-	golden.Document(t, "user", format.Tenant, rewrite[user])
-	golden.Document(t, "rooms", format.Tenant, rewrite[founder])
+	golden.Document(t, "user", format.Tenant, rewrite[userRecord])
+	golden.Document(t, "rooms", format.Tenant, rewrite[roomCreations])
 }
 
 func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
@@ -37,7 +37,7 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 			Values:   sharded.New(b, m, func(string) string { return "" }),
 			Upgraded: func() error { return nil }, Disown: func(string) error { return nil },
 		})
-		ts.inForce.Store(new(config.Config))
+		ts.config.Store(new(config.Config))
 		if err := errors.Join(b.Start(broker.Options{}), ts.Start()); err != nil {
 			t.Fatal(err)
 		}
@@ -46,9 +46,9 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		longAgo := &room{Used: time.Now().Add(-roomLife + time.Hour)}
+		longAgo := &room{LastUsed: time.Now().Add(-roomIdleLifetime + time.Hour)}
 		for name, r := range map[string]*room{"idle": longAgo, "used": longAgo, "tenant": nil} {
-			if _, err := ts.create(t.Context(), name, record{Room: r}); err != nil {
+			if _, err := ts.createRecord(t.Context(), name, record{Room: r}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -57,15 +57,16 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := &broker.Client{Tenant: used}
-		ts.connected(c)
+		ts.onConnected(c)
 		release()
 		<-time.After(4 * time.Hour)
 		for name, want := range map[string]error{"idle": ErrUnknown, "used": nil, "tenant": nil} {
-			if _, err := ts.read(t.Context(), name); !errors.Is(err, want) {
+			if _, err := ts.readRecord(t.Context(), name); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", name, err, want)
 			}
 		}
-		if ts.disconnected(c); len(ts.held()) > 0 {
+		ts.onDisconnected(c)
+		if len(ts.loadedTenants()) > 0 {
 			t.Error("an idle tenant stays in memory")
 		}
 	})

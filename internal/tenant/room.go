@@ -18,120 +18,140 @@ import (
 )
 
 const (
+	// roomsPerDay is the number of rooms that the clients of one network may create in a day.
 	roomsPerDay = 5
-	roomLife    = 7 * 24 * time.Hour // without use
-	roomTouch   = time.Hour          // how exact room.Used is
+	// roomIdleLifetime is how long a room is kept without use.
+	roomIdleLifetime = 7 * 24 * time.Hour
+	// roomUseResolution is the least time between two updates of room.LastUsed.
+	roomUseResolution = time.Hour
 )
 
-// room is what a tenant has that a login has created.
+// room is the extra state of a room. A room is a tenant that a client has created by logging in on
+// a listener with tenant_create.
 type room struct {
-	Hash string    `json:"hash"` // of the password of all its users
-	Used time.Time `json:"used"`
+	// PasswordHash is the hash of the password that all clients of the room share.
+	PasswordHash string `json:"hash"`
+	// LastUsed is when the room last had a client. It is updated at most once an hour.
+	LastUsed time.Time `json:"used"`
 }
 
-// founder is the value of a network in format.TenantRoomTable: the rooms that it has created.
-type founder struct {
-	Day   string   `json:"day"` // in UTC
+// roomCreations lists the rooms that the clients of one IP network have created in a day. A room is
+// a tenant that a client creates by logging in. The key in format.TenantRoomTable is the network.
+type roomCreations struct {
+	// Day is the date in UTC, such as 2026-01-31.
+	Day string `json:"day"`
+	// Rooms has the names of the rooms.
 	Rooms []string `json:"rooms"`
 }
 
 func today() string { return clock.Now().UTC().Format(time.DateOnly) }
 
-func (ts *Tenants) takesRooms(listener string) bool {
-	return slices.ContainsFunc(ts.inForce.Load().Listeners,
-		func(l config.Listener) bool { return l.Tenants.Create && l.Name() == listener })
+// allowsRooms reports whether a listener has the option tenant_create.
+func (ts *Tenants) allowsRooms(listener string) bool {
+	return slices.ContainsFunc(ts.config.Load().Listeners,
+		func(candidate config.Listener) bool {
+			return candidate.Tenants.Create && candidate.Name() == listener
+		})
 }
 
-const noRooms = "it is a room, and the listener has no tenant_create"
+// roomRefusal is the reason for refusing a room's client on a listener without tenant_create.
+const roomRefusal = "it is a room, and the listener has no tenant_create"
 
 // Refuses implements auth.Tenants.
 func (ts *Tenants) Refuses(t *broker.Tenant, listener string) string {
-	if liveOf(t).loaded.Load().Room != nil && !ts.takesRooms(listener) {
-		return noRooms
+	if heldTenantOf(t).current.Load().Room != nil && !ts.allowsRooms(listener) {
+		return roomRefusal
 	}
 	return ""
 }
 
-var errRooms = fmt.Errorf("its address has created %d rooms today", roomsPerDay)
+var errTooManyRooms = fmt.Errorf("its address has created %d rooms today", roomsPerDay)
 
-// createRoom creates the tenant of a login, or says why not. Another login may be faster.
-func (ts *Tenants) createRoom(ctx context.Context, r *auth.Request) (why string, _ error) {
+// createRoom creates a room for a login, or returns the reason for refusing it. It is no error if
+// another login has created the tenant first.
+func (ts *Tenants) createRoom(ctx context.Context, r *auth.Request) (refusal string, _ error) {
 	c := r.Client
-	if err := ts.o.Upgraded(); err != nil {
+	if err := ts.opts.Upgraded(); err != nil {
 		return "", err
 	}
-	hash, err := ts.o.Gate.NewHash(ctx, c, auth.PBKDF2, r.Password)
+	hash, err := ts.opts.Gate.NewHash(ctx, c, auth.PBKDF2, r.Password)
 	if errors.Is(err, mqtt.ServerBusy) {
 		return "", err
 	}
 	if err != nil {
 		return err.Error(), nil //nolint:nilerr // a refusal, not a failure
 	}
-	if err := ts.countRoom(ctx, auth.Network(c.IP()).String(), c.Tenant.Name); err != nil {
-		if errors.Is(err, errRooms) {
+	if err := ts.recordRoomCreation(ctx, auth.Network(c.IP()).String(), c.Tenant.Name); err != nil {
+		if errors.Is(err, errTooManyRooms) {
 			return err.Error(), nil
 		}
 		return "", err
 	}
-	_, err = ts.create(ctx, c.Tenant.Name, record{Room: &room{hash.String(), clock.Now()}})
+	_, err = ts.createRecord(ctx, c.Tenant.Name, record{Room: &room{hash.String(), clock.Now()}})
 	if errors.Is(err, errExists) {
 		return "", nil
 	}
 	if err == nil {
-		ts.o.Log.Info(fmt.Sprintf("The room %s is created from %v.", c.Tenant.Name, c.RemoteAddr))
+		ts.opts.Log.Info(fmt.Sprintf("The room %s is created from %v.", c.Tenant.Name,
+			c.RemoteAddr))
 	}
 	return "", err
 }
 
-func (ts *Tenants) countRoom(ctx context.Context, network, name string) error {
-	return ts.o.Values.Update(ctx, format.TenantRoomTable, network,
+// recordRoomCreation counts a room against its network's daily limit, or returns errTooManyRooms.
+func (ts *Tenants) recordRoomCreation(ctx context.Context, network, name string) error {
+	return ts.opts.Values.Update(ctx, format.TenantRoomTable, network,
 		func(old []byte) ([]byte, error) {
-			f := decodeFounder(old)
+			creations := decodeRoomCreations(old)
 			switch {
-			case slices.Contains(f.Rooms, name):
+			case slices.Contains(creations.Rooms, name):
 				return old, nil
-			case len(f.Rooms) >= roomsPerDay:
-				return nil, errRooms
+			case len(creations.Rooms) >= roomsPerDay:
+				return nil, errTooManyRooms
 			}
-			return format.Tenant.Marshal(founder{today(), append(f.Rooms, name)})
+			return format.Tenant.Marshal(roomCreations{today(), append(creations.Rooms, name)})
 		})
 }
 
-// decodeFounder returns no rooms for an earlier day.
-func decodeFounder(data []byte) (f founder) {
-	if format.Tenant.Unmarshal(data, &f) != nil || f.Day != today() {
-		return founder{}
+// decodeRoomCreations returns the zero value if data is missing, is malformed, or is of an earlier
+// day.
+func decodeRoomCreations(data []byte) (creations roomCreations) {
+	if format.Tenant.Unmarshal(data, &creations) != nil || creations.Day != today() {
+		return roomCreations{}
 	}
-	return f
+	return creations
 }
 
-// useRoom notes that a tenant is in use, if it is a room. After an error the next use tries again.
-func (ts *Tenants) useRoom(ctx context.Context, l *live) {
-	stale := func(r *record) bool {
-		return r.Room != nil && clock.Now().Sub(r.Room.Used) > roomTouch
+// touchRoom updates the time of a room's last use, and does nothing for other tenants. After an
+// error, the next use tries again.
+func (ts *Tenants) touchRoom(ctx context.Context, held *heldTenant) {
+	isStale := func(r *record) bool {
+		return r.Room != nil && clock.Now().Sub(r.Room.LastUsed) > roomUseResolution
 	}
-	if !stale(&l.loaded.Load().record) {
+	if !isStale(&held.current.Load().record) {
 		return
 	}
-	_, _ = ts.update(ctx, l.Name, func(r *record) error {
-		if stale(r) {
-			r.Room.Used = clock.Now()
+	_, _ = ts.updateRecord(ctx, held.Name, func(r *record) error {
+		if isStale(r) {
+			r.Room.LastUsed = clock.Now()
 		}
 		return nil
 	})
 }
 
-// abandoned reports whether the tenant is a room that has ended. A suspended one stays.
-func (r *record) abandoned() bool {
-	return r.Room != nil && r.State == active && clock.Now().Sub(r.Room.Used) > roomLife+roomTouch
+// isExpiredRoom reports whether the tenant is a room that has been unused for too long. A suspended
+// room never expires.
+func (r *record) isExpiredRoom() bool {
+	return r.Room != nil && r.State == stateActive &&
+		clock.Now().Sub(r.Room.LastUsed) > roomIdleLifetime+roomUseResolution
 }
 
-// expireFounders forgets who has created rooms on earlier days.
-func (ts *Tenants) expireFounders(ctx context.Context) error {
-	v := ts.o.Values
+// expireRoomCreations deletes the lists of rooms that were created on earlier days.
+func (ts *Tenants) expireRoomCreations(ctx context.Context) error {
+	v := ts.opts.Values
 	return sharded.Scanner(v.ScanOwned).Each(ctx, store.Range{Table: format.TenantRoomTable},
-		func(some []store.Value) (string, error) {
-			return "", v.Delete(ctx, slices.DeleteFunc(some,
-				func(v store.Value) bool { return len(decodeFounder(v.Data).Rooms) > 0 }))
+		func(page []store.Value) (string, error) {
+			return "", v.Delete(ctx, slices.DeleteFunc(page,
+				func(v store.Value) bool { return len(decodeRoomCreations(v.Data).Rooms) > 0 }))
 		})
 }

@@ -12,40 +12,44 @@ import (
 	"github.com/uniomq/unio/internal/metrics"
 )
 
-// maxLabels is how many tenants have metrics.
-const maxLabels = 100
+// maxTenantsInMetrics is how many tenants have metrics.
+const maxTenantsInMetrics = 100
 
-// figures are the metrics of one tenant.
-type figures struct {
-	*live
+// tenantMetrics are the metrics of one tenant.
+type tenantMetrics struct {
+	*heldTenant
+	// connections is the number of the tenant's clients that are connected to this node.
 	connections int
-	messages    int64
+	// messages is the number of messages that this node has received from and sent to those
+	// clients.
+	messages int64
 }
 
-// largest returns the tenants with the most connections, and then messages.
-func (ts *Tenants) largest() []figures {
+// largestTenants returns the tenants with the most connections. Among equals, those with more
+// messages come first.
+func (ts *Tenants) largestTenants() []tenantMetrics {
 	ts.mu.Lock()
-	all := make([]figures, 0, len(ts.live))
-	for _, l := range ts.live {
-		if l.loaded.Load() != nil {
-			messages := l.Used(broker.UseReceived) + l.Used(broker.UseSent)
-			all = append(all, figures{l, len(l.clients), messages})
+	all := make([]tenantMetrics, 0, len(ts.held))
+	for _, held := range ts.held {
+		if held.current.Load() != nil {
+			messages := held.Used(broker.UseReceived) + held.Used(broker.UseSent)
+			all = append(all, tenantMetrics{held, len(held.clients), messages})
 		}
 	}
 	ts.mu.Unlock()
-	slices.SortFunc(all, func(a, b figures) int {
+	slices.SortFunc(all, func(a, b tenantMetrics) int {
 		return cmp.Or(b.connections-a.connections, cmp.Compare(b.messages, a.messages),
 			strings.Compare(a.Name, b.Name))
 	})
-	return all[:min(len(all), maxLabels)]
+	return all[:min(len(all), maxTenantsInMetrics)]
 }
 
-// Metrics returns those of the largest tenants.
+// Metrics returns the metrics of the largest tenants.
 func (ts *Tenants) Metrics() []metrics.Metric {
-	source := metrics.NewSource(ts.largest)
-	of := func(m metrics.Metric, value func(figures) int64) metrics.Metric {
+	source := metrics.NewSource(ts.largestTenants)
+	of := func(m metrics.Metric, value func(tenantMetrics) int64) metrics.Metric {
 		m.Labels = []string{"tenant"}
-		return source.Metric(m, func(all []figures, add metrics.Adder) {
+		return source.Metric(m, func(all []tenantMetrics, add metrics.Adder) {
 			for _, f := range all {
 				add(float64(value(f)), f.Name)
 			}
@@ -53,13 +57,13 @@ func (ts *Tenants) Metrics() []metrics.Metric {
 	}
 	counter := func(name, unit, help string, u broker.Use) metrics.Metric {
 		return of(metrics.Metric{Name: name, Kind: metrics.Counter, Unit: unit, Help: help},
-			func(f figures) int64 { return f.Used(u) })
+			func(f tenantMetrics) int64 { return f.Used(u) })
 	}
 	return []metrics.Metric{
 		of(metrics.Metric{
 			Name: "unio_tenant_connections", Kind: metrics.Gauge,
 			Help: "Connected clients of a tenant. Only the 100 tenants with the most have metrics.",
-		}, func(f figures) int64 { return int64(f.connections) }),
+		}, func(f tenantMetrics) int64 { return int64(f.connections) }),
 		counter("unio_tenant_messages_received_total", "", "Messages from a tenant's clients.",
 			broker.UseReceived),
 		counter("unio_tenant_messages_sent_total", "", "Messages to a tenant's clients.",
@@ -88,15 +92,15 @@ func (ts *Tenants) Problems(c *admin.Caller) (all []api.Finding) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	var stuck []string
-	for name, job := range ts.deleting {
-		if job.err != nil {
+	for name, deletion := range ts.deletions {
+		if deletion.lastErr != nil {
 			stuck = append(stuck, name)
 		}
 	}
 	if len(stuck) > 0 {
 		name := slices.Min(stuck)
 		warn(len(stuck),
-			fmt.Sprintf("the tenant %s is not deleted yet: %v", name, ts.deleting[name].err))
+			fmt.Sprintf("the tenant %s is not deleted yet: %v", name, ts.deletions[name].lastErr))
 	}
 	return all
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// sysPause bounds how often subscriptions make the broker publish.
-const sysPause = 200 * time.Millisecond
+// sysDelay is the wait between a subscription to $SYS and the messages for it. It also bounds how
+// often subscriptions make the broker publish.
+const sysDelay = 200 * time.Millisecond
 
 // sysCounters are the topics of a tenant's counters, under Mosquitto's names.
 var sysCounters = [...]string{
@@ -24,12 +25,13 @@ var sysCounters = [...]string{
 	broker.UseSentBytes:     "$SYS/broker/publish/bytes/sent",
 }
 
-func (ts *Tenants) subscribed(c *broker.Client, filter string, _ byte) {
-	if l := liveOf(c.Tenant); l != nil {
-		if _, own := broker.SplitTenant(filter); strings.HasPrefix(own, "$SYS/") {
+// onSubscribed schedules a tenant's $SYS topics after one of its clients has subscribed to them.
+func (ts *Tenants) onSubscribed(c *broker.Client, filter string, _ byte) {
+	if held := heldTenantOf(c.Tenant); held != nil {
+		if _, unprefixed := broker.SplitTenant(filter); strings.HasPrefix(unprefixed, "$SYS/") {
 			ts.mu.Lock()
 			defer ts.mu.Unlock()
-			ts.sysDue[l] = true
+			ts.sysDue[held] = true
 			signal(ts.sysWake)
 		}
 	}
@@ -39,46 +41,51 @@ func (ts *Tenants) subscribed(c *broker.Client, filter string, _ byte) {
 // not retained, so an idle tenant stores nothing.
 func (ts *Tenants) publishSys(ctx context.Context) {
 	for {
-		cfg := ts.inForce.Load()
-		var beat <-chan time.Time
+		cfg := ts.config.Load()
+		var tick <-chan time.Time
 		if cfg.SysInterval > 0 && cfg.HasTenants() {
-			beat = time.After(clock.UntilBeat(time.Now(), cfg.SysInterval))
+			tick = time.After(clock.UntilBeat(time.Now(), cfg.SysInterval))
 		}
-		var due []*live
+		var due []*heldTenant
 		select {
 		case <-ctx.Done():
 			return
-		case <-beat:
-			due = ts.held()
+		case <-tick:
+			due = ts.loadedTenants()
 		case <-ts.sysWake:
-			clock.Sleep(ctx, sysPause) // SUBACK goes first
+			// The delay lets the SUBACK go first.
+			clock.Sleep(ctx, sysDelay)
 			ts.mu.Lock()
 			due = slices.Collect(maps.Keys(ts.sysDue))
 			clear(ts.sysDue)
 			ts.mu.Unlock()
 		}
-		for i := 0; beat != nil && i < len(due); i++ {
+		for i := 0; tick != nil && i < len(due); i++ {
 			ts.sendSys(due[i])
 		}
 	}
 }
 
-func (ts *Tenants) sendSys(l *live) {
+// sendSys sends all $SYS topics of a tenant.
+func (ts *Tenants) sendSys(held *heldTenant) {
 	ts.mu.Lock()
-	connected := len(l.clients)
+	connected := len(held.clients)
 	ts.mu.Unlock()
-	ts.send(l, "$SYS/broker/clients/connected", int64(connected))
+	ts.sendSysValue(held, "$SYS/broker/clients/connected", int64(connected))
 	for use, topic := range sysCounters {
-		ts.send(l, topic, l.Used(broker.Use(use)))
+		ts.sendSysValue(held, topic, held.Used(broker.Use(use)))
 	}
 }
 
-// send delivers a number to the subscribers on this node only, because each node has its own.
-func (ts *Tenants) send(l *live, topic string, n int64) {
-	b, topic := ts.o.Broker, broker.TenantPrefix(l.Name)+topic
+// sendSysValue delivers a number to the tenant's subscribers on this node only, because each node
+// has its own figures.
+func (ts *Tenants) sendSysValue(held *heldTenant, topic string, n int64) {
+	b := ts.opts.Broker
+	topic = broker.TenantPrefix(held.Name) + topic
 	clients := make(map[string]bool)
 	for _, filter := range b.MatchingFilters(topic) {
-		if name, own := broker.SplitTenant(filter); name == l.Name && strings.HasPrefix(own, "$") {
+		name, unprefixed := broker.SplitTenant(filter)
+		if name == held.Name && strings.HasPrefix(unprefixed, "$") {
 			for _, s := range b.Subscribers(filter) {
 				clients[s.Session.ID()] = s.Session.Client() != nil
 			}
@@ -87,7 +94,8 @@ func (ts *Tenants) send(l *live, topic string, n int64) {
 	for id, connected := range clients {
 		if connected {
 			m := &store.Message{Topic: topic, Payload: strconv.AppendInt(nil, n, 10)}
-			_, _ = b.PublishTo(id, m) // the topic is valid
+			// The error is ignored, because the topic is known to be valid.
+			_, _ = b.PublishTo(id, m)
 		}
 	}
 }

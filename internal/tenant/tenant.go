@@ -3,7 +3,7 @@
 // rules. See ADR 104.
 //
 // Records and users are values in the store. A node has a tenant in memory only while something
-// holds it: a login, a connection, or a flow (live.go). A change is announced to all nodes, and a
+// holds it: a login, a connection, or a flow (held.go). A change is announced to all nodes, and a
 // node that misses it finds out by polling.
 package tenant
 
@@ -31,64 +31,98 @@ var (
 	ErrSuspended = errors.New("the tenant is suspended")
 )
 
-// pollTime is how long a node may miss a change of a tenant.
-const pollTime = 10 * time.Second
+// pollInterval is how often a node of a cluster checks for changes of tenants whose announcement it
+// has missed.
+const pollInterval = 10 * time.Second
 
-// Options are what Tenants work with.
+// Options are the dependencies of Tenants.
 type Options struct {
-	Log        *slog.Logger
-	Broker     *broker.Broker
+	// Log is the broker's log.
+	Log *slog.Logger
+	// Broker is the MQTT broker of this node.
+	Broker *broker.Broker
+	// Authorizer decides whether a client may stay connected after its tenant's rules have changed.
 	Authorizer broker.Authorizer
-	Gate       *auth.Gate
-	Machines   *fanout.Machines
-	Values     *sharded.Values
-	// Upgraded returns an error while a node of the cluster knows no tenants.
+	// Gate bounds the CPU time that is spent on hashing passwords.
+	Gate *auth.Gate
+	// Machines reaches the nodes of the cluster.
+	Machines *fanout.Machines
+	// Values is the cluster's key-value store, which has the tenants, their users and their usage.
+	Values *sharded.Values
+	// Upgraded returns an error while a node of the cluster runs a release without tenants.
 	Upgraded func() error
-	// Disown deletes the operators and keys of a name. They are not in the store, so they may be
-	// left from a tenant that a restore has removed.
+	// Disown deletes the operators and API keys of the tenant with this name. They are not in the
+	// store, so they may be left from a tenant that a restore has removed.
 	Disown func(name string) error
 }
 
-// Tenants is the part of a server with the tenants.
+// Tenants is the part of a server that manages the tenants.
 type Tenants struct {
-	o        Options
-	inForce  atomic.Pointer[config.Config]
-	decoy    auth.Decoy
-	usage    *usage.Log
-	changed  *fanout.Question[string, struct{}]
-	clearing *fanout.Question[[]string, cleared]
-	flushing *fanout.Question[string, struct{}]
-	onDelete []func(context.Context, string) error
+	// opts has the dependencies that were passed at creation.
+	opts Options
+	// config is the configuration that is in force.
+	config atomic.Pointer[config.Config]
+	// decoy checks passwords so that a login of an unknown user takes as long as that of a known
+	// one.
+	decoy auth.Decoy
+	// usage records what each tenant uses, by the hour.
+	usage *usage.Log
+	// changeRequest tells the nodes that the state, limits, rules or users of the named tenant have
+	// changed.
+	changeRequest *fanout.Question[string, struct{}]
+	// endSessionsRequest asks the nodes to end the sessions of the named tenants, which are being
+	// deleted.
+	endSessionsRequest *fanout.Question[[]string, endedSessions]
+	// flushUsageRequest asks the nodes to store the usage of the named tenant, or of all tenants if
+	// the name is empty.
+	flushUsageRequest *fanout.Question[string, struct{}]
+	// deletionSteps are the functions by which other components remove their data of a deleted
+	// tenant. OnDelete adds them.
+	deletionSteps []func(context.Context, string) error
 
-	unreadable atomic.Pointer[time.Time] // when HoldForWill has last failed
+	// willHoldFailedAt is when a tenant last could not be loaded to publish the will of one of its
+	// clients. It is nil if that never happened.
+	willHoldFailedAt atomic.Pointer[time.Time]
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	// stop ends the goroutines that Start has started.
+	stop context.CancelFunc
+	// goroutines waits for those goroutines.
+	goroutines sync.WaitGroup
+	// sysWake wakes the goroutine that publishes the tenants' $SYS topics, after a subscription to
+	// them or a reload.
 	sysWake chan struct{}
-	wake    chan struct{} // of the janitor
+	// deletionWake wakes the goroutine that removes the data of deleted tenants.
+	deletionWake chan struct{}
 
-	mu       sync.Mutex // guards the fields below, and those of each live that say so
-	live     map[string]*live
-	sysDue   map[*live]bool
-	deleting map[string]*deletion // of the shards that this node owns
+	// mu guards the fields below, and the marked fields of each heldTenant.
+	mu sync.Mutex
+	// held has the tenants that a login, a connection or a flow keeps in this node's memory, by
+	// name.
+	held map[string]*heldTenant
+	// sysDue is the set of tenants that have a new subscription to $SYS, and wait for those topics.
+	sysDue map[*heldTenant]bool
+	// deletions has the deletions in progress, by the tenant's name. It has only tenants whose
+	// shards this node owns.
+	deletions map[string]*deletion
 
-	userCounts map[string]int // by record.ID; see countUsers
+	// userCounts caches the number of each tenant's users, by the tenant's random id.
+	userCounts map[string]int
 }
 
 // New returns the Tenants of a server.
 func New(o Options) *Tenants {
 	ts := &Tenants{
-		o: o, live: make(map[string]*live), sysDue: make(map[*live]bool),
-		deleting: make(map[string]*deletion), usage: usage.New(o.Values, o.Machines.Here),
-		sysWake: make(chan struct{}, 1), wake: make(chan struct{}, 1), stop: func() {},
+		opts: o, held: make(map[string]*heldTenant), sysDue: make(map[*heldTenant]bool),
+		deletions: make(map[string]*deletion), usage: usage.New(o.Values, o.Machines.Here),
+		sysWake: make(chan struct{}, 1), deletionWake: make(chan struct{}, 1), stop: func() {},
 		userCounts: make(map[string]int),
 	}
-	ts.changed = fanout.Add(o.Machines, "tenant-changed", ts.hear)
-	ts.clearing = fanout.Add(o.Machines, "tenant-clear", ts.clearHere)
-	ts.flushing = fanout.Add(o.Machines, "tenant-usage",
+	ts.changeRequest = fanout.Add(o.Machines, "tenant-changed", ts.onChangeAnnounced)
+	ts.endSessionsRequest = fanout.Add(o.Machines, "tenant-clear", ts.endLocalSessions)
+	ts.flushUsageRequest = fanout.Add(o.Machines, "tenant-usage",
 		func(ctx context.Context, name string) (struct{}, error) {
-			ts.sampleStored(name, clock.Now())
-			return struct{}{}, ts.flush(ctx, name, clock.Now())
+			ts.sampleStoredBytes(name, clock.Now())
+			return struct{}{}, ts.flushUsage(ctx, name, clock.Now())
 		})
 	return ts
 }
@@ -96,13 +130,13 @@ func New(o Options) *Tenants {
 // OnDelete adds a step to the deletion of a tenant. One node calls it until it returns nil, maybe
 // several times. Call OnDelete before Start.
 func (ts *Tenants) OnDelete(step func(ctx context.Context, name string) error) {
-	ts.onDelete = append(ts.onDelete, step)
+	ts.deletionSteps = append(ts.deletionSteps, step)
 }
 
 // Prepare implements part.Part.
 func (ts *Tenants) Prepare(cfg *config.Config) (part.Prepared, error) {
 	return part.Prepared{Use: func() {
-		ts.inForce.Store(cfg)
+		ts.config.Store(cfg)
 		signal(ts.sysWake)
 	}}, nil
 }
@@ -111,47 +145,50 @@ func (ts *Tenants) Prepare(cfg *config.Config) (part.Prepared, error) {
 func (ts *Tenants) Start() error {
 	var ctx context.Context
 	ctx, ts.stop = context.WithCancel(context.Background())
-	every := func(period time.Duration, work func(context.Context)) {
-		ts.running.Go(func() {
+	repeatEvery := func(period time.Duration, work func(context.Context)) {
+		ts.goroutines.Go(func() {
 			for clock.Sleep(ctx, clock.UntilBeat(time.Now(), period)) {
 				work(ctx)
 			}
 		})
 	}
-	every(time.Minute, ts.closeMinute)
-	every(time.Minute, ts.forgetUserCounts)
-	every(24*time.Hour, func(ctx context.Context) {
-		_ = ts.usage.Expire(ctx, clock.Now()) // the next day retries
+	repeatEvery(time.Minute, ts.closeMinute)
+	repeatEvery(time.Minute, ts.forgetUserCounts)
+	repeatEvery(24*time.Hour, func(ctx context.Context) {
+		// After an error, the next day tries again.
+		_ = ts.usage.Expire(ctx, clock.Now())
 	})
-	if _, version := ts.o.Broker.Shards(); version != 0 {
-		every(pollTime, ts.poll)
+	if _, version := ts.opts.Broker.Shards(); version != 0 {
+		repeatEvery(pollInterval, ts.poll)
 	}
-	ts.running.Go(func() { ts.tidy(ctx) })
-	ts.running.Go(func() { ts.publishSys(ctx) })
+	ts.goroutines.Go(func() { ts.runDeletions(ctx) })
+	ts.goroutines.Go(func() { ts.publishSys(ctx) })
 	return nil
 }
 
 // Close implements part.Part. It stores the last usage.
 func (ts *Tenants) Close(ctx context.Context) error {
 	ts.stop()
-	ts.running.Wait()
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // the other nodes may have stopped
+	ts.goroutines.Wait()
+	// The wait is short, because the other nodes may have stopped already.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	ts.collect("", clock.Now())
+	ts.collectUsage("", clock.Now())
 	if err := ts.usage.Flush(ctx, ""); err != nil {
-		ts.o.Log.Warn("The last usage of tenants is lost: " + err.Error())
+		ts.opts.Log.Warn("The last usage of tenants is lost: " + err.Error())
 	}
 	return nil
 }
 
-// Events returns what the broker must tell the Tenants.
+// Events returns the handlers for the broker's events.
 func (ts *Tenants) Events() broker.Events {
 	return broker.Events{
-		Connected: ts.connected, Subscribed: ts.subscribed,
-		Disconnected: func(c *broker.Client, _ error) { ts.disconnected(c) },
+		Connected: ts.onConnected, Subscribed: ts.onSubscribed,
+		Disconnected: func(c *broker.Client, _ error) { ts.onDisconnected(c) },
 	}
 }
 
+// signal wakes the goroutine that waits on c, without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -10,8 +10,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// maxUsers is the number of users up to which the operators of a tenant may add more. Those of the
-// broker are not bound by it.
+// maxUsers is the number of users up to which the operators of a tenant may add more. The operators
+// of the broker may exceed it.
 const maxUsers = 100_000
 
 var errTooManyUsers = fmt.Errorf("the tenant has reached the limit of %d users: delete some, or "+
@@ -27,9 +27,9 @@ func (ts *Tenants) countUsers(ctx context.Context, name, id string) (int, error)
 		return count, nil
 	}
 	users := store.Range{Table: format.TenantUserTable, Prefix: userKey(name, "")}
-	err := sharded.Scanner(ts.o.Values.Scan).Each(ctx, users,
-		func(some []store.Value) (string, error) {
-			count += len(some)
+	err := sharded.Scanner(ts.opts.Values.Scan).Each(ctx, users,
+		func(page []store.Value) (string, error) {
+			count += len(page)
 			return "", nil
 		})
 	if err != nil {
@@ -57,8 +57,8 @@ func (ts *Tenants) forgetUserCounts(context.Context) {
 	clear(ts.userCounts)
 }
 
-// checkRoomForUser returns an error if the operator of a tenant may not add a user to it.
-func (ts *Tenants) checkRoomForUser(ctx context.Context, name, id string) error {
+// checkUserLimit returns an error if the operator of a tenant may not add a user to it.
+func (ts *Tenants) checkUserLimit(ctx context.Context, name, id string) error {
 	if admin.TenantOf(ctx) == "" {
 		return nil
 	}

@@ -44,7 +44,8 @@ func interrupt[I any](
 		_, err := request(iot.Call{Context: f}, in)
 		f.cancel()
 		<-time.After(5 * time.Second)
-		if verify(); f.steps.Load() > 0 {
+		verify()
+		if f.steps.Load() > 0 {
 			l.check(err)
 			return
 		}
@@ -57,10 +58,11 @@ func TestContinuousJobsFollowAnInterruptedChangeOfAGroup(t *testing.T) {
 		verify := func() {
 			members, err := registry.Members.Of("g").Scan(l.shards, l.call, "", "", 100)
 			l.check(err)
-			queued, _, err := l.jobs.OfJob(l.call,
+			queued, _, err := l.jobs.ExecutionsOfJob(l.call,
 				&jobs.ExecutionQuery{JobID: jobs.JobID{ID: "j"}, Status: jobs.Queued},
 				func(thing string, _ *jobs.Execution) any { return thing })
-			if l.check(err); fmt.Sprint(queued) != fmt.Sprint(shard.Keys(members)) {
+			l.check(err)
+			if fmt.Sprint(queued) != fmt.Sprint(shard.Keys(members)) {
 				l.Fatalf("the members %v, the executions %v", shard.Keys(members), queued)
 			}
 		}
@@ -148,7 +150,8 @@ func TestARevocationIsAnnouncedAfterItsRequestHasFailed(t *testing.T) {
 		l.registry.Changed = func(_ iot.Call, subject string) error {
 			mu.Lock()
 			defer mu.Unlock()
-			switch heard = append(heard, subject); len(heard) {
+			heard = append(heard, subject)
+			switch len(heard) {
 			case 1:
 				return iot.Unavailable.Errorf("no quorum")
 			case 2:
@@ -156,9 +159,10 @@ func TestARevocationIsAnnouncedAfterItsRequestHasFailed(t *testing.T) {
 			}
 			return nil
 		}
-		if _, err = l.registry.UpdateCertificate(l.call, &registry.StatusChange{
+		_, err = l.registry.UpdateCertificate(l.call, &registry.StatusChange{
 			CertificateID: registry.CertificateID{ID: id}, Status: registry.Revoked,
-		}); !iot.Is(err, iot.Unavailable) {
+		})
+		if !iot.Is(err, iot.Unavailable) {
 			l.Errorf("the request: %v", err)
 		}
 		<-time.After(time.Minute)

@@ -124,7 +124,7 @@ func (l *lab) report(status string, things ...string) {
 func (l *lab) after(d time.Duration, want string) {
 	l.Helper()
 	<-time.After(d)
-	job, err := jobs.Records.Need(l.shards, l.call, "job", "j")
+	job, err := jobs.Records.Require(l.shards, l.call, "job", "j")
 	l.check(err)
 	counts, err := l.jobs.Count(l.call, "j")
 	l.check(err)
@@ -236,7 +236,7 @@ func TestATokenEndsAfterAnHourWhileADeletedShadowCountsOn(t *testing.T) {
 		<-time.After(59 * time.Minute)
 		claim := func(thing string) error {
 			_, err := l.registry.Claim(l.call, made["certificateId"].(string), "token",
-				&registry.Use{Thing: thing}, "")
+				&registry.TokenUse{Thing: thing}, "")
 			return err
 		}
 		l.check(claim("t0"))

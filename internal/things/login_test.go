@@ -263,7 +263,8 @@ func TestASignedURLIsAsOldAsWhenItWasReceived(t *testing.T) {
 		<-time.After(time.Hour)
 		for _, r := range []*auth.Request{early, receive()} {
 			answer, err := logins.Check(l.Context(), r)
-			if l.check(err); (answer.Verdict == auth.Allow) != (r == early) {
+			l.check(err)
+			if (answer.Verdict == auth.Allow) != (r == early) {
 				l.Errorf("received early: %v, and the answer is %+v", r == early, answer)
 			}
 		}

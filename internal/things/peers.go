@@ -9,28 +9,28 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// watchPeers notes whether another node lacks the option things. It would acknowledge the requests
-// to its shards, and ignore them.
+// watchPeers checks once a second whether another node lacks the option things. Such a node would
+// acknowledge the requests to its shards, and ignore them.
 func (t *Things) watchPeers(ctx context.Context) {
 	for ok := true; ok; ok = clock.Sleep(ctx, time.Second) {
-		found, err := t.enabled.Ask(sharded.AsNode(ctx), struct{}{}, "")
+		answers, err := t.enabledRequest.Ask(sharded.AsNode(ctx), struct{}{}, "")
 		if err != nil {
 			continue
 		}
-		var lack error
-		for _, a := range found.All {
+		var peerErr error
+		for _, a := range answers.All {
 			if !a.Value {
-				lack = errors.New("the node " + a.Node + " lacks 'things true'")
+				peerErr = errors.New("the node " + a.Node + " lacks 'things true'")
 			}
 		}
-		t.lack.Store(&lack)
+		t.peerErr.Store(&peerErr)
 	}
 }
 
-// available returns why requests must be refused, or nil.
-func (t *Things) available() error {
-	if lack := t.lack.Load(); lack != nil && *lack != nil {
-		return *lack
+// checkAvailable returns the reason why requests must be refused, or nil.
+func (t *Things) checkAvailable() error {
+	if peerErr := t.peerErr.Load(); peerErr != nil && *peerErr != nil {
+		return *peerErr
 	}
-	return t.ready()
+	return t.checkUpgraded()
 }

@@ -3,7 +3,6 @@
 package things
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -34,71 +33,99 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// Options are what Things work with.
+// Options are the dependencies of Things.
 type Options struct {
-	On       bool // the option things
-	Log      *slog.Logger
-	Broker   *broker.Broker
-	Access   *access.Access
+	// On is the value of the option things at the start. A change needs a restart.
+	On bool
+	// Log is the broker's log.
+	Log *slog.Logger
+	// Broker is the MQTT broker of this node.
+	Broker *broker.Broker
+	// Access authenticates clients, applies policies and writes the audit log.
+	Access *access.Access
+	// Machines reaches the nodes of the cluster.
 	Machines *fanout.Machines
-	Values   *sharded.Values
-	Tenants  *tenant.Tenants
-	Keys     *keyring.Ring
+	// Values is the cluster's key-value store, which has the data of all device services.
+	Values *sharded.Values
+	// Tenants keeps a tenant in memory during a request, and has its things removed when it is
+	// deleted.
+	Tenants *tenant.Tenants
+	// Keys encrypts the secrets of access keys.
+	Keys *keyring.Ring
 	// TenantClient returns a client of a tenant, whose limits apply to the tenant's operators.
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
-	// Upgraded returns an error while a node of the cluster knows no things.
+	// Upgraded returns an error while a node of the cluster runs a release without things.
 	Upgraded func() error
 }
 
-// Things is the part of a server with the device services.
+// Things is the component of a server with the device services: the registry, shadows, jobs and
+// provisioning.
 type Things struct {
 	awsapi.Services
-	o         Options
-	shards    *shard.Service
-	logins    *login.Logins
+	// opts has the dependencies that were passed at creation.
+	opts Options
+	// shards runs the changes on the nodes that own their shards.
+	shards *shard.Service
+	// logins authenticates devices and applies their policies.
+	logins *login.Logins
+	// mailboxes has a queue for each shard, in which the MQTT requests to shadows wait. It is nil
+	// while the option things is off.
 	mailboxes *broker.Service
-	inForce   atomic.Pointer[config.Config]
-	upgraded  atomic.Bool
-	enabled   *fanout.Question[struct{}, bool]
-	lack      atomic.Pointer[error] // see watchPeers
-	stop      context.CancelFunc
-	running   sync.WaitGroup
+	// config is the configuration that is in force.
+	config atomic.Pointer[config.Config]
+	// allUpgraded is true once all nodes were found to run a release with things. Options.Upgraded
+	// is not called again then.
+	allUpgraded atomic.Bool
+	// enabledRequest asks each node whether it has the option things.
+	enabledRequest *fanout.Question[struct{}, bool]
+	// peerErr points to an error that names a node without the option things. It is nil, or points
+	// to nil, if no such node is known. See watchPeers.
+	peerErr atomic.Pointer[error]
+	// stop ends the goroutines that Start has started.
+	stop context.CancelFunc
+	// goroutines waits for those goroutines.
+	goroutines sync.WaitGroup
 }
 
 // New returns the Things of a server. Call it before the Access prepares a configuration.
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
-	t := &Things{o: o, shards: s, stop: func() {}}
-	r, shadows := registry.New(s, o.Keys), shadow.New(s)
+	t := &Things{opts: o, shards: s, stop: func() {}}
+	r := registry.New(s, o.Keys)
+	shadows := shadow.New(s)
 	t.Services = awsapi.Services{
 		Log: o.Log, Audit: o.Access.Audit.Write, Authenticator: o.Access.Authenticator,
-		Broker: o.Broker, Ready: t.available, Registry: r, Shadows: shadows, Jobs: jobs.New(s, r),
-		Provisioning: provision.New(o.Log, s, r, t.reach),
+		Broker: o.Broker, Ready: t.checkAvailable, Registry: r, Shadows: shadows,
+		Jobs:         jobs.New(s, r),
+		Provisioning: provision.New(o.Log, s, r, t.hookPolicy),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
 		Shards:       s,
 	}
-	t.logins = login.New(o.Broker, s, r, o.Machines, t.ready)
-	t.enabled = fanout.Add(o.Machines, "things-enabled",
+	t.logins = login.New(o.Broker, s, r, o.Machines, t.checkUpgraded)
+	t.enabledRequest = fanout.Add(o.Machines, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
 	o.Tenants.OnDelete(t.purge)
 	if o.On {
 		t.mailboxes = broker.NewService("things", shadow.ShardOf)
 		o.Access.UsePolicies(t.logins)
-		o.Access.Reserved = refused
+		o.Access.Reserved = isRefusedByGuard
 	}
 	return t
 }
 
-func (t *Things) ready() (err error) {
-	if !t.upgraded.Load() {
-		err = t.o.Upgraded()
-		t.upgraded.CompareAndSwap(false, err == nil)
+// checkUpgraded returns an error while a node of the cluster runs a release without things.
+func (t *Things) checkUpgraded() (err error) {
+	if !t.allUpgraded.Load() {
+		err = t.opts.Upgraded()
+		t.allUpgraded.CompareAndSwap(false, err == nil)
 	}
 	return err
 }
 
-func (t *Things) reach(tenant string) reach.Policy {
-	cfg := t.inForce.Load()
+// hookPolicy returns the hosts that a tenant's provisioning hooks may connect to. The tenant ""
+// stands for the broker itself.
+func (t *Things) hookPolicy(tenant string) reach.Policy {
+	cfg := t.config.Load()
 	if tenant == "" {
 		return reach.Policy{Confined: true, Hosts: cfg.FlowAllowHosts}
 	}
@@ -108,22 +135,27 @@ func (t *Things) reach(tenant string) reach.Policy {
 // purge removes the things of a tenant, also while the option is off.
 func (t *Things) purge(ctx context.Context, tenant string) error {
 	c := iot.Call{Context: ctx, Tenant: tenant}
-	if t.o.On {
-		if err := t.shards.Drained(ctx); err != nil {
+	if t.opts.On {
+		if err := t.shards.CheckDrained(ctx); err != nil {
 			return err
 		}
 	}
 	defer t.shards.ForgetTenant(tenant)
-	return cmp.Or(t.Jobs.Purge(c), t.Registry.Purge(c), t.Shadows.Purge(c), t.Provisioning.Purge(c))
+	var failure iot.FirstError
+	failure.Add(t.Jobs.Purge(c))
+	failure.Add(t.Registry.Purge(c))
+	failure.Add(t.Shadows.Purge(c))
+	failure.Add(t.Provisioning.Purge(c))
+	return failure.Err()
 }
 
 // Prepare implements part.Part.
 func (t *Things) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
-	if cfg.Things != t.o.On {
+	if cfg.Things != t.opts.On {
 		p.Restart = []string{"things has changed"}
 	}
 	p.Use = func() {
-		t.inForce.Store(cfg)
+		t.config.Store(cfg)
 		t.shards.SetMemoryLimit(cfg.MemoryLimit, cfg.Persistence)
 	}
 	return p, nil
@@ -131,13 +163,13 @@ func (t *Things) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 
 // Start implements part.Part.
 func (t *Things) Start() error {
-	if t.o.On {
+	if t.opts.On {
 		var ctx context.Context
 		ctx, t.stop = context.WithCancel(context.Background())
-		t.shards.Start(t.mailboxes, t.Shadows.Handle, t.ready)
-		t.running.Go(func() { t.logins.Run(ctx) })
-		if _, clustered := t.o.Broker.Shards(); clustered != 0 {
-			t.running.Go(func() { t.watchPeers(ctx) })
+		t.shards.Start(t.mailboxes, t.Shadows.Handle, t.checkUpgraded)
+		t.goroutines.Go(func() { t.logins.Run(ctx) })
+		if _, clustered := t.opts.Broker.Shards(); clustered != 0 {
+			t.goroutines.Go(func() { t.watchPeers(ctx) })
 		}
 	}
 	return nil
@@ -147,20 +179,20 @@ func (t *Things) Start() error {
 func (t *Things) Close(context.Context) error {
 	t.stop()
 	t.shards.Close()
-	t.running.Wait()
+	t.goroutines.Wait()
 	return nil
 }
 
 // AddHooks passes the requests to the services.
 func (t *Things) AddHooks(o *broker.Options) {
-	if t.o.On {
+	if t.opts.On {
 		o.Services = append(o.Services, t.mailboxes)
-		o.Interceptors = append(o.Interceptors, responder{t}, guard{t})
+		o.Interceptors = append(o.Interceptors, responder{t}, topicGuard{t})
 		o.Events = broker.Tee(o.Events, t.logins.Events())
 	}
 }
 
-// Shadow is flow.Options.Shadow.
+// Shadow implements flow.Options.Shadow. It returns nil if there is no such shadow.
 func (t *Things) Shadow(ctx context.Context, tenant, thing, name string) ([]byte, error) {
 	if name != "" && !iot.ShadowName.Valid(name) {
 		return nil, nil
@@ -175,42 +207,43 @@ func (t *Things) Shadow(ctx context.Context, tenant, thing, name string) ([]byte
 // Routes adds the operations of the admin API.
 func (t *Things) Routes(a *admin.API, _ *fanout.Machines) {
 	api.Mount(a, api.Sources{
-		Services: &t.Services, On: t.o.On, Tenants: t.o.Tenants, TenantClient: t.o.TenantClient,
+		Services: &t.Services, On: t.opts.On, Tenants: t.opts.Tenants,
+		TenantClient: t.opts.TenantClient,
 	})
 }
 
 // Problems returns the work that is stuck.
 func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	add := func(severity string, n int, text string, err error) {
-		if err != nil && t.o.On {
+		if err != nil && t.opts.On {
 			all = append(all, adminapi.Finding{
 				Kind: "broker", Severity: severity, Count: n, Text: fmt.Sprint(text, ": ", err),
 			})
 		}
 	}
 	if c.Tenant != "" {
-		return t.problemsOf(c.Tenant)
+		return t.tenantProblems(c.Tenant)
 	}
-	add(adminapi.SeverityError, 1, "things are not available", t.available())
+	add(adminapi.SeverityError, 1, "things are not available", t.checkAvailable())
 	n, err := t.shards.Faults()
 	add(adminapi.SeverityError, n, "shadows or jobs of some things wait", err)
 	n, err = t.logins.Stale()
 	add(adminapi.SeverityWarning, n, "clients keep their old policies for now", err)
-	if n := t.Registry.Locked(); n > 0 {
+	if n := t.Registry.LockedKeyCount(); n > 0 {
 		add(adminapi.SeverityError, n, "requests are refused", registry.ErrLocked)
 	}
 	for _, f := range t.Provisioning.HookFaults() {
-		of := f.Template
+		subject := f.Template
 		if f.Tenant != "" {
-			of += " in the tenant " + f.Tenant
+			subject += " in the tenant " + f.Tenant
 		}
-		add(adminapi.SeverityWarning, f.Count, "the provisioning hook of "+of+" fails", f.Err)
+		add(adminapi.SeverityWarning, f.Count, "the provisioning hook of "+subject+" fails", f.Err)
 	}
 	return all
 }
 
-// problemsOf returns the limits that a tenant has reached.
-func (t *Things) problemsOf(tenant string) (all []adminapi.Finding) {
+// tenantProblems returns the limits that a tenant has reached.
+func (t *Things) tenantProblems(tenant string) (all []adminapi.Finding) {
 	warn := func(n int, text string, err error) {
 		if err != nil {
 			all = append(all, adminapi.Finding{
@@ -221,13 +254,13 @@ func (t *Things) problemsOf(tenant string) (all []adminapi.Finding) {
 	}
 	n, err := t.shards.Refused(tenant)
 	warn(n, "requests to shadows were refused", err)
-	warn(1, "changes of things may be refused", t.shards.RecordsFull(tenant))
+	warn(1, "changes of things may be refused", t.shards.CheckRecordSpace(tenant))
 	return all
 }
 
 // Metrics returns the counters of the shadows.
 func (t *Things) Metrics() []metrics.Metric {
-	source := metrics.NewSource(func() bool { return t.o.On })
+	source := metrics.NewSource(func() bool { return t.opts.On })
 	counter := func(name, help string, n *atomic.Int64) metrics.Metric {
 		return source.Metric(metrics.Metric{Name: name, Kind: metrics.Counter, Help: help},
 			func(on bool, add metrics.Adder) {

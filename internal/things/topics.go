@@ -19,52 +19,60 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// responseTime bounds the work for a request of the responder.
-const responseTime = 15 * time.Second
+// responderTimeout bounds the time that the responder spends on one request.
+const responderTimeout = 15 * time.Second
 
-var roots = [][]byte{
+// reservedPrefixes are the beginnings of the topics that belong to the device services.
+var reservedPrefixes = [][]byte{
 	[]byte("$aws/things/"), []byte("$aws/certificates/"), []byte("$aws/provisioning-templates/"),
 }
 
 // Reserves reports whether only the services publish to a topic.
 func (t *Things) Reserves(topic string) bool {
 	_, isRequest := shadow.ShardOf([]byte(topic))
-	return t.o.On && guard{}.Concerns([]byte(topic)) && !isRequest
+	return t.opts.On && topicGuard{}.Concerns([]byte(topic)) && !isRequest
 }
 
-// refused reports whether the responder leaves a client's message, and the guard refuses it.
-func refused(topic []byte, retain bool) bool {
-	return guard{}.Concerns(topic) && !responder{}.Concerns(topic) && refusal(topic, retain) != nil
+// isRefusedByGuard reports whether a client's message to a topic passes the responder, and is then
+// refused by the guard.
+func isRefusedByGuard(topic []byte, retain bool) bool {
+	return topicGuard{}.Concerns(topic) && !responder{}.Concerns(topic) &&
+		checkShadowRequest(topic, retain) != nil
 }
 
-// refusal returns nil for a request to a shadow.
-func refusal(topic []byte, retain bool) error {
+// checkShadowRequest returns nil for a request to a shadow, and otherwise the reason code that
+// refuses the message.
+func checkShadowRequest(topic []byte, retain bool) error {
 	if _, isRequest := shadow.ShardOf(topic); !isRequest {
 		return mqtt.NotAuthorized
-	} else if retain { // it would be answered again, and could be anybody's
+	}
+	// A retained request would be answered again, and could be anybody's.
+	if retain {
 		return mqtt.TopicNameInvalid
 	}
 	return nil
 }
 
-// guard lets clients publish only requests to shadows, of all that the responder has left.
-type guard struct{ *Things }
+// topicGuard refuses clients' messages to reserved topics, except for requests to shadows. It runs
+// after the responder, so it does not see the requests about jobs and provisioning.
+type topicGuard struct{ *Things }
 
 // Concerns implements broker.Selective.
-func (guard) Concerns(topic []byte) bool {
+func (topicGuard) Concerns(topic []byte) bool {
 	if topic[0] != '$' {
 		return false
 	}
 	_, topic = broker.SplitTenant(topic)
-	return bytes.HasPrefix(topic, roots[0]) || bytes.HasPrefix(topic, roots[1]) ||
-		bytes.HasPrefix(topic, roots[2])
+	return bytes.HasPrefix(topic, reservedPrefixes[0]) ||
+		bytes.HasPrefix(topic, reservedPrefixes[1]) ||
+		bytes.HasPrefix(topic, reservedPrefixes[2])
 }
 
 // Intercept implements broker.Interceptor.
-func (g guard) Intercept(from broker.Source, p *mqtt.Publish) error {
-	err := refusal(p.Topic, p.Retain)
+func (g topicGuard) Intercept(from broker.Source, p *mqtt.Publish) error {
+	err := checkShadowRequest(p.Topic, p.Retain)
 	switch {
-	case err == nil && g.available() != nil:
+	case err == nil && g.checkAvailable() != nil:
 		return broker.ErrUndecided
 	case err == nil:
 		return g.admit(from, p.Topic)
@@ -76,21 +84,22 @@ func (g guard) Intercept(from broker.Source, p *mqtt.Publish) error {
 }
 
 // admit refuses a request to a shadow if its tenant has too many that wait.
-func (g guard) admit(from broker.Source, topic []byte) error {
+func (g topicGuard) admit(from broker.Source, topic []byte) error {
 	tenant, _ := broker.SplitTenant(topic)
 	if len(tenant) == 0 {
 		return nil
 	}
 	shard, _ := shadow.ShardOf(topic)
 	if !g.shards.Admit(shard, string(tenant)) {
-		return tooMany(from)
+		return overloadError(from)
 	}
 	return nil
 }
 
-// tooMany returns the error for a request beyond the share of its tenant. A client before v5 could
-// not tell a refusal from an acknowledgement, so it is disconnected, and repeats the request.
-func tooMany(from broker.Source) error {
+// overloadError returns the error for a request beyond the share of its tenant. A client before
+// MQTT 5 could not tell a refusal from an acknowledgement, so it is disconnected, and repeats the
+// request.
+func overloadError(from broker.Source) error {
 	if c := from.Client; c != nil && c.Version != 0 && c.Version < mqtt.V5 {
 		return broker.ErrUndecided
 	}
@@ -104,8 +113,9 @@ type responder struct{ *Things }
 // MayBlock implements broker.Blocking.
 func (responder) MayBlock() bool { return true }
 
-// jobRequest splits a topic within a tenant.
-func jobRequest(topic string) (thing, path string, ok bool) {
+// parseJobTopic splits the topic of a request about jobs into the thing and what follows "jobs/".
+// The topic is without the tenant's prefix.
+func parseJobTopic(topic string) (thing, path string, ok bool) {
 	rest, ok := strings.CutPrefix(topic, "$aws/things/")
 	thing, rest, _ = strings.Cut(rest, "/")
 	path, isJob := strings.CutPrefix(rest, "jobs/")
@@ -114,17 +124,18 @@ func jobRequest(topic string) (thing, path string, ok bool) {
 
 // Concerns implements broker.Selective.
 func (responder) Concerns(name []byte) bool {
-	if !(guard{}).Concerns(name) {
+	if !(topicGuard{}).Concerns(name) {
 		return false
 	}
-	if _, name = broker.SplitTenant(name); !bytes.HasPrefix(name, roots[0]) {
+	_, name = broker.SplitTenant(name)
+	if !bytes.HasPrefix(name, reservedPrefixes[0]) {
 		_, ok := provision.ParseTopic(string(name))
 		return ok
 	}
 	if !bytes.Contains(name, []byte("/jobs/")) {
 		return false
 	}
-	_, _, ok := jobRequest(string(name))
+	_, _, ok := parseJobTopic(string(name))
 	return ok
 }
 
@@ -134,19 +145,20 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if from.Client == nil || from.Client.Version == 0 || from.Origin != store.OriginClient {
 		return fmt.Errorf("no connection would get the response: %w", mqtt.NotAuthorized)
 	}
-	if !mayWait || r.available() != nil {
+	if !mayWait || r.checkAvailable() != nil {
 		return broker.ErrUndecided
 	}
-	ctx, cancel := context.WithTimeout(ctx, responseTime)
+	ctx, cancel := context.WithTimeout(ctx, responderTimeout)
 	defer cancel()
 	tenant, topic := broker.SplitTenant(string(p.Topic))
 	if tenant != from.Client.TenantName() {
-		return mqtt.NotAuthorized // a backend has no policy there
+		// A client outside the tenant, such as a backend, has no policy in it.
+		return mqtt.NotAuthorized
 	}
 	call := iot.Call{Context: ctx, Tenant: tenant}
 	end, err := r.shards.BeginRequest(call)
 	if err != nil {
-		return tooMany(from)
+		return overloadError(from)
 	}
 	defer end()
 	response, accepted := r.serve(call, from.Client, topic, p.Payload)
@@ -154,20 +166,23 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 	if accepted {
 		suffix = "/accepted"
 	}
-	r.Broker.Answer(from.Client, string(p.Topic)+suffix, response) // it counts a drop
+	// If the response is dropped, the broker counts that.
+	r.Broker.Answer(from.Client, string(p.Topic)+suffix, response)
 	return broker.ErrTaken
 }
 
+// serve passes a request to the jobs or to provisioning, and returns the response.
 func (r responder) serve(
 	c iot.Call, from *broker.Client, topic string, payload []byte,
 ) (response []byte, accepted bool) {
-	if thing, path, ok := jobRequest(topic); ok {
+	if thing, path, ok := parseJobTopic(topic); ok {
 		return r.Jobs.Serve(c, thing, path, payload)
 	}
-	q, _ := provision.ParseTopic(topic)
-	q.ClientID, q.Payload = from.ID, payload
+	request, _ := provision.ParseTopic(topic)
+	request.ClientID = from.ID
+	request.Payload = payload
 	if id, ok := strings.CutPrefix(login.PrincipalOf(from), registry.Certificate); ok {
-		q.Certificate = id
+		request.ClaimCertificateID = id
 	}
-	return r.Provisioning.Serve(c, &q)
+	return r.Provisioning.Serve(c, &request)
 }

@@ -20,6 +20,7 @@ func listenerOptions(cfg *config.Config, l config.Listener) broker.ListenerOptio
 		AutoIDPrefix:        l.AutoIDPrefix,
 		UsernameAsClientID:  l.UsernameAsClientID,
 		MountPoint:          l.MountPoint,
+		DropDeniedWill:      l.Auth.IsGoAuth(),
 		MaxQoS:              orNone(int(l.MaxQoS)),
 		Reference:           l.ServerReference,
 	}

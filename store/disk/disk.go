@@ -244,7 +244,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}, quota.Memory(o.MemoryLimit)
 	if o.ManyValues {
 		library.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
-		memory = cmp.Or(memory, quota.Plenty)
+		memory = cmp.Or(memory, min(quota.Plenty, quota.Available()))
 	}
 	s.db, err = s.spool.OpenDB(dir, library, memory, s.fail)
 	s.machine.db = s.db

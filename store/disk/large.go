@@ -28,7 +28,7 @@ func batchLimit(m quota.Memory) int { return int(m.MemTable()) }
 // proposalLimit returns how many bytes may be proposed and not applied before large entries wait.
 func proposalLimit(m quota.Memory) int {
 	if m <= 0 {
-		return 16 << 20
+		return int(quota.Available().MemTable())
 	}
 	return int(m.MemTable())
 }

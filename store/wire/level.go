@@ -18,9 +18,11 @@ import (
 //	3  proxied clients share one connection between two nodes, and messages share a frame
 //	4  routes are hashed, retained messages are partitioned, and connections follow their
 //	   sessions; the API creates bridges, users, rules, schemas, validations and tenants
+//	5  members have zones, by which the replicas are placed; shards are recorded as ownerless at
+//	   once, and the store names the connections that move
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "4"
+var newest = "5"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

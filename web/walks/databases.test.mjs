@@ -6,13 +6,14 @@ import { launch, login, openPage, shoot } from './browser.mjs'
 import { startDatabases } from './databases.mjs'
 
 const messages = {
-  "plant/ann's oven": '{"Temp": 21.5, "order": {"no.": "a b"}}',
-  'spBv1.0/plant/NDATA/line1': Buffer.from('12090a0372706d2003502a', 'hex'), // rpm is 42
+  "plant/ann's oven": '{"Temp": 21.5, "order": {"no.": "a b"}, "open": false, "id": [7]}',
+  'spBv1.0/plant/NDATA/line1': Buffer.from(
+    '12090a0372706d2003502a' + '12080a026f6e200b7001' + '120d0a046d6f6465200c7a03612022', 'hex', // rpm is 42, on is true, and mode is a text
+  ),
 }
 
 test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone', async (t) => {
   const db = await startDatabases(t, 'sesame')
-  db.sql('CREATE TABLE readings (topic text, temp float, order_no_ text, name text, value float)')
   const broker = await Broker.start()
   const browser = await launch()
   t.after(() => browser.close().then(() => broker.stop()))
@@ -20,6 +21,9 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   const device = await broker.connect('plc')
   const publish = () => Promise.all(Object.entries(messages).map((m) => device.publishAsync(...m, { qos: 1, retain: true })))
   await publish()
+  const commands = []
+  device.on('message', (topic) => commands.push(topic))
+  await device.subscribeAsync('spBv1.0/+/NCMD/#')
   const page = await openPage(browser)
   const click = (name) => page.getByRole('button', { name, exact: true }).last().click()
   const field = (name) => page.getByLabel(name, { exact: true }).last()
@@ -38,7 +42,9 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   await shoot(page, 'connector')
   await appendFile(broker.configuration, 'flow_allow_hosts 127.0.0.1\n')
   broker.command(['reload'])
-  await expect('Test', 'authentication failed')
+  await expect('Test', 'the database reports: password authentication failed')
+  assert.doesNotMatch(await page.getByRole('alert').innerText(), /SQLSTATE/)
+  await shoot(page, 'connector-failed')
   await field('Password').fill('sesame')
   await expect('Test', 'Connected and logged in')
   await click('Add')
@@ -57,6 +63,7 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
     await page.getByRole('link', { name: 'Create flow' }).click()
     await field('Name').fill('flow' + i)
     await field('Target').selectOption('PostgreSQL')
+    await expect('Create table', 'The table was created')
     await click('Add an action')
     await field('Target').selectOption('InfluxDB')
     await page.getByRole('link', { name: 'Overview' }).click()
@@ -67,13 +74,29 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   }
   await publish()
   await page.getByText(/^lag /).first().waitFor()
-  assert.equal(db.sql('SELECT count(*) FROM readings'), '0')
+  assert.equal(db.sql('SELECT count(*) FROM sparkplug_metrics'), '0')
   await expect('Resume', 'running')
   await page.request.post(broker.url + 'api/v1/flows/flow0/resume')
-  await until('the rows', () => db.sql('SELECT temp, order_no_, name, value FROM readings ORDER BY topic') === '21.5|a b||\n||rpm|42')
+  await until('the rows', () => db.sql('SELECT temp, order_no_, open, id_ FROM plant_ann_s_oven') === '21.5|a b|f|[7]' &&
+    db.sql('SELECT name, value, bool_value, text_value FROM sparkplug_metrics ORDER BY name') === 'mode|||a "\non||t|\nrpm|42||')
   await until('the points', async () => {
-    const found = await db.influxQL('SELECT temp, order_no_, "name", value FROM readings')
-    return found.includes('21.5,"a b"') && found.includes('"rpm",42')
+    const found = await db.influxQL('SELECT temp, order_no_, "open", "name", value, bool_value, text_value FROM readings')
+    return ['21.5,"a b",false', '"rpm",42', '"on",null,true', '"mode",null,null,"a \\""'].every((point) => found.includes(point))
   })
+
+  // A payload of another shape is kept, and a row that violates another constraint than the id's is a dead letter.
+  const [oven] = Object.keys(messages)
+  for (const payload of ['[1,2]', '42', '{"other":1}']) {
+    await device.publishAsync(oven, payload, { qos: 1 })
+  }
+  await until('the unmatched payloads', () =>
+    db.sql(`SELECT string_agg(unmatched_payload, ' ' ORDER BY length(unmatched_payload)) FROM plant_ann_s_oven`) === '42 [1,2] {"other":1}')
+  db.sql('CREATE UNIQUE INDEX ON plant_ann_s_oven (temp)')
+  await device.publishAsync(oven, messages[oven], { qos: 1 })
+  await until('the dead letter', async () => {
+    const letters = await page.request.get(broker.url + 'api/v1/flows/flow0/dead-letters')
+    return (await letters.text()).includes('violates unique constraint')
+  })
+  assert.deepEqual(commands, ['spBv1.0/plant/NCMD/line1']) // the rebirth that saving has requested
   assert.deepEqual(page.troubles, [])
 })

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { pbkdf2Sync } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer, request } from 'node:http'
+import { createServer as createSocketServer } from 'node:net'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
@@ -14,7 +15,8 @@ const proxyAddress = '127.0.0.2'
 const announced = {}
 let broker, browser, url, args
 let viewer = 'ann'
-let mosquittoRuns = true
+// This stands for Mosquitto's app, which runs until a test closes it.
+const mosquitto = createSocketServer((socket) => socket.destroy())
 
 // A stand-in for the Supervisor's API, its ingress proxy, and Home Assistant's panel.
 const supervisor = createServer(async (asked, answer) => {
@@ -22,15 +24,20 @@ const supervisor = createServer(async (asked, answer) => {
     const headers = { ...asked.headers, 'x-remote-user-name': viewer }
     const onward = request(broker.url + asked.url.slice(ingress.length), { method: asked.method, headers, localAddress: proxyAddress })
     asked.pipe(onward).on('response', (got) => got.pipe(answer.writeHead(got.statusCode, got.headers))).on('error', () => answer.destroy())
-  } else if (asked.method === 'GET') {
+  } else if (asked.method === 'GET' && asked.url !== '/services/mqtt') {
     answer.setHeader('Content-Type', 'text/html').end(`<iframe src="${ingress}" width="1200" height="700"></iframe>`)
   } else if (asked.headers['x-supervisor-token'] !== 'token' || asked.headers['content-type'] !== 'application/json') {
     answer.writeHead(403).end()
   } else if (asked.url === '/auth') {
     const { username, password } = await json(asked)
     answer.writeHead(username === 'ann' && password === 'hers' ? 200 : 401).end()
-  } else if (asked.method === 'DELETE' || (mosquittoRuns && asked.url === '/services/mqtt')) {
-    answer.writeHead(400).end()
+  } else if (asked.url === '/services/mqtt' && (asked.method === 'POST') === asked.url in announced) {
+    answer.writeHead(400).end() // Only a free service can be registered, and only a registered one read or removed.
+  } else if (asked.method === 'GET') {
+    answer.end(JSON.stringify({ result: 'ok', data: announced[asked.url] }))
+  } else if (asked.method === 'DELETE') {
+    delete announced[asked.url]
+    answer.end()
   } else {
     announced[asked.url] = await json(asked)
     answer.end()
@@ -50,6 +57,8 @@ const connect = ({ username, password }) => broker.connect(username, { username,
 before(async () => {
   await new Promise((done) => supervisor.listen(0, '127.0.0.1', done))
   url = `http://127.0.0.1:${supervisor.address().port}`
+  await new Promise((done) => mosquitto.listen(0, '127.0.0.1', done))
+  announced['/services/mqtt'] = { addon: 'core_mosquitto', host: '127.0.0.1', port: mosquitto.address().port }
   broker = await Broker.blank()
   const share = join(broker.folder, 'share/mosquitto')
   await mkdir(share, { recursive: true })
@@ -66,15 +75,18 @@ before(async () => {
   browser = await launch()
 })
 after(async () => {
+  mosquitto.close()
   supervisor.close().closeAllConnections()
   await browser.close()
   await broker.stop()
 })
 
 test('the broker is announced once Mosquitto has stopped', async () => {
-  await until('the warning', () => broker.output.includes('stop the Mosquitto app'))
-  mosquittoRuns = false
-  for (const { port, username, password } of [await until('the service', () => announced['/services/mqtt']), announced['/discovery'].config]) {
+  await until('the warning', () => broker.output.includes('the app core_mosquitto provides MQTT'))
+  assert.equal(announced['/services/mqtt'].addon, 'core_mosquitto')
+  mosquitto.close()
+  const discovery = await until('the discovery', () => announced['/discovery'])
+  for (const { port, username, password } of [announced['/services/mqtt'], discovery.config]) {
     const done = spawnSync('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-u', username, '-P', password, '-t', username, '-E'])
     assert.equal(done.status, 0)
   }

@@ -13,6 +13,7 @@ import { furnish } from './home.mjs'
 const pages = {
   overview: '', clients: 'clients', client: 'clients/client?id=old-tablet', topics: 'topics?topic=home/kitchen/temp',
   retained: 'retained', subscriptions: 'subscriptions', problems: 'problems', events: 'problems?part=events',
+  history: 'problems?part=history',
   traces: 'traces', logs: 'logs', audit: 'audit', users: 'access', clientsOfSecurity: 'access?part=clients',
   groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
   simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',

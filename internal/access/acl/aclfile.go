@@ -34,10 +34,14 @@ type File struct {
 	name     string
 	rules    []*Rule
 	warnings []mistake.Warning
+	goAuth   bool // The file has the line goAuthFormat.
 }
 
 // Compile prepares the rules of the file for use.
 func (f *File) Compile() *Rules {
+	if f.goAuth {
+		return f.compileGoAuth()
+	}
 	return Model{
 		Name: f.name, Option: "acl_file", Rules: f.rules, DenyWins: true,
 		// Subscriptions are not limited: each message is checked before its delivery.
@@ -101,6 +105,9 @@ func Parse(path string, text []byte) (*File, error) {
 	if len(p.mistakes) > 0 {
 		return nil, p.mistakes
 	}
+	if p.file.goAuth {
+		restrictWildNames(p.file.rules)
+	}
 	return p.file, nil
 }
 
@@ -116,8 +123,14 @@ func (p *parser) warn(format string, args ...any) {
 
 // statement parses one line. Only spaces separate words, as in Mosquitto.
 func (p *parser) statement(line string) {
+	if p.file.goAuth {
+		p.goAuthStatement(line)
+		return
+	}
 	word, rest, _ := strings.Cut(line, " ")
 	switch word {
+	case "format":
+		p.setFormat(line)
 	case "user":
 		p.setUser(strings.Trim(rest, blanks))
 	case "topic", "pattern":

@@ -11,7 +11,7 @@ import (
 type Options struct {
 	Rules     []*Rules            // for the listeners that are not in Listeners
 	Listeners map[string][]*Rules // by broker.ListenerOptions.Name, for per_listener_settings
-	// MountPoints has those of the listeners, by their names.
+	// MountPoints has the prefixes that Grants do not see, by the names of the listeners.
 	MountPoints map[string]string
 	// Tenants says that the server has tenants: see tenant.go.
 	Tenants bool
@@ -131,15 +131,19 @@ func (r *rights) denies(q *broker.Access) (by *set, rule *Rule) {
 		}
 	}
 	for i := range r.sets {
-		if allow, rule := r.sets[i].decide(q); !allow && (rule != nil || r.sets[i].binds(says)) {
+		if allow, rule := r.sets[i].decide(q); !allow && r.sets[i].binds(says, rule != nil) {
 			return &r.sets[i], rule
 		}
 	}
 	return nil, nil
 }
 
-// binds reports whether the default of the rules counts after a Grant has said something.
-func (s *set) binds(says Say) bool { return says != SaysYes || s.rules.model.restricts }
+// binds reports whether a denial counts after a Grant has said something. byRule is false if the
+// denial is the default of the rules.
+func (s *set) binds(says Say, byRule bool) bool {
+	m := &s.rules.model
+	return says != SaysYes || m.restricts || byRule && !m.yields
+}
 
 // Authorize decides by these rules alone. It stores nothing in the client.
 func (r *Rules) Authorize(q broker.Access) bool {

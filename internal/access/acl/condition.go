@@ -2,6 +2,7 @@ package acl
 
 import (
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ type condition struct {
 
 	// The values. The kind of the key decides which field is used.
 	globs    []*glob
+	pattern  *regexp.Regexp // instead of globs, in a Grant
 	prefixes []netip.Prefix
 	ranges   []span
 	on       bool
@@ -150,6 +152,9 @@ func (c *condition) testRequest(f *facts, q *broker.Access) bool {
 }
 
 func (c *condition) matches(f *facts, s string) bool {
+	if c.pattern != nil {
+		return c.pattern.MatchString(s)
+	}
 	for _, g := range c.globs {
 		if g.match(f, s) {
 			return true

@@ -1,5 +1,5 @@
 // Package acl decides what a client may do, and explains each decision. It reads ACL files in
-// Mosquitto's format and rules files.
+// the formats of Mosquitto and of mosquitto-go-auth, and rules files.
 //
 // Both kinds of files are compiled into the same model. A [Rule] allows or denies some actions on
 // the topics that its filters match. It may have conditions on the client and on the single

@@ -85,7 +85,7 @@ func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 		why = append(why, g.explainSay(q, says))
 	}
 	for i := range r.sets {
-		if e := r.sets[i].explain(&q); e.Allow || e.Rule != nil || r.sets[i].binds(says) {
+		if e := r.sets[i].explain(&q); e.Allow || r.sets[i].binds(says, e.Rule != nil) {
 			why = append(why, e)
 		}
 	}

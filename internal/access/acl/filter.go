@@ -17,6 +17,8 @@ type Filter struct {
 	// share means that the filter also decides about shared subscriptions by their full filter; see
 	// ParseRoleFilter.
 	share bool
+	// exceptAll means that the filter does not match a subscription to #.
+	exceptAll bool
 }
 
 // Match says how the filter of a rule is compared with the filter of a subscription. Topic names
@@ -35,6 +37,9 @@ const (
 	// Wild requires any wildcard in the filter of the subscription. The rule's filter is ignored.
 	// Wild is only for actions on subscriptions.
 	Wild
+	// byLevel is the comparison of mosquitto-go-auth. It takes the whole filter of a subscription,
+	// with $share/GROUP/, as a topic name. Wildcards also match a first level that begins with $.
+	byLevel
 )
 
 // A level is one level of a Filter.
@@ -141,8 +146,8 @@ func (f *Filter) dollar() bool { return strings.HasPrefix(f.text, "$") }
 // would match several levels, so it can make a rule deny but never allow. A value with a wildcard
 // matches nothing, because no valid topic name contains wildcards.
 func (f *Filter) matchesFilter(fa *facts, asked, share string, allow bool) bool {
-	if f.share && share != "" {
-		if strings.HasPrefix(f.text, "$share/") {
+	if share != "" && (f.share || f.match == byLevel) {
+		if strings.HasPrefix(f.text, "$share/") || f.match == byLevel {
 			asked = "$share/" + share + "/" + asked
 		} else if allow {
 			return false
@@ -164,6 +169,8 @@ func (f *Filter) matchesFilter(fa *facts, asked, share string, allow bool) bool 
 			ok = overlaps(own, asked)
 		case Wild:
 			ok = hasWildcard(asked)
+		case byLevel:
+			ok = matchesByLevel(own, asked) && (asked != "#" || !f.exceptAll)
 		}
 		if ok {
 			return true

@@ -34,15 +34,16 @@ type Granter interface{ Grant() *Grant }
 
 // GrantRule is an element of the form that is a list.
 type GrantRule struct {
-	Permission string `json:"permission"`
-	Action     string `json:"action"`
-	Topic      string `json:"topic"`
-	QoS        []int  `json:"qos,omitempty"`
-	Retain     *bool  `json:"retain,omitempty"`
+	Permission, Action, Topic string
+	QoS                       []int
+	Retain                    *bool
+	// The rule is only for clients that match these regular expressions and this network, if set.
+	UserPattern, ClientPattern, Network string
 
-	From string `json:"-"` // the option that has fetched it
+	From string // the option that has fetched it
 	// Access replaces Permission and Action in the rules of mosquitto-go-auth, which only allow.
-	Access Actions `json:"-"`
+	Access Actions
+	form   TopicForm // of Topic, with Access
 }
 
 // ParseGrant reads the JSON of a Grant. It returns nil for no text. null is an empty list: that is
@@ -96,15 +97,23 @@ func grantRules(text []byte, isObject bool) (list []GrantRule, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	var lists struct{ Pub, Sub, All []string }
+	var objects []map[string]any
 	if isObject {
 		err = d.Decode(&lists)
 	} else {
-		err = d.Decode(&list)
+		err = d.Decode(&objects)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("expected a list of rules with permission, action, topic, qos and "+
 			"retain, or an object with the lists pub, sub and all: %.200s",
 			strings.TrimPrefix(err.Error(), "json: "))
+	}
+	for i, fields := range objects {
+		rules, err := ReadRule("", fields)
+		if err != nil {
+			return nil, fmt.Errorf("rule %d: %w", i+1, err)
+		}
+		list = append(list, rules...)
 	}
 	allow := func(action string, topics []string) {
 		for _, topic := range topics {
@@ -117,17 +126,27 @@ func grantRules(text []byte, isObject bool) (list []GrantRule, err error) {
 	return list, nil
 }
 
+func (r GrantRule) checkWords() error {
+	switch {
+	case r.Permission != "allow" && r.Permission != "deny":
+		return errors.New("expected the permission allow or deny")
+	case !slices.Contains([]string{"publish", "subscribe", "all"}, r.Action):
+		return errors.New("expected the action publish, subscribe or all")
+	}
+	return nil
+}
+
 // compile returns one Rule for each kind of request that r is about.
 func (r GrantRule) compile() (rules []*Rule, err error) {
-	switch {
-	case r.Access != 0:
+	if r.Access != 0 {
 		return r.compileAccess()
-	case r.Permission != "allow" && r.Permission != "deny":
-		return nil, errors.New("expected the permission allow or deny")
-	case !slices.Contains([]string{"publish", "subscribe", "all"}, r.Action):
-		return nil, errors.New("expected the action publish, subscribe or all")
-	case r.QoS != nil && (len(r.QoS) == 0 || slices.Min(r.QoS) < 0 || slices.Max(r.QoS) > 2):
-		return nil, errors.New("expected a list of 0, 1 and 2 in qos")
+	}
+	if err := r.checkWords(); err != nil {
+		return nil, err
+	}
+	clients, err := r.clientConditions()
+	if err != nil {
+		return nil, err
 	}
 	filter, err := grantFilter(r.Topic)
 	if err != nil {
@@ -136,7 +155,8 @@ func (r GrantRule) compile() (rules []*Rule, err error) {
 	add := func(conditions []condition, actions ...broker.Action) {
 		rules = append(rules, &Rule{
 			Text: r.Permission + " " + r.Action + " " + r.Topic, Allow: r.Permission == "allow",
-			Actions: ActionsOf(actions...), Topics: []Filter{filter}, conditions: conditions,
+			Actions: ActionsOf(actions...), Topics: []Filter{filter},
+			conditions: slices.Concat(clients, conditions),
 		})
 	}
 	var qos, retain []condition
@@ -184,6 +204,7 @@ func grantFilter(text string) (f Filter, err error) {
 		return parseFilter(same, Same, readNone)
 	}
 	text = grantMarks.ReplaceAllStringFunc(text, func(mark string) string {
+		mark = strings.Replace(mark, "${.", "${", 1)
 		if name, ok := strings.CutPrefix(mark, "${client_attrs."); ok {
 			return "%{" + name
 		}

@@ -103,7 +103,7 @@ func TestAGrantThatIsNotUnderstoodIsAnError(t *testing.T) {
 		`{"pub": ["a/#/b"]}`:                  "rule 1",
 		`{"pub": [""]}`:                       "rule 1",
 		`{"pub": ["${zone}"]}`:                `not "${zone}"`,
-		`[` + rule + `,"ipaddr":"::1"}]`:      `unknown field "ipaddr"`,
+		`[` + rule + `,"zone":"edge"}]`:       "zone: expected no such condition",
 		`[` + rule + `,"qos":[3]}]`:           "0, 1 and 2",
 		`[` + rule + `},{"action":"all"}]`:    "rule 2: expected the permission",
 		`[{"permission":"deny","topic":"t"}]`: "expected the action",

@@ -79,11 +79,12 @@ var keys = []key{
 	{id: keyClient, name: "client", kind: kindText, doc: "The client id."},
 	{
 		id: keyGroup, name: "group", kind: kindText,
-		doc: "A group of the client: of a `group` line, or of the attribute `group`.",
+		doc: "A group that the client belongs to, either because a `group` line lists it or " +
+			"because its attribute `group` names that group.",
 	},
 	{
 		id: keyRole, name: "role", kind: kindText,
-		doc: "A role of the client: of the attribute `role`.",
+		doc: "One of the roles in the client's attribute `role`.",
 	},
 	{
 		id: keyAttribute, name: attributePrefix + "NAME", kind: kindText,
@@ -99,7 +100,9 @@ var keys = []key{
 	},
 	{
 		id: keyListener, name: "listener", kind: kindText,
-		doc: "The listener, as the configuration has it: `ADDRESS:PORT`, `:PORT` for all addresses, or the path of a Unix socket.",
+		doc: "The listener that the client has connected to. Write `ADDRESS:PORT` as in the " +
+			"configuration, `:PORT` for a listener on all addresses, or the path of a Unix " +
+			"socket.",
 	},
 	{
 		id: keyPort, name: "port", kind: kindNumber, low: 1, high: 65535,
@@ -116,7 +119,7 @@ var keys = []key{
 	},
 	{
 		id: keySubject, name: "subject", kind: kindText,
-		doc: "The subject of the client's certificate, as RFC 2253 writes it.",
+		doc: "The subject of the client's certificate, in the format of RFC 2253.",
 	},
 	{
 		id: keyFingerprint, name: "fingerprint", kind: kindHex,
@@ -126,7 +129,8 @@ var keys = []key{
 	{id: keyVersion, name: "version", kind: kindVersion, doc: "The MQTT version."},
 	{
 		id: keyCleanStart, name: "clean-start", kind: kindYesNo,
-		doc: "Whether the client connected with Clean Start, or Clean Session before 5.0.",
+		doc: "Whether the client connected with Clean Start, which is called Clean Session " +
+			"before MQTT 5.0.",
 	},
 	{
 		id: keyHasWill, name: "has-will", kind: kindYesNo,
@@ -135,11 +139,13 @@ var keys = []key{
 	{
 		id: keyQoS, name: "qos", kind: kindNumber, high: 2, perRequest: true,
 		actions: messageActions | ActionsOf(broker.ActionSubscribe),
-		doc:     "The QoS of the message; with `subscribe` the one that is asked for, with `receive` the one of the delivery.",
+		doc: "The QoS of the message. For `subscribe`, it is the QoS that the client requests. " +
+			"For `receive`, it is the QoS at which the message is delivered.",
 	},
 	{
 		id: keyRetain, name: "retain", kind: kindYesNo, perRequest: true, actions: messageActions,
-		doc: "Whether the message is to be retained; with `receive` whether it is delivered with RETAIN.",
+		doc: "Whether the message is published with the retain flag. For `receive`, it is " +
+			"whether the message is delivered with that flag.",
 	},
 	{
 		id: keyDup, name: "dup", kind: kindYesNo, perRequest: true,

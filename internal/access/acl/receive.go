@@ -14,6 +14,9 @@ func (a *Authorizer) MayReceiveAny(c *broker.Client, filter string) bool {
 }
 
 func (s *set) mayReceiveAny(filter string) bool {
+	if s.rules.IsGoAuth() { // Such a file refuses the subscription itself.
+		return true
+	}
 	for _, rule := range s.view.rules {
 		has := func(compare func(own, asked string) bool) bool {
 			return len(rule.Topics) == 0 || slices.ContainsFunc(rule.Topics, func(f Filter) bool {

@@ -37,6 +37,8 @@ type Model struct {
 	subscriptions []subscription
 	// restricts says that the rules cannot stand in for those of the listener: see rights.bare.
 	restricts bool
+	// yields says that the rules deny nothing that the Grant of a client allows.
+	yields bool
 }
 
 // Rules is a compiled Model. Any number of goroutines may use it.
@@ -116,7 +118,7 @@ func (r *Rules) index(rule *Rule, place int32) {
 // names returns all texts that fulfil the condition, without duplicates. It returns nil if the
 // condition is also fulfilled by other texts.
 func (c *condition) names() []string {
-	if c.negate {
+	if c.negate || c.pattern != nil {
 		return nil
 	}
 	names := make([]string, 0, len(c.globs))

@@ -25,6 +25,9 @@ type node struct {
 	// too.
 	below []int32
 	least int32 // the smallest place in this node and all nodes below it
+	// dollars is the root of a second tree, for names that begin with $. It has the filters whose
+	// first level is a wildcard that matches such a level, too. Only a root has it.
+	dollars *node
 }
 
 // A branch leads from a level with placeholders to the next node.
@@ -39,6 +42,16 @@ func newNode(least int32) *node { return &node{least: least} }
 // add adds a filter of the rule at a place. The caller adds the rules in ascending order of their
 // places.
 func (n *node) add(f *Filter, place int32) {
+	n.addLevels(f, place)
+	if f.match == byLevel && (f.levels[0].single || f.levels[0].rest) {
+		if n.dollars == nil {
+			n.dollars = newNode(place)
+		}
+		n.dollars.addLevels(f, place)
+	}
+}
+
+func (n *node) addLevels(f *Filter, place int32) {
 	for i := range f.levels {
 		l := &f.levels[i]
 		switch {
@@ -143,6 +156,9 @@ func (s *search) spelled(n *node, pos int, left uint8) {
 // dollar is visit for the first level of a name that begins with $. [MQTT-4.7.2-1] Wildcards do not
 // match this level. Neither do placeholders, because a client could otherwise call itself $SYS.
 func (s *search) dollar(n *node) {
+	if n.dollars != nil {
+		s.visit(n.dollars, 0, grants|denials)
+	}
 	end := levelEnd(s.name, 0)
 	if next := n.literal[string(s.name[:end])]; next != nil {
 		s.visit(next, end+1, grants|denials)

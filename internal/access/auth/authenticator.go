@@ -24,10 +24,17 @@ type Listener struct {
 	// that no backend accepts. It also refuses clients with a user name if no backend checks user
 	// names, as Mosquitto does: such a name proves nothing.
 	RefuseAnonymous bool
+	// GoAuth asks the backends as mosquitto-go-auth does: only about clients with a user name and a
+	// password, and after a denial the next one, too.
+	GoAuth bool
+	// DenySpecialChars gives no rights to clients with + or # in their user name or client id.
+	DenySpecialChars bool
 	// TakesExtra says that the users of Options.Extra may log in.
 	TakesExtra bool
 	// Tenants says where the clients name their tenant.
 	Tenants config.TenantSource
+	// TopicPrefix is put before the topics that an Asker is asked about.
+	TopicPrefix string
 }
 
 // Options configures an Authenticator.
@@ -51,6 +58,9 @@ type Options struct {
 	Guard Guard
 	// Decided is called with each decision, in the goroutine of the connection. It may be nil.
 	Decided func(c *broker.Client, d *Decision)
+	// Skipped is called with the invalid entries of a client's fetched ACL, at its login and when
+	// that ACL changes. It may be nil.
+	Skipped func(err error)
 }
 
 // An Authenticator authenticates clients with the backends of each listener's chain. Set may be

@@ -188,3 +188,11 @@ func reasonOf(err error) mqtt.ReasonCode {
 	}
 	return mqtt.ServerUnavailable
 }
+
+// InOption says which option an error of a backend's constructor is about. It returns nil for nil.
+func InOption(option string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &broker.OptionError{Option: option, Err: err}
+}

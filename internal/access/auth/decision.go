@@ -8,11 +8,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -122,13 +125,29 @@ func (l *Listener) link(name string) Backend {
 func (l *Listener) ask(ctx context.Context, r *Request) *Decision {
 	d := &Decision{}
 	for _, b := range l.Chain {
-		answer, err := b.Check(ctx, r)
+		answer, err := l.check(ctx, b, r)
 		if d.add(b.Name(), answer, err) {
 			return d
 		}
 	}
 	l.conclude(d, r.Client)
 	return d
+}
+
+// check asks one backend.
+func (l *Listener) check(ctx context.Context, b Backend, r *Request) (Answer, error) {
+	asGoAuth := l.GoAuth && slices.Contains(config.AuthLinks, b.Name()) && b.Name() != TransportName
+	if asGoAuth && (!r.Client.HasUsername || len(r.Password) == 0) {
+		return Unknown("no user name or no password"), nil
+	}
+	answer, err := b.Check(ctx, r)
+	if asGoAuth && answer.Verdict == Deny {
+		answer.Verdict = NotMine
+	}
+	if l.DenySpecialChars && strings.ContainsAny(r.Client.Username+r.Client.ID, "+#") {
+		answer.Grant = acl.NoRights()
+	}
+	return answer, err
 }
 
 // conclude decides about a client that no backend has accepted or refused.

@@ -107,8 +107,8 @@ func (e *Editor) AddComment(prefix, text string) {
 func (e *Editor) Delete(user string) bool { return e.remove(user, 0) }
 
 // Upgrade hashes the passwords that are in the file as plain text. It returns how many there were.
-// It does not change existing hashes. Its error is a mistake.Errors; after an error nothing has
-// changed.
+// It does not change existing hashes, and refuses those that it cannot read. Its error is a
+// mistake.Errors; after an error nothing has changed.
 func (e *Editor) Upgrade(hash func(password []byte) (*Hash, error)) (int, error) {
 	lines := append([]string(nil), e.lines...)
 	var mistakes mistake.Errors
@@ -125,7 +125,9 @@ func (e *Editor) Upgrade(hash func(password []byte) (*Hash, error)) (int, error)
 			err = errors.New("the password is missing")
 		case strings.HasPrefix(text, credentialsPrefix):
 		case looksHashed(text):
-			_, err = ParseHash(text)
+			_, err = parseFileHash(text)
+		case commonDigest.MatchString(text):
+			err = errCommonDigest
 		default:
 			var h *Hash
 			if h, err = hash([]byte(text)); err == nil {

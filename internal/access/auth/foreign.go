@@ -27,6 +27,7 @@ func ParseForeignHash(text string) (*Hash, error) {
 		}
 		return h, err
 	}
+	text = strings.TrimRight(text, " ")     // A column such as CHAR(64) pads it.
 	const length = len("$2b$10$") + 22 + 31 // salt and hash in bcrypt's base64
 	cost, err := bcrypt.Cost([]byte(text))
 	if err != nil || len(text) != length {
@@ -67,17 +68,17 @@ func (d *Decoy) Hash() *Hash {
 			salt:   make([]byte, newSHA512Salt),
 		}
 	}
-	if like.algorithm == bcryptHash {
-		// The last 31 characters are the hash. This one belongs to no known password.
-		sum := bytes.Clone(like.sum)
-		copy(sum[len(sum)-31:], bytes.Repeat([]byte("."), 31))
-		return &Hash{params: like.params, sum: sum, isDecoy: true}
-	}
 	return like.decoy()
 }
 
 // decoy returns a hash that costs as much as h and that no password matches.
 func (h *Hash) decoy() *Hash {
+	if h.algorithm == bcryptHash {
+		// The last 31 characters are the hash. This one belongs to no known password.
+		sum := bytes.Clone(h.sum)
+		copy(sum[len(sum)-31:], bytes.Repeat([]byte("."), 31))
+		return &Hash{params: h.params, sum: sum, isDecoy: true}
+	}
 	decoy := &Hash{
 		params: h.params, salt: make([]byte, len(h.salt)), sum: make([]byte, h.length),
 		isDecoy: true,
@@ -85,23 +86,6 @@ func (h *Hash) decoy() *Hash {
 	_, _ = rand.Read(decoy.salt)
 	_, _ = rand.Read(decoy.sum)
 	return decoy
-}
-
-// Check checks a client's password against text, the hash that a database has for the user.
-func (d *Decoy) Check(ctx context.Context, gate *Gate, r *Request, text string) (Answer, error) {
-	hash, err := ParseForeignHash(text)
-	if err != nil {
-		return Answer{}, fmt.Errorf("user %q: %w", r.Client.Username, err)
-	}
-	d.Like(hash)
-	ok, err := gate.Matches(ctx, r, hash)
-	switch {
-	case err != nil:
-		return Answer{}, err
-	case !ok:
-		return Denied("wrong password"), nil
-	}
-	return Answer{Verdict: Allow, Reason: "password", Proof: text}, nil
 }
 
 // Unknown is like Check, for a user that is not in the database. It takes as long as Check.

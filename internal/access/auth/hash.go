@@ -8,12 +8,13 @@ import (
 	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"golang.org/x/crypto/argon2"
+
+	"github.com/uniomq/unio/internal/lib/hasher"
 )
 
 // Algorithm is a password hash algorithm.
@@ -25,7 +26,7 @@ const (
 	// "$7$...", PBKDF2 with HMAC-SHA-512, read by Mosquitto 2.0 and later
 	PBKDF2
 	SHA512     // "$6$...", one round of SHA-512, read by all versions of Mosquitto
-	bcryptHash // "$2b$...", not in password files: see ParseForeignHash
+	bcryptHash // "$2b$...", only read: see ParseForeignHash
 )
 
 // algorithmNames are the names that mosquitto_passwd -H accepts.
@@ -60,8 +61,6 @@ const (
 	maxTime       = 1000       // passes of Argon2
 	maxMemory     = 1 << 20    // KiB of Argon2: 1 GiB
 	maxSalt       = 1024       // bytes
-	minArgon2Sum  = 16         // bytes
-	maxArgon2Sum  = 1024       // bytes
 )
 
 // The parameters of new hashes. For Argon2id, OWASP recommends 7 MiB with 5 passes as equal to
@@ -86,6 +85,7 @@ type Hash struct {
 
 // params determine the cost of a check.
 type params struct {
+	scheme     *Scheme // if it is not nil, it computes the hash
 	algorithm  Algorithm
 	iterations uint32 // passes of Argon2, iterations of PBKDF2
 	memory     uint32 // KiB, Argon2 only
@@ -147,6 +147,9 @@ func ambiguous(a Algorithm, password []byte) bool {
 }
 
 func (h *Hash) hash(password []byte) ([]byte, error) {
+	if h.scheme != nil {
+		return h.scheme.sum(password, h.salt)
+	}
 	switch h.algorithm {
 	case Argon2id:
 		return argon2.IDKey(password, h.salt, h.iterations, h.memory, h.threads,
@@ -167,6 +170,9 @@ func (h *Hash) hash(password []byte) ([]byte, error) {
 
 // String returns the hash in the format of a password file.
 func (h *Hash) String() string {
+	if h.scheme != nil { // no file has such a hash
+		return fmt.Sprintf("%s$%x$%x", h.scheme.text, h.salt, h.sum)
+	}
 	switch h.algorithm {
 	case bcryptHash:
 		return string(h.sum)
@@ -198,18 +204,11 @@ var hashPrefixes = [...]struct {
 
 const goAuthSHA256 = "PBKDF2$sha256$"
 
-// looksHashed reports whether a text begins like a hash.
-func looksHashed(text string) bool {
-	for _, p := range hashPrefixes {
-		if strings.HasPrefix(text, p.prefix) {
-			return true
-		}
-	}
-	return false
-}
-
 // ParseHash reads a hash in the format of a password file. Its error says what was expected.
 func ParseHash(text string) (*Hash, error) {
+	if groups := phcPBKDF2.FindStringSubmatch(text); groups != nil {
+		return parsePHC(groups[1], groups[2], groups[3], groups[4])
+	}
 	for _, p := range hashPrefixes {
 		rest, found := strings.CutPrefix(text, p.prefix)
 		if !found {
@@ -228,8 +227,7 @@ func ParseHash(text string) (*Hash, error) {
 		}
 		return h, nil
 	}
-	return nil, errors.New("expected a hashed password ($argon2id$, $7$ or $6$), not plain text " +
-		"or another hash; `unio passwd -U FILE` hashes the plain text passwords of a file")
+	return nil, unknownHashError(text)
 }
 
 // parse reads the fields after the algorithm's name. Dollar signs separate them in the file.
@@ -240,13 +238,13 @@ func (h *Hash) parse(fields []string) error {
 	switch h.algorithm {
 	case Argon2id:
 		encoding = base64.RawStdEncoding
-		minLength, maxLength = minArgon2Sum, maxArgon2Sum
+		minLength, maxLength = hasher.MinArgon2Key, hasher.MaxKey
 		if err = h.parseArgon2(fields[0], fields[1]); err != nil {
 			return err
 		}
 	case PBKDF2:
 		if h.goAuth != "" {
-			minLength = minArgon2Sum
+			minLength, maxLength = hasher.MinPBKDF2Key, hasher.MaxKey
 		}
 		if h.iterations, err = number("ITERATIONS", fields[0], 1, maxIterations); err != nil {
 			return err
@@ -265,6 +263,10 @@ func (h *Hash) parse(fields []string) error {
 			return fmt.Errorf("HASH is not base64 of %d bytes", minLength)
 		}
 		return fmt.Errorf("HASH is not base64 of %d to %d bytes", minLength, maxLength)
+	}
+	if most := hasher.MaxIterations(h.length); h.algorithm == PBKDF2 && int(h.iterations) > most {
+		return fmt.Errorf("ITERATIONS is above %d, the limit for a HASH of %d bytes",
+			most, h.length)
 	}
 	return nil
 }

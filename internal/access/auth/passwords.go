@@ -108,8 +108,10 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 			continue
 		}
 		lines[user] = n
-		rest, _, _ = strings.Cut(rest, ":") // other programs may add more fields
-		h, err := ParseHash(strings.TrimSpace(rest))
+		if !colonHash.MatchString(rest) {
+			rest, _, _ = strings.Cut(rest, ":") // other programs may add more fields
+		}
+		h, err := parseFileHash(strings.TrimSpace(rest))
 		if err != nil {
 			wrong(n, "user %q: %v", user, err)
 			continue

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +51,7 @@ type permissions struct {
 	by      *Authenticator
 	login   *acl.Grant   // of the token; may be nil
 	answers *acl.Answers // nil without an Asker
+	prefix  string       // Listener.TopicPrefix at the login
 	grant   atomic.Pointer[acl.Grant]
 	begun   atomic.Uint32 // numbers the fetches, so that a slow one does not undo a later one
 
@@ -66,15 +66,16 @@ var _ broker.Consultant = proof{}
 
 // fetchACL gives an accepted client its permissions, or refuses it.
 func (g *generation) fetchACL(ctx context.Context, c *broker.Client, d *Decision) {
-	sources, asker := g.listener(c.Listener).sources()
+	l := g.listener(c.Listener)
+	sources, asker := l.sources()
 	if len(sources) == 0 {
 		return
 	}
-	p := &permissions{by: g.owner, login: d.proof.grant}
+	p := &permissions{by: g.owner, login: d.proof.grant, prefix: l.TopicPrefix}
 	if asker != nil {
 		p.answers = new(acl.Answers)
 	}
-	if _, err := p.fetch(ctx, c, sources); err != nil {
+	if _, err := p.fetch(ctx, g, c, sources); err != nil {
 		d.Allowed, d.Said = false, nil
 		d.add("acl", Answer{}, err)
 		return
@@ -88,7 +89,7 @@ func (g *generation) fetchACL(ctx context.Context, c *broker.Client, d *Decision
 var ErrDemoted = fmt.Errorf("it is no longer a superuser: %w", mqtt.NotAuthorized)
 
 func (p *permissions) fetch(
-	ctx context.Context, c *broker.Client, sources []*remote,
+	ctx context.Context, g *generation, c *broker.Client, sources []*remote,
 ) (changed bool, _ error) {
 	number, f := p.begun.Add(1), acl.Fetched{Superuser: isSuperuser(c)}
 	for _, r := range sources {
@@ -101,6 +102,15 @@ func (p *permissions) fetch(
 			return false, fmt.Errorf("%s: %w", r.Name(), err)
 		}
 	}
+	changed, err := p.apply(number, f)
+	if changed && len(f.Skipped) > 0 && g.Skipped != nil {
+		g.Skipped(fmt.Errorf("client %.100q: %s (%d skipped)", c.ID, f.Skipped[0], len(f.Skipped)))
+	}
+	return changed, err
+}
+
+// apply makes the result of the fetch with this number the client's permissions.
+func (p *permissions) apply(number uint32, f acl.Fetched) (changed bool, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if number < p.applied {
@@ -123,19 +133,24 @@ func (p *permissions) fetch(
 
 func isSuperuser(c *broker.Client) bool {
 	all := slices.Concat(c.Attributes["superuser"], c.Attributes["is_superuser"])
-	return slices.ContainsFunc(all, func(text string) bool {
-		is, _ := strconv.ParseBool(text) // anything else is false
-		return is
-	})
+	return slices.ContainsFunc(all, func(text string) bool { return MeansSuperuser(text) })
 }
 
-// fits reports whether a listener has the kinds of Sources that it had at the login.
+// fits reports whether a listener has the kinds of Sources and the prefix that it had at the login.
 func (p *permissions) fits(l *Listener) bool {
 	sources, asker := l.sources()
 	if p == nil {
 		return len(sources) == 0
 	}
-	return len(sources) > 0 && (asker == nil) == (p.answers == nil)
+	return len(sources) > 0 && (asker == nil) == (p.answers == nil) && l.TopicPrefix == p.prefix
+}
+
+// prefixed returns a request as the Asker sees it.
+func (p *permissions) prefixed(q broker.Access) broker.Access {
+	if p.prefix != "" {
+		q.Topic = append([]byte(p.prefix), q.Topic...)
+	}
+	return q
 }
 
 // Knows implements broker.Consultant.
@@ -143,13 +158,14 @@ func (p *permissions) Knows(q broker.Access) bool {
 	if p == nil || !p.grant.Load().Asks() {
 		return true
 	}
-	_, found, fresh := p.answers.Has(q)
+	_, found, fresh := p.answers.Has(p.prefixed(q))
 	retry := p.retry.Load()
 	return fresh || found && retry != nil && time.Now().Before(*retry)
 }
 
 // Consult implements broker.Consultant. A stale answer outlasts an outage.
 func (p *permissions) Consult(ctx context.Context, q broker.Access) error {
+	q = p.prefixed(q)
 	began := time.Now()
 	says, err := p.ask(ctx, q)
 	if err == nil {
@@ -170,7 +186,7 @@ func (p *permissions) Consult(ctx context.Context, q broker.Access) error {
 // Forget implements broker.Consultant.
 func (p *permissions) Forget(share, filter string) {
 	if p != nil && p.answers != nil {
-		p.answers.Forget(share, filter)
+		p.answers.Forget(share, p.prefix+filter)
 	}
 }
 
@@ -204,7 +220,7 @@ func RefreshACL(ctx context.Context, c *broker.Client) (changed bool, err error)
 		return false, nil // the reload disconnects it
 	}
 	sources, _ := l.sources()
-	if changed, err = p.fetch(ctx, c, sources); err != nil || !p.grant.Load().Asks() {
+	if changed, err = p.fetch(ctx, g, c, sources); err != nil || !p.grant.Load().Asks() {
 		return changed, err
 	}
 	also, err := p.answers.Refresh(func(q broker.Access) (acl.Say, error) {

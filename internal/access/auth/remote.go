@@ -209,5 +209,5 @@ func cacheKey(q *Request) [32]byte {
 		has += "p"
 	}
 	return tag(has, c.Username, string(q.Password), c.ID, c.IP().String(), c.Listener,
-		c.TenantName())
+		c.TenantName(), ValueOf('N', c, nil), ValueOf('S', c, nil))
 }

@@ -223,7 +223,7 @@ func (b *bulkOps) clients(ctx context.Context, c ClientSelection) (bulk.Work, er
 		return func(yield func(broker.Session) bool) {
 			now := time.Now()
 			for s := range b.list.sessions(c.IDs, c.Tenant) {
-				if f.accepts(newCandidate(s, now), nil) && !yield(s) {
+				if f.accepts(b.candidateOf(s, now), nil) && !yield(s) {
 					return
 				}
 			}

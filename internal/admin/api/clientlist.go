@@ -12,7 +12,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 // clientQuery has the parameters of the list of clients.
@@ -54,13 +56,38 @@ type candidate struct {
 	client *broker.Client // nil while it is away
 	away   broker.Absence
 	now    time.Time
+
+	eventLog *eventlog.Log
+	// departure is why the client left before the start of the broker. It is nil if the client has
+	// been connected since, or if the reason is not known.
+	departure *timeline.Event
+}
+
+// candidateAt returns a candidate that has no session yet.
+func (s *Sources) candidateAt(now time.Time) *candidate {
+	return &candidate{now: now, eventLog: s.EventLog}
+}
+
+// candidateOf returns a session as the list of clients has it.
+func (s *Sources) candidateOf(session broker.Session, now time.Time) *candidate {
+	c := s.candidateAt(now)
+	c.look(session)
+	return c
 }
 
 // look makes c the candidate for a session.
 func (c *candidate) look(s broker.Session) {
-	c.Session, c.client = s, s.Client()
-	if c.client == nil {
-		c.away, _ = s.Absence()
+	c.Session, c.client, c.departure = s, s.Client(), nil
+	if c.client != nil {
+		return
+	}
+	c.away, _ = s.Absence()
+	if !c.away.Restored || c.eventLog == nil || s.Internal() {
+		return
+	}
+	if e := c.eventLog.Departure(s.Key()); e != nil && explainsAbsence(e, c.away.Since) {
+		c.departure = e
+		c.away.Since, c.away.Username = e.Time, e.User
 	}
 }
 
@@ -101,7 +128,10 @@ func (c *candidate) version() string {
 
 // cause returns why the client is away, if that is known.
 func (c *candidate) cause() string {
-	if c.client != nil || c.away.Since.IsZero() {
+	if c.departure != nil {
+		return c.departure.Cause
+	}
+	if c.client != nil || c.away.Since.IsZero() || c.away.Restored {
 		return ""
 	}
 	return reason.Word(broker.EndCauseOf(c.away.Cause))
@@ -291,7 +321,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	parts := l.parts(ctx, q.ID, q.Tenant)
 	all := make([]pass, len(parts))
 	for i := range all {
-		all[i] = pass{ctx: ctx, filter: f, order: order}
+		all[i] = pass{ctx: ctx, filter: f, order: order, candidate: l.candidateAt(began)}
 		if all[i].best, err = newTop[broker.Session](&q.Paging, down); err != nil {
 			return nil, 0, err
 		}
@@ -316,7 +346,7 @@ func (l *clients) here(ctx context.Context, q *clientQuery) (*clientPage, error)
 	if err != nil {
 		return nil, err
 	}
-	c, out := &candidate{now: began}, &clientPage{}
+	c, out := l.candidateAt(began), &clientPage{}
 	rows, next := found.best.page(q.Offset, found.later > found.best.most)
 	out.Body.Items = make([]Client, 0, len(rows))
 	for _, s := range rows {
@@ -375,7 +405,7 @@ func (l *clients) topHere(ctx context.Context, _ struct{}) (*TopClients, error) 
 		return nil, err
 	}
 	defer leave()
-	c, v := &candidate{now: time.Now()}, viewOf(ctx)
+	c, v := l.candidateAt(time.Now()), viewOf(ctx)
 	for s := range ahead(l.Broker.Sessions()) {
 		if c.look(s); s.Internal() || !v.has(s) {
 			continue
@@ -424,7 +454,9 @@ func (l *clients) rowOf(c *candidate) Client {
 		return out
 	}
 	out.Expires = c.away.Expires.UTC()
-	if !c.away.Since.IsZero() && !c.Internal() {
+	if c.departure != nil {
+		out.setDeparture(c.departure)
+	} else if c.cause() != "" && !c.Internal() {
 		why := l.Reasons.OfEnd(c.away.Cause)
 		out.Cause, out.By, out.Reason = why.Cause, why.By, why.Text
 	}

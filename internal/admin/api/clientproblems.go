@@ -33,6 +33,10 @@ const (
 	slowToSee = 500
 )
 
+// closedInHandshake explains a handshake that has ended with EOF.
+const closedInHandshake = "the client closed the connection during the handshake: with TLS, it " +
+	"may not trust the broker's certificate"
+
 // deniedDrop is the cause of drops that are there as denials already.
 var deniedDrop = reason.Word(broker.DropUnauthorized)
 
@@ -53,6 +57,7 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	for _, c := range page.Body.Items {
 		all = append(all, Finding{
 			Kind: "slow", Client: clip.End(c.ID, clip.Name), Tenant: c.Tenant, Count: c.Queued,
+			Unit: UnitQueued, User: clip.End(c.User, clip.Name), Address: hostOf(c.Address),
 			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
 		})
 	}
@@ -61,6 +66,10 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 
 // unrest returns what the timeline has too much of, for each client and cause.
 func (o *Operations) unrest() []Finding {
+	newest := o.Timeline.Events(timeline.Filter{}, 1)
+	if len(newest) == 0 || time.Since(newest[0].Time) >= lately {
+		return nil // this spares an idle broker the copy of its timeline
+	}
 	repeats := []reason.Event{reason.Dropped, reason.Denied, reason.Limited, reason.Refused}
 	recent := o.recent(append(repeats, reason.Connected, reason.Disconnected))
 	all := o.flapping(recent[reason.Connected], recent[reason.Disconnected])
@@ -70,8 +79,8 @@ func (o *Operations) unrest() []Finding {
 	return all
 }
 
-// eventGroups has events by tenant, client and cause, newest first.
-type eventGroups map[[3]string][]timeline.Event
+// eventGroups has events by tenant, client, cause and anonymousOrigin, newest first.
+type eventGroups map[[4]string][]timeline.Event
 
 // recent returns the events of the last minutes.
 func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups {
@@ -82,23 +91,65 @@ func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups 
 	filter := timeline.Filter{Events: events, PerTenant: eventsOfTenant}
 	for _, e := range o.Timeline.Events(filter, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
-			key := [3]string{e.Tenant, e.Client, e.Cause}
+			key := [4]string{e.Tenant, e.Client, e.Cause, anonymousOrigin(&e)}
 			all[e.Event][key] = append(all[e.Event][key], e)
 		}
 	}
 	return all
 }
 
+// anonymousOrigin returns the host and the listener of a connection that has no client id, such as
+// one whose TLS handshake has failed. For any other it is empty.
+func anonymousOrigin(e *timeline.Event) string {
+	if e.Client != "" {
+		return ""
+	}
+	return hostOf(e.Address) + " " + e.Listener
+}
+
+// hostOf returns an address without its port, which changes with each connection.
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address) // the address of a Unix socket has no host
+	return host
+}
+
+// findingOf returns who a group of events is about, and when they began and ended.
+func findingOf(kind string, events []timeline.Event) Finding {
+	e := &events[0]
+	f := Finding{
+		Kind: kind, Client: e.Client, Tenant: e.Tenant, User: e.User, Address: hostOf(e.Address),
+		Cause: e.Cause, Since: e.First, Last: e.Time, Unit: UnitTimes,
+		Subject: "events " + anonymousOrigin(e),
+	}
+	for i := range events {
+		if events[i].First.Before(f.Since) {
+			f.Since = events[i].First
+		}
+	}
+	return f
+}
+
 func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 	for _, events := range groups {
 		e := &events[0]
-		f := Finding{
-			Kind: string(e.Event), Severity: o.severityOf(e), Client: e.Client, Cause: e.Cause,
-			Text: e.Reason, Last: e.Time, Tenant: e.Tenant,
+		f := findingOf(string(e.Event), events)
+		f.Severity = o.severityOf(e)
+		if e.Event == reason.Dropped {
+			f.Unit = UnitDropped
 		}
 		for i := range events {
 			f.Count += int(events[i].Count)
 			f.Text = cmp.Or(f.Text, events[i].Reason) // denials that are counted together have none
+		}
+		if f.Cause == reason.Word(broker.RefuseHandshake) && strings.HasSuffix(f.Text, "EOF") {
+			f.Summary, f.Detail = closedInHandshake, f.Text
+		}
+		if e.Client == "" && e.Listener != "" {
+			where := " (listener " + e.Listener + ")"
+			f.Text += where
+			if f.Summary != "" {
+				f.Summary += where
+			}
 		}
 		all = append(all, f)
 	}
@@ -119,11 +170,9 @@ func (o *Operations) severityOf(e *timeline.Event) string {
 func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 	byClient := map[[2]string]Finding{}
 	add := func(events []timeline.Event, text string) {
-		e := &events[0]
-		byClient[[2]string{e.Tenant, e.Client}] = Finding{
-			Kind: "flapping", Client: e.Client, Cause: e.Cause, Text: text, Count: len(events),
-			Last: e.Time, Tenant: e.Tenant,
-		}
+		f := findingOf("flapping", events)
+		f.Text, f.Count = text, len(events)
+		byClient[[2]string{f.Tenant, f.Client}] = f
 	}
 	for _, events := range connects {
 		if len(events) >= flapping && !o.isInternal(events[0].Client) {
@@ -143,10 +192,7 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 // hosts take turns. One device on a bad network also takes over its old connection, but needs time
 // to notice each loss.
 func sharesID(takeovers []timeline.Event) bool {
-	host := func(i int) string {
-		ip, _, _ := net.SplitHostPort(takeovers[i].Address)
-		return ip
-	}
+	host := func(i int) string { return hostOf(takeovers[i].Address) }
 	for i := 2; i < len(takeovers); i++ {
 		if takeovers[i-2].Time.Sub(takeovers[i].Time) < rapid ||
 			host(i) == host(i-2) && host(i) != host(i-1) {
@@ -172,7 +218,7 @@ func (o *Operations) unsupported() (all []Finding) {
 		if time.Since(u.Last) < lately || subscribed {
 			all = append(all, Finding{
 				Kind: "unsupported", Client: u.Client, Text: u.Advice(), Count: u.Count,
-				Last: u.Last, Tenant: u.Tenant,
+				Last: u.Last, Tenant: u.Tenant, Unit: UnitTimes,
 			})
 		}
 	}
@@ -182,7 +228,8 @@ func (o *Operations) unsupported() (all []Finding) {
 // worst returns the findings of one kind that are listed. Tenants share the places.
 func worst(all []Finding) []Finding {
 	slices.SortFunc(all, func(a, b Finding) int {
-		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client), cmp.Compare(a.Text, b.Text))
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client), cmp.Compare(a.Text, b.Text),
+			cmp.Compare(a.Address, b.Address))
 	})
 	rank(all)
 	return fair.First(all, mostOfAKind,

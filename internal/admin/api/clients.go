@@ -26,7 +26,7 @@ type Client struct {
 	MountPoint string    `json:"mount_point,omitempty"`
 	Tenant     string    `json:"tenant,omitempty"`
 	State      string    `json:"state" enum:"connected,offline"`
-	Since      time.Time `json:"since,omitzero" doc:"when it connected or disconnected; absent if before the broker started"`
+	Since      time.Time `json:"since,omitzero" doc:"when it connected or disconnected; absent if that is not known any more"`
 	Stored     bool      `json:"stored" doc:"the session is persistent"`
 	Expires    time.Time `json:"expires,omitzero" doc:"when an offline client's session expires; absent: never"`
 	User       string    `json:"user,omitempty"`
@@ -144,6 +144,9 @@ type ClientDetail struct {
 	Bridge     bool                `json:"bridge" doc:"the client is the bridge of another broker"`
 	Internal   bool                `json:"internal,omitempty" doc:"the session is the queue of a bridge or a flow of this broker"`
 	Expiry     int64               `json:"session_expiry,omitempty" doc:"of a connected client, in seconds; 4294967295: never"`
+
+	QueueLimit      int   `json:"queue_limit,omitempty" doc:"how many messages its queue holds; absent without a limit"`
+	QueueLimitBytes int64 `json:"queue_limit_bytes,omitempty" doc:"how many bytes its queue holds; absent without a limit"`
 }
 
 // Transport is what TLS or a proxy says about a client, as in broker.Transport.
@@ -182,9 +185,11 @@ func (l *clients) getHere(ctx context.Context, w Which) (*ClientDetail, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := newCandidate(s, time.Now())
+	c := l.candidateOf(s, time.Now())
 	out := &ClientDetail{Client: l.rowOf(c), Filters: []Subscription{}}
 	out.Internal, out.Expiry = s.Internal(), int64(s.Expiry())
+	limit := s.QueueLimit()
+	out.QueueLimit, out.QueueLimitBytes = limit.Messages, limit.Bytes
 	for _, sub := range s.Subscriptions() {
 		out.Filters = append(out.Filters, subscriptionOf(sub))
 	}

@@ -2,9 +2,9 @@
 // messages, and everything else that the broker knows. [Mount] adds the operations to the API of
 // package admin, which knows who asks and what they may do.
 //
-// Nothing here costs the broker anything while nobody asks. Lists are made from the sessions
-// themselves, in one pass and without a copy of all. Only one such pass runs at a time, and each
-// answer says when the next one is due so that passes take at most 1 % of a processor.
+// While nobody asks, only the checks for the history of problems run. Lists are made from the
+// sessions themselves, in one pass and without a copy of all. Only one such pass runs at a time,
+// and each answer says when the next one is due so that passes take at most 1 % of a processor.
 //
 // In a cluster, operators see and change all machines from any of them: see package fanout.
 package api
@@ -28,6 +28,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/topictree"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -54,6 +56,7 @@ type Sources struct {
 	Reasons  *reason.Finder
 	Timeline *timeline.Timeline
 	LastSeen *lastseen.Log
+	EventLog *eventlog.Log
 	Unserved *unserved.Uses
 	Traces   *trace.Traces
 	Access   *access.Access
@@ -61,6 +64,8 @@ type Sources struct {
 	Cluster  Cluster
 	Files    *documents.Keeper // the files that the nodes of a cluster share
 	Machines *fanout.Machines  // nil: there is only this one
+	// Incidents is the history of this node's problems.
+	Incidents *incident.Log
 	// Recent returns the numbers of the last seconds, as GET /history does.
 	Recent func() any
 
@@ -72,6 +77,8 @@ type Sources struct {
 	Redact func(line string) string
 	// TenantClient returns a client of a tenant, for its limits.
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
+	// TenantCreated returns when a tenant was created. Its error is one for the operator.
+	TenantCreated func(ctx context.Context, name string) (time.Time, error)
 	// Reserved reports whether only a feature may publish to a topic.
 	Reserved func(topic string) bool
 	// Log returns the last lines of the log after the one with a number, at most limit of them.
@@ -96,7 +103,7 @@ type Sources struct {
 	Reload func() error
 	// Export returns what operators have made as configuration files, by name.
 	Export func() (map[string]string, error)
-	// Pending returns the changes of the last reload that need a restart.
+	// Pending returns the changes of the last reload that are not in force yet.
 	Pending func() []string
 	// Problems returns those of the features, as far as the caller may see them.
 	Problems func(*admin.Caller) []Finding
@@ -119,6 +126,7 @@ type Operations struct {
 	undo   *bulk.Undo // nil before Start
 	topics *topics
 	traces *traces
+	checks *problemChecks
 
 	tenantTree *topictree.Tree // of the topics of all tenants, which # does not match
 	forget     *fanout.Question[string, struct{}]
@@ -144,6 +152,7 @@ func Mount(a *admin.API, s Sources) *Operations {
 	(&subscriptions{Operations: o}).mount(a)
 	(&events{Operations: o}).mount(a)
 	o.mountProblems(a)
+	o.mountProblemHistory(a)
 	o.mountLastSeen(a)
 	o.mountAccess(a)
 	o.mountUsers(a)
@@ -175,11 +184,13 @@ func (o *Operations) Prepare(cfg *config.Config) (part.Prepared, error) {
 func (o *Operations) Start() error {
 	o.undo = bulk.NewUndo(o.Broker)
 	o.Machines.Start()
+	o.checks.start()
 	return nil
 }
 
 // Close implements part.Part. It cancels all jobs.
 func (o *Operations) Close(context.Context) error {
+	o.checks.close()
 	o.Machines.Close()
 	o.traces.close()
 	o.runner.Close()

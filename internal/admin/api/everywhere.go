@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -56,6 +57,8 @@ type clientsEverywhere struct {
 	rows *fanout.Question[[]Which, clientRows]
 	top  *fanout.Question[struct{}, *TopClients]
 	one  *fanout.Question[Which, *ClientDetail]
+
+	departures *fanout.Question[[]Which, []departure]
 }
 
 func (l *clients) addQuestions() {
@@ -64,6 +67,8 @@ func (l *clients) addQuestions() {
 		rows: fanout.Add(l.Machines, "client-rows", l.rowsHere),
 		top:  fanout.Add(l.Machines, "top-clients", l.topHere),
 		one:  fanout.Add(l.Machines, "get-client", l.getHere),
+
+		departures: fanout.Add(l.Machines, "departures", l.departuresHere),
 	}
 }
 
@@ -74,6 +79,9 @@ func (l *clients) detail(ctx context.Context, w *Which) (*struct{ Body ClientDet
 		return nil, err
 	}
 	c.Node = node
+	if !c.Internal {
+		l.addDepartures(ctx, nil, &c.Client)
+	}
 	viewOf(ctx).redactOne(&c.Client)
 	return &struct{ Body ClientDetail }{*c}, nil
 }
@@ -102,7 +110,7 @@ func (l *clients) rowsHere(_ context.Context, some []Which) (clientRows, error) 
 	now, all := time.Now(), make([]Client, 0, len(some))
 	for _, w := range some {
 		if s, ok := l.Broker.Session(w.ID, w.MountPoint); ok {
-			all = append(all, l.rowOf(newCandidate(s, now)))
+			all = append(all, l.rowOf(l.candidateOf(s, now)))
 		}
 	}
 	_, version := l.Broker.Shards()
@@ -123,6 +131,15 @@ func (l *clients) list(ctx context.Context, q *clientQuery) (out *clientPage, er
 	if out, err = l.page(ctx, q); err != nil {
 		return nil, err
 	}
+	rows := make([]*Client, len(out.Body.Items))
+	for i := range rows {
+		rows[i] = &out.Body.Items[i]
+	}
+	var responding []string
+	if len(out.Body.Missing) > 0 {
+		responding = slices.Collect(maps.Keys(out.Body.Facets["node"]))
+	}
+	l.addDepartures(ctx, responding, rows...)
 	if v := viewOf(ctx); v != "" {
 		v.redact(out.Body.Items)
 		delete(out.Body.Facets, "node")

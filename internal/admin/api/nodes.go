@@ -39,6 +39,9 @@ type Node struct {
 	Level    int    `json:"level,omitempty" doc:"the highest cluster level that its version supports; the cluster uses the lowest"`
 	Moving   int    `json:"moving" doc:"percentage of the persistent sessions that it serves and that are moving to other nodes, or whose data is"`
 
+	ClusterState string `json:"cluster_state,omitempty" enum:"joining,copying,serving,without_quorum,stalled,draining,removed" doc:"only a node that is serving is ready; missing for a lost node, before cluster level 5 and without a cluster"`
+	Zone         string `json:"zone,omitempty" doc:"its cluster_zone"`
+
 	DrainRisk string         `json:"drain_risk,omitempty" doc:"why draining it would leave too few replicas"`
 	Cluster   *ClusterHealth `json:"cluster,omitempty" doc:"only for the node that answered"`
 }
@@ -46,7 +49,8 @@ type Node struct {
 // ClusterHealth is how the cluster is, as one node sees it.
 type ClusterHealth struct {
 	cluster.Health
-	Problems []string `json:"problems,omitempty" doc:"lost nodes, broken links, and shards in trouble"`
+	Problems []string       `json:"problems,omitempty" doc:"lost nodes, broken links, and shards in trouble"`
+	Zones    []cluster.Zone `json:"zones,omitempty" doc:"the values of cluster_zone among the data nodes"`
 }
 
 type (
@@ -135,15 +139,15 @@ func (n nodes) list(ctx context.Context) []Node {
 	for _, m := range machines {
 		node := Node{
 			ID: strconv.FormatUint(m.ID, 10), Here: m.Here, Address: m.Address, State: "lost",
-			Description: Description{Name: m.Name}, Level: m.Level,
+			Description: Description{Name: m.Name}, Level: m.Level, Zone: m.Zone,
 			DrainRisk: cluster.DrainRisk(machines, m.ID),
 		}
 		if h, ok := n.Cluster.Health(); ok && m.Here {
 			h.Discount(machines)
-			node.Cluster = &ClusterHealth{h, h.Problems(machines)}
+			node.Cluster = &ClusterHealth{h, h.Problems(machines), h.Zones(machines)}
 		}
 		if m.About != nil {
-			node.State = "running"
+			node.State, node.ClusterState = "running", string(m.State)
 			if json.Unmarshal(m.Description, &node.Description) != nil {
 				node.Description = Description{} // a later version
 			}

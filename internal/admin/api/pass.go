@@ -5,7 +5,6 @@ import (
 	"iter"
 	"runtime"
 	"sync"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -32,6 +31,8 @@ type pass struct {
 	ctx    context.Context
 	filter *filter
 	order  func(c *candidate) key
+	// candidate is reused for all sessions, because there may be a million.
+	candidate *candidate
 
 	best  *top[broker.Session]
 	count [len(facets)]counter
@@ -40,7 +41,7 @@ type pass struct {
 }
 
 func (p *pass) run(part iter.Seq[broker.Session]) {
-	c := &candidate{now: time.Now()} // one for all rows, because there may be a million
+	c := p.candidate
 	for s := range ahead(part) {
 		c.look(s)
 		if s.Internal() || !p.filter.accepts(c, &p.count) {

@@ -1,11 +1,11 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -14,36 +14,14 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 )
 
-// Finding is something that an operator should look at.
-type Finding struct {
-	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported"`
-	Severity string    `json:"severity" enum:"error,warning,info"`
-	Name     string    `json:"name,omitempty" doc:"of the bridge or the flow"`
-	Client   string    `json:"client,omitempty"`
-	Tenant   string    `json:"tenant,omitempty" doc:"of the client"`
-	Cause    string    `json:"cause,omitempty" doc:"as in the timeline"`
-	Text     string    `json:"text"`
-	Count    int       `json:"count" doc:"how often, or how many messages are queued"`
-	Last     time.Time `json:"last,omitzero"`
-	Node     string    `json:"node,omitempty" doc:"the cluster node that reports it"`
-}
-
-// The severities of findings.
-const (
-	SeverityError   = "error" // something is down, or messages are lost
-	SeverityWarning = "warning"
-	SeverityInfo    = "info" // the broker is healthy nevertheless
-)
-
 // certificateEnd is how long before it expires a certificate is a problem.
 const certificateEnd = 30 * 24 * time.Hour
 
 func (o *Operations) mountProblems(a *admin.API) {
+	o.checks = o.newProblemChecks(a)
 	q := fanout.Add(o.Machines, "problems",
 		func(ctx context.Context, _ struct{}) ([]Finding, error) {
-			slow, err := o.slowClients(ctx)
-			return slices.Concat(o.endings(), o.Problems(admin.CallerOf(ctx)), o.ofSettings(a),
-				slow, o.unrest(), o.unsupported()), err
+			return o.checks.ofThisNode(ctx)
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
 		"Why", "List problems of the broker, its bridges, flows and clients, the worst first"),
@@ -53,47 +31,27 @@ func (o *Operations) mountProblems(a *admin.API) {
 				return nil, err
 			}
 			all := fanout.Merge(found, func(f *Finding, node string) { f.Node = node })
-			for _, name := range found.Missing {
-				all.Body.Items = append(all.Body.Items, Finding{
-					Kind: "machine", Text: name + " is not responding", Count: 1,
-				})
+			ofCluster, err := o.checks.cluster.run(ctx)
+			if err != nil {
+				return nil, err
 			}
-			all.Body.Items = append(all.Body.Items, o.ofCluster(ctx)...)
+			for _, name := range found.Missing {
+				lost := lostNode(name)
+				setSince(&lost, o.Incidents)
+				all.Body.Items = append(all.Body.Items, lost)
+			}
+			// The question has just found out which of the nodes that it was for are lost.
+			all.Body.Items = append(all.Body.Items, slices.DeleteFunc(ofCluster,
+				func(f Finding) bool { return f.Subject == lostSubject })...)
 			rank(all.Body.Items)
 			return all, nil
 		})
 }
 
-// kinds are the kinds of findings in the order of a list.
-var kinds = []string{
-	"machine", "store", "broker", "bridge", "flow", "certificate", "settings", "slow", "flapping",
-	"dropped", "denied", "limited", "refused", "unsupported",
-}
-
-// rank sorts findings. Those without a severity, as older nodes send them, get that of their kind.
-// What is about a tenant is never an error, since the broker is healthy nevertheless.
-func rank(all []Finding) {
-	for i := range all {
-		usual := SeverityWarning
-		if slices.Contains([]string{"machine", "store", "broker"}, all[i].Kind) {
-			usual = SeverityError
-		}
-		all[i].Severity = cmp.Or(all[i].Severity, usual)
-		if all[i].Tenant != "" && all[i].Severity == SeverityError {
-			all[i].Severity = SeverityWarning
-		}
-	}
-	order := []string{SeverityError, SeverityWarning, SeverityInfo}
-	slices.SortStableFunc(all, func(a, b Finding) int {
-		return cmp.Or(slices.Index(order, a.Severity)-slices.Index(order, b.Severity),
-			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
-	})
-}
-
-// ofSettings returns what is not in force yet, will not survive a restart, or leaves tenants
+// ofSettings returns what is not loaded yet, will not survive a restart, or leaves tenants
 // unbounded.
 func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
-	texts := slices.Clone(o.Pending())
+	texts := slices.Clone(o.Config().Problems)
 	for _, path := range o.Access.StaleFiles() {
 		texts = append(texts, path+" is newer than the last reload: run 'unio reload'")
 	}
@@ -111,18 +69,41 @@ func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 	return all
 }
 
-// ofCluster returns the problems of the cluster, but for lost nodes, which the question finds.
-func (o *Operations) ofCluster(ctx context.Context) (all []Finding) {
+// lostSubject is the Subject of a node that does not respond.
+const lostSubject = "lost"
+
+func lostNode(name string) Finding {
+	return Finding{
+		Kind: "machine", Name: name, Subject: lostSubject, Text: name + " is not responding",
+		Count: 1,
+	}
+}
+
+// formingTime is how long after its start a node expects that replicas are still being placed.
+const formingTime = 2 * time.Minute
+
+// ofCluster returns the problems of the cluster, as this node sees them.
+func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	h, ok := o.Cluster.Health()
 	if !ok {
-		return nil
+		return nil, nil
 	}
-	running := slices.DeleteFunc(o.Cluster.Machines(ctx),
-		func(m cluster.Machine) bool { return m.About == nil })
+	var running []cluster.Machine
+	for _, m := range o.Cluster.Machines(ctx) {
+		if m.About == nil {
+			all = append(all, lostNode(m.Name))
+		} else {
+			running = append(running, m)
+		}
+	}
+	isForming := len(all) == 0 && h.WithoutQuorum == 0 && time.Since(o.checks.created) < formingTime
 	for _, text := range h.Problems(running) {
-		all = append(all, Finding{Kind: "machine", Text: text, Count: 1})
+		subject, _, _ := strings.Cut(text, ", ") // what follows depends on the circumstances
+		all = append(all, Finding{
+			Kind: "machine", Text: text, Subject: subjectOf(subject), Count: 1, expected: isForming,
+		})
 	}
-	return all
+	return all, nil
 }
 
 // endings returns what ends soon: certificates, the room on the disk, and a damaged store.
@@ -148,7 +129,7 @@ func (o *Operations) endings() (all []Finding) {
 				Kind: "certificate", Count: max(int(left.Hours()/24), 0), Last: end.UTC(),
 				Text: fmt.Sprintf("a certificate of listener %s %s on %s", listener, verb,
 					end.UTC().Format(time.DateOnly)),
-				Severity: severity,
+				Severity: severity, Name: listener, Subject: "expiry",
 			})
 		}
 	})

@@ -34,7 +34,7 @@ type configCheck struct {
 	Body struct {
 		OK       bool            `json:"ok"`
 		Mistakes []configMistake `json:"mistakes"`
-		Warnings []string        `json:"warnings"`
+		Warnings []string        `json:"warnings" doc:"after a reload, the changes that are not in force yet"`
 	}
 }
 

@@ -468,10 +468,3 @@ func (st *streams) trace(id int, hide bool) source {
 		}
 	}
 }
-
-// newCandidate returns a session as the list of clients has it.
-func newCandidate(s broker.Session, now time.Time) *candidate {
-	c := &candidate{now: now}
-	c.look(s)
-	return c
-}

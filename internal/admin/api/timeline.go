@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -17,14 +18,16 @@ import (
 
 type timelineQuery struct {
 	fanout.Where
-	Client string   `query:"client" doc:"the client id; without it, all clients"`
-	Tenant string   `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, client finds only a client that has none"`
-	Event  []string `query:"event,explode" maxItems:"20" doc:"such as disconnected, refused, denied or dropped"`
-	Cause  string   `query:"cause" doc:"such as keep_alive"`
-	After  uint64   `query:"after" doc:"only events with a larger seq"`
-	Before uint64   `query:"before" doc:"only events with a smaller seq: that of the last one on the previous page"`
-	Cursor string   `query:"cursor" doc:"the value of next from the previous page"`
-	Limit  int      `query:"limit" default:"100" minimum:"1" maximum:"500"`
+	Client string    `query:"client" doc:"the client id; without it, all clients"`
+	Tenant string    `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, client finds only a client that has none"`
+	Event  []string  `query:"event,explode" maxItems:"20" doc:"such as disconnected, refused, denied or dropped"`
+	Cause  string    `query:"cause" doc:"such as keep_alive"`
+	After  uint64    `query:"after" doc:"only events with a larger seq"`
+	Before uint64    `query:"before" doc:"only events with a smaller seq: that of the last one on the previous page"`
+	From   time.Time `query:"from" json:",omitzero" doc:"only events at or after this time, such as 2026-01-31T22:00:00Z"`
+	To     time.Time `query:"to" json:",omitzero" doc:"only events that have begun before this time"`
+	Cursor string    `query:"cursor" doc:"the value of next from the previous page"`
+	Limit  int       `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
 
 type timelinePage struct {
@@ -65,6 +68,7 @@ func (e *events) mount(a *admin.API) {
 func (e *events) here(_ context.Context, q timelineQuery) ([]timeline.Event, error) {
 	f := timeline.Filter{
 		Client: q.Client, Tenant: q.Tenant, Cause: q.Cause, After: q.After, Before: q.Before,
+		From: q.From, To: q.To,
 	}
 	for _, name := range q.Event {
 		event := reason.Event(name)

@@ -39,7 +39,7 @@ var namesFile = regexp.MustCompile(`(file|capath|_dir|_location|_cache)$`)
 // pathsOf returns the files and folders that the value of an option names.
 func pathsOf(option, value string) []string {
 	switch {
-	case option == "auth_sql_url":
+	case strings.HasSuffix(option, "_sql_url"):
 		return sql.Files(value)
 	case namesFile.MatchString(option) && value != "":
 		return []string{value}

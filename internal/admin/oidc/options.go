@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/failover"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -56,6 +57,7 @@ func (o *Options) check() error {
 // transport returns what requests to the provider use.
 func (o *Options) transport() (*http.Transport, error) {
 	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.DialContext = new(failover.Dialer).DialContext
 	t.MaxConnsPerHost = maxConnections
 	var err error
 	if t.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {

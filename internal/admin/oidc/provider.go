@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ type Provider struct {
 	o       Options
 	network *network
 	client  *http.Client
+	keys    *keyFilter
 
 	known atomic.Pointer[description] // nil until the provider has answered
 	turn  chan struct{}               // full while somebody asks, who owns the fields below
@@ -40,7 +42,7 @@ type description struct {
 }
 
 // New returns a provider. It does not ask the provider for anything.
-func New(o Options) (*Provider, error) {
+func New(o Options, log *slog.Logger) (*Provider, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
@@ -49,7 +51,10 @@ func New(o Options) (*Provider, error) {
 		return nil, err
 	}
 	n := newNetwork(base)
-	return &Provider{o: o, network: n, client: n.client(), turn: make(chan struct{}, 1)}, nil
+	return &Provider{
+		o: o, network: n, client: n.client(), turn: make(chan struct{}, 1),
+		keys: &keyFilter{network: n, log: log},
+	}, nil
 }
 
 // Close ends all requests to the provider, and waits for them. After it each login fails.
@@ -97,9 +102,12 @@ func (p *Provider) discover(ctx context.Context) error {
 		return errors.New("the provider's discovery document has no login endpoints")
 	}
 	endpoint.AuthStyle = authStyle(p.o.Secret != "", more.Methods)
+	keyClient := p.network.client()
+	keyClient.Transport = p.keys
 	p.known.Store(&description{
 		Provider: found, at: time.Now(),
-		verifier: found.Verifier(&gooidc.Config{ClientID: p.o.ClientID}),
+		verifier: found.VerifierContext(gooidc.ClientContext(ctx, keyClient),
+			&gooidc.Config{ClientID: p.o.ClientID}),
 		oauth: &oauth2.Config{
 			ClientID: p.o.ClientID, ClientSecret: p.o.Secret, Endpoint: endpoint,
 			Scopes: p.o.Scopes,

@@ -46,7 +46,7 @@ func (f Feature) Metrics() []metrics.Metric {
 			"QoS 1 and 2 messages queued for the remote broker.",
 			func(b *bridge.Status) int64 { return int64(b.Queue) }),
 		number("unio_bridge_queue_age_seconds", metrics.Gauge, "seconds",
-			"The minimum age of the oldest queued message.",
+			"How long the oldest queued message has waited, as a lower bound.",
 			func(b *bridge.Status) int64 { return int64(b.Age) }),
 		number("unio_bridge_messages_received_total", metrics.Counter, "",
 			"Messages from the remote broker.",

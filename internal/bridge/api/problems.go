@@ -8,9 +8,11 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/observe/incident"
 )
 
-// Problems returns the bridges of this node that pass no messages on, or have given up some.
+// Problems returns the bridges of this node that pass no messages on, have given up some, or still
+// have their old settings.
 func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 	inactive := f.Inactive()
 	for _, name := range slices.Sorted(maps.Keys(inactive)) {
@@ -20,26 +22,65 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 		})
 	}
 	for _, b := range f.List() {
-		found := adminapi.Finding{Kind: "bridge", Name: b.Name}
-		switch {
-		case b.Cause != "" && b.State != bridge.Connected && b.State != bridge.Idle:
-			found.Severity, found.Count = adminapi.SeverityError, b.Queue
-			if found.Text = "not connected: " + b.Cause; b.State == bridge.Blocked {
-				found.Text = "blocked: " + b.Cause
-			} else if b.Lossy {
-				found.Text += ". Without queue_qos0_messages, the messages of its QoS 0 topic " +
-					"lines are lost meanwhile, and not counted"
-			}
-		case b.Rejected > 0:
-			found.Count = int(b.Rejected)
-			found.Text = b.Address + " has rejected messages since startup"
-		case b.Dropped[broker.DropUnauthorized.String()] > 0:
-			found.Count = int(b.Dropped[broker.DropUnauthorized.String()])
-			found.Text = "it has dropped messages that the rules do not allow: see local_username"
-		default:
-			continue
+		if found, ok := troubleOf(&b); ok {
+			all = append(all, found)
 		}
-		all = append(all, found)
+		if b.Pending {
+			all = append(all, adminapi.Finding{
+				Kind: "bridge", Name: b.Name, Address: b.Address,
+				Text: "it " + bridge.PendingAdvice,
+			})
+		}
 	}
 	return all
+}
+
+// ResumeOutages continues the outages that lasted when the broker stopped.
+func (f Feature) ResumeOutages(history *incident.Log) {
+	for _, p := range history.OpenOutages("bridge") {
+		f.ResumeOutage(p.Name, p.Since, p.Outage.Error)
+	}
+}
+
+// troubleOf returns the worst reason why messages do not cross a bridge, if there is one.
+func troubleOf(b *bridge.Status) (found adminapi.Finding, ok bool) {
+	found = adminapi.Finding{Kind: "bridge", Name: b.Name, Address: b.Address}
+	unauthorized := b.Dropped[broker.DropUnauthorized.String()]
+	switch {
+	case b.Cause != "" && b.State != bridge.Connected && b.State != bridge.Idle:
+		return outageOf(b), true
+	case b.Rejected > 0:
+		found.Count, found.Unit, found.Subject = int(b.Rejected), adminapi.UnitDropped, "rejected"
+		found.Text = b.Address + " has rejected messages since startup"
+	case unauthorized > 0:
+		found.Count, found.Unit = int(unauthorized), adminapi.UnitDropped
+		found.Text = "it has dropped messages that the rules do not allow: see local_username"
+	default:
+		return found, false
+	}
+	return found, true
+}
+
+// outageOf describes a bridge that is blocked, or not connected.
+func outageOf(b *bridge.Status) adminapi.Finding {
+	found := adminapi.Finding{
+		Kind: "bridge", Name: b.Name, Address: b.Address, Severity: adminapi.SeverityError,
+		Count: b.Queue, Unit: adminapi.UnitQueued, Subject: "outage",
+		Outage: incident.Outage{Error: b.Cause},
+	}
+	if b.State == bridge.Blocked {
+		found.Since = b.Since
+		return found.Quoting("blocked", b.Cause)
+	}
+	found.Since = b.DownSince
+	found = found.Quoting("not connected", b.Cause)
+	if b.Lossy {
+		const loss = ". Without queue_qos0_messages, the messages of its QoS 0 topic lines are " +
+			"lost meanwhile, and not counted"
+		found.Text += loss
+		if found.Summary != "" {
+			found.Summary += loss
+		}
+	}
+	return found
 }

@@ -3,6 +3,7 @@
 package bridges
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -188,12 +189,16 @@ func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
 		}
 		if s.State == bridge.Elsewhere && s.Node != "" { // only that node has the numbers
 			fmt.Fprintf(w, "%s\truns on %s%s\t%s\n", s.Name, s.Node, strings.Repeat("\t-", 7),
-				s.Cause)
+				cmp.Or(s.Summary, s.Cause))
 			continue
 		}
+		since := s.Since
+		if !s.DownSince.IsZero() {
+			since = s.DownSince
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%.0fs\t%d\t%d\t%d\t%s\n", s.Name, s.State,
-			s.Since.Format(time.DateTime), s.Address, s.Queue, s.Age, s.MessagesOut, s.MessagesIn,
-			dropped, s.Cause)
+			since.Local().Format(time.DateTime), s.Address, s.Queue, s.Age, s.MessagesOut,
+			s.MessagesIn, dropped, cmp.Or(s.Summary, s.Cause))
 	}
 	return w.Flush()
 }

@@ -14,12 +14,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// Serve runs the broker with a configuration file, and calls ready when it serves clients.
-type Serve func(cmd *cobra.Command, file string, ready func()) error
+// Serve runs the broker with a configuration file, and calls ready when it serves clients. The
+// broker lists problems beside its own.
+type Serve func(cmd *cobra.Command, file string, problems []string, ready func()) error
+
+// Load returns the configuration in a file, exactly as the broker would use it.
+type Load func(file string) (*config.Config, error)
 
 type app struct {
 	root       string
@@ -27,6 +32,9 @@ type app struct {
 	address    string
 	ports      []int // by the constants below
 	supervisor supervisor
+	load       Load
+	log        io.Writer
+	problems   []string // They are those that warn has reported.
 }
 
 const (
@@ -38,8 +46,8 @@ const (
 )
 
 // Command returns the command.
-func Command(serve Serve) *cobra.Command {
-	var a app
+func Command(load Load, serve Serve) *cobra.Command {
+	a := app{load: load}
 	cmd := &cobra.Command{
 		Use:   "home-assistant",
 		Short: "Run the broker as an app of Home Assistant OS",
@@ -61,40 +69,88 @@ It needs SUPERVISOR_TOKEN in the environment. The flags are for running it outsi
 }
 
 func (a *app) data(name string) string { return filepath.Join(a.root, "data", name) }
+func (a *app) ssl(name string) string  { return filepath.Join(a.root, "ssl", name) }
+
+// warn reports a problem that the app starts with, in the log and in the console.
+func (a *app) warn(format string, args ...any) {
+	problem := fmt.Sprintf(format, args...)
+	a.problems = append(a.problems, problem)
+	fmt.Fprintf(a.log, "Warning: %s\n", problem)
+}
 
 func (a *app) run(cmd *cobra.Command, serve Serve) error {
-	if a.supervisor.token = os.Getenv("SUPERVISOR_TOKEN"); a.supervisor.token == "" {
+	a.log = cmd.ErrOrStderr()
+	a.supervisor.token = os.Getenv("SUPERVISOR_TOKEN")
+	if a.supervisor.token == "" {
 		return exit.Usage(exit.Invalid, errors.New("expected SUPERVISOR_TOKEN in the environment"))
 	}
 	if len(a.ports) != consolePort+1 {
 		return exit.Usage(exit.Invalid, errors.New("expected five --ports"))
 	}
-	s, err := a.prepare(cmd.ErrOrStderr())
+	passwords, err := a.prepare(cmd.Context())
 	if err != nil {
 		return exit.With(exit.Invalid, err)
+	}
+	announcer, err := a.newAnnouncer(passwords)
+	if err != nil {
+		return exit.Failed(err)
 	}
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	return serve(cmd, a.data("unio.conf"), func() {
-		announcing.Go(func() {
-			a.supervisor.announce(ctx, a.ports[mqttPort], s, cmd.ErrOrStderr())
-		})
+	err = serve(cmd, a.data("unio.conf"), a.problems, func() {
+		announcing.Go(func() { announcer.run(ctx) })
 	})
+	if err != nil {
+		return err
+	}
+	return exit.Failed(a.removeSnapshots())
 }
 
-// prepare writes the configuration, and the files that it names.
-func (a *app) prepare(log io.Writer) (*state, error) {
+// prepare writes the configuration and the files that it names, and repairs the store. It returns
+// the passwords to announce.
+func (a *app) prepare(ctx context.Context) (passwords map[string]string, err error) {
 	o, err := readOptions(a.data("options.json"))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", a.data("options.json"), err)
 	}
-	s, err := a.writeUsers(o.Logins)
+	passwords, err = a.writeUsers(o.Logins)
 	if err != nil {
 		return nil, err
 	}
-	return s, errors.Join(
+	err = errors.Join(
 		files.Replace(a.data("headers"), []byte(tokenHeader+": "+a.supervisor.token+"\n")),
-		files.Replace(a.data("unio.conf"), a.configuration(o, log)))
+		files.Replace(a.data("unio.conf"), a.configuration(ctx, o)))
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := a.load(a.data("unio.conf"))
+	if err != nil {
+		return passwords, nil //nolint:nilerr // The broker reports it, with its own exit status.
+	}
+	for _, l := range cfg.Listeners {
+		if l.AllowAnonymous && !o.Anonymous {
+			a.warn("listener %s accepts clients without a user name, although the option "+
+				"anonymous is off: see the files of customize", l.Name())
+		}
+	}
+	return passwords, a.prepareStore(cfg, o.DamagedStore)
+}
+
+func (a *app) newAnnouncer(passwords map[string]string) (*announcer, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return nil, err
+	}
+	endpointOf := func(user string) endpoint {
+		return endpoint{
+			Host: host, Port: a.ports[mqttPort], Protocol: "3.1.1",
+			Username: user, Password: passwords[user],
+		}
+	}
+	return &announcer{
+		supervisor: &a.supervisor, core: endpointOf(coreUser), apps: endpointOf(appsUser),
+		log: a.log,
+	}, nil
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// web/walks/homeassistant.test.mjs runs the app against a stand-in for the Supervisor.
+// The package integration runs the app against a stand-in for the Supervisor, and
+// web/walks/homeassistant.test.mjs shows its console.
 
 func TestTheStateKeepsItsFormat(t *testing.T) {
 	t.Parallel()
@@ -26,19 +27,18 @@ func TestTheStateKeepsItsFormat(t *testing.T) {
 
 func TestWrongOptionsAreNamed(t *testing.T) {
 	t.Parallel()
-	a := app{root: t.TempDir()}
+	a := app{root: t.TempDir(), log: io.Discard}
 	if err := os.Mkdir(a.data(""), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{
-		`{"anonymus": true}`:                                    "anonymus",
-		`{"require_certificate": true}`:                         "needs cafile",
-		`{"admins": ["a\nallow_anonymous true"]}`:               "line break",
-		`{"logins": [{"username": "addons", "password": "x"}]}`: "reserved",
-		`{"logins": [{"username": "lamp"}]}`:                    `"lamp": expected a password`,
+		`{"anonymus": true}`:                        "anonymus",
+		`{"damaged_store": "repair"}`:               "expected stop, salvage or discard",
+		`{"admins": ["a\nallow_anonymous true"]}`:   "line break",
+		`{"log_type": ["a\nallow_anonymous true"]}`: "line break",
 	} {
 		testenv.WriteFile(t, a.data("options.json"), text)
-		if _, err := a.prepare(io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := a.prepare(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -12,8 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 // which returns the parameters of the API for one client.
@@ -41,7 +44,11 @@ func (t *target) showClient(
 	cmd *cobra.Command, c *client.Client, id, mountPoint string,
 ) error {
 	d := &detail{id: id}
-	if err := d.ask(cmd.Context(), c, mountPoint); err != nil {
+	err := d.ask(cmd.Context(), c, mountPoint)
+	if isUnknownClient(err) && mountPoint == "" {
+		d, err = askInTenant(cmd.Context(), c, id, err)
+	}
+	if err != nil {
 		return err
 	}
 	if t.asJSON {
@@ -51,21 +58,18 @@ func (t *target) showClient(
 	if err := d.print(out); err != nil {
 		return err
 	}
-	_, err := out.WriteTo(cmd.OutOrStdout())
+	_, err = out.WriteTo(cmd.OutOrStdout())
 	return err
 }
 
 // ask asks the broker. Clients without a session may have events: they were refused, for example.
 func (d *detail) ask(ctx context.Context, c *client.Client, mountPoint string) error {
-	var events, queue struct{ Items []json.RawMessage }
-	err := c.Do(ctx, http.MethodGet, "/timeline", url.Values{"client": {d.id}, "limit": {shown}},
-		nil, &events)
-	if err != nil {
+	if err := d.askForEvents(ctx, c, mountPoint); err != nil {
 		return err
 	}
-	d.Events = events.Items
+	var queue struct{ Items []json.RawMessage }
 	q := which(d.id, mountPoint)
-	err = c.Do(ctx, http.MethodGet, "/client", q, nil, &d.Client)
+	err := c.Do(ctx, http.MethodGet, "/client", q, nil, &d.Client)
 	p, ok := errors.AsType[*client.Problem](err)
 	if ok && p.Status == http.StatusNotFound && len(d.Events) > 0 {
 		return nil
@@ -76,6 +80,22 @@ func (d *detail) ask(ctx context.Context, c *client.Client, mountPoint string) e
 	q.Set("limit", shown)
 	err = c.Do(ctx, http.MethodGet, "/client/queue", q, nil, &queue)
 	d.Queue = queue.Items
+	return err
+}
+
+// askForEvents asks for the timeline of the client. The operators of a tenant may not read that,
+// and get only the last refusal or disconnect.
+func (d *detail) askForEvents(ctx context.Context, c *client.Client, mountPoint string) error {
+	q := url.Values{"client": {d.id}, "limit": {shown}}
+	if tenant, _ := broker.SplitTenant(mountPoint); tenant != "" {
+		q.Set("tenant", tenant)
+	}
+	var events struct{ Items []json.RawMessage }
+	err := c.Do(ctx, http.MethodGet, "/timeline", q, nil, &events)
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "not_for_tenants" {
+		err = c.Do(ctx, http.MethodGet, "/last-seen", q, nil, &events)
+	}
+	d.Events = events.Items
 	return err
 }
 
@@ -100,9 +120,10 @@ func (d *detail) printClient(out *sheet) error {
 	if d.Client == nil {
 		out.paint(printable(d.id), heading)
 		fact("state", "not connected, no session")
+		err := d.printLastAttempt(fact)
 		out.WriteByte('\n')
 		facts.write(out)
-		return nil
+		return err
 	}
 	var c api.ClientDetail
 	if err := json.Unmarshal(d.Client, &c); err != nil {
@@ -116,12 +137,40 @@ func (d *detail) printClient(out *sheet) error {
 	fact("received", "%s, %s, %s/s now%s", messages(t.Received), size(t.ReceivedBytes),
 		rate(t.ReceivedRate), unlessZero(", refused: %d", t.Refused))
 	fact("sent", "%s, %s, %s/s now%s", messages(t.Sent), size(t.SentBytes), rate(t.SentRate),
-		unlessZero(", dropped: %d", t.Dropped))
+		unlessZero(", dropped since the broker started: %d", t.Dropped))
 	fact("queue", "%s, %s%s%s", messages(c.Queued), size(c.QueuedBytes),
 		unlessZero(", in flight: %d", c.InFlight),
 		unlessZero(", waiting for the socket: %d B", c.Buffered))
 	facts.write(out)
 	printSubscriptions(out, c.Filters)
+	return nil
+}
+
+// printLastAttempt says when and why a client without a session left, or was refused.
+func (d *detail) printLastAttempt(fact func(name, format string, values ...any)) error {
+	for _, text := range d.Events {
+		var e timeline.Event
+		if err := json.Unmarshal(text, &e); err != nil {
+			return err
+		}
+		if e.Event != reason.Disconnected && e.Event != reason.Refused {
+			continue
+		}
+		fact("last seen", "%s ago, at %s", long(time.Since(e.Time)),
+			e.Time.Local().Format(time.DateTime))
+		if e.Event == reason.Refused {
+			fact("why it was refused", "%s (%s)", printable(e.Reason), e.Cause)
+		} else {
+			fact("why it left", "%s (%s, by the %s)", printable(e.Reason), e.Cause, e.By)
+		}
+		if e.User != "" {
+			fact("user", "%s", printable(e.User))
+		}
+		if e.Address != "" {
+			fact("address", "%s", printable(e.Address))
+		}
+		break
+	}
 	return nil
 }
 

@@ -43,7 +43,9 @@ func (t *target) clients() *cobra.Command {
 		Short: "List clients, or show the details of one",
 		Long: `Clients lists the clients of a running broker: the connected ones, and the offline
 ones that have a persistent session, with their disconnect reason. With an ID it shows the
-details of that client.`,
+details and the last events of that client, even if it has left or was refused. With -q it also
+lists the matching clients that were refused, or have left without a session. The client of a
+tenant can be named as ID@TENANT. DROPPED counts the messages since the broker started.`,
 		Example: `  unio clients --sort -rate_in --limit 10  # the top publishers
   unio clients --state offline -q kitchen  # which of these are offline, and why
   unio clients sensor-7                    # the details of one client`,
@@ -76,7 +78,8 @@ func (t *target) sessions() *cobra.Command {
 		Short: "List the persistent sessions of offline clients",
 		Long: `Sessions lists the offline clients whose sessions a running broker keeps, with their
 queued messages, session expiry and disconnect reason. 'unio kick --remove ID' deletes a session.
-'unio db list' shows the sessions of a stopped broker.`,
+'unio db list' shows the sessions of a stopped broker. DROPPED counts the messages since the broker
+started.`,
 		Args:    exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -215,5 +218,13 @@ func (s *selection) print(cmd *cobra.Command, all []json.RawMessage, total int) 
 		_, err = fmt.Fprintf(cmd.OutOrStdout(),
 			"\n%d of %d. --limit N shows more, and -q TEXT searches.\n", len(rows), total)
 	}
+	if err == nil && slices.ContainsFunc(rows, hasOfflineQueue) {
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), "\nDROPPED counts since the broker started. "+
+			"'unio clients ID' also shows earlier drops.")
+	}
 	return err
 }
+
+// hasOfflineQueue reports whether a client is offline and has queued messages. Its queue may have
+// overflowed before the broker's last start.
+func hasOfflineQueue(c api.Client) bool { return c.State != connected && c.Queued > 0 }

@@ -57,8 +57,8 @@ func (t *target) clusterStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the nodes of the cluster",
 		Long: `Status shows each node: its connected clients, its share of the persistent sessions,
-and the share of the data on its disk. Problems, and how many more nodes can fail, go to standard
-error.
+and the share of the data on its disk. Problems, how many more nodes can fail, and whether the
+cluster survives the loss of each zone go to standard error.
 
 The exit status is 1 if a node is lost, is not ready or has no data yet, if a link is broken, if
 shards lack a quorum or replicas, or if the node that is asked was removed.`,
@@ -101,6 +101,9 @@ func (t *target) showHealth(cmd *cobra.Command, h *api.ClusterHealth) {
 	if h.WithoutQuorum == 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), h.Tolerance())
 	}
+	for _, zone := range h.Zones {
+		fmt.Fprintln(cmd.ErrOrStderr(), printable(zone.Tolerance()))
+	}
 }
 
 func (t *target) showNodes(cmd *cobra.Command, all []api.Node) error {
@@ -110,18 +113,21 @@ func (t *target) showNodes(cmd *cobra.Command, all []api.Node) error {
 	list := table{names: []string{
 		"ID", "NAME", "ADDRESS", "STATE", "CLIENTS", "SESSIONS", "DATA", "VERSION",
 	}}
+	hasZones := slices.ContainsFunc(all, func(n api.Node) bool { return n.Zone != "" })
+	if hasZones {
+		list.names = append(list.names, "ZONE")
+	}
 	for i := range all {
 		n := &all[i]
-		state := cell{text: n.State}
-		if n.State == "running" && n.Problem != "" {
-			state.text = "impaired"
-		}
-		if state.text != "running" {
-			state.style = trouble
-		}
-		list.add(text(n.ID), text(n.Name), text(n.Address), state, number(fmt.Sprint(n.Clients)),
+		row := []cell{
+			text(n.ID), text(n.Name), text(n.Address), stateCell(n), number(fmt.Sprint(n.Clients)),
 			number(fmt.Sprintf("%d%%", n.Sessions)), number(fmt.Sprintf("%d%%", n.Copies)),
-			text(n.Version))
+			text(n.Version),
+		}
+		if hasZones {
+			row = append(row, text(n.Zone))
+		}
+		list.add(row...)
 	}
 	s := on(cmd.OutOrStdout())
 	list.write(s)
@@ -132,6 +138,20 @@ func (t *target) showNodes(cmd *cobra.Command, all []api.Node) error {
 	}
 	_, err := s.WriteTo(cmd.OutOrStdout())
 	return err
+}
+
+// stateCell returns the column STATE of a node.
+func stateCell(n *api.Node) cell {
+	state := cluster.State(n.ClusterState)
+	switch {
+	case n.State != "running":
+		return cell{text: n.State, style: trouble}
+	case n.Problem != "":
+		return cell{text: "impaired", style: trouble}
+	case state == cluster.Joining || state == cluster.Copying:
+		return cell{text: n.ClusterState, style: trouble}
+	}
+	return cell{text: n.State}
 }
 
 // find returns the machine that an argument names: by its ID, or by its name or address.

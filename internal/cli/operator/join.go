@@ -135,6 +135,7 @@ func (t *target) joinCluster() *cobra.Command {
 	cmd := m.command("join [TOKEN | - | --token-file FILE] -c FILE [--start] [--force]",
 		"Add this node to a cluster",
 		`Join adds this node to a cluster. TOKEN comes from 'unio cluster init' on the first node.
+The node must have no data, such as sessions, retained or queued messages, or things.
 With --force, a node that was in a cluster before joins as a new node, and its stored data is
 deleted. Its broker must be stopped.
 
@@ -318,6 +319,9 @@ func (m *machine) check(i invitation) (member bool, err error) {
 	}
 	if _, err := os.Lstat(cfg.ClusterSecret()); err == nil {
 		return false, hasSecret(cfg)
+	}
+	if i.Seed != "" {
+		return false, cluster.CheckJoin(cfg)
 	}
 	return false, nil
 }

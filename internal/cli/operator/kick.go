@@ -44,7 +44,8 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 				method, path, done = http.MethodDelete, "/client", "removed"
 			}
 			return t.each(cmd, args, done, func(id string) error {
-				return c.Do(cmd.Context(), method, path, which(id, mountPoint), nil, nil)
+				err := c.Do(cmd.Context(), method, path, which(id, mountPoint), nil, nil)
+				return withTenantHint(err, id)
 			})
 		}),
 		ValidArgsFunction: t.completeClients,

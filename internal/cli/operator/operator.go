@@ -101,6 +101,15 @@ func (t *target) connect() (*client.Client, error) {
 	return c, exit.Failed(err)
 }
 
+// warnOfIgnoredKey tells a user who has set UNIO_KEY that the command does not run with the rights
+// of that key.
+func warnOfIgnoredKey(cmd *cobra.Command, t *target) {
+	if t.url == "" && t.key == "" && os.Getenv("UNIO_KEY") != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: UNIO_KEY is ignored without --url. This command "+
+			"uses the admin socket, which gives full access to the broker.")
+	}
+}
+
 // configured returns the socket that the configuration names; empty for the usual ones.
 func (t *target) configured(cfg *config.Config) (string, error) {
 	for i := range cfg.Admin.Listeners {
@@ -145,6 +154,7 @@ func (t *target) asks(
 	run func(cmd *cobra.Command, c *client.Client, args []string) error,
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
+		warnOfIgnoredKey(cmd, t)
 		c, err := t.connect()
 		if err != nil {
 			return err

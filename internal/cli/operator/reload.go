@@ -29,7 +29,8 @@ func (t *target) reload() *cobra.Command {
 		Use:   "reload",
 		Short: "Reload the configuration, the password files and the rules",
 		Long: `Reload returns once the new configuration is active, and lists the changes that
-need a restart. If a file has errors, it prints them, and the old configuration stays active.`,
+are not in force yet, such as those that need a restart. 'unio status' lists them until they are.
+If a file has errors, it prints them, and the old configuration stays active.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			var answer json.RawMessage
@@ -48,10 +49,22 @@ need a restart. If a file has errors, it prints them, and the old configuration 
 				fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)
 			}
 			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), "Reloaded.")
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), r.verdict())
 			}
 			return err
 		}),
+	}
+}
+
+// verdict says whether all changes of a successful reload are in force.
+func (r *reloaded) verdict() string {
+	switch pending := len(r.Warnings); pending {
+	case 0:
+		return "Reloaded."
+	case 1:
+		return "Reloaded. 1 change is not in force yet."
+	default:
+		return fmt.Sprintf("Reloaded. %d changes are not in force yet.", pending)
 	}
 }
 

@@ -30,7 +30,8 @@ const unhealthy = "unhealthy"
 
 // status returns the command "unio status".
 func (t *target) status() *cobra.Command {
-	return &cobra.Command{
+	var history bool
+	status := &cobra.Command{
 		Use:   "status",
 		Short: "Say whether a running broker is healthy, and list its problems",
 		Long: `Status prints a verdict, the listeners, and the problems of the broker, its cluster,
@@ -38,6 +39,9 @@ bridges, flows and clients. The exit status is 1 if no broker responds or a prob
 such as a bridge that is down or a full queue. Warnings leave it at 0.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			if history {
+				return t.printProblemHistory(cmd, c)
+			}
 			s, err := summarize(cmd.Context(), c)
 			switch {
 			case err != nil:
@@ -52,6 +56,9 @@ such as a bridge that is down or a full queue. Warnings leave it at 0.`,
 			return err
 		}),
 	}
+	status.Flags().BoolVar(&history, "history", false,
+		"list when problems were raised and resolved, the newest first")
+	return status
 }
 
 func summarize(ctx context.Context, c *client.Client) (*summary, error) {
@@ -91,20 +98,6 @@ func (s *summary) print(cmd *cobra.Command) error {
 	if err != nil || len(s.Problems) == 0 {
 		return err
 	}
-	tab := table{names: []string{"SEVERITY", "KIND", "OF", "COUNT", "PROBLEM"}}
-	for _, p := range s.Problems {
-		if p.Node != "" {
-			p.Text += " (on " + p.Node + ")"
-		}
-		if p.Kind == "machine" {
-			p.Kind = "cluster"
-		}
-		if p.Tenant != "" {
-			p.Client += "@" + p.Tenant
-		}
-		tab.add(text(p.Severity), text(p.Kind), text(cmp.Or(p.Name, p.Client)),
-			number(count(p.Count)), text(p.Text))
-	}
 	fmt.Fprintln(cmd.OutOrStdout())
-	return tab.print(cmd)
+	return problemTable(s.Problems).print(cmd)
 }

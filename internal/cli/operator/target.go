@@ -14,10 +14,14 @@ import (
 )
 
 // Target lets a command of another package ask the admin listener, as those of this one do.
-type Target struct{ t target }
+type Target struct {
+	t   target
+	cmd *cobra.Command // nil unless AddFlags was called
+}
 
 // AddFlags adds the flags that name an admin listener.
 func (t *Target) AddFlags(cmd *cobra.Command) {
+	t.cmd = cmd
 	var all cobra.Command
 	t.t.prepare(&all)
 	for _, name := range []string{"socket", "url", "key", "cafile"} {
@@ -34,6 +38,9 @@ func (t *Target) Ask(
 	load func(file string) (*config.Config, error), file string, fn func(*client.Client) error,
 ) error {
 	t.t.load, t.t.configFile = load, file
+	if t.cmd != nil {
+		warnOfIgnoredKey(t.cmd, &t.t)
+	}
 	c, err := t.t.connect()
 	if err != nil {
 		return err

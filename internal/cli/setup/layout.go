@@ -76,7 +76,7 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 	if err != nil {
 		return err
 	}
-	forBroker := []string{l.conf, l.passwords()}
+	forBroker := []string{l.passwords()}
 	if a.tls {
 		forBroker = append(forBroker, l.cert("server.crt"), l.cert("server.key"))
 		err = l.issue(a)
@@ -85,7 +85,7 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 		err = os.MkdirAll(l.data, 0o750)
 	}
 	if err == nil {
-		err = errors.Join(users.Save(), files.Replace(l.conf, []byte(l.configuration(a))))
+		err = errors.Join(users.Save(), l.writeConfiguration(a, warnings))
 	}
 	for _, path := range forBroker {
 		if err == nil && l.service {
@@ -93,6 +93,13 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 		}
 	}
 	return err
+}
+
+func (l *layout) writeConfiguration(a *answers, warnings io.Writer) error {
+	if err := files.Replace(l.conf, []byte(l.configuration(a))); err != nil || !l.service {
+		return err
+	}
+	return account.Share(l.conf, warnings)
 }
 
 func (l *layout) usersWith(a *answers) (*auth.Editor, error) {

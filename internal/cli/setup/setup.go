@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,7 @@ type answers struct {
 	names                       []string
 	lan, tls, lanConsole, force bool
 	port, tlsPort, consolePort  uint16
+	features
 }
 
 // Command returns the command "unio init".
@@ -33,7 +35,8 @@ func Command() *cobra.Command {
 		Short: "Write a configuration with LAN access, a user, TLS and persistence",
 		Long: `Init asks a few questions, and writes a configuration, a password file and a TLS
 certificate for this host's names and addresses. With --user it asks only for the password. If
-standard input is not a terminal, its first line is the password.
+standard input is not a terminal, its first line is the password. The last questions are about
+tenants, things, and the private hosts that flows may reach: the console cannot change these.
 
 If Unio is installed as a package, it sets up the service, and needs root. Otherwise the files go
 into the current directory. It asks before it changes a file.`,
@@ -53,6 +56,7 @@ into the current directory. It asks before it changes a file.`,
 	fs.BoolVar(&a.tls, "tls", true, "add a TLS listener; --tls=false for none")
 	fs.StringSliceVar(&a.names, "name", nil, "another `HOST` name or address for the certificate")
 	fs.BoolVar(&a.lanConsole, "lan-console", false, "serve the console to other hosts, over TLS")
+	a.addFlags(fs)
 	fs.Uint16Var(&a.port, "port", 1883, "the `PORT` for MQTT")
 	fs.Uint16Var(&a.tlsPort, "tls-port", 8883, "the `PORT` for MQTT over TLS")
 	fs.Uint16Var(&a.consolePort, "console-port", 9883, "the `PORT` for the console")
@@ -63,7 +67,8 @@ into the current directory. It asks before it changes a file.`,
 func (a *answers) run(cmd *cobra.Command) error {
 	in, prompts := cmd.InOrStdin(), cmd.ErrOrStderr()
 	l, err := layoutOf(a.dir)
-	if err == nil && a.user == "" && ask.IsTerminal(in) {
+	interactive := a.user == "" && ask.IsTerminal(in)
+	if err == nil && interactive {
 		err = a.interview(cmd)
 	}
 	if err != nil {
@@ -85,11 +90,32 @@ func (a *answers) run(cmd *cobra.Command) error {
 	if err := l.write(a, prompts); err != nil {
 		return files.Explain(err)
 	}
+	if interactive {
+		if err := a.chooseFeatures(cmd, l); err != nil {
+			return err
+		}
+	}
 	_, err = io.WriteString(cmd.OutOrStdout(), l.nextSteps(a))
 	return err
 }
 
-// interview asks what no flag says.
+// chooseFeatures asks the last questions, and writes the configuration again. A working one exists
+// by then, so a script that leaves after the password still gets its broker.
+func (a *answers) chooseFeatures(cmd *cobra.Command, l *layout) error {
+	prompts := cmd.ErrOrStderr()
+	in := &optionalInput{
+		terminal: cmd.InOrStdin(), prompts: prompts, timeout: time.After(firstAnswerTimeout),
+	}
+	if err := a.features.interview(in, prompts, cmd.Flags(), a.user); err != nil {
+		return err
+	}
+	if err := l.writeConfiguration(a, prompts); err != nil {
+		return files.Explain(err)
+	}
+	return nil
+}
+
+// interview asks about the listeners and the first user, unless flags have the answers.
 func (a *answers) interview(cmd *cobra.Command) (err error) {
 	in, prompts := cmd.InOrStdin(), cmd.ErrOrStderr()
 	yesNo := func(flag, question string, answer *bool) {
@@ -119,5 +145,5 @@ func (a *answers) check() error {
 	case !a.tls && (a.lanConsole || len(a.names) > 0):
 		return errors.New("--lan-console and --name need TLS")
 	}
-	return auth.CheckName(a.user)
+	return errors.Join(auth.CheckName(a.user), a.features.check(a.user))
 }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"io"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
@@ -54,11 +57,80 @@ func TestWrongFlagsWriteNothing(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
 		"", "--user a:b", "--user a --port 8883", "--user a --name a/b",
-		"--user a --tls=false --lan-console",
+		"--user a --tls=false --lan-console", "--user a@b --tenants",
+		"--user a --tenant-allow-hosts db", "--user a --flow-allow-hosts db:5432",
 	} {
 		dir := filepath.Join(t.TempDir(), "new")
 		if err := runInit(dir, strings.Fields(args)...); err == nil || exists(dir) {
 			t.Errorf("%q: %v, written: %v", args, err, exists(dir))
+		}
+	}
+}
+
+func TestFlagsSwitchOnWhatTheConsoleCannot(t *testing.T) {
+	t.Parallel()
+	for flags, on := range map[string]bool{
+		"": false,
+		"--tenants --things --flow-allow-hosts db,10.0.0.0/8 --tenant-allow-hosts ::1": true,
+	} {
+		dir := t.TempDir()
+		if err := runInit(dir, strings.Fields("--user ann "+flags)...); err != nil {
+			t.Fatal(err)
+		}
+		cfg, err := config.Load(dir + "/unio.conf")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := string(testenv.ReadFile(t, dir+"/unio.conf"))
+		if cfg.Things != on || (strings.Count(text, "tenant_from user:@") == 2) != on ||
+			slices.Equal(cfg.FlowAllowHosts, []string{"db", "10.0.0.0/8"}) != on ||
+			slices.Equal(cfg.TenantAllowHosts, []string{"::1"}) != on {
+			t.Errorf("%q:\n%s", flags, text)
+		}
+	}
+}
+
+// keyboard gives one line for each read, as a terminal does. An empty text is Ctrl-D. After the
+// last line it waits until the test ends.
+type keyboard struct {
+	t     *testing.T
+	lines []string
+}
+
+func (k *keyboard) Read(p []byte) (int, error) {
+	if len(k.lines) == 0 {
+		<-k.t.Context().Done()
+		return 0, io.ErrClosedPipe
+	}
+	line := k.lines[0]
+	k.lines = k.lines[1:]
+	if line == "" {
+		return 0, io.EOF
+	}
+	return copy(p, line), nil
+}
+
+func TestTheLastQuestionsNeedNoAnswer(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		lines []string
+		want  features
+	}{
+		"a person": {
+			[]string{"y\n", "y\n", "db:5432\n", "db, 10.0.0.0/8\n", "none\n"},
+			features{tenants: true, things: true, flowHosts: []string{"db", "10.0.0.0/8"}},
+		},
+		"a script that ends its input": {[]string{""}, features{flowHosts: []string{}}},
+		"a script that only waits":     {nil, features{flowHosts: []string{}}},
+	} {
+		in := &optionalInput{terminal: &keyboard{t, c.lines}, prompts: io.Discard}
+		if c.lines == nil {
+			in.timeout = time.After(0)
+		}
+		var got features
+		err := got.interview(in, io.Discard, Command().Flags(), "ann")
+		if err != nil || !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 }

@@ -14,6 +14,16 @@ func (l *layout) configuration(a *answers) string {
 	withTLS := func() {
 		line("certfile %s\nkeyfile %s", l.cert("server.crt"), l.cert("server.key"))
 	}
+	listener := func(port uint16) {
+		if a.lan {
+			line("\nlistener %d", port)
+		} else {
+			line("\nlistener %d 127.0.0.1", port)
+		}
+		if a.tenants {
+			line("tenant_from user:@")
+		}
+	}
 	line("# Written by 'unio init'. The manual is unio.conf(5). After a change: unio reload\n")
 	if !l.service {
 		line("persistence true\npersistence_location %s", l.data)
@@ -23,13 +33,20 @@ func (l *layout) configuration(a *answers) string {
 		line("\n# Root owns these files. To drop root, give them to a user, and name it here.")
 		line("user root")
 	}
-	address := " 127.0.0.1"
-	if a.lan {
-		address = ""
+	if a.things {
+		line("\n# AWS IoT's device registry, shadows and jobs\nthings true")
 	}
-	line("\nlistener %d%s", a.port, address)
+	if len(a.flowHosts) > 0 {
+		line("\n# The private hosts that the console's flows and bridges may connect to")
+		line("flow_allow_hosts %s", strings.Join(a.flowHosts, " "))
+	}
+	if len(a.tenantHosts) > 0 {
+		line("\n# The private hosts that the flows of tenants may connect to")
+		line("tenant_allow_hosts %s", strings.Join(a.tenantHosts, " "))
+	}
+	listener(a.port)
 	if a.tls {
-		line("\nlistener %d%s", a.tlsPort, address)
+		listener(a.tlsPort)
 		withTLS()
 	}
 	line("\n# The web console and the admin API")
@@ -57,6 +74,9 @@ func (l *layout) nextSteps(a *answers) string {
 	if a.tls {
 		notes = "Devices that use TLS need " + l.cert("ca.crt") + ".\n"
 		to = fmt.Sprintf("-p %d --cafile %s", a.tlsPort, terminal.Quote(l.cert("ca.crt")))
+	}
+	if a.tenants {
+		notes += "Add tenants in the console. Their users log in as USER@TENANT.\n"
 	}
 	if l.staysRoot() {
 		notes += "The broker will run as root: see the option user in the configuration.\n"

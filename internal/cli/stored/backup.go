@@ -39,7 +39,10 @@ func backupCommand(f *storeFlags) *cobra.Command {
 broker keeps running, and everything it acknowledged beforehand is in the backup. BACKUP is a tar
 file with checksums, and appears under its name only when complete. In a cluster, any node backs up
 the whole cluster, including its users, rules, operators, bans and flows. Without a flag, it backs
-up the broker that runs on this host.`,
+up the broker that runs on this host.
+
+BACKUP does not contain flow_key_file, which decrypts the secrets of connectors, bridges and access
+keys. Keep a copy of that file elsewhere.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write := func(w io.Writer) error { return f.backUp(cmd, w) }
@@ -60,6 +63,9 @@ func (f *storeFlags) backUp(cmd *cobra.Command, w io.Writer) error {
 				return err
 			}
 			_, err = io.Copy(w, r)
+			if err == nil { // the API does not tell whether there is such a file
+				noteKeyFile(cmd.ErrOrStderr(), "the broker's flow_key_file, if it has one")
+			}
 			return errors.Join(err, r.Close())
 		})
 	}
@@ -71,6 +77,9 @@ func (f *storeFlags) backUp(cmd *cobra.Command, w io.Writer) error {
 	if err == nil && !runs && cfg != nil && cfg.Cluster.Name != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: the broker is not running, so the "+
 			"backup contains only this node's part of the cluster.")
+	}
+	if keyFile := keyFileOf(cfg, dir); err == nil && mayHaveKeys(keyFile) {
+		noteKeyFile(cmd.ErrOrStderr(), keyFile)
 	}
 	return err
 }
@@ -193,9 +202,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
-	if err := checkConnectors(cfg, dir, shared[flow.Document]); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %v.\n", err)
-	}
+	warnOfLockedSecrets(cmd.ErrOrStderr(), cfg, dir, shared)
 	if len(unused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: these parts of the backup are not restored: %s. "+
 			"They need a configuration with cluster_name and their options; 'tar xf' unpacks them "+
@@ -263,35 +270,4 @@ func (f *storeFlags) beginCluster(
 		return nil, err
 	}
 	return unused, f.giveCluster(cfg)
-}
-
-// checkConnectors returns an error that names the connectors whose key is missing, in the document
-// of a cluster or else in a store. Without a configuration it looks for the key beside the store.
-func checkConnectors(cfg *config.Config, dir string, shared []byte) error {
-	if cfg == nil {
-		cfg = &config.Config{Persistence: true, PersistenceLocation: filepath.Dir(dir)}
-	}
-	check := func(document []byte) error {
-		names, err := flow.Locked(document, cfg.FlowKey())
-		if len(names) == 0 {
-			return err
-		}
-		return errors.Join(err, fmt.Errorf("these connectors need their secret again: %s. Put "+
-			"the key file of the old broker at %s, or save them again. Their messages stay "+
-			"queued until then",
-			strings.Join(names, ", "), cfg.FlowKey()))
-	}
-	if len(shared) > 0 {
-		return check(shared)
-	}
-	r, err := disk.OpenReader(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(r.Values(func(v *store.Value) error {
-		if v.Table != format.FlowTable {
-			return nil
-		}
-		return check(v.Data)
-	}), r.Close())
 }

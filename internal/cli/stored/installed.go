@@ -16,6 +16,8 @@ import (
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
@@ -60,7 +62,7 @@ func (m *migration) installation(cmd *cobra.Command, file string) error {
 	case m.dryRun:
 		fmt.Fprintln(t.out,
 			"\nNothing was written. 'unio migrate' without --check does all of this.")
-		return t.remaining(t.mistakes)
+		return t.remaining(t.mistakes.Add(t.checkConverted(), "", 0, ""))
 	}
 	if err := t.write(); err != nil {
 		return exit.Failed(fmt.Errorf("nothing was written: %w", explain(files.Explain(err))))
@@ -127,7 +129,39 @@ func (t *takeover) check() {
 	t.mistakes = slices.DeleteFunc(t.mistakes,
 		func(e *config.Error) bool { return t.plan.Replaces(e.File, e.Line) })
 	for _, w := range t.cfg.Warnings {
-		t.note(w.String())
+		if !t.plan.Replaces(w.File, w.Line) {
+			t.note(w.String())
+		}
+	}
+	t.noteIneffectiveRules()
+}
+
+// checkConverted returns the mistakes in the password and ACL files that come from a plugin.
+func (t *takeover) checkConverted() error {
+	var mistakes config.Errors
+	for _, f := range t.plan.Files {
+		if f.Option == "password_file" || f.Option == "acl_file" {
+			mistakes = mistakes.Add(access.CheckFile(f.Option, f.Path, f.Text), "", 0, "")
+		}
+	}
+	if len(mistakes) == 0 {
+		return nil
+	}
+	return mistakes
+}
+
+// noteIneffectiveRules names the lines without effect in the ACL files that come from a plugin.
+func (t *takeover) noteIneffectiveRules() {
+	for _, f := range t.plan.Files {
+		if f.Option != "acl_file" {
+			continue
+		}
+		if rules, err := acl.Parse(f.From, f.Text); err == nil {
+			for _, w := range rules.Warnings() {
+				w.Line-- // The copy has one more line at its top.
+				t.note(w.String())
+			}
+		}
 	}
 }
 

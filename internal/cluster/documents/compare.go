@@ -17,8 +17,12 @@ import (
 // what is in the file now: the broker starts, or was told to read its files again. Otherwise
 // somebody may be writing it.
 func (k *Keeper) compare(e *entry, asked bool) {
-	if e.busy == 0 {
-		k.match(e, asked)
+	if e.busy > 0 {
+		return
+	}
+	k.match(e, asked)
+	if asked && e.busy == 0 { // there was nothing to propose
+		k.set(func() { e.pending = "" })
 	}
 }
 
@@ -93,7 +97,12 @@ func (k *Keeper) propose(e *entry, own []byte, after uint64) {
 			"version stays active: %v", e.key(), err))
 		return
 	}
-	k.set(func() { e.busy++ })
+	k.set(func() {
+		e.busy++
+		if e.Path != "" {
+			e.pending = e.key() + " was changed, and takes effect once a quorum has accepted it"
+		}
+	})
 	k.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(k.stop, changeTime)
 		defer cancel()
@@ -109,14 +118,16 @@ func (k *Keeper) proposed(e *entry, own []byte, after uint64, err error) {
 	defer k.set(func() { e.busy-- }) // at the end, because Settle waits for that
 	switch {
 	case err == nil:
-		k.set(func() { e.told = "" })
+		k.set(func() { e.told, e.pending = "", "" })
 		k.note(e, own, after+1)
 		k.match(e, false)
 	case k.stop.Err() != nil:
 	case errors.Is(err, replica.ErrOutdated):
+		k.set(func() { e.pending = "" })
 		k.match(e, true)
 	case errors.Is(err, replica.ErrTooLarge):
 		k.tell(e, fmt.Sprintf("%s is not shared: %v. Other nodes do not get it", e.key(), err))
+		k.set(func() { e.pending = e.told })
 	default:
 		k.tell(e, fmt.Sprintf("%s was changed. The change takes effect once there is a quorum",
 			e.key()))

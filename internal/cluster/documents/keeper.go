@@ -22,6 +22,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,6 +91,7 @@ type entry struct {
 	refused bool   // this machine cannot use the document, and goes on with text
 	busy    int    // proposals of this machine's file that have not ended
 	told    string // the last warning about the file
+	pending string // why a change of this machine's file is not in force yet
 
 	saves, condenses bool
 }
@@ -292,6 +294,19 @@ func (k *Keeper) Settle(ctx context.Context) {
 		}
 		return true
 	})
+}
+
+// Pending describes the changed files of this machine that the cluster has not accepted yet.
+func (k *Keeper) Pending() (all []string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.entries {
+		if e.pending != "" {
+			all = append(all, e.pending)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 // await waits until done returns true. It calls done with mu held.

@@ -304,12 +304,18 @@ func TestWithTooFewMachinesNothingChanges(t *testing.T) {
 			!strings.Contains(out, "once there is a quorum") {
 			t.Errorf("%q is in force, and the log has %s", got, out)
 		}
+		if pending := a.Pending(); len(pending) != 1 || !strings.Contains(pending[0], "passwd") {
+			t.Errorf("without a quorum, %q is pending", pending)
+		}
 		c.mu.Lock()
 		c.tooFew = false
 		c.mu.Unlock()
 		time.Sleep(2 * retry)
 		has(t, a, "new")
 		has(t, b, "new")
+		if pending := a.Pending(); len(pending) > 0 {
+			t.Errorf("with a quorum, %q is pending", pending)
+		}
 	})
 }
 

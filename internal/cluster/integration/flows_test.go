@@ -34,7 +34,8 @@ func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 	})
 	action := func() flow.ActionStatus {
 		var list struct{ Items []flow.Status }
-		if a.do("GET", "/flows", nil, &list); len(list.Items) == 0 {
+		a.do("GET", "/flows", nil, &list)
+		if len(list.Items) == 0 {
 			return flow.ActionStatus{}
 		}
 		return list.Items[0].Actions[0]

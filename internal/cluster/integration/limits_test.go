@@ -102,7 +102,8 @@ func TestNodesDropNothingThatStoredHasAccepted(t *testing.T) {
 	}
 	pub, accepted := a.member("acme", mqtt.Connect{ClientID: "pub"}), int64(0)
 	for pub.Publish("q", strings.Repeat("x", 1000-prefixSize-1), 1) != mqtt.QuotaExceeded {
-		if accepted++; accepted == 100 { // far beyond the limit, and below max_queued_messages
+		accepted++
+		if accepted == 100 { // far beyond the limit, and below max_queued_messages
 			break
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -77,6 +78,13 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 	if len(problems.Items) == 0 || problems.Items[0].Text != gone+" is not responding" {
 		t.Errorf("%s is gone, and the problems are %+v", gone, problems.Items)
 	}
+	testenv.Until(t, "the history has the loss of "+gone, func() bool {
+		var history struct{ Items []incident.Incident }
+		a.do("GET", "/problems", nil, nil)
+		a.do("GET", "/problems/history", nil, &history)
+		return slices.ContainsFunc(history.Items,
+			func(i incident.Incident) bool { return i.Name == gone && i.Node == a.name() })
+	})
 	ids := idsOf(first.Items)
 	for next := first.Next; next != ""; {
 		p := a.page("limit", "10", "cursor", next)
@@ -150,7 +158,8 @@ func TestSysHasTheNumbersOfTheMachineAndTheirSums(t *testing.T) {
 	testenv.Eventually(t, func() error {
 		if p, ok := conn.Receive().(*mqtt.Publish); ok {
 			name := strings.TrimPrefix(string(p.Topic), "$SYS/broker/")
-			if seen[name] = string(p.Payload); name == "clients/connected" && seen[name] > "1" {
+			seen[name] = string(p.Payload)
+			if name == "clients/connected" && seen[name] > "1" {
 				t.Errorf("%s clients are connected here", seen[name])
 			}
 		}

@@ -49,7 +49,8 @@ func TestAStalledProxiedClientDelaysNoOther(t *testing.T) {
 	fast.Subscribe("t", 1)
 	expect := func(c *servertest.Client, part string) {
 		got := c.Message()
-		if c.Acknowledge(got); string(got.Payload) != strings.Repeat(part, 100_000) {
+		c.Acknowledge(got)
+		if string(got.Payload) != strings.Repeat(part, 100_000) {
 			t.Fatalf("the message of %q is damaged", part)
 		}
 	}

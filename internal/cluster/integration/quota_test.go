@@ -41,7 +41,8 @@ func (m *machine) member(tenant string, p mqtt.Connect) *servertest.Client {
 	if p.Version == 0 {
 		p.Version = mqtt.V5
 	}
-	if p.CleanStart = !strings.HasPrefix(p.ClientID, "stored"); !p.CleanStart {
+	p.CleanStart = !strings.HasPrefix(p.ClientID, "stored")
+	if !p.CleanStart {
 		p.Properties.SetSessionExpiry(3600)
 	}
 	p.Username, p.HasUsername = "ann@"+tenant, true

@@ -82,7 +82,8 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 	guest := func(wanted func(*mqtt.Connack) bool) (conn *servertest.Client) {
 		testenv.Eventually(t, func() error {
 			var ack mqtt.Connack
-			if conn, ack = home.visit("guest", mqtt.V5, 0); !wanted(&ack) {
+			conn, ack = home.visit("guest", mqtt.V5, 0)
+			if !wanted(&ack) {
 				_ = conn.Close()
 				return fmt.Errorf("the machine answers %v", ack.Reason)
 			}

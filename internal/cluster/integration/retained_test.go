@@ -36,7 +36,8 @@ func TestADeletionOfRetainedMessagesIsUndoneFromAnotherNode(t *testing.T) {
 	a.do("POST", "/retained/jobs", map[string]any{"filter": "#", "token": preview.Token}, nil)
 	await(0)
 	var deletions struct{ Items []api.Deletion }
-	if b.do("GET", "/retained/deletions", nil, &deletions); len(deletions.Items) != 1 {
+	b.do("GET", "/retained/deletions", nil, &deletions)
+	if len(deletions.Items) != 1 {
 		t.Fatalf("deletions: %v", deletions)
 	}
 	b.do("POST", "/retained/deletions/"+deletions.Items[0].ID+"/undo", nil, nil)

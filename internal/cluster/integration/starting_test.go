@@ -29,7 +29,8 @@ func TestANodeThatWaitsForItsClusterSaysSo(t *testing.T) {
 	defer cancel()
 	go func() { started <- s.StartContext(ctx) }()
 	socket := filepath.Join(m.dir, "admin")
-	if m.admin, err = client.New(client.Options{Socket: socket}); err != nil {
+	m.admin, err = client.New(client.Options{Socket: socket})
+	if err != nil {
 		t.Fatal(err)
 	}
 	const why = "no node has admitted this one"

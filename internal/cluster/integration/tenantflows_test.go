@@ -138,7 +138,8 @@ func TestFlowsAndPresenceOfTenantsInACluster(t *testing.T) {
 			t.Errorf("the state %s stays", kept.Payload)
 		}
 	}
-	if slices.Sort(mailboxes); fmt.Sprint(mailboxes) != "[$flow/zebra+f $flow/zebra+f/publish]" {
+	slices.Sort(mailboxes)
+	if fmt.Sprint(mailboxes) != "[$flow/zebra+f $flow/zebra+f/publish]" {
 		t.Errorf("the mailboxes are %v", mailboxes)
 	}
 	devs[1].Publish("in", "last", 1)

@@ -19,6 +19,7 @@ func init() {
 	if testenv.Full {
 		return // it tries the times that users have
 	}
+	t.LeaseTicks = 600
 	t.Grace, t.Leave = 300*time.Millisecond, 500*time.Millisecond
 	t.JoinRetry, t.CareEvery = 100*time.Millisecond, 2
 	t.Found, t.Watch = 0, 100*time.Millisecond

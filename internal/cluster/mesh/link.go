@@ -17,6 +17,8 @@ import (
 type link struct {
 	conn net.Conn
 	via  uint64 // the machine that relays it; 0: none
+	// stall is how long the other node may stand still. A write waits at least that long.
+	stall time.Duration
 
 	mu     sync.Mutex // guards the rest
 	more   sync.Cond
@@ -29,7 +31,7 @@ type link struct {
 func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 	conn, r, node := c.conn, c.r, c.theirs.Node
 	defer m.hold(conn)()
-	l := &link{conn: conn, via: via}
+	l := &link{conn: conn, via: via, stall: m.o.Silence}
 	l.more.L = &l.mu
 	m.mu.Lock()
 	if p.ctx.Err() != nil { // it has left during the handshake
@@ -50,7 +52,7 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 		p.up.Lock()
 		defer p.up.Unlock()
 		m.mu.Lock()
-		p.node = node
+		p.node, p.dialled, p.unreachable = node, false, false
 		m.mu.Unlock()
 		m.o.Handler.Up(node)
 		defer m.o.Handler.Down(node)
@@ -204,7 +206,8 @@ func (l *link) writeSlowly(out []byte) error {
 	for len(out) > 0 {
 		part := out[:min(len(out), most)]
 		out = out[len(part):]
-		if err := l.conn.SetWriteDeadline(time.Now().Add(4 * silence)); err != nil {
+		deadline := time.Now().Add(max(4*silence, l.stall))
+		if err := l.conn.SetWriteDeadline(deadline); err != nil {
 			return err
 		}
 		if _, err := l.conn.Write(part); err != nil {

@@ -6,6 +6,9 @@
 // are made for what has an end: a shard that is copied, and a client that another machine serves.
 // Those end when the lasting ones stay away (tied.go). A third machine relays all of them if two
 // cannot reach each other (relay.go).
+//
+// Each greeting has the address of its sender. So any connection between two machines, in either
+// direction, tells both where the other one is now (address.go).
 package mesh
 
 import (
@@ -50,6 +53,7 @@ type Options struct {
 	Number   string // of the cluster; empty: the machine is in none yet
 	ID       uint64 // of this machine
 	Node     uint64 // another number after each start
+	Address  string // where the others reach this machine; empty: greetings do not have it
 	Listener net.Listener
 	TLS      func() *tls.Config // for a new connection, in both directions; nil: none
 	Handler  Handler
@@ -91,6 +95,13 @@ type Mesh struct {
 
 type peer struct {
 	Peer
+	// listed is the address that SetPeers has got last. Address differs from it if the machine has
+	// greeted with another one since then.
+	listed string
+	// dialled is set if Open has tried the node's address since its link began, and unreachable if
+	// the last try has not found it there.
+	dialled, unreachable bool
+
 	links [len(kinds)]*link // by kind; nil: there is none
 	dials int               // how many kinds of connections this machine makes to it
 	ctx   context.Context
@@ -127,6 +138,10 @@ type hello struct {
 
 	To  uint64 `json:"to,omitempty,string"`  // the other side is to relay to this machine
 	Via uint64 `json:"via,omitempty,string"` // this machine relays the connection
+
+	Address string `json:"address,omitempty"` // of the sender; releases up to 0.3.0 ignore it
+	// For is the node that the caller expects, or zero. Releases up to 0.3.0 ignore it.
+	For uint64 `json:"for,omitempty,string"`
 }
 
 // call is a connection on which both sides have said hello.
@@ -177,7 +192,9 @@ func (m *Mesh) SetPeers(all []Peer) {
 		if p == nil {
 			p = m.addPeer(to.ID)
 		}
-		p.Address = to.Address
+		if to.Address != p.listed {
+			p.Address, p.listed = to.Address, to.Address
+		}
 		m.connect(p)
 	}
 	for id, p := range m.peers {
@@ -245,11 +262,7 @@ func (m *Mesh) keep(p *peer, kind int) {
 		if m.relayFor(p) != nil {
 			patience = silence
 		}
-		c, err := m.dial(p.ctx, address, hello{Kind: kinds[kind]}, patience)
-		if err == nil && c.theirs.Machine != p.ID {
-			err = fmt.Errorf("%s is node %d, expected %d", address, c.theirs.Machine, p.ID)
-			_ = c.conn.Close()
-		}
+		c, err := m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, patience)
 		if err == nil {
 			pause = firstRetry
 			m.run(p, kind, c, 0)
@@ -259,7 +272,7 @@ func (m *Mesh) keep(p *peer, kind int) {
 			m.keepRelayed(p, via, kind)
 		}
 		switch {
-		case errors.Is(err, ErrOther):
+		case errors.Is(err, ErrOther), errors.Is(err, errWrongNode):
 			m.complain(address, err)
 		case pause == lastRetry:
 			m.o.Log.Debug(fmt.Sprintf("cluster: %s: %v", address, err))
@@ -309,6 +322,9 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 	if err == nil {
 		c.theirs, err = m.hear(c.r)
 	}
+	if err == nil && h.For != 0 && c.theirs.Machine != h.For {
+		err = wrongNode(c.theirs.Machine, h.For)
+	}
 	if err == nil && c.theirs.Error != "" {
 		err = errors.New(c.theirs.Error)
 	}
@@ -318,6 +334,7 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+	m.learnAddress(&c.theirs)
 	return c, nil
 }
 
@@ -356,7 +373,7 @@ func (m *Mesh) complain(host string, err error) {
 
 func (m *Mesh) say(w io.Writer, h hello) error {
 	h.Unio, h.Cluster, h.Machine, h.Node = protocol, m.o.Cluster, m.o.ID, m.o.Node
-	h.Number = m.o.Number
+	h.Number, h.Address = m.o.Number, m.o.Address
 	line, err := json.Marshal(h)
 	if err != nil {
 		return err
@@ -414,6 +431,9 @@ func (m *Mesh) greet(plain net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(dialTime))
 	r := reader(conn)
 	h, err := m.hear(r)
+	if err == nil {
+		err = m.checkRecipient(&h)
+	}
 	if err != nil {
 		defer m.door.leave(plain)
 		m.complain(hostOf(conn), fmt.Errorf("refused: %w", err))
@@ -422,6 +442,7 @@ func (m *Mesh) greet(plain net.Conn) {
 	}
 	m.door.leave(plain)
 	defer m.door.pass(plain)()
+	m.learnAddress(&h)
 	if h.Kind == "" || h.Via != 0 {
 		defer m.hold(m.tie(cmp.Or(h.Via, h.Machine), plain))()
 	}
@@ -533,7 +554,10 @@ func (m *Mesh) Open(ctx context.Context, machine uint64, request any) (net.Conn,
 		}
 		return unbuffered(c.conn, c.r), nil
 	}
-	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data}, dialTime)
+	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data, For: machine}, dialTime)
+	if ctx.Err() == nil {
+		m.noteReachability(p, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -39,10 +40,18 @@ func (w *witness) Write(line []byte) (int, error) {
 func start(t *testing.T, id uint64, number string) (*Mesh, *witness) {
 	t.Helper()
 	l := testenv.Listen(t)
+	return startAnnouncing(t, id, number, l, l.Addr().String())
+}
+
+// startAnnouncing is start with the address that the node's greetings have.
+func startAnnouncing(
+	t *testing.T, id uint64, number string, l net.Listener, announced string,
+) (*Mesh, *witness) {
+	t.Helper()
 	w := &witness{make(chan string, 100), make(chan string, 100)}
 	m := New(Options{
 		Cluster: "home", Number: number, ID: id, Node: id, Listener: l, Handler: w,
-		Log: slog.New(slog.NewTextHandler(w, nil)),
+		Log: slog.New(slog.NewTextHandler(w, nil)), Address: announced,
 	})
 	m.Start()
 	t.Cleanup(m.Close)
@@ -144,5 +153,50 @@ func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	}
 	if len(w.up) > 0 {
 		t.Error("it has a link")
+	}
+}
+
+// The third node has announced the address of the second. Both others dial it.
+func TestAWrongAddressReplacesNoLink(t *testing.T) {
+	t.Parallel()
+	first, firstWitness := start(t, 1, "1")
+	second, secondWitness := start(t, 2, "1")
+	peers := []Peer{{1, first.o.Address}, {2, second.o.Address}, {3, second.o.Address}}
+	first.SetPeers(peers)
+	second.SetPeers(peers)
+	testenv.Receive(t, firstWitness.up)
+	testenv.Receive(t, secondWitness.up)
+	for _, m := range []*Mesh{first, second} {
+		if _, err := m.Open(t.Context(), 3, "client"); !errors.Is(err, errWrongNode) {
+			t.Errorf("a connection for the third node ends with %v", err)
+		}
+	}
+	if text := testenv.Receive(t, firstWitness.said); !strings.Contains(text, "cluster_address") {
+		t.Errorf("the log says %s", text)
+	}
+	if len(firstWitness.up)+len(secondWitness.up) > 0 || second.Linked(2) || !second.Linked(1) {
+		t.Error("a connection for the third node has become a link")
+	}
+}
+
+func TestALinkedNodeThatIsNotAtItsAddressIsUnreachable(t *testing.T) {
+	t.Parallel()
+	first, _ := start(t, 1, "1")
+	second, witness := start(t, 2, "1")
+	first.SetPeers([]Peer{{2, second.o.Address}})
+	testenv.Receive(t, witness.up)
+	if !second.Unproven(1) {
+		t.Error("the address counts as proven before anybody has dialled it")
+	}
+	for _, address := range []string{second.o.Address, first.o.Address} {
+		second.SetPeers([]Peer{{1, address}})
+		conn, err := second.Open(t.Context(), 1, "client")
+		if err == nil {
+			_ = conn.Close()
+		}
+		want := address != first.o.Address
+		if second.Unreachable(1) != want || second.Unproven(1) != want {
+			t.Errorf("at %s, unreachable is not %t: %v", address, want, err)
+		}
 	}
 }

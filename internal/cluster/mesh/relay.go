@@ -56,11 +56,11 @@ func (m *Mesh) relayFor(p *peer) *peer {
 
 // dialVia is dial for a connection that another machine relays.
 func (m *Mesh) dialVia(ctx context.Context, via *peer, to uint64, h hello) (*call, error) {
-	c, err := m.dial(ctx, m.addressOf(via), hello{To: to}, dialTime)
+	c, err := m.dial(ctx, m.addressOf(via), hello{To: to, For: via.ID}, dialTime)
 	if err != nil {
 		return nil, err
 	}
-	h.Via = via.ID
+	h.Via, h.For = via.ID, to
 	return m.introduce(m.tie(via.ID, unbuffered(c.conn, c.r)), h)
 }
 
@@ -73,11 +73,7 @@ func (m *Mesh) keepRelayed(p, via *peer, kind int) {
 		return
 	}
 	c, err := m.dialVia(p.ctx, via, p.ID, hello{Kind: kinds[kind]})
-	switch {
-	case err != nil: // mostly the machine is down
-	case c.theirs.Machine != p.ID:
-		_ = c.conn.Close()
-	default:
+	if err == nil { // Otherwise the node is usually down.
 		m.tasks.Go(func() { m.run(p, kind, c, via.ID) })
 	}
 }

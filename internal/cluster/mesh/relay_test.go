@@ -27,8 +27,9 @@ func open(t *testing.T, m *Mesh, machine uint64) net.Conn {
 
 func TestAThirdMachineRelaysABrokenLink(t *testing.T) {
 	t.Parallel()
-	a, _ := start(t, 1, "1")
-	b, _ := start(t, 2, "1")
+	// These two have wrong addresses of each other, which their greetings must not correct.
+	a, _ := startAnnouncing(t, 1, "1", testenv.Listen(t), "")
+	b, _ := startAnnouncing(t, 2, "1", testenv.Listen(t), "")
 	c, _ := start(t, 3, "1")
 	line, err := faultynet.Listen(address(b))
 	if err != nil {

@@ -36,6 +36,8 @@ type Member struct {
 	// later: see Replicas.
 	Replicas int  `json:"replicas,omitempty"`
 	Grows    bool `json:"grows,omitempty"`
+	// Zone is its cluster_zone. It is set from ZoneLevel on.
+	Zone string `json:"zone,omitempty"`
 }
 
 // Hosts reports whether the member should have data.
@@ -43,6 +45,9 @@ func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
 
 // ReportLevel is the level from which nodes tell each other more than Raft needs.
 const ReportLevel = 2
+
+// ZoneLevel is the level from which all nodes place the replicas by zones.
+const ZoneLevel = 5
 
 // members are the machines of the cluster, by ID. The group meta has them.
 type members map[uint64]Member
@@ -78,6 +83,15 @@ func (ms members) level() int {
 		return 1
 	}
 	return max(1, least) // a member without a level is that of a test
+}
+
+// clearZones gives the members the form in which nodes of an earlier level store them. Otherwise
+// the nodes would disagree about the zones after an upgrade.
+func (ms members) clearZones() {
+	for id, m := range ms {
+		m.Zone = ""
+		ms[id] = m
+	}
 }
 
 // memberChange is an entry of the group meta.
@@ -126,6 +140,9 @@ func (r *Replica) applyMeta(e *raftpb.Entry) error {
 		r.members[c.Set.ID] = *c.Set
 	}
 	delete(r.members, c.Remove)
+	if r.members.level() < ZoneLevel {
+		r.members.clearZones()
+	}
 	data, err := r.members.encode()
 	if err != nil {
 		return err
@@ -155,18 +172,13 @@ func (r *Replica) Replace(old uint64, m Member) error {
 }
 
 // Members returns the members of the cluster.
-func (r *Replica) Members() (all []Member) {
-	r.call(func() { all = r.members.list() })
-	return all
-}
+func (r *Replica) Members() []Member { return slices.Clone(*r.memberList.Load()) }
 
 // Lacks reports whether a machine is certainly no member. It asks the leader, because this machine
 // may not know of a new one yet.
 func (r *Replica) Lacks(id uint64) bool {
 	lacks := func() bool {
-		member := true
-		r.call(func() { _, member = r.members[id] })
-		return !member
+		return !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.ID == id })
 	}
 	if !lacks() || !r.led.Load() {
 		return false
@@ -176,9 +188,12 @@ func (r *Replica) Lacks(id uint64) bool {
 }
 
 // Level returns the level of the format that the cluster uses: see wire.Newest.
-func (r *Replica) Level() (level int) {
-	r.call(func() { level = r.members.level() })
-	return level
+func (r *Replica) Level() int {
+	all := make(members)
+	for _, m := range r.Members() {
+		all[m.ID] = m
+	}
+	return all.level()
 }
 
 // replaceMembers notes that the members of the cluster have changed. It fails if they all know a
@@ -190,13 +205,17 @@ func (r *Replica) replaceMembers() error {
 	}
 	r.store.SetLevel(level)
 	all := r.members.list()
-	r.hosts = nil
+	r.hosts, r.zones = nil, make(zones)
 	for _, m := range all {
+		if m.Zone != "" && !m.Front {
+			r.zones[m.ID] = m.Zone
+		}
 		if m.Hosts() {
 			r.hosts = append(r.hosts, m.ID)
 		}
 	}
-	r.places = place(r.hosts, Replicas(all))
+	r.places = place(r.hosts, r.zones, Replicas(all))
+	r.memberList.Store(new(slices.Clone(all)))
 	r.o.Changed(all)
 	return nil
 }
@@ -293,12 +312,12 @@ func (r *Replica) changeMembers(g *group) {
 }
 
 // silentTicks is after how many ticks without a message a leader does not count on a machine.
-const silentTicks = 15
+func (r *Replica) silentTicks() int { return r.o.ElectionTicks * 3 / 2 }
 
 // hears reports whether a machine has sent something lately, or is this one.
 func (r *Replica) hears(id uint64) bool {
 	at, ok := r.heard[id]
-	return id == r.o.ID || ok && r.ticks-at <= silentTicks
+	return id == r.o.ID || ok && r.ticks-at <= r.silentTicks()
 }
 
 // majority reports whether this machine hears most of some.
@@ -330,7 +349,7 @@ func (g *group) behind(id uint64) (behind bool) {
 // clients.
 func (r *Replica) balance(g *group, wanted []uint64) {
 	to := wanted[0]
-	if to == r.o.ID || g.behind(to) {
+	if to == r.o.ID || g.behind(to) || r.o.Unreachable(to) {
 		g.patience = 0
 		return
 	}
@@ -347,19 +366,10 @@ const balanceAfter = 100
 const hurryTicks = 600
 
 // Balance makes groups that this machine leads move at once to the machines that should lead them.
-func (r *Replica) Balance() { r.call(func() { r.hurry = r.ticks + hurryTicks }) }
-
-// Moving returns how many of the groups that this machine leads will get another leader, or other
-// members.
-func (r *Replica) Moving() (n int) {
-	r.call(func() {
-		for _, g := range r.groups[:Groups] {
-			if g.reigns != 0 && !g.settled(r.o.ID, r.wanted(g)) {
-				n++
-			}
-		}
+func (r *Replica) Balance() {
+	r.post(func(in *inbox) {
+		in.calls = append(in.calls, func() { r.hurry = r.ticks + hurryTicks })
 	})
-	return n
 }
 
 // settled reports whether a group has the wanted members, and the first one of them leads it.
@@ -425,6 +435,9 @@ func (r *Replica) step(frame []byte) {
 		g := r.groups[group]
 		g.loads[m.GetFrom()], r.idle[g.number] = loads, false
 		g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
+		if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
+			g.firstCommitSeen = m.GetCommit()
+		}
 		if m.GetType() != raftpb.MsgPreVote { // that is what a machine sends that hears nobody
 			r.heard[m.GetFrom()] = r.ticks
 		}

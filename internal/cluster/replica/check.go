@@ -29,7 +29,7 @@ func (r *Replica) Differences() int64 { return r.differences.Load() }
 func (r *Replica) proposeCheck() {
 	var own []byte
 	for _, g := range r.groups {
-		if g.reigns != 0 {
+		if g.leaseTerm != 0 {
 			own = append(own, g.shards()...)
 		}
 	}

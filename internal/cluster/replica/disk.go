@@ -99,7 +99,7 @@ func (r *Replica) Stalled() error {
 	if r.frozen.Load() {
 		return ErrFrozen
 	}
-	return cmp.Or(r.disk.Stalled(), r.store.Stalled())
+	return cmp.Or(r.disk.Stalled(), r.store.Stalled(), r.leases.overdue())
 }
 
 func (r *Replica) writes() bool {
@@ -126,6 +126,8 @@ func (r *Replica) sitOut(ticks <-chan time.Time) bool {
 		case <-r.stop.Done():
 			return false
 		}
+		r.leases.noteLoop()
+		r.leases.logsOverdue.Store(false)
 		r.mu.Lock()
 		r.inbox.frames, r.inbox.proposals = nil, nil // both are repeated
 		r.mu.Unlock()
@@ -146,5 +148,5 @@ func (r *Replica) stepDown(g *group) {
 		})
 	}
 	_ = g.node.ForgetLeader() // it never fails
-	r.resign(g)
+	r.releaseLease(g)
 }

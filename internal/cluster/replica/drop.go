@@ -20,7 +20,7 @@ const dropAfter = 100
 // dropUnneeded drops a group if that is due. care calls it.
 func (r *Replica) dropUnneeded(g *group) {
 	v := r.views[g.number]
-	if g.number == meta || g.applied == 0 || !v.foreign || r.ticks-v.at > silentTicks ||
+	if g.number == meta || g.applied == 0 || !v.foreign || r.ticks-v.at > r.silentTicks() ||
 		v.copies < len(r.wanted(g)) || slices.Contains(r.wanted(g), r.o.ID) {
 		g.unneeded = 0
 		return

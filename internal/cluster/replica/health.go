@@ -19,11 +19,13 @@ const reported = raftpb.MsgSnapStatus
 // foreign is a flag beside the number of a group in a report: the receiver is not in the group.
 const foreign = 0x80
 
-// The times of reports, in ticks. One is valid for longer than an election takes.
-const (
-	reportEvery = 5
-	reportLife  = 30
-)
+// reportEvery is the number of ticks between two reports.
+const reportEvery = 5
+
+// reportLife is for how many ticks a report is valid. That is longer than an election takes.
+func (r *Replica) reportLife() int { return 3 * r.o.ElectionTicks }
+
+func (r *Replica) isCurrent(v view) bool { return r.ticks-v.at <= r.reportLife() }
 
 // Health is how the groups are, as one machine sees them.
 type Health struct {
@@ -45,10 +47,14 @@ type view struct {
 
 // Health returns how the groups are. It does not wait.
 func (r *Replica) Health() Health {
-	if h := r.health.Load(); h != nil {
-		return *h
+	h := r.health.Load()
+	switch {
+	case h == nil:
+		return Health{}
+	case r.leases.logsOverdue.Load(): // The loop cannot update the reports.
+		return Health{Replicas: h.Replicas, Leaderless: Groups}
 	}
-	return Health{}
+	return *h
 }
 
 // assess reports the groups that this machine leads, and sums up all reports.
@@ -59,7 +65,10 @@ func (r *Replica) assess() {
 		v, ok := view{}, false
 		if g.leads() {
 			v, ok = judge(g.log.conf.GetConfState(), r.hears, g.loads)
-			ok = ok && (g.reigns != 0 || g.number == meta) // until then it serves no sessions
+			ok = ok && (g.leaseTerm != 0 || g.number == meta) // until then it serves no sessions
+			if ok && g.number != meta {
+				r.leases.renew(g.number)
+			}
 		} else if !reports {
 			v, ok = r.guess(g)
 		}
@@ -76,6 +85,7 @@ func (r *Replica) assess() {
 	}
 	r.report = led
 	r.sumUp()
+	r.publishShare()
 }
 
 // judge returns how a group is, and whether it has a quorum.
@@ -143,7 +153,7 @@ func (r *Replica) sumUp() {
 		}
 	}
 	for n, v := range r.views {
-		led := r.ticks-v.at <= reportLife
+		led := r.isCurrent(v)
 		if !led {
 			v.spare = 0
 		} else if v.by != 0 {
@@ -183,7 +193,8 @@ func (r *Replica) discount(g *group, v *view, lost []uint64) {
 // forgetReports makes Health say that this machine is cut off.
 func (r *Replica) forgetReports() {
 	for n := range r.views {
-		r.views[n] = view{at: -reportLife - 1}
+		r.views[n] = view{at: -r.reportLife() - 1}
 	}
 	r.sumUp()
+	r.publishShare()
 }

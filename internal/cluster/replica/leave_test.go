@@ -26,7 +26,8 @@ type machines struct {
 
 	stores [5]*disk.Store
 	member replica.Member // what all machines say of themselves, but for the ID
-	disk   vfs.FS         // of the only machine; nil: each has a new one
+	zones  map[uint64]string
+	disk   vfs.FS // of the only machine; nil: each has a new one
 	// adjust changes the options of a machine; may be nil
 	adjust func(*replica.Options)
 	// opened is called before a Replica starts; may be nil
@@ -97,6 +98,7 @@ func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
 		ms.adjust(&o)
 	}
 	me := ms.member
+	me.Zone = ms.zones[id]
 	if me.ID = id; id == 1 {
 		o.Founders = []replica.Member{me}
 	}

@@ -34,7 +34,8 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		}
 	}
 	g.node, err = raft.NewRawNode(&raft.Config{
-		ID: r.o.ID, ElectionTick: 10, HeartbeatTick: 2, Storage: log, Applied: g.applied,
+		ID: r.o.ID, ElectionTick: r.o.ElectionTicks, HeartbeatTick: 2,
+		Storage: log, Applied: g.applied,
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 16 << 20,
 		MaxUncommittedEntriesSize: 64 << 20, CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: n != meta, StepDownOnRemoval: true, Logger: raftLogger{},
@@ -134,7 +135,7 @@ func (r *Replica) loadGroup(g *group, s *raftpb.Snapshot) error {
 	if g.number == meta {
 		return r.loadMeta(s.GetData())
 	}
-	r.resign(g)
+	r.releaseLease(g)
 	if !g.loading { // otherwise loaded notices that more is needed
 		g.loading = true
 		r.fetchLater(g)
@@ -273,6 +274,22 @@ func (r *Replica) care(g *group) {
 
 // lagging is how many times longer a log may be while another machine lacks a part of it.
 const lagging = 4
+
+// trimOversized trims the logs without waiting for care, if together they exceed their memory.
+func (r *Replica) trimOversized() {
+	total := 0
+	for _, g := range r.groups[:Groups] {
+		total += g.log.bytes
+	}
+	if total <= Groups*r.o.MaxLog {
+		return
+	}
+	for _, g := range r.groups[:Groups] {
+		if !g.loading {
+			r.trimLater(g)
+		}
+	}
+}
 
 // trimLater removes from a log what is safe in the store. It leaves short logs alone, so that a
 // machine that comes back after a short time need not load everything.

@@ -34,10 +34,17 @@ type groupLog struct {
 	group byte
 	conf  *raftpb.SnapshotMetadata // the members, and the index of the last change
 	hard  *raftpb.HardState
-	bytes int // of the entries
+	bytes int // This is the sum of entryCost over the entries.
 	// returns what a machine needs that must load the group: see Snapshot
 	current func() (*raftpb.Snapshot, error)
 }
+
+// entryOverhead is how many bytes of the heap an entry needs beside its data: the message, its
+// three numbers, and its place in the log's slice.
+const entryOverhead = 160
+
+// entryCost returns how many bytes of the heap an entry occupies while the log has it.
+func entryCost(e *raftpb.Entry) int { return entryOverhead + cap(e.GetData()) }
 
 // InitialState implements raft.Storage.
 func (l *groupLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
@@ -118,7 +125,7 @@ func (l *groupLog) readEntries(db *pebble.DB) error {
 			return errors.Join(fmt.Errorf("entry %x: %w", it.Key(), err), it.Close())
 		}
 		all = append(all, e)
-		l.bytes += len(e.GetData())
+		l.bytes += entryCost(e)
 	}
 	if err := it.Close(); err != nil {
 		return err
@@ -204,7 +211,7 @@ func (l *groupLog) remember(rd *raft.Ready) error {
 		l.conf, l.bytes = rd.Snapshot.GetMetadata(), 0
 	}
 	for _, e := range rd.Entries {
-		l.bytes += len(e.GetData())
+		l.bytes += entryCost(e)
 	}
 	if !raft.IsEmptyHardState(rd.HardState) {
 		l.hard = rd.HardState
@@ -241,7 +248,7 @@ func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 	l.bytes = 0
 	left, err := l.all()
 	for _, e := range left {
-		l.bytes += len(e.GetData())
+		l.bytes += entryCost(e)
 	}
 	return err
 }

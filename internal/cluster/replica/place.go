@@ -45,24 +45,56 @@ func Replicas(all []Member) int {
 // places says which machines should have each group. The first one of them should lead it.
 type places [Groups][]uint64
 
+// zones has the cluster_zone of each data node that sets one. Each other node is a zone by itself.
+type zones map[uint64]string
+
+// inZoneOf returns how many of some nodes are in the zone of a node, apart from that node.
+func (z zones) inZoneOf(node uint64, others []uint64) int {
+	return count(others, func(id uint64) bool {
+		return id != node && z[id] != "" && z[id] == z[node]
+	})
+}
+
+// choose returns the nodes in their order, without those that exceed a number for each zone.
+func (z zones) choose(nodes []uint64, perZone int) (chosen []uint64) {
+	for _, id := range nodes {
+		if z.inZoneOf(id, chosen) < perZone {
+			chosen = append(chosen, id)
+		}
+	}
+	return chosen
+}
+
+// replicasPerZone returns the lowest limit for each zone with which the nodes can hold all copies.
+func (z zones) replicasPerZone(nodes []uint64, copies int) int {
+	perZone := 1
+	for len(z.choose(nodes, perZone)) < copies {
+		perZone++
+	}
+	return perZone
+}
+
 // place spreads the groups over machines: each one has as many as the others, and leads as many, or
-// one more. All machines come to the same result, because only the IDs count.
+// one more. All machines come to the same result, because only the IDs and zones count. No zone has
+// more replicas of a group than it must, and that comes before an even spread.
 //
 // First each group chooses by a hash. So only few groups move when a machine comes or goes. Then
 // those machines that have too many give some to those that have too few.
-func place(machines []uint64, copies int) (p places) {
+func place(machines []uint64, z zones, copies int) (p places) {
 	if copies == 0 {
 		return p
 	}
 	has, leads := make(map[uint64]int), make(map[uint64]int)
+	perZone := z.replicasPerZone(machines, copies)
 	for n := range p {
-		p[n] = byWeight(machines, byte(n))[:copies]
+		p[n] = z.choose(byWeight(machines, byte(n)), perZone)[:copies]
 		for _, id := range p[n] {
 			has[id]++
 		}
 	}
 	for p.give(machines, has, func(n int, from, to uint64) bool {
-		return slices.Contains(p[n], from) && !slices.Contains(p[n], to)
+		fitsZone := z.inZoneOf(to, p[n])-z.inZoneOf(to, []uint64{from}) < perZone
+		return slices.Contains(p[n], from) && !slices.Contains(p[n], to) && fitsZone
 	}, func(n int, from, to uint64) { p[n][slices.Index(p[n], from)] = to }) {
 	}
 	for n := range p {

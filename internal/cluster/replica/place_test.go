@@ -50,7 +50,7 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			for i := range machines {
 				machines[i] = r.Uint64()>>1 | 1
 			}
-			p := place(machines[:size], each)
+			p := place(machines[:size], nil, each)
 			for n, all := range p {
 				if len(all) != each || all[0] == all[1] || all[1] == all[2] || all[0] == all[2] {
 					t.Fatalf("group %d has the machines %v", n, all)
@@ -60,7 +60,7 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			copies = max(copies, most-least)
 			least, most = spread(machines[:size], &p, true)
 			leaders = max(leaders, most-least)
-			more := place(machines, each)
+			more := place(machines, nil, each)
 			c, l := moved(&p, &more)
 			movedCopies, movedLeaders = movedCopies+c, movedLeaders+l
 		}
@@ -96,6 +96,52 @@ func TestAllMembersComeToTheSameNumberOfCopies(t *testing.T) {
 	} {
 		if got := Replicas(append(make([]Member, c.others), c.some...)); got != c.want {
 			t.Errorf("%s: %d copies, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestNoZoneHasMoreReplicasThanItMust(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(3, 4))
+	for _, c := range []struct {
+		zones           string // Each letter is the zone of a node, and a dot is none.
+		copies, perZone int
+	}{
+		{"abc", 3, 1},
+		{"aabbcc", 3, 1},
+		{"aabbcc", 5, 2},
+		{"aaaabc", 3, 1},
+		{"aaabbbccc", 5, 2},
+		{"aabbccddee", 5, 1},
+		{"aaa..", 3, 1},
+		{"aabb", 3, 2},
+		{"aaaab", 5, 4},
+	} {
+		var nodes []uint64
+		z := make(zones)
+		for _, zone := range c.zones {
+			id := random.Uint64()>>1 | 1
+			nodes = append(nodes, id)
+			if zone != '.' {
+				z[id] = string(zone)
+			}
+		}
+		p := place(nodes, z, c.copies)
+		for n, replicas := range p {
+			perZone := make(map[string]int)
+			for _, id := range replicas {
+				perZone[z[id]]++
+			}
+			delete(perZone, "")
+			distinct := len(slices.Compact(slices.Sorted(slices.Values(replicas))))
+			for zone, count := range perZone {
+				if count > c.perZone || distinct != c.copies {
+					t.Fatalf("%+v: group %d has %d replicas, %d in %s", c, n, distinct, count, zone)
+				}
+			}
+		}
+		if least, most := spread(nodes, &p, true); most-least > 1 {
+			t.Errorf("%+v: the nodes lead between %d and %d groups", c, least, most)
 		}
 	}
 }

@@ -38,6 +38,8 @@ func (m *alone) start() {
 	m.r, err = Open(Options{
 		ID: 1, Founders: []Member{{ID: 1}}, Dir: m.logs(), Tick: 5 * time.Millisecond,
 		Send: func(uint64, []byte) {}, Changed: func([]Member) {}, Failed: failed,
+		// The ticks are short, but the disk is a real one, whose syncs must not end the leases.
+		LeaseTicks: 6000,
 	})
 	if err != nil {
 		m.t.Fatal(err)

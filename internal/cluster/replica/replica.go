@@ -9,7 +9,7 @@
 // A machine that lacks what the others have removed from a log gets whole shards from another one
 // (load.go). Machines come and go by changes of the groups, one after the other (change.go). They
 // compare their copies from time to time (check.go), and tell each other how the groups are
-// (health.go).
+// (health.go). A leader serves its shards only while it holds a lease (lease.go).
 //
 // One more group has what every machine must know: the members of the cluster, and documents
 // (documents.go), which any machine may change (propose.go).
@@ -68,6 +68,10 @@ type Options struct {
 	Fetch func(ctx context.Context, from uint64, shard byte, latest bool) (io.ReadCloser, error)
 	// Linked reports whether another machine is connected. It must not wait. nil: all are.
 	Linked func(id uint64) bool
+	// Unreachable reports whether a linked node has not been found at its address, so that clients
+	// may not reach it. Groups are not moved to it for the balance. It must not wait, and it
+	// may be nil.
+	Unreachable func(id uint64) bool
 	// Leaving is called before this machine gives shards to another one. It may wait, or be nil.
 	Leaving func(shards []byte)
 	// Changed is called when the members of the cluster have changed. It must not wait.
@@ -79,7 +83,11 @@ type Options struct {
 	Failed   func(error)   // called once when the logs cannot be written
 	MaxLog   int           // bytes of a group's log that are kept at least; 0: by Memory
 	Memory   quota.Memory  // of the process
-	Tick     time.Duration // a tenth of the time after which a silent leader is replaced; 0: 100 ms
+	Tick     time.Duration // 0: 100 ms
+	// ElectionTicks is the number of ticks after which a silent leader is replaced; 0: 10.
+	ElectionTicks int
+	// LeaseTicks is the number of ticks after which a lease ends; 0: 2.5 times ElectionTicks.
+	LeaseTicks int
 	// CheckEvery is the number of ticks after which the copies of a shard are compared; 0: 600.
 	CheckEvery int
 	// CareEvery is the number of ticks after which a group takes its next step towards the members
@@ -102,6 +110,13 @@ type Replica struct {
 	members members
 	hosts   []uint64 // the members that should have data
 	places  places   // on them
+	zones   zones
+	leases  leases
+
+	// memberList and share are what other goroutines read instead of asking the loop.
+	memberList atomic.Pointer[[]Member]
+	share      atomic.Pointer[share]
+	copied     bool // The node has had all its replicas since its start.
 
 	heard  map[uint64]int // the tick of each machine's last message, unless it is unreachable
 	views  [Groups + 1]view
@@ -167,6 +182,12 @@ func Open(o Options) (*Replica, error) {
 	if o.Tick == 0 {
 		o.Tick = 100 * time.Millisecond
 	}
+	if o.ElectionTicks == 0 {
+		o.ElectionTicks = 10
+	}
+	if o.LeaseTicks == 0 {
+		o.LeaseTicks = o.ElectionTicks * 5 / 2
+	}
 	if o.CheckEvery == 0 {
 		o.CheckEvery = 600
 	}
@@ -179,6 +200,9 @@ func Open(o Options) (*Replica, error) {
 	if o.Linked == nil {
 		o.Linked = func(uint64) bool { return true }
 	}
+	if o.Unreachable == nil {
+		o.Unreachable = func(uint64) bool { return false }
+	}
 	if o.Document == nil {
 		o.Document = func(string, Document, uint64) {}
 	}
@@ -189,6 +213,9 @@ func Open(o Options) (*Replica, error) {
 		transfers: make(chan struct{}, maxTransfers),
 	}
 	r.frozen.Store(o.Frozen)
+	r.leases.duration = o.LeaseTicks
+	r.memberList.Store(new([]Member))
+	r.share.Store(&share{copying: true})
 	if err := r.openDisk(); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
@@ -200,7 +227,7 @@ func Open(o Options) (*Replica, error) {
 // Start begins to take part in the groups, with a store that is started. Close must follow, also
 // after an error.
 func (r *Replica) Start(s *disk.Store) error {
-	r.store = s
+	r.store, r.leases.store = s, s
 	for n := range r.groups {
 		g, err := r.openGroup(byte(n))
 		if err != nil {
@@ -210,7 +237,9 @@ func (r *Replica) Start(s *disk.Store) error {
 		r.groups[n] = g
 	}
 	r.sumUp()
+	r.publishShare()
 	r.tasks.Go(r.run)
+	r.tasks.Go(func() { r.leases.run(r.o.Tick, r.stop.Done()) })
 	r.tasks.Go(r.proposeAll)
 	return nil
 }
@@ -278,6 +307,9 @@ func (r *Replica) Dropped(shard byte) bool { return r.dropped[shard].Swap(false)
 
 // Receive takes a frame from another machine.
 func (r *Replica) Receive(frame []byte) {
+	if r.leases.logsOverdue.Load() {
+		return // The inbox would grow for as long as the disk hangs. Raft repeats what is lost.
+	}
 	r.post(func(in *inbox) { in.frames = append(in.frames, frame) })
 }
 
@@ -405,7 +437,11 @@ func (r *Replica) run() {
 func (r *Replica) tick() {
 	r.ticks++
 	clear(r.idle[:])
+	r.leases.noteLoop()
 	for _, g := range r.groups {
+		if g.leaseTerm != 0 && !r.leases.holds(g.number) {
+			r.stepDown(g)
+		}
 		if g.loading { // it must not lead without its data
 			continue
 		}
@@ -425,6 +461,8 @@ func (r *Replica) tick() {
 		for _, g := range r.groups {
 			r.care(g)
 		}
+	} else {
+		r.trimOversized()
 	}
 }
 
@@ -498,7 +536,7 @@ func (r *Replica) process() (more bool, err error) {
 			}
 		}
 		if !g.leads() {
-			r.resign(g)
+			r.releaseLease(g)
 			r.send(g, w.rd.Messages)
 		}
 		for _, e := range w.rd.CommittedEntries {
@@ -527,7 +565,7 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 		r.checkAt(g, e)
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
-		r.reign(g)
+		r.acquireLease(g)
 	}
 	return nil
 }
@@ -539,76 +577,12 @@ func (r *Replica) give(e *raftpb.Entry) {
 	}
 }
 
-// reign makes this machine the owner of a group's shards. It is called when an entry of the
-// leader's own term is applied: then the leader has everything that earlier ones have committed.
-func (r *Replica) reign(g *group) {
-	term := g.node.BasicStatus().GetTerm()
-	if g.reigns == term || g.loading {
-		return
-	}
-	g.reigns = term
-	for _, shard := range g.shards() {
-		r.store.Gain(shard, firstEpoch+term, time.Now())
-	}
-}
-
-// firstEpoch is more than the epochs of a store that was not in a cluster: they count its starts.
-const firstEpoch = 1 << 32
-
-// resign ends what reign has begun.
-func (r *Replica) resign(g *group) {
-	if g.reigns == 0 {
-		return
-	}
-	g.reigns = 0
-	for _, shard := range g.shards() {
-		r.store.Lose(shard)
-	}
-}
-
-// Copies returns of how many groups this machine has a complete copy. While the machine leaves the
-// cluster, the others count, too, because they are still needed there. One group lacks or is left
-// as long as that is so for the members of the cluster.
-func (r *Replica) Copies() (n int) {
-	r.call(func() {
-		has := func(g *group) bool {
-			// a learner does not have everything yet
-			return slices.Contains(g.log.conf.GetConfState().GetVoters(), r.o.ID) && !g.left &&
-				!g.dropped && (!g.loading || r.members[r.o.ID].Leaving)
-		}
-		for _, g := range r.groups[:Groups] {
-			if has(g) {
-				n++
-			}
-		}
-		if has(r.groups[meta]) {
-			n = max(n, 1)
-		} else {
-			n = min(n, Groups-1)
-		}
-	})
-	return n
-}
-
-// Leads returns how many groups this machine leads.
-func (r *Replica) Leads() (n int) {
-	r.call(func() {
-		for _, g := range r.groups[:Groups] {
-			if g.reigns != 0 {
-				n++
-			}
-		}
-	})
-	return n
-}
-
 // group is this machine's part of one group.
 type group struct {
 	number   byte
 	node     *raft.RawNode
 	log      *groupLog
 	applied  uint64 // the last committed entry that the group has given us
-	reigns   uint64 // the term in which this machine owns the shards; 0: it does not
 	loading  bool   // the shards come from another machine, and are not complete
 	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
 	probed   bool   // a follower has sent more than an acknowledgement of entries: see needed
@@ -626,6 +600,10 @@ type group struct {
 	loads    map[uint64]bool
 	check    check               // the latest one
 	appended map[uint64]appended // by follower
+	// leaseTerm is the term in which this node was granted the lease, or zero.
+	leaseTerm uint64
+	// firstCommitSeen is the commit index in the first append that this node has received.
+	firstCommitSeen uint64
 }
 
 // raftLogger ignores what raft logs. It panics where raft cannot go on.
@@ -647,11 +625,13 @@ func (raftLogger) Panicf(f string, v ...any) { panic(fmt.Sprintf(f, v...)) }
 func (g *group) leads() bool { return g.node.BasicStatus().RaftState == raft.StateLeader }
 
 // shards returns the shards of a group.
-func (g *group) shards() (all []byte) {
-	if g.number == meta {
+func (g *group) shards() []byte { return shardsOf(g.number) }
+
+func shardsOf(group byte) (all []byte) {
+	if group == meta {
 		return nil
 	}
-	for shard := int(g.number); shard < store.Shards; shard += Groups {
+	for shard := int(group); shard < store.Shards; shard += Groups {
 		all = append(all, byte(shard))
 	}
 	return all

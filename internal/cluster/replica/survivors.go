@@ -39,6 +39,9 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 // Positions returns how far the copies of this machine are. With freeze they stay so, because the
 // node takes no further part in the groups.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
+	if err := r.leases.overdue(); err != nil {
+		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
+	}
 	if !r.call(func() {
 		if freeze && !r.frozen.Swap(true) {
 			r.o.Log.Error("cluster: " + ErrFrozen.Error())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
-	"github.com/uniomq/unio/topic"
 )
 
 // A shared subscription prefers members that are connected (ADR 4). So each node tells all nodes in
@@ -14,28 +13,28 @@ import (
 // for a member that has just left waits in its session.
 
 // Attendance implements broker.Cluster.
-func (n *Node) Attendance(group string) { n.do(func() { n.stir(group) }) }
+func (n *Node) Attendance(group string) { n.feeds.do(func() { n.feeds.noteAttendance(group) }) }
 
-// stir makes the next tick look at the members of a filter, if it is of a shared subscription.
-func (n *Node) stir(filter string) {
-	if _, _, shared := topic.SplitShare(filter); shared {
-		n.stirred[filter] = struct{}{}
+// noteAttendance makes the next tick check the members of a filter, if it is a shared subscription.
+func (f *feeds) noteAttendance(filter string) {
+	if isShared(filter) {
+		f.changedGroups[filter] = struct{}{}
 	}
 }
 
-// tellAbsent tells what has changed since the last call. Only one goroutine calls it.
-func (n *Node) tellAbsent() {
+// broadcastAbsent sends what has changed since the last call. Only one goroutine calls it, without
+// locks.
+func (f *feeds) broadcastAbsent() {
 	var groups []string
-	n.do(func() {
-		groups = slices.Collect(maps.Keys(n.stirred))
-		clear(n.stirred)
+	f.do(func() {
+		groups = slices.Collect(maps.Keys(f.changedGroups))
+		clear(f.changedGroups)
 	})
 	for _, group := range groups {
-		absent := n.b.Absent(group)
-		n.do(func() {
-			if n.self().absent[group] != absent {
-				n.self().learnAbsent(group, absent)
-				n.tell(absentFrame(group, absent))
+		absent := f.view.broker.Absent(group)
+		f.view.read(func() {
+			if f.routes.setAbsent(f.view.id, group, absent) {
+				f.view.broadcast(absentFrame(group, absent))
 			}
 		})
 	}
@@ -45,22 +44,37 @@ func absentFrame(group string, absent store.ShardSet) []byte {
 	return append(wire.AppendShards([]byte{frameAbsent}, &absent), group...)
 }
 
-func (v *nodeView) learnAbsent(group string, absent store.ShardSet) {
-	if v.absent == nil {
-		v.absent = make(map[string]store.ShardSet)
+// setAbsent notes in which shards of a node all members of a shared subscription are away.
+func (r *routes) setAbsent(node uint64, group string, absent store.ShardSet) (changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.absent[node] == nil {
+		r.absent[node] = make(map[string]store.ShardSet)
 	}
-	if v.absent[group] = absent; absent.Empty() {
-		delete(v.absent, group)
+	changed = r.absent[node][group] != absent
+	if absent.Empty() {
+		delete(r.absent[node], group)
+	} else {
+		r.absent[node][group] = absent
+	}
+	return changed
+}
+
+// exchangeAbsent sends this node's absent members over a new link, and forgets those of the other
+// node, which does the same.
+func (r *routes) exchangeAbsent(to uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.absent, to)
+	for group, absent := range r.absent[r.view.id] {
+		r.view.send(to, absentFrame(group, absent))
 	}
 }
 
-// attended reports whether a member of a shared subscription is connected at a place, as far as
-// this node knows.
-func (n *Node) attended(group string, at *place) bool {
-	node := n.nodeOf(at)
-	if n.links[node] == nil {
-		return false
-	}
-	absent := n.nodes[node].absent[group]
-	return at.node != 0 || !absent.Has(at.shard)
+// isAttendedLocked reports whether a member of a shared subscription is connected at a destination,
+// as far as this node knows.
+func (r *routes) isAttendedLocked(group string, at destination) bool {
+	node := r.view.nodeOf(at)
+	absent := r.absent[node][group]
+	return r.view.links[node] && (!at.isShard() || !absent.Has(at.shard))
 }

@@ -9,173 +9,170 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// announcement waits until the others know what a node has told them.
+// announcements has the rounds in which this node asks all others whether they have handled what it
+// has sent them.
+type announcements struct {
+	guard
+	feeds *feeds
+
+	open  []*announcement // They are sorted by number.
+	polls []poll          // No quorum has answered these.
+}
+
+// announcement is one such round.
 type announcement struct {
+	kind   byte // It is frameAsk or frameAskAll.
 	number uint64
-	// nodes that have not answered, and whether their answer is a vote
+	// missing has the nodes that have not answered, and whether their answer is a vote.
 	missing map[uint64]bool
 	votes   int
 	done    func(votes int)
+	// linkedOnly says that it does not wait for nodes without a link.
+	linkedOnly bool
+	// aheadOfFeeds says that a node was asked before it had the feeds of all shards of this one.
+	aheadOfFeeds bool
 }
 
-// question is an announcement about new subscriptions, also of this node. It is answered when the
-// messages that this node has routed before it knew them are retained everywhere. So a new
-// subscription gets them as retained messages.
-type question struct {
-	from, number uint64
-	after        uint64 // the last flight that it waits for
+// poll is an announcement that a quorum must answer: see ownerless.go and gaps.go.
+type poll struct {
+	deadline time.Time
+	done     func(error)
 }
-
-func (n *Node) learnQuestion(from, number uint64) {
-	n.asked = append(n.asked, question{from, number, n.launches})
-	n.answer()
-}
-
-// answer answers the questions that need not wait any more.
-func (n *Node) answer() {
-	if len(n.asked) == 0 {
-		return
-	}
-	now, oldest := time.Now(), n.launches+1
-	if now.Before(n.lifted) || n.keeping.kept < n.keeping.lifted {
-		return
-	}
-	for f := range n.retaining {
-		if now.Before(f.holds) {
-			oldest = min(oldest, f.launch)
-		}
-	}
-	n.asked = slices.DeleteFunc(n.asked, func(q question) bool {
-		if oldest <= q.after {
-			return false
-		}
-		n.o.Mesh.Send(q.from, numberFrame(frameAnswer, q.number))
-		return true
-	})
-}
-
-// Retaining makes questions wait for a retained message that is not launched yet, until end is
-// called. It implements an optional method of broker.Cluster.
-func (n *Node) Retaining() (end func()) {
-	f := new(flight)
-	n.do(func() {
-		n.launches++
-		f.launch = n.launches
-		n.retain(f)
-	})
-	return func() { n.do(func() { n.retained(f) }) }
-}
-
-// retain makes later questions wait for a flight. They do so only for some time, because a shard
-// without quorum must not hold up all SUBACKs.
-func (n *Node) retain(f *flight) {
-	f.holds = time.Now().Add(n.o.Timeout / 4)
-	n.retaining[f] = struct{}{}
-}
-
-// retained notes that the message of a flight is retained everywhere, or will not be.
-func (n *Node) retained(f *flight) {
-	if _, ok := n.retaining[f]; ok {
-		delete(n.retaining, f)
-		n.answer()
-	}
-}
-
-// Announced implements broker.Cluster.
-func (n *Node) Announced(done func()) { n.announce(frameAskAll, func(int) { done() }) }
 
 // errTooFew is the error if a subscription could be unknown to the nodes that go on.
 var errTooFew = fmt.Errorf("too few nodes of the cluster respond: %w", mqtt.ServerUnavailable)
 
-// poll is an announcement that half of the voters must answer: see ownerless.go and gaps.go.
-type poll struct {
-	until time.Time
-	done  func(error)
+func newAnnouncements(v *view, f *feeds) *announcements {
+	return &announcements{guard: guard{view: v}, feeds: f}
 }
 
-// AnnouncedToMost is Announced, but half of the voters must answer. It implements an optional
-// method of broker.Cluster.
+// Announced implements broker.Cluster.
+func (n *Node) Announced(done func()) {
+	n.announcements.announce(frameAskAll, func(int) { done() })
+}
+
+// AnnouncedToMost is Announced, but a quorum must answer. It implements an optional method of
+// broker.Cluster.
 func (n *Node) AnnouncedToMost(done func(error)) {
-	n.poll(poll{time.Now().Add(n.o.Timeout), done})
+	n.announcements.poll(poll{time.Now().Add(n.view.timeouts.ack), done})
 }
 
-func (n *Node) poll(p poll) {
-	n.announce(frameAskAll, func(votes int) {
-		n.do(func() {
-			if 2*votes >= n.voterCount() {
-				n.after = append(n.after, func() { p.done(nil) })
+// poll begins a poll, or repeats it. The caller holds no lock.
+func (as *announcements) poll(p poll) {
+	as.announce(frameAskAll, func(votes int) {
+		as.do(func() {
+			if as.view.isQuorum(votes) {
+				as.afterUnlock(func() { p.done(nil) })
 			} else {
-				n.polls = append(n.polls, p)
+				as.polls = append(as.polls, p)
 			}
 		})
 	})
 }
 
 // repeatPolls repeats the polls that had too few answers, if more can be expected now.
-func (n *Node) repeatPolls(now time.Time) {
-	cutOff := n.cutOff()
-	n.polls = slices.DeleteFunc(n.polls, func(p poll) bool {
+func (as *announcements) repeatPolls(now time.Time) {
+	as.polls = slices.DeleteFunc(as.polls, func(p poll) bool {
 		switch {
-		case now.After(p.until):
-			n.after = append(n.after, func() { p.done(errTooFew) })
-		case cutOff:
-			return false
+		case now.After(p.deadline):
+			as.afterUnlock(func() { p.done(errTooFew) })
+		case as.view.hasQuorum():
+			as.afterUnlock(func() { as.poll(p) })
 		default:
-			n.after = append(n.after, func() { n.poll(p) })
+			return false
 		}
 		return true
 	})
 }
 
-// announce asks the others whether they know everything, and calls done when they do.
-func (n *Node) announce(kind byte, done func(votes int)) {
-	n.do(func() {
-		n.announced++
-		a := &announcement{
-			number: n.announced, missing: make(map[uint64]bool, len(n.links)), done: done,
-		}
-		for to, l := range n.links {
-			if to != n.id || kind == frameAskAll {
-				a.missing[to] = kind == frameAskAll && l.unfed.Empty() && n.votes(to)
-				n.o.Mesh.Send(to, numberFrame(kind, a.number))
-			}
-		}
-		n.announcements = append(n.announcements, a)
-		n.settle(time.Now())
-	})
+// announce sends a frameAsk or frameAskAll, and calls done when all nodes have answered. The caller
+// holds no lock.
+func (as *announcements) announce(kind byte, done func(votes int)) {
+	as.do(func() { as.begin(&announcement{kind: kind, done: done}) })
 }
 
-// answered notes that a node has answered an announcement, or has taken the feeds so far.
-func (n *Node) answered(from, number uint64) {
-	if l := n.links[from]; l.awaited == number {
-		l.awaited = 0
-		n.feed(l)
+// askLinked calls done when the other nodes with a link have handled what was sent so far.
+func (as *announcements) askLinked(done func()) {
+	as.begin(&announcement{kind: frameAsk, done: func(int) { done() }, linkedOnly: true})
+}
+
+func (as *announcements) begin(a *announcement) {
+	v := as.view
+	a.number, a.missing = v.lastAsk.Add(1), make(map[uint64]bool, len(v.links))
+	for to := range v.links {
+		if to != v.id || a.kind == frameAskAll {
+			as.ask(a, to)
+		}
 	}
-	i, ok := slices.BinarySearchFunc(n.announcements, number,
+	if !as.tryToEnd(a, time.Now()) {
+		as.open = append(as.open, a)
+	}
+}
+
+func (as *announcements) ask(a *announcement, to uint64) {
+	a.missing[to] = false
+	if a.kind == frameAskAll {
+		fed := as.followsFeeds(to)
+		a.missing[to] = fed && as.view.isVoter(to)
+		a.aheadOfFeeds = a.aheadOfFeeds || !fed
+	}
+	as.view.send(to, numberFrame(a.kind, a.number))
+}
+
+// followsFeeds reports whether a frame that is sent to a node now follows all feeds of this one.
+func (as *announcements) followsFeeds(to uint64) (follows bool) {
+	as.feeds.nested(func() { follows = as.feeds.hasSentAll(to) })
+	return follows
+}
+
+// learnAnswer notes that a node has answered an announcement, or has handled the feeds so far.
+func (as *announcements) learnAnswer(from, number uint64) {
+	i, ok := slices.BinarySearchFunc(as.open, number,
 		func(a *announcement, number uint64) int { return cmp.Compare(a.number, number) })
 	if !ok {
+		as.feeds.nested(func() { as.feeds.learnAnswer(from, number) })
 		return
 	}
-	a := n.announcements[i]
+	a := as.open[i]
 	if a.missing[from] {
 		a.votes++
 	}
-	if delete(a.missing, from); len(a.missing) == 0 {
-		n.settle(time.Now())
+	delete(a.missing, from)
+	if as.tryToEnd(a, time.Now()) {
+		as.open = slices.Delete(as.open, i, i+1)
 	}
 }
 
-// settle ends the announcements that all others know. A node without a link knows little, and
-// notices that after some time at the latest. From then on it sends all messages to the owners of
-// shards.
-func (n *Node) settle(now time.Time) {
-	if len(n.links) < n.members && now.Before(n.quiet) {
-		return
-	}
-	n.announcements = slices.DeleteFunc(n.announcements, func(a *announcement) bool {
-		if len(a.missing) == 0 {
-			n.after = append(n.after, func() { a.done(a.votes) })
+// linkUp makes the open announcements of subscriptions wait for a new link, too. They no longer
+// wait for view.graceEnds if it was the last one missing.
+func (as *announcements) linkUp(to uint64) {
+	for _, a := range as.open {
+		if a.kind == frameAskAll {
+			as.ask(a, to)
 		}
-		return len(a.missing) == 0
-	})
+	}
+}
+
+func (as *announcements) linkDown(to uint64, now time.Time) {
+	for _, a := range as.open {
+		delete(a.missing, to)
+	}
+	as.complete(now)
+}
+
+// complete ends the announcements that need not wait any more.
+func (as *announcements) complete(now time.Time) {
+	as.open = slices.DeleteFunc(as.open, func(a *announcement) bool { return as.tryToEnd(a, now) })
+}
+
+// tryToEnd ends an announcement if all linked nodes have answered, and reports whether it has. A
+// node that lacks a link or a feed notices that by view.graceEnds, and from then on sends all
+// messages to the owners of shards.
+func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
+	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
+	if len(a.missing) > 0 || uninformed && now.Before(as.view.graceEnds) {
+		return false
+	}
+	as.afterUnlock(func() { a.done(a.votes) })
+	return true
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Messages that a publisher sends together mostly go to the same places. They share one flight, and
-// so one frame, one transaction and one reply.
+// Messages that a publisher sends together mostly go to the same destinations. They share one
+// transfer, and so one frame, one transaction and one reply.
 
 const (
 	batchLevel    = 3
@@ -19,15 +19,15 @@ const (
 
 // SendAll implements an optional method of broker.Cluster.
 func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
-	n.do(func() {
+	n.outbound.do(func() {
 		for len(all) > 0 {
-			f := &flight{parcel: all[0], source: n.id}
-			if n.level >= batchLevel {
-				f.more = followers(all[0], all[1:])
+			t := &transfer{parcel: all[0], source: n.view.id}
+			if n.view.level >= batchLevel {
+				t.more = followers(all[0], all[1:])
 			}
-			all = all[f.messages():]
-			n.dispatch(f, func(err error) {
-				for range f.messages() {
+			all = all[t.messages():]
+			n.outbound.dispatch(t, func(err error) {
+				for range t.messages() {
 					done(err)
 				}
 			})
@@ -35,7 +35,7 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	})
 }
 
-// followers returns the first messages of next, as far as they can share the flight of a Parcel.
+// followers returns the first messages of next, as far as they can share the transfer of a Parcel.
 func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Message) {
 	if first.Retain || first.Group != "" {
 		return nil
@@ -43,7 +43,8 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 	size := first.Message.Size()
 	for _, p := range next[:min(len(next), batchMessages-1)] {
 		m := p.Message
-		if size += m.Size(); size > batchBytes || p.Retain || p.Group != "" ||
+		size += m.Size()
+		if size > batchBytes || p.Retain || p.Group != "" ||
 			p.Shards != first.Shards || !slices.Equal(p.Nodes, first.Nodes) ||
 			m.Origin != first.Message.Origin || m.ClientID != first.Message.ClientID {
 			break
@@ -53,9 +54,9 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 	return more
 }
 
-func (f *flight) messages() int { return 1 + len(f.more) }
+func (t *transfer) messages() int { return 1 + len(t.more) }
 
-// batched puts the further messages of a flight before its frame, if there are any.
+// batched puts the further messages of a transfer before its frame, if there are any.
 func batched(more []*store.Message, frame []byte) []byte {
 	if len(more) == 0 {
 		return frame

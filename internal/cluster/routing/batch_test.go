@@ -4,30 +4,10 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
-
-type mute struct{ Mesh }
-
-func (mute) Send(uint64, []byte) {}
-
-// sender returns a node that sends to another one, which owns all shards and never replies.
-func sender(level int) *Node {
-	n := &Node{
-		o: Options{Mesh: mute{}}, id: 1, level: level, links: map[uint64]*link{2: {}},
-		fed: store.AllShards, routes: topic.NewIndex[*place](), sent: make(map[uint64]*sentFrame),
-		waiting: make(map[*flight]struct{}), retaining: make(map[*flight]struct{}),
-		b: broker.Make(), ticked: time.Now().Add(time.Hour), // it has no ticker
-	}
-	for i := range n.shards {
-		n.shards[i].owner, n.shards[i].place.shard = 2, byte(i)
-	}
-	return n
-}
 
 // parcels returns messages for shard 0, each with its index as its topic.
 func parcels(count int) (all []*broker.Parcel) {
@@ -40,8 +20,8 @@ func parcels(count int) (all []*broker.Parcel) {
 
 // sizes returns how many messages each frame had.
 func (n *Node) sizes() (all []int) {
-	for i := range n.frames {
-		all = append(all, n.sent[i+1].flight.messages())
+	for i := range n.outbound.lastFrame {
+		all = append(all, n.outbound.inflight[i+1].transfer.messages())
 	}
 	return all
 }
@@ -69,15 +49,17 @@ func TestOnlyLikeMessagesShareAFrame(t *testing.T) {
 
 func TestAnOlderNodeGetsNoBatches(t *testing.T) {
 	n := sender(batchLevel - 1)
-	if n.SendAll(parcels(3), func(error) {}); n.frames != 3 {
+	n.SendAll(parcels(3), func(error) {})
+	if n.outbound.lastFrame != 3 {
 		t.Errorf("frames of %v messages", n.sizes())
 	}
 }
 
 func TestABacklogIsPacedByMessages(t *testing.T) {
 	n := sender(batchLevel)
-	n.shards[0].place.stream.pace()
-	if n.SendAll(parcels(1000), func(error) {}); n.frames != paceWindow/batchMessages {
+	n.outbound.shardStreams[0].pace()
+	n.SendAll(parcels(1000), func(error) {})
+	if n.outbound.lastFrame != paceWindow/batchMessages {
 		t.Errorf("frames of %v messages", n.sizes())
 	}
 }
@@ -86,8 +68,9 @@ func TestABatchWaitsForAShardThatWantsAnyOfItsMessages(t *testing.T) {
 	for filter, want := range map[string]int{"0": 0, "2": 0, "3": 3} {
 		n, done := sender(batchLevel), 0
 		n.SendAll(parcels(3), func(error) { done++ })
-		n.replace(&n.shards[0], []string{filter})
-		if n.do(func() { n.sift(0) }); done != want {
+		n.routes.replace(destination{shard: 0}, []string{filter})
+		n.outbound.do(func() { n.outbound.dropUnwanted(0) })
+		if done != want {
 			t.Errorf("with the filter %s, %d messages are acknowledged", filter, done)
 		}
 	}

@@ -1,73 +1,130 @@
 package routing
 
-import "context"
+import (
+	"context"
+	"encoding/binary"
+	"time"
+)
 
-// calls are the requests of this broker that others have not answered yet.
+// calls has the requests of this broker that other nodes have not answered yet.
 type calls struct {
-	last uint64
-	open map[uint64]call
+	guard
+	lastNumber uint64
+	open       map[uint64]call      // These are of Call.
+	inquiries  map[uint64]chan bool // These are of Waits.
 }
 
 type call struct {
 	to     uint64
-	answer chan []byte // an empty one: the call has failed
+	answer chan []byte // An empty answer means that the call has failed.
+}
+
+func newCalls(v *view) *calls {
+	return &calls{
+		guard: guard{view: v}, open: make(map[uint64]call), inquiries: make(map[uint64]chan bool),
+	}
 }
 
 // Calls implements an optional method of broker.Cluster.
 func (n *Node) Calls() bool {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.level >= partitionLevel
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.view.level >= partitionLevel
 }
 
 // Call implements an optional method of broker.Cluster.
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
-	c, number := call{node, make(chan []byte, 1)}, uint64(0)
-	n.do(func() {
-		if n.links[node] == nil {
+	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
+	cs.do(func() {
+		if !n.view.links[node] {
 			c.answer <- nil
 			return
 		}
-		if n.calls.last++; n.calls.open == nil {
-			n.calls.open = make(map[uint64]call)
-		}
-		number = n.calls.last
-		n.calls.open[number] = c
-		n.o.Mesh.Send(node, append(numberFrame(frameCall, number), request...))
+		number = cs.nextNumber()
+		cs.open[number] = c
+		n.view.send(node, append(numberFrame(frameCall, number), request...))
 	})
 	select {
 	case answer = <-c.answer:
 	case <-ctx.Done():
-		n.do(func() { delete(n.calls.open, number) })
-	case <-n.stop:
+		cs.do(func() { delete(cs.open, number) })
+	case <-n.view.stop:
 	}
 	return answer
 }
 
-// serve answers a call. The broker that calls limits how many there are at once.
-func (n *Node) serve(from, number uint64, request []byte) {
-	n.b.ServeCall(request, func(answer []byte) {
+func (cs *calls) nextNumber() uint64 {
+	cs.lastNumber++
+	return cs.lastNumber
+}
+
+// serve answers a call. The broker that calls limits how many there are at once. The caller holds
+// no lock.
+func (cs *calls) serve(from, number uint64, request []byte) {
+	v := cs.view
+	v.broker.ServeCall(request, func(answer []byte) {
 		frame := append(numberFrame(frameReturn, number), answer...)
-		n.do(func() {
-			if n.links[from] != nil {
-				n.o.Mesh.Send(from, frame)
-			}
-		})
+		v.read(func() { v.send(from, frame) })
 	})
 }
 
-func (all *calls) end(number uint64, answer []byte) {
-	if c, ok := all.open[number]; ok {
-		delete(all.open, number)
+func (cs *calls) end(number uint64, answer []byte) {
+	if c, ok := cs.open[number]; ok {
+		delete(cs.open, number)
 		c.answer <- answer
 	}
 }
 
-// fail ends the calls to a node whose link has ended.
-func (all *calls) fail(node uint64) {
-	for number, c := range all.open {
+// linkDown fails the calls to a node.
+func (cs *calls) linkDown(node uint64) {
+	for number, c := range cs.open {
 		if c.to == node {
-			all.end(number, nil)
+			cs.end(number, nil)
 		}
+	}
+}
+
+// Waits implements broker.Cluster.
+func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
+	cs, answer, inquiry := n.calls, make(chan bool, 1), uint64(0)
+	cs.do(func() {
+		inquiry = cs.nextNumber()
+		cs.inquiries[inquiry] = answer
+	})
+	defer cs.do(func() { delete(cs.inquiries, inquiry) })
+	t := time.NewTicker(tickEvery)
+	defer t.Stop()
+	for {
+		linked := false
+		n.view.read(func() {
+			linked = n.view.links[node]
+			n.view.send(node, binary.AppendUvarint(numberFrame(frameWaits, inquiry), number))
+		})
+		if !linked {
+			return false
+		}
+		select {
+		case connected := <-answer:
+			return connected
+		case <-t.C: // The other node has just resumed, and does not answer yet.
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// learnWaits answers whether a client that this node proxies is still connected.
+func (cs *calls) learnWaits(from, inquiry, number uint64) {
+	v := cs.view
+	if v.hasStaleOwners() {
+		return // The client may have left while this node did not run. The sender retries.
+	}
+	v.send(from, appendBool(numberFrame(frameWaiting, inquiry), v.broker.Waits(number)))
+}
+
+func (cs *calls) learnWaiting(inquiry uint64, connected bool) {
+	select {
+	case cs.inquiries[inquiry] <- connected:
+	default: // Nobody waits for the answer any more.
 	}
 }

@@ -1,373 +1,244 @@
 package routing
 
 import (
-	"context"
-	"encoding/binary"
-	"errors"
+	"maps"
 	"time"
 
 	"github.com/uniomq/unio/store"
 )
 
-// A client id may be connected once in the whole cluster. The owner of the shard that the id
-// belongs to knows which node has the connection, in memory. A node tells it before it accepts a
-// client. The owner then tells the node that had the client before.
+// claims keeps a client id to one connection in the whole cluster. The owner of the shard that the
+// id belongs to knows which node has the connection, in memory. A node sends it a claim before it
+// accepts a client. The owner then evicts the client from the node that had it before.
+//
+// The steps that also involve wills are in takeover.go.
+type claims struct {
+	guard
+	local   map[string]*localClaim // These are of the clients that connect here, by store.Key.
+	holders map[string]holder      // These are of all clients in the shards of this node.
+}
 
-// claimed is a client id that this node has a connection for, or is about to have one.
-type claimed struct {
-	number  uint64 // see order.go; 0.2.0 counts its claims instead
-	stored  bool
-	granted chan struct{} // closed when the owner has answered
-	done    bool          // granted is closed
-	moved   chan struct{} // the shard has another owner
-	since   time.Time     // when the claim has begun
-	lost    bool          // the other nodes have published the will of the connection
+// localClaim is a client id that this node has a connection for, or is about to have one.
+type localClaim struct {
+	number        uint64 // See clock.go. Release 0.2.0 counts its claims instead.
+	stored        bool
+	began         time.Time
+	granted       chan struct{} // It is closed when the owner has answered.
+	isGranted     bool
+	ownerChanged  chan struct{}
+	willPublished bool // The other nodes have published the will of the connection.
 }
 
 // holder is the node that has the connection of a client id.
 type holder struct {
 	node, number uint64
 	stored       bool
-	waits        bool // the claim is not granted yet
+	pending      bool // The claim is not granted yet.
 }
 
-// A client waits until other connections and sessions with its id are known to end. If the owner of
-// the shard does not answer for claimTime, and most nodes cannot be reached, the node accepts the
-// client: a part of the cluster goes on to serve clients without stored sessions. With most nodes,
-// there will be an owner, and the client waits for up to patientTime.
-const (
-	claimTime   = 3 * time.Second
-	patientTime = 8 * time.Second
-	askEvery    = 500 * time.Millisecond // how often a node asks again
-)
-
-// Home implements broker.Cluster.
-func (n *Node) Home(ctx context.Context, shard byte) (uint64, error) {
-	t := time.NewTicker(tickEvery)
-	defer t.Stop()
-	for {
-		n.mu.Lock()
-		owner := n.shards[shard].owner
-		there := n.links[owner] != nil
-		n.mu.Unlock()
-		if owner != 0 && there {
-			return owner, nil
-		}
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return 0, store.ErrNotOwner
-		case <-n.stop:
-			return 0, errors.New("the cluster's node is closed")
-		}
-	}
-}
-
-// Claim implements broker.Cluster.
-func (n *Node) Claim(
-	ctx context.Context, key string, stored bool, stays func(context.Context) error,
-) (claim uint64) {
-	c := &claimed{stored: stored, granted: make(chan struct{}), moved: make(chan struct{}, 1)}
-	c.since = time.Now()
-	n.do(func() {
-		if old := n.claims[key]; old != nil {
-			old.grant()                                         // it does not wait for nothing
-			if n.ownWill(key) != nil && n.level >= willsLevel { // the owner waits for the will
-				n.evict(key, true)
-			}
-		}
-		c.number = n.clock.next()
-		n.claims[key] = c
-		n.ask(key, c)
-	})
-	ctx, cancel := context.WithTimeout(ctx, n.patience())
-	defer cancel()
-	began, t := time.Now(), time.NewTicker(askEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-c.granted:
-			return c.number
-		case <-ctx.Done():
-			return c.number
-		case <-c.moved:
-		case <-t.C:
-			if time.Since(began) >= claimTime && !n.hasMost() || n.Ownerless(store.ShardOf(key)) {
-				return c.number
-			}
-		}
-		// A client that has waited may have left, and connected elsewhere.
-		if stays(ctx) != nil {
-			n.Release(key, c.number)
-			return 0
-		}
-		n.do(func() { n.ask(key, c) })
-	}
-}
-
-// patience returns how long a claim may wait. If this node cannot write, others may not either, and
-// then no shard gets an owner.
-func (n *Node) patience() time.Duration {
-	if n.b.Stalled() == nil {
-		return patientTime
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.members == 1 {
-		return 0
-	}
-	return claimTime
-}
-
-// ask sends a claim to the owner of the client's shard, if there is one.
-func (n *Node) ask(key string, c *claimed) {
-	owner := n.shards[store.ShardOf(key)].owner
-	if n.links[owner] != nil && n.claims[key] == c && !c.done {
-		n.o.Mesh.Send(owner, claimFrame(frameClaim, key, c.number, c.stored))
-	}
-}
-
-// Waits implements broker.Cluster.
-func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
-	answer, question := make(chan bool, 1), uint64(0)
-	n.do(func() {
-		n.numbers++
-		question = n.numbers
-		n.inquiries[question] = answer
-	})
-	defer n.do(func() { delete(n.inquiries, question) })
-	t := time.NewTicker(tickEvery)
-	defer t.Stop()
-	for {
-		linked := false
-		n.do(func() {
-			if linked = n.links[node] != nil; linked {
-				n.o.Mesh.Send(node, binary.AppendUvarint(numberFrame(frameWaits, question), number))
-			}
-		})
-		if !linked {
-			return false
-		}
-		select {
-		case there := <-answer:
-			return there
-		case <-t.C: // the other node is not sure yet
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-// learnWaits answers whether a client that this node has passed on is still there.
-func (n *Node) learnWaits(from, question, number uint64) {
-	if n.doubts() {
-		return // the client may have left while this node did not run; the sender asks again
-	}
-	there := byte(0)
-	if n.b.Waits(number) {
-		there = 1
-	}
-	n.o.Mesh.Send(from, append(numberFrame(frameWaiting, question), there))
-}
-
-func (n *Node) learnWaiting(question uint64, there bool) {
-	select {
-	case n.inquiries[question] <- there:
-	default: // nobody waits for the answer any more
-	}
-}
-
-// doubtTime is how long a node that did not run for some time waits until it trusts what it knows.
-// Others may own its shards, and tell it so within this time.
-const doubtTime = 500 * time.Millisecond
-
-// doubts reports whether this node may have lost its shards without knowing that.
-func (n *Node) doubts() bool {
-	now := time.Now()
-	return now.Sub(n.ticked) > doubtTime || now.Before(n.trusts)
-}
-
-// Awake implements broker.Cluster.
-func (n *Node) Awake(ctx context.Context) {
-	for {
-		n.mu.Lock()
-		doubts := n.doubts()
-		n.mu.Unlock()
-		if !doubts {
-			return
-		}
-		select {
-		case <-time.After(tickEvery):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// ticks notes that the node runs.
-func (n *Node) ticks(now time.Time) {
-	if now.Sub(n.ticked) > doubtTime {
-		n.trusts = now.Add(doubtTime)
-	}
-	if now.Sub(n.ticked) > pauseTime {
-		n.pause.woke, n.pause.behind, n.pause.unfed, n.pause.rounds = now, true, true, -1
-	}
-	if !now.Before(n.trusts) {
-		n.clock.running = n.clock.now() - uint64(time.Since(now).Microseconds())
-	}
-	n.ticked = now
-}
-
-// hasMost reports whether this node has links to most nodes of the cluster, itself included.
-func (n *Node) hasMost() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return 2*len(n.links) > n.members
-}
-
-func (c *claimed) grant() {
-	if !c.done {
-		c.done = true
-		close(c.granted)
+func newClaims(v *view) *claims {
+	return &claims{
+		guard: guard{view: v}, local: make(map[string]*localClaim), holders: map[string]holder{},
 	}
 }
 
 // Holds implements broker.Cluster.
-func (n *Node) Holds(key string, claim uint64) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c := n.claims[key]
-	return c != nil && c.number == claim
+func (n *Node) Holds(key string, claim uint64) (holds bool) {
+	n.claims.do(func() { holds = n.claims.find(key, claim) != nil })
+	return holds
 }
 
 // Release implements broker.Cluster.
 func (n *Node) Release(key string, claim uint64) {
-	n.do(func() {
-		if c := n.claims[key]; c != nil && c.number == claim {
-			n.unclaim(key, c)
+	n.claims.do(func() {
+		if n.claims.find(key, claim) != nil {
+			n.claims.release(key, claim)
 		}
 	})
 }
 
-func (n *Node) unclaim(key string, c *claimed) {
-	delete(n.claims, key)
-	if owner := n.shards[store.ShardOf(key)].owner; n.links[owner] != nil {
-		n.o.Mesh.Send(owner, claimFrame(frameRelease, key, c.number, false))
+func (c *localClaim) grant() {
+	if !c.isGranted {
+		c.isGranted = true
+		close(c.granted)
 	}
 }
 
-// learnClaim notes which node has a client, and tells the one that had it before.
-func (n *Node) learnClaim(from, number uint64, key string, stored bool) {
-	if n.shards[store.ShardOf(key)].owner != n.id {
-		return // the sender asks the next owner, too
+// find returns a claim of this node, or nil if it has ended or a later one has replaced it.
+func (cs *claims) find(key string, number uint64) *localClaim {
+	if c := cs.local[key]; c != nil && c.number == number {
+		return c
 	}
-	if !stored && n.doubts() { // the store checks this for stored sessions
-		return // the sender asks again
+	return nil
+}
+
+// begin makes a claim, and sends it. It reports whether that replaces another one of this node.
+func (cs *claims) begin(key string, stored bool) (c *localClaim, replaces bool) {
+	old := cs.local[key]
+	if old != nil {
+		old.grant() // It need not wait any more.
 	}
-	had, ok := n.holders[key]
-	h := holder{from, number, stored, true}
-	other := ok && had.node != from
-	if other && n.precedes(h, had) && had.number-number > clockError { // it has waited for a link
-		n.evictHolder(key, h, true)
-		return
+	c = &localClaim{
+		number: cs.view.clock.next(), stored: stored, began: time.Now(),
+		granted: make(chan struct{}), ownerChanged: make(chan struct{}, 1),
 	}
-	if n.holders[key] = h; other {
-		n.evictHolder(key, had, stored)
+	cs.local[key] = c
+	cs.request(key, c)
+	return c, old != nil
+}
+
+// request sends a claim that is still open to the owner of the client's shard, if there is one.
+func (cs *claims) request(key string, c *localClaim) {
+	if cs.local[key] == c && !c.isGranted {
+		cs.sendToOwner(frameClaim, key, c.number, c.stored)
 	}
-	grant := func() {
-		if h := n.holders[key]; h.node == from && h.number == number {
-			n.holders[key] = holder{from, number, stored, false}
-			n.o.Mesh.Send(from, claimFrame(frameGrant, key, number, stored))
-		}
+}
+
+func (cs *claims) release(key string, number uint64) {
+	delete(cs.local, key)
+	cs.sendToOwner(frameRelease, key, number, false)
+}
+
+func (cs *claims) sendToOwner(kind byte, key string, number uint64, stored bool) {
+	cs.view.send(cs.view.owner(store.ShardOf(key)), claimFrame(kind, key, number, stored))
+}
+
+// register notes which node has a client, and evicts it from the one that had it before. It reports
+// whether the claim is to be granted.
+func (cs *claims) register(key string, h holder) bool {
+	if !cs.view.owns(store.ShardOf(key)) {
+		return false // The sender asks the next owner, too.
 	}
-	here := from == n.id || stored // otherwise a stored session of the client ends here
-	if here && len(n.earlierWills(key, from, number)) == 0 {
-		grant()
-		return
+	if !h.stored && cs.view.hasStaleOwners() { // The store checks this for stored sessions.
+		return false // The sender retries.
 	}
-	go func() {
-		// after a failure the sender asks again, perhaps the next owner of the shard
-		if (here || n.b.Evict(key, stored) == nil) && n.awaitWills(key, from, number) {
-			n.do(grant)
-		}
-	}()
+	previous, ok := cs.holders[key]
+	elsewhere := ok && previous.node != h.node
+	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
+		cs.evictHolder(key, h, true) // The claim has waited for a link.
+		return false
+	}
+	cs.holders[key] = h
+	if elsewhere {
+		cs.evictHolder(key, previous, h.stored)
+	}
+	return true
+}
+
+// isHolder reports whether a claim is still the latest one that the owner knows.
+func (cs *claims) isHolder(key string, h holder) bool {
+	latest := cs.holders[key]
+	return latest.node == h.node && latest.number == h.number
+}
+
+// hasGranted reports whether the owner knows of a connection of a client that may have its CONNACK.
+func (cs *claims) hasGranted(key string) bool {
+	h, ok := cs.holders[key]
+	return ok && !h.pending
+}
+
+// grant answers a claim, unless a later one has replaced it.
+func (cs *claims) grant(key string, h holder) {
+	if cs.isHolder(key, h) {
+		h.pending = false
+		cs.holders[key] = h
+		cs.view.send(h.node, claimFrame(frameGrant, key, h.number, h.stored))
+	}
 }
 
 // precedes reports whether a has no stored session, and is known to have connected before b.
-func (n *Node) precedes(a, b holder) bool {
-	return n.level >= willsLevel && !a.stored && a.number < b.number
+func (cs *claims) precedes(a, b holder) bool {
+	return cs.view.level >= willsLevel && !a.stored && a.number < b.number
 }
 
 // evictHolder ends a connection at any node. stored is as for Broker.Evict.
-func (n *Node) evictHolder(key string, h holder, stored bool) {
-	if h.node == n.id {
-		n.learnEvict(h.number, key, stored)
-	} else if n.links[h.node] != nil {
-		n.o.Mesh.Send(h.node, claimFrame(frameEvict, key, h.number, stored))
+func (cs *claims) evictHolder(key string, h holder, stored bool) {
+	if h.node == cs.view.id {
+		cs.learnEvict(key, h.number, stored)
+	} else {
+		cs.view.send(h.node, claimFrame(frameEvict, key, h.number, stored))
 	}
 }
 
-func (n *Node) learnRelease(from, number uint64, key string) {
-	if h := n.holders[key]; h.node == from && h.number == number {
-		delete(n.holders, key)
+// evict calls Broker.Evict, and does not wait for it.
+func (cs *claims) evict(key string, stored bool) {
+	go func() { _ = cs.view.broker.Evict(key, stored) }()
+}
+
+// evictEarlier ends the connections of a client with a clean session from before a claim.
+func (cs *claims) evictEarlier(key string, claim uint64) {
+	if h, ok := cs.holders[key]; ok && !h.stored && h.number < claim {
+		delete(cs.holders, key)
+		cs.evictHolder(key, h, true)
+	}
+	if c := cs.local[key]; c != nil && !c.stored && c.number < claim {
+		cs.release(key, c.number)
+		c.grant()
+		cs.evict(key, true)
+	}
+}
+
+func (cs *claims) learnRelease(key string, h holder) {
+	if cs.isHolder(key, h) {
+		delete(cs.holders, key)
 	}
 }
 
 // learnEvict ends the connection of a client that is somewhere else now.
-func (n *Node) learnEvict(number uint64, key string, stored bool) {
-	c := n.claims[key]
-	if c == nil || c.number != number {
-		return
+func (cs *claims) learnEvict(key string, number uint64, stored bool) {
+	if c := cs.find(key, number); c != nil {
+		delete(cs.local, key)
+		c.grant()
+		cs.evict(key, stored)
 	}
-	delete(n.claims, key)
-	c.grant()
-	n.evict(key, stored)
 }
 
-// evict calls Broker.Evict, and does not wait for it.
-func (n *Node) evict(key string, stored bool) { go func() { _ = n.b.Evict(key, stored) }() }
-
-func (n *Node) learnGrant(number uint64, key string) {
-	if c := n.claims[key]; c != nil && c.number == number {
+func (cs *claims) learnGrant(key string, number uint64) {
+	if c := cs.find(key, number); c != nil {
 		c.grant()
 	}
 }
 
-// repeatClaims tells the new owner of a shard which clients this node has.
-func (n *Node) repeatClaims(shard byte, owner uint64) {
-	if n.links[owner] == nil {
+// learnHave is register for a client that has been connected for some time.
+func (cs *claims) learnHave(key string, h holder) {
+	if !cs.view.owns(store.ShardOf(key)) {
 		return
 	}
-	n.willsMoved(shard)
-	for key, c := range n.claims {
+	switch previous, ok := cs.holders[key]; {
+	case !ok:
+		cs.holders[key] = h
+	case previous.node == h.node:
+	case cs.precedes(previous, h):
+		cs.holders[key] = h
+		cs.evictHolder(key, previous, true)
+	default:
+		cs.evictHolder(key, h, previous.stored)
+	}
+}
+
+// repeat sends the new owner of a shard the claims of this node.
+func (cs *claims) repeat(shard byte) {
+	for key, c := range cs.local {
 		if store.ShardOf(key) != shard {
 			continue
 		}
-		if c.done {
-			n.o.Mesh.Send(owner, claimFrame(frameHave, key, c.number, c.stored))
+		if c.isGranted {
+			cs.sendToOwner(frameHave, key, c.number, c.stored)
 			continue
 		}
-		select { // nobody has answered yet: Claim asks the new owner
-		case c.moved <- struct{}{}:
+		select { // Nobody has answered yet, so Claim asks the new owner.
+		case c.ownerChanged <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// learnHave is learnClaim for a client that has been connected for some time.
-func (n *Node) learnHave(from, number uint64, key string, stored bool) {
-	if n.shards[store.ShardOf(key)].owner != n.id {
-		return
-	}
-	h := holder{node: from, number: number, stored: stored}
-	switch had, ok := n.holders[key]; {
-	case !ok:
-		n.holders[key] = h
-	case had.node == from:
-	case n.precedes(had, h):
-		n.holders[key] = h
-		n.evictHolder(key, had, true)
-	default:
-		n.evictHolder(key, h, had.stored)
-	}
+func (cs *claims) linkDown(node uint64) {
+	maps.DeleteFunc(cs.holders, func(_ string, h holder) bool { return h.node == node })
+}
+
+func (cs *claims) dropHolders(shard byte) {
+	maps.DeleteFunc(cs.holders, func(key string, _ holder) bool {
+		return store.ShardOf(key) == shard
+	})
 }

@@ -58,6 +58,9 @@ func (w *world) clients() *clients {
 	for _, s := range append(slices.Concat(cs.subscribers, cs.members), cs.heir, cs.copies) {
 		<-s.ready
 	}
+	for i := range 2 {
+		cs.receiving.Go(func() { w.listenClean(fmt.Sprint("clean", i), cs.end) })
+	}
 	for i := range 5 {
 		m := &mortal{w: w, id: fmt.Sprint("mortal", i), stored: i < 3}
 		cs.mortals = append(cs.mortals, m)
@@ -72,6 +75,50 @@ func (w *world) clients() *clients {
 		cs.publishing.Go(p.play)
 	}
 	return cs
+}
+
+// storedIDs returns the client ids of the publishers and subscribers with stored sessions.
+func (cs *clients) storedIDs() (ids []string) {
+	for _, p := range cs.publishers {
+		if p.stored {
+			ids = append(ids, p.id)
+		}
+	}
+	for _, s := range cs.subscribers {
+		ids = append(ids, s.id)
+	}
+	return ids
+}
+
+// listenClean subscribes with one clean session after another, until end is closed. None of them
+// must get a message at QoS 2 twice.
+func (w *world) listenClean(id string, end <-chan struct{}) {
+	for {
+		got := make(map[string]bool)
+		c := w.connect(client.Options{
+			Connect: mqtt.Connect{Version: mqtt.V5, ClientID: id, KeepAlive: 10, CleanStart: true},
+			OnPublish: func(p *mqtt.Publish) {
+				if p.QoS == 2 && got[string(p.Payload)] {
+					w.count(&w.doubled)
+					w.t.Errorf("%s has got %q twice", id, p.Payload)
+				}
+				got[string(p.Payload)] = true
+			},
+		}, false, end)
+		if c == nil {
+			return
+		}
+		_, _ = c.Subscribe(context.Background(), &mqtt.Subscribe{ // an error ends the connection
+			Subscriptions: []mqtt.Subscription{{Filter: "t/#", Options: 2}},
+		})
+		select {
+		case <-c.Done():
+			_ = c.Close()
+		case <-end:
+			_ = c.Close()
+			return
+		}
+	}
 }
 
 // finish waits until everything has arrived, and checks it.
@@ -320,7 +367,8 @@ func (p *publisher) play() {
 				ended = true
 				continue
 			case <-p.w.ended:
-				if waiting = p.collect(waiting); len(waiting) == 0 {
+				waiting = p.collect(waiting)
+				if len(waiting) == 0 {
 					_ = c.Disconnect(context.Background(), nil)
 					return
 				}

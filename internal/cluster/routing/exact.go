@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// exactRoutes maps the hashes of filters without wildcards to places, in eight bytes each. A
-// collision only sends a message to a place that has no use for it. Each add has its own entry, so
-// the removal of a filter leaves those that collide with it.
+// exactRoutes maps the hashes of filters without wildcards to destinations, in eight bytes each. A
+// collision only sends a message to a destination that has no use for it. Each add has its own
+// entry, so the removal of a filter leaves those that collide with it.
 type exactRoutes struct {
-	buckets [][]uint64 // sorted; an entry is a hash, with the slot of a place in its low bits
+	buckets [][]uint64 // Each is sorted. An entry is a hash with a slot in its low bits.
 	factor  uint64     // random, so that clients cannot fill one bucket
-	slots   []*place
+	slots   []*routeSet
 }
 
 const (
@@ -26,11 +26,12 @@ func (x *exactRoutes) bucket(hash uint64) *[]uint64 {
 	return &x.buckets[hash*x.factor>>(64-bucketBits)]
 }
 
-func (x *exactRoutes) add(hash uint64, to *place) {
+func (x *exactRoutes) add(hash uint64, to *routeSet) {
 	if x.buckets == nil {
 		x.buckets, x.factor = make([][]uint64, 1<<bucketBits), rand.Uint64()|1
 	}
-	if to.hashed++; to.hashed == 1 {
+	to.hashed++
+	if to.hashed == 1 {
 		if !slices.Contains(x.slots, nil) {
 			x.slots = append(x.slots, nil)
 		}
@@ -42,21 +43,22 @@ func (x *exactRoutes) add(hash uint64, to *place) {
 	*b = slices.Insert(*b, i, hash|to.slot)
 }
 
-func (x *exactRoutes) remove(hash uint64, to *place) {
+func (x *exactRoutes) remove(hash uint64, to *routeSet) {
 	if to.hashed == 0 {
 		return
 	}
 	b := x.bucket(hash)
 	if i, ok := slices.BinarySearch(*b, hash|to.slot); ok {
 		*b = slices.Delete(*b, i, i+1)
-		if to.hashed--; to.hashed == 0 {
+		to.hashed--
+		if to.hashed == 0 {
 			x.slots[to.slot] = nil
 		}
 	}
 }
 
-// clear removes the routes to a place. Like hashes, it reads all entries.
-func (x *exactRoutes) clear(to *place) {
+// clear removes the routes to a destination. It reads all entries.
+func (x *exactRoutes) clear(to *routeSet) {
 	if to.hashed == 0 {
 		return
 	}
@@ -72,20 +74,28 @@ func (x *exactRoutes) clear(to *place) {
 	to.hashed, x.slots[to.slot] = 0, nil
 }
 
-func (x *exactRoutes) hashes(to *place) (all []uint64) {
-	for i := 0; len(all) < to.hashed; i++ {
-		for _, e := range x.buckets[i] {
-			if e&slotMask == to.slot {
-				all = append(all, e&^slotMask)
+func (x *exactRoutes) has(hash uint64, to *routeSet) bool {
+	if to.hashed == 0 {
+		return false
+	}
+	_, found := slices.BinarySearch(*x.bucket(hash), hash|to.slot)
+	return found
+}
+
+// all yields the destination and the hash of each route.
+func (x *exactRoutes) all(yield func(*routeSet, uint64) bool) {
+	for _, b := range x.buckets {
+		for _, e := range b {
+			if !yield(x.slots[e&slotMask], e&^slotMask) {
+				return
 			}
 		}
 	}
-	return all
 }
 
-// match returns the places of a topic, some perhaps twice.
-func (x *exactRoutes) match(name []byte) iter.Seq[*place] {
-	return func(yield func(*place) bool) {
+// match returns the destinations of a topic, some perhaps twice.
+func (x *exactRoutes) match(name []byte) iter.Seq[*routeSet] {
+	return func(yield func(*routeSet) bool) {
 		if x.buckets == nil {
 			return
 		}

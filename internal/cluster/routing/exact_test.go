@@ -17,17 +17,17 @@ func TestRoutesAgreeWithAModel(t *testing.T) {
 			n.SetLevel(partitionLevel)
 		}
 		shard, topic := r.IntN(4), r.IntN(8)
-		switch to, has := &n.shards[shard].place, &model[shard]; {
+		switch to, has := (destination{shard: byte(shard)}), &model[shard]; {
 		case r.IntN(20) == 0:
-			n.setRoutes(to, nil)
+			n.routes.replace(to, nil)
 			*has = [8]bool{}
 		case r.IntN(20) == 0:
-			n.setRoutes(to, n.routesTo(to))
+			n.routes.replace(to, n.routes.filtersOf(to.shard))
 		case has[topic]:
-			n.removeRoute(strconv.Itoa(topic), to)
+			n.routes.remove(strconv.Itoa(topic), to)
 			has[topic] = false
 		default:
-			n.addRoute(strconv.Itoa(topic), to)
+			n.routes.add(strconv.Itoa(topic), to)
 			has[topic] = true
 		}
 		var p broker.Parcel
@@ -39,17 +39,18 @@ func TestRoutesAgreeWithAModel(t *testing.T) {
 			}
 		}
 	}
-	if n.routes.Len() != 0 {
-		t.Errorf("%d exact filters have kept their names", n.routes.Len())
+	if n.routes.index.Len() != 0 {
+		t.Errorf("%d exact filters have kept their names", n.routes.index.Len())
 	}
 }
 
 func TestARouteOutlivesAnotherWithItsHash(t *testing.T) {
-	x, to := new(exactRoutes), new(place)
+	x, to := new(exactRoutes), new(routeSet)
 	x.add(routeHash("a"), to)
 	x.add(routeHash("a"), to)
 	for _, want := range []int{1, 0} {
-		if x.remove(routeHash("a"), to); len(slices.Collect(x.match([]byte("a")))) != want {
+		x.remove(routeHash("a"), to)
+		if len(slices.Collect(x.match([]byte("a")))) != want {
 			t.Errorf("want %d routes", want)
 		}
 	}

@@ -5,12 +5,14 @@ import "time"
 // Stall makes the node believe that it has not run for some time. So it has not noticed either that
 // it was cut off.
 func (n *Node) Stall(d time.Duration) {
-	n.do(func() {
-		n.ticked = time.Now().Add(-d)
-		n.clock.running = n.clock.now() - uint64(d.Microseconds())
-		n.gaps.isolated, n.gaps.cleared = time.Time{}, false
+	n.coordinator.do(func() {
+		n.view.pause.lastTick = time.Now().Add(-d)
+		n.view.clock.noteRunning(n.view.pause.lastTick)
+		n.gaps.isolatedFrom, n.gaps.wasIsolated = time.Time{}, false
 	})
 }
 
 // Skew moves the node's clock forward.
-func (n *Node) Skew(d time.Duration) { n.do(func() { n.clock.offset += uint64(d.Microseconds()) }) }
+func (n *Node) Skew(d time.Duration) {
+	n.view.clock.observe(n.view.clock.now() + uint64(d.Microseconds()))
+}

@@ -37,13 +37,14 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	}
 	var shards store.ShardSet
 	shards.Add(200)
-	sent := &sentFrame{fresh: shards, places: []*place{{shard: 7}, {node: 9}}, flight: &flight{
+	streams := []*stream{{destination: destination{shard: 7}}, {destination: destination{node: 9}}}
+	sent := &inflightFrame{fresh: shards, streams: streams, transfer: &transfer{
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,
 	}}
 	hashed, size := sender(partitionLevel), broker.RetainedSize{Messages: 1, Payloads: 2, Topics: 3}
-	hashed.addRoute("a/b", &hashed.shards[7].place)
-	hashed.shards[7].partitioned = size
+	hashed.routes.add("a/b", destination{shard: 7})
+	hashed.feeds.partitioned[7] = size
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
@@ -51,10 +52,10 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		parcelFrame(300, sent), replyFrame(300, &shards, true),
 		batched([]*store.Message{m}, parcelFrame(300, sent)),
 		ownerlessFrame(7, []string{"a/#"}),
-		ownerlessFrame(7, hashed.routesTo(&hashed.shards[7].place)),
-		sizeFrame(7, size), digestFrame("a/b"), hashed.shardFrame(7),
-		absentFrame("$share/g/a/#", shards), (&Node{live: filters{"a/#": 1}}).liveFrame(),
-		doorsFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
+		ownerlessFrame(7, hashed.routes.filtersOf(7)),
+		sizeFrame(7, size), digestFrame("a/b"), hashed.feeds.shardFrame(7),
+		absentFrame("$share/g/a/#", shards), liveFrame([]string{"a/#"}),
+		listenersFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
 	} {
 		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
 	}

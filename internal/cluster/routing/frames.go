@@ -2,14 +2,13 @@ package routing
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
 
-// A frame begins with its kind. Each kind has a function that writes it, and a case in Receive.
+// A frame begins with its kind. Each kind has a function that writes it, and a case in receive.go.
 const (
 	frameShard        = 'S' // all that others must know of a shard: see shardFeed
 	frameLost         = 'L' // the sender does not own a shard any more: shard, epoch
@@ -21,7 +20,7 @@ const (
 	frameAskAll       = 'W' // number: the same for new subscriptions; see question
 	frameAnswer       = 'A' // number
 	frameParcel       = 'P' // see parcelFrame
-	frameOwn          = 'I' // number of a sentFrame: frameParcel from a node to itself
+	frameOwn          = 'I' // number of an inflightFrame: frameParcel from a node to itself
 	frameCast         = 'C' // a Parcel at QoS 0, which nobody answers
 	frameClaim        = 'c' // stored, number, key: the sender is about to accept a client
 	frameGrant        = 'g' // stored, number, key: the sender knows that
@@ -30,7 +29,7 @@ const (
 	frameHave         = 'h' // stored, number, key: the sender has had the client for some time
 	frameWaits        = 'w' // question, number: is a client still there that was passed on?
 	frameWaiting      = 'y' // question, 1 if it is there
-	frameDoors        = 'O' // the listeners of the sender, for clients that are sent there
+	frameListeners    = 'O' // the listeners of the sender, for clients that are sent there
 	frameAbsent       = 'a' // shards, a shared subscription: all its members there are away
 	frameReply        = 'Y' // number of the frame, missing shards, taken
 
@@ -40,24 +39,24 @@ const (
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
 	frameOwned     = 'n' // shard: the sender knows an owner again
 	frameRefeed    = 'F' // shard: the sender needs its feed again
-	frameStamped   = 'Z' // a stamp, and then a frame with a retained message: see retained.go
+	frameStamped   = 'Z' // a stamp, and then a frame with a retained message: see stamps.go
 
 	// of wills, from level 2 on: see willframes.go
-	frameWills    = 'B' // a part of a book
+	frameWills    = 'B' // a part of a willSet
 	frameCopied   = 'b' // origin, highest, last: the sender has got this part
-	frameDiscard  = 'X' // shard, number, position: a will has left the book of the sender
-	framePosition = 'x' // origin, position: how late the sender's copy of a book is
+	frameDiscard  = 'X' // shard, number, position: a will has left the set of the sender
+	framePosition = 'x' // origin, position: how late the sender's copy of a set is
 	framePublish  = 'T' // shard, origin, up to, wills: a request
 	frameEntry    = 't' // shard, an entry of its ledger
 	frameRecent   = 'J' // digests and claims: see recent
 	frameReplaced = 'K' // claim, key: the sender has accepted a later connection
-	frameTime     = 'k' // the cluster's time at the sender: see order.go
+	frameTime     = 'k' // the cluster's time at the sender: see clock.go
 
 	// from level 3 on
 	frameBatch = 'm' // a count, messages, and then the frameParcel that they follow: see batch.go
 
 	// from level 4 on
-	framePartition = 's' // frameShard with the size of the retained messages in their place
+	framePartition = 's' // frameShard with the size of the retained messages instead of them
 	frameSize      = 'z' // shard, the size of its retained messages: see partition.go
 	frameDigest    = 'd' // frameRetained for such a shard: shard, the digest of the topic
 	frameCall      = 'q' // number, a request for the broker: see calls.go
@@ -70,17 +69,17 @@ type shardFeed struct {
 	epoch       uint64
 	filters     []string
 	retained    []*store.Message
-	partitioned broker.RetainedSize // as in shardView
+	partitioned broker.RetainedSize // It is as in feeds.
 }
 
-func (n *Node) shardFrame(shard byte) []byte {
-	b := binary.AppendUvarint([]byte{frameShard, shard}, n.shards[shard].epoch)
-	b = appendFilters(b, n.mine[shard].list())
-	if v := &n.shards[shard]; v.isPartitioned() {
+func (f *feeds) shardFrame(shard byte) []byte {
+	b := binary.AppendUvarint([]byte{frameShard, shard}, f.view.shards[shard].epoch)
+	b = appendFilters(b, f.stored[shard].list())
+	if f.isPartitioned(shard) {
 		b[0] = framePartition
-		return appendSize(b, v.partitioned)
+		return appendSize(b, f.partitioned[shard])
 	}
-	for _, m := range n.b.RetainedIn(shard) {
+	for _, m := range f.view.broker.RetainedIn(shard) {
 		b = wire.AppendSized(b, m)
 	}
 	return b
@@ -112,7 +111,7 @@ func readShard(kind byte, d *wire.Decoder) *shardFeed {
 	return f
 }
 
-func (n *Node) liveFrame() []byte { return appendFilters([]byte{frameLive}, n.live.list()) }
+func liveFrame(filters []string) []byte { return appendFilters([]byte{frameLive}, filters) }
 
 func lostFrame(shard byte, epoch uint64) []byte {
 	return binary.AppendUvarint([]byte{frameLost, shard}, epoch)
@@ -149,26 +148,26 @@ func messageFrame(kind byte, m *store.Message) []byte {
 	return append(make([]byte, 0, 160+m.Size()), kind)
 }
 
-// parcelFrame returns a message for places of one node.
-func parcelFrame(number uint64, to *sentFrame) []byte {
-	f, p := to.flight, to.parcel()
+// parcelFrame returns a message for destinations of one node.
+func parcelFrame(number uint64, to *inflightFrame) []byte {
+	t, p := to.transfer, to.parcel()
 	b := binary.AppendUvarint(messageFrame(frameParcel, p.Message), number)
 	if to.paced {
 		b[0] = framePaced
 	}
-	b = binary.BigEndian.AppendUint64(b, f.source)
-	return p.Append(wire.AppendShards(binary.AppendUvarint(b, f.number), &to.fresh))
+	b = binary.BigEndian.AppendUint64(b, t.source)
+	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.fresh))
 }
 
-// parcel returns the Parcel with only the places of the frame.
-func (s *sentFrame) parcel() broker.Parcel {
-	p := *s.flight.parcel
+// parcel returns the Parcel with only the destinations of the frame.
+func (f *inflightFrame) parcel() broker.Parcel {
+	p := *f.transfer.parcel
 	p.Shards, p.Nodes = store.ShardSet{}, nil
-	for _, at := range s.places {
-		if at.node == 0 {
-			p.Shards.Add(at.shard)
+	for _, s := range f.streams {
+		if s.isShard() {
+			p.Shards.Add(s.shard)
 		} else {
-			p.Nodes = []uint64{at.node}
+			p.Nodes = []uint64{s.node}
 		}
 	}
 	return p
@@ -181,146 +180,4 @@ func replyFrame(number uint64, missing *store.ShardSet, taken bool) []byte {
 		return append(b, 1)
 	}
 	return append(b, 0)
-}
-
-// Receive handles frames from another node, or from this one. The Mesh calls it for the frames of a
-// node in their order. An error means that a frame is not what this version of Unio expects, and
-// that the Mesh must end the link.
-func (n *Node) Receive(from uint64, frames ...[]byte) error {
-	var out broker.Flusher
-	defer out.Flush()
-	unflushed := 0
-	for _, frame := range frames {
-		if unflushed += len(frame); unflushed > flushBytes {
-			out.Flush()
-			unflushed = len(frame)
-		}
-		if err := n.receive(from, frame, &out); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// flushBytes is the size of the frames whose messages are written to a client together.
-const flushBytes = 16 << 10
-
-func (n *Node) receive(from uint64, frame []byte, out *broker.Flusher) error {
-	d := &wire.Decoder{P: frame}
-	var learn func()
-	kind, stamp := d.Byte(), uint64(0)
-	if kind == frameStamped {
-		stamp, kind = d.Uint(), d.Byte()
-	}
-	var more []*store.Message
-	if kind == frameBatch {
-		more, kind = readBatch(d), d.Byte()
-	}
-	switch kind {
-	case frameParcel, framePaced:
-		in := &arrival{n: n, from: from, paced: kind == framePaced, stamp: stamp}
-		in.more, in.a.Flusher = more, out
-		return in.arrive(d)
-	case frameOwn:
-		n.arriveOwn(d.Uint())
-		return d.Err()
-	case frameGap:
-		learn = n.endGaps
-	case frameOwnerless:
-		shard, all := d.Byte(), readFilters(d)
-		learn = func() { n.links[from].records[shard] = all }
-	case frameRefeed:
-		shard := d.Byte()
-		learn = func() {
-			n.links[from].unfed.Add(shard)
-			n.feed(n.links[from])
-		}
-	case frameOwned:
-		shard := d.Byte()
-		learn = func() {
-			delete(n.links[from].records, shard)
-			n.count()
-		}
-	case frameCast:
-		return n.arriveCast(d, out)
-	case frameSize, frameDigest, frameCall, frameReturn:
-		learn = n.readPartitionFrame(from, kind, stamp, d)
-	case frameShard, framePartition:
-		f := readShard(kind, d)
-		learn = func() { n.learnShard(from, f) }
-	case frameLost:
-		shard, epoch := d.Byte(), d.Uint()
-		learn = func() { n.learnLost(from, shard, epoch) }
-	case frameLive:
-		all := readFilters(d)
-		learn = func() { n.learnLive(from, all) }
-	case frameSubscribed, frameUnsubscribed:
-		stored, shard := d.Byte() != 0, d.Byte()
-		filter := string(d.P)
-		learn = func() { n.learnFilter(from, stored, shard, filter, kind == frameSubscribed) }
-	case frameClaim, frameGrant, frameEvict, frameRelease, frameHave:
-		learn = n.readClaim(from, kind, d)
-	case frameWaits:
-		question, number := d.Uint(), d.Uint()
-		learn = func() { n.learnWaits(from, question, number) }
-	case frameWaiting:
-		question, there := d.Uint(), d.Byte() != 0
-		learn = func() { n.learnWaiting(question, there) }
-	case frameAbsent:
-		absent := d.Shards()
-		group := string(d.P)
-		learn = func() { n.nodes[from].learnAbsent(group, absent) }
-	case frameDoors:
-		all := readDoors(d)
-		learn = func() { n.nodes[from].doors = all }
-	case frameRetained:
-		m := d.Message()
-		learn = func() { n.learnRetained(from, m, stamp) }
-	case frameAsk:
-		number := d.Uint()
-		learn = func() { n.o.Mesh.Send(from, numberFrame(frameAnswer, number)) }
-	case frameAskAll:
-		number := d.Uint()
-		learn = func() { n.learnQuestion(from, number) }
-	case frameAnswer:
-		number := d.Uint()
-		learn = func() { n.answered(from, number) }
-	case frameReply:
-		number, missing, taken := d.Uint(), d.Shards(), d.Byte() != 0
-		learn = func() { n.reply(number, &missing, taken) }
-	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry,
-		frameRecent, frameReplaced, frameTime:
-		learn = n.readWillFrame(from, kind, d)
-	default:
-		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version", kind)
-	}
-	if d.Bad {
-		return d.Err()
-	}
-	n.do(func() {
-		if n.links[from] != nil {
-			learn()
-		}
-	})
-	return nil
-}
-
-// readClaim reads a claimFrame, and returns what handles it.
-func (n *Node) readClaim(from uint64, kind byte, d *wire.Decoder) (learn func()) {
-	stored, number := d.Byte() != 0, d.Uint()
-	key := string(d.P)
-	return func() {
-		switch kind {
-		case frameClaim:
-			n.learnClaim(from, number, key, stored)
-		case frameGrant:
-			n.learnGrant(number, key)
-		case frameEvict:
-			n.learnEvict(number, key, stored)
-		case frameRelease:
-			n.learnRelease(from, number, key)
-		case frameHave:
-			n.learnHave(from, number, key, stored)
-		}
-	}
 }

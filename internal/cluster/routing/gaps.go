@@ -4,32 +4,35 @@ import (
 	"bytes"
 	"maps"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
 )
 
-// Publishers wait only for some time for a node without a link: see forget. If the node comes back,
-// its sessions that are not stored may have missed messages that were acknowledged. The others tell
+// Publishers wait only for some time for a node without a link: see forgetLostNodes. If the node
+// comes back, its clean sessions may have missed messages that were acknowledged. The others tell
 // it so before they send it more, and it disconnects these clients.
 //
-// A node that is cut off from most voters does not wait for that, because the cut may last. It
-// disconnects these clients at once, and their next SUBACK waits for the voters. When it is back,
-// it disconnects the clients whose retained messages it may have lost.
+// A node without a quorum does not wait for that, because the partition may last. It disconnects
+// these clients at once, and their next SUBACK waits for a quorum. When it has one again, it
+// disconnects the clients whose retained messages it may have lost.
 
 // gaps is what a node knows about that.
 type gaps struct {
-	routing   sync.Mutex           // guards last among the readers of Node.mu
-	last      time.Time            // when a message has left out a node
-	forgotten map[uint64]time.Time // when nodes were forgotten that had got all until then
-	present   time.Time            // when this node has run among most others
-	returned  time.Time            // when it has come back to them
-	isolated  time.Time            // since when it is cut off; zero: it is not
-	ending    time.Time            // when it has disconnected subscribers because of that
-	cleared   bool                 // it has done so, and does not know all shards again yet
-	ended     int64                // connections
-	shared    int64                // messages at QoS 2 whose member was on a node that is lost
+	guard
+	disconnected atomic.Int64 // It counts the clients that were disconnected.
+
+	lastOmission time.Time // This is when a message last left out a node.
+	// forgotten has when nodes were forgotten that had got all messages until then.
+	forgotten    map[uint64]time.Time
+	lastQuorum   time.Time // This is the last tick with a quorum.
+	quorumSince  time.Time // This is when the node got a quorum again after a long time.
+	isolatedFrom time.Time // This is when the node lost its quorum. It is zero while it has one.
+	lastCleared  time.Time // This is when it disconnected subscribers for lack of a quorum.
+	wasIsolated  bool      // It has done so, and does not know all shards again yet.
+	unconfirmed  int64     // It counts the messages at QoS 2 whose member was on a lost node.
 }
 
 // gapsLevel is the level from which on nodes know frameGap.
@@ -38,111 +41,126 @@ const gapsLevel = 2
 // remembered is for how long a node remembers that it has forgotten another one.
 const remembered = time.Hour
 
+func newGaps(v *view) *gaps {
+	return &gaps{guard: guard{view: v}, forgotten: make(map[uint64]time.Time)}
+}
+
 // Gaps returns how many clients were disconnected because messages may have been lost, and how many
 // messages may have reached no member of a shared subscription.
 func (n *Node) Gaps() (clients, shared int64) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.gaps.ended, n.gaps.shared
+	n.gaps.do(func() { shared = n.gaps.unconfirmed })
+	return n.gaps.disconnected.Load(), shared
 }
 
-// addUnknown adds the nodes to a Parcel that may have granted subscriptions of which this node has
-// not heard, and notes if it leaves out any. With stale, it trusts no feed.
-func (n *Node) addUnknown(topic []byte, p *broker.Parcel, stale bool) {
+// noteOmission notes that a message has left out a node. It takes the lock of gaps itself.
+func (g *gaps) noteOmission() { g.nested(func() { g.lastOmission = time.Now() }) }
+
+// addUnknownNodes adds the nodes to a Parcel that may have granted subscriptions of which this node
+// has not heard, and notes if it leaves out any. With stale, it trusts no feed. It needs only the
+// lock of the view.
+func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
+	v := g.view
 	if _, rest := broker.SplitTenant(topic); bytes.HasPrefix(rest, []byte("$SYS/")) {
 		return
 	}
-	if len(n.links) < n.members {
-		n.gaps.routing.Lock()
-		n.gaps.last = time.Now()
-		n.gaps.routing.Unlock()
+	if v.lacksLinks() {
+		g.noteOmission()
 	}
-	for id, v := range n.nodes {
-		if id == n.id || v.fed && !stale || slices.Contains(p.Nodes, id) {
+	for id, peer := range v.peers {
+		if id == v.id || peer.fed && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
-		// after the end of a link, SUBACKs wait for Grace
-		if stale || time.Since(v.gone) > n.o.Grace/2 {
+		// After the end of a link, SUBACKs wait for Grace.
+		if stale || time.Since(peer.downSince) > v.timeouts.grace/2 {
 			p.Nodes = append(p.Nodes, id)
 		}
 	}
 }
 
-// belongs reports whether this node has been among those that go on, for long enough to have heard
-// from all of them. Each tick calls it.
-func (n *Node) belongs(now time.Time) bool {
-	g := &n.gaps
-	if !n.inTouch() {
+// dropUnwantedByNode undoes addUnknownNodes when the filters of a node have come. Otherwise these
+// transfers would wait until it has handled all feeds of the new link.
+func (o *outbound) dropUnwantedByNode(node uint64) {
+	s := o.nodeStreams[node]
+	matches := func(m *store.Message) bool { return o.routes.leadsTo(s.destination, m.Topic) }
+	for _, t := range slices.Clone(s.transfers) {
+		p := t.parcel
+		// At QoS 0, the node also stands for its shards.
+		wanted := p.Group != "" || p.Message.QoS == 0 || matches(p.Message) ||
+			slices.ContainsFunc(t.more, matches)
+		if !wanted {
+			o.delivered(t, s)
+		}
+	}
+}
+
+// hasLastingQuorum reports whether this node has had a quorum for long enough to have heard from
+// all nodes that go on. Each tick calls it.
+func (g *gaps) hasLastingQuorum(now time.Time) bool {
+	t := &g.view.timeouts
+	if !g.view.hasQuorum() {
 		return false
 	}
-	if !g.present.IsZero() && now.Sub(g.present) > n.o.Grace+time.Second {
-		g.returned = now
+	if !g.lastQuorum.IsZero() && now.Sub(g.lastQuorum) > t.grace+t.pause {
+		g.quorumSince = now
 	}
-	g.present = now
-	return now.Sub(g.returned) >= n.o.Grace
+	g.lastQuorum = now
+	return now.Sub(g.quorumSince) >= t.grace
 }
 
-// cutOff reports whether the voters without a link to this node can go on without it.
-func (n *Node) cutOff() bool {
-	linked := 0
-	for to := range n.links {
-		if n.votes(to) {
-			linked++
+// noteIsolation disconnects clients once other nodes may have forgotten this one, and again when it
+// is back. Each tick calls it.
+func (g *gaps) noteIsolation(now time.Time) {
+	switch v := g.view; {
+	case v.hasQuorum():
+		g.isolatedFrom = time.Time{}
+		if g.wasIsolated && v.allResolved() {
+			g.wasIsolated = false
+			g.disconnect(v.broker.EndUnretained)
 		}
-	}
-	return 2*linked < n.voterCount()
-}
-
-// noteIsolation ends the gaps once the others may have forgotten this node. Each tick calls it.
-func (n *Node) noteIsolation(now time.Time) {
-	switch g := &n.gaps; {
-	case !n.cutOff():
-		if g.isolated = (time.Time{}); g.cleared && n.knowsAll() {
-			g.cleared = false
-			n.end(n.b.EndUnretained)
-		}
-	case g.isolated.IsZero():
-		g.isolated = now
-	case g.ending.Before(g.isolated) && now.Sub(g.isolated) >= n.o.Grace:
-		g.cleared, g.ending = true, now
-		n.endGaps()
+	case g.isolatedFrom.IsZero():
+		g.isolatedFrom = now
+	case g.lastCleared.Before(g.isolatedFrom) && now.Sub(g.isolatedFrom) >= v.timeouts.grace:
+		g.wasIsolated, g.lastCleared = true, now
+		g.disconnectSubscribers()
 	}
 }
 
-// noteGap is called for a node that is being forgotten.
-func (n *Node) noteGap(id uint64, v *nodeView, now time.Time) {
-	g := &n.gaps
-	if n.members > 2 && v.gone.Before(g.returned.Add(n.o.Grace)) {
-		n.endGaps() // it has gone while this node was away, and cannot tell what it has done
+// othersHaveQuorum reports whether the other voters can go on without this node.
+func (g *gaps) othersHaveQuorum() bool {
+	v := g.view
+	return !v.isVoter(v.id) || v.isQuorum(v.voterCount()-1)
+}
+
+// noteForgotten is called for a node that is being forgotten. missed says that messages still
+// waited for it.
+func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
+	if g.othersHaveQuorum() && downSince.Before(g.quorumSince.Add(g.view.timeouts.grace)) {
+		// It has gone while this node was away, and cannot report what it has left out.
+		g.disconnectSubscribers()
 	}
-	if len(v.place.stream.flights) > 0 {
-		g.last = now
+	now := time.Now()
+	if missed {
+		g.lastOmission = now
 		return
-	}
-	if g.forgotten == nil {
-		g.forgotten = make(map[uint64]time.Time)
 	}
 	maps.DeleteFunc(g.forgotten,
 		func(_ uint64, t time.Time) bool { return now.Sub(t) > remembered })
-	g.forgotten[id] = now
+	g.forgotten[node] = now
 }
 
-// tellGap tells a node that this one did not know whether a message has left it out.
-func (n *Node) tellGap(to uint64) {
-	g := &n.gaps
-	if to != n.id && n.level >= gapsLevel && !g.last.IsZero() && !g.last.Before(g.forgotten[to]) {
-		n.o.Mesh.Send(to, []byte{frameGap})
+// report tells a node that this one did not know that a message may have left it out.
+func (g *gaps) report(to uint64) {
+	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[to])
+	if omitted && g.view.level >= gapsLevel {
+		g.view.send(to, []byte{frameGap})
 	}
 	delete(g.forgotten, to)
 }
 
-// endGaps disconnects the clients here that may have missed messages.
-func (n *Node) endGaps() { n.end(n.b.EndGaps) }
+// disconnectSubscribers disconnects the clients here that may have missed messages.
+func (g *gaps) disconnectSubscribers() { g.disconnect(g.view.broker.EndGaps) }
 
-// end calls a function that disconnects clients, and counts them.
-func (n *Node) end(clients func() int) {
-	n.after = append(n.after, func() {
-		ended := clients()
-		n.do(func() { n.gaps.ended += int64(ended) })
-	})
+// disconnect calls a function that disconnects clients, and counts them.
+func (g *gaps) disconnect(clients func() int) {
+	g.afterUnlock(func() { g.disconnected.Add(int64(clients())) })
 }

@@ -10,20 +10,26 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// ledgers has the ledger of each shard. The lock of wills guards it.
+type ledgers struct {
+	wills  *wills
+	shards [store.Shards]ledger
+}
+
 // ledger says which wills of the clients of a shard are published, or never will be. It is a value
 // in the shard. Only its owner uses it, for one transaction at a time.
 type ledger struct {
-	epoch    uint64   // in which entries were read; 0: they must be read
-	entries  []*entry // the one that has changed last is the last one
+	epoch    uint64   // The entries were read in this epoch. If it is 0, they must be read.
+	entries  []*entry // The one that has changed last is the last one.
 	requests []*request
 	busy     bool
 }
 
-// entry is the part of a ledger for one book.
+// entry is the part of a ledger for one willSet.
 type entry struct {
 	origin uint64
-	upTo   uint64 // all wills up to this number, because the origin was lost
-	// other wills, until the origin has discarded them, and when they were written or read
+	upTo   uint64 // It has all wills up to this number, because the origin was lost.
+	// numbers has other wills until the origin discards them, and when they were written or read.
 	numbers map[uint64]time.Time
 }
 
@@ -48,81 +54,83 @@ var ledgerKeys = sync.OnceValue(func() (keys [store.Shards]string) {
 	return keys
 })
 
-// request asks the owner of a shard to publish wills. The answer is the entry of their book.
+// request asks the owner of a shard to publish wills. The answer is the entry of their set.
 type request struct {
-	from   uint64 // 0: the wills are only noted, and not published
+	from   uint64 // If it is 0, the wills are only noted, and not published.
 	origin uint64
 	shard  byte
-	// The origin is lost, and these are all its wills up to this number. 0: the origin asks, and
-	// has accepted the messages already.
+	// The origin is lost, and these are all its wills up to this number. If it is 0, the origin
+	// asks, and has accepted the messages already.
 	upTo     uint64
 	wills    []*will
-	messages []*store.Will // the data of wills, at the owner
+	messages []*store.Will // These are the decoded wills, at the owner.
 }
 
-func (n *Node) learnRequest(r *request) {
-	if n.shards[r.shard].owner != n.id || r.upTo != 0 && n.links[r.origin] != nil {
-		return // the sender asks again
+func (ls *ledgers) learnRequest(r *request) {
+	v := ls.wills.view
+	if !v.owns(r.shard) || r.upTo != 0 && v.links[r.origin] {
+		return // The sender retries.
 	}
-	l := &n.wills.ledgers[r.shard]
+	l := &ls.shards[r.shard]
 	l.requests = slices.DeleteFunc(l.requests, func(old *request) bool {
-		return old.from == r.from && old.origin == r.origin // the new one repeats it
+		return old.from == r.from && old.origin == r.origin // The new one repeats it.
 	})
 	l.requests = append(l.requests, r)
-	n.beginLedger(r.shard)
+	ls.begin(r.shard)
 }
 
 // revoke makes sure that a will is not published later.
-func (n *Node) revoke(w *will) {
+func (ls *ledgers) revoke(w *will) {
 	shard := store.ShardOf(w.key)
-	l := &n.wills.ledgers[shard]
+	l := &ls.shards[shard]
 	i := slices.IndexFunc(l.requests, func(r *request) bool {
-		return r.from == 0 && r.origin == w.book.origin
+		return r.from == 0 && r.origin == w.set.origin
 	})
 	if i < 0 {
-		i, l.requests = len(l.requests), append(l.requests, &request{origin: w.book.origin})
+		i, l.requests = len(l.requests), append(l.requests, &request{origin: w.set.origin})
 	}
 	if r := l.requests[i]; !slices.Contains(r.wills, w) {
 		r.wills = append(r.wills, w)
 	}
-	n.beginLedger(shard)
+	ls.begin(shard)
 }
 
-// beginLedger handles the requests for a shard, unless earlier ones are being handled.
-func (n *Node) beginLedger(shard byte) {
-	l, v := &n.wills.ledgers[shard], &n.shards[shard]
-	if v.owner != n.id {
+// begin handles the requests for a shard, unless earlier ones are being handled.
+func (ls *ledgers) begin(shard byte) {
+	l, v := &ls.shards[shard], ls.wills.view
+	if !v.owns(shard) {
 		l.requests = nil
 	}
 	if l.busy || len(l.requests) == 0 {
 		return
 	}
-	t := &posting{n: n, shard: shard, epoch: v.epoch, requests: l.requests}
+	epoch := v.shards[shard].epoch
+	t := &ledgerTx{wills: ls.wills, shard: shard, epoch: epoch, requests: l.requests}
 	l.busy, l.requests = true, nil
-	go t.run(l.epoch != v.epoch)
+	go t.run(l.epoch != t.epoch)
 }
 
-// posting is one transaction of a ledger.
-type posting struct {
-	n        *Node
+// ledgerTx is one transaction of a ledger.
+type ledgerTx struct {
+	wills    *wills
 	shard    byte
 	epoch    uint64
 	requests []*request
 
 	changed  bool
 	accepted []*store.Message
-	orphans  []*store.Will // of lost nodes
-	ends     []func()      // of Node.publishing
+	orphans  []*store.Will // These are of lost nodes.
+	ends     []func()      // These are of wills.beginPublishing.
 }
 
 // run may wait for the disk, and for the hooks of the broker. read says that the ledger is not in
 // memory.
-func (t *posting) run(read bool) {
-	n, v := t.n, store.Value{Table: ledgerTable, Key: ledgerKeys()[t.shard]}
-	l := &n.wills.ledgers[t.shard]
+func (t *ledgerTx) run(read bool) {
+	ws, v := t.wills, store.Value{Table: ledgerTable, Key: ledgerKeys()[t.shard]}
+	l := &ws.ledgers.shards[t.shard]
 	var entries []*entry
 	if read {
-		data, _, err := n.b.Store().Get(v.Table, v.Key)
+		data, _, err := ws.view.broker.Store().Get(v.Table, v.Key)
 		if err == nil {
 			entries, err = decodeLedger(data)
 		}
@@ -131,7 +139,7 @@ func (t *posting) run(read bool) {
 			return
 		}
 	}
-	n.do(func() {
+	ws.do(func() {
 		if read {
 			l.epoch, l.entries = t.epoch, entries
 		}
@@ -139,7 +147,7 @@ func (t *posting) run(read bool) {
 			t.post(l, r)
 		}
 		if t.changed {
-			n.prune(l, t.shard)
+			t.prune(l)
 			v.Data = encodeLedger(l.entries)
 		}
 	})
@@ -148,14 +156,26 @@ func (t *posting) run(read bool) {
 		return
 	}
 	for _, w := range t.orphans {
-		if m := n.b.AcceptWill(w); m != nil {
+		if m := ws.view.broker.AcceptWill(w); m != nil {
 			t.accepted = append(t.accepted, m)
 		}
 	}
-	n.b.PublishWills(t.accepted, v, t.end)
+	if t.isInEpoch() {
+		ws.view.broker.PublishWills(t.accepted, v, t.end)
+	} else {
+		t.end(store.ErrNotOwner)
+	}
 	for _, end := range t.ends {
 		end()
 	}
+}
+
+// isInEpoch reports whether the shard has stayed with this node while the hooks were asked. If it
+// has been away, another owner may have published the same wills.
+func (t *ledgerTx) isInEpoch() (stayed bool) {
+	v := t.wills.view
+	v.read(func() { stayed = v.owns(t.shard) && v.shards[t.shard].epoch == t.epoch })
+	return stayed
 }
 
 // entry returns the entry of an origin, which may be an empty one that the ledger does not have.
@@ -169,18 +189,18 @@ func (l *ledger) entry(origin uint64) *entry {
 }
 
 // post writes a request into the ledger, and collects the wills that were not there.
-func (t *posting) post(l *ledger, r *request) {
+func (t *ledgerTx) post(l *ledger, r *request) {
 	e, changed := l.entry(r.origin), false
 	for i, w := range r.wills {
 		if e.has(w.number) {
 			continue
 		}
 		e.numbers[w.number], changed = time.Now(), true
-		if h, connected := t.n.holders[w.key]; r.from == 0 || connected && !h.waits {
-			continue // the client has got another CONNACK
+		if r.from == 0 || t.hasReconnected(w) {
+			continue // The client has got another CONNACK.
 		}
 		m := r.messages[i]
-		t.ends = append(t.ends, t.n.publishing(m.Message.ClientID))
+		t.ends = append(t.ends, t.wills.beginPublishing(m.Message.ClientID))
 		if r.upTo == 0 {
 			t.accepted = append(t.accepted, m.Message)
 		} else {
@@ -196,15 +216,24 @@ func (t *posting) post(l *ledger, r *request) {
 	}
 }
 
+// hasReconnected reports whether a later connection of a will's client has been granted.
+func (t *ledgerTx) hasReconnected(w *will) (granted bool) {
+	cs := t.wills.claims
+	cs.nested(func() { granted = cs.hasGranted(w.key) })
+	return granted
+}
+
 // prune removes what nobody asks for any more. A will that its origin has discarded is kept for a
 // while, until the other copies have lost it, too.
-func (n *Node) prune(l *ledger, shard byte) {
+func (t *ledgerTx) prune(l *ledger) {
+	ws := t.wills
 	l.entries = slices.DeleteFunc(l.entries, func(e *entry) bool {
-		b := n.wills.books[e.origin]
-		current := b != nil && n.links[e.origin] != nil && b.source == b.origin
+		set := ws.sets[e.origin]
+		current := set != nil && ws.view.links[e.origin] && set.source == set.origin
 		maps.DeleteFunc(e.numbers, func(number uint64, since time.Time) bool {
-			return number <= e.upTo || current && number <= b.highest &&
-				b.shards[shard].wills[number] == nil && time.Since(since) > n.lostTime()
+			return number <= e.upTo || current && number <= set.highest &&
+				set.shards[t.shard].wills[number] == nil &&
+				time.Since(since) > ws.view.timeouts.lost
 		})
 		return e.upTo == 0 && len(e.numbers) == 0
 	})
@@ -212,30 +241,28 @@ func (n *Node) prune(l *ledger, shard byte) {
 }
 
 // end answers the requests. After an error their senders ask again.
-func (t *posting) end(err error) {
-	n := t.n
-	n.do(func() {
-		l := &n.wills.ledgers[t.shard]
+func (t *ledgerTx) end(err error) {
+	ws := t.wills
+	ws.do(func() {
+		l := &ws.ledgers.shards[t.shard]
 		l.busy = false
-		defer n.beginLedger(t.shard)
+		defer ws.ledgers.begin(t.shard)
 		if err != nil {
 			l.epoch, l.entries = 0, nil
 			return
 		}
 		for _, r := range t.requests {
-			if b := n.wills.books[r.origin]; b != nil {
+			if set := ws.sets[r.origin]; set != nil {
 				for _, w := range r.wills {
-					if w = b.shards[t.shard].wills[w.number]; w != nil {
-						w.noted = true
-						n.wills.wake(w.key)
+					if w := set.shards[t.shard].wills[w.number]; w != nil {
+						w.inLedger = true
+						ws.wake(w.key)
 					}
 				}
 			}
 			frame := entryFrame(t.shard, l.entry(r.origin))
 			for _, to := range slices.Compact([]uint64{r.from, r.origin}) {
-				if n.links[to] != nil {
-					n.o.Mesh.Send(to, frame)
-				}
+				ws.view.send(to, frame)
 			}
 		}
 	})

@@ -53,6 +53,8 @@ type orders struct {
 	epoch   [store.Shards]uint64
 	members map[*member]bool
 	moves   int
+	// lossless keeps all proposals, for a test that times what happens after one.
+	lossless atomic.Bool
 }
 
 // member is the disk.Replicator of one process.
@@ -75,8 +77,11 @@ func (m *member) Propose(shard byte, entry []byte) {
 	o.step()
 	log := &o.logs[shard]
 	switch o.intN(40) {
-	case 0: // lost
-		return
+	case 0:
+		if !o.lossless.Load() {
+			return
+		}
+		*log = append(*log, entry)
 	case 1:
 		*log = append(*log, entry, entry)
 	case 2:
@@ -152,7 +157,8 @@ func (o *orders) move(shard byte) {
 	}
 	n := o.intN(len(o.members))
 	for m := range o.members {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			o.hand(shard, m)
 			break
 		}

@@ -47,7 +47,8 @@ func TestAConnectionFollowsItsSession(t *testing.T) {
 				pause(w.within(80 * time.Millisecond))
 			}
 			moves.Wait()
-			if pause(time.Minute); !slices.Equal(to.messages(), upTo(400)) {
+			pause(time.Minute)
+			if !slices.Equal(to.messages(), upTo(400)) {
 				t.Errorf("QoS %d: got %v", qos, to.messages())
 			}
 			for _, m := range w.nodes {
@@ -119,7 +120,8 @@ func TestAWillKeepsItsTopicBelowAMountPointAfterAMove(t *testing.T) {
 			w.handOver(store.Key("d", "m/"), m.p)
 		}
 		_ = c.Close()
-		if pause(15 * time.Second); len(watcher.messages()) != 1 {
+		pause(15 * time.Second)
+		if len(watcher.messages()) != 1 {
 			t.Errorf("got %d wills", len(watcher.messages()))
 		}
 	})
@@ -163,7 +165,8 @@ func TestAMoveRepeatsOnlyACheckThatHasChanged(t *testing.T) {
 		d := w.device(w.nodes[0].p, "d", true)
 		pause(time.Second)
 		for _, step := range []struct{ node, checks int32 }{{1, 1}, {0, 1}, {2, 2}} {
-			if w.handOver(d.ClientID(), w.nodes[step.node].p); checks.Load() != step.checks {
+			w.handOver(d.ClientID(), w.nodes[step.node].p)
+			if checks.Load() != step.checks {
 				t.Errorf("%v: %d checks", step, checks.Load())
 			}
 		}
@@ -199,7 +202,8 @@ func TestAStoppingNodeGetsNoGroupBack(t *testing.T) {
 		r := w.nodes[2].p.replica
 		had := r.Leads()
 		r.Retire()
-		if pause(5 * time.Second); had == 0 || r.Leads() > 0 {
+		pause(5 * time.Second)
+		if had == 0 || r.Leads() > 0 {
 			t.Errorf("it led %d groups, and leads %d", had, r.Leads())
 		}
 	})
@@ -213,7 +217,8 @@ func TestAStoppingNodeMovesOnlyTheClientsOfOthers(t *testing.T) {
 			p := w.nodes[step.node].p
 			w.handOver(id, p)
 			p.b.HandOver([]byte{store.ShardOf(id)}, true)
-			if pause(time.Second); len(p.b.Clients()) != step.left {
+			pause(time.Second)
+			if len(p.b.Clients()) != step.left {
 				t.Errorf("%v: %d clients", step, len(p.b.Clients()))
 			}
 			pause(5 * time.Second) // it returns, because the shard has stayed
@@ -253,7 +258,8 @@ func TestAReconnectDuringAMoveDiscardsOnlyADelayedWill(t *testing.T) {
 			if delay == 0 {
 				wills++
 			}
-			if pause(time.Minute); len(watcher.messages()) != wills {
+			pause(time.Minute)
+			if len(watcher.messages()) != wills {
 				t.Fatalf("case %d: %d wills, want %d", i, len(watcher.messages()), wills)
 			}
 		}

@@ -60,7 +60,8 @@ func TestTheLaterConnectionOutlivesAPartition(t *testing.T) {
 		w.net.link(here.port, owner.port)
 		pause(grace)
 		w.net.link(here.port, there.port)
-		if pause(grace); first.Err() == nil || second.Err() != nil {
+		pause(grace)
+		if first.Err() == nil || second.Err() != nil {
 			t.Errorf("the earlier connection: %v; the later one: %v", first.Err(), second.Err())
 		}
 	})
@@ -133,7 +134,8 @@ func TestNoWillFollowsAConnackIfTheOwnerHasMissedIt(t *testing.T) {
 		if err := d.online(t, here).Disconnect(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		if pause(grace); first.Err() == nil {
+		pause(grace)
+		if first.Err() == nil {
 			t.Error("the earlier connection goes on")
 		}
 		first.Close()
@@ -156,7 +158,8 @@ func TestNoWillFollowsAConnackInAPartition(t *testing.T) {
 		}
 		pause(grace)
 		w.net.link(here.port, owner.port)
-		if pause(2 * grace); first.Err() == nil {
+		pause(2 * grace)
+		if first.Err() == nil {
 			t.Error("the earlier connection goes on")
 		}
 		w.net.link(here.port, there.port)
@@ -179,7 +182,8 @@ func TestASlowLinkDoesNotReverseTwoConnections(t *testing.T) {
 		w.net.link(there.port, here.port)
 		pause(grace)
 		here.port.delay.Store(0)
-		if pause(20 * time.Second); second.Err() != nil {
+		pause(20 * time.Second)
+		if second.Err() != nil {
 			t.Errorf("the later connection has ended: %v", second.Err())
 		}
 	})
@@ -211,7 +215,8 @@ func TestAConnectThatHasWaitedEndsNoLaterConnection(t *testing.T) {
 		if err := testenv.Receive(t, refused); !errors.Is(err, mqtt.ServerBusy) {
 			t.Errorf("the earlier CONNECT: %v", err)
 		}
-		if pause(grace); second.Err() != nil {
+		pause(grace)
+		if second.Err() != nil {
 			t.Errorf("the later connection has ended: %v", second.Err())
 		}
 	})
@@ -227,7 +232,8 @@ func TestAClockThatIsAheadGivesNoConnectionPrecedence(t *testing.T) {
 		defer first.Close()
 		second := d.connect(t, there)
 		defer second.Close()
-		if pause(grace); first.Err() == nil || second.Err() != nil {
+		pause(grace)
+		if first.Err() == nil || second.Err() != nil {
 			t.Errorf("the earlier connection: %v; the later one: %v", first.Err(), second.Err())
 		}
 	})
@@ -268,7 +274,8 @@ func TestAPausedNodeDoesNotTrustItsRoutes(t *testing.T) {
 			t.Errorf("after the pause a message goes to %+v", early)
 		}
 		pause(2 * time.Second)
-		if n.Route([]byte("t"), 1, &later); !later.Empty() {
+		n.Route([]byte("t"), 1, &later)
+		if !later.Empty() {
 			t.Errorf("later it goes to %+v", later)
 		}
 	})
@@ -304,7 +311,8 @@ func TestAMessageOfAPausedNodeReachesANewSharedSubscription(t *testing.T) {
 			t.Fatal(err)
 		}
 		pause(grace / 4)
-		if mend(); !within(10*time.Second, got) {
+		mend()
+		if !within(10*time.Second, got) {
 			t.Error("the member has got nothing")
 		}
 	})
@@ -451,7 +459,8 @@ func TestARetainedMessageThatIsGivenUpIsCounted(t *testing.T) {
 		if _, err := c.Publish(t.Context(), p); err != nil {
 			t.Fatal(err)
 		}
-		if pause(10 * time.Second); here.b.Stats().Dropped[broker.DropStoreFull] != 1 {
+		pause(10 * time.Second)
+		if here.b.Stats().Dropped[broker.DropStoreFull] != 1 {
 			t.Errorf("dropped: %v", here.b.Stats().Dropped)
 		}
 	})

@@ -1,8 +1,6 @@
 package routing
 
 import (
-	"time"
-
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 )
@@ -13,56 +11,94 @@ type parcelID struct {
 	number uint64
 }
 
-// outboxFlight returns the flight of a Parcel in an outbox. It makes one if necessary.
-func (n *Node) outboxFlight(shard byte, number uint64) *flight {
-	f := n.outbox[parcelID{shard, number}]
-	if f == nil {
-		f = &flight{source: store.OutboxOf(shard), number: number, relayed: true, shard: shard}
-		n.outbox[parcelID{shard, number}] = f
-	}
-	return f
+// moveRecordLevel is the level from which on the store names each connection that has a ticket.
+const moveRecordLevel = 5
+
+// RecordsMoves implements an optional method of broker.Cluster.
+func (n *Node) RecordsMoves() bool {
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.view.level >= moveRecordLevel
 }
 
 // Relay implements broker.Cluster.
 func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
-	n.do(func() {
-		if f := n.outboxFlight(shard, number); f.parcel == nil {
-			f.parcel, n.shards[shard].relayed = p, number
-			n.launch(f)
+	o := n.outbound
+	o.do(func() {
+		if t := o.outboxTransfer(shard, number); t.parcel == nil {
+			t.parcel, o.lastRelayed[shard] = p, number
+			o.enqueue(t)
 		}
 	})
 }
 
-// Relayed calls done when all places have a Parcel of an outbox, or after Options.Timeout. Relay
-// may come before it, or after it. It implements an optional method of broker.Cluster.
+// Relayed calls done when all destinations have a Parcel of an outbox, or after Options.Timeout.
+// Relay may come before it, or after it. It implements an optional method of broker.Cluster.
 func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
-	n.do(func() {
-		switch v := &n.shards[shard]; {
-		case v.owner != n.id:
-			n.release(&flight{done: done}, store.ErrNotOwner)
-		case number <= v.relayed && n.outbox[parcelID{shard, number}] == nil:
-			n.release(&flight{done: done}, nil)
+	o := n.outbound
+	o.do(func() {
+		switch {
+		case !o.view.owns(shard):
+			o.notify(&transfer{done: done}, store.ErrNotOwner)
+		case number <= o.lastRelayed[shard] && o.outbox[parcelID{shard, number}] == nil:
+			o.notify(&transfer{done: done}, nil)
 		default:
-			f := n.outboxFlight(shard, number)
-			f.done, f.until = done, time.Now().Add(n.o.Timeout)
-			n.waiting[f] = struct{}{}
+			o.await(o.outboxTransfer(shard, number), done)
 		}
 	})
 }
 
-// drop forgets what the outbox of a shard has. Its next owner continues.
-func (n *Node) drop(shard byte) {
-	n.shards[shard].relayed = 0
-	had := false
-	for id, f := range n.outbox {
-		if id.shard == shard {
-			had = true
-			delete(n.outbox, id)
-			n.retained(f)
-			n.release(f, store.ErrNotOwner)
+// outboxTransfer returns the transfer of a Parcel in an outbox. It makes one if necessary.
+func (o *outbound) outboxTransfer(shard byte, number uint64) *transfer {
+	id := parcelID{shard, number}
+	if o.outbox[id] == nil {
+		o.outbox[id] = &transfer{
+			source: store.OutboxOf(shard), number: number, inOutbox: true, outboxShard: shard,
 		}
 	}
-	if had {
-		n.removeAll(func(f *flight) bool { return f.relayed && f.shard == shard })
+	return o.outbox[id]
+}
+
+// removeFromOutbox removes a Parcel from the store. The same transaction adds replacement, unless
+// that is nil. If it fails, the next owner sends the first Parcel again.
+func (o *outbound) removeFromOutbox(t *transfer, replacement *broker.Parcel) {
+	delete(o.outbox, parcelID{t.outboxShard, t.number})
+	tx := &store.Tx{Done: func(error) {}}
+	tx.Unsend(t.outboxShard, t.number)
+	if replacement == nil {
+		o.afterUnlock(func() { o.view.broker.Store().Commit(tx) })
+		return
+	}
+	// Commit does not wait. Under the lock it cannot follow Lost, after which another owner may
+	// have replaced the Parcel, too.
+	tx.Send(t.outboxShard, replacement.Append(nil))
+	o.view.broker.Store().Commit(tx)
+}
+
+// dropOutbox forgets what the outbox of a shard has. Its next owner continues.
+func (o *outbound) dropOutbox(shard byte) {
+	o.lastRelayed[shard] = 0
+	dropped := false
+	for id, t := range o.outbox {
+		if id.shard == shard {
+			dropped = true
+			delete(o.outbox, id)
+			o.endRetaining(t)
+			o.notify(t, store.ErrNotOwner)
+		}
+	}
+	if dropped {
+		o.removeAll(func(t *transfer) bool { return t.inOutbox && t.outboxShard == shard })
+	}
+}
+
+// awaitInheritedWills calls begin for each will that an earlier owner has left in the outbox of a
+// shard, and its result when the will has arrived.
+func (o *outbound) awaitInheritedWills(shard byte, begin func(clientID string) (done func())) {
+	for id, t := range o.outbox {
+		if id.shard == shard && t.done == nil && t.parcel.Message.Origin == store.OriginWill {
+			done := begin(t.parcel.Message.ClientID)
+			o.await(t, func(error) { done() })
+		}
 	}
 }

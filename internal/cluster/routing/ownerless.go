@@ -1,153 +1,246 @@
 package routing
 
 import (
-	"slices"
 	"time"
 
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
-// A shard that a node does not know matches everything. One without quorum would thus hold up all
-// messages. So each node records a shard that has had no owner for some time, and tells the others
-// the filters that it had. If most voters have done so, only what these filters match waits.
+// A shard that a node does not know matches everything, so one that moves or has no quorum would
+// hold up all messages. So each voter records a shard as soon as it is not fed, and sends the
+// others the filters that it had. If a quorum has done so, only what these filters match waits.
 //
-// Half of the voters know a filter before a stored session gets its SUBACK, so one of the records
-// has it. A node that hears of an owner lifts its record, and answers no announcement until the
-// others and its disk know that.
+// A quorum knows a filter before a stored session gets its SUBACK, so one of the records has it. A
+// node that hears of an owner lifts its record, and answers no announcement until the others know
+// that. See ADR 114.
+//
+// A node stores the records of shards whose elections fail. Otherwise most records would be gone
+// after the restart of a few nodes, and these shards would hold up all messages again.
 
-// ownerlessLevel is the level from which on nodes exchange these records.
-const ownerlessLevel = 2
+const (
+	// ownerlessLevel is the level from which on nodes exchange these records.
+	ownerlessLevel = 2
+	// transitLevel is the level from which on they record a shard at once. Earlier releases take a
+	// record as a sign that no owner is coming.
+	transitLevel = 5
+)
 
-// voters are the nodes with data.
-type voters struct {
-	count int
-	has   func(node uint64) bool // nil: all members are voters
+// Records are the last known filters of the shards that a node has recorded as ownerless.
+type Records map[byte][]string
+
+// records has the Records of all linked nodes. The lock of the view guards it.
+type records struct {
+	view   *view
+	routes *routes
+	keep   func(Records) error // This is Options.Keep.
+	kept   Records             // These are of an earlier run, until the node links with itself.
+
+	byNode map[uint64]Records // This node's own have no filters, which are in the routes.
+	// openLifts counts the lifted records that a linked node may still have, and liftedUntil is
+	// until when one without a link may have any.
+	openLifts   int
+	liftedUntil time.Time
+
+	durable store.ShardSet // The records of these shards belong on disk.
+	// These count the changes of durable: all, those on disk, and those up to the last removal.
+	version, savedVersion, liftedVersion uint64
+	saving                               bool
 }
 
-// SetVoters tells how many members have data, and whether a node with a link is one of them.
-func (n *Node) SetVoters(count int, has func(node uint64) bool) {
-	n.do(func() {
-		n.voters = voters{count, has}
-		n.count()
-	})
+func newRecords(v *view, r *routes, o Options) *records {
+	return &records{view: v, routes: r, keep: o.Keep, kept: o.Kept, byNode: map[uint64]Records{}}
 }
 
-func (n *Node) votes(node uint64) bool { return n.voters.has == nil || n.voters.has(node) }
-
-func (n *Node) voterCount() int {
-	if n.voters.has == nil {
-		return n.members
-	}
-	return n.voters.count
-}
-
-// Ownerless reports whether most voters have recorded that a shard has no owner.
+// Ownerless reports whether a quorum has recorded that a shard has no owner, and its elections have
+// failed.
 func (n *Node) Ownerless(shard byte) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.ownerless.Has(shard)
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.view.recorded.Has(shard) && n.view.electionsHaveFailed(shard)
 }
 
-// record records the shards whose elections have failed. Each tick calls it.
-func (n *Node) record(now time.Time) {
-	self := n.links[n.id]
-	if self == nil || n.level < ownerlessLevel {
-		return
-	}
-	for i := range n.shards {
-		v, shard := &n.shards[i], byte(i)
-		if !v.unowned.IsZero() && now.Sub(v.unowned) >= 2*n.o.Grace && !self.recorded(shard) {
-			self.records[shard] = nil
-			n.keeping.changed++
-			n.tell(ownerlessFrame(shard, n.routesTo(&v.place)))
+// Blocking returns how many shards have had no owner for some time, and hold up all messages at QoS
+// 1 and 2 because too few nodes know their filters.
+func (n *Node) Blocking() (shards int) {
+	v := n.view
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	unknown := v.unknownShards()
+	for shard := range unknown.All {
+		if v.unfedFor(shard) > 4*v.timeouts.grace {
+			shards++
 		}
 	}
-	n.count()
+	return shards
 }
 
-func (l *link) recorded(shard byte) bool {
-	_, ok := l.records[shard]
+// unfedFor returns for how long a shard that is not fed has been so.
+func (v *view) unfedFor(shard byte) time.Duration {
+	if since := v.shards[shard].unfedSince; !since.IsZero() {
+		return time.Since(since)
+	}
+	return time.Since(v.started)
+}
+
+// electionsHaveFailed reports whether a shard that is not fed should have had an owner by now.
+func (v *view) electionsHaveFailed(shard byte) bool {
+	return v.unfedFor(shard) >= 2*v.timeouts.grace
+}
+
+// own returns the records of this node. They are nil until it has linked with itself.
+func (r *records) own() Records { return r.byNode[r.view.id] }
+
+func (r *records) hasOwn(shard byte) bool {
+	_, ok := r.own()[shard]
 	return ok
 }
 
-// repeatRecords tells a new link what this node has recorded.
-func (n *Node) repeatRecords(to uint64) {
-	if self := n.links[n.id]; self != nil {
-		for shard := range self.records {
-			n.o.Mesh.Send(to, ownerlessFrame(shard, n.routesTo(&n.shards[shard].place)))
+// linkUp sends a new link what this node has recorded.
+func (r *records) linkUp(to uint64) {
+	r.byNode[to] = make(Records)
+	if to == r.view.id {
+		r.restore()
+		return
+	}
+	var shards store.ShardSet
+	for shard := range r.own() {
+		shards.Add(shard)
+	}
+	for shard, filters := range r.routes.recordsOf(shards) {
+		r.view.send(to, ownerlessFrame(shard, filters))
+	}
+}
+
+func (r *records) linkDown(to uint64) { delete(r.byNode, to) }
+
+// restore takes over the records of an earlier run.
+func (r *records) restore() {
+	for shard, filters := range r.kept {
+		r.version++
+		if r.view.fed.Has(shard) {
+			r.liftedVersion = r.version
+			continue
+		}
+		r.routes.replace(destination{shard: shard}, filters)
+		r.view.shards[shard].unfedSince = time.Now()
+		r.own()[shard] = nil
+		r.durable.Add(shard)
+		r.view.broadcast(ownerlessFrame(shard, filters))
+	}
+	r.kept = nil
+}
+
+// recordUnfed records the shards that were fed and are not any more.
+func (r *records) recordUnfed() {
+	v := r.view
+	if r.own() == nil || v.level < ownerlessLevel || !v.isVoter(v.id) {
+		return
+	}
+	var added store.ShardSet
+	for i := range v.shards {
+		shard := byte(i)
+		if v.shards[shard].unfedSince.IsZero() {
+			continue
+		}
+		failed := v.electionsHaveFailed(shard)
+		if !r.hasOwn(shard) && (failed || v.level >= transitLevel) {
+			r.own()[shard] = nil
+			added.Add(shard)
+		}
+		if failed && !r.durable.Has(shard) {
+			r.durable.Add(shard)
+			r.version++
 		}
 	}
-}
-
-// lift is called when the node has heard of an owner.
-func (n *Node) lift(shard byte) {
-	n.shards[shard].unowned = time.Time{}
-	n.ownerless.Remove(shard)
-	if self := n.links[n.id]; self != nil && self.recorded(shard) {
-		delete(self.records, shard)
-		n.tell([]byte{frameOwned, shard})
-		n.lifted = time.Now().Add(n.o.Grace)
-		n.keeping.changed++
-		n.keeping.lifted = n.keeping.changed
+	for shard, filters := range r.routes.recordsOf(added) {
+		v.broadcast(ownerlessFrame(shard, filters))
 	}
 }
 
-// count finds the shards that most voters have recorded.
-func (n *Node) count() {
-	var records [store.Shards]int
-	for to, l := range n.links {
-		if len(l.records) > 0 && n.votes(to) {
-			for shard := range l.records {
-				records[shard]++
+// learn takes the record of another node. Its filters count also if a quorum has recorded the shard
+// already, because it may later take the place of a record that is lifted.
+func (r *records) learn(from uint64, shard byte, filters []string) {
+	r.byNode[from][shard] = filters
+	if r.view.recorded.Has(shard) {
+		r.routes.merge(shard, filters)
+	}
+}
+
+// lift withdraws this node's record of a shard that has an owner again. If there was one, it
+// returns true, and the caller must call endLift when all linked nodes have handled that.
+func (r *records) lift(shard byte) bool {
+	r.view.recorded.Remove(shard)
+	if !r.hasOwn(shard) {
+		return false
+	}
+	delete(r.own(), shard)
+	r.view.broadcast([]byte{frameOwned, shard})
+	r.openLifts++
+	if r.durable.Has(shard) {
+		r.durable.Remove(shard)
+		r.version++
+		r.liftedVersion = r.version
+	}
+	return true
+}
+
+func (r *records) endLift() {
+	r.openLifts--
+	if r.view.lacksLinks() {
+		r.liftedUntil = r.view.linksNoticed
+	}
+}
+
+// isLifting reports whether another node or the disk may still have a record that is lifted.
+func (r *records) isLifting(now time.Time) bool {
+	return r.openLifts > 0 || now.Before(r.liftedUntil) || r.savedVersion < r.liftedVersion
+}
+
+// count updates view.recorded, and returns the shards that it has added. After a pause no record
+// counts until the node has caught up, because its link may have ended.
+func (r *records) count() (added []byte) {
+	v := r.view
+	var votes [store.Shards]int
+	caughtUp := v.isCaughtUp(time.Now())
+	for node, all := range r.byNode {
+		if caughtUp && len(all) > 0 && v.isVoter(node) {
+			for shard := range all {
+				votes[shard]++
 			}
 		}
 	}
-	for i := range n.shards {
+	for i, count := range votes {
 		switch shard := byte(i); {
-		case 2*records[i] <= n.voterCount() || n.fed.Has(shard):
-			n.ownerless.Remove(shard)
-		case !n.ownerless.Has(shard):
-			n.bypass(shard)
+		case !v.isQuorum(count) || v.fed.Has(shard):
+			v.recorded.Remove(shard)
+		case !v.recorded.Has(shard):
+			v.recorded.Add(shard)
+			for _, all := range r.byNode {
+				r.routes.merge(shard, all[shard])
+			}
+			added = append(added, shard)
 		}
 	}
+	return added
 }
 
-// bypass makes a shard ownerless, and lets the messages go on that it has no use for.
-func (n *Node) bypass(shard byte) {
-	v := &n.shards[shard]
-	n.ownerless.Add(shard)
-	all := n.routesTo(&v.place)
-	for _, l := range n.links {
-		all = append(all, l.records[shard]...)
+// save begins to store the durable records if they have changed. Each tick calls it.
+func (r *records) save() {
+	if r.keep == nil {
+		r.savedVersion = r.version
 	}
-	slices.Sort(all)
-	n.replace(v, slices.Compact(all))
-	n.fed.Remove(shard)
-	n.sift(shard)
-}
-
-// sift removes the messages that wait for a shard only because its filters were unknown. A backlog
-// has a frame for each place, so it would carry each message for all shards of a lost node.
-func (n *Node) sift(shard byte) {
-	to := &n.shards[shard].place
-	for _, f := range slices.Clone(to.stream.flights) {
-		if n.spares(shard, f) {
-			n.landed(f, to)
+	if r.saving || r.savedVersion == r.version || r.own() == nil {
+		return
+	}
+	all, version := r.routes.recordsOf(r.durable), r.version
+	r.saving = true
+	r.view.workers.Go(func() {
+		err := r.keep(all)
+		r.view.mu.Lock()
+		defer r.view.mu.Unlock()
+		r.saving = false
+		if err == nil {
+			r.savedVersion = version
 		}
-	}
-}
-
-// spares reports whether a shard, whose filters must be known, has no use for a flight.
-func (n *Node) spares(shard byte, f *flight) bool {
-	p := f.parcel
-	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
-		return false
-	}
-	wants := func(m *store.Message) (found bool) {
-		n.match([]byte(m.Topic), func(to *place) { found = found || to == &n.shards[shard].place },
-			func(*topic.Group[*place]) {})
-		return found || n.b.IsRequest(m.Topic, shard)
-	}
-	return !wants(p.Message) && !slices.ContainsFunc(f.more, wants)
+	})
 }

@@ -7,49 +7,52 @@ import "time"
 // way, and the receiver delays its replies while a connected subscriber has much to take.
 
 const (
-	paceLevel  = 2        // from which on receivers delay their replies
-	paceWindow = 64       // messages
-	paceBytes  = 16 << 20 // of their payloads
-	// After paceTime the rest is sent, because a slow subscriber holds up the others of its place.
+	paceLevel  = 2        // From this level on, receivers delay their replies.
+	paceWindow = 64       // This many messages may be inflight.
+	paceBytes  = 16 << 20 // Their payloads may have this many bytes.
+	// After paceTime the rest is sent, because a slow subscriber holds up the others of its
+	// destination.
 	paceTime = time.Minute
 )
 
-// pace says that the flights of a stream are a backlog.
-func (st *stream) pace() { st.paced = time.Now().Add(paceTime) }
+// pace makes the transfers of a stream a backlog.
+func (s *stream) pace() { s.pacedUntil = time.Now().Add(paceTime) }
+
+func (s *stream) isPaced() bool { return !s.pacedUntil.IsZero() }
 
 // resume sends as much of a backlog as its window has room for.
-func (n *Node) resume(to *place) {
-	st, node := &to.stream, n.nodeOf(to)
-	if st.paced.IsZero() || st.refused || n.links[node] == nil {
+func (o *outbound) resume(s *stream) {
+	node := o.view.nodeOf(s.destination)
+	if !s.isPaced() || s.refused || !o.view.links[node] {
 		return
 	}
-	if to.node == 0 && !n.fed.Has(to.shard) {
-		return // the feed begins the stream again
+	if s.isShard() && !o.view.fed.Has(s.shard) {
+		return // The feed restarts the stream.
 	}
-	over := time.Now().After(st.paced)
-	sent := 0 // messages
-	for _, f := range st.flights[:min(st.sent, paceWindow)] {
-		sent += f.messages()
+	over := time.Now().After(s.pacedUntil)
+	messages := 0
+	for _, t := range s.transfers[:min(s.sent, paceWindow)] {
+		messages += t.messages()
 	}
-	for st.sent < len(st.flights) {
-		f := st.flights[st.sent]
-		sent += f.messages()
-		if !over && (sent > paceWindow || st.sent*len(f.parcel.Message.Payload) > paceBytes) {
+	for s.sent < len(s.transfers) {
+		t := s.transfers[s.sent]
+		messages += t.messages()
+		if !over && (messages > paceWindow || s.sent*len(t.parcel.Message.Payload) > paceBytes) {
 			return
 		}
-		paced := !over && n.level >= paceLevel
-		n.send(&sentFrame{to: node, flight: f, places: []*place{to}, paced: paced})
+		paced := !over && o.view.level >= paceLevel
+		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})
 	}
-	if over || sent < paceWindow/4 {
-		st.paced = time.Time{}
+	if over || messages < paceWindow/4 {
+		s.pacedUntil = time.Time{}
 	}
 }
 
-// releaseHeld sends the replies that need not wait any more.
-func (n *Node) releaseHeld() {
+// releaseHeld sends the replies that need not wait any more. The caller holds no lock.
+func (in *inbound) releaseHeld() {
 	var held []*arrival
-	n.do(func() { held, n.held = n.held, nil })
-	for _, in := range held {
-		in.reply()
+	in.do(func() { held, in.held = in.held, nil })
+	for _, a := range held {
+		a.reply()
 	}
 }

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"github.com/uniomq/unio/broker"
@@ -14,49 +13,49 @@ import (
 // other brokers ask it. The owner decides. See ADR 96.
 
 // SetRetainedCache sets the size of that cache in bytes.
-func (n *Node) SetRetainedCache(size int64) { n.do(func() { n.cache = size }) }
+func (n *Node) SetRetainedCache(size int64) { n.feeds.do(func() { n.feeds.retainedCache = size }) }
 
-func (v *shardView) isPartitioned() bool { return v.partitioned.Messages > 0 }
+func (f *feeds) isPartitioned(shard byte) bool { return f.partitioned[shard].Messages > 0 }
 
 // footprint estimates the memory of retained messages.
 func footprint(s broker.RetainedSize) int64 { return s.Topics + s.Payloads + 300*s.Messages }
 
-// partitionOf returns what shardView.partitioned should be for a shard of this node.
-func (n *Node) partitionOf(shard byte) broker.RetainedSize {
-	limit := n.cache
-	if n.shards[shard].isPartitioned() {
-		limit /= 2 // so that it does not flap
+// partitionOf returns what feeds.partitioned should be for a shard of this node.
+func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
+	limit := f.retainedCache
+	if f.isPartitioned(shard) {
+		limit /= 2 // This keeps it from flapping.
 	}
-	size, total := n.b.RetainedSizes(shard)
-	if n.level < partitionLevel || footprint(total) <= limit ||
+	size, total := f.view.broker.RetainedSizes(shard)
+	if f.view.level < partitionLevel || footprint(total) <= limit ||
 		footprint(size) <= limit/store.Shards {
 		return broker.RetainedSize{}
 	}
 	return size
 }
 
-// repartition tells the others what has changed. Each tick calls it.
-func (n *Node) repartition() {
-	for i := range n.shards {
-		v, shard := &n.shards[i], byte(i)
-		if v.owner != n.id {
+// repartition sends the other nodes what has changed. Each tick calls it.
+func (f *feeds) repartition() {
+	for i, previous := range f.partitioned {
+		shard := byte(i)
+		if !f.view.owns(shard) {
 			continue
 		}
-		was := v.partitioned
-		switch v.partitioned = n.partitionOf(shard); {
-		case v.partitioned == was:
-		case v.isPartitioned():
-			n.tell(sizeFrame(shard, v.partitioned))
+		f.partitioned[shard] = f.partitionOf(shard)
+		switch {
+		case f.partitioned[shard] == previous:
+		case f.isPartitioned(shard):
+			f.view.broadcast(sizeFrame(shard, f.partitioned[shard]))
 		default:
-			n.feedAll(shard)
+			f.sendToAll(shard)
 		}
 	}
 }
 
-func (n *Node) learnSize(from uint64, shard byte, size broker.RetainedSize) {
-	if v := &n.shards[shard]; v.owner == from {
-		v.partitioned = size
-		n.b.PartitionRetained(shard, size)
+func (f *feeds) learnSize(from uint64, shard byte, size broker.RetainedSize) {
+	if f.view.owner(shard) == from {
+		f.partitioned[shard] = size
+		f.view.broker.PartitionRetained(shard, size)
 	}
 }
 
@@ -79,25 +78,4 @@ func readSize(d *wire.Decoder) broker.RetainedSize {
 
 func digestFrame(topic string) []byte {
 	return binary.BigEndian.AppendUint64([]byte{frameDigest, store.ShardOf(topic)}, digest(topic))
-}
-
-// readPartitionFrame reads a frame, and returns what handles it.
-func (n *Node) readPartitionFrame(
-	from uint64, kind byte, stamp uint64, d *wire.Decoder,
-) (learn func()) {
-	switch kind {
-	case frameSize:
-		shard, size := d.Byte(), readSize(d)
-		learn = func() { n.learnSize(from, shard, size) }
-	case frameDigest:
-		shard, topic := d.Byte(), d.Fixed()
-		learn = func() { n.learnStamp(from, shard, topic, stamp) }
-	case frameCall:
-		number, request := d.Uint(), bytes.Clone(d.P)
-		learn = func() { go n.serve(from, number, request) }
-	case frameReturn:
-		number, answer := d.Uint(), bytes.Clone(d.P)
-		learn = func() { n.calls.end(number, answer) }
-	}
-	return learn
 }

@@ -65,7 +65,8 @@ func TestPartitionedRetainedMessagesLookTheSame(t *testing.T) {
 				d := w.device(m.p, "d", i == 0).subscribe("t/#", mqtt.SubscribeOptions(2-i))
 				pause(time.Minute)
 				d.subscribe(numbered(7), 1)
-				if pause(3 * time.Second); !slices.Equal(d.messages(), append(upTo(n), "7")) {
+				pause(3 * time.Second)
+				if !slices.Equal(d.messages(), append(upTo(n), "7")) {
 					t.Errorf("%v: node %d sends %v", c, i, d.messages())
 				}
 				r := m.p.b.Retained()
@@ -92,7 +93,8 @@ func TestASearchGoesOnWhileShardsArePartitionedAndMove(t *testing.T) {
 				w.orders.move(byte(w.intN(store.Shards)))
 			}
 		}
-		if pause(10 * time.Second); !slices.Equal(d.messages(), upTo(900)) {
+		pause(10 * time.Second)
+		if !slices.Equal(d.messages(), upTo(900)) {
 			t.Errorf("got %v", d.messages())
 		}
 	})
@@ -129,7 +131,8 @@ func TestRetainedMessagesWaitForTheirOwner(t *testing.T) {
 			t.Errorf("an operator gets %v", err)
 		}
 		mend()
-		if pause(3 * time.Second); !slices.Equal(d.messages(), upTo(2)) {
+		pause(3 * time.Second)
+		if !slices.Equal(d.messages(), upTo(2)) {
 			t.Errorf("got %v", d.messages())
 		}
 	})

@@ -12,90 +12,129 @@ import (
 // until the node knows that: it would replace a newer one. A message at QoS 1 or 2 waits until the
 // node has the subscriptions that the others have acknowledged meanwhile.
 
-// pauseTime is how long a node must stand still to count as paused. Its links may have ended then.
-const pauseTime = time.Second
-
-// pause is what a node knows of its last one.
+// pause is what a node knows of the last time that it stood still. It is a part of the view.
 type pause struct {
-	woke   time.Time
-	behind bool      // the node may not know yet what has happened meanwhile
-	caught time.Time // when it has caught up
-	unfed  bool      // it may lack subscriptions
-	asking bool
-	rounds int // of answers from all nodes; a link that begins or ends sets it to -1
+	lastTick time.Time
+	// staleUntil is until when the node may have lost its shards without knowing it.
+	staleUntil  time.Time
+	resumed     time.Time
+	behind      bool // The node may not know yet what has happened meanwhile.
+	caughtUp    time.Time
+	staleRoutes bool // The node may lack subscriptions.
+	asking      bool // An announcement of catchUp is open.
+	// rounds counts the announcements that all nodes have answered. A link that begins or ends sets
+	// it to -1.
+	rounds int
 }
 
-// justWoke reports whether the node may still be working on what it has read before a pause.
-func (n *Node) justWoke(now time.Time) bool {
-	return now.Sub(n.ticked) > pauseTime || now.Sub(n.pause.woke) < doubtTime
+// noteTick notes that the node runs, and whether it has stood still before.
+func (v *view) noteTick(now time.Time) {
+	p := &v.pause
+	if now.Sub(p.lastTick) > v.timeouts.resume {
+		p.staleUntil = now.Add(v.timeouts.resume)
+	}
+	if now.Sub(p.lastTick) > v.timeouts.pause {
+		p.resumed, p.behind, p.staleRoutes, p.rounds = now, true, true, -1
+	}
+	if !now.Before(p.staleUntil) {
+		v.clock.noteRunning(now)
+	}
+	p.lastTick = now
 }
 
-// wasPaused reports whether sockets may still have packets from a pause.
-func (n *Node) wasPaused(now time.Time) bool {
-	return !n.caughtUp(now) || now.Sub(n.pause.caught) < claimTime
+// hasStaleOwners reports whether this node may have lost its shards without knowing that.
+func (v *view) hasStaleOwners() bool {
+	now := time.Now()
+	return now.Sub(v.pause.lastTick) > v.timeouts.resume || now.Before(v.pause.staleUntil)
 }
 
-func (n *Node) caughtUp(now time.Time) bool { return !n.justWoke(now) && !n.pause.behind }
+// hasStaleRoutes reports whether the routes look current only because the node has stood still.
+func (v *view) hasStaleRoutes() bool { return v.pause.staleRoutes || v.justResumed(time.Now()) }
+
+// justResumed reports whether the node may still be working on what it has read before a pause.
+func (v *view) justResumed(now time.Time) bool {
+	return now.Sub(v.pause.lastTick) > v.timeouts.pause ||
+		now.Sub(v.pause.resumed) < v.timeouts.resume
+}
+
+func (v *view) isCaughtUp(now time.Time) bool { return !v.justResumed(now) && !v.pause.behind }
+
+// hasAllFeeds reports whether this node expects no more feeds of shards or of linked nodes.
+func (v *view) hasAllFeeds() bool {
+	for node := range v.links {
+		if node != v.id && !v.peers[node].fed {
+			return false
+		}
+	}
+	return v.allResolved()
+}
 
 // catchUp asks all nodes twice, because links that look alive may have ended. The first answers
-// follow what the others have to tell, and the second ones their replies to this node's claims. A
-// node without a link has claimTime.
-func (n *Node) catchUp(now time.Time) {
-	p, missing := &n.pause, len(n.links) < n.members
+// follow what the others have to send, and the second ones their replies to this node's claims. For
+// a node without a link it waits as long as a claim does.
+func (c *coordinator) catchUp(now time.Time) {
+	v, p := c.view, &c.view.pause
 	switch {
 	case !p.behind:
-		p.unfed = p.unfed && now.Sub(p.caught) < claimTime && !n.knowsEveryRoute()
-	case n.doubts():
-	case p.rounds >= 2 || missing && now.Sub(p.woke) > claimTime:
-		p.behind, p.caught = false, now
-	case !missing && !p.asking:
+		p.staleRoutes = p.staleRoutes && now.Sub(p.caughtUp) < v.timeouts.claim && !v.hasAllFeeds()
+	case v.hasStaleOwners():
+	case p.rounds >= 2 || v.lacksLinks() && now.Sub(p.resumed) > v.timeouts.claim:
+		p.behind, p.caughtUp = false, now
+	case !v.lacksLinks() && !p.asking:
 		p.asking, p.rounds = true, max(p.rounds, 0)
-		n.after = append(n.after, func() {
-			n.announce(frameAsk, func(int) {
-				n.do(func() { p.asking, p.rounds = false, p.rounds+1 })
+		c.afterUnlock(func() {
+			c.announcements.announce(frameAsk, func(int) {
+				c.do(func() { p.asking, p.rounds = false, p.rounds+1 })
 			})
 		})
 	}
 }
 
-func (n *Node) knowsEveryRoute() bool {
-	for to := range n.links {
-		if to != n.id && !n.nodes[to].fed {
-			return false
-		}
-	}
-	return n.knowsAll()
-}
-
-// hasStaleRoutes reports whether the routes look current only because the node has stood still.
-func (n *Node) hasStaleRoutes() bool { return n.pause.unfed || n.justWoke(time.Now()) }
-
 // HasStaleRoutes implements an optional method of broker.Cluster.
 func (n *Node) HasStaleRoutes() bool {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.hasStaleRoutes()
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.view.hasStaleRoutes()
 }
 
-// WasPaused implements an optional method of broker.Cluster.
+// WasPaused reports whether sockets may still have packets from a pause. It implements an optional
+// method of broker.Cluster.
 func (n *Node) WasPaused() bool {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	return n.wasPaused(time.Now())
+	v := n.view
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	now := time.Now()
+	return !v.isCaughtUp(now) || now.Sub(v.pause.caughtUp) < v.timeouts.claim
+}
+
+// Awake implements broker.Cluster.
+func (n *Node) Awake(ctx context.Context) {
+	for {
+		stale := false
+		n.view.read(func() { stale = n.view.hasStaleOwners() })
+		if !stale {
+			return
+		}
+		select {
+		case <-time.After(tickEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Confirm implements an optional method of broker.Cluster.
 func (n *Node) Confirm(ctx context.Context, key string, claim uint64) (err error) {
 	for {
 		known := true
-		n.do(func() {
-			switch c := n.claims[key]; {
-			case c == nil || c.number != claim:
+		n.claims.do(func() {
+			switch c := n.claims.find(key, claim); {
+			case c == nil:
 				err = mqtt.SessionTakenOver
-			case c.lost:
+			case c.willPublished:
 				err = errWillPublished
 			default:
-				known = n.caughtUp(time.Now())
+				known = n.view.isCaughtUp(time.Now())
 			}
 		})
 		if known {

@@ -200,7 +200,8 @@ func (ps *programs) dial(w *world) stdnet.Conn {
 func (ps *programs) kill() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if ps.cut = true; ps.wire != nil {
+	ps.cut = true
+	if ps.wire != nil {
 		_ = ps.wire.Close()
 	}
 }

@@ -292,7 +292,8 @@ func TestANodeThatIsCutOffPromisesNothing(t *testing.T) {
 		retains := w.device(here, "retains", false)
 		retains.publish("state", 0, 0, true)
 		pause(grace)
-		if mend(); !within(2*grace, granted) {
+		mend()
+		if !within(2*grace, granted) {
 			t.Error("no SUBACK comes afterwards")
 		}
 		if !within(grace, retains.Done()) || quiet.Err() != nil {
@@ -450,6 +451,9 @@ func TestAPublisherOfQoS2BuildsNoBacklog(t *testing.T) {
 
 func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		for _, m := range w.nodes {
+			m.p.node.SetLevel(4) // Later levels record a shard at once: see transit_test.go.
+		}
 		a, b, c := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
 		from, other := w.device(a, "publisher", false), w.device(a, "other", false)
 		d := w.device(b, "d", true)
@@ -479,7 +483,8 @@ func TestAShardWithoutOwnerHoldsUpOnlyItsMessages(t *testing.T) {
 			id += "c"
 		}
 		o := client.Options{Connect: mqtt.Connect{ClientID: id, CleanStart: true}}
-		if _ = w.connect(o, false, nil).Close(); time.Since(began) > time.Second {
+		_ = w.connect(o, false, nil).Close()
+		if time.Since(began) > time.Second {
 			t.Errorf("a clean client of the shard has waited for %v", time.Since(began))
 		}
 		w.elect()
@@ -529,7 +534,8 @@ func TestRecordsOfOwnerlessShardsOutliveARestart(t *testing.T) {
 		}
 
 		w.elect()
-		if pause(grace); len(*w.nodes[0].kept.Load()) != 0 {
+		pause(grace)
+		if len(*w.nodes[0].kept.Load()) != 0 {
 			t.Error("the record stays although the shard has an owner")
 		}
 	})

@@ -3,18 +3,16 @@ package routing
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"iter"
-	"maps"
 	"time"
 )
 
 // recent has the clients that have connected to this node while a link was missing, or just before
 // that was noticed. They may have an earlier connection behind that link, whose will must not be
-// published any more. So a node tells them to each new link.
+// published any more. So a node sends them to each new link. The lock of wills guards it.
 type recent struct {
-	// the claim of each client, by digest; a full map replaces the older one
+	// These have the claim of each client, by digest. A full map replaces the older one.
 	newer, older map[uint64]uint64
-	since        time.Time // when the maps have changed places, or a link was missing
+	since        time.Time // This is when the maps were last rotated, or a link was missing.
 }
 
 // maxRecent is how many clients one map of recent has.
@@ -26,8 +24,7 @@ func digest[S string | []byte](key S) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (n *Node) noteRecent(key string, claim uint64) {
-	r := &n.wills.recent
+func (r *recent) note(key string, claim uint64) {
 	if len(r.newer) == maxRecent {
 		r.newer, r.older = nil, r.newer
 	}
@@ -37,32 +34,19 @@ func (n *Node) noteRecent(key string, claim uint64) {
 	r.newer[digest(key)] = claim
 }
 
-// expireRecent forgets the clients when all links have been there for some time.
-func (n *Node) expireRecent(now time.Time) {
-	if r := &n.wills.recent; len(n.links) < n.members {
+// expire forgets the clients when all links have been there for some time.
+func (r *recent) expire(v *view, now time.Time) {
+	if v.lacksLinks() {
 		r.since = now
-	} else if now.Sub(r.since) > n.lostTime() {
+	} else if now.Sub(r.since) > v.timeouts.lost {
 		r.newer, r.older, r.since = nil, r.newer, now
 	}
 }
 
-func (n *Node) tellRecent(to uint64) {
-	for _, all := range []map[uint64]uint64{n.wills.recent.older, n.wills.recent.newer} {
+func (r *recent) send(v *view, to uint64) {
+	for _, all := range []map[uint64]uint64{r.older, r.newer} {
 		if len(all) > 0 {
-			n.o.Mesh.Send(to, recentFrame(all))
-		}
-	}
-}
-
-// learnRecent ends what this node has of earlier connections without a stored session.
-func (n *Node) learnRecent(all map[uint64]uint64) {
-	for _, keys := range []iter.Seq[string]{
-		maps.Keys(n.wills.byKey), maps.Keys(n.holders), maps.Keys(n.claims),
-	} {
-		for key := range keys {
-			if claim, ok := all[digest(key)]; ok {
-				n.replaceEarlier(key, claim)
-			}
+			v.send(to, recentFrame(all))
 		}
 	}
 }

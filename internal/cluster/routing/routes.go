@@ -13,8 +13,30 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// A route leads from a filter to a place. Filters with wildcards and shared subscriptions are in
-// Node.routes. Of all others a node keeps only a hash: see ADR 96.
+// routes maps filters to destinations. Filters with wildcards and shared subscriptions are in an
+// index. Of all others it keeps only a hash: see ADR 96.
+//
+// Its methods take mu themselves, unless their names end with Locked. They need the lock of the
+// view.
+type routes struct {
+	view *view
+
+	mu     sync.RWMutex
+	index  *topic.Index[*routeSet]
+	exact  exactRoutes
+	shards [store.Shards]routeSet
+	nodes  map[uint64]*routeSet
+	// absent has, by node and shared subscription, the shards in which all members are away.
+	absent map[uint64]map[string]store.ShardSet
+}
+
+// routeSet has the routes to one destination.
+type routeSet struct {
+	destination
+	named  map[string]bool // These filters are in routes.index.
+	hashed int             // This many are in routes.exact.
+	slot   uint64          // This is its slot in routes.exact, while it has any routes there.
+}
 
 // partitionLevel is the level from which on routes are hashed, and retained messages partitioned.
 const partitionLevel = 4
@@ -22,184 +44,331 @@ const partitionLevel = 4
 // hashPrefix begins the text for a hash in Records. No valid filter continues after it.
 const hashPrefix = "#/"
 
+func newRoutes(v *view) *routes {
+	r := &routes{
+		view: v, index: topic.NewIndex[*routeSet](), nodes: make(map[uint64]*routeSet),
+		absent: make(map[uint64]map[string]store.ShardSet),
+	}
+	for i := range r.shards {
+		r.shards[i].shard = byte(i)
+	}
+	return r
+}
+
+// Route implements broker.Cluster.
+func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	groups = n.routes.route(name, qos, p)
+	if qos == 0 {
+		return groups
+	}
+	// Clients wait until the routes are current, but the program that embeds the broker cannot.
+	unknown, stale := n.view.unknownShards(), n.view.hasStaleRoutes()
+	if stale {
+		unknown = store.AllShards
+	}
+	for i := range p.Shards {
+		p.Shards[i] |= unknown[i]
+	}
+	n.gaps.addUnknownNodes(name, p, stale)
+	return groups
+}
+
+// Member implements broker.Cluster.
+func (n *Node) Member(group string) *broker.Parcel {
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.routes.member(group, 1)
+}
+
+// MemberFor is Member with the same destination for the same key, on all nodes.
+func (n *Node) MemberFor(group string, key uint64, qos byte) *broker.Parcel {
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.routes.memberFor(group, key, qos)
+}
+
+func isShared(filter string) bool {
+	_, _, shared := topic.SplitShare(filter)
+	return shared
+}
+
 // hashOf returns the hash of a filter, if its route has one.
-func (n *Node) hashOf(filter string) (hash uint64, ok bool) {
+func hashOf(filter string, level int) (hash uint64, ok bool) {
 	if text, ok := strings.CutPrefix(filter, hashPrefix); ok {
 		hash, err := strconv.ParseUint(text, 16, 64)
 		return hash &^ slotMask, err == nil
 	}
-	_, _, shared := topic.SplitShare(filter)
-	if shared || n.level < partitionLevel || strings.ContainsAny(filter, "+#") {
+	if isShared(filter) || level < partitionLevel || strings.ContainsAny(filter, "+#") {
 		return 0, false
 	}
 	return routeHash(filter), true
 }
 
-func (n *Node) addRoute(filter string, to *place) {
-	if hash, ok := n.hashOf(filter); ok {
-		n.exact.add(hash, to)
-		return
+func (r *routes) setLocked(to destination) *routeSet {
+	if to.isShard() {
+		return &r.shards[to.shard]
 	}
-	if to.named == nil {
-		to.named = make(filters)
+	if r.nodes[to.node] == nil {
+		r.nodes[to.node] = &routeSet{destination: to}
 	}
-	to.named[filter] = 1
-	n.route(filter, to, true)
+	return r.nodes[to.node]
 }
 
-func (n *Node) removeRoute(filter string, to *place) {
-	if hash, ok := n.hashOf(filter); ok {
-		n.exact.remove(hash, to)
-		return
-	}
-	delete(to.named, filter)
-	n.route(filter, to, false)
+func (r *routes) add(filter string, to destination) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addLocked(filter, r.setLocked(to))
 }
 
-// setRoutes replaces the routes to a place.
-func (n *Node) setRoutes(to *place, all []string) {
-	old := to.named
-	to.named = nil
-	n.exact.clear(to)
-	for _, filter := range all {
-		n.addRoute(filter, to)
+func (r *routes) addLocked(filter string, set *routeSet) {
+	if hash, ok := hashOf(filter, r.view.level); ok {
+		r.exact.add(hash, set)
+		return
+	}
+	if set.named == nil {
+		set.named = make(map[string]bool)
+	}
+	set.named[filter] = true
+	r.index.Subscribe(filter, topic.Subscription[*routeSet]{Key: set})
+}
+
+func (r *routes) remove(filter string, to destination) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	set := r.setLocked(to)
+	if hash, ok := hashOf(filter, r.view.level); ok {
+		r.exact.remove(hash, set)
+		return
+	}
+	delete(set.named, filter)
+	r.index.Unsubscribe(filter, set)
+}
+
+// learnFilter adds or removes a filter that another node has sent, unless it is for a shard that
+// the sender does not own.
+func (r *routes) learnFilter(from uint64, to destination, filter string, subscribed bool) {
+	switch {
+	case r.view.nodeOf(to) != from:
+	case subscribed:
+		r.add(filter, to)
+	default:
+		r.remove(filter, to)
+	}
+}
+
+// addOwn adds a filter of this node if it is of a shared subscription, because only one member on
+// all nodes gets a message. The broker finds its other subscriptions itself.
+func (r *routes) addOwn(filter string, to destination) {
+	if !isShared(filter) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.index.Subscribe(filter, topic.Subscription[*routeSet]{Key: r.setLocked(to)})
+}
+
+// removeOwn undoes addOwn, unless add or replace has put the same route there since.
+func (r *routes) removeOwn(filter string, to destination) {
+	if !isShared(filter) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if set := r.setLocked(to); !set.named[filter] {
+		r.index.Unsubscribe(filter, set)
+	}
+}
+
+// replace replaces the routes to a destination.
+func (r *routes) replace(to destination, filters []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replaceLocked(r.setLocked(to), filters)
+}
+
+func (r *routes) replaceLocked(set *routeSet, filters []string) {
+	old := set.named
+	set.named = nil
+	r.exact.clear(set)
+	for _, filter := range filters {
+		r.addLocked(filter, set)
 	}
 	for filter := range old {
-		if to.named[filter] == 0 {
-			n.route(filter, to, false)
+		if !set.named[filter] {
+			r.index.Unsubscribe(filter, set)
 		}
 	}
 }
 
-// routesTo returns the routes to a place, as setRoutes takes them.
-func (n *Node) routesTo(to *place) []string {
-	all := slices.Sorted(maps.Keys(to.named))
-	for _, hash := range n.exact.hashes(to) {
-		all = append(all, hashPrefix+strconv.FormatUint(hash, 16))
+func (r *routes) removeNode(node uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replaceLocked(r.setLocked(destination{node: node}), nil)
+	delete(r.nodes, node)
+	delete(r.absent, node)
+}
+
+// merge adds filters to the routes to a shard, unless they are there.
+func (r *routes) merge(shard byte, filters []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	set := &r.shards[shard]
+	for _, filter := range filters {
+		hash, hashed := hashOf(filter, r.view.level)
+		if !set.named[filter] && (!hashed || !r.exact.has(hash, set)) {
+			r.addLocked(filter, set)
+		}
+	}
+}
+
+// recordsOf returns the routes to some shards, in the form that replace takes. It reads all hashed
+// routes, but only once.
+func (r *routes) recordsOf(shards store.ShardSet) Records {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	all, hashed := make(Records), 0
+	for shard := range shards.All {
+		all[shard] = slices.Sorted(maps.Keys(r.shards[shard].named))
+		hashed += r.shards[shard].hashed
+	}
+	if hashed == 0 {
+		return all
+	}
+	for set, hash := range r.exact.all {
+		if set.isShard() && shards.Has(set.shard) {
+			all[set.shard] = append(all[set.shard], hashPrefix+strconv.FormatUint(hash, 16))
+		}
 	}
 	return all
 }
 
-// eachPlace calls fn for all shards and nodes.
-func (n *Node) eachPlace(fn func(*place)) {
-	for i := range n.shards {
-		fn(&n.shards[i].place)
+// rehash moves the filters without wildcards out of the index, once the level allows that.
+func (r *routes) rehash() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.shards {
+		r.rehashLocked(&r.shards[i])
 	}
-	for _, v := range n.nodes {
-		fn(&v.place)
-	}
-}
-
-func (n *Node) route(filter string, where *place, there bool) {
-	if there {
-		n.routes.Subscribe(filter, topic.Subscription[*place]{Key: where})
-	} else {
-		n.routes.Unsubscribe(filter, where)
+	for _, set := range r.nodes {
+		r.rehashLocked(set)
 	}
 }
 
-var matches = sync.Pool{New: func() any { return new(topic.Matches[*place]) }}
+func (r *routes) rehashLocked(set *routeSet) {
+	for filter := range set.named {
+		if hash, ok := hashOf(filter, r.view.level); ok {
+			delete(set.named, filter)
+			r.index.Unsubscribe(filter, set)
+			r.exact.add(hash, set)
+		}
+	}
+}
 
-// match calls to for the place of each filter that matches a topic, and group for each shared
-// subscription.
-func (n *Node) match(name []byte, to func(*place), group func(*topic.Group[*place])) {
-	found := matches.Get().(*topic.Matches[*place])
-	n.routes.Match(name, found)
-	for _, s := range found.Subs {
-		to(s.Key)
+var matches = sync.Pool{New: func() any { return new(topic.Matches[*routeSet]) }}
+
+// matchLocked calls found for the destination of each filter that matches a topic, and group for
+// each shared subscription that does.
+func (r *routes) matchLocked(
+	name []byte, found func(destination), group func(*topic.Group[*routeSet]),
+) {
+	m := matches.Get().(*topic.Matches[*routeSet])
+	r.index.Match(name, m)
+	for _, s := range m.Subs {
+		found(s.Key.destination)
 	}
-	for at := range n.exact.match(name) {
-		to(at)
+	for set := range r.exact.match(name) {
+		found(set.destination)
 	}
-	for _, g := range found.Groups {
+	for _, g := range m.Groups {
 		group(g)
 	}
-	found.Reset()
-	matches.Put(found)
+	m.Reset()
+	matches.Put(m)
 }
 
-// Route implements broker.Cluster.
-func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	n.match(name, func(to *place) { n.add(p, to, qos) }, func(g *topic.Group[*place]) {
-		if p := n.member(g, qos); p != nil {
-			groups = append(groups, p)
-		}
-	})
-	if qos > 0 {
-		fed, stale := n.fed, n.hasStaleRoutes() // clients wait for that, but the program cannot
-		if stale {
-			fed = store.ShardSet{}
-		}
-		for i := range p.Shards {
-			p.Shards[i] |= ^(fed[i] | n.ownerless[i])
-		}
-		n.addUnknown(name, p, stale)
-	}
+// route adds the destinations of a topic to p, and returns a Parcel for each shared subscription.
+func (r *routes) route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	r.matchLocked(name, func(to destination) { r.view.address(p, to, qos) },
+		func(g *topic.Group[*routeSet]) {
+			if p := r.memberLocked(g, qos); p != nil {
+				groups = append(groups, p)
+			}
+		})
 	return groups
 }
 
-// add adds a place to a Parcel.
-func (n *Node) add(p *broker.Parcel, where *place, qos byte) {
-	node := where.node
-	switch {
-	case node == 0 && qos > 0:
-		p.Shards.Add(where.shard)
+// leadsTo reports whether a topic matches a filter of a destination. Shared subscriptions do not
+// count.
+func (r *routes) leadsTo(to destination, name string) (found bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	r.matchLocked([]byte(name),
+		func(matched destination) { found = found || matched == to },
+		func(*topic.Group[*routeSet]) {})
+	return found
+}
+
+// address adds a destination to a Parcel. At QoS 0, the owner of a shard stands for the shard.
+func (v *view) address(p *broker.Parcel, to destination, qos byte) {
+	if to.isShard() && qos > 0 {
+		p.Shards.Add(to.shard)
 		return
-	case node == 0:
-		node = n.shards[where.shard].owner
 	}
-	if node != 0 && !slices.Contains(p.Nodes, node) {
+	if node := v.nodeOf(to); node != 0 && !slices.Contains(p.Nodes, node) {
 		p.Nodes = append(p.Nodes, node)
 	}
 }
 
-// Member implements broker.Cluster.
-func (n *Node) Member(group string) *broker.Parcel {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if g := n.routes.Group(group); g != nil {
-		return n.member(g, 1)
+// member returns a Parcel for the next member of a shared subscription, or nil if it has none.
+func (r *routes) member(group string, qos byte) *broker.Parcel {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if g := r.index.Group(group); g != nil {
+		return r.memberLocked(g, qos)
 	}
 	return nil
 }
 
-// member chooses the place of the member that gets a message.
-func (n *Node) member(g *topic.Group[*place], qos byte) *broker.Parcel {
-	s, ok := g.Pick(func(s topic.Subscription[*place]) bool {
-		return n.attended(g.Shared(), s.Key)
+func anyMember(topic.Subscription[*routeSet]) bool { return true }
+
+func (r *routes) memberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parcel {
+	s, ok := g.Pick(func(s topic.Subscription[*routeSet]) bool {
+		return r.isAttendedLocked(g.Shared(), s.Key.destination)
 	})
 	if !ok {
-		s, ok = g.Pick(func(topic.Subscription[*place]) bool { return true })
+		s, ok = g.Pick(anyMember)
 	}
 	if !ok {
 		return nil
 	}
 	p := &broker.Parcel{Group: g.Shared()}
-	n.add(p, s.Key, qos)
+	r.view.address(p, s.Key.destination, qos)
 	return p
 }
 
-// MemberFor is Member with the same place for the same key, on all nodes.
-func (n *Node) MemberFor(group string, key uint64, qos byte) *broker.Parcel {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	g := n.routes.Group(group)
+// memberFor is member with a choice by rendezvous hashing.
+func (r *routes) memberFor(group string, key uint64, qos byte) *broker.Parcel {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	g := r.index.Group(group)
 	if g == nil {
 		return nil
 	}
-	s, ok := g.PickBy(func(at *place) uint64 {
-		rank := rendezvous.Rank(key, at.node+uint64(at.shard)) &^ (1 << 63)
-		if n.attended(group, at) {
+	s, ok := g.PickBy(func(set *routeSet) uint64 {
+		rank := rendezvous.Rank(key, set.node+uint64(set.shard)) &^ (1 << 63)
+		if r.isAttendedLocked(group, set.destination) {
 			rank |= 1 << 63
 		}
 		return rank
-	}, func(topic.Subscription[*place]) bool { return true })
+	}, anyMember)
 	if !ok {
 		return nil
 	}
 	p := &broker.Parcel{Group: group}
-	n.add(p, s.Key, qos)
+	r.view.address(p, s.Key.destination, qos)
 	return p
 }

@@ -190,7 +190,8 @@ func (r *role) payload(qos byte) []byte {
 func (r *role) act() {
 	switch n := r.r.IntN(10); {
 	case r.c == nil || n == 0:
-		if r.connect(); r.device {
+		r.connect()
+		if r.device {
 			r.publish("b/"+r.id, r.qos)
 		}
 	case n == 1:
@@ -202,7 +203,8 @@ func (r *role) act() {
 		if n < 8 && r.qos == 0 { // nothing orders these messages with those of the next connection
 			pause(stepTime / 8)
 		}
-		if r.leave(); n < 8 {
+		r.leave()
+		if n < 8 {
 			r.connect()
 			r.publish("b/"+r.id, r.qos)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -71,7 +72,7 @@ type world struct {
 	*chance
 	orders *orders // nil: Raft has the logs, and chooses the owners
 	net    *net
-	nodes  [3]*machine
+	nodes  []*machine
 	far    *outside      // nil: the processes run no programs
 	ended  chan struct{} // closed when publishers must come to an end
 	dark   time.Time     // when all machines were down for the last time
@@ -143,7 +144,8 @@ func (m *machine) boot() {
 		p.replica = m.openReplica(p.port)
 		p.port.replica, o.Replicator = p.replica, p.replica
 	}
-	if p.s, err = disk.Open("store", o); err != nil {
+	p.s, err = disk.Open("store", o)
+	if err != nil {
 		w.t.Fatal(err)
 	}
 	p.b = broker.Make()
@@ -156,16 +158,15 @@ func (m *machine) boot() {
 			return nil
 		},
 	})
-	p.node.SetLevel(4)
+	p.node.SetLevel(5)
 	if w.partitions {
 		p.node.SetRetainedCache(0)
 	}
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
-	err = p.b.Start(broker.Options{
-		Store: p.s, Cluster: p.node, Limits: broker.Limits{MaxQueuedMessages: broker.None},
-	})
-	if err != nil {
+	options := w.options()
+	options.Store, options.Cluster = p.s, p.node
+	if err := p.b.Start(options); err != nil {
 		w.t.Fatal(err)
 	}
 	go func() { p.served <- p.b.Serve(p.l) }()
@@ -185,6 +186,28 @@ func (m *machine) boot() {
 	m.mu.Lock()
 	m.p = p
 	m.mu.Unlock()
+}
+
+// options returns those of a broker that boots.
+func (w *world) options() broker.Options {
+	o := broker.Options{Limits: broker.Limits{MaxQueuedMessages: broker.None}}
+	if w.far != nil {
+		o.Interceptors = []broker.Interceptor{slowHook{w.chance}}
+	}
+	return o
+}
+
+// slowHook holds some messages of clients for so long that their shards may leave and return.
+type slowHook struct{ *chance }
+
+func (slowHook) MayBlock() bool             { return true }
+func (slowHook) Concerns(topic []byte) bool { return string(topic) == "t/3" }
+
+func (h slowHook) Intercept(from broker.Source, _ *mqtt.Publish) error {
+	if _, mayWait := from.MayWait(); mayWait && from.Client != nil && h.intN(8) == 0 {
+		pause(h.within(3 * time.Second))
+	}
+	return nil
 }
 
 // openReplica opens the logs of a machine.
@@ -308,12 +331,17 @@ func (m *machine) process() *process {
 	return m.p
 }
 
-// newWorld starts a cluster.
+// newWorld starts a cluster of three nodes.
 func newWorld(t *testing.T, seed uint64, byRaft bool) *world {
+	return newWorldOf(t, 3, seed, byRaft)
+}
+
+func newWorldOf(t *testing.T, size int, seed uint64, byRaft bool) *world {
 	c := newChance(seed)
 	w := &world{
 		t:       t,
 		chance:  c,
+		nodes:   make([]*machine, size),
 		net:     &net{chance: c, t: t, ports: make(map[uint64]*port)},
 		ended:   make(chan struct{}),
 		account: new(account),
@@ -377,7 +405,11 @@ func (w *world) elect() {
 func simulate(t *testing.T, seed uint64, byRaft bool, total *account) {
 	w := newWorld(t, seed, byRaft)
 	w.runPrograms()
+	for _, m := range w.nodes {
+		m.p.b.Reconfigure(w.options())
+	}
 	clients := w.clients()
+	w.wander(clients.storedIDs())
 	for range testenv.Sample(5, 12) {
 		time.Sleep(w.within(2 * time.Second))
 		w.disturb()
@@ -401,7 +433,8 @@ func (w *world) disturb() {
 		w.blackout()
 		return
 	}
-	switch m := w.nodes[w.intN(len(w.nodes))]; w.intN(4) {
+	m := w.nodes[w.intN(len(w.nodes))]
+	switch w.intN(4) {
 	case 0:
 		if m.process() == nil {
 			break
@@ -448,6 +481,20 @@ func (w *world) move(n int) {
 	}
 	for _, shard := range shards {
 		w.orders.move(shard)
+	}
+}
+
+// wander gives the shards of some clients to one process after another, so that each returns to an
+// earlier owner while retries are on their way.
+func (w *world) wander(ids []string) {
+	if w.orders == nil {
+		return
+	}
+	for range 8 {
+		time.Sleep(grace + w.within(grace))
+		for _, id := range ids {
+			w.orders.move(store.ShardOf(id))
+		}
 	}
 }
 

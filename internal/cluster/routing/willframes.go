@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-func appendBool(b []byte, so bool) []byte {
-	if so {
+func appendBool(b []byte, value bool) []byte {
+	if value {
 		return append(b, 1)
 	}
 	return append(b, 0)
@@ -54,10 +54,10 @@ func readWills(d *wire.Decoder) (all []*will) {
 	return all
 }
 
-// part has the next wills of a book. The first part of a copy replaces the book, and the last one
+// part has the next wills of a set. The first part of a copy replaces the set, and the last one
 // completes it. Each later will is a last part, too.
 type part struct {
-	origin, position, highest uint64 // as in book
+	origin, position, highest uint64 // They are as in willSet.
 	first, last               bool
 	wills                     []*will
 }
@@ -117,48 +117,6 @@ func readRecent(d *wire.Decoder) map[uint64]uint64 {
 
 func replacedFrame(claim uint64, key string) []byte {
 	return wire.AppendText(numberFrame(frameReplaced, claim), key)
-}
-
-// readWillFrame reads a frame about wills, and returns what handles it.
-func (n *Node) readWillFrame(from uint64, kind byte, d *wire.Decoder) (learn func()) {
-	switch kind {
-	case frameWills:
-		p := &part{
-			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
-			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
-		}
-		return func() { n.learnPart(from, p) }
-	case frameCopied:
-		origin, highest, last := d.Uint(), d.Uint(), d.Byte() != 0
-		return func() { n.learnCopied(from, origin, highest, last) }
-	case frameDiscard:
-		shard, number, position := d.Byte(), d.Uint(), d.Uint()
-		return func() { n.learnDiscard(from, shard, number, position) }
-	case framePosition:
-		origin, position := d.Uint(), d.Uint()
-		return func() { n.learnPosition(from, origin, position) }
-	case framePublish:
-		r := &request{
-			from: from, shard: d.Byte(), origin: d.Uint(), upTo: d.Uint(), wills: readWills(d),
-		}
-		for _, w := range r.wills {
-			m, err := decodeWill(w.data)
-			r.messages, d.Bad = append(r.messages, m), d.Bad || err != nil
-		}
-		return func() { n.learnRequest(r) }
-	case frameEntry:
-		shard, e := d.Byte(), readEntry(d)
-		return func() { n.learnEntry(from, shard, e) }
-	case frameReplaced:
-		claim, key := d.Uint(), d.Text()
-		return func() { n.replaceEarlier(key, claim) }
-	case frameTime:
-		now := d.Uint()
-		return func() { n.clock.observe(now) }
-	default:
-		all := readRecent(d)
-		return func() { n.learnRecent(all) }
-	}
 }
 
 const ledgerVersion = 1

@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The will of a session that is not stored is in the memory of all nodes (books.go). The owner of
-// the client's shard publishes it, through the outbox, and notes that in the same transaction
+// The will of a clean session is in the memory of all nodes (willsets.go). The owner of the
+// client's shard publishes it, through the outbox, and notes that in the same transaction
 // (ledger.go). So it does not matter how many nodes ask for it, and how often:
 //
 //   - the node of the client, when the connection has ended;
@@ -24,132 +24,159 @@ import (
 // willsLevel is the level from which on nodes share wills. Before it, each one publishes its own.
 const willsLevel = 2
 
-// wills is what a Node knows of wills. Node.mu guards it.
+// wills is what a Node knows of wills.
 type wills struct {
-	own     *book
-	books   map[uint64]*book   // by origin, own included
-	byKey   map[string]*will   // of all books; see will.next
-	readers map[uint64]*reader // by link
-	ledgers [store.Shards]ledger
-	recent  recent
+	guard
+	claims        *claims
+	outbound      *outbound
+	announcements *announcements
 
-	uncopied map[uint64]*will // of own, whose clients wait for CONNACK; by number
+	own      *willSet
+	sets     map[uint64]*willSet     // The key is the origin. It includes own.
+	byKey    map[string]*will        // These are of all sets: see will.next.
+	replicas map[uint64]*willReplica // There is one for each link to another node.
+	uncopied map[uint64]*will        // The clients of these own wills wait for CONNACK.
+	ledgers  ledgers
+	recent   recent
 
-	ended   []*will           // of own, which may still overtake the client's last messages
-	asking  bool              // an announcement is on its way for some that were in ended
-	waiting [store.Shards]int // bytes of the ended wills of own
-	// since when these wait without an answer of the owner
-	unanswered [store.Shards]time.Time
-	apart      time.Time // when this node was out of touch with the cluster for the last time
+	ended      []*will           // These own wills may still overtake their clients' messages.
+	announcing bool              // An announcement is open for some that were in ended.
+	endedBytes [store.Shards]int // This is the size of the own wills whose connection has ended.
+	// unansweredSince has since when these wait without an answer of the owner.
+	unansweredSince [store.Shards]time.Time
+	lastIsolated    time.Time // This is the last tick without a quorum.
 
-	moving  map[string]int           // how many wills of a client id are being published here
-	changed map[string]chan struct{} // closed when something changes for a client id
+	publishing map[string]int           // It counts the wills being published here, by client id.
+	changed    map[string]chan struct{} // Each is closed when something changes for a client id.
 }
 
-// will is one in a book.
+// will is one member of a willSet.
 type will struct {
-	book   *book
-	next   *will // with the same key
-	key    string
-	data   []byte // see encodeWill
-	number uint64 // in the book
-	claim  uint64
-	own    *ownWill // nil: the client is not of this node
-	noted  bool     // this node has written it into the ledger
+	set      *willSet // It is nil once the will is removed.
+	next     *will    // This is another will with the same key.
+	key      string
+	data     []byte // See encodeWill.
+	number   uint64 // This is its number in the set.
+	claim    uint64
+	own      *ownWill // It is nil unless the client is of this node.
+	inLedger bool     // This node has written it into the ledger.
 }
 
 // ownWill is what only the node of the client knows of a will.
 type ownWill struct {
-	end    func(error) // ends the connection; nil: it has ended
-	launch uint64      // the last flight before the end of the connection
+	end          func(error) // It ends the connection, and is nil once that has ended.
+	lastSequence uint64      // This is the last transfer before the end of the connection.
 }
 
-func (ws *wills) init(id uint64) {
-	ws.own = &book{origin: id, source: id}
-	ws.books = map[uint64]*book{id: ws.own}
-	ws.byKey, ws.readers = make(map[string]*will), make(map[uint64]*reader)
-	ws.moving, ws.changed = make(map[string]int), make(map[string]chan struct{})
-	ws.uncopied, ws.apart = make(map[uint64]*will), time.Now()
+// maxEndedBytes is how many bytes of wills may wait for a shard that does not answer.
+const maxEndedBytes = 256 << 10
+
+var errTooManyWills = errors.New("too many wills are queued for the other nodes")
+
+// errWillPublished ends a connection that the other nodes have given up.
+var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which treated the "+
+	"connection as lost: %w", mqtt.ServerBusy)
+
+func newWills(v *view, cs *claims, o *outbound, as *announcements) *wills {
+	own := &willSet{origin: v.id, source: v.id}
+	ws := &wills{
+		guard: guard{view: v}, claims: cs, outbound: o, announcements: as,
+		own: own, sets: map[uint64]*willSet{v.id: own}, byKey: make(map[string]*will),
+		replicas: make(map[uint64]*willReplica), uncopied: make(map[uint64]*will),
+		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
+		lastIsolated: time.Now(),
+	}
+	ws.ledgers.wills = ws
+	return ws
 }
 
 // SharesWills reports whether all nodes have willsLevel. It implements an optional method of
 // broker.Cluster.
 func (n *Node) SharesWills() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.level >= willsLevel
+	n.view.mu.RLock()
+	defer n.view.mu.RUnlock()
+	return n.view.level >= willsLevel
 }
 
-// lostTime is how long a node is silent until its wills are published. A broken link is mended or
-// relayed sooner.
-func (n *Node) lostTime() time.Duration { return 3 * n.o.Grace }
+// Publishing makes the next connection of a client wait until done is called. It implements an
+// optional method of broker.Cluster.
+func (n *Node) Publishing(id string) (done func()) {
+	n.wills.do(func() { done = n.wills.beginPublishing(id) })
+	return done
+}
 
-// inTouch reports whether this node is in the part of the cluster that can write.
-func (n *Node) inTouch() bool { return 2*len(n.links) > n.members || n.knowsAll() }
-
-// Accept is called before CONNACK. It implements an optional method of broker.Cluster.
-func (n *Node) Accept(
-	ctx context.Context, key string, claim uint64, w *store.Will, end func(error),
-) {
-	id, _ := store.SplitKey(key)
-	n.await(ctx, id, func() bool { return n.wills.moving[id] == 0 })
-	var began time.Time
-	var held *will
-	n.do(func() {
-		c := n.claims[key]
-		if c == nil || c.number != claim {
-			return // the connection ends
-		}
-		// Without an answer of the owner, or if it has no link to the node of an earlier will,
-		// nobody has ended the earlier connection.
-		unended := !c.done && !c.stored || len(n.earlierWills(key, n.id, claim)) > 0
-		if unended && n.level >= willsLevel {
-			n.tell(replacedFrame(claim, key))
-			n.replaceEarlier(key, claim)
-		}
-		began = c.since
-		c.grant() // also if nobody has answered
-		n.noteRecent(key, claim)
-		if w != nil {
-			held = &will{key: key, data: encodeWill(w), claim: claim}
-			held.own = &ownWill{end: end}
-			n.hold(held)
+// EndWill is called when a connection with a will has ended. It implements an optional method of
+// broker.Cluster.
+func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
+	n.wills.do(func() {
+		kept = n.view.level >= willsLevel
+		switch w := n.wills.findOwn(key, claim); {
+		case w == nil: // It is published already, or never will be.
+		case m == nil || !kept:
+			n.wills.discard(w)
+		default:
+			err = n.wills.end(w, m)
 		}
 	})
-	if held != nil {
-		n.awaitCopies(ctx, held, began)
+	return kept, err
+}
+
+// EndWills ends the connections whose wills this node keeps, and waits until these are published.
+// Call it before the node stops. The other nodes publish what is left.
+func (n *Node) EndWills(ctx context.Context) {
+	t := time.NewTicker(tickEvery)
+	defer t.Stop()
+	for {
+		waits := false
+		n.wills.do(func() {
+			for w := range n.wills.own.all() {
+				if end := w.own.end; end != nil {
+					n.wills.afterUnlock(func() { end(mqtt.ServerShuttingDown) })
+				}
+				waits = true
+			}
+			waits = waits && n.view.hasQuorum()
+		})
+		if !waits {
+			return
+		}
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
-// await waits until so returns true, for as long as a claim may. so is called with the lock, and
-// again after each change for the client id.
-func (n *Node) await(ctx context.Context, id string, so func() bool) bool {
-	var late <-chan time.Time
+// await waits until condition returns true, for as long as a claim may. condition is called with
+// the lock, and again after each change for the client id. The caller holds no lock.
+func (ws *wills) await(ctx context.Context, id string, condition func() bool) bool {
+	var timeout <-chan time.Time
 	for {
 		var changed chan struct{}
-		n.do(func() {
-			if so() {
+		ws.do(func() {
+			if condition() {
 				return
 			}
-			if changed = n.wills.changed[id]; changed == nil {
-				changed = make(chan struct{})
-				n.wills.changed[id] = changed
+			if ws.changed[id] == nil {
+				ws.changed[id] = make(chan struct{})
 			}
+			changed = ws.changed[id]
 		})
 		if changed == nil {
 			return true
 		}
-		if late == nil {
-			late = time.After(n.patience())
+		if timeout == nil {
+			timeout = time.After(ws.view.patience())
 		}
 		select {
 		case <-changed:
 			continue
-		case <-late:
+		case <-timeout:
 		case <-ctx.Done():
-		case <-n.stop:
+		case <-ws.view.stop:
 		}
-		n.do(func() { n.wills.wake(id) }) // so that the channel does not stay
+		ws.do(func() { ws.wake(id) }) // This removes the channel.
 		return false
 	}
 }
@@ -163,258 +190,183 @@ func (ws *wills) wake(key string) {
 	}
 }
 
-// Publishing makes the next connection of a client wait until done is called. It implements an
-// optional method of broker.Cluster.
-func (n *Node) Publishing(id string) (done func()) {
-	n.do(func() { done = n.publishing(id) })
-	return done
-}
-
-func (n *Node) publishing(id string) (done func()) {
-	ws := &n.wills
-	ws.moving[id]++
+// beginPublishing is Node.Publishing. done must be called without locks.
+func (ws *wills) beginPublishing(id string) (done func()) {
+	ws.publishing[id]++
 	return func() {
-		n.do(func() {
-			if ws.moving[id]--; ws.moving[id] == 0 {
-				delete(ws.moving, id)
+		ws.do(func() {
+			ws.publishing[id]--
+			if ws.publishing[id] == 0 {
+				delete(ws.publishing, id)
 				ws.wake(id)
 			}
 		})
 	}
 }
 
-// ownWill returns the latest will of a client of this node, or nil.
-func (n *Node) ownWill(key string) *will {
-	w := n.wills.byKey[key]
+// latestOwn returns the latest will of a client of this node, or nil.
+func (ws *wills) latestOwn(key string) *will {
+	w := ws.byKey[key]
 	for w != nil && w.own == nil {
 		w = w.next
 	}
 	return w
 }
 
-// maxWaiting is how many bytes of wills may wait for a shard that does not answer.
-const maxWaiting = 256 << 10
-
-var errTooManyWills = errors.New("too many wills are queued for the other nodes")
-
-// EndWill says that a connection with a will has ended. It implements an optional method of
-// broker.Cluster.
-func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
-	n.do(func() {
-		ws, now, shard := &n.wills, time.Now(), store.ShardOf(key)
-		kept = n.level >= willsLevel
-		w := n.ownWill(key)
-		for w != nil && (w.own == nil || w.claim != claim) {
-			w = w.next
-		}
-		switch {
-		case w == nil: // it is published already, or never
-			return
-		case m == nil || !kept:
-			n.discard(w)
-			return
-		case ws.waiting[shard] == 0:
-			ws.unanswered[shard] = now
-		case ws.waiting[shard] > maxWaiting && now.Sub(ws.unanswered[shard]) > n.lostTime():
-			n.discard(w)
-			err = errTooManyWills
-			return
-		}
-		w.data, w.own.end, w.own.launch = encodeWill(&store.Will{Message: m}), nil, n.launches
-		ws.waiting[shard] += w.size()
-		ws.ended = append(ws.ended, w)
-		n.followMessages(now)
-	})
-	return kept, err
+// findOwn returns the will of a connection of this node, or nil.
+func (ws *wills) findOwn(key string, claim uint64) *will {
+	w := ws.byKey[key]
+	for w != nil && (w.own == nil || w.claim != claim) {
+		w = w.next
+	}
+	return w
 }
 
-// followMessages hands the ended wills to the owners as soon as they cannot overtake messages of
-// their clients. After a partition, it also waits for what the others tell: see recent.
-func (n *Node) followMessages(now time.Time) {
-	ws := &n.wills
-	if ws.asking || len(ws.ended) == 0 ||
-		len(n.links) < n.members && now.Sub(ws.apart) < n.lostTime() {
-		return
-	}
-	ended := ws.ended
-	ws.ended, ws.asking = nil, true
-	answered := func() { // all nodes have the messages at QoS 0
-		first := make(map[string]uint64) // flight of each client
-		for f := range n.waiting {
-			if f.relayed {
-				continue
-			}
-			if id := f.parcel.Message.ClientID; first[id] == 0 || f.launch < first[id] {
-				first[id] = f.launch
-			}
-		}
-		more := len(ws.ended) > 0
-		for _, w := range ended {
-			switch id, _ := store.SplitKey(w.key); {
-			case w.book == nil:
-			case first[id] != 0 && first[id] <= w.own.launch:
-				ws.ended = append(ws.ended, w)
-			default:
-				ws.own.submit(w)
-			}
-		}
-		now := time.Now()
-		n.request(ws.own, now)
-		if ws.asking = false; more { // otherwise the next tick goes on
-			n.followMessages(now)
-		}
-	}
-	n.after = append(n.after, func() { n.announce(frameAsk, func(int) { n.do(answered) }) })
-}
-
-// earlierWills returns the wills of a client that must not come after the CONNACK of a claim.
-func (n *Node) earlierWills(key string, node, claim uint64) (all []*will) {
-	for w := n.wills.byKey[key]; w != nil; w = w.next {
-		if !w.noted && (w.book.origin != node || w.claim != claim) {
+// earlier returns the wills of a client that must not come after the CONNACK of a claim.
+func (ws *wills) earlier(key string, node, claim uint64) (all []*will) {
+	for w := ws.byKey[key]; w != nil; w = w.next {
+		if !w.inLedger && (w.set.origin != node || w.claim != claim) {
 			all = append(all, w)
 		}
 	}
 	return all
 }
 
-// willTime is how long a claim waits for the node with an earlier will to have it published.
-const willTime = 2 * time.Second
-
-// awaitWills waits until the earlier wills of a client have arrived, or will never be published. It
-// returns false if the claim must not be granted yet.
-func (n *Node) awaitWills(key string, node, claim uint64) bool {
-	id, _ := store.SplitKey(key)
-	late := false
-	giveUp := func(anyway bool) {
-		n.do(func() {
-			// While another node is missing, a healthy one delays its wills: see followMessages.
-			late = anyway || len(n.links) >= n.members
-			n.wills.wake(id)
-		})
-	}
-	defer time.AfterFunc(willTime, func() { giveUp(false) }).Stop()
-	defer time.AfterFunc(willTime+n.lostTime(), func() { giveUp(true) }).Stop()
-	holds := true
-	return n.await(context.Background(), id, func() bool {
-		h := n.holders[key]
-		if holds = h.node == node && h.number == claim; !holds {
-			return true
-		}
-		earlier := n.earlierWills(key, node, claim)
-		for _, w := range earlier {
-			if late || n.links[w.book.origin] == nil {
-				n.revoke(w)
+// dropEarlier removes the wills of a client from before a claim, so that they are never published.
+func (ws *wills) dropEarlier(key string, claim uint64) {
+	for next := ws.byKey[key]; next != nil; {
+		w := next
+		next = w.next
+		switch {
+		case w.claim >= claim:
+		case w.own != nil:
+			ws.discard(w)
+		default:
+			if ws.view.owns(store.ShardOf(key)) {
+				ws.ledgers.revoke(w) // Its node may not hear of the later connection.
 			}
+			ws.remove(w)
 		}
-		return len(earlier) == 0 && n.wills.moving[id] == 0
-	}) && holds
+	}
 }
 
-// errWillPublished ends a connection that the other nodes have given up.
-var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which treated the "+
-	"connection as lost: %w", mqtt.ServerBusy)
+// end queues the will of a connection that has ended, with m as its message.
+func (ws *wills) end(w *will, m *store.Message) error {
+	now, shard := time.Now(), store.ShardOf(w.key)
+	switch {
+	case ws.endedBytes[shard] == 0:
+		ws.unansweredSince[shard] = now
+	case ws.endedBytes[shard] > maxEndedBytes &&
+		now.Sub(ws.unansweredSince[shard]) > ws.view.timeouts.lost:
+		ws.discard(w)
+		return errTooManyWills
+	}
+	w.data, w.own.end = encodeWill(&store.Will{Message: m}), nil
+	ws.outbound.nested(func() { w.own.lastSequence = ws.outbound.lastSequence })
+	ws.endedBytes[shard] += w.size()
+	ws.ended = append(ws.ended, w)
+	ws.submitEnded(now)
+	return nil
+}
 
-// settled forgets a will that the ledger has.
-func (n *Node) settled(w *will) {
-	if w.own == nil {
-		n.wills.remove(w)
+// submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
+// clients. After a partition, it also waits for the recent clients of the other nodes.
+func (ws *wills) submitEnded(now time.Time) {
+	if ws.announcing || len(ws.ended) == 0 ||
+		ws.view.lacksLinks() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
 		return
 	}
-	if c := n.claims[w.key]; c != nil && c.number == w.claim {
-		c.lost = true
-	}
-	if end := w.own.end; end != nil {
-		n.after = append(n.after, func() { end(errWillPublished) })
-	}
-	n.discard(w)
-}
-
-// EndWills ends the connections whose wills this node keeps, and waits until these are published.
-// Call it before the node stops. The other nodes publish what is left.
-func (n *Node) EndWills(ctx context.Context) {
-	t := time.NewTicker(tickEvery)
-	defer t.Stop()
-	for {
-		left := false
-		n.do(func() {
-			for w := range n.wills.own.all() {
-				if end := w.own.end; end != nil {
-					n.after = append(n.after, func() { end(mqtt.ServerShuttingDown) })
-				}
-				left = n.inTouch()
-			}
+	ended := ws.ended
+	ws.ended, ws.announcing = nil, true
+	ws.afterUnlock(func() {
+		ws.announcements.announce(frameAsk, func(int) {
+			ws.do(func() { ws.submitAnnounced(ended) })
 		})
-		if !left {
-			return
+	})
+}
+
+// submitAnnounced continues submitEnded when all nodes have the clients' messages at QoS 0.
+func (ws *wills) submitAnnounced(ended []*will) {
+	var oldest map[string]uint64
+	ws.outbound.nested(func() { oldest = ws.outbound.oldestAwaited() })
+	more := len(ws.ended) > 0
+	for _, w := range ended {
+		switch id, _ := store.SplitKey(w.key); {
+		case w.set == nil:
+		case oldest[id] != 0 && oldest[id] <= w.own.lastSequence:
+			ws.ended = append(ws.ended, w)
+		default:
+			ws.own.submit(w)
 		}
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return
+	}
+	now := time.Now()
+	ws.request(ws.own, now)
+	ws.announcing = false
+	if more { // Otherwise the next tick goes on.
+		ws.submitEnded(now)
+	}
+}
+
+// settle forgets a will that the ledger has, and ends its connection if that is still open.
+func (ws *wills) settle(w *will) {
+	if w.own == nil {
+		ws.remove(w)
+		return
+	}
+	ws.claims.nested(func() {
+		if c := ws.claims.find(w.key, w.claim); c != nil {
+			c.willPublished = true
+		}
+	})
+	if end := w.own.end; end != nil {
+		ws.afterUnlock(func() { end(errWillPublished) })
+	}
+	ws.discard(w)
+}
+
+// tick does what is overdue.
+func (ws *wills) tick(now time.Time) {
+	if !ws.view.hasQuorum() {
+		ws.lastIsolated = now
+		ws.ended = slices.DeleteFunc(ws.ended, func(w *will) bool { return w.set == nil })
+	}
+	ws.recent.expire(ws.view, now)
+	for to, r := range ws.replicas {
+		ws.beginCopies(to, r)
+	}
+	ws.submitEnded(now)
+	for _, s := range ws.sets {
+		if s == ws.own || ws.isLost(s, now) {
+			ws.request(s, now)
 		}
 	}
 }
 
-// tickWills does what is late.
-func (n *Node) tickWills(now time.Time) {
-	ws := &n.wills
-	if !n.inTouch() {
-		ws.apart = now
-		ws.ended = slices.DeleteFunc(ws.ended, func(w *will) bool { return w.book == nil })
-	}
-	n.expireRecent(now)
-	n.tellTime(now)
-	if n.level >= willsLevel {
-		for to, r := range ws.readers {
-			n.beginCopies(to, r)
-		}
-	}
-	n.followMessages(now)
-	for _, b := range ws.books {
-		if b == ws.own || n.isLost(b, now) {
-			n.request(b, now)
-		}
-	}
+// linkUp is called for a new link to another node.
+func (ws *wills) linkUp(to uint64) {
+	ws.replicas[to] = new(willReplica)
+	ws.beginCopies(to, ws.replicas[to])
 }
 
-// willsUp is called for a new link to another node.
-func (n *Node) willsUp(to uint64) {
-	r := new(reader)
-	n.wills.readers[to] = r
-	if n.level >= willsLevel {
-		n.beginCopies(to, r)
-	}
-}
-
-// willsDown is called when a link has ended.
-func (n *Node) willsDown(to uint64, now time.Time) {
-	ws := &n.wills
-	delete(ws.readers, to)
-	if b := ws.books[to]; b != nil {
-		b.heard = now
+func (ws *wills) linkDown(to uint64, now time.Time) {
+	delete(ws.replicas, to)
+	if s := ws.sets[to]; s != nil {
+		s.lastHeard = now
 	}
 	for id := range ws.changed {
 		ws.wake(id)
 	}
 }
 
-// willsMoved is called when a shard has another owner, or a new link to it.
-func (n *Node) willsMoved(shard byte) {
-	ws := &n.wills
-	for _, b := range ws.books {
-		b.shards[shard].asked = time.Time{}
+// ownerChanged is called within coordinator.do when a shard has another owner, or a new link to it.
+func (ws *wills) ownerChanged(shard byte) {
+	for _, s := range ws.sets {
+		s.shards[shard].requested = time.Time{}
 	}
 	if len(ws.own.shards[shard].wills) > 0 {
-		ws.own.open.Add(shard) // the owner may have published some of them
+		ws.own.open.Add(shard) // The owner may have published some of them.
 	}
-	if n.shards[shard].owner != n.id {
-		return
-	}
-	for id, f := range n.outbox { // that an earlier owner has left
-		if id.shard == shard && f.done == nil && f.parcel.Message.Origin == store.OriginWill {
-			done := n.publishing(f.parcel.Message.ClientID)
-			f.done, f.until = func(error) { done() }, time.Now().Add(n.o.Timeout)
-			n.waiting[f] = struct{}{}
-		}
+	if ws.view.owns(shard) {
+		ws.outbound.awaitInheritedWills(shard, ws.beginPublishing)
 	}
 }

@@ -196,7 +196,8 @@ func TestANodeThatStopsPublishesItsWills(t *testing.T) {
 		v, m := w.watch(), w.nodes[0]
 		c := sensor{id: "device", qos: 2}.online(t, m.p)
 		m.p.node.EndWills(t.Context())
-		if <-c.Done(); !errors.Is(c.Err(), mqtt.ServerShuttingDown) {
+		<-c.Done()
+		if !errors.Is(c.Err(), mqtt.ServerShuttingDown) {
 			t.Errorf("the connection has ended with %v", c.Err())
 		}
 		_ = c.Close()
@@ -218,7 +219,8 @@ func TestANodeThatWasCutOffPublishesNoWillAgain(t *testing.T) {
 		w.net.cut(here.port, there.port)
 		time.Sleep(10 * grace)
 		w.net.link(here.port, there.port)
-		if time.Sleep(grace); stays.Err() != nil || there.b.Retained().Get("status/stays") != nil {
+		time.Sleep(grace)
+		if stays.Err() != nil || there.b.Retained().Get("status/stays") != nil {
 			t.Errorf("the client has been given up: %v", stays.Err())
 		}
 
@@ -293,7 +295,8 @@ func TestAReconnectDoesNotOvertakeTheCopyOfAWill(t *testing.T) {
 			d := sensor{id: w.nameAt(owner, fmt.Sprint("d", i)), qos: 1}
 			_ = d.connect(t, first).Close()
 			c := d.connect(t, next)
-			if pause(10 * time.Second); len(heir.messages()) != i+1 {
+			pause(10 * time.Second)
+			if len(heir.messages()) != i+1 {
 				t.Errorf("%d wills after %d connections", len(heir.messages()), i+1)
 			}
 			_ = c.Disconnect(t.Context(), nil)
@@ -340,7 +343,8 @@ func TestAWillSurvivesAReconnectDuringARollingRestart(t *testing.T) {
 		defer w.nodes[2].boot()
 		_ = first.Close()
 		_ = d.connect(t, owner).Disconnect(t.Context(), nil)
-		if pause(20 * time.Second); len(heir.messages()) != 1 {
+		pause(20 * time.Second)
+		if len(heir.messages()) != 1 {
 			t.Errorf("%d wills", len(heir.messages()))
 		}
 	})

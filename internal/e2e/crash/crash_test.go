@@ -25,7 +25,8 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	})
 	t.Run("a cluster", func(t *testing.T) {
 		play(t, options{
-			rounds: 2, unio: clitest.Binary, cluster: true, sync: "always", only: kinds[0].name,
+			rounds: 2, unio: clitest.Binary, cluster: true, sync: "always",
+			only: []string{kinds[0].name},
 		})
 	})
 	t.Run("power cut", func(t *testing.T) {
@@ -73,7 +74,8 @@ func TestLossOfAcknowledgedMessagesIsReported(t *testing.T) {
 func TestALossInAClusterIsReported(t *testing.T) {
 	t.Parallel()
 	r, err := run(options{
-		rounds: 1, unio: clitest.Binary, cluster: true, sync: "always", only: brokenPromise,
+		rounds: 1, unio: clitest.Binary, cluster: true, sync: "always",
+		only:  []string{brokenPromise},
 		round: 300 * time.Millisecond, expected: regexp.MustCompile(lost),
 	})
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/client"
@@ -17,9 +20,9 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// A fleet has three or five members, and each session has as many copies. One more place is for a
-// machine that comes while another one goes.
-const places = 5 + 1
+// A fleet has three to six members. One more place is for a machine that comes while another one
+// goes.
+const places = 6 + 1
 
 // fleet is a cluster: processes of the real command, and the network between them. Clients connect
 // to any of them. Each crash is a trouble of another kind (trouble.go).
@@ -33,6 +36,11 @@ type fleet struct {
 	deck   []kind   // the troubles that come next
 	crowd  []*rival // see storm
 	drops  map[*testenv.Process]int
+
+	// The rest is for -operations.
+	presence  *presence
+	accessKey *accessKey
+	hanging   atomic.Bool // a disk is frozen, or the cluster has not recovered from that yet
 }
 
 // member is a machine of a cluster, or a place for one.
@@ -40,20 +48,15 @@ type member struct {
 	process
 	place int
 	in    bool // the machine belongs to the cluster, and should run
+
+	zone        string        // empty: it has none
+	awsPort     int           // of its listener for AWS's API; 0: it has none
+	clockOffset time.Duration // by which its clock is ahead
 }
 
 func newFleet(o options, r *report, dir string) (*fleet, error) {
-	if o.nodes != 3 && o.nodes != 5 {
-		return nil, fmt.Errorf("-nodes is %d, expected 3 or 5", o.nodes)
-	}
-	if len(o.kinds()) == 0 {
-		var names []string
-		others := o
-		others.only = ""
-		for _, k := range others.kinds() {
-			names = append(names, k.name)
-		}
-		return nil, fmt.Errorf("there is no trouble called %q: expected one of %q", o.only, names)
+	if err := o.checkLayout(); err != nil {
+		return nil, err
 	}
 	f := &fleet{
 		o: o, r: r, random: rand.New(rand.NewPCG(o.seed, 9)), all: make([]*member, o.nodes+1),
@@ -69,33 +72,76 @@ func newFleet(o options, r *report, dir string) (*fleet, error) {
 		}
 	}
 	for i := range f.all {
-		port, err := o.ports.Free()
+		m, err := f.newMember(i, filepath.Join(dir, fmt.Sprint(i)))
 		if err != nil {
 			return nil, err
 		}
-		m := &member{place: i, process: process{
-			o: o, dir: filepath.Join(dir, fmt.Sprint(i)), quiet: true,
-			membership: &nodetest.Member{Port: port, Insecure: o.wired},
-		}}
-		m.lines = "admin_listener 0 " + m.socket()
 		f.all[i] = m
-		if o.wired {
-			err = f.plug(m)
-		} else {
-			m.membership.Advertised, err = f.net.gate(i, m.membership.Address())
-		}
-		if err != nil {
+	}
+	return f, nil
+}
+
+// newMember prepares a place, with a folder for its files.
+func (f *fleet) newMember(place int, dir string) (m *member, err error) {
+	m = &member{place: place, process: process{
+		o: f.o, dir: dir, quiet: true, membership: &nodetest.Member{Insecure: f.o.wired},
+	}}
+	if f.o.zones > 0 {
+		m.zone = fmt.Sprint("zone", place%f.o.zones)
+	}
+	if f.o.operations {
+		if m.awsPort, err = f.o.ports.Free(); err != nil {
 			return nil, err
 		}
 	}
-	return f, nil
+	if f.o.volumes {
+		if m.volume, err = newVolume(filepath.Join(dir, "volume")); err != nil {
+			return nil, err
+		}
+	}
+	if f.o.wired {
+		if err := f.plug(m); err != nil {
+			return nil, err
+		}
+	}
+	return m, f.assignAddress(m)
+}
+
+// assignAddress gives a machine a new address for the other machines.
+func (f *fleet) assignAddress(m *member) (err error) {
+	if m.membership.Port, err = f.o.ports.Free(); err != nil {
+		return err
+	}
+	m.membership.Advertised = ""
+	own := m.membership.Address()
+	if f.o.wired {
+		m.membership.Advertised = own
+		return nil
+	}
+	m.membership.Advertised, err = f.net.gate(m.place, own)
+	return err
+}
+
+// ownLines returns the lines of the configuration that a single broker does not have.
+func (m *member) ownLines() string {
+	lines := []string{"admin_listener 0 " + m.socket()}
+	if m.zone != "" {
+		lines = append(lines, "cluster_zone "+m.zone)
+	}
+	if m.o.replicas > 0 {
+		lines = append(lines, fmt.Sprint("cluster_replicas ", m.o.replicas))
+	}
+	if m.o.operations {
+		lines = append(lines, "presence true", "things true",
+			fmt.Sprint("listener ", m.awsPort, " ", m.ip()), "protocol aws_api")
+	}
+	return strings.Join(lines, "\n")
 }
 
 // plug gives a machine a new network namespace.
 func (f *fleet) plug(m *member) (err error) {
 	m.host = hostOf(m.place)
 	m.membership.Host = m.host
-	m.membership.Advertised = fmt.Sprint(m.host, ":", m.membership.Port)
 	m.enter, err = f.net.wiring.plug(m.place)
 	return err
 }
@@ -142,7 +188,7 @@ func (f *fleet) boot(all ...*member) error {
 				m.membership.Seeds = append(m.membership.Seeds, other.gate())
 			}
 		}
-		m.in = true
+		m.in, m.lines = true, m.ownLines()
 		go func() {
 			err := m.boot()
 			if err != nil {
@@ -164,11 +210,16 @@ func (m *member) socket() string { return filepath.Join(m.dir, "admin") }
 func (f *fleet) start(w *world) error {
 	if f.w == nil {
 		f.w = w
-		w.apart = f.net.apart
+		w.apart = func() bool { return f.net.apart() || f.hanging.Load() }
 		w.join(3)
 		for _, m := range f.all[:f.o.nodes] { // the first one begins the cluster
 			if err := f.boot(m); err != nil {
 				return err
+			}
+			if f.o.operations && f.accessKey == nil { // so that no other machine has used it
+				if err := f.createAccessKey(); err != nil {
+					return err
+				}
 			}
 		}
 		if err := f.whole(); err != nil {
@@ -179,6 +230,9 @@ func (f *fleet) start(w *world) error {
 		}
 		if f.o.full {
 			w.bequeath()
+		}
+		if f.o.operations {
+			f.presence = newPresence(w)
 		}
 	}
 	f.open()
@@ -200,21 +254,25 @@ var errGivenUp = errors.New("the run cannot go on after this fault")
 // crash implements target. It makes trouble, ends it, and waits until the clients are served again.
 func (f *fleet) crash(*world) error {
 	if len(f.deck) == 0 {
-		f.deck = f.o.kinds()
-		f.random.Shuffle(len(f.deck), func(i, j int) {
-			f.deck[i], f.deck[j] = f.deck[j], f.deck[i]
-		})
+		f.deck = f.o.newDeck(f.random)
 	}
 	next := f.deck[0]
 	f.deck = f.deck[1:]
 	if f.o.verbose {
 		fmt.Println(time.Now().Format(time.TimeOnly), next.name)
 	}
+	err := f.presence.connectDevices()
 	f.r.begin()
-	err := next.happen(f)
+	if err == nil {
+		err = next.happen(f)
+	}
 	f.net.heal()
 	if err == nil {
 		err = f.recovers()
+	}
+	f.hanging.Store(false)
+	if err == nil && f.o.operations {
+		err = errors.Join(f.presence.disconnectDevices(), f.checkKeyFiles())
 	}
 	if err == nil && f.o.full {
 		f.countDrops()
@@ -246,6 +304,9 @@ func (f *fleet) end(w *world) error {
 	if f.o.full {
 		f.r.settle(f.countDrops())
 	}
+	if f.o.operations {
+		f.useAccessKey()
+	}
 	var stopping sync.WaitGroup
 	for _, m := range f.members() {
 		stopping.Go(func() {
@@ -264,6 +325,9 @@ func (f *fleet) close() {
 		if m.runs() {
 			_ = m.kill()
 		}
+		if m.volume != nil {
+			m.volume.unmount()
+		}
 	}
 	f.net.close()
 }
@@ -275,7 +339,9 @@ type node struct {
 	State    string
 	Sessions int
 	Copies   int
+	Moving   int
 	Started  time.Time
+	Cluster  *struct{ Problems []string } // only of the machine that answers
 }
 
 // ask sends a request to the operators' side of any machine.
@@ -317,6 +383,14 @@ func (f *fleet) nodeOf(m *member) (found node) {
 	return found
 }
 
+// copies returns how many replicas each session has.
+func (o *options) copies() int {
+	if o.nodes >= 5 {
+		return cmp.Or(o.replicas, 5)
+	}
+	return 3
+}
+
 // whole waits until all machines have their data, so that a disk may be lost.
 func (f *fleet) whole() error {
 	var all []node
@@ -329,10 +403,10 @@ func (f *fleet) whole() error {
 			}
 			copies += n.Copies
 		}
-		lacks := 100*f.o.nodes - copies
+		lacks := 100*f.o.copies() - copies
 		// with more machines than copies, the percentages are rounded
 		return len(all) == len(f.members()) &&
-			(lacks <= 0 || lacks <= len(all)/2 && len(all) > f.o.nodes)
+			(lacks <= 0 || lacks <= len(all)/2 && len(all) > f.o.copies())
 	}) {
 		return fmt.Errorf("not all machines have their data after a minute: %+v", all)
 	}

@@ -49,6 +49,15 @@ func dial(w *world, id string, v mqtt.Version, clean bool) (*link, error) {
 	return connect(w, nc, id, v, clean)
 }
 
+// dialAt is dial for one machine of a cluster, with MQTT 5.0.
+func dialAt(w *world, address, id string, clean bool) (*link, error) {
+	nc, err := w.dialTo(address)
+	if err != nil {
+		return nil, err
+	}
+	return connect(w, nc, id, mqtt.V5, clean)
+}
+
 func connect(w *world, nc net.Conn, id string, v mqtt.Version, clean bool) (*link, error) {
 	return connectWith(w, nc, &mqtt.Connect{Version: v, ClientID: id, CleanStart: clean})
 }
@@ -88,6 +97,11 @@ func connectWith(w *world, nc net.Conn, c *mqtt.Connect) (*link, error) {
 func (l *link) send(p mqtt.Packet) { l.out = p.Append(l.out, l.version) }
 
 func (l *link) flush() error {
+	if l.silence > 0 { // the deadline of the last read may have passed
+		if err := l.nc.SetWriteDeadline(time.Now().Add(l.silence)); err != nil {
+			return err
+		}
+	}
 	_, err := l.nc.Write(l.out)
 	l.out = l.out[:0]
 	return err
@@ -139,3 +153,47 @@ func (w *world) elsewhere(why mqtt.ReasonCode) bool {
 }
 
 func (l *link) close() { _ = l.nc.Close() }
+
+// answersPing reports whether a client that expects no other packet is still connected. If not, it
+// closes the connection.
+func (l *link) answersPing() bool {
+	l.send(&mqtt.Pingreq{})
+	p, err := l.read()
+	if err != nil || p.Type() != mqtt.PINGRESP {
+		l.close()
+		return false
+	}
+	return true
+}
+
+// readRetained returns the retained messages that a machine has for some filters, by topic.
+func readRetained(w *world, address string, filters ...string) (map[string]string, error) {
+	l, err := dialAt(w, address, "reader", true)
+	if err != nil {
+		return nil, err
+	}
+	defer l.close()
+	l.send(subscription(0, filters))
+	l.send(&mqtt.Unsubscribe{PacketID: 2, Filters: filters})
+	got := make(map[string]string)
+	for {
+		p, err := l.read()
+		if err != nil {
+			return nil, err
+		}
+		switch p := p.(type) {
+		case *mqtt.Publish:
+			got[string(p.Topic)] = string(p.Payload)
+		case *mqtt.Unsuback:
+			return got, nil
+		}
+	}
+}
+
+func subscription(qos mqtt.SubscribeOptions, filters []string) *mqtt.Subscribe {
+	p := &mqtt.Subscribe{PacketID: 1}
+	for _, filter := range filters {
+		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{Filter: filter, Options: qos})
+	}
+	return p
+}

@@ -6,6 +6,8 @@
 //	go run ./internal/e2e/crash -rounds 100 -scarce    # a full disk, or no file descriptors
 //	go run ./internal/e2e/crash -cluster -time 5m      # trouble of all kinds for a cluster
 //	go run ./internal/e2e/crash -cluster -full -namespaces -nodes 5
+//	go run ./internal/e2e/crash -cluster -operations -nodes 6 -zones 3 -replicas 3
+//	go run ./internal/e2e/crash -cluster -only 'a disk hangs' -only 'addresses change'
 //
 // The clients are simple, but follow the specification:
 //
@@ -16,6 +18,7 @@
 //   - One client starts a session and removes it again, in turns.
 //   - In a cluster, some connect by way of all machines at the same time.
 //   - With -full, some subscribe with clean sessions, and some have wills.
+//   - With -operations, some watch the presence of others, and one has an access key.
 //
 // The command prints each fault when it finds it. The exit status is 1 if there was a fault, and 2
 // if the test could not run.
@@ -47,8 +50,9 @@ type options struct {
 	full    bool
 	wired   bool // see wiring
 	nodes   int  // 0: three
+	zones   int  // 0: the nodes have none
 	jumps   bool
-	only    string
+	only    []string // the names of the kinds of trouble; empty: all
 	verbose bool
 	length  time.Duration
 	unio    string
@@ -56,6 +60,10 @@ type options struct {
 	round   time.Duration
 	logs    bool           // keep the logs of the brokers after a fault
 	ports   *testenv.Ports // set by run; they stay reserved while a broker is down
+
+	operations bool // see operations.go
+	volumes    bool // each node has a file system of its own: see volume.go
+	replicas   int  // cluster_replicas; 0: the broker's default
 	// expected matches the fault that a test provokes on purpose; it may be nil
 	expected *regexp.Regexp
 }
@@ -81,14 +89,20 @@ func main() {
 		"needs Linux, and root or user namespaces")
 	flag.BoolVar(&o.clocks, "clocks", false,
 		"with -cluster: the command was built by tools/clock.sh, so clocks can differ")
-	flag.IntVar(&o.nodes, "nodes", 3, "with -cluster: 3 or 5 machines")
+	flag.IntVar(&o.nodes, "nodes", 3, "with -cluster: 3 to 6 machines")
+	flag.IntVar(&o.zones, "zones", 0, "with -cluster: the number of zones, at least 3")
+	flag.IntVar(&o.replicas, "replicas", 0, "with -cluster: cluster_replicas, 3 or 5. With 3, a "+
+		"zone of two machines can be lost only if the replicas are placed by zones")
+	flag.BoolVar(&o.operations, "operations", false, "with -cluster: begin with a hung disk, new "+
+		"addresses, an emptied volume, an even split and a lost zone, as far as -nodes and -zones "+
+		"allow them, and check presence and access keys; a hung disk needs Linux and root")
 	flag.BoolVar(&o.full, "full", false, "with -cluster: default limits, clean sessions, wills, "+
 		"and more and longer trouble")
 	flag.BoolVar(&o.wired, "namespaces", false, "with -cluster: a network namespace for each "+
 		"machine, and cuts by nft, if the system allows that")
 	flag.BoolVar(&o.jumps, "jumps", false, "the clock of the broker jumps in each round")
-	flag.StringVar(&o.only, "only", "", "with -cluster: one kind of trouble, such as '"+
-		kinds[0].name+"'. '"+brokenPromise+"' breaks a promise on purpose")
+	flag.Func("only", "with -cluster: a kind of trouble, such as '"+kinds[0].name+"'; repeat it "+
+		"for several. '"+brokenPromise+"' breaks a promise on purpose", o.choose)
 	flag.BoolVar(&o.verbose, "v", false, "with -cluster or -scarce: say which trouble begins")
 	flag.DurationVar(&o.length, "time", 0, "the length of a run, if that is longer than -rounds")
 	flag.StringVar(&o.unio, "unio", "bin/unio", "the command")
@@ -103,6 +117,13 @@ func main() {
 		if o.wired = err == nil; err != nil {
 			fmt.Println("proxies cut the network, and no machine loses its power:", err)
 		}
+	}
+	if o.operations && !o.scarce {
+		err := canFreeze()
+		if err != nil {
+			fmt.Println("no disk hangs:", err)
+		}
+		o.volumes = err == nil
 	}
 	if o.scarce {
 		if err := isolate(false); err != nil {
@@ -160,9 +181,12 @@ func run(o options) (*report, error) {
 			return nil, err
 		}
 		defer f.close()
-		if t = f; o.rounds == 0 {
+		t = f
+		if o.rounds == 0 {
 			o.rounds = len(o.kinds())
 		}
+		first, _ := splitOffOperations(o.kinds())
+		o.rounds = max(o.rounds, len(first))
 	case o.bridge:
 		c, err := newCouple(o, dir)
 		if err != nil {

@@ -54,7 +54,7 @@ func (f *fleet) wipe() error {
 	return errors.Join(f.boot(victim), f.whole())
 }
 
-// killTwo kills two of five machines. The others must go on.
+// killTwo kills two of five or six machines. The others must go on.
 func (f *fleet) killTwo() error {
 	if err := f.whole(); err != nil {
 		return err
@@ -65,7 +65,7 @@ func (f *fleet) killTwo() error {
 	}
 	f.last(4 * time.Second)
 	if !f.w.serves() {
-		return errors.New("the other three do not go on")
+		return errors.New("the others do not go on")
 	}
 	return f.boot(victims...)
 }

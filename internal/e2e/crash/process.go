@@ -24,6 +24,7 @@ type process struct {
 	env        []string // more variables of the environment
 	enter      []string // the command that runs it in another namespace
 	host       string   // its IP address; empty: loopback
+	volume     *volume  // has the folder data instead of dir; may be nil
 	port       int
 	membership *nodetest.Member // nil if it is in no cluster
 	files      int              // how many it may have open; 0: as many as this process
@@ -45,7 +46,12 @@ func (p *process) address() string { return fmt.Sprint(p.ip(), ":", p.port) }
 func (p *process) ip() string { return cmp.Or(p.host, "127.0.0.1") }
 
 // data returns the folder with all that the broker keeps.
-func (p *process) data() string { return filepath.Join(p.dir, "data") }
+func (p *process) data() string {
+	if p.volume != nil {
+		return filepath.Join(p.volume.dir, "data")
+	}
+	return filepath.Join(p.dir, "data")
+}
 
 // boot starts the process, and waits until clients can connect.
 func (p *process) boot() (err error) {

@@ -134,7 +134,7 @@ func (r *report) listTroubles(b *strings.Builder) {
 		fmt.Fprintf(b, "%-34s %6d %13.2fs %11.2fs\n", name, len(all), all[len(all)/2].Seconds(),
 			all[len(all)-1].Seconds())
 	}
-	for _, t := range slices.Concat(kinds, outages) {
+	for _, t := range slices.Concat(operations, kinds, outages) {
 		if all := pauses[t.name]; len(all) > 0 {
 			line(t.name, all)
 		}

@@ -64,6 +64,9 @@ func (r *retainer) publish(l *link, k int) {
 // check reads the retained messages. Each must be from the last acknowledged change of its topic,
 // or from a change that was sent after it.
 func (r *retainer) check(w *world, l *link) error {
+	if w.withoutMajority.Load() && !w.isDraining() {
+		return nil
+	}
 	l.send(&mqtt.Subscribe{PacketID: 100, Subscriptions: []mqtt.Subscription{{Filter: "r/+"}}})
 	l.send(&mqtt.Pingreq{})
 	l.send(&mqtt.Unsubscribe{PacketID: 101, Filters: []string{"r/+"}})
@@ -251,8 +254,8 @@ func (q *quitter) play(w *world) error {
 		}
 		want := q.stored && !q.clean
 		if !q.unknown && l.present != want {
-			w.r.fault("quitter: session present is %v, which is %s: clean session was %v, and a session stored %v",
-				l.present, stale, q.clean, q.stored)
+			w.r.fault("quitter: session present is %v, which is %s: clean session was %v, and a "+
+				"session stored %v", l.present, stale, q.clean, q.stored)
 		}
 		if q.clean && l.present {
 			w.r.fault("quitter: session present with clean session")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -51,20 +52,94 @@ func (o *options) kinds() (all []kind) {
 	if o.full {
 		all = append(all, outages...)
 	}
-	return slices.DeleteFunc(all, func(k kind) bool {
-		switch {
-		case o.only != "" && k.name != o.only:
-			return true
-		case k.name == brokenPromise:
-			return o.only == ""
-		case k.name == wrongClock:
-			return o.only == "" && !o.clocks
-		case k.name == slowNetwork || k.name == breaks:
-			return o.wired
-		default:
-			return k.name == powerLoss && !o.wired || k.name == twoLost && o.nodes < 5
+	if o.operations {
+		all = append(all, operations...)
+	}
+	return slices.DeleteFunc(all, func(k kind) bool { return !o.allows(k.name) })
+}
+
+// newDeck returns each kind of trouble of a run once, in random order, but the operations first.
+func (o *options) newDeck(random *rand.Rand) []kind {
+	all := o.kinds()
+	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	first, rest := splitOffOperations(all)
+	return append(first, rest...)
+}
+
+func splitOffOperations(all []kind) (ofOperations, others []kind) {
+	for _, k := range all {
+		if hasKind(operations, k.name) {
+			ofOperations = append(ofOperations, k)
+		} else {
+			others = append(others, k)
 		}
-	})
+	}
+	return ofOperations, others
+}
+
+// allows reports whether a run can have a kind of trouble.
+func (o *options) allows(name string) bool {
+	chosen := slices.Contains(o.only, name)
+	if len(o.only) > 0 && !chosen {
+		return false
+	}
+	switch name {
+	case brokenPromise:
+		return chosen
+	case wrongClock:
+		return chosen || o.clocks
+	case slowNetwork, breaks:
+		return !o.wired
+	case powerLoss:
+		return o.wired
+	case twoLost:
+		return o.copies() == 5
+	case hungDisk:
+		return o.volumes
+	case evenSplit:
+		return o.nodes%2 == 0
+	case zoneLoss:
+		return o.zones > 0
+	}
+	return true
+}
+
+// choose adds a kind of trouble to -only.
+func (o *options) choose(name string) error {
+	o.only = append(o.only, name)
+	o.operations = o.operations || hasKind(operations, name)
+	return nil
+}
+
+func hasKind(all []kind, name string) bool {
+	return slices.ContainsFunc(all, func(k kind) bool { return k.name == name })
+}
+
+// checkLayout returns an error if the flags describe no cluster, or choose a trouble that it cannot
+// have.
+func (o *options) checkLayout() error {
+	if o.nodes < 3 || o.nodes >= places {
+		return fmt.Errorf("-nodes is %d, expected 3 to %d", o.nodes, places-1)
+	}
+	if o.zones != 0 && (o.zones < 3 || o.zones > o.nodes) {
+		return fmt.Errorf("-zones is %d, expected 3 to %d", o.zones, o.nodes)
+	}
+	if !slices.Contains([]int{0, 3, 5}, o.replicas) || o.replicas > o.nodes {
+		return fmt.Errorf("-replicas is %d, expected 3 or 5, and at most -nodes", o.replicas)
+	}
+	for _, name := range o.only {
+		if hasKind(o.kinds(), name) {
+			continue
+		}
+		others := *o
+		others.only = nil
+		var names []string
+		for _, k := range others.kinds() {
+			names = append(names, k.name)
+		}
+		return fmt.Errorf("these flags allow no trouble called %q: expected one of %q", name, names)
+	}
+	return nil
 }
 
 // last lets time pass, at most so much. With -full it is twice as much, so that the machines give
@@ -100,6 +175,7 @@ func (f *fleet) killAll() error {
 		}
 	}
 	f.w.heir.excuse()
+	f.presence.excuseWatchers()
 	return f.boot(all...)
 }
 
@@ -178,6 +254,7 @@ func (f *fleet) starve() (err error) {
 func (f *fleet) shiftClock() error {
 	victim := f.any()
 	off := time.Duration(f.random.IntN(1200)-600) * time.Second
+	victim.clockOffset = off
 	victim.env = []string{"UNIO_CLOCK=" + off.String()}
 	if err := errors.Join(victim.stop(), f.boot(victim)); err != nil {
 		return err
@@ -190,8 +267,8 @@ func (f *fleet) shiftClock() error {
 	return nil
 }
 
-// isolate cuts off the machine with the most sessions.
-func (f *fleet) isolate() error {
+// busiest returns the machine with the most sessions.
+func (f *fleet) busiest() *member {
 	leader, most := f.any(), -1
 	for _, n := range f.nodes() {
 		for _, m := range f.members() {
@@ -200,7 +277,12 @@ func (f *fleet) isolate() error {
 			}
 		}
 	}
-	f.net.isolate(leader.place)
+	return leader
+}
+
+// isolate cuts off the machine with the most sessions.
+func (f *fleet) isolate() error {
+	f.net.isolate(f.busiest().place)
 	f.last(6 * time.Second)
 	return nil
 }
@@ -259,6 +341,7 @@ func (f *fleet) exchange() error {
 	}
 	leaves := f.any()
 	comes := f.all[slices.IndexFunc(f.all, func(m *member) bool { return !m.in })]
+	comes.zone = leaves.zone
 	mended := f.cutSometimes()
 	err := f.boot(comes)
 	f.open()

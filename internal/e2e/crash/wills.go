@@ -199,6 +199,7 @@ func (m *mortal) takeOver(w *world, id string) error {
 		return err
 	}
 	defer l.close()
+	ordered := !w.withoutMajority.Load()
 	l.send(&mqtt.Publish{
 		QoS: 1, PacketID: 1, Topic: []byte(willPrefix + id), Payload: []byte(onlineMark + id),
 	})
@@ -207,7 +208,7 @@ func (m *mortal) takeOver(w *world, id string) error {
 	}
 	w.heir.mu.Lock()
 	defer w.heir.mu.Unlock()
-	w.heir.online[id] = true
+	w.heir.online[id] = ordered
 	w.heir.checkOrder(w, id)
 	w.r.count(&w.r.checks)
 	return nil

@@ -45,9 +45,12 @@ type world struct {
 	diskFails atomic.Bool
 	// apart reports whether a client may have reached a part of the broker that could not end its
 	// stored session
-	apart   func() bool
-	rest    time.Duration // the longest pause of a client between two connections
-	running sync.WaitGroup
+	apart func() bool
+	// withoutMajority is set while no part of the cluster has a majority. The manual then allows a
+	// stale retained message, and a late will for a client that connects again.
+	withoutMajority atomic.Bool
+	rest            time.Duration // the longest pause of a client between two connections
+	running         sync.WaitGroup
 
 	publishers  []*publisher
 	subscribers []*subscriber

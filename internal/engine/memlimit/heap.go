@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -17,6 +18,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -240,8 +242,13 @@ func room(limit, heap int64) int64 {
 
 // setMemoryLimit makes Go collect garbage more often when the heap gets near growthLimit. Otherwise
 // work might be refused only because of garbage. Without a limit, GOMEMLIMIT stays in force.
+// Without either, garbage must not fill the cgroup.
 func setMemoryLimit(limit int64) {
-	if limit > 0 {
+	container := quota.Container()
+	switch {
+	case limit > 0:
 		debug.SetMemoryLimit(growthLimit(limit))
+	case container != quota.Unlimited && os.Getenv("GOMEMLIMIT") == "":
+		debug.SetMemoryLimit(int64(container / 4 * 3))
 	}
 }

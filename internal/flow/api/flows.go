@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/errortext"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -155,7 +156,8 @@ const notShown = "(not shown without the scope payloads:read)"
 
 func hideQuotes(f *flow.Status) {
 	for i := range f.Actions {
-		for _, text := range []*string{&f.Actions[i].Cause, &f.Actions[i].LastFailure} {
+		a := &f.Actions[i]
+		for _, text := range []*string{&a.Cause, &a.Summary, &a.LastFailure} {
 			if *text != "" {
 				*text = notShown
 			}
@@ -191,7 +193,12 @@ const lettersElsewhere = "letters_elsewhere"
 // flowProblem returns an error of package flow for an operator.
 func flowProblem(err error) error {
 	_, wrong := errors.AsType[flow.Mistake](err)
+	_, ofTarget := errors.AsType[flow.TargetError](err)
 	switch {
+	case ofTarget:
+		problem := admin.Invalid("body", err.Error())
+		problem.Summary = errortext.Sentence(err.Error())
+		return problem
 	case wrong:
 		return admin.Invalid("body", err.Error())
 	case admin.Disagreement(err) != nil:

@@ -90,6 +90,7 @@ type dryRun struct {
 		Profile  string `json:"profile,omitempty" enum:"emqx,aws"`
 		Topic    string `json:"topic,omitempty"`
 		Payload  string `json:"payload,omitempty"`
+		Binary   []byte `json:"payload_base64,omitempty" doc:"a binary payload, instead of payload"`
 		ClientID string `json:"clientid,omitempty"`
 		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"use this many live messages instead, for at most 4 seconds"`
 	}
@@ -139,11 +140,17 @@ func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Ste
 	ctx, cancel := context.WithTimeout(ctx, flowTime)
 	defer cancel()
 	b := &in.Body
+	if b.Payload != "" && len(b.Binary) > 0 {
+		return nil, admin.Invalid("body.payload_base64", "expected either this or payload")
+	}
 	var m *store.Message
 	if b.Live == 0 {
 		m = &store.Message{
 			Topic: b.Topic, Payload: []byte(b.Payload), ClientID: b.ClientID,
 			Accepted: clock.Now().UnixMilli(),
+		}
+		if len(b.Binary) > 0 {
+			m.Payload = b.Binary
 		}
 	}
 	all, err := s.Flows.Try(ctx, in.Tenant, b.SQL, b.Profile, m, b.Live)

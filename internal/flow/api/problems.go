@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/observe/incident"
 )
 
 // Problems returns the flows of this node that do not run, fail, or have lost messages.
@@ -26,10 +27,17 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		}
 		all = append(all, adminapi.Finding{
 			Kind: "settings", Severity: severity, Count: 1,
-			Text: "not active, from the console: " + err.Error(),
+			Text: "not active, from the console: " + err.Error(), Subject: err.Error(),
 		})
 	}
 	return slices.Concat(all, f.ofFlows(c, f.List()), f.failedValidations(c))
+}
+
+// ResumeOutages continues the outages that lasted when the broker stopped.
+func (f Feature) ResumeOutages(history *incident.Log) {
+	for _, p := range history.OpenOutages("flow") {
+		f.ResumeOutage(p.Name, p.Outage.Action, p.Since, p.Outage.Error)
+	}
 }
 
 func (f Feature) lostEventsOf(tenant string) []adminapi.Finding {
@@ -39,6 +47,7 @@ func (f Feature) lostEventsOf(tenant string) []adminapi.Finding {
 	}
 	return []adminapi.Finding{{
 		Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(n),
+		Unit: adminapi.UnitDropped,
 		Text: "events were dropped, because the tenant's share of the event buffer was full",
 	}}
 }
@@ -48,36 +57,15 @@ func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.F
 		if !c.May(accounts.ReadPayloads) {
 			hideQuotes(&s)
 		}
-		add := func(severity string, count int, text string) {
+		for _, found := range ofFlow(&s) {
+			found.Kind, found.Name = "flow", s.Name
+			if found.Subject == hasLetters {
+				found.Since = f.oldestLetterTime(flow.Qualified(c.Tenant, s.Name))
+			}
 			if c.Tenant == "" && flow.OfTenant(s.Name) { // only its tenant can mend it
-				severity = adminapi.SeverityWarning
+				found.Severity = adminapi.SeverityWarning
 			}
-			all = append(all, adminapi.Finding{
-				Kind: "flow", Name: s.Name, Severity: severity, Count: count, Text: text,
-			})
-		}
-		if s.Problem != "" {
-			add(adminapi.SeverityError, 1, s.Problem)
-		}
-		if s.Paused {
-			queued := 0
-			for _, a := range s.Actions {
-				queued += a.Queue
-			}
-			add(adminapi.SeverityWarning, queued, "it is paused: its queues grow, and a restart "+
-				"loses their QoS 0 messages unless store_qos0 is set")
-		}
-		if s.Letters > 0 {
-			add(adminapi.SeverityWarning, s.Letters, "it has dead letters")
-		}
-		for _, a := range s.Actions {
-			if a.State == flow.Failing {
-				add(adminapi.SeverityError, a.Queue, "action "+a.Name+" is failing: "+a.Cause)
-			}
-			for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
-				add(adminapi.SeverityWarning, int(a.Dropped[cause]),
-					"action "+a.Name+" has dropped messages since it started: "+cause)
-			}
+			all = append(all, found)
 		}
 	}
 	for _, d := range f.Discarded() {
@@ -87,8 +75,60 @@ func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.F
 		}
 		all = append(all, adminapi.Finding{
 			Kind: "flow", Name: name, Severity: adminapi.SeverityWarning, Count: d.Messages,
-			Last: d.At, Text: "action " + d.Action + " was removed, along with its queued messages",
+			Unit: adminapi.UnitDropped, Since: d.At, Last: d.At,
+			Text: "action " + d.Action + " was removed, along with its queued messages",
 		})
+	}
+	return all
+}
+
+const hasLetters = "it has dead letters"
+
+// oldestLetterTime returns when the oldest dead letter of a flow was made, or zero if the letter
+// cannot be read. Unlike the history of problems, the letter always survives a crash.
+func (f Feature) oldestLetterTime(name string) time.Time {
+	letters, _, err := f.Letters(name, 0, 1)
+	if err != nil || len(letters) == 0 || len(letters[0].Failures) == 0 {
+		return time.Time{}
+	}
+	return letters[0].Failures[0].Time
+}
+
+// ofFlow returns the problems of one flow, without their kind and name.
+func ofFlow(s *flow.Status) (all []adminapi.Finding) {
+	warn := func(count int, unit, text string) {
+		all = append(all, adminapi.Finding{
+			Severity: adminapi.SeverityWarning, Count: count, Unit: unit, Text: text, Subject: text,
+		})
+	}
+	if s.Problem != "" {
+		all = append(all,
+			adminapi.Finding{Severity: adminapi.SeverityError, Count: 1, Text: s.Problem})
+	}
+	if s.Paused {
+		queued := 0
+		for _, a := range s.Actions {
+			queued += a.Queue
+		}
+		warn(queued, adminapi.UnitQueued, "it is paused: its queues grow, and a restart loses "+
+			"their QoS 0 messages unless store_qos0 is set")
+	}
+	if s.Letters > 0 {
+		warn(s.Letters, adminapi.UnitMessages, hasLetters)
+	}
+	for _, a := range s.Actions {
+		if a.State == flow.Failing {
+			failing := adminapi.Finding{
+				Severity: adminapi.SeverityError, Count: a.Queue, Unit: adminapi.UnitQueued,
+				Since: a.Since, Subject: "failing " + a.Name,
+				Outage: incident.Outage{Action: a.Name, Error: a.Cause},
+			}
+			all = append(all, failing.Quoting("action "+a.Name+" is failing", a.Cause))
+		}
+		for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
+			warn(int(a.Dropped[cause]), adminapi.UnitDropped,
+				"action "+a.Name+" has dropped messages since it started: "+cause)
+		}
 	}
 	return all
 }
@@ -101,23 +141,28 @@ func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 			if v.HookFailing {
 				severity = adminapi.SeverityError
 			}
-			all = append(all, adminapi.Finding{
+			failed := adminapi.Finding{
 				Kind: "flow", Severity: severity, Count: int(v.HookErrors),
-				Last: v.HookFailed,
-				Text: "the hook of the validation " + v.Name + " failed: " + v.HookError,
-			})
+				Unit: adminapi.UnitTimes, Last: v.HookFailed,
+			}
+			all = append(all,
+				failed.Quoting("the hook of the validation "+v.Name+" failed", v.HookError))
 		}
 		if time.Since(v.LastFailed) > 10*time.Minute {
 			continue
 		}
 		text := "messages fail the validation " + v.Name + " (on_failure: " + v.OnFailure + ")"
-		if c.May(accounts.ReadPayloads) {
-			text += ", last on " + v.LastFailure
-		}
-		all = append(all, adminapi.Finding{
+		found := adminapi.Finding{
 			Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(v.Invalid),
-			Last: v.LastFailed, Text: text,
-		})
+			Unit: adminapi.UnitMessages, Last: v.LastFailed, Text: text, Subject: text,
+		}
+		if c.May(accounts.ReadPayloads) {
+			found.Text += ", last on " + v.LastFailure
+			found.Summary = "messages fail the validation " + v.Name + ": on_failure is " +
+				v.OnFailure
+			found.Detail = "last on " + v.LastFailure
+		}
+		all = append(all, found)
 	}
 	return all
 }

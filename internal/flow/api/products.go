@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -24,6 +25,13 @@ type testedConnector struct {
 
 type connectorForm struct{ Body flow.ConnectorForm }
 
+type newTable struct {
+	Owned
+	Body struct {
+		Statement string `json:"statement" maxLength:"65536" doc:"one CREATE TABLE statement"`
+	}
+}
+
 func (s *routes) mountProducts(a *admin.API) {
 	admin.Add(a, accounts.ReadConfig, admin.ForTenants(admin.Describe(http.MethodGet,
 		"/connector-products", "list-connector-products", flowsTag,
@@ -36,6 +44,12 @@ func (s *routes) mountProducts(a *admin.API) {
 		func(_ context.Context, in *Owned) (*connectorForm, error) {
 			form, err := s.Flows.ConnectorForm(in.Name)
 			return &connectorForm{form}, flowProblem(err)
+		})
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connectors/{id}/tables",
+		"create-table", flowsTag, "Create a table in the database of a connector"),
+		func(ctx context.Context, in *newTable) (*struct{}, error) {
+			admin.Note(ctx, slog.String("statement", in.Body.Statement))
+			return changed(ctx, in.Name, s.Flows.CreateTable(ctx, in.Name, in.Body.Statement))
 		})
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connector-test",
 		"test-connector", flowsTag, "Try a connector from this node, without saving it"),

@@ -179,7 +179,7 @@ type attribute struct {
 var attributes = []attribute{
 	{
 		"id",
-		"The message's id. It differs between actions.",
+		"A unique id of the message. Each action sees a different id for the same message.",
 		func(m *Message) value.Value { return known(m.ID) },
 	},
 	{
@@ -216,12 +216,12 @@ var attributes = []attribute{
 	},
 	{
 		"timestamp",
-		"When the broker has received the message, in milliseconds since 1970.",
+		"When the broker received the message, in milliseconds since 1970.",
 		(*Message).received,
 	},
 	{"publish_received_at", "The same as `timestamp`.", (*Message).received},
 	{"node", "The name of the broker.", func(m *Message) value.Value { return known(m.Node) }},
-	{"event", "What has happened. It is `message.publish` for a message.", (*Message).event},
+	{"event", "The kind of event, or `message.publish` for a message.", (*Message).event},
 }
 
 // clientAttrs is the attribute that messages have only while a statement names it.

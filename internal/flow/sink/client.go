@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 
 // TLS are the options of connectors about TLS. A connector embeds it in its own options.
 type TLS struct {
+	CA       string `toml:"ca"` // certificates as PEM, for connectors that may read no file
 	CAFile   string `toml:"ca_file"`
 	CertFile string `toml:"cert_file"`
 	KeyFile  string `toml:"key_file"`
@@ -33,33 +35,59 @@ func (o *TLS) Config(t Table) *tls.Config {
 		!t.Uses("key_file", o.KeyFile) {
 		return nil
 	}
-	config, _, err := certs.ClientConfig(context.Background(), certs.ClientOptions{
+	client := certs.ClientOptions{
 		Options: certs.Options{CAFile: o.CAFile, CertFile: o.CertFile, KeyFile: o.KeyFile},
 		AnyName: o.Insecure,
-	})
+	}
+	if o.CA != "" {
+		text := strings.TrimPrefix(o.CA, "\ufeff")
+		switch {
+		case o.CAFile != "":
+			t.Wrong("ca", "expected either ca or ca_file")
+			return nil
+		case strings.Contains(text, "PRIVATE KEY-----"):
+			t.Wrong("ca", "expected only certificates, and no private key")
+			return nil
+		case !x509.NewCertPool().AppendCertsFromPEM([]byte(text)):
+			t.Wrong("ca", "expected a certificate that begins with -----BEGIN CERTIFICATE-----")
+			return nil
+		}
+		const name = "the key ca"
+		client.CAFile, client.Texts = name, map[string]string{name: text}
+	}
+	config, _, err := certs.ClientConfig(context.Background(), client)
 	if err != nil {
-		t.Wrong("ca_file", "%v", err)
+		t.Wrong(o.caKey(), "%v", err)
 		return nil
 	}
 	return config
 }
 
-// HasFiles reports whether the options name a file. Then the connector must not work without TLS.
-func (o *TLS) HasFiles() bool { return o.CAFile+o.CertFile+o.KeyFile != "" }
+// caKey returns the key that has the CA.
+func (o *TLS) caKey() string {
+	if o.CA != "" {
+		return "ca"
+	}
+	return "ca_file"
+}
+
+// HasCertificates reports whether the options have a CA, a certificate or a key. Then the connector
+// must not work without TLS.
+func (o *TLS) HasCertificates() bool { return o.CA+o.CAFile+o.CertFile+o.KeyFile != "" }
 
 // CheckScheme reports a URL whose scheme says that the files would not be used. secure is the
 // scheme with TLS.
 func (o *TLS) CheckScheme(t Table, u *url.URL, secure string) {
-	if o.HasFiles() && u.Scheme != secure {
-		t.Wrong("url", "expected %s://, or no ca_file, cert_file and key_file: "+
-			"%s:// is not encrypted", secure, u.Scheme)
+	if o.HasCertificates() && u.Scheme != secure {
+		t.Wrong("url", "expected %s://, or no %s, cert_file and key_file: "+
+			"%s:// is not encrypted", secure, o.caKey(), u.Scheme)
 	}
 }
 
 // For returns the configuration of TLS for a server, or nil for none. TLS is used if on says so, if
-// the options name a file, or if a parameter of the URL asks for it.
+// the options have certificates, or if a parameter of the URL asks for it.
 func (o *TLS) For(t Table, u *url.URL, on bool) *tls.Config {
-	verify, encrypt := on || o.HasFiles(), false
+	verify, encrypt := on || o.HasCertificates(), false
 	for name, values := range u.Query() {
 		if !aboutTLS.MatchString(name) {
 			continue

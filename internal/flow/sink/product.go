@@ -19,6 +19,7 @@ type ProductKey struct {
 	Example  any    `json:"example" doc:"has the type of the key"`
 	Required bool   `json:"required,omitempty"`
 	Secret   bool   `json:"secret,omitempty" doc:"it cannot be read back"`
+	Syntax   string `json:"syntax,omitempty" enum:"pem,sql" doc:"of a text with several lines"`
 }
 
 // Required describes a key that must have a value.
@@ -37,12 +38,19 @@ func (k ProductKey) Hidden() ProductKey {
 	return k
 }
 
+// WithSyntax marks a key as a text with several lines.
+func (k ProductKey) WithSyntax(syntax string) ProductKey {
+	k.Syntax = syntax
+	return k
+}
+
 // Keys that many products have.
 var (
 	UsernameKey = Optional("username", "User name", "")
 	PasswordKey = Optional("password", "Password", "").Hidden()
 	TokenKey    = Optional("token", "Token", "").Hidden()
 	TLSKey      = Optional("tls", "Require TLS", false)
+	CAKey       = Optional("ca", "CA certificate", "-----BEGIN CERTIFICATE-----").WithSyntax("pem")
 	ProxyKey    = Optional("proxy", "Proxy", "socks5://proxy:1080")
 )
 
@@ -55,4 +63,10 @@ func BodyKey(key string) ProductKey {
 type Pinger interface {
 	// Ping reports whether it has also tried the credentials.
 	Ping(ctx context.Context) (loggedIn bool, err error)
+}
+
+// A TableCreator is a Connector to a database in which it can create tables.
+type TableCreator interface {
+	// CreateTable runs one CREATE TABLE statement, and refuses any other.
+	CreateTable(ctx context.Context, statement string) error
 }

@@ -168,6 +168,28 @@ func (h *History) Recover(at int64, metrics []byte) bool {
 	return true
 }
 
+// Latest returns the newest birth. Its metrics are empty if it is not known.
+func (h *History) Latest() Declaration {
+	if len(h.Births) == 0 {
+		return Declaration{}
+	}
+	return h.Births[len(h.Births)-1]
+}
+
+// Adopt takes the newest birth of another History, unless this one knows its newest birth. It
+// reports whether Births has changed. It keeps the metrics.
+func (h *History) Adopt(other Declaration) bool {
+	switch latest := h.Latest(); {
+	case len(latest.Metrics) > 0:
+		return false
+	case len(h.Births) > 0 && other.At <= latest.At:
+		h.Births[len(h.Births)-1].Metrics = other.Metrics
+	default:
+		h.insert(len(h.Births), Declaration{At: other.At, Metrics: other.Metrics})
+	}
+	return true
+}
+
 // Find returns the metrics of the last birth before a message, or nil if they are not known.
 func (h *History) Find(at int64, payload []byte) []byte {
 	for _, d := range slices.Backward(h.Births) {

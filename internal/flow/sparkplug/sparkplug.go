@@ -6,6 +6,8 @@ package sparkplug
 import (
 	"bytes"
 	"context"
+	"iter"
+	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
@@ -15,6 +17,23 @@ import (
 
 // certificates stands before the topic of a birth message.
 const certificates = "$sparkplug/certificates/"
+
+// Certificates returns the retained copies of the births that a filter matches, by the topics of
+// the births. The filter begins with mount, which is the prefix of a tenant or empty.
+func Certificates(from broker.Retained, mount, filter string) iter.Seq2[string, *store.Message] {
+	copies := mount + certificates + "#"
+	if prefix, rest, found := strings.Cut(filter, "spBv1.0/"); found {
+		copies = prefix + certificates + "spBv1.0/" + rest
+	}
+	return func(yield func(string, *store.Message) bool) {
+		for m := range from.Match(copies, "") {
+			name := strings.Replace(m.Topic, certificates, "", 1)
+			if (Births{}).Concerns([]byte(name)) && topic.Match(filter, name) && !yield(name, m) {
+				return
+			}
+		}
+	}
+}
 
 // Births copies birth messages. It should be the last Interceptor, so that it gets only messages
 // that the others accept.

@@ -2,7 +2,8 @@
 // take what the store, the log and operators need.
 package quota
 
-// Memory is the value of memory_limit in bytes. 0 means no limit.
+// Memory is the value of memory_limit in bytes. 0 means no limit, and then the sizes are defaults
+// that only a small cgroup lowers.
 type Memory int64
 
 // Plenty is the limit from which a database gets no larger.
@@ -11,7 +12,7 @@ const Plenty Memory = 512 << 20
 // MemTable returns the size of a memtable of a Pebble database.
 func (m Memory) MemTable() int64 {
 	if m <= 0 {
-		return 4 << 20
+		return min(4<<20, Available().MemTable())
 	}
 	return max(int64(min(m, Plenty))/32, 256<<10)
 }
@@ -23,7 +24,7 @@ func (m Memory) Database() int64 { return 4 * m.MemTable() }
 // RaftLog returns how many bytes each of so many Raft logs keeps in memory before it is trimmed.
 func (m Memory) RaftLog(logs int) int {
 	if m <= 0 {
-		return 1 << 20
+		m = Available()
 	}
 	return int(min(max(int64(m)/16/int64(logs), 16<<10), 1<<20))
 }

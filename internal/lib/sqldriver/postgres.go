@@ -21,6 +21,15 @@ import (
 // Postgres returns a database without connecting to it. base is that of each connection's
 // bounded.Budget, and iterations is the limit of SCRAM.
 func Postgres(config *pgx.ConnConfig, base int64, iterations int) *sql.DB {
+	return sql.OpenDB(&postgresHosts{
+		Connector: stdlib.GetConnector(*config), config: config,
+		connectorFor: func(one *pgx.ConnConfig) driver.Connector {
+			return postgresConnector(one, base, iterations)
+		},
+	})
+}
+
+func postgresConnector(config *pgx.ConnConfig, base int64, iterations int) driver.Connector {
 	through := func(l *link) (driver.Connector, error) {
 		p := &postgres{budget: bounded.NewBudget(base), base: base, iterations: iterations}
 		own := config.Copy()
@@ -42,7 +51,7 @@ func Postgres(config *pgx.ConnConfig, base int64, iterations int) *sql.DB {
 		own.OnNotification = func(*pgconn.PgConn, *pgconn.Notification) {} // or pgx keeps them all
 		return stdlib.GetConnector(*own), nil
 	}
-	return sql.OpenDB(connector{stdlib.GetConnector(*config), through})
+	return connector{stdlib.GetConnector(*config), through}
 }
 
 // WithPgx calls f with the connection of pgx behind a connection of a result of Postgres.

@@ -136,8 +136,13 @@ func (h *History) average(l, series int, end, step int64) float32 {
 		if !h.levels[i].knows(from) {
 			continue
 		}
-		if begin := h.levels[l].begin(); end <= begin && begin < to*h.levels[i].step {
-			return gap // the row is about what came after its beginning
+		// After a restart, only a stored level still knows where the history begins.
+		for finer := l; finer <= i; finer++ {
+			level := &h.levels[finer]
+			knowsBegin := finer == l || level.hasAllRows()
+			if knowsBegin && end <= level.begin() && level.begin() < to*h.levels[i].step {
+				return gap // the row is about what came after the beginning
+			}
 		}
 		l, first, last = i, from, to
 		break

@@ -91,6 +91,23 @@ func TestTheTimeBeforeTheFirstRowIsAGapThoughLongerRowsHaveItToo(t *testing.T) {
 	expect(t, show(h, 0, 10*time.Second, 10), "1s+1: - - - - - - - 8 9 10")
 }
 
+func TestTheTimeBeforeTheFirstStartIsAGapAfterARestart(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "history")
+	var h *history.History
+	for _, began := range []time.Duration{30 * time.Second, 100 * time.Second} {
+		h = history.New([]string{"x", "y"}, levels)
+		if err := h.Open(path); err != nil {
+			t.Fatal(err)
+		}
+		feed(h, began, began+40*time.Second)
+		if err := h.Save(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(t, show(h, 26*time.Second, 32*time.Second, 6), "27s+1: - - - - 40 40")
+}
+
 func TestGapsStayGaps(t *testing.T) {
 	t.Parallel()
 	h := history.New([]string{"x", "y"}, levels)

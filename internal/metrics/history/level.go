@@ -41,6 +41,9 @@ func (l *level) knows(i int64) bool {
 // begin returns when the first row begins that was ever put, in seconds.
 func (l *level) begin() int64 { return (l.first - 1) * l.step }
 
+// hasAllRows reports whether the ring has never been full, so that no row was overwritten.
+func (l *level) hasAllRows() bool { return l.first > 0 && l.last-l.first+1 < int64(l.Rows) }
+
 // row returns the memory of a row, and nil if it has none.
 func (l *level) row(i int64) []float32 {
 	at := int(i % int64(l.Rows))

@@ -1,186 +1,270 @@
-// Package goauth converts the options of the plugin mosquitto-go-auth to those of Unio.
+// Package goauth converts the options of the plugin mosquitto-go-auth, and its files, to those of
+// Unio. It converts all or nothing: a part of the options could give more rights than the whole.
+//
+// go-auth asks its backends three questions, called checks: whether a user may log in, whether it
+// is a superuser, and whether it may use a topic. One backend that says yes is enough. The option
+// auth_compat makes Unio decide in the same way.
 package goauth
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"net"
-	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/sqltext"
+	"github.com/uniomq/unio/config/mistake"
 )
+
+// An Option is a line of Mosquitto's configuration.
+type Option struct {
+	Name, Value string
+	File        string
+	Line        int
+}
+
+// A Setup is one plugin in Mosquitto's configuration.
+type Setup struct {
+	Plugin  Option   // the line that names the plugin's file
+	Options []Option // its options, without the prefix auth_opt_
+	Others  []Option // the other lines that hold for the same listeners
+	// ReadFile reads a file that an option names.
+	ReadFile func(path string) ([]byte, error)
+}
 
 // A Line is an option of Unio.
 type Line struct {
 	Option, Value string
-	Secret        bool // the option names a file, which must have Value
+	// Text is not nil if the option names a new file with this text. Value is then the name that
+	// the file should get, and From is the file that it is made from.
+	Text []byte
+	From string
 }
 
-type converter struct {
-	options map[string]string // those that are not used yet
-	lines   []Line
-	noSuper bool
-	err     error
+// A Result is what replaces a plugin.
+type Result struct {
+	Lines    []Line
+	Obsolete []Option          // those of Setup.Others that Lines replace
+	Notes    []mistake.Warning // what had no effect, and what will differ
 }
 
-// harmless are options that do not change who may do what.
-var harmless = regexp.MustCompile(`^(log_|cache|retry_count$|exhaust_backend_first$|prefixes$|` +
-	`strip_prefix$)|hasher|_(jitter_seconds|connect_tries|max_life_time|user_agent|` +
-	`verify_peer|allow_native_passwords|salt_encoding)$`)
+// checks are the questions that a backend answers.
+type checks struct{ user, superuser, acl bool }
 
-// Convert returns the lines for options without the prefix auth_opt_. It converts all or nothing.
-func Convert(options map[string]string) ([]Line, error) {
-	c := &converter{options: maps.Clone(options)}
-	c.noSuper = c.take("disable_superuser") == "true"
-	backends := map[string]func(){
-		"files": c.files, "postgres": c.postgres, "mysql": c.mysql, "sqlite": c.sqlite,
-		"redis": c.redis, "http": c.http,
-	}
-	for name := range strings.FieldsSeq(strings.ReplaceAll(c.need("backends"), ",", " ")) {
-		if backends[name] == nil {
-			return nil, fmt.Errorf("its backend %s has no direct counterpart", name)
+// A backend is the result of converting one backend of go-auth.
+type backend struct {
+	link      string // its name in auth_chain
+	lines     []Line // the options that it always needs
+	login     []Line // those for logins; empty if it checks none
+	rights    []Line // those for superusers and ACLs; empty if it has none
+	allowsAll string // the missing option because of which it allows every topic to every user
+}
+
+// backendKinds has the backends that Unio has a counterpart for, with the prefix of their options.
+var backendKinds = map[string]struct {
+	prefix  string
+	convert func(*converter, checks) backend
+}{
+	"files":    {"files", (*converter).files},
+	"postgres": {"pg", (*converter).postgres},
+	"mysql":    {"mysql", (*converter).mysql},
+	"sqlite":   {"sqlite", (*converter).sqlite},
+	"redis":    {"redis", (*converter).redis},
+	"http":     {"http", (*converter).http},
+	"ldap":     {"ldap", (*converter).ldap},
+	"jwt":      {"jwt", (*converter).jwt},
+}
+
+// Convert returns what replaces the plugin, or else all reasons why nothing can.
+func Convert(s Setup) (Result, mistake.Errors) {
+	c := newConverter(s)
+	c.names = commaList(c.need("backends"))
+	var backends []backend
+	for _, name := range c.names {
+		kind, known := backendKinds[name]
+		if !known {
+			c.fail("backends", "Unio has no backend %s; an HTTP service can take its place", name)
+			continue
 		}
-		backends[name]()
+		backends = append(backends, kind.convert(c, c.checksOf(kind.prefix)))
 	}
-	c.add("auth_cache_time", c.take("auth_cache_seconds"))
-	c.add("auth_acl_refresh", strings.TrimLeft(c.take("acl_cache_seconds"), "0"))
-	for _, name := range slices.Sorted(maps.Keys(c.options)) {
-		if v := c.options[name]; v == "utf-8" || v != "false" && !harmless.MatchString(name) {
-			c.fail("auth_opt_%s is unused, or has no counterpart", name)
-		}
+	c.checkNames()
+	c.checkNeighbors()
+	c.convertCache()
+	if len(c.mistakes) == 0 {
+		c.combine(backends)
 	}
-	if len(c.lines) == 0 {
-		c.fail("it has no backend")
+	if len(c.mistakes) > 0 {
+		return Result{}, c.mistakes
 	}
-	return c.lines, c.err
+	c.noteLeftovers()
+	return c.result, nil
 }
 
-func (c *converter) fail(format string, args ...any) {
-	c.err = cmp.Or(c.err, fmt.Errorf(format, args...))
+// commaList splits a list as go-auth does.
+func commaList(text string) []string {
+	isComma := func(r rune) bool { return r == ',' }
+	return strings.FieldsFunc(strings.ReplaceAll(text, " ", ""), isComma)
 }
 
-func (c *converter) take(name string) string {
-	defer delete(c.options, name)
-	return c.options[name]
-}
-
-func (c *converter) need(name string) string {
-	if c.options[name] == "" {
-		c.fail("auth_opt_%s is missing in the plugin's file", name)
-	}
-	return c.take(name)
-}
-
-func (c *converter) add(option, value string) {
-	if slices.ContainsFunc(c.lines, func(l Line) bool { return l.Option == option }) {
-		c.fail("a listener can have only one %s", option)
-	}
-	if value != "" {
-		c.lines = append(c.lines, Line{option, value, strings.HasSuffix(option, "_password_file")})
-	}
-}
-
-func (c *converter) address(prefix, port string) string {
-	return net.JoinHostPort(cmp.Or(c.take(prefix+"_host"), "localhost"),
-		cmp.Or(c.take(prefix+"_port"), port))
-}
-
-func (c *converter) files() {
-	c.add("password_file", cmp.Or(c.take("files_password_path"), c.take("password_path")))
-	c.add("acl_file", cmp.Or(c.take("files_acl_path"), c.take("acl_path")))
-}
-
-func (c *converter) postgres() {
-	query := url.Values{"sslmode": {"verify-full"}} // the default since go-auth 2.0
-	for _, name := range []string{"sslmode", "sslcert", "sslkey", "sslrootcert"} {
-		if v := c.take("pg_" + name); v != "" {
-			query.Set(name, v)
+// checksOf returns the checks that a backend is registered for.
+func (c *converter) checksOf(prefix string) checks {
+	option := prefix + "_register"
+	names := commaList(cmp.Or(c.take(option), "user,superuser,acl"))
+	for _, name := range names {
+		if name != "user" && name != "superuser" && name != "acl" {
+			c.fail(option, "expected user, superuser or acl, not %q", name)
 		}
 	}
-	c.database("postgres", "pg", "5432", query)
-}
-
-func (c *converter) mysql() {
-	query := url.Values{}
-	if socket := c.take("mysql_socket"); c.take("mysql_protocol") == "unix" {
-		query.Set("socket", socket)
-	}
-	if mode := c.take("mysql_sslmode"); mode != "" && mode != "false" && mode != "disable" {
-		query.Set("tls", "true")
-	}
-	c.database("mysql", "mysql", "3306", query)
-}
-
-func (c *converter) database(scheme, prefix, port string, query url.Values) {
-	c.add("auth_sql_url", (&url.URL{
-		Scheme: scheme, User: url.User(c.need(prefix + "_user")), Host: c.address(prefix, port),
-		Path: "/" + c.need(prefix+"_dbname"), RawQuery: query.Encode(),
-	}).String())
-	c.add("auth_sql_password_file", c.take(prefix+"_password"))
-	c.queries(prefix)
-}
-
-func (c *converter) sqlite() {
-	c.add("auth_sql_url", "sqlite:"+c.need("sqlite_source"))
-	c.queries("sqlite")
-}
-
-func (c *converter) queries(prefix string) {
-	c.add("auth_sql_query", query(prefix, c.need(prefix+"_userquery")))
-	rules, super := c.take(prefix+"_aclquery"), c.take(prefix+"_superquery")
-	c.add("auth_sql_acl_query", query(prefix, rules))
-	if rules != "" && !c.noSuper {
-		c.add("auth_sql_superuser_query", query(prefix, super))
+	disabled := c.isTrue("disable_superuser")
+	return checks{
+		user:      slices.Contains(names, "user"),
+		superuser: slices.Contains(names, "superuser") && !disabled,
+		acl:       slices.Contains(names, "acl"),
 	}
 }
 
-// query replaces the two parameters of a query: the user name and the access.
-func query(prefix, text string) string {
-	next := []string{"%u", "%r"}
-	return sqltext.Rewrite(text, func(rest string) (n int, by string) {
-		switch {
-		case strings.HasPrefix(rest, "$1"), strings.HasPrefix(rest, "?1"):
-			return 2, "%u"
-		case strings.HasPrefix(rest, "$2"), strings.HasPrefix(rest, "?2"):
-			return 2, "%r"
-		case rest[0] == '?' && prefix != "pg" && len(next) > 0:
-			by, next = next[0], next[1:]
-			return 1, by
+// checkNames refuses the options that change a user's name, or choose a backend by it.
+func (c *converter) checkNames() {
+	if c.isTrue("use_clientid_as_username") {
+		c.fail("use_clientid_as_username", "Unio does not take the client id as the user name")
+	}
+	// go-auth ignores the prefixes unless each backend has one.
+	if !c.isTrue("check_prefix") || len(commaList(c.take("prefixes"))) != len(c.names) {
+		return
+	}
+	if len(c.names) > 1 || c.isTrue("strip_prefix") || slices.Contains(c.names, "jwt") {
+		c.fail("check_prefix", "Unio neither chooses a backend by a prefix of the user name, nor "+
+			"removes one")
+	}
+}
+
+// unrelatedPlugin matches the files of Mosquitto's plugins that decide nothing about logins.
+var unrelatedPlugin = regexp.MustCompile(
+	`mosquitto_(persist_sqlite|sparkplug_aware|connection_state|message_timestamp|wildcard_temp)`)
+
+// checkNeighbors refuses what Mosquitto asks instead of go-auth. Unio would ask both, and so allow
+// more.
+func (c *converter) checkNeighbors() {
+	for _, o := range c.setup.Others {
+		switch o.Name {
+		case "acl_file":
+			c.failAt(o, "with this file Mosquitto 2.0 never asks go-auth about topics; delete "+
+				"this line, and move its rules into go-auth's ACLs")
+		case "auth_plugin", "plugin", "global_plugin", "plugin_load":
+			if !unrelatedPlugin.MatchString(o.Value) {
+				c.failAt(o, "expected no other plugin for the listeners of go-auth, because Unio "+
+					"cannot tell which of them decides")
+			}
 		}
-		return 0, ""
-	})
+	}
 }
 
-func (c *converter) redis() {
-	if c.noSuper {
-		c.fail("superusers in Redis cannot be disabled")
+// defaultCacheSeconds is how long go-auth caches an answer.
+const defaultCacheSeconds = 30
+
+// convertCache keeps answers as long as go-auth does. Without a cache, go-auth asks about each
+// message, which Unio never does.
+func (c *converter) convertCache() {
+	if slices.Equal(c.names, []string{"files"}) {
+		return
 	}
-	// Its manual names database 2 as the default, but its source has 1.
-	c.add("auth_redis_url",
-		"redis://"+c.address("redis", "6379")+"/"+cmp.Or(c.take("redis_db"), "1"))
-	c.add("auth_redis_password_file", c.take("redis_password"))
-	c.add("auth_redis_layout", "go-auth")
+	const day = 86400
+	logins, rights := 0, defaultCacheSeconds
+	if c.isTrue("cache") {
+		logins = c.seconds("auth_cache_seconds", defaultCacheSeconds, 0, day)
+		rights = c.seconds("acl_cache_seconds", defaultCacheSeconds, 1, day)
+	} else {
+		c.add(Line{Option: "auth_cache_time_failed", Value: "0"})
+	}
+	c.add(Line{Option: "auth_cache_time", Value: strconv.Itoa(logins)},
+		Line{Option: "auth_acl_refresh", Value: strconv.Itoa(rights)})
+	c.note("backends", "a changed right reaches connected clients within %d seconds "+
+		"(auth_acl_refresh), and nobody logs in while a backend fails", rights)
 }
 
-func (c *converter) http() {
-	base := "http://"
-	if c.take("http_with_tls") == "true" {
-		base = "https://"
+// combine adds the lines of all backends, and those that connect them.
+func (c *converter) combine(backends []backend) {
+	allowsAll := slices.IndexFunc(backends, func(b backend) bool { return b.allowsAll != "" })
+	if allowsAll >= 0 {
+		c.note("backends", "every user may use every topic, as with go-auth, because there is no "+
+			"auth_opt_%s; the ACLs of other backends are left out", backends[allowsAll].allowsAll)
+	} else if !slices.ContainsFunc(backends, func(b backend) bool { return b.rights != nil }) {
+		c.fail("backends", "no backend has ACLs, so go-auth allows no topic to anybody")
 	}
-	base += net.JoinHostPort(c.need("http_host"), c.need("http_port"))
-	c.add("auth_http_url", base+c.need("http_getuser_uri"))
-	c.add("auth_http_acl_url", base+c.need("http_aclcheck_uri"))
-	if path := c.take("http_superuser_uri"); path != "" && !c.noSuper {
-		c.add("auth_http_superuser_url", base+path)
+	chain := append([]string{"transport"}, c.ownPasswordFile(backends)...)
+	for _, b := range backends {
+		if allowsAll >= 0 {
+			b.rights = nil
+		}
+		if b.login == nil && b.rights == nil {
+			continue
+		}
+		if b.login != nil || b.link != passwordFile {
+			if slices.Contains(chain, b.link) {
+				c.fail("backends", "a listener can have only one backend of the kind %s", b.link)
+			}
+			chain = append(chain, b.link)
+		}
+		c.add(slices.Concat(b.lines, b.login, b.rights)...)
 	}
-	c.add("auth_http_reply", "go-auth-"+cmp.Or(c.take("http_response_mode"), "status"))
-	c.add("auth_http_format", c.take("http_params_mode"))
-	c.add("auth_timeout", c.take("http_timeout"))
-	if !strings.EqualFold(cmp.Or(c.take("http_method"), "POST"), "POST") {
-		c.fail("only auth_opt_http_method POST has a counterpart")
+	c.add(Line{Option: "auth_chain", Value: strings.Join(chain, " ")})
+	c.addCommonLines()
+}
+
+// ownPasswordFile returns the link for Mosquitto's own password_file, if there is one.
+func (c *converter) ownPasswordFile(backends []backend) []string {
+	own, found := c.other(passwordFile)
+	if !found {
+		return nil
+	}
+	if slices.ContainsFunc(backends, func(b backend) bool { return b.login != nil }) {
+		c.failAt(own, "with this file, it depends on Mosquitto's release whether go-auth's users "+
+			"can log in; delete this line, or register go-auth's backends for acl only")
+		return nil
+	}
+	return []string{passwordFile}
+}
+
+// addCommonLines adds what holds with all backends.
+func (c *converter) addCommonLines() {
+	c.add(Line{Option: "auth_compat", Value: "go-auth"})
+	if special, _ := c.other("auth_plugin_deny_special_chars"); special.Value != "false" {
+		c.add(Line{Option: "auth_deny_special_chars", Value: "true"})
+	}
+	c.add(Line{Option: "allow_anonymous", Value: "false"})
+	for _, o := range c.setup.Others {
+		switch o.Name {
+		case "allow_anonymous", "listener_allow_anonymous":
+			if o.Value != "false" {
+				c.noteAt(o, "is now false, because go-auth refuses clients without a user name")
+			}
+			c.result.Obsolete = append(c.result.Obsolete, o)
+		case "auth_plugin_deny_special_chars":
+			c.result.Obsolete = append(c.result.Obsolete, o)
+		}
+	}
+	c.noteAt(c.setup.Plugin, "go-auth is converted. A user name or client id with / + or # never "+
+		"fills %%u or %%c; docs/permissions.md lists all differences")
+}
+
+func (c *converter) add(lines ...Line) {
+	for _, l := range lines {
+		if l.Value != "" {
+			c.result.Lines = append(c.result.Lines, l)
+		}
+	}
+}
+
+// secret returns the line of an option that names a file with a secret. Without a secret, the line
+// has no value.
+func (c *converter) secret(option, text string) Line {
+	if text == "" {
+		return Line{Option: option}
+	}
+	return Line{
+		Option: option, Value: strings.TrimSuffix(option, "_file"),
+		Text: fmt.Appendln(nil, text), From: c.setup.Plugin.File,
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -40,6 +39,7 @@ type File struct {
 	From   string // the file of Mosquitto that it is made from
 	Text   []byte
 	Access Access
+	Option string // the option that names it, if it is converted from a plugin
 }
 
 // Access says who may use a file.
@@ -63,7 +63,7 @@ type Plan struct {
 	head     []string          // lines to add above the others
 	copies   map[string]string // new paths, by the paths of Mosquitto's files
 	taken    map[string]bool   // the new paths
-	replaced map[place]bool    // see Replaces
+	replaced map[place]string  // the new texts of the lines about a converted plugin
 	file     string            // the file that is being read
 	line     int
 	nested   bool // the file is an included one
@@ -73,10 +73,14 @@ type Plan struct {
 // that exists and cannot be read. Files that are missing have no copy.
 func New(path string, to Places) (*Plan, error) {
 	p := &Plan{To: to, copies: map[string]string{}, taken: map[string]bool{}}
-	p.taken[to.ConfigFile()], p.replaced = true, map[place]bool{}
+	p.taken[to.ConfigFile()], p.replaced = true, map[place]string{}
+	p.convertGoAuth(path)
+	ofPlugins := p.Files
+	p.Files = nil // The configuration comes first.
 	if err := p.convert(path, to.ConfigFile()); err != nil {
 		return nil, err
 	}
+	p.Files = append(p.Files, ofPlugins...)
 	return p, nil
 }
 
@@ -107,12 +111,11 @@ func (p *Plan) convert(from, to string) error {
 	outer, outerLine := p.file, p.line
 	p.file, p.line = from, 0
 	var b strings.Builder
-	lines := slices.Collect(strings.Lines(string(text)))
-	for i := range lines {
+	for line := range strings.Lines(string(text)) {
 		p.line++
-		next, err := p.convertGoAuth(lines[i:])
-		if next == "" && err == nil {
-			next, err = p.convertLine(strings.TrimRight(lines[i], "\r\n"))
+		next, found := p.replaced[place{p.file, p.line}]
+		if !found {
+			next, err = p.convertLine(strings.TrimRight(line, "\r\n"))
 		}
 		if err != nil {
 			return err

@@ -1,16 +1,17 @@
-// Package lastseen keeps the last refusal or disconnect of each client, also across restarts. It
-// reads them from the timeline when it is asked and before it saves, so clients pay nothing.
+// Package lastseen keeps the last refusal or disconnect of each client. It is an index of the
+// timeline, which it reads when it is asked and every few minutes, so clients pay nothing.
 package lastseen
 
 import (
-	"cmp"
-	"log/slog"
+	"context"
 	"net"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -23,33 +24,53 @@ var limits = map[reason.Event]int{reason.Refused: 1024, reason.Disconnected: 409
 // maxOfTenant is how many clients of one tenant are kept.
 const maxOfTenant = 1024
 
+// updateEvery is how often the timeline is read while nobody asks, since it forgets events.
+const updateEvery = 5 * time.Minute
+
 // Log is a part of a server.
 type Log struct {
-	log      *slog.Logger
 	timeline *timeline.Timeline
-	path     string // empty: nothing is saved
-	started  bool
-	saving   part.Periodic
-	saved    *timeline.Event // the start of the slice of events that the file has
+	updating part.Periodic
 
 	mu     sync.Mutex
-	events []timeline.Event        // the newest first; replaced, never changed
-	read   map[reason.Event]uint64 // the last Seq from the timeline
+	events []timeline.Event // the newest first; replaced, never changed
+	read   uint64           // the last Seq from the timeline
 }
 
 // New returns an empty Log.
-func New(log *slog.Logger, t *timeline.Timeline) *Log {
-	return &Log{log: log, timeline: t, read: map[reason.Event]uint64{}}
+func New(t *timeline.Timeline) *Log {
+	return &Log{timeline: t}
+}
+
+// Prepare implements part.Part.
+func (*Log) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part.
+func (l *Log) Start() error {
+	l.updating.Start(updateEvery, func() { l.update() })
+	return nil
+}
+
+// Close implements part.Part.
+func (l *Log) Close(context.Context) error {
+	l.updating.Stop()
+	return nil
 }
 
 // Find returns the last events of the clients whose id, user name or address contains a text, the
-// newest first. Clients that have connected again are left out.
-func (l *Log) Find(text string, limit int) (found []timeline.Event) {
+// newest first. Clients that have connected again are left out, and so are the events that accept
+// rejects, unless it is nil.
+func (l *Log) Find(
+	text string, limit int, accept func(*timeline.Event) bool,
+) (found []timeline.Event) {
 	text = strings.ToLower(text)
 	has := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
 	for _, e := range l.update() {
+		if len(found) == limit {
+			break
+		}
 		matches := has(e.Client) || has(e.User) || has(addressOf(&e))
-		if matches && len(found) < limit && !l.Returned(&e) {
+		if matches && (accept == nil || accept(&e)) && !l.Returned(&e) {
 			found = append(found, e)
 		}
 	}
@@ -91,25 +112,24 @@ func addressOf(e *timeline.Event) string {
 func (l *Log) update() []timeline.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	seq := l.timeline.Seq()
+	f := timeline.Filter{
+		Events: []reason.Event{reason.Refused, reason.Disconnected}, After: l.read, Before: seq + 1,
+	}
 	var fresh []timeline.Event
-	for event, limit := range limits {
-		f := timeline.Filter{
-			Events: []reason.Event{event}, After: l.read[event], PerTenant: 4 * maxOfTenant,
-		}
-		// one client may have many of the events
-		if found := l.timeline.Events(f, 4*limit); len(found) > 0 {
-			fresh, l.read[event] = append(fresh, found...), found[0].Seq
-		}
+	for page := range l.timeline.Pages(f) {
+		fresh = Latest(append(fresh, page...))
 	}
 	if len(fresh) > 0 {
-		slices.SortFunc(fresh, func(a, b timeline.Event) int { return cmp.Compare(b.Seq, a.Seq) })
 		l.events = Latest(append(fresh, l.events...))
 	}
+	l.read = seq
 	return l.events
 }
 
 // Latest returns the first event of each client, within the limits. A client without an id of its
 // own counts by its user name and address. The tenant with the most clients loses its last ones.
+// Among the broker's own clients, the address with the most does.
 func Latest(all []timeline.Event) (latest []timeline.Event) {
 	seen, ofOwner := map[[4]string]bool{}, map[string]int{}
 	candidates := map[reason.Event][]int{} // indexes in all
@@ -126,8 +146,18 @@ func Latest(all []timeline.Event) (latest []timeline.Event) {
 	}
 	var kept []int
 	ownerOf := func(i *int) string { return all[*i].Owner() }
+	addressAt := func(i *int) string { return addressOf(&all[*i]) }
 	for event, limit := range limits {
-		kept = append(kept, fair.First(candidates[event], limit, ownerOf)...)
+		ownRoom := 0
+		for _, i := range fair.First(candidates[event], limit, ownerOf) {
+			if ownerOf(&i) == "" {
+				ownRoom++
+			} else {
+				kept = append(kept, i)
+			}
+		}
+		own := slices.DeleteFunc(candidates[event], func(i int) bool { return ownerOf(&i) != "" })
+		kept = append(kept, fair.First(own, ownRoom, addressAt)...)
 	}
 	slices.Sort(kept)
 	for _, i := range kept {

@@ -23,3 +23,14 @@ func AdviceForRefusal(cause string) string {
 	}
 	return ""
 }
+
+// AdviceForTenant is AdviceForRefusal for the operators of a tenant, who cannot change the broker.
+func AdviceForTenant(cause string) string {
+	switch cause {
+	case Word(broker.RefuseCredentials):
+		return "Check the client's user name and password, and the tenant's users and rules."
+	case Word(broker.RefuseProtocol):
+		return "Check the client's MQTT version and connection settings."
+	}
+	return "If this goes on, ask the operator of the broker."
+}

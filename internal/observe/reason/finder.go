@@ -15,7 +15,10 @@ import (
 // A Finder finds the reasons of events. Any number of goroutines may use it.
 type Finder struct {
 	// Broker tells mailboxes from clients. It may be nil.
-	Broker  *broker.Broker
+	Broker *broker.Broker
+	// ForTenant explains the error of a refusal to a tenant. It may be nil, and must not wait.
+	ForTenant func(refusal error) ForTenant
+
 	inForce atomic.Pointer[settings]
 }
 
@@ -117,6 +120,9 @@ func (f *Finder) OfRefusal(err error) *Reason {
 	cause := broker.RefuseCauseOf(err)
 	r := &Reason{Event: Refused, Cause: Word(cause)}
 	f.explain(r, err, refusals[cause])
+	if f.ForTenant != nil {
+		r.Tenant = f.ForTenant(err)
+	}
 	return r
 }
 

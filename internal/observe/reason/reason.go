@@ -3,6 +3,7 @@
 package reason
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -48,6 +49,32 @@ type Reason struct {
 	Option string
 	Limit  string
 	Code   mqtt.ReasonCode // what a client with MQTT 5 was told, or would be told; 0: nothing
+	// Tenant is what the operators of the client's tenant may know about a refusal.
+	Tenant ForTenant
+}
+
+// ForTenant explains a refusal to the operators of the tenant that the client has named.
+type ForTenant struct {
+	// Text names none of the broker's files and backends. If it is empty, Plain has the text.
+	Text string
+	// Exists says that the login has found the tenant.
+	Exists bool
+}
+
+// TenantText returns the text for the operators of a tenant.
+func (r *Reason) TenantText() string { return cmp.Or(r.Tenant.Text, Plain(r.Event, r.Cause)) }
+
+// Crash is the reason why the clients left that were connected when the broker ended without a
+// shutdown. Only the next start can tell, so package broker has no EndCause for it.
+var Crash = Reason{
+	Event: Disconnected, Cause: "crash", By: "broker",
+	Text: "the broker crashed, was killed or lost power",
+}
+
+// Shutdown is the reason why the clients left that were connected when the broker was stopped.
+var Shutdown = Reason{
+	Event: Disconnected, Cause: Word(broker.EndShutdown), By: broker.EndShutdown.By(),
+	Text: ends[broker.EndShutdown], Code: mqtt.ServerShuttingDown,
 }
 
 // OfDenial returns the reason for what the rules of a file deny. option is the option that names
@@ -67,6 +94,9 @@ func Word(cause fmt.Stringer) string { return strings.ReplaceAll(cause.String(),
 func Plain(e Event, cause string) string {
 	if e == Denied {
 		return "the rules do not allow it"
+	}
+	if e == Disconnected && cause == Crash.Cause {
+		return Crash.Text
 	}
 	for i, text := range refusals {
 		if e == Refused && Word(broker.RefuseCause(i)) == cause {
@@ -106,7 +136,7 @@ var ends = [broker.EndCauses]string{
 	broker.EndNotAuthorized:  "the client is no longer authorized",
 	broker.EndExpired:        "the client's credentials expired",
 	broker.EndAdministrative: "an operator disconnected the client",
-	broker.EndShutdown:       "the broker is shutting down",
+	broker.EndShutdown:       "the broker was shut down",
 	broker.EndBusy:           "the broker has no room",
 	broker.EndFault:          "an error in the broker or its store",
 }

@@ -1,15 +1,13 @@
 package timeline
 
-import "github.com/uniomq/unio/internal/observe/reason"
-
 // Each entry is in the chain of all events, in that of its client, and in that of its owner.
-// Refused connections are in a fourth one. Each chain begins with its newest event. A link or a
-// chain has the numbers of entries, and 0 for none.
+// Some are also in the chain of their source, see sources. Each chain begins with its newest event.
+// A link or a chain has the numbers of entries, and 0 for none.
 const (
 	chainAll = iota
 	chainClient
 	chainOwner
-	chainRefused
+	chainSource
 	chains
 )
 
@@ -17,22 +15,19 @@ type link struct{ newer, older int32 }
 
 type chain struct{ newest, oldest, n int32 }
 
-// link puts an entry at the beginning of its chains.
+// link puts an entry at the beginning of its chains, except that of its source.
 func (t *Timeline) link(i int32) {
 	e := t.at(i)
 	t.push(&t.all, chainAll, i)
 	client := t.clients[e.key]
 	t.push(&client, chainClient, i)
 	t.clients[e.key] = client
-	owner := t.owners[e.owner()]
+	owner := t.owners[e.owner]
 	t.push(&owner, chainOwner, i)
-	t.owners[e.owner()] = owner
-	if e.why.Event == reason.Refused {
-		t.push(&t.refused, chainRefused, i)
-	}
+	t.owners[e.owner] = owner
 }
 
-// unlink removes an entry from its chains.
+// unlink removes an entry from its chains, except that of its source.
 func (t *Timeline) unlink(i int32) {
 	e := t.at(i)
 	for _, r := range t.readers {
@@ -47,14 +42,11 @@ func (t *Timeline) unlink(i int32) {
 	} else {
 		t.clients[e.key] = client
 	}
-	owner := t.owners[e.owner()]
+	owner := t.owners[e.owner]
 	t.cut(&owner, chainOwner, i)
-	t.owners[e.owner()] = owner
+	t.owners[e.owner] = owner
 	if owner.n == 0 {
-		delete(t.owners, e.owner())
-	}
-	if e.why.Event == reason.Refused {
-		t.cut(&t.refused, chainRefused, i)
+		delete(t.owners, e.owner)
 	}
 }
 

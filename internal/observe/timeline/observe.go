@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"errors"
 	"hash/maphash"
 	"net"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // Observe returns the functions that add events. find finds the reasons, and why the reason for a
@@ -20,7 +22,11 @@ func (t *Timeline) Observe(
 		Connected: func(c *broker.Client) { t.note(c, &connected, "") },
 		Refused:   func(c *broker.Client, cause error) { t.note(c, find.OfRefusal(cause), "") },
 		Disconnected: func(c *broker.Client, cause error) {
-			t.note(c, find.OfEnd(cause), "")
+			why := find.OfEnd(cause)
+			if t.stopping.Load() && errors.Is(cause, mqtt.UseAnotherServer) {
+				why = &ownerShutdown
+			}
+			t.note(c, why, "")
 		},
 		Subscribed:   func(c *broker.Client, f string, _ byte) { t.note(c, &subscribed, f) },
 		Unsubscribed: func(c *broker.Client, f string) { t.note(c, &unsubscribed, f) },
@@ -47,6 +53,16 @@ var (
 	unsubscribed = reason.Reason{Event: reason.Unsubscribed}
 	fault        = reason.Reason{Event: reason.Fault, Text: "an internal fault, see the log"}
 )
+
+// ownerShutdown is the reason for a session that leaves a cluster node because the node stops.
+var ownerShutdown = reason.Reason{
+	Event: reason.Disconnected, Cause: reason.Shutdown.Cause, By: reason.Shutdown.By,
+	Text: "the node that owned the session was shut down", Code: mqtt.UseAnotherServer,
+}
+
+// BeginShutdown says that the node stops. A cluster node first gives its sessions to other nodes,
+// and the shutdown is the reason for the disconnects that this causes.
+func (t *Timeline) BeginShutdown() { t.stopping.Store(true) }
 
 // denials has a reason for each action that says no more. It is for the denials that are counted
 // together.
@@ -105,10 +121,10 @@ func shorten(r *reason.Reason) *reason.Reason {
 	return &short
 }
 
-// keyOf returns the key of a client in Timeline.clients. A client that has no id yet counts by its
-// address.
+// keyOf returns the key of a client in Timeline.clients. A client that has neither an id nor a
+// tenant yet counts by its address.
 func (t *Timeline) keyOf(c *broker.Client) uint64 {
-	if a, ok := c.RemoteAddr.(*net.TCPAddr); ok && c.ID == "" {
+	if a, ok := c.RemoteAddr.(*net.TCPAddr); ok && c.ID == "" && c.Tenant == nil {
 		return maphash.Bytes(t.seed, a.IP)
 	}
 	return t.key(c.ID, c.TenantName())
@@ -182,7 +198,7 @@ func (t *Timeline) repeats(h *happening) bool {
 	i := t.clients[h.key].newest
 	for n := 0; n < foldDepth && i != 0; n++ {
 		e := t.at(i)
-		if comesOrGoes(e.why) {
+		if comesOrGoes(e.why) || e.restored {
 			break
 		}
 		switch {

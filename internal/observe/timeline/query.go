@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"iter"
 	"time"
 
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -39,10 +40,22 @@ type Event struct {
 	Option string          `json:"option,omitempty"`
 	Limit  string          `json:"limit,omitempty"`
 	Code   mqtt.ReasonCode `json:"code,omitempty"`
+
+	// ForTenant is set for a refusal that names a tenant. It does not leave its node.
+	ForTenant reason.ForTenant `json:"-"`
 }
 
-// Owner returns for whom the event counts: see reason.Owner.
-func (e *Event) Owner() string { return reason.Owner(e.Event, e.Tenant) }
+// Owner returns for whom the event counts where tenants share the room for events.
+func (e *Event) Owner() string { return ownerOf(e.Event, e.Tenant, e.ForTenant.Exists) }
+
+// ownerOf is reason.Owner, except that the refusals which name an existing tenant have an owner of
+// their own. So a stranger who names a tenant displaces only the refusals of that tenant.
+func ownerOf(event reason.Event, tenant string, tenantExists bool) string {
+	if event == reason.Refused && tenantExists {
+		return tenant + " (refused)"
+	}
+	return reason.Owner(event, tenant)
+}
 
 // A Filter selects events. The zero value selects all.
 type Filter struct {
@@ -52,6 +65,9 @@ type Filter struct {
 	Cause  string
 	After  uint64 // only events with a larger Seq
 	Before uint64 // only events with a smaller Seq; 0: all
+	// From and To select the events that have happened at least partly in this period, which
+	// includes From but not To. A zero time leaves that end open.
+	From, To time.Time
 	// PerTenant, unless it is 0, makes Events leave out all but so many events of each tenant.
 	PerTenant int `json:"-"`
 }
@@ -78,16 +94,25 @@ func (t *Timeline) selects(f Filter) selection {
 func (s *selection) has(e *entry) bool {
 	return (s.Client == "" || e.key == s.key) && (s.events == nil || s.events[e.why.Event]) &&
 		(s.Cause == "" || e.why.Cause == s.Cause) && e.seq > s.After &&
-		(s.Before == 0 || e.seq < s.Before) && (s.Tenant == "" || e.who.tenant == s.Tenant)
+		(s.Before == 0 || e.seq < s.Before) && (s.Tenant == "" || e.who.tenant == s.Tenant) &&
+		(s.From.IsZero() || !time.Unix(0, e.last).Before(s.From)) &&
+		(s.To.IsZero() || time.Unix(0, e.first).Before(s.To))
 }
 
 // count counts a selected event, and reports whether it is within PerTenant.
 func (s *selection) count(e *entry) bool {
-	if s.PerTenant == 0 || e.owner() == "" {
+	if s.PerTenant == 0 || e.owner == "" {
 		return true
 	}
-	s.found[e.owner()]++
-	return s.found[e.owner()] <= s.PerTenant
+	s.found[e.owner]++
+	return s.found[e.owner] <= s.PerTenant
+}
+
+// Seq returns the number of the last event.
+func (t *Timeline) Seq() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.seq
 }
 
 // chunk is how many events are looked at before the lock is released for a moment.
@@ -105,6 +130,21 @@ func (t *Timeline) Events(f Filter, limit int) []Event {
 		}
 	}
 	return events(found)
+}
+
+// Pages returns all events that the filter selects, the newest first, some thousands at a time. So
+// a caller that keeps only a part of them never holds a copy of all.
+func (t *Timeline) Pages(f Filter) iter.Seq[[]Event] {
+	const eventsOfPage = 4096
+	return func(yield func([]Event) bool) {
+		for {
+			page := t.Events(f, eventsOfPage)
+			if len(page) == 0 || !yield(page) || len(page) < eventsOfPage {
+				return
+			}
+			f.Before = page[len(page)-1].Seq
+		}
+	}
 }
 
 // A place is an entry with the number that its event had. With another number, the entry is now
@@ -161,6 +201,10 @@ func events(entries []entry) []Event {
 			Address: e.who.address(), Listener: e.who.listener, Topic: e.topic, Several: e.several,
 			Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
 			Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
+		}
+		if e.who.tenant != "" {
+			all[i].ForTenant.Text = e.why.Tenant.Text
+			all[i].ForTenant.Exists = e.isRefusalOfTenant()
 		}
 	}
 	return all

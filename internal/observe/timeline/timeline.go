@@ -8,8 +8,11 @@
 //     connected.
 //   - One client has at most 1,024 events. A further one replaces its oldest.
 //   - Refused connections, which every stranger can cause, have at most a quarter of the events.
+//     The tenant or the address with the most refusals loses its oldest.
 //   - In a full timeline, the tenant with the most loses its oldest event. The broker's own clients
-//     count like one tenant. With memory_limit, a tenant has at most a 128th of it.
+//     count like one tenant. With memory_limit, a tenant has at most a 128th of it, and the
+//     refusals that name it have as much again.
+//   - Among the broker's own clients, the address and user with the most events loses its oldest.
 //
 // Events are added on event loops of the broker, so adding one takes about a microsecond, and waits
 // for nothing but a lock that is held briefly. The package starts no goroutines.
@@ -18,6 +21,7 @@ package timeline
 import (
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -45,6 +49,8 @@ const (
 type Timeline struct {
 	limits limits
 	seed   maphash.Seed
+	// stopping is set by BeginShutdown.
+	stopping atomic.Bool
 
 	mu    sync.Mutex // held for some microseconds at most; guards everything below
 	seq   uint64     // the number of the last event
@@ -53,11 +59,14 @@ type Timeline struct {
 	free  int32      // the first unused one of these, which leads to the next by its link newer
 	bytes int        // of the texts of all events
 
-	all, refused chain
-	clients      map[uint64]chain // by the hash of the client id, see key
-	readers      []*reader
+	all     chain
+	clients map[uint64]chain // by the hash of the client id, see key
+	readers []*reader
 
-	owners      map[string]chain // see reason.Owner
+	refusals  sources // has all refused connections
+	ownEvents sources // has the other events of the broker's own clients
+
+	owners      map[string]chain // see Event.Owner
 	ownerBytes  fair.Tally       // the memory of the events of each owner
 	tenantLimit int              // of ownerBytes, except for the broker's own clients
 }
@@ -93,12 +102,13 @@ type entry struct {
 	who         *who
 	why         *reason.Reason
 	topic       string
+	owner       string // see Event.Owner
 	count       uint32
 	size        uint32 // bytes of the texts
 	several     bool   // see Event.Several
+	restored    bool   // the event is from before the start
+	bucket      uint8  // see bucketOf
 }
-
-func (e *entry) owner() string { return reason.Owner(e.why.Event, e.who.tenant) }
 
 // pageSize is the number of entries that are allocated together.
 const pageSize = 512
@@ -119,37 +129,66 @@ func (t *Timeline) take() int32 {
 	return t.used
 }
 
-// add adds an event.
+// add adds an event that has just happened.
 func (t *Timeline) add(h *happening, c *broker.Client) {
-	who, topic, why := t.whoIs(c, h.key), clip(h.topic), shorten(h.why)
-	size := len(topic) + who.size() + len(why.Text)
-	client, owner := t.clients[h.key], reason.Owner(why.Event, who.tenant)
-	for {
-		switch {
-		case int(client.n) >= t.limits.each:
-			t.evict(client.oldest)
-		case owner != "" && t.ownerBytes.Of(owner) > t.tenantLimit:
-			t.evict(t.owners[owner].oldest)
-		case h.why.Event == reason.Refused && int(t.refused.n) >= t.limits.refused:
-			t.evict(t.refused.oldest)
-		case int(t.all.n) >= t.limits.events, t.all.n > 0 && t.bytes+size > t.limits.bytes:
-			t.evict(t.owners[t.ownerBytes.Largest()].oldest)
-		default:
-			i := t.take()
-			t.seq++
-			*t.at(i) = entry{
-				seq: t.seq, id: t.seq, first: h.now, last: h.now, key: h.key, detail: h.detail,
-				who: who, why: why, topic: topic, count: 1, size: uint32(size),
-				several: h.several,
-			}
-			t.bytes += size
-			t.ownerBytes.Add(owner, eventCost+size)
-			t.link(i)
-			t.tell()
-			return
-		}
-		client = t.clients[h.key]
+	t.seq++
+	e := entry{
+		seq: t.seq, id: t.seq, first: h.now, last: h.now, key: h.key, detail: h.detail,
+		who: t.whoIs(c, h.key), why: shorten(h.why), topic: clip(h.topic), count: 1,
+		several: h.several,
 	}
+	e.owner = ownerOf(e.why.Event, e.who.tenant, t.tenantExists(c.Tenant, e.why))
+	t.insert(&e)
+	t.tell()
+}
+
+// tenantExists reports whether the tenant of a client is known to exist. A refused client may have
+// invented the name. Some refusals, such as bans, come before the tenant is looked up; the earlier
+// events of the tenant then vouch for it.
+func (t *Timeline) tenantExists(tenant *broker.Tenant, why *reason.Reason) bool {
+	if tenant == nil {
+		return false
+	}
+	if why.Event != reason.Refused || why.Tenant.Exists || tenant.Proven || tenant.Owner != nil {
+		return true
+	}
+	return broker.ValidTenant(tenant.Name) &&
+		(t.owners[tenant.Name].n > 0 || t.refusals.counts.Of(tenant.Name) > 0)
+}
+
+// insert makes room for an entry, and stores a copy of it as the newest one.
+func (t *Timeline) insert(e *entry) {
+	size := len(e.topic) + e.who.size() + len(e.why.Text)
+	e.size, e.bucket = uint32(size), bucketOf(e)
+	for victim := t.victimFor(e); victim != 0; victim = t.victimFor(e) {
+		t.evict(victim)
+	}
+	i := t.take()
+	*t.at(i) = *e
+	t.bytes += size
+	t.ownerBytes.Add(e.owner, eventCost+size)
+	t.link(i)
+	t.linkSource(i)
+}
+
+// victimFor returns an entry that must be removed to make room for e, or 0 if there is room.
+func (t *Timeline) victimFor(e *entry) int32 {
+	client := t.clients[e.key]
+	switch {
+	case int(client.n) >= t.limits.each:
+		return client.oldest
+	case e.owner != "" && t.ownerBytes.Of(e.owner) > t.tenantLimit:
+		return t.owners[e.owner].oldest
+	case e.why.Event == reason.Refused && t.refusals.total >= t.limits.refused:
+		return t.refusals.oldestOfLargest()
+	case int(t.all.n) >= t.limits.events, t.all.n > 0 && t.bytes+int(e.size) > t.limits.bytes:
+		largest := t.ownerBytes.Largest()
+		if largest == "" && t.ownEvents.total > 0 {
+			return t.ownVictim()
+		}
+		return t.owners[largest].oldest
+	}
+	return 0
 }
 
 // evict removes an event.
@@ -159,8 +198,9 @@ func (t *Timeline) evict(i int32) {
 		r.losing(e)
 	}
 	t.unlink(i)
+	t.unlinkSource(i)
 	t.bytes -= int(e.size)
-	t.ownerBytes.Add(e.owner(), -eventCost-int(e.size))
+	t.ownerBytes.Add(e.owner, -eventCost-int(e.size))
 	*e = entry{}
 	e.links[0].newer, t.free = t.free, i
 }

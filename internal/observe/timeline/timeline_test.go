@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -276,4 +277,66 @@ func TestATenantHasAShareOfTheMemoryLimit(t *testing.T) {
 	if own := int(tl.all.n) - kept; own != 2000 {
 		t.Errorf("the broker's clients have %d events", own)
 	}
+}
+
+func TestAFloodOfClientIDsPushesOutOnlyItsSource(t *testing.T) {
+	t.Parallel()
+	tl := newTimeline(limits{events: 40, refused: 10, each: 8, bytes: maxBytes})
+	e := tl.Observe(find, why)
+	e.Connected(client("door"))
+	e.Refused(client("lamp"), mqtt.NotAuthorized)
+	for i := range 1000 {
+		script := client(fmt.Sprint("script", i))
+		script.RemoteAddr = &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1024 + i}
+		e.Connected(script)
+		e.Refused(script, mqtt.NotAuthorized)
+	}
+	expect(t, tl.Events(Filter{}, 100)[38:],
+		"lamp refused credentials it may not connect", "door connected")
+}
+
+func TestAStrangerWhoNamesATenantPushesOutOnlyItsRefusals(t *testing.T) {
+	t.Parallel()
+	errWrongPassword := fmt.Errorf("wrong password: %w", mqtt.NotAuthorized)
+	finder := reason.New(config.Default())
+	finder.ForTenant = func(err error) reason.ForTenant {
+		return reason.ForTenant{Exists: errors.Is(err, errWrongPassword)}
+	}
+	tl := newTimeline(limits{events: 40, refused: 10, each: 8, bytes: maxBytes})
+	e := tl.Observe(finder, why)
+	e.Connected(ofTenant("zebra", "lamp"))
+	e.Refused(ofTenant("acme", "door"), errWrongPassword)
+	e.Refused(ofTenant("acme", "gate"), mqtt.Banned) // the first refusal vouches for the tenant
+	for i := range 1000 {
+		e.Refused(ofTenant("zebra", fmt.Sprint(i)), errWrongPassword)
+		e.Refused(ofTenant(fmt.Sprint("unknown", i), "1"), mqtt.NotAuthorized)
+	}
+	expect(t, tl.Events(Filter{}, 100)[8:], "gate refused credentials it may not connect",
+		"door refused credentials wrong password", "lamp connected")
+}
+
+func TestEventsAreSelectedByTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tl := New()
+		e, start := tl.Observe(find, why), time.Now()
+		for _, id := range []string{"a", "b", "c"} {
+			e.Connected(client(id))
+			time.Sleep(time.Minute)
+		}
+		second := Filter{From: start.Add(time.Minute), To: start.Add(2 * time.Minute)}
+		expect(t, tl.Events(second, 10), "b connected")
+	})
+}
+
+func TestAShutdownIsWhyASessionLeavesAStoppingNode(t *testing.T) {
+	t.Parallel()
+	tl := New()
+	e := tl.Observe(find, why)
+	e.Disconnected(client("moved"), fmt.Errorf("rebalanced: %w", mqtt.UseAnotherServer))
+	tl.BeginShutdown()
+	e.Disconnected(client("stopped"), broker.ErrHandedOver)
+	expect(t, tl.Events(Filter{}, 10),
+		"stopped disconnected shutdown broker the node that owned the session was shut down",
+		"moved disconnected administrative_action broker rebalanced")
 }

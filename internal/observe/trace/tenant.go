@@ -85,7 +85,7 @@ func (t *recording) textOf(why *reason.Reason) string {
 	if t.request.Tenant == "" {
 		return why.Text
 	}
-	return reason.Plain(why.Event, why.Cause)
+	return why.TenantText()
 }
 
 // unmount returns a topic or a filter without the prefix of the trace's tenant. That may follow

@@ -86,7 +86,8 @@ func TestABackendMustConfirmAChosenTenant(t *testing.T) {
 			s.at(c.listener, p, mqtt.NotAuthorized)
 			continue
 		}
-		if s.at(c.listener, p, mqtt.Success).Publish("t", p.ClientID, 1); c.tenant == "b" {
+		s.at(c.listener, p, mqtt.Success).Publish("t", p.ClientID, 1)
+		if c.tenant == "b" {
 			s.gets(reader, "t="+p.ClientID)
 		} else {
 			s.gets(reader)

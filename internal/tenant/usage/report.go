@@ -14,29 +14,38 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// MaxRows is the most that a report has.
+// MaxRows is the highest number of rows in a report.
 const MaxRows = 100_000
 
 // ErrTooLarge is the error of a report with more than MaxRows.
 var ErrTooLarge = fmt.Errorf("expected at most %d rows: name a tenant or a prefix, or choose a "+
 	"shorter time or a longer period", MaxRows)
 
-// Usage is one row of a report.
+// Usage is one row of a usage report: what one tenant has used in one hour, day or month.
 type Usage struct {
+	// Tenant is the name of the tenant.
 	Tenant string    `json:"tenant"`
 	Time   time.Time `json:"time" doc:"the beginning of the hour, day or month, in UTC"`
 	Figures
 }
 
-// A Query selects usage.
+// A Query selects the tenants and the time for a usage report.
 type Query struct {
-	Tenant   string // empty: all with the Prefix
-	Prefix   string
-	From, To time.Time // the hours that overlap this time
-	By       string    // hour, day or month
-	// ID, if it is set, leaves out other tenants that have had the name. Created is when this one
-	// began.
-	ID      string
+	// Tenant is the name of one tenant. If it is empty, Prefix selects the tenants.
+	Tenant string
+	// Prefix selects the tenants whose names begin with it.
+	Prefix string
+	// From is the start of the time to report. The hour that contains it is included.
+	From time.Time
+	// To is the end of the time to report. An hour that begins before it is included.
+	To time.Time
+	// By is the period of one row: "hour", "day" or "month".
+	By string
+	// ID is the random id that tells the tenant from others that have had its name. If it is set,
+	// those others are left out.
+	ID string
+	// Created is when the tenant with this ID was created. Rows without an ID are left out if their
+	// hour begins earlier.
 	Created time.Time
 }
 
@@ -45,10 +54,10 @@ func (l *Log) Report(ctx context.Context, q Query) ([]Usage, error) {
 	if q.Tenant != "" {
 		q.Prefix = q.Tenant + "/"
 	}
-	r := report{Query: q, rows: []Usage{}, nodes: make(map[string]Figures)}
-	err := walk(ctx, l.values.Scan, q.Prefix, q.From, q.To.Add(time.Hour-1),
-		func(some []store.Value) error {
-			for _, v := range some {
+	r := reportBuilder{Query: q, rows: []Usage{}, byNode: make(map[string]Figures)}
+	err := scanHours(ctx, l.values.Scan, q.Prefix, q.From, q.To.Add(time.Hour-1),
+		func(page []store.Value) error {
+			for _, v := range page {
 				if err := r.add(v); err != nil {
 					return fmt.Errorf("the usage %s: %w", v.Key, err)
 				}
@@ -65,47 +74,54 @@ func (l *Log) Report(ctx context.Context, q Query) ([]Usage, error) {
 	return r.rows, err
 }
 
-// report adds up rows that come in the order of their keys.
-type report struct {
+// reportBuilder makes a usage report from the stored rows, each of which has what one node has
+// counted for a tenant in an hour. The rows must come in the order of their keys.
+type reportBuilder struct {
 	Query
-	rows  []Usage
-	hour  Usage              // without figures
-	nodes map[string]Figures // of that hour
+	// rows is the report so far, without currentHour.
+	rows []Usage
+	// currentHour has the tenant and the hour that are being added up. Its figures are zero.
+	currentHour Usage
+	// byNode has the figures of currentHour, by the name of the node.
+	byNode map[string]Figures
 }
 
-func (r *report) add(v store.Value) error {
+// add adds one stored row.
+func (r *reportBuilder) add(v store.Value) error {
 	tenant, rest, _ := strings.Cut(v.Key, "/")
 	text, _, _ := strings.Cut(rest, "/")
 	hour, err := time.Parse(hourLayout, text)
 	if err != nil {
 		return err
 	}
-	var s stored
-	if err := format.Usage.Unmarshal(v.Data, &s); err != nil {
+	var row storedRow
+	if err := format.Usage.Unmarshal(v.Data, &row); err != nil {
 		return err
 	}
-	if r.ID != "" && s.ID != r.ID && (s.ID != "" || hour.Before(r.Created)) {
+	if r.ID != "" && row.ID != r.ID && (row.ID != "" || hour.Before(r.Created)) {
 		return nil
 	}
-	if now := (Usage{Tenant: tenant, Time: hour}); now != r.hour {
+	if hourOfRow := (Usage{Tenant: tenant, Time: hour}); hourOfRow != r.currentHour {
 		r.closeHour()
-		r.hour = now
+		r.currentHour = hourOfRow
 	}
-	s.add(r.nodes[s.Node])
-	r.nodes[s.Node] = s.Figures
+	row.add(r.byNode[row.Node])
+	r.byNode[row.Node] = row.Figures
 	return nil
 }
 
-func (r *report) closeHour() {
-	if len(r.nodes) == 0 {
+// closeHour adds up the nodes' figures for currentHour, and adds the sum to the row of its period.
+func (r *reportBuilder) closeHour() {
+	if len(r.byNode) == 0 {
 		return
 	}
-	u := r.hour
-	for _, f := range r.nodes {
-		u.addBeside(f)
+	u := r.currentHour
+	for _, f := range r.byNode {
+		u.addConcurrent(f)
 	}
-	clear(r.nodes)
-	switch year, month, day := u.Time.Date(); r.By {
+	clear(r.byNode)
+	year, month, day := u.Time.Date()
+	switch r.By {
 	case "day":
 		u.Time = time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
 	case "month":
@@ -125,7 +141,8 @@ func WriteCSV(to io.Writer, rows []Usage) error {
 		"messages_out", "bytes_out", "stored_bytes", "flow_results", "refusals",
 	}}
 	for _, u := range rows {
-		if strings.HasPrefix(u.Tenant, "-") { // a spreadsheet would take it for a formula
+		// A spreadsheet would take such a name for a formula.
+		if strings.HasPrefix(u.Tenant, "-") {
 			u.Tenant = "'" + u.Tenant
 		}
 		line := []string{

@@ -25,118 +25,149 @@ const hourLayout = "2006-01-02T15"
 
 // Figures are what a tenant has used in some time.
 type Figures struct {
+	// ConnectionMinutes is the sum of the durations of all connections.
 	ConnectionMinutes float64 `json:"connection_minutes"`
 	PeakConnections   int64   `json:"peak_connections" doc:"in a cluster, the sum of the nodes' peaks"`
-	MessagesIn        int64   `json:"messages_in"`
-	BytesIn           int64   `json:"bytes_in" doc:"of payloads"`
-	MessagesOut       int64   `json:"messages_out"`
-	BytesOut          int64   `json:"bytes_out"`
-	StoredBytes       int64   `json:"stored_bytes" doc:"the peak of queues and retained messages, sampled each minute"`
-	FlowResults       int64   `json:"flow_results"`
-	Refusals          int64   `json:"refusals" doc:"by limits"`
+	// MessagesIn counts the messages that the tenant's clients have published.
+	MessagesIn int64 `json:"messages_in"`
+	BytesIn    int64 `json:"bytes_in" doc:"of payloads"`
+	// MessagesOut counts the messages that were sent to the tenant's clients.
+	MessagesOut int64 `json:"messages_out"`
+	// BytesOut is the size of the payloads of MessagesOut.
+	BytesOut    int64 `json:"bytes_out"`
+	StoredBytes int64 `json:"stored_bytes" doc:"the peak of queues and retained messages, sampled each minute"`
+	// FlowResults counts the results that the tenant's flows have produced.
+	FlowResults int64 `json:"flow_results"`
+	Refusals    int64 `json:"refusals" doc:"by limits"`
 }
 
-// add adds what came before or after.
-func (f *Figures) add(o Figures) {
-	f.ConnectionMinutes += o.ConnectionMinutes
-	f.PeakConnections = max(f.PeakConnections, o.PeakConnections)
-	f.MessagesIn += o.MessagesIn
-	f.BytesIn += o.BytesIn
-	f.MessagesOut += o.MessagesOut
-	f.BytesOut += o.BytesOut
-	f.StoredBytes = max(f.StoredBytes, o.StoredBytes)
-	f.FlowResults += o.FlowResults
-	f.Refusals += o.Refusals
+// add adds the figures of an earlier or later time. Of each peak, the higher one is kept.
+func (f *Figures) add(other Figures) {
+	f.ConnectionMinutes += other.ConnectionMinutes
+	f.PeakConnections = max(f.PeakConnections, other.PeakConnections)
+	f.MessagesIn += other.MessagesIn
+	f.BytesIn += other.BytesIn
+	f.MessagesOut += other.MessagesOut
+	f.BytesOut += other.BytesOut
+	f.StoredBytes = max(f.StoredBytes, other.StoredBytes)
+	f.FlowResults += other.FlowResults
+	f.Refusals += other.Refusals
 }
 
-// addBeside adds what another node had at the same time.
-func (f *Figures) addBeside(o Figures) {
-	o.PeakConnections += f.PeakConnections
-	o.StoredBytes += f.StoredBytes
-	f.add(o)
+// addConcurrent adds the figures that another node had at the same time, so the peaks add up too.
+func (f *Figures) addConcurrent(other Figures) {
+	other.PeakConnections += f.PeakConnections
+	other.StoredBytes += f.StoredBytes
+	f.add(other)
 }
 
-// stored is a value of format.UsageTable. Its key is TENANT/HOUR/RUN.
-type stored struct {
+// storedRow is what one node has counted for one tenant in one hour, as it is stored in
+// format.UsageTable. Its key is TENANT/HOUR/RUN, where RUN is random.
+type storedRow struct {
+	// Node is the node that has counted the figures. It is empty without a cluster.
 	Node string `json:"node,omitempty"`
-	ID   string `json:"id,omitempty"` // see Tenant
+	// ID is the random id that tells the tenant from others that have had its name.
+	ID string `json:"id,omitempty"`
 	Figures
 }
 
-// Tenant names whose usage it is.
+// Tenant identifies the tenant that some usage belongs to.
 type Tenant struct {
 	Name string
-	ID   string // tells it from other tenants that have had the name; empty: not known
+	// ID distinguishes the tenant from others that have had the same name. It is empty if it is not
+	// known.
+	ID string
 }
 
-type slot struct {
+// tenantHour identifies one hour of one tenant.
+type tenantHour struct {
 	Tenant
-	hour int64 // since 1970
+	// hour is the number of hours since 1970, in UTC.
+	hour int64
 }
 
-type total struct {
+// hourTotal is the usage that this node has counted for one tenant in one hour. It is stored as one
+// row of a table.
+type hourTotal struct {
 	Figures
-	run   string
-	dirty bool // the store has less
-	used  bool // since the last Flush of all tenants
+	// runID is the random last part of the row's key. It keeps this total from replacing the rows
+	// that other nodes, or this node earlier, have stored for the hour.
+	runID string
+	// dirty is true if the figures have changed since they were last stored.
+	dirty bool
+	// recentlyUsed is true if usage was added since the totals of all tenants were last stored.
+	recentlyUsed bool
 }
 
-// Log has the usage of all tenants.
+// Log adds up what each tenant uses in each hour. Its method Flush writes these totals to the
+// store, one row for each.
 type Log struct {
+	// values is the store for the rows.
 	values *sharded.Values
-	node   func() string
-	turn   chan struct{} // held by Flush
+	// nodeName returns the name of this node.
+	nodeName func() string
+	// flushLock is a semaphore that lets one Flush run at a time.
+	flushLock chan struct{}
 
-	mu     sync.Mutex
-	totals map[slot]*total
-	err    error // of the last Flush
+	// mu guards the fields below.
+	mu sync.Mutex
+	// totals has the totals that are still growing or not stored yet.
+	totals map[tenantHour]*hourTotal
+	// flushErr is the error of the last Flush of all tenants, or nil.
+	flushErr error
 }
 
 // New returns a Log. node returns the name of this node.
 func New(v *sharded.Values, node func() string) *Log {
-	return &Log{values: v, node: node, turn: make(chan struct{}, 1), totals: make(map[slot]*total)}
+	return &Log{
+		values: v, nodeName: node, flushLock: make(chan struct{}, 1),
+		totals: make(map[tenantHour]*hourTotal),
+	}
 }
 
-// Add counts for the hour of a date. It does not wait.
+// Add adds figures to a tenant's total for the hour that contains date. It does no I/O.
 func (l *Log) Add(tenant Tenant, date time.Time, f Figures) {
 	if f == (Figures{}) {
 		return
 	}
-	s := slot{tenant, date.Unix() / 3600}
+	s := tenantHour{tenant, date.Unix() / 3600}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.totals[s]
-	if t == nil { // the hour may have rows already
-		t = &total{run: rand.Text()[:10]}
+	// The store may have rows for this hour already, so a new total gets a new key.
+	if t == nil {
+		t = &hourTotal{runID: rand.Text()[:10]}
 		l.totals[s] = t
 	}
 	before := t.Figures
 	t.add(f)
-	t.dirty, t.used = t.dirty || t.Figures != before, true
+	t.dirty = t.dirty || t.Figures != before
+	t.recentlyUsed = true
 }
 
-// Flush stores what is new of one tenant, or of all if the name is empty.
+// Flush stores the changed totals of one tenant, or of all tenants if the name is empty.
 func (l *Log) Flush(ctx context.Context, tenant string) error {
-	leave, err := sharded.Enter(ctx, l.turn)
+	unlock, err := sharded.Enter(ctx, l.flushLock)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	taken := l.take(tenant)
-	rows, node := make([]store.Value, 0, len(taken)), l.node()
+	defer unlock()
+	taken := l.takeDirty(tenant)
+	rows := make([]store.Value, 0, len(taken))
+	node := l.nodeName()
 	for s, t := range taken {
-		data, err := format.Usage.Marshal(stored{node, s.ID, t.Figures})
+		data, err := format.Usage.Marshal(storedRow{node, s.ID, t.Figures})
 		if err != nil {
 			return err
 		}
-		key := keyOf(s.Name, time.Unix(s.hour*3600, 0)) + "/" + t.run
+		key := hourKey(s.Name, time.Unix(s.hour*3600, 0)) + "/" + t.runID
 		rows = append(rows, store.Value{Table: format.UsageTable, Key: key, Data: data})
 	}
 	err = l.values.Put(ctx, rows)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if tenant == "" && ctx.Err() == nil {
-		l.err = err
+		l.flushErr = err
 	}
 	for s := range taken {
 		l.totals[s].dirty = l.totals[s].dirty || err != nil
@@ -144,22 +175,24 @@ func (l *Log) Flush(ctx context.Context, tenant string) error {
 	return err
 }
 
-// take returns copies of the totals that must be stored, and forgets those that are idle.
-func (l *Log) take(tenant string) map[slot]total {
+// takeDirty returns copies of the totals that must be stored, and forgets those that are idle.
+func (l *Log) takeDirty(tenant string) map[tenantHour]hourTotal {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	taken := make(map[slot]total)
+	taken := make(map[tenantHour]hourTotal)
 	for s, t := range l.totals {
 		switch {
 		case t.dirty && (tenant == "" || s.Name == tenant):
-			taken[s], t.dirty = *t, false
-		case !t.dirty && !t.used:
+			taken[s] = *t
+			t.dirty = false
+		case !t.dirty && !t.recentlyUsed:
 			delete(l.totals, s)
 		}
-		t.used = t.used && tenant != ""
+		t.recentlyUsed = t.recentlyUsed && tenant != ""
 	}
 	if len(l.totals) == 0 {
-		l.totals = make(map[slot]*total) // a map never shrinks
+		// A map never shrinks, so a new one frees the memory.
+		l.totals = make(map[tenantHour]*hourTotal)
 	}
 	return taken
 }
@@ -168,16 +201,17 @@ func (l *Log) take(tenant string) map[slot]total {
 func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.err
+	return l.flushErr
 }
 
-func keyOf(tenant string, hour time.Time) string {
+// hourKey returns the beginning of the keys of a tenant's rows for an hour.
+func hourKey(tenant string, hour time.Time) string {
 	return tenant + "/" + hour.UTC().Format(hourLayout)
 }
 
-// walk calls fn for the rows of the hours from from and before to, of the tenants whose keys have a
-// prefix. It skips the other rows of a tenant without reading them all.
-func walk(
+// scanHours calls fn with the rows whose keys have the prefix, and whose hours are in [from, to).
+// It skips the other rows of a tenant without reading them all.
+func scanHours(
 	ctx context.Context, scan sharded.Scanner, prefix string, from, to time.Time,
 	fn func([]store.Value) error,
 ) error {
@@ -186,8 +220,9 @@ func walk(
 			var wanted []store.Value
 			for _, v := range page {
 				tenant, _, _ := strings.Cut(v.Key, "/")
-				switch skipTo = keyOf(tenant, from); {
-				case v.Key >= keyOf(tenant, to):
+				skipTo = hourKey(tenant, from)
+				switch {
+				case v.Key >= hourKey(tenant, to):
 					skipTo = tenant + "/~"
 				case v.Key >= skipTo:
 					wanted = append(wanted, v)
@@ -199,6 +234,6 @@ func walk(
 
 // Expire deletes the rows of this node's shards that are older than Retention.
 func (l *Log) Expire(ctx context.Context, now time.Time) error {
-	return walk(ctx, l.values.ScanOwned, "", time.Time{}, now.Add(-Retention),
+	return scanHours(ctx, l.values.ScanOwned, "", time.Time{}, now.Add(-Retention),
 		func(old []store.Value) error { return l.values.Delete(ctx, old) })
 }

@@ -14,7 +14,7 @@ import (
 
 func TestStoredUsageStaysReadable(t *testing.T) {
 	golden.Document(t, "usage", format.Usage, func(data []byte) ([]byte, error) {
-		var s stored
+		var s storedRow
 		if err := format.Usage.Unmarshal(data, &s); err != nil {
 			return nil, err
 		}
@@ -48,7 +48,8 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 			}
 		}
 		check(l.Flush(t.Context(), ""))
-		if check(l.Flush(t.Context(), "")); len(l.totals) > 0 {
+		check(l.Flush(t.Context(), ""))
+		if len(l.totals) > 0 {
 			t.Error("idle totals stay in memory")
 		}
 	}

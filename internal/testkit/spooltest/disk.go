@@ -16,6 +16,7 @@ type Disk struct {
 	room         int64
 	opens, syncs error
 	refused      int
+	thawed       chan struct{} // It is nil unless the disk hangs.
 }
 
 // New returns an empty disk without limits.
@@ -35,6 +36,16 @@ func (d *Disk) FailOpens(err error) { d.locked(func() { d.opens = err }) }
 
 // FailSyncs sets the error of all syncs of files that are written. nil: none.
 func (d *Disk) FailSyncs(err error) { d.locked(func() { d.syncs = err }) }
+
+// Hang makes all syncs of written files wait until the result is called.
+func (d *Disk) Hang() (thaw func()) {
+	thawed := make(chan struct{})
+	d.locked(func() { d.thawed = thawed })
+	return sync.OnceFunc(func() {
+		d.locked(func() { d.thawed = nil })
+		close(thawed)
+	})
+}
 
 // Refused returns how many writes have found no room.
 func (d *Disk) Refused() (n int) {
@@ -98,8 +109,13 @@ func (f file) Write(p []byte) (int, error) {
 }
 
 func (f file) Sync() (err error) {
-	if f.d.locked(func() { err = f.d.syncs }); err != nil {
+	var thawed chan struct{}
+	f.d.locked(func() { err, thawed = f.d.syncs, f.d.thawed })
+	if err != nil {
 		return err
+	}
+	if thawed != nil {
+		<-thawed
 	}
 	return f.File.Sync()
 }

@@ -31,7 +31,8 @@ func (s *Site) Script(format string, args ...any) {
 	var steps []string
 	text := strings.NewReplacer(s.variables...).Replace(fmt.Sprintf(format, args...))
 	for line := range strings.Lines(text) {
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case line == "":
 		case line[0] >= 'A' && line[0] <= 'Z':
 			steps = append(steps, line)

@@ -19,26 +19,29 @@ import (
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-// Sources are what the operations work with.
+// Sources are the dependencies of the admin API's operations on things.
 type Sources struct {
 	*awsapi.Services
-	On      bool // the option things
+	// On is the value of the option things.
+	On bool
+	// Tenants keeps the tenant of a request in memory while the request runs.
 	Tenants *tenant.Tenants
-	// TenantClient is things.Options.TenantClient.
+	// TenantClient returns a client of a tenant, whose limits apply to the tenant's operators.
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 }
 
-// Within is the parameter of all operations.
+// Within is the parameter that selects the tenant. All operations have it.
 type Within struct {
 	Tenant string `query:"tenant" maxLength:"63" doc:"whose things; a tenant's operators need none"`
 }
 
-func (w *Within) within() string { return w.Tenant }
+func (w *Within) tenantName() string { return w.Tenant }
 
 // Paging are the parameters of a list.
 type Paging struct {
 	After string `query:"after" maxLength:"1024" doc:"next of the previous page"`
-	Limit int    `query:"limit" minimum:"1" maximum:"250" default:"100"`
+	// Limit is the highest number of items in the page.
+	Limit int `query:"limit" minimum:"1" maximum:"250" default:"100"`
 }
 
 func (p Paging) page() iot.Page { return iot.Page{NextToken: p.After, MaxResults: p.Limit} }
@@ -50,22 +53,28 @@ func Mount(a *admin.API, s Sources) {
 	s.mountKeys(a)
 }
 
-func describe(method, path, name, summary string) huma.Operation {
+// operation describes an operation that the operators of tenants may call too.
+func operation(method, path, name, summary string) huma.Operation {
 	return admin.ForTenants(admin.Describe(method, path, name, "Things", summary))
 }
 
-type response[T any] struct{ Body T }
+// response is a response of the API.
+type response[T any] struct {
+	// Body is sent as JSON.
+	Body T
+}
 
-// add adds an operation about the things of the tenant that the caller may see.
-func add[I, O any, P interface {
+// addOperation adds an operation about things. Before it calls fn, it selects the tenant that the
+// caller may see, checks that things are available, and takes one of the tenant's slots.
+func addOperation[I, O any, P interface {
 	*I
-	within() string
+	tenantName() string
 }](
 	a *admin.API, s *Sources, scope accounts.Scope, op huma.Operation,
 	fn func(iot.Call, P) (*O, error),
 ) {
 	admin.Add(a, scope, op, func(ctx context.Context, in *I) (*O, error) {
-		name, err := admin.Within(ctx, P(in).within(), "query.tenant")
+		name, err := admin.Within(ctx, P(in).tenantName(), "query.tenant")
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +104,8 @@ func add[I, O any, P interface {
 	})
 }
 
-// problem returns an error as the API sends it. Its code is the kind, such as resource_not_found.
+// problem converts an error to the form that the API sends. Its code is the error's kind, such as
+// resource_not_found.
 func problem(err error) error {
 	if err == nil {
 		return nil
@@ -111,12 +121,13 @@ func problem(err error) error {
 	return admin.NewProblem(e.Kind.Status(), code.String(), e.Message)
 }
 
-// date returns the zero time for 0.
-func date(milliseconds int64) time.Time {
+// timeOfMillis converts milliseconds since 1970 to a time in UTC. It returns the zero time for 0.
+func timeOfMillis(milliseconds int64) time.Time {
 	if milliseconds == 0 {
 		return time.Time{}
 	}
 	return time.UnixMilli(milliseconds).UTC()
 }
 
-func items[T any](all []any) []T { return iot.Map(all, func(v any) T { return v.(T) }) }
+// itemsAs converts the items of a page to their type.
+func itemsAs[T any](all []any) []T { return iot.Map(all, func(v any) T { return v.(T) }) }

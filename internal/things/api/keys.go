@@ -14,44 +14,56 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// AccessKey signs requests to the APIs of AWS IoT.
+// AccessKey is an id and a secret with which a program signs its requests to the HTTP APIs that
+// Unio shares with AWS IoT.
 type AccessKey struct {
-	ID       string    `json:"id"`
-	Name     string    `json:"name"`
-	Admin    bool      `json:"admin" doc:"it may do all that no policy denies"`
-	Policies []string  `json:"policies,omitempty"`
-	Created  time.Time `json:"created"`
-	Secret   string    `json:"secret,omitempty" doc:"only when the key is created"`
+	// ID is the access key id that signatures name.
+	ID string `json:"id"`
+	// Name says what the key is for.
+	Name  string `json:"name"`
+	Admin bool   `json:"admin" doc:"it may do all that no policy denies"`
+	// Policies has the names of the attached policies.
+	Policies []string `json:"policies,omitempty"`
+	// Created is when the key was created.
+	Created time.Time `json:"created"`
+	Secret  string    `json:"secret,omitempty" doc:"only when the key is created"`
 }
 
 // AccessKeyPage is a part of the access keys, in the order of their ids.
 type AccessKeyPage struct {
+	// Items are the keys of this page.
 	Items []AccessKey `json:"items" nullable:"false"`
 	Next  string      `json:"next,omitempty" doc:"the parameter after for the next page"`
 }
 
+// newAccessKey is the request that creates an access key.
 type newAccessKey struct {
 	Within
 	Body struct {
-		Name     string   `json:"name" minLength:"1" maxLength:"128" doc:"what it is for"`
-		Admin    bool     `json:"admin,omitempty"`
+		Name string `json:"name" minLength:"1" maxLength:"128" doc:"what it is for"`
+		// Admin lets the key do everything that no policy denies.
+		Admin bool `json:"admin,omitempty"`
+		// Policies has the names of existing policies to attach.
 		Policies []string `json:"policies,omitempty" maxItems:"10"`
 	}
 }
 
+// namedKey has the parameters of an operation about one access key.
 type namedKey struct {
 	Within
+	// ID is the id of the access key.
 	ID string `path:"id" maxLength:"128"`
 }
 
 func (s *Sources) mountKeys(a *admin.API) {
 	const all = "/thing-keys"
-	add(a, s, accounts.ReadAccess, describe(http.MethodGet, all, "list-access-keys",
+	addOperation(a, s, accounts.ReadAccess, operation(http.MethodGet, all, "list-access-keys",
 		"List the access keys for AWS's clients"), s.listKeys)
-	add(a, s, accounts.WriteAccess, describe(http.MethodPost, all, "create-access-key",
+	addOperation(a, s, accounts.WriteAccess, operation(http.MethodPost, all, "create-access-key",
 		"Create an access key. Only this response has its secret"), s.createKey)
-	add(a, s, accounts.WriteAccess, describe(http.MethodDelete, all+"/{id}", "delete-access-key",
-		"Delete an access key, and disconnect its clients"),
+	addOperation(a, s, accounts.WriteAccess,
+		operation(http.MethodDelete, all+"/{id}", "delete-access-key",
+			"Delete an access key, and disconnect its clients"),
 		func(c iot.Call, in *namedKey) (*struct{}, error) {
 			admin.Note(c, slog.String("key", in.ID))
 			return nil, s.Registry.DeleteKey(c, in.ID)
@@ -62,9 +74,9 @@ func (s *Sources) listKeys(c iot.Call, in *listQuery) (*response[AccessKeyPage],
 	all, next, err := registry.Principals.List(s.Shards, c, registry.Key, in.page(),
 		shard.Items(func(key string, p *registry.Principal) any {
 			id := strings.TrimPrefix(key, registry.Key)
-			return AccessKey{id, p.Name, p.Admin, p.Policies, date(1000 * p.Created), ""}
+			return AccessKey{id, p.Name, p.Admin, p.Policies, timeOfMillis(1000 * p.Created), ""}
 		}))
-	return &response[AccessKeyPage]{AccessKeyPage{items[AccessKey](all), next}}, err
+	return &response[AccessKeyPage]{AccessKeyPage{itemsAs[AccessKey](all), next}}, err
 }
 
 func (s *Sources) createKey(c iot.Call, in *newAccessKey) (*response[AccessKey], error) {
@@ -72,12 +84,14 @@ func (s *Sources) createKey(c iot.Call, in *newAccessKey) (*response[AccessKey],
 	id, secret, err := s.Registry.CreateKey(c, b.Name, b.Admin)
 	admin.Note(c, slog.String("key", id), slog.String("name", b.Name), slog.Bool("admin", b.Admin))
 	for i := 0; i < len(b.Policies) && err == nil; i++ {
-		if _, err = s.Registry.AttachPolicy(c, &registry.Target{
+		_, err = s.Registry.AttachPolicy(c, &registry.Target{
 			PolicyName: registry.PolicyName{Name: b.Policies[i]}, Target: registry.Key + id,
-		}); err != nil {
-			_ = s.Registry.DeleteKey(c, id) // nobody knows its secret
+		})
+		if err != nil {
+			// If the deletion fails, the key does no harm, because nobody gets its secret.
+			_ = s.Registry.DeleteKey(c, id)
 		}
 	}
-	created := date(1000 * clock.Now().Unix())
+	created := timeOfMillis(1000 * clock.Now().Unix())
 	return &response[AccessKey]{AccessKey{id, b.Name, b.Admin, b.Policies, created, secret}}, err
 }

@@ -18,18 +18,25 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
+// endpointQuery has the parameters of the API call DescribeEndpoint.
 type endpointQuery struct {
-	Type string `json:"endpointType"` // all are at one host
+	// Type is the kind of API whose host name the caller asks for. It is ignored, because one host
+	// serves all of them.
+	Type string `json:"endpointType"`
 }
 
 func describeEndpoint(r *request, _ *endpointQuery) (any, error) {
-	host, _, _ := net.SplitHostPort(r.http.Host) // it fails without a port
+	// The result is empty if the header has no port.
+	host, _, _ := net.SplitHostPort(r.http.Host)
 	return iot.Object{"endpointAddress": cmp.Or(host, r.http.Host)}, nil
 }
 
+// shadowID has the parameters of the API calls on one shadow.
 type shadowID struct {
 	Thing string `json:"thingName"`
-	Name  string `json:"name"`
+	// Name is the name of the shadow. It is empty for the thing's classic shadow, which has no
+	// name.
+	Name string `json:"name"`
 }
 
 // Charge counts a request to a shadow as a message of a client: for its rates, and in the usage of
@@ -46,8 +53,9 @@ func countReceived(c *broker.Client, payload []byte) {
 	c.Tenant.Add(broker.UseReceivedBytes, int64(len(payload)))
 }
 
-func (v *Services) onShadow(operation string) handler {
-	return opaque(with(func(r *request, in *shadowID) (any, error) {
+// shadowHandler returns the handler for shadow.Get, shadow.Update or shadow.Delete.
+func (v *Services) shadowHandler(operation string) handler {
+	return withRawBody(requestHandler(func(r *request, in *shadowID) (any, error) {
 		if err := v.Charge(r.client, r.body); err != nil {
 			return nil, err
 		}
@@ -58,7 +66,7 @@ func (v *Services) onShadow(operation string) handler {
 
 func (v *Services) listShadows(c iot.Call, in *registry.ThingPage) (iot.Object, error) {
 	all, err := v.Shadows.Names(c, in.Name)
-	page, next := registry.Slice(all, in.Page)
+	page, next := registry.PageOf(all, in.Page)
 	return iot.Object{"results": page, "timestamp": clock.Now().Unix()}.With("nextToken", next), err
 }
 
@@ -76,36 +84,46 @@ func brokerError(err error) error {
 	}
 }
 
+// topicName has the parameters of the API calls on one topic.
 type topicName struct {
+	// Topic is without the tenant's prefix.
 	Topic string `json:"topic"`
 }
 
-// inside returns the topic with the prefix of the caller's tenant.
-func (t topicName) inside(r *request) (string, error) {
+// withTenantPrefix checks the topic, and returns it with the prefix of the caller's tenant.
+func (t topicName) withTenantPrefix(r *request) (string, error) {
 	if err := topic.ValidName(t.Topic); err != nil || broker.IsControl([]byte(t.Topic)) {
 		return "", iot.InvalidRequest.Errorf("expected a topic without wildcards, not %.80q", t.Topic)
 	}
 	return broker.TenantPrefix(r.Tenant) + t.Topic, nil
 }
 
+// publication has the parameters of the API call Publish. The payload is the body of the request.
 type publication struct {
 	topicName
-	QoS           int    `json:"qos"`
-	Retain        bool   `json:"retain"`
-	ContentType   string `json:"contentType"`
+	// QoS is 0 or 1.
+	QoS int `json:"qos"`
+	// Retain makes the message the topic's retained message.
+	Retain bool `json:"retain"`
+	// ContentType becomes the MQTT 5 property of this name, unless it is empty.
+	ContentType string `json:"contentType"`
+	// ResponseTopic becomes the MQTT 5 property of this name, unless it is empty.
 	ResponseTopic string `json:"responseTopic"`
-	Expiry        int64  `json:"messageExpiry"`
+	// ExpirySeconds is the lifetime of the message. Zero means that it does not expire.
+	ExpirySeconds int64 `json:"messageExpiry"`
 }
 
 func (v *Services) publish(r *request, in *publication) (any, error) {
-	name, err := in.inside(r)
-	if in.QoS < 0 || in.QoS > 1 || in.Expiry < 0 || in.Expiry > math.MaxUint32 {
+	name, err := in.withTenantPrefix(r)
+	if in.QoS < 0 || in.QoS > 1 || in.ExpirySeconds < 0 || in.ExpirySeconds > math.MaxUint32 {
 		err = iot.InvalidRequest.Errorf("expected the qos 0 or 1, and a messageExpiry in seconds")
 	}
-	properties, wrong := in.properties(r)
-	if err != nil || wrong != nil {
-		return nil, cmp.Or(err, iot.InvalidRequest.Errorf("the properties of the message: %v",
-			wrong))
+	if err != nil {
+		return nil, err
+	}
+	properties, err := in.properties(r)
+	if err != nil {
+		return nil, iot.InvalidRequest.Errorf("the properties of the message: %v", err)
 	}
 	countReceived(r.client, r.body)
 	if r.Tenant != "" && broker.Reserved([]byte(in.Topic)) {
@@ -114,12 +132,13 @@ func (v *Services) publish(r *request, in *publication) (any, error) {
 	m := store.Message{
 		Topic: name, Payload: r.body, Properties: properties, QoS: byte(in.QoS), Retain: in.Retain,
 	}
-	if in.Expiry > 0 {
-		m.Expires = clock.Now().UnixMilli() + 1000*in.Expiry
+	if in.ExpirySeconds > 0 {
+		m.Expires = clock.Now().UnixMilli() + 1000*in.ExpirySeconds
 	}
 	return nil, brokerError(v.Broker.Visit(r.client).Publish(r, m))
 }
 
+// properties returns the encoded MQTT 5 properties from the request's parameters and headers.
 func (in *publication) properties(r *request) ([]byte, error) {
 	var p mqtt.Properties
 	var users []map[string]string
@@ -129,14 +148,21 @@ func (in *publication) properties(r *request) ([]byte, error) {
 		if err := iot.CheckDepth(text); err != nil {
 			return nil, err
 		}
-		err = cmp.Or(err, json.Unmarshal(text, &users))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > 0 {
+		if err := json.Unmarshal(text, &users); err != nil {
+			return nil, err
+		}
 	}
 	for _, user := range users {
 		for name, value := range user {
 			p.AddUser(name, value)
 		}
 	}
-	correlation, wrong := base64.StdEncoding.DecodeString(header("Correlation-Data"))
+	correlation, correlationErr := base64.StdEncoding.DecodeString(header("Correlation-Data"))
 	if len(correlation) > 0 {
 		p.SetCorrelationData(correlation)
 	}
@@ -148,13 +174,20 @@ func (in *publication) properties(r *request) ([]byte, error) {
 	}
 	if in.ResponseTopic != "" {
 		p.SetResponseTopic(in.ResponseTopic)
-		err = cmp.Or(err, topic.ValidName(in.ResponseTopic))
+		if err := topic.ValidName(in.ResponseTopic); err != nil {
+			return nil, err
+		}
 	}
-	out := p.AppendForwarded(nil) // headers and query are too short to overflow a field
-	return out, cmp.Or(err, wrong, new(mqtt.Properties).DecodeForwarded(out))
+	if correlationErr != nil {
+		return nil, correlationErr
+	}
+	// Headers and the query are too short to overflow a field. Decoding checks the values.
+	out := p.AppendForwarded(nil)
+	return out, new(mqtt.Properties).DecodeForwarded(out)
 }
 
-func summary(m *store.Message, r *request) iot.Object {
+// retainedSummary describes a retained message without its payload.
+func retainedSummary(m *store.Message, r *request) iot.Object {
 	return iot.Object{
 		"topic": m.Topic[len(broker.TenantPrefix(r.Tenant)):], "qos": m.QoS,
 		"lastModifiedTime": m.Accepted, "payloadSize": len(m.Payload),
@@ -162,19 +195,24 @@ func summary(m *store.Message, r *request) iot.Object {
 }
 
 func (v *Services) getRetained(r *request, in *topicName) (any, error) {
-	name, err := in.inside(r)
+	name, err := in.withTenantPrefix(r)
 	if err != nil {
 		return nil, err
 	}
 	m, err := v.Broker.Visit(r.client).Retained(r, name)
-	if m == nil {
-		return nil, cmp.Or(brokerError(err), iot.Missing("retained message on", in.Topic))
+	if m == nil && err != nil {
+		return nil, brokerError(err)
 	}
-	return summary(m, r).With("payload", m.Payload), nil
+	if m == nil {
+		return nil, iot.Missing("retained message on", in.Topic)
+	}
+	return retainedSummary(m, r).With("payload", m.Payload), nil
 }
 
 func (v *Services) listRetained(r *request, in *iot.Page) (any, error) {
-	prefix, items, next := broker.TenantPrefix(r.Tenant), []iot.Object{}, ""
+	prefix := broker.TenantPrefix(r.Tenant)
+	items := []iot.Object{}
+	next := ""
 	after, err := base64.StdEncoding.DecodeString(in.NextToken)
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("expected the token of the previous page")
@@ -187,7 +225,7 @@ func (v *Services) listRetained(r *request, in *iot.Page) (any, error) {
 		q := broker.Access{Action: broker.ActionReceive, Topic: []byte(m.Topic), Retain: true}
 		if len(m.Topic) > len(prefix) && m.Topic[len(prefix)] != '$' &&
 			v.Broker.Visit(r.client).Authorize(r, q) == nil {
-			items = append(items, summary(m, r))
+			items = append(items, retainedSummary(m, r))
 		}
 	}
 	return iot.Object{"retainedTopics": items}.With("nextToken", next), err

@@ -15,53 +15,74 @@ import (
 	"github.com/uniomq/unio/internal/things/login"
 )
 
-// plane is one of the three APIs. Only the service in the signature tells some routes apart.
+// plane is one of the three APIs. Some routes differ only in the service that the signature names.
 type plane uint8
 
 const (
-	control plane = iota
-	data
-	jobsData
+	controlPlane plane = iota
+	dataPlane
+	jobsDataPlane
 )
 
-var services = [...][]string{
-	control: {"iot", "execute-api"}, data: {"iotdata", login.WebSocketService},
-	jobsData: {"iot-jobs-data"},
+// signingServices has the services that a signature may name, for each plane.
+var signingServices = [...][]string{
+	controlPlane: {"iot", "execute-api"}, dataPlane: {"iotdata", login.WebSocketService},
+	jobsDataPlane: {"iot-jobs-data"},
 }
 
 // params are the parameters of a request, from its path, query, headers and body.
 type params map[string]json.RawMessage
 
-func (p params) set(name, text string) { p[name], _ = json.Marshal(text) } // a string always works
+// set stores a parameter that is a string.
+func (p params) set(name, text string) {
+	// Encoding a string cannot fail.
+	p[name], _ = json.Marshal(text)
+}
 
+// text returns a parameter that is a string, or "".
 func (p params) text(name string) (text string) {
-	_ = json.Unmarshal(p[name], &text) // the handler reports another type
+	// The handler reports a value of another type.
+	_ = json.Unmarshal(p[name], &text)
 	return text
 }
 
-// A route is an operation.
+// A route is one operation of the HTTP APIs that Unio shares with AWS IoT.
 type route struct {
-	name     string
-	pattern  string // METHOD /path/{parameter}; one that ends with + takes the rest
-	resource string // for policies, with parameters
-	plane    plane
+	// name is AWS's name of the operation, which policies and the audit log use.
+	name string
+	// pattern has the form "METHOD /path/{parameter}". A last parameter that ends with + takes the
+	// rest of the path.
+	pattern string
+	// resource is the pattern for the name of what the operation acts on, such as a thing, with
+	// parameters in braces. The caller's policies must allow the operation on it.
+	resource string
+	// plane says which of AWS IoT's HTTP APIs has the operation, such as the control plane, which
+	// manages things, or the data plane, which has their shadows.
+	plane plane
 	handler
 }
 
+// handler decodes the parameters of one operation of the HTTP API, and runs the operation.
 type handler struct {
-	kinds  map[string]reflect.Kind // of the parameters
-	opaque bool                    // the body is no parameters
+	// paramKinds has the Go kind of each parameter that the operation accepts, by name.
+	paramKinds map[string]reflect.Kind
+	// hasRawBody is true if the body is a payload, and not a JSON object with parameters.
+	hasRawBody bool
+	// handle runs the operation. A result of the type []byte is sent as it is, and any other as
+	// JSON.
 	handle func(*request, params) (any, error)
 }
 
-// with returns the handler for a function with the parameters I.
-func with[I any](fn func(*request, *I) (any, error)) handler {
-	h := handler{kinds: make(map[string]reflect.Kind)}
+// requestHandler returns the handler for a function that takes the request, and its parameters as a
+// struct I.
+func requestHandler[I any](fn func(*request, *I) (any, error)) handler {
+	h := handler{paramKinds: make(map[string]reflect.Kind)}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[I]()) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.Type.Kind() == reflect.Pointer {
-			h.kinds[name] = f.Type.Elem().Kind()
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Type.Kind() == reflect.Pointer {
+			h.paramKinds[name] = f.Type.Elem().Kind()
 		} else if name != "" {
-			h.kinds[name] = f.Type.Kind()
+			h.paramKinds[name] = f.Type.Kind()
 		}
 	}
 	h.handle = func(r *request, p params) (any, error) {
@@ -78,25 +99,27 @@ func with[I any](fn func(*request, *I) (any, error)) handler {
 	return h
 }
 
-// of is with for a function that needs only the tenant.
-func of[I any](fn func(iot.Call, *I) (iot.Object, error)) handler {
-	return with(func(r *request, in *I) (any, error) { return fn(r.Call, in) })
+// callHandler is like requestHandler, for a function that needs only the request's context and
+// tenant.
+func callHandler[I any](fn func(iot.Call, *I) (iot.Object, error)) handler {
+	return requestHandler(func(r *request, in *I) (any, error) { return fn(r.Call, in) })
 }
 
-// opaque marks a handler whose body is a payload.
-func opaque(h handler) handler {
-	h.opaque = true
+// withRawBody marks a handler whose body is a payload.
+func withRawBody(h handler) handler {
+	h.hasRawBody = true
 	return h
 }
 
-// match returns the parameters in a path, or nil.
+// match returns the parameters in a request's path, or nil if the request is not for this route.
 func (r *route) match(method string, levels []string) params {
-	want, pattern, _ := strings.Cut(r.pattern, " ")
-	parts, p := strings.Split(pattern, "/"), params{}
+	wantedMethod, pattern, _ := strings.Cut(r.pattern, " ")
+	parts := strings.Split(pattern, "/")
+	p := params{}
 	if n := len(parts); strings.HasSuffix(pattern, "+}") && len(levels) > n {
 		levels = append(levels[:n-1:n-1], strings.Join(levels[n-1:], "/"))
 	}
-	if method != want || len(levels) != len(parts) {
+	if method != wantedMethod || len(levels) != len(parts) {
 		return nil
 	}
 	for i, part := range parts {
@@ -109,11 +132,12 @@ func (r *route) match(method string, levels []string) params {
 	return p
 }
 
-// find returns the route of a request. Without a signature it has none of the control plane: the
-// policies of devices often allow iot:*.
-func (s *server) find(r *http.Request, signature *sigv4.Signature) (*route, params, error) {
+// findRoute returns the route of a request. A request without a signature gets no route of the
+// control plane, because the policies of devices often allow iot:*.
+func (s *server) findRoute(r *http.Request, signature *sigv4.Signature) (*route, params, error) {
 	levels := iot.Map(strings.Split(sigv4.Path(r), "/"), func(level string) string {
-		level, _ = url.PathUnescape(level) // net/http has checked it
+		// Package net/http has checked the escapes already.
+		level, _ = url.PathUnescape(level)
 		return level
 	})
 	err := iot.UnknownOperation.Errorf("Unio does not have the operation %s %.200s: see "+
@@ -122,11 +146,12 @@ func (s *server) find(r *http.Request, signature *sigv4.Signature) (*route, para
 		route := &s.routes[i]
 		switch p := route.match(r.Method, levels); {
 		case p == nil:
-		case signature == nil && route.plane == control:
+		case signature == nil && route.plane == controlPlane:
 			err = iot.Forbidden.Errorf("%s needs an access key", route.name)
-		case signature != nil && !slices.Contains(services[route.plane], signature.Service()):
+		case signature != nil &&
+			!slices.Contains(signingServices[route.plane], signature.Service()):
 			err = iot.Forbidden.Errorf("%s needs a signature for the service %s", route.name,
-				services[route.plane][0])
+				signingServices[route.plane][0])
 		default:
 			return route, p, nil
 		}
@@ -134,62 +159,68 @@ func (s *server) find(r *http.Request, signature *sigv4.Signature) (*route, para
 	return nil, nil, err
 }
 
-// bind adds the other parameters to those of the path. It refuses any that the operation does not
-// use, also in another case, which package json would accept.
-func (r *route) bind(q *request, p params) error {
-	more := params{}
-	if body := bytes.TrimSpace(q.body); !r.opaque && len(body) > 0 {
+// bind adds the parameters from the body, the query and the headers to those of the path. It
+// refuses a parameter that the operation does not use. That includes one that differs only in case,
+// which package json would accept.
+func (r *route) bind(req *request, p params) error {
+	extra := params{}
+	if body := bytes.TrimSpace(req.body); !r.hasRawBody && len(body) > 0 {
 		if err := iot.CheckDepth(body); err != nil {
 			return err
 		}
-		if err := iot.Decode(body, &more); err != nil || more == nil {
+		if err := iot.Decode(body, &extra); err != nil || extra == nil {
 			return iot.InvalidRequest.Errorf("expected a JSON object as the body")
 		}
 	}
-	for name, values := range q.http.URL.Query() {
-		if err := r.bindText(more, name, values[0]); err != nil {
+	for name, values := range req.http.URL.Query() {
+		if err := r.bindText(extra, name, values[0]); err != nil {
 			return err
 		}
 	}
-	if principal := q.http.Header.Get("X-Amzn-Principal"); principal != "" {
-		more.set("principal", principal)
+	if principal := req.http.Header.Get("X-Amzn-Principal"); principal != "" {
+		extra.set("principal", principal)
 	}
 	for arn, name := range map[string]string{
 		"thingArn":      "thingName",
 		"thingGroupArn": "thingGroupName",
 	} {
-		if _, resource, ok := strings.Cut(iot.Resource(more.text(arn)), "/"); ok &&
-			more[name] == nil {
-			more.set(name, resource)
+		_, resource, ok := strings.Cut(iot.Resource(extra.text(arn)), "/")
+		if ok && extra[name] == nil {
+			extra.set(name, resource)
 		}
-		delete(more, arn)
+		delete(extra, arn)
 	}
-	for name, value := range more {
+	for name, value := range extra {
 		switch {
-		case r.kinds[name] == reflect.Invalid && !slices.Contains(unset, string(value)):
+		case r.paramKinds[name] == reflect.Invalid && !slices.Contains(emptyValues, string(value)):
 			return iot.InvalidRequest.Errorf("Unio does not support %.60q in %s: leave it out", name,
 				r.name)
-		case r.kinds[name] != reflect.Invalid && p[name] == nil:
+		case r.paramKinds[name] != reflect.Invalid && p[name] == nil:
 			p[name] = value
 		}
 	}
 	return nil
 }
 
-// unset are values that ask for nothing.
-var unset = []string{"null", "false", `"false"`, "[]", "{}"}
+// emptyValues are the JSON values that ask for nothing. They are accepted for parameters that Unio
+// does not support.
+var emptyValues = []string{"null", "false", `"false"`, "[]", "{}"}
 
+// bindText stores a parameter from the query, converted to the type that the operation expects.
 func (r *route) bindText(to params, name, text string) error {
-	switch kind := r.kinds[name]; {
-	case strings.HasPrefix(name, "X-Amz-"): // of the signature
+	switch kind := r.paramKinds[name]; {
+	case strings.HasPrefix(name, "X-Amz-"):
+		// This parameter belongs to the signature.
 	case kind == reflect.Bool:
 		b, err := strconv.ParseBool(text)
-		if to[name] = strconv.AppendBool(nil, b); err != nil {
+		to[name] = strconv.AppendBool(nil, b)
+		if err != nil {
 			return iot.InvalidRequest.Errorf("%s: expected true or false", name)
 		}
 	case kind == reflect.Int || kind == reflect.Int64:
 		n, err := strconv.ParseInt(text, 10, 64)
-		if to[name] = strconv.AppendInt(nil, n, 10); err != nil {
+		to[name] = strconv.AppendInt(nil, n, 10)
+		if err != nil {
 			return iot.InvalidRequest.Errorf("%s: expected a whole number", name)
 		}
 	default:
@@ -198,12 +229,14 @@ func (r *route) bindText(to params, name, text string) error {
 	return nil
 }
 
-// resourceOf fills in the parameters. A last one that is missing is left out with its slash.
+// resourceOf returns the route's resource with the parameters filled in. A missing last parameter
+// is left out with its slash.
 func (r *route) resourceOf(p params) string {
 	levels := strings.Split(r.resource, "/")
 	for i, level := range levels {
 		if name := strings.Trim(level, "{}"); name != level {
-			if levels[i] = p.text(name); i == 0 {
+			levels[i] = p.text(name)
+			if i == 0 {
 				levels[i] = iot.Resource(levels[i])
 			} else if i > 1 && levels[i] == "" {
 				levels = levels[:i]
@@ -213,12 +246,14 @@ func (r *route) resourceOf(p params) string {
 	return strings.Join(levels, "/")
 }
 
-// mentions returns the thing and the job targets that a request of the control plane names.
-func (r *route) mentions(p params) (all []string) {
-	if r.plane != control {
+// mentionedResources returns the thing and the job targets that a request of the control plane
+// names.
+func (r *route) mentionedResources(p params) (all []string) {
+	if r.plane != controlPlane {
 		return nil
 	}
-	_ = json.Unmarshal(p["targets"], &all) // the handler reports another type
+	// The handler reports a value of another type.
+	_ = json.Unmarshal(p["targets"], &all)
 	if name := p.text("thingName"); name != "" {
 		all = append(all, "thing/"+name)
 	}
@@ -227,13 +262,14 @@ func (r *route) mentions(p params) (all []string) {
 
 // actions returns the names of the operation in policies.
 func (r *route) actions() []string {
-	if r.plane == jobsData {
+	if r.plane == jobsDataPlane {
 		return []string{"iotjobsdata:" + r.name, "iot:" + r.name}
 	}
 	return []string{"iot:" + r.name}
 }
 
-func (r *route) reads() bool {
+// isReadOnly reports whether the operation changes nothing, judging by its name.
+func (r *route) isReadOnly() bool {
 	return slices.ContainsFunc([]string{"Describe", "Get", "List", "Search"},
 		func(verb string) bool { return strings.HasPrefix(r.name, verb) })
 }

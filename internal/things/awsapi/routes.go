@@ -10,18 +10,18 @@ import (
 
 // The resources of the operations.
 const (
-	all         = "*"
-	thing       = "thing/{thingName}"
-	thingType   = "thingtype/{thingTypeName}"
-	group       = "thinggroup/{thingGroupName}"
-	certificate = "cert/{certificateId}"
-	principal   = "{principal}"
-	policy      = "policy/{policyName}"
-	target      = "{target}"
-	job         = "job/{jobId}"
-	template    = "provisioningtemplate/{templateName}"
-	aShadow     = "thing/{thingName}/{name}"
-	aTopic      = "topic/{topic}"
+	all            = "*"
+	thing          = "thing/{thingName}"
+	thingType      = "thingtype/{thingTypeName}"
+	group          = "thinggroup/{thingGroupName}"
+	certificate    = "cert/{certificateId}"
+	principal      = "{principal}"
+	policy         = "policy/{policyName}"
+	target         = "{target}"
+	job            = "job/{jobId}"
+	template       = "provisioningtemplate/{templateName}"
+	shadowResource = "thing/{thingName}/{name}"
+	topicResource  = "topic/{topic}"
 )
 
 func (v *Services) routes() []route {
@@ -31,197 +31,225 @@ func (v *Services) routes() []route {
 func (v *Services) registryRoutes() []route {
 	r := v.Registry
 	return []route{
-		{"CreateThing", "POST /things/{thingName}", thing, control, of(r.CreateThing)},
-		{"DescribeThing", "GET /things/{thingName}", thing, control, of(r.DescribeThing)},
-		{"UpdateThing", "PATCH /things/{thingName}", thing, control, of(r.UpdateThing)},
-		{"DeleteThing", "DELETE /things/{thingName}", thing, control, of(r.DeleteThing)},
-		{"ListThings", "GET /things", all, control, of(r.ListThings)},
+		{
+			"CreateThing", "POST /things/{thingName}", thing, controlPlane,
+			callHandler(r.CreateThing),
+		},
+		{
+			"DescribeThing", "GET /things/{thingName}", thing, controlPlane,
+			callHandler(r.DescribeThing),
+		},
+		{
+			"UpdateThing", "PATCH /things/{thingName}", thing, controlPlane,
+			callHandler(r.UpdateThing),
+		},
+		{
+			"DeleteThing", "DELETE /things/{thingName}", thing, controlPlane,
+			callHandler(r.DeleteThing),
+		},
+		{"ListThings", "GET /things", all, controlPlane, callHandler(r.ListThings)},
 		{
 			"AttachThingPrincipal", "PUT /things/{thingName}/principals",
-			principal, control, of(r.AttachThingPrincipal),
+			principal, controlPlane, callHandler(r.AttachThingPrincipal),
 		},
 		{
 			"DetachThingPrincipal", "DELETE /things/{thingName}/principals",
-			principal, control, of(r.DetachThingPrincipal),
+			principal, controlPlane, callHandler(r.DetachThingPrincipal),
 		},
 		{
 			"ListThingPrincipals", "GET /things/{thingName}/principals",
-			thing, control, of(r.ListThingPrincipals),
+			thing, controlPlane, callHandler(r.ListThingPrincipals),
 		},
 		{
 			"ListPrincipalThings", "GET /principals/things",
-			principal, control, of(r.ListPrincipalThings),
+			principal, controlPlane, callHandler(r.ListPrincipalThings),
 		},
 		{
 			"CreateThingType", "POST /thing-types/{thingTypeName}",
-			thingType, control, of(r.CreateThingType),
+			thingType, controlPlane, callHandler(r.CreateThingType),
 		},
 		{
 			"DescribeThingType", "GET /thing-types/{thingTypeName}",
-			thingType, control, of(r.DescribeThingType),
+			thingType, controlPlane, callHandler(r.DescribeThingType),
 		},
-		{"ListThingTypes", "GET /thing-types", all, control, of(r.ListThingTypes)},
+		{"ListThingTypes", "GET /thing-types", all, controlPlane, callHandler(r.ListThingTypes)},
 		{
 			"DeprecateThingType", "POST /thing-types/{thingTypeName}/deprecate",
-			thingType, control, of(r.DeprecateThingType),
+			thingType, controlPlane, callHandler(r.DeprecateThingType),
 		},
 		{
 			"DeleteThingType", "DELETE /thing-types/{thingTypeName}",
-			thingType, control, of(r.DeleteThingType),
+			thingType, controlPlane, callHandler(r.DeleteThingType),
 		},
 		{
 			"CreateThingGroup", "POST /thing-groups/{thingGroupName}",
-			group, control, of(r.CreateThingGroup),
+			group, controlPlane, callHandler(r.CreateThingGroup),
 		},
 		{
 			"DescribeThingGroup", "GET /thing-groups/{thingGroupName}",
-			group, control, of(r.DescribeThingGroup),
+			group, controlPlane, callHandler(r.DescribeThingGroup),
 		},
 		{
 			"UpdateThingGroup", "PATCH /thing-groups/{thingGroupName}",
-			group, control, of(r.UpdateThingGroup),
+			group, controlPlane, callHandler(r.UpdateThingGroup),
 		},
 		{
 			"DeleteThingGroup", "DELETE /thing-groups/{thingGroupName}",
-			group, control, of(r.DeleteThingGroup),
+			group, controlPlane, callHandler(r.DeleteThingGroup),
 		},
-		{"ListThingGroups", "GET /thing-groups", all, control, of(r.ListThingGroups)},
+		{"ListThingGroups", "GET /thing-groups", all, controlPlane, callHandler(r.ListThingGroups)},
 		{
 			"AddThingToThingGroup", "PUT /thing-groups/addThingToThingGroup",
-			group, control, of(r.AddThingToThingGroup),
+			group, controlPlane, callHandler(r.AddThingToThingGroup),
 		},
 		{
 			"RemoveThingFromThingGroup", "PUT /thing-groups/removeThingFromThingGroup",
-			group, control, of(r.RemoveThingFromThingGroup),
+			group, controlPlane, callHandler(r.RemoveThingFromThingGroup),
 		},
 		{
 			"ListThingsInThingGroup", "GET /thing-groups/{thingGroupName}/things",
-			group, control, of(r.ListThingsInThingGroup),
+			group, controlPlane, callHandler(r.ListThingsInThingGroup),
 		},
 		{
 			"ListThingGroupsForThing", "GET /things/{thingName}/thing-groups",
-			thing, control, of(r.ListThingGroupsForThing),
+			thing, controlPlane, callHandler(r.ListThingGroupsForThing),
 		},
 		{
 			"CreateKeysAndCertificate", "POST /keys-and-certificate",
-			all, control, of(r.CreateKeysAndCertificate),
+			all, controlPlane, callHandler(r.CreateKeysAndCertificate),
 		},
 		{
 			"CreateCertificateFromCsr", "POST /certificates",
-			all, control, of(r.CreateCertificateFromCsr),
+			all, controlPlane, callHandler(r.CreateCertificateFromCsr),
 		},
 		{
 			"RegisterCertificate", "POST /certificate/register",
-			all, control, of(r.RegisterCertificate),
+			all, controlPlane, callHandler(r.RegisterCertificate),
 		},
 		{
 			"RegisterCertificateWithoutCA", "POST /certificate/register-no-ca",
-			all, control, of(r.RegisterCertificate),
+			all, controlPlane, callHandler(r.RegisterCertificate),
 		},
 		{
 			"DescribeCertificate", "GET /certificates/{certificateId}",
-			certificate, control, of(r.DescribeCertificate),
+			certificate, controlPlane, callHandler(r.DescribeCertificate),
 		},
 		{
 			"UpdateCertificate", "PUT /certificates/{certificateId}",
-			certificate, control, of(r.UpdateCertificate),
+			certificate, controlPlane, callHandler(r.UpdateCertificate),
 		},
 		{
 			"DeleteCertificate", "DELETE /certificates/{certificateId}",
-			certificate, control, of(r.DeleteCertificate),
+			certificate, controlPlane, callHandler(r.DeleteCertificate),
 		},
-		{"ListCertificates", "GET /certificates", all, control, of(r.ListCertificates)},
-		{"CreatePolicy", "POST /policies/{policyName}", policy, control, of(r.CreatePolicy)},
-		{"GetPolicy", "GET /policies/{policyName}", policy, control, of(r.GetPolicy)},
-		{"ListPolicies", "GET /policies", all, control, of(r.ListPolicies)},
-		{"DeletePolicy", "DELETE /policies/{policyName}", policy, control, of(r.DeletePolicy)},
+		{
+			"ListCertificates", "GET /certificates", all, controlPlane,
+			callHandler(r.ListCertificates),
+		},
+		{
+			"CreatePolicy", "POST /policies/{policyName}", policy, controlPlane,
+			callHandler(r.CreatePolicy),
+		},
+		{"GetPolicy", "GET /policies/{policyName}", policy, controlPlane, callHandler(r.GetPolicy)},
+		{"ListPolicies", "GET /policies", all, controlPlane, callHandler(r.ListPolicies)},
+		{
+			"DeletePolicy", "DELETE /policies/{policyName}", policy, controlPlane,
+			callHandler(r.DeletePolicy),
+		},
 		{
 			"CreatePolicyVersion", "POST /policies/{policyName}/version",
-			policy, control, of(r.CreatePolicyVersion),
+			policy, controlPlane, callHandler(r.CreatePolicyVersion),
 		},
 		{
 			"GetPolicyVersion", "GET /policies/{policyName}/version/{policyVersionId}",
-			policy, control, of(r.GetPolicy),
+			policy, controlPlane, callHandler(r.GetPolicy),
 		},
 		{
 			"ListPolicyVersions", "GET /policies/{policyName}/version",
-			policy, control, of(r.ListPolicyVersions),
+			policy, controlPlane, callHandler(r.ListPolicyVersions),
 		},
 		{
 			"SetDefaultPolicyVersion", "PATCH /policies/{policyName}/version/{policyVersionId}",
-			policy, control, of(r.SetDefaultPolicyVersion),
+			policy, controlPlane, callHandler(r.SetDefaultPolicyVersion),
 		},
 		{
 			"DeletePolicyVersion", "DELETE /policies/{policyName}/version/{policyVersionId}",
-			policy, control, of(r.DeletePolicyVersion),
+			policy, controlPlane, callHandler(r.DeletePolicyVersion),
 		},
-		{"AttachPolicy", "PUT /target-policies/{policyName}", target, control, of(r.AttachPolicy)},
+		{
+			"AttachPolicy", "PUT /target-policies/{policyName}", target, controlPlane,
+			callHandler(r.AttachPolicy),
+		},
 		{
 			"DetachPolicy", "POST /target-policies/{policyName}",
-			target, control, of(r.DetachPolicy),
+			target, controlPlane, callHandler(r.DetachPolicy),
 		},
 		{
 			"ListAttachedPolicies", "POST /attached-policies/{target}",
-			target, control, of(r.ListAttachedPolicies),
+			target, controlPlane, callHandler(r.ListAttachedPolicies),
 		},
 		{
 			"ListTargetsForPolicy", "POST /policy-targets/{policyName}",
-			policy, control, of(r.ListTargetsForPolicy),
+			policy, controlPlane, callHandler(r.ListTargetsForPolicy),
 		},
 	}
 }
 
 func (v *Services) fleetRoutes() []route {
-	j, p := v.Jobs, v.Provisioning
+	j := v.Jobs
+	p := v.Provisioning
 	return []route{
-		{"CreateJob", "PUT /jobs/{jobId}", job, control, of(j.CreateJob)},
-		{"DescribeJob", "GET /jobs/{jobId}", job, control, of(j.DescribeJob)},
-		{"GetJobDocument", "GET /jobs/{jobId}/job-document", job, control, of(j.GetJobDocument)},
-		{"ListJobs", "GET /jobs", all, control, of(j.ListJobs)},
-		{"CancelJob", "PUT /jobs/{jobId}/cancel", job, control, of(j.CancelJob)},
-		{"DeleteJob", "DELETE /jobs/{jobId}", job, control, of(j.DeleteJob)},
+		{"CreateJob", "PUT /jobs/{jobId}", job, controlPlane, callHandler(j.CreateJob)},
+		{"DescribeJob", "GET /jobs/{jobId}", job, controlPlane, callHandler(j.DescribeJob)},
+		{
+			"GetJobDocument", "GET /jobs/{jobId}/job-document", job, controlPlane,
+			callHandler(j.GetJobDocument),
+		},
+		{"ListJobs", "GET /jobs", all, controlPlane, callHandler(j.ListJobs)},
+		{"CancelJob", "PUT /jobs/{jobId}/cancel", job, controlPlane, callHandler(j.CancelJob)},
+		{"DeleteJob", "DELETE /jobs/{jobId}", job, controlPlane, callHandler(j.DeleteJob)},
 		{
 			"DescribeJobExecution", "GET /things/{thingName}/jobs/{jobId}",
-			thing, control, of(j.DescribeJobExecution),
+			thing, controlPlane, callHandler(j.DescribeJobExecution),
 		},
 		{
 			"ListJobExecutionsForJob", "GET /jobs/{jobId}/things",
-			job, control, of(j.ListJobExecutionsForJob),
+			job, controlPlane, callHandler(j.ListJobExecutionsForJob),
 		},
 		{
 			"ListJobExecutionsForThing", "GET /things/{thingName}/jobs",
-			thing, control, of(j.ListJobExecutionsForThing),
+			thing, controlPlane, callHandler(j.ListJobExecutionsForThing),
 		},
 		{
 			"CancelJobExecution", "PUT /things/{thingName}/jobs/{jobId}/cancel",
-			thing, control, of(j.CancelJobExecution),
+			thing, controlPlane, callHandler(j.CancelJobExecution),
 		},
 		{
 			"CreateProvisioningTemplate", "POST /provisioning-templates",
-			template, control, of(p.CreateProvisioningTemplate),
+			template, controlPlane, callHandler(p.CreateProvisioningTemplate),
 		},
 		{
 			"DescribeProvisioningTemplate", "GET /provisioning-templates/{templateName}",
-			template, control, of(p.DescribeProvisioningTemplate),
+			template, controlPlane, callHandler(p.DescribeProvisioningTemplate),
 		},
 		{
 			"ListProvisioningTemplates", "GET /provisioning-templates",
-			all, control, of(p.ListProvisioningTemplates),
+			all, controlPlane, callHandler(p.ListProvisioningTemplates),
 		},
 		{
 			"UpdateProvisioningTemplate", "PATCH /provisioning-templates/{templateName}",
-			template, control, of(p.UpdateProvisioningTemplate),
+			template, controlPlane, callHandler(p.UpdateProvisioningTemplate),
 		},
 		{
 			"DeleteProvisioningTemplate", "DELETE /provisioning-templates/{templateName}",
-			template, control, of(p.DeleteProvisioningTemplate),
+			template, controlPlane, callHandler(p.DeleteProvisioningTemplate),
 		},
-		{"RegisterThing", "POST /things", all, control, with(v.registerThing)},
+		{"RegisterThing", "POST /things", all, controlPlane, requestHandler(v.registerThing)},
 		{
-			"SearchIndex", "POST /indices/search", "index/AWS_Things", control,
-			of(v.Fleet.SearchIndex),
+			"SearchIndex", "POST /indices/search", "index/AWS_Things", controlPlane,
+			callHandler(v.Fleet.SearchIndex),
 		},
-		{"DescribeEndpoint", "GET /endpoint", all, control, with(describeEndpoint)},
+		{"DescribeEndpoint", "GET /endpoint", all, controlPlane, requestHandler(describeEndpoint)},
 	}
 }
 
@@ -229,35 +257,50 @@ func (v *Services) dataRoutes() []route {
 	const shadows, executions = " /things/{thingName}/shadow", " /things/{thingName}/jobs"
 	j := v.Jobs
 	return []route{
-		{"Publish", "POST /topics/{topic+}", aTopic, data, opaque(with(v.publish))},
-		{"GetRetainedMessage", "GET /retainedMessage/{topic+}", aTopic, data, with(v.getRetained)},
-		{"ListRetainedMessages", "GET /retainedMessage", all, data, with(v.listRetained)},
-		{"GetThingShadow", "GET" + shadows, aShadow, data, v.onShadow(shadow.Get)},
-		{"UpdateThingShadow", "POST" + shadows, aShadow, data, v.onShadow(shadow.Update)},
-		{"DeleteThingShadow", "DELETE" + shadows, aShadow, data, v.onShadow(shadow.Delete)},
+		{
+			"Publish", "POST /topics/{topic+}", topicResource, dataPlane,
+			withRawBody(requestHandler(v.publish)),
+		},
+		{
+			"GetRetainedMessage", "GET /retainedMessage/{topic+}", topicResource, dataPlane,
+			requestHandler(v.getRetained),
+		},
+		{
+			"ListRetainedMessages", "GET /retainedMessage", all, dataPlane,
+			requestHandler(v.listRetained),
+		},
+		{"GetThingShadow", "GET" + shadows, shadowResource, dataPlane, v.shadowHandler(shadow.Get)},
+		{
+			"UpdateThingShadow", "POST" + shadows, shadowResource, dataPlane,
+			v.shadowHandler(shadow.Update),
+		},
+		{
+			"DeleteThingShadow", "DELETE" + shadows, shadowResource, dataPlane,
+			v.shadowHandler(shadow.Delete),
+		},
 		{
 			"ListNamedShadowsForThing", "GET /api/things/shadow/ListNamedShadowsForThing/{thingName}",
-			thing, data, of(v.listShadows),
+			thing, dataPlane, callHandler(v.listShadows),
 		},
 		{
-			"DeleteConnection", "DELETE /connections/{clientId}", "client/{clientId}", data,
-			of(v.Fleet.DeleteConnection),
+			"DeleteConnection", "DELETE /connections/{clientId}", "client/{clientId}", dataPlane,
+			callHandler(v.Fleet.DeleteConnection),
 		},
 		{
-			"GetPendingJobExecutions", "GET" + executions, thing, jobsData,
-			of(j.GetPendingJobExecutions),
+			"GetPendingJobExecutions", "GET" + executions, thing, jobsDataPlane,
+			callHandler(j.GetPendingJobExecutions),
 		},
 		{
-			"StartNextPendingJobExecution", "PUT" + executions + "/$next", thing, jobsData,
-			of(j.StartNextPendingJobExecution),
+			"StartNextPendingJobExecution", "PUT" + executions + "/$next", thing, jobsDataPlane,
+			callHandler(j.StartNextPendingJobExecution),
 		},
 		{
-			"DescribeJobExecution", "GET" + executions + "/{jobId}", thing, jobsData,
-			of(j.GetExecution),
+			"DescribeJobExecution", "GET" + executions + "/{jobId}", thing, jobsDataPlane,
+			callHandler(j.GetExecution),
 		},
 		{
-			"UpdateJobExecution", "POST" + executions + "/{jobId}", thing, jobsData,
-			of(j.UpdateJobExecution),
+			"UpdateJobExecution", "POST" + executions + "/{jobId}", thing, jobsDataPlane,
+			callHandler(j.UpdateJobExecution),
 		},
 	}
 }

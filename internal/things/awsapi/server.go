@@ -33,33 +33,51 @@ import (
 )
 
 const (
-	maxBody        = 256 << 10
-	smallBody      = 16 << 10 // A larger body waits for a slot before it is read.
-	maxConnections = 512      // without max_connections
-	timeout        = 15 * time.Second
+	// maxBody is the size of the largest request body, in bytes.
+	maxBody = 256 << 10
+	// maxSmallBody is the size up to which a body is read without waiting for a slot.
+	maxSmallBody = 16 << 10
+	// defaultMaxConnections applies to a listener without max_connections.
+	defaultMaxConnections = 512
+	requestTimeout        = 15 * time.Second
 )
 
-// Services are what the APIs offer.
+// Services are the device services behind the APIs, and what the APIs need to serve them.
 type Services struct {
-	Log           *slog.Logger
-	Audit         func(event string, attrs ...slog.Attr)
+	// Log is the broker's log.
+	Log *slog.Logger
+	// Audit writes an event to the audit log.
+	Audit func(event string, attrs ...slog.Attr)
+	// Authenticator checks the callers, as it checks MQTT clients.
 	Authenticator broker.Authenticator
-	Broker        *broker.Broker
-	Ready         func() error // returns why there can be no things yet
+	// Broker is the MQTT broker of this node.
+	Broker *broker.Broker
+	// Ready returns an error while the device services cannot be used yet.
+	Ready func() error
 
-	Shards       *shard.Service
-	Registry     *registry.Registry
-	Shadows      *shadow.Shadows
-	Jobs         *jobs.Jobs
+	// Shards reads the stored data of things, and bounds the requests of each tenant.
+	Shards *shard.Service
+	// Registry has the things, groups, certificates and policies.
+	Registry *registry.Registry
+	// Shadows has the shadows of the things.
+	Shadows *shadow.Shadows
+	// Jobs has the jobs and their executions.
+	Jobs *jobs.Jobs
+	// Provisioning has the provisioning templates, and applies them.
 	Provisioning *provision.Provisioning
-	Fleet        *fleet.Fleet
+	// Fleet searches things, and ends their connections.
+	Fleet *fleet.Fleet
 }
 
+// server is the HTTP handler of one listener.
 type server struct {
 	*Services
+	// listener is the configuration of that listener.
 	listener config.Listener
+	// identify returns what the TLS handshake has shown about the client of a connection.
 	identify func(net.Conn) (*broker.Transport, error)
-	routes   []route
+	// routes are all operations. The first that matches a request is used.
+	routes []route
 }
 
 // Server returns the server of one listener. identify returns what TLS says about a client.
@@ -67,17 +85,21 @@ func (v *Services) Server(
 	l config.Listener, identify func(net.Conn) (*broker.Transport, error),
 ) transport.HTTPServer {
 	return httpserver.New(httpserver.Options{
-		Handler: &server{v, l, identify, v.routes()}, Timeout: timeout,
-		MaxConnections: cmp.Or(max(l.MaxConnections, 0), maxConnections),
+		Handler:        &server{Services: v, listener: l, identify: identify, routes: v.routes()},
+		Timeout:        requestTimeout,
+		MaxConnections: cmp.Or(max(l.MaxConnections, 0), defaultMaxConnections),
 	})
 }
 
-// request is a request whose caller is known.
+// request is a request whose caller has been authenticated.
 type request struct {
 	iot.Call
+	// client stands for the caller where the broker's rules and limits apply.
 	client *broker.Client
-	http   *http.Request
-	body   []byte
+	// http is the HTTP request. Its body has been read already.
+	http *http.Request
+	// body is the whole body of the request.
+	body []byte
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -88,20 +110,23 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	out, err := s.serve(ctx, w, r)
-	status, h := http.StatusOK, w.Header()
+	status := http.StatusOK
+	h := w.Header()
 	if err != nil {
 		e := iot.ErrorOf(err)
 		o := iot.Object{"message": e.Message}
 		maps.Copy(o, e.Details)
-		out, status = o, e.Kind.Status()
+		out = o
+		status = e.Kind.Status()
 		h.Set("X-Amzn-ErrorType", string(e.Kind)+"Exception")
 	}
 	body, isRaw := out.([]byte)
 	if !isRaw {
-		body, _ = json.Marshal(out) // it has only what JSON has
+		// Encoding cannot fail, because a result has only the types of JSON.
+		body, _ = json.Marshal(out)
 	}
 	if string(body) == "null" {
 		body = []byte("{}")
@@ -110,12 +135,15 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Amzn-RequestId", registry.NewID())
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // it fails if the caller has left
+	// Writing fails only if the caller has left.
+	_, _ = w.Write(body)
 }
 
+// serve authenticates and authorizes a request, and returns the result of its operation.
 func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
-	if r.ContentLength < 0 || r.ContentLength > smallBody {
-		address, _, _ := net.SplitHostPort(r.RemoteAddr) // A Unix socket has none.
+	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
+		// The address is empty for a Unix socket.
+		address, _, _ := net.SplitHostPort(r.RemoteAddr)
 		end, err := s.Shards.BeginLargeBody(ctx, address)
 		if err != nil {
 			return nil, err
@@ -139,31 +167,33 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		return nil, err
 	}
 	httpserver.KeepFor(r, c.TenantName())
-	route, params, err := s.find(r, signature)
+	route, params, err := s.findRoute(r, signature)
 	if err != nil {
 		return nil, err
 	}
-	q := &request{iot.Call{Context: ctx, Tenant: c.TenantName()}, c, r, body}
-	end, err := s.Shards.BeginRequest(q.Call)
+	req := &request{iot.Call{Context: ctx, Tenant: c.TenantName()}, c, r, body}
+	end, err := s.Shards.BeginRequest(req.Call)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	if err := route.bind(q, params); err != nil {
+	if err := route.bind(req, params); err != nil {
 		return nil, err
 	}
 	resource := route.resourceOf(params)
 	var out any
-	resources := append([]string{resource}, route.mentions(params)...)
-	if err = login.MayCall(c, resources, route.actions()...); err == nil {
-		out, err = route.handle(q, params)
+	resources := append([]string{resource}, route.mentionedResources(params)...)
+	err = login.MayCall(c, resources, route.actions()...)
+	if err == nil {
+		out, err = route.handle(req, params)
 	}
-	if route.plane == control && !route.reads() || iot.Is(err, iot.Forbidden) {
+	if route.plane == controlPlane && !route.isReadOnly() || iot.Is(err, iot.Forbidden) {
 		s.audit(c, route.name, resource, err)
 	}
 	return out, err
 }
 
+// audit writes an operation and its result to the audit log.
 func (s *server) audit(c *broker.Client, operation, resource string, err error) {
 	result := "ok"
 	if err != nil {
@@ -174,7 +204,7 @@ func (s *server) audit(c *broker.Client, operation, resource string, err error) 
 		slog.String("resource", resource), slog.String("result", result))
 }
 
-var errStranger = iot.Forbidden.Errorf("expected a signature with an access key, or an active " +
+var errUnauthenticated = iot.Forbidden.Errorf("expected a signature with an access key, or an active " +
 	"certificate, and no suspended tenant; 'unio thing key add' creates a key")
 
 // logIn returns the client of a request. Its tenant is held until ctx ends. signature may be nil.
@@ -184,17 +214,18 @@ func (s *server) logIn(
 	conn := httpserver.ConnOf(r.Context()).Conn
 	t, err := s.identify(conn)
 	if err != nil || signature == nil && t.Fingerprint == "" && t.Offer == nil {
-		return nil, errStranger
+		return nil, errUnauthenticated
 	}
 	c := &broker.Client{
 		Listener: s.listener.Name(), RemoteAddr: conn.RemoteAddr(), LocalAddr: conn.LocalAddr(),
 		Transport: t,
 	}
-	if of := transport.TenantOf(s.listener.Tenants); of != nil {
-		c.Tenant = of(c)
+	if tenantOf := transport.TenantOf(s.listener.Tenants); tenantOf != nil {
+		c.Tenant = tenantOf(c)
 	}
 	if signature != nil {
-		text, _ := json.Marshal(signature) // it has only texts and a time of four digits
+		// Encoding cannot fail: a signature has only strings, and times with a year of four digits.
+		text, _ := json.Marshal(signature)
 		t.Offer = &broker.Offer{Signature: string(text)}
 		if name := registry.TenantOfKey(signature.Key); name != "" && c.Tenant == nil {
 			c.Tenant = &broker.Tenant{Name: name}
@@ -204,13 +235,15 @@ func (s *server) logIn(
 		return nil, refusalOf(err)
 	}
 	_, id, proved := strings.Cut(login.PrincipalOf(c), "/")
-	if c.ID = id; !proved {
-		return nil, errStranger
+	c.ID = id
+	if !proved {
+		return nil, errUnauthenticated
 	}
 	return c, nil
 }
 
-// refusalOf tells a caller only what is wrong with its signature or certificate.
+// refusalOf converts the error of a login, so that the caller learns only what is wrong with its
+// own signature or certificate.
 func refusalOf(err error) error {
 	r, ok := errors.AsType[*auth.Refusal](err)
 	if !ok || r.Decision.Failed() {
@@ -219,5 +252,5 @@ func refusalOf(err error) error {
 	if last := r.Decision.Said[len(r.Decision.Said)-1]; last.Backend == auth.PoliciesName {
 		return iot.Forbidden.Errorf("%s", last.Answer.Reason)
 	}
-	return errStranger
+	return errUnauthenticated
 }

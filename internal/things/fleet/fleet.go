@@ -23,30 +23,41 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// Fleet has the things of all tenants.
+// Fleet searches the things of all tenants, and finds and ends their connections.
 type Fleet struct {
-	broker     *broker.Broker
-	s          *shard.Service
-	shadows    *shadow.Shadows
-	connected  *fanout.Question[clients, map[string]int64]
-	disconnect *fanout.Question[clients, bool]
+	// broker is the MQTT broker of this node.
+	broker *broker.Broker
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// shadows supplies the classic shadows for searches.
+	shadows *shadow.Shadows
+	// connectedRequest asks each node which of some clients are connected to it, and since when.
+	connectedRequest *fanout.Question[clientSelection, map[string]int64]
+	// disconnectRequest asks the nodes to disconnect a client. The node that has it answers true.
+	disconnectRequest *fanout.Question[clientSelection, bool]
 }
 
-type clients struct {
+// clientSelection names clients in a request to the nodes. It travels as JSON, so the names of its
+// fields must stay.
+type clientSelection struct {
+	// Tenant is the tenant of the clients. It is empty for clients without one.
 	Tenant string
-	IDs    []string
-	Clean  bool `json:",omitempty"`
+	// IDs are the client ids. A request to disconnect has exactly one.
+	IDs []string
+	// Clean makes a request to disconnect end the client's session too.
+	Clean bool `json:",omitempty"`
 }
 
-// New adds the questions to the nodes.
+// New returns a Fleet, and registers its requests between nodes.
 func New(b *broker.Broker, s *shard.Service, sh *shadow.Shadows, m *fanout.Machines) *Fleet {
-	f := &Fleet{broker: b, s: s, shadows: sh}
-	f.connected = fanout.Add(m, "things-connected", f.connectedHere)
-	f.disconnect = fanout.Add(m, "things-disconnect", f.disconnectHere)
+	f := &Fleet{broker: b, shards: s, shadows: sh}
+	f.connectedRequest = fanout.Add(m, "things-connected", f.connectedLocally)
+	f.disconnectRequest = fanout.Add(m, "things-disconnect", f.disconnectLocally)
 	return f
 }
 
-func (f *Fleet) connectedHere(_ context.Context, in clients) (map[string]int64, error) {
+// connectedLocally answers connectedRequest for this node.
+func (f *Fleet) connectedLocally(_ context.Context, in clientSelection) (map[string]int64, error) {
 	since := make(map[string]int64)
 	for _, id := range in.IDs {
 		if s, ok := f.broker.Session(id, broker.TenantPrefix(in.Tenant)); ok {
@@ -58,10 +69,11 @@ func (f *Fleet) connectedHere(_ context.Context, in clients) (map[string]int64, 
 	return since, nil
 }
 
-// Connected returns since when the clients with these ids are connected, in milliseconds since
-// 1970. Those of nodes that do not respond count as disconnected.
+// Connected returns when each of the clients with these ids has connected, in milliseconds since
+// 1970. It leaves out those that are not connected, and those on nodes that do not respond.
 func (f *Fleet) Connected(c iot.Call, ids ...string) (map[string]int64, error) {
-	found, err := f.connected.Ask(sharded.AsNode(c), clients{Tenant: c.Tenant, IDs: ids}, "")
+	found, err := f.connectedRequest.Ask(sharded.AsNode(c),
+		clientSelection{Tenant: c.Tenant, IDs: ids}, "")
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +86,8 @@ func (f *Fleet) Connected(c iot.Call, ids ...string) (map[string]int64, error) {
 
 var errDeleted = fmt.Errorf("by DeleteConnection: %w", mqtt.AdministrativeAction)
 
-func (f *Fleet) disconnectHere(ctx context.Context, in clients) (bool, error) {
+// disconnectLocally answers disconnectRequest for this node.
+func (f *Fleet) disconnectLocally(ctx context.Context, in clientSelection) (bool, error) {
 	s, ok := f.broker.Session(in.IDs[0], broker.TenantPrefix(in.Tenant))
 	switch {
 	case !ok || s.Internal() || strings.HasPrefix(in.IDs[0], "$"):
@@ -88,19 +101,24 @@ func (f *Fleet) disconnectHere(ctx context.Context, in clients) (bool, error) {
 	return true, nil
 }
 
-// Disconnection is the input of DeleteConnection.
+// Disconnection has the parameters of DeleteConnection, the API call that disconnects an MQTT
+// client.
 type Disconnection struct {
-	ID     string `json:"clientId"`
-	Clean  bool   `json:"cleanSession"`
-	NoWill bool   `json:"preventWillMessage"`
+	ClientID string `json:"clientId"`
+	// CleanSession ends the client's session too.
+	CleanSession bool `json:"cleanSession"`
+	// PreventWill asks that the client's will is not published. That is not supported, so a request
+	// that sets it is refused.
+	PreventWill bool `json:"preventWillMessage"`
 }
 
 // DeleteConnection disconnects a client, and may end its session.
 func (f *Fleet) DeleteConnection(c iot.Call, in *Disconnection) (iot.Object, error) {
-	if in.NoWill || strings.ContainsRune(in.ID, 0) {
+	if in.PreventWill || strings.ContainsRune(in.ClientID, 0) {
 		return nil, iot.InvalidRequest.Errorf("expected a client id, and no preventWillMessage")
 	}
-	found, err := f.disconnect.Ask(sharded.AsNode(c), clients{c.Tenant, []string{in.ID}, in.Clean},
+	found, err := f.disconnectRequest.Ask(sharded.AsNode(c),
+		clientSelection{c.Tenant, []string{in.ClientID}, in.CleanSession},
 		"")
 	if err != nil {
 		return nil, err
@@ -113,47 +131,58 @@ func (f *Fleet) DeleteConnection(c iot.Call, in *Disconnection) (iot.Object, err
 	if len(found.Missing) > 0 {
 		return nil, sharded.ErrUnavailable
 	}
-	return nil, iot.Missing("client", in.ID)
+	return nil, iot.Missing("client", in.ClientID)
 }
 
-// Found is a thing that a search has found.
-type Found struct {
+// ThingInfo is a thing together with its classic shadow and the state of its connection.
+type ThingInfo struct {
+	// Name is the name of the thing.
 	Name string
 	*registry.Thing
-	Shadow map[string]any // the classic one, in the form of a search; nil: none
-	Since  int64          // as from Connected; 0: it is not connected
+	// Shadow is the classic shadow in the form that queries match. It is nil if the thing has none.
+	Shadow map[string]any
+	// ConnectedAt is when the client with the thing's name as its id has connected, in milliseconds
+	// since 1970. It is zero if no such client is connected.
+	ConnectedAt int64
 }
 
 // Search returns a page of the things that a query matches, in the order of their names.
-func (f *Fleet) Search(c iot.Call, q *search.Query, p iot.Page) ([]*Found, string, error) {
-	items, next, err := registry.Things.List(f.s, c, "", p,
+func (f *Fleet) Search(c iot.Call, q *search.Query, p iot.Page) ([]*ThingInfo, string, error) {
+	items, next, err := registry.Things.List(f.shards, c, "", p,
 		func(page []shard.Entry[registry.Thing]) ([]any, error) {
 			all := iot.Map(page,
-				func(e shard.Entry[registry.Thing]) *Found {
-					return &Found{Name: e.Key, Thing: e.Record}
+				func(e shard.Entry[registry.Thing]) *ThingInfo {
+					return &ThingInfo{Name: e.Key, Thing: e.Record}
 				})
-			err := f.complete(c, all, q.Shadow, q.Connectivity)
-			return iot.Map(all, func(t *Found) any {
+			err := f.addDetails(c, all, q.UsesShadow, q.UsesConnectivity)
+			return iot.Map(all, func(t *ThingInfo) any {
 				if !q.Matches(t.document()) {
 					return nil
 				}
 				return t
 			}), err
 		})
-	all := iot.Map(items, func(t any) *Found { return t.(*Found) })
-	return all, next, cmp.Or(err, f.complete(c, all, !q.Shadow, !q.Connectivity))
+	all := iot.Map(items, func(t any) *ThingInfo { return t.(*ThingInfo) })
+	var failure iot.FirstError
+	failure.Add(err)
+	// The details that the query did not need are read only for the things that it has matched.
+	failure.Add(f.addDetails(c, all, !q.UsesShadow, !q.UsesConnectivity))
+	return all, next, failure.Err()
 }
 
-func (f *Fleet) complete(c iot.Call, all []*Found, shadows, connections bool) (err error) {
-	names := iot.Map(all, func(t *Found) string { return t.Name })
-	if connections {
+// addDetails fills in the classic shadows of things, the times of their connections, or both.
+func (f *Fleet) addDetails(
+	c iot.Call, all []*ThingInfo, withShadows, withConnections bool,
+) (err error) {
+	names := iot.Map(all, func(t *ThingInfo) string { return t.Name })
+	if withConnections {
 		var since map[string]int64
 		since, err = f.Connected(c, names...)
 		for _, t := range all {
-			t.Since = since[t.Name]
+			t.ConnectedAt = since[t.Name]
 		}
 	}
-	if !shadows || err != nil {
+	if !withShadows || err != nil {
 		return err
 	}
 	documents, err := f.shadows.ReadAll(c, "", names...)
@@ -164,7 +193,9 @@ func (f *Fleet) complete(c iot.Call, all []*Found, shadows, connections bool) (e
 			Version  int64
 		}
 		decoder := json.NewDecoder(bytes.NewReader(text))
-		if decoder.UseNumber(); decoder.Decode(&d) == nil { // it fails if there is none
+		decoder.UseNumber()
+		// Decoding fails if the thing has no shadow.
+		if decoder.Decode(&d) == nil {
 			all[i].Shadow = iot.Object(d.State).With("hasDelta", d.State["delta"] != nil).
 				With("metadata", d.Metadata).With("version", d.Version)
 		}
@@ -172,8 +203,9 @@ func (f *Fleet) complete(c iot.Call, all []*Found, shadows, connections bool) (e
 	return err
 }
 
-func (t *Found) document() iot.Object {
-	connectivity := iot.Object{"connected": t.Since != 0}.With("timestamp", t.Since)
+// document returns the thing in the form that queries match.
+func (t *ThingInfo) document() iot.Object {
+	connectivity := iot.Object{"connected": t.ConnectedAt != 0}.With("timestamp", t.ConnectedAt)
 	return iot.Object{
 		"thingName": t.Name, "thingId": t.ID, "thingGroupNames": t.Groups,
 		"attributes": t.Attributes, "shadow": t.Shadow,
@@ -181,15 +213,18 @@ func (t *Found) document() iot.Object {
 	}.With("thingTypeName", t.Type)
 }
 
-// IndexQuery is the input of SearchIndex.
+// IndexQuery has the parameters of SearchIndex, the API call that searches things.
 type IndexQuery struct {
 	iot.Page
-	Query   string `json:"queryString"`
-	Index   string `json:"indexName"`
+	// Query is the query, in the syntax of package search.
+	Query string `json:"queryString"`
+	// Index names the search index. It must be empty or AWS_Things, the index of all things.
+	Index string `json:"indexName"`
+	// Version is the version of the query language. It is accepted and ignored.
 	Version string `json:"queryVersion"`
 }
 
-// SearchIndex is Search.
+// SearchIndex is AWS's operation for Search.
 func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 	const index = "AWS_Things"
 	if cmp.Or(in.Index, index) != index {
@@ -200,10 +235,12 @@ func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 		return nil, err
 	}
 	all, next, err := f.Search(c, q, in.Page)
-	return iot.Object{"things": iot.Map(all, func(t *Found) iot.Object {
+	return iot.Object{"things": iot.Map(all, func(t *ThingInfo) iot.Object {
 		d := t.document()
-		if delete(d, "shadow"); t.Shadow != nil {
-			text, _ := json.Marshal(t.Shadow) // it has come from JSON
+		delete(d, "shadow")
+		if t.Shadow != nil {
+			// Encoding cannot fail, because the value was decoded from JSON.
+			text, _ := json.Marshal(t.Shadow)
 			d["shadow"] = string(text)
 		}
 		return d
@@ -211,8 +248,11 @@ func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 }
 
 // Get returns what is known of a thing. If it is not registered, its record is empty.
-func (f *Fleet) Get(c iot.Call, name string) (*Found, error) {
-	t, err := registry.Things.Read(f.s, c, name)
-	found := &Found{Name: name, Thing: cmp.Or(t, new(registry.Thing))}
-	return found, cmp.Or(err, f.complete(c, []*Found{found}, true, true))
+func (f *Fleet) Get(c iot.Call, name string) (*ThingInfo, error) {
+	t, err := registry.Things.Read(f.shards, c, name)
+	found := &ThingInfo{Name: name, Thing: cmp.Or(t, new(registry.Thing))}
+	var failure iot.FirstError
+	failure.Add(err)
+	failure.Add(f.addDetails(c, []*ThingInfo{found}, true, true))
+	return found, failure.Err()
 }

@@ -11,7 +11,9 @@ import (
 type Glob string
 
 const (
+	// anyText stands for * in a Glob.
 	anyText = "\xff"
+	// anyRune stands for ? in a Glob.
 	anyRune = "\xfe"
 )
 
@@ -26,37 +28,48 @@ func Matches[S string | []byte](g Glob, text S) bool {
 	return MatchesWithin(g, text, &steps)
 }
 
-// MatchesWithin is Matches that subtracts its work from steps. If they become negative, it stops,
-// and its result has no meaning.
+// MatchesWithin is like Matches, and subtracts its work from steps. If steps becomes negative, it
+// stops, and its result has no meaning.
 func MatchesWithin[S string | []byte](g Glob, text S, steps *int) bool {
-	p, t, star, resume := 0, 0, -1, 0
-	next := func(i int) int {
+	patternPos := 0
+	textPos := 0
+	// After a mismatch, the search goes back to these positions.
+	// afterStar is -1 until the pattern has had a *.
+	afterStar := -1
+	retryPos := 0
+	nextRune := func(i int) int {
 		for i++; i < len(text) && !utf8.RuneStart(text[i]); {
 			i++
 		}
 		return i
 	}
-	for t < len(text) {
+	for textPos < len(text) {
 		switch {
-		case p < len(g) && g[p] == anyText[0]:
-			if p++; p == len(g) {
+		case patternPos < len(g) && g[patternPos] == anyText[0]:
+			patternPos++
+			if patternPos == len(g) {
 				return true
 			}
-			star, resume = p, t
-		case p < len(g) && g[p] == anyRune[0]:
-			p, t = p+1, next(t)
-		case p < len(g) && g[p] == text[t]:
-			p, t = p+1, t+1
-		case star < 0:
+			afterStar = patternPos
+			retryPos = textPos
+		case patternPos < len(g) && g[patternPos] == anyRune[0]:
+			patternPos++
+			textPos = nextRune(textPos)
+		case patternPos < len(g) && g[patternPos] == text[textPos]:
+			patternPos++
+			textPos++
+		case afterStar < 0:
 			return false
-		default: // the last * takes one more character
-			*steps -= 1 + p - star
+		default:
+			// The last * takes one more character.
+			*steps -= 1 + patternPos - afterStar
 			if *steps < 0 {
 				return false
 			}
-			resume = next(resume)
-			p, t = star, resume
+			retryPos = nextRune(retryPos)
+			patternPos = afterStar
+			textPos = retryPos
 		}
 	}
-	return strings.Count(string(g[p:]), anyText) == len(g)-p
+	return strings.Count(string(g[patternPos:]), anyText) == len(g)-patternPos
 }

@@ -21,7 +21,7 @@ func CheckDepth(text []byte) error {
 	return nil
 }
 
-// Decode reads JSON, and refuses members that to does not have.
+// Decode decodes JSON into to, and refuses members that to has no field for.
 func Decode(text []byte, to any) error {
 	if err := CheckDepth(text); err != nil {
 		return err
@@ -34,7 +34,7 @@ func DecodeStored(text []byte, to any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(to); err != nil {
-		return InvalidRequest.Errorf("%s", Mistake(err))
+		return InvalidRequest.Errorf("%s", DescribeJSONError(err))
 	}
 	if !json.Valid(text) {
 		return InvalidRequest.Errorf("expected nothing after the JSON")
@@ -42,8 +42,8 @@ func DecodeStored(text []byte, to any) error {
 	return nil
 }
 
-// Mistake describes an error of package json without the names of Go.
-func Mistake(err error) string {
+// DescribeJSONError describes an error of package json without the names of Go's types.
+func DescribeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Sprintf("%.100s: a %.40s does not fit here",
 			"JSON "+e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)

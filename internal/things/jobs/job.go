@@ -12,70 +12,104 @@ import (
 )
 
 const (
-	maxDocument   = 32 << 10
-	maxTargets    = 100
-	maxContinuous = 100 // jobs of a tenant that are in progress
+	// maxDocument is the size of the largest job document, in bytes.
+	maxDocument = 32 << 10
+	// maxTargets is the number of targets of one job.
+	maxTargets = 100
+	// maxContinuous is the number of continuous jobs that a tenant may have in progress.
+	maxContinuous = 100
 )
 
-// Job is the record of a job. Times are in milliseconds since 1970.
+// Job is the stored form of a job.
 type Job struct {
-	UID      string   `json:"uid"` // tells it from earlier jobs with its id
-	Status   string   `json:"status"`
-	Targets  []string `json:"targets"` // thing/NAME or thinggroup/NAME
+	// UID is random, and distinguishes the job from earlier jobs with the same id.
+	UID string `json:"uid"`
+	// Status is InProgress, Completed, Canceled or Deleting.
+	Status string `json:"status"`
+	// Targets has the things and groups that get the job, as thing/NAME or thinggroup/NAME.
+	Targets []string `json:"targets"`
+	// Settings are the options that the job was created with, such as its rate of rollout, its
+	// timeout and its retries.
 	Settings Settings `json:"settings"`
-	Created  int64    `json:"created"`
-	Updated  int64    `json:"updated"`
+	// Created is when the job was created, in milliseconds since 1970.
+	Created int64 `json:"created"`
+	// Updated is when the status was last set, in milliseconds since 1970.
+	Updated int64 `json:"updated"`
 
-	Forced  bool   `json:"forced,omitempty"`
-	Reason  string `json:"reason,omitempty"`
+	// ForceCanceled is true if the job's cancellation also ends the executions in progress.
+	ForceCanceled bool `json:"forced,omitempty"`
+	// ReasonCode is the code that was given when the job was canceled.
+	ReasonCode string `json:"reason,omitempty"`
+	// Comment is the text that was given when the job was canceled.
 	Comment string `json:"comment,omitempty"`
 
+	// Progress says which things still have to get the job or, after it was canceled or deleted,
+	// how far the ending of its executions has come.
 	Progress progress `json:"progress"`
 }
 
-// JobID is the input of the operations that need only the id of a job.
+// JobID has the parameters of the API calls that need only the id of a job.
 type JobID struct {
 	ID string `json:"jobId"`
 }
 
-// NewJob is the input of CreateJob.
+// NewJob has the parameters of the API call CreateJob.
 type NewJob struct {
 	JobID
-	Targets  []string `json:"targets"`
-	Document string   `json:"document"`
+	// Targets has the ARNs of things and groups.
+	Targets []string `json:"targets"`
+	// Document is the JSON object that the things get.
+	Document string `json:"document"`
 	Settings
 }
 
-// Deletion is the input of DeleteJob.
+// Deletion has the parameters of the API call DeleteJob.
 type Deletion struct {
 	JobID
+	// Force lets DeleteJob delete a job in progress, and CancelJob cancel executions in progress.
 	Force bool `json:"force"`
 }
 
-// Cancellation is the input of CancelJob.
+// Cancellation has the parameters of the API call CancelJob.
 type Cancellation struct {
 	Deletion
-	Reason  string `json:"reasonCode"`
+	// ReasonCode is a short code for why the job is canceled. It may be empty.
+	ReasonCode string `json:"reasonCode"`
+	// Comment is free text about why the job is canceled.
 	Comment string `json:"comment"`
 }
 
+// creation has what is needed to store a new job. It travels between nodes as JSON, so the names of
+// its fields must stay.
 type creation struct {
-	Job      *Job
+	// Job is the new job, still without its status and times.
+	Job *Job
+	// Document is the text of the job's document.
 	Document string
 }
 
+// jobOps are the transactions on a job. Each runs on the node that owns the shard of the job's id.
 type jobOps struct {
-	create  shard.Change[creation]
-	cancel  *shard.Op[*Cancellation, *Job]
-	remove  shard.Change[bool]
-	advance shard.Change[step]
-	driver  *shard.Timer
+	// createJobOp stores a new job, and starts its rollout.
+	createJobOp shard.Change[creation]
+	// cancelJobOp gives a job the status Canceled, and returns it.
+	cancelJobOp *shard.Op[*Cancellation, *Job]
+	// deleteJobOp marks a job as being deleted. If its argument is true, it does so even for a job
+	// in progress.
+	deleteJobOp shard.Change[bool]
+	// saveStepOp stores the job's progress after a step, in which some things have got the job or
+	// have had their executions ended.
+	saveStepOp shard.Change[step]
+	// stepTimer runs the next step of each job that still has to be rolled out, or whose executions
+	// still have to be ended.
+	stepTimer *shard.Timer
 }
 
-func (j *Jobs) addJobs() {
-	j.create = shard.NewChange(j.s, "create-job", func(tx *shard.Tx, in creation) error {
+func (j *Jobs) registerJobOps() {
+	j.createJobOp = shard.NewChange(j.shards, "create-job", func(tx *shard.Tx, in creation) error {
 		if old := Records.Get(tx); old != nil && old.UID == in.Job.UID {
-			return nil // a retry
+			// This is a retry of a call that has succeeded.
+			return nil
 		} else if old != nil && old.Status == Deleting {
 			return iot.Exists.Errorf("the job %s is being deleted: retry later", tx.Key)
 		} else if old != nil {
@@ -86,8 +120,8 @@ func (j *Jobs) addJobs() {
 		j.setStatus(tx, in.Job, InProgress)
 		return nil
 	})
-	j.cancel = shard.NewOp(j.s, "cancel-job", j.cancelJob)
-	j.remove = shard.NewChange(j.s, "delete-job", func(tx *shard.Tx, force bool) error {
+	j.cancelJobOp = shard.NewOp(j.shards, "cancel-job", j.cancelJob)
+	j.deleteJobOp = shard.NewChange(j.shards, "delete-job", func(tx *shard.Tx, force bool) error {
 		switch job := Records.Get(tx); {
 		case job == nil:
 			return iot.Missing("job", tx.Key)
@@ -98,7 +132,7 @@ func (j *Jobs) addJobs() {
 			return nil
 		}
 	})
-	j.advance = shard.NewChange(j.s, "advance-job", j.note)
+	j.saveStepOp = shard.NewChange(j.shards, "advance-job", j.saveStep)
 }
 
 func (j *Jobs) cancelJob(tx *shard.Tx, in *Cancellation) (*Job, error) {
@@ -108,31 +142,40 @@ func (j *Jobs) cancelJob(tx *shard.Tx, in *Cancellation) (*Job, error) {
 		return nil, iot.Missing("job", tx.Key)
 	case job.Status != InProgress && job.Status != Canceled:
 		return nil, iot.InvalidRequest.Errorf("the job is %s", job.Status)
-	case len(in.Reason) > 128 || len(in.Comment) > 2028:
+	case len(in.ReasonCode) > 128 || len(in.Comment) > 2028:
 		return nil, iot.InvalidRequest.Errorf("the reasonCode or the comment is too long")
 	}
-	job.Forced = job.Forced || in.Force
-	job.Reason, job.Comment = cmp.Or(in.Reason, job.Reason), cmp.Or(in.Comment, job.Comment)
+	job.ForceCanceled = job.ForceCanceled || in.Force
+	job.ReasonCode = cmp.Or(in.ReasonCode, job.ReasonCode)
+	job.Comment = cmp.Or(in.Comment, job.Comment)
 	j.setStatus(tx, job, Canceled)
 	return job, nil
 }
 
 // setStatus stores a job, and begins the work that follows from its status.
 func (j *Jobs) setStatus(tx *shard.Tx, job *Job, status string) {
-	job.Status, job.Updated = status, tx.Now.UnixMilli()
+	job.Status = status
+	job.Updated = tx.Now.UnixMilli()
 	if status != InProgress {
-		job.Progress = progress{Round: job.Progress.Round + 1}
-		continuous.Put(tx, nil)
-	} else if job.Settings.Selection == isContinuous {
-		continuous.Put(tx, job)
+		job.Progress = progress{Generation: job.Progress.Generation + 1}
+		continuousJobs.Put(tx, nil)
+	} else if job.Settings.Selection == selectionContinuous {
+		continuousJobs.Put(tx, job)
 	}
 	Records.Put(tx, job)
-	j.driver.Set(tx, 1)
+	// A time in the past makes the next step due at once.
+	j.stepTimer.Set(tx, 1)
 }
 
-// CreateJob returns before the rollout begins.
+// CreateJob creates a job, and returns before its rollout begins.
 func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
-	if err := cmp.Or(iot.JobID.Check(in.ID), in.check(), in.Settings.check()); err != nil {
+	if err := iot.JobID.Check(in.ID); err != nil {
+		return nil, err
+	}
+	if err := in.check(); err != nil {
+		return nil, err
+	}
+	if err := in.Settings.check(); err != nil {
 		return nil, err
 	}
 	job := &Job{UID: registry.NewID(), Settings: in.Settings}
@@ -142,17 +185,18 @@ func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
 			return nil, err
 		}
 	}
-	if in.Selection == isContinuous {
-		if all, err := continuous.Scan(j.s, c, "", "", maxContinuous); err != nil {
+	if in.Selection == selectionContinuous {
+		if all, err := continuousJobs.Scan(j.shards, c, "", "", maxContinuous); err != nil {
 			return nil, err
 		} else if len(all) == maxContinuous {
 			return nil, iot.LimitExceeded.Errorf("expected at most %d continuous jobs",
 				maxContinuous)
 		}
 	}
-	return job.name(in.ID), j.create.Do(c, in.ID, creation{job, in.Document})
+	return job.identity(in.ID), j.createJobOp.Do(c, in.ID, creation{job, in.Document})
 }
 
+// check checks the targets and the document, and removes a byte order mark from the document.
 func (in *NewJob) check() error {
 	in.Document = strings.TrimPrefix(in.Document, "\ufeff")
 	if err := iot.CheckDepth([]byte(in.Document)); err != nil {
@@ -172,11 +216,12 @@ func (in *NewJob) check() error {
 	return nil
 }
 
+// addTarget adds a thing, or a group with all groups below it, to the work of a new rollout.
 func (j *Jobs) addTarget(c iot.Call, p *progress, target string) error {
 	switch kind, name, _ := strings.Cut(target, "/"); kind {
 	case "thing":
 		p.Things = append(p.Things, name)
-		_, err := registry.Things.Need(j.s, c, "thing", name)
+		_, err := registry.Things.Require(j.shards, c, "thing", name)
 		return err
 	case "thinggroup":
 		family, err := j.registry.WithDescendants(c, name)
@@ -186,13 +231,16 @@ func (j *Jobs) addTarget(c iot.Call, p *progress, target string) error {
 	return iot.InvalidRequest.Errorf("expected the ARN of a thing or a group, not %.140q", target)
 }
 
-func (job *Job) name(id string) iot.Object {
+// identity returns the members that identify a job in a response.
+func (job *Job) identity(id string) iot.Object {
 	return iot.Object{"jobId": id, "jobArn": iot.ARN("job/" + id)}.
 		With("description", job.Settings.Description)
 }
 
+// summary returns the job as a list shows it.
 func (job *Job) summary(id string) iot.Object {
-	o := job.name(id).With("status", job.Status).With("targetSelection", job.Settings.Selection).
+	o := job.identity(id).With("status", job.Status).With("targetSelection",
+		job.Settings.Selection).
 		With("createdAt", job.Created/1000).With("lastUpdatedAt", job.Updated/1000)
 	if job.Status == Completed {
 		o["completedAt"] = job.Updated / 1000
@@ -200,7 +248,8 @@ func (job *Job) summary(id string) iot.Object {
 	return o
 }
 
-func (c Counts) details() iot.Object {
+// processDetails returns the counts as AWS's jobProcessDetails.
+func (c Counts) processDetails() iot.Object {
 	o := iot.Object{}
 	for status, name := range map[string]string{
 		Queued: "Queued", InProgress: "InProgress", Succeeded: "Succeeded", Failed: "Failed",
@@ -213,61 +262,73 @@ func (c Counts) details() iot.Object {
 
 // DescribeJob returns a job with the numbers of its executions.
 func (j *Jobs) DescribeJob(c iot.Call, in *JobID) (iot.Object, error) {
-	job, err := Records.Need(j.s, c, "job", in.ID)
+	job, err := Records.Require(j.shards, c, "job", in.ID)
 	if err != nil {
 		return nil, err
 	}
 	counts, err := j.Count(c, in.ID)
 	o := job.summary(in.ID).With("targets", iot.Map(job.Targets, iot.ARN)).
-		With("forceCanceled", job.Forced).With("reasonCode", job.Reason).
-		With("comment", job.Comment).With("jobProcessDetails", counts.details())
-	settings, failed := json.Marshal(job.Settings)
-	err = cmp.Or(err, failed, json.Unmarshal(settings, &o))
-	return iot.Object{"job": o}, err
+		With("forceCanceled", job.ForceCanceled).With("reasonCode", job.ReasonCode).
+		With("comment", job.Comment).With("jobProcessDetails", counts.processDetails())
+	var failure iot.FirstError
+	failure.Add(err)
+	// The settings become members of the response by way of their JSON.
+	settings, err := json.Marshal(job.Settings)
+	failure.Add(err)
+	failure.Add(json.Unmarshal(settings, &o))
+	return iot.Object{"job": o}, failure.Err()
 }
 
-// GetJobDocument returns the text.
+// GetJobDocument returns the text of a job's document.
 func (j *Jobs) GetJobDocument(c iot.Call, in *JobID) (iot.Object, error) {
-	d, err := documents.Need(j.s, c, "job", in.ID)
+	d, err := documents.Require(j.shards, c, "job", in.ID)
 	if err != nil {
 		return nil, err
 	}
 	return iot.Object{"document": d.Text}, nil
 }
 
-// JobQuery is the input of ListJobs.
+// JobQuery has the parameters of the API call ListJobs.
 type JobQuery struct {
 	iot.Page
-	Status    string `json:"status"`
+	// Status limits the list to jobs with this status. It may be empty.
+	Status string `json:"status"`
+	// Selection limits the list to the jobs that also go to later members of their groups
+	// (CONTINUOUS), or to the others (SNAPSHOT). It may be empty.
 	Selection string `json:"targetSelection"`
-	Group     string `json:"thingGroupName"`
+	// Group limits the list to jobs that name this group as a target. It may be empty.
+	Group string `json:"thingGroupName"`
 }
 
 // ListJobs returns jobs in the order of their ids.
 func (j *Jobs) ListJobs(c iot.Call, in *JobQuery) (iot.Object, error) {
-	items, next, err := Records.List(j.s, c, "", in.Page, shard.Items(func(id string, x *Job) any {
-		if !fits(in.Status, x.Status) || !fits(in.Selection, x.Settings.Selection) ||
-			in.Group != "" && !x.hasGroup(in.Group) {
-			return nil
-		}
-		return x.summary(id)
-	}))
+	items, next, err := Records.List(j.shards, c, "", in.Page,
+		shard.Items(func(id string, x *Job) any {
+			if !matchesFilter(in.Status, x.Status) ||
+				!matchesFilter(in.Selection, x.Settings.Selection) ||
+				in.Group != "" && !x.hasGroup(in.Group) {
+				return nil
+			}
+			return x.summary(id)
+		}))
 	return iot.Object{"jobs": items}.With("nextToken", next), err
 }
 
-func fits(wanted, found string) bool { return wanted == "" || wanted == found }
+// matchesFilter reports whether a value passes a filter of a list. An empty filter passes
+// everything.
+func matchesFilter(wanted, found string) bool { return wanted == "" || wanted == found }
 
 // CancelJob ends the rollout. The queued executions are canceled afterwards, and with force those
 // in progress.
 func (j *Jobs) CancelJob(c iot.Call, in *Cancellation) (iot.Object, error) {
-	job, err := j.cancel.Do(c, in.ID, in)
+	job, err := j.cancelJobOp.Do(c, in.ID, in)
 	if err != nil {
 		return nil, err
 	}
-	return job.name(in.ID), nil
+	return job.identity(in.ID), nil
 }
 
 // DeleteJob begins to delete a job with its executions.
 func (j *Jobs) DeleteJob(c iot.Call, in *Deletion) (iot.Object, error) {
-	return nil, j.remove.Do(c, in.ID, in.Force)
+	return nil, j.deleteJobOp.Do(c, in.ID, in.Force)
 }

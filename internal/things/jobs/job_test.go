@@ -134,7 +134,8 @@ func TestAbortCriteria(t *testing.T) {
 				s.report("a", c.a)
 				s.report("b", c.b)
 				s.Wait(time.Second)
-				if reported := "a=" + c.a + " b=" + c.b; c.aborts {
+				reported := "a=" + c.a + " b=" + c.b
+				if c.aborts {
 					s.expect("CANCELED", reported+" c=CANCELED d=CANCELED")
 				} else {
 					s.expect("IN_PROGRESS", reported+" c=QUEUED d=QUEUED")

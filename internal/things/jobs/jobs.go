@@ -16,14 +16,22 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// The tables. The keys of the first three are job ids.
+// The tables of jobs and executions.
 const (
-	Records    = shard.Table[Job]("job")
-	documents  = shard.Table[document]("document")
-	continuous = shard.Table[Job]("continuous")      // those that take new members of their groups
-	executions = shard.Table[Execution]("execution") // of a job, by thing
-	tallies    = shard.Table[tally]("tally")         // of a job, by shard
-	queues     = shard.Table[queue]("queue")         // by thing
+	// Records has the jobs, by id.
+	Records = shard.Table[Job]("job")
+	// documents has the documents of the jobs, by the job's id.
+	documents = shard.Table[document]("document")
+	// continuousJobs has a copy of each continuous job that is in progress, by id. These jobs go to
+	// new members of their groups.
+	continuousJobs = shard.Table[Job]("continuous")
+	// executions has the executions of one job, by the name of the thing. Select the job with Of.
+	executions = shard.Table[Execution]("execution")
+	// shardCounts has the numbers of one job's executions, with a record for each shard. Select the
+	// job with Of.
+	shardCounts = shard.Table[shardCount]("tally")
+	// queues has the queue of each thing, by the thing's name.
+	queues = shard.Table[queue]("queue")
 )
 
 // The statuses of jobs and executions.
@@ -40,71 +48,92 @@ const (
 	Deleting   = "DELETION_IN_PROGRESS"
 )
 
+// document is the stored form of a job's document.
 type document struct {
+	// Text is the JSON object that the job sends to its things.
 	Text string `json:"text"`
 }
 
-// Jobs has the operations, under AWS's names.
+// Jobs has the operations on jobs and their executions, under AWS's names.
 type Jobs struct {
-	s        *shard.Service
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// registry has the things and groups that jobs target.
 	registry *registry.Registry
 	jobOps
 	executionOps
 	deviceOps
-	follow shard.Change[membership]
+	// applyMembership is a transaction that gives a thing the continuous jobs of its groups, and
+	// ends its executions of other continuous jobs. A job is continuous if it also goes to things
+	// that join its groups later.
+	applyMembership shard.Change[membership]
 
-	mu    sync.Mutex
-	cache map[string]string // documents, by Job.UID
+	// mu guards documentCache.
+	mu sync.Mutex
+	// documentCache has the texts of recently used job documents, by the job's random id.
+	documentCache map[string]string
 }
 
 // New adds the operations.
 func New(s *shard.Service, r *registry.Registry) *Jobs {
-	j := &Jobs{s: s, registry: r, cache: make(map[string]string)}
-	j.addJobs()
-	j.addExecutions()
-	j.addDevices()
-	j.driver = shard.NewTimer(s, "jobs", time.Second, j.drive)
-	j.addMembers()
+	j := &Jobs{shards: s, registry: r, documentCache: make(map[string]string)}
+	j.registerJobOps()
+	j.registerExecutionOps()
+	j.registerDeviceOps()
+	j.stepTimer = shard.NewTimer(s, "jobs", time.Second, j.runStep)
+	j.registerMembershipHooks()
 	return j
 }
 
 // Purge removes the jobs of a tenant. It first ends their rollouts.
 func (j *Jobs) Purge(c iot.Call) error {
-	return cmp.Or(Records.Purge(j.s, c, func(id string, _ *Job) error {
-		if j.s.Started() {
-			if err := j.remove.Do(c, id, true); err != nil {
+	purgeJob := func(id string, _ *Job) error {
+		if j.shards.Started() {
+			if err := j.deleteJobOp.Do(c, id, true); err != nil {
 				return err
 			}
 		}
-		return cmp.Or(executions.Of(id).Purge(j.s, c, nil),
-			tallies.Of(id).Purge(j.s, c, nil))
-	}), documents.Purge(j.s, c, nil), continuous.Purge(j.s, c, nil), queues.Purge(j.s, c, nil))
+		var failure iot.FirstError
+		failure.Add(executions.Of(id).Purge(j.shards, c, nil))
+		failure.Add(shardCounts.Of(id).Purge(j.shards, c, nil))
+		return failure.Err()
+	}
+	var failure iot.FirstError
+	failure.Add(Records.Purge(j.shards, c, purgeJob))
+	failure.Add(documents.Purge(j.shards, c, nil))
+	failure.Add(continuousJobs.Purge(j.shards, c, nil))
+	failure.Add(queues.Purge(j.shards, c, nil))
+	return failure.Err()
 }
 
-// document returns that of an execution's job, which may be in another shard.
-func (j *Jobs) document(tx *shard.Tx, e *Execution) string {
-	const most = 256
+// documentOf returns the document of an execution's job, which may be in another shard.
+func (j *Jobs) documentOf(tx *shard.Tx, e *Execution) string {
+	const maxCached = 256
 	j.mu.Lock()
-	text, ok := j.cache[e.UID]
+	text, ok := j.documentCache[e.JobUID]
 	j.mu.Unlock()
 	if ok {
 		return text
 	}
-	d, err := documents.Read(j.s, tx.Call(), e.id)
-	if tx.Fail(err); d == nil {
-		return "{}" // the job is being deleted
+	d, err := documents.Read(j.shards, tx.Call(), e.jobID)
+	tx.Fail(err)
+	if d == nil {
+		// The job is being deleted.
+		return "{}"
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.cache) >= most {
-		clear(j.cache)
+	if len(j.documentCache) >= maxCached {
+		clear(j.documentCache)
 	}
-	j.cache[e.UID] = d.Text
+	j.documentCache[e.JobUID] = d.Text
 	return d.Text
 }
 
-// tally has the number of a job's executions in one shard, by status.
-type tally struct {
+// shardCount is the stored form of the number of a job's executions in one shard.
+type shardCount struct {
+	// Counts has the number of executions with each status. It has no entry for a status without
+	// executions.
 	Counts Counts `json:"counts"`
 }
 
@@ -112,16 +141,16 @@ type tally struct {
 type Counts map[string]int64
 
 func (c Counts) sum() (n int64) {
-	for _, some := range c {
-		n += some
+	for _, count := range c {
+		n += count
 	}
 	return n
 }
 
-// Count returns the Counts of a job.
+// Count returns the number of a job's executions in each status.
 func (j *Jobs) Count(c iot.Call, id string) (Counts, error) {
 	all := make(Counts)
-	err := tallies.Of(id).Each(j.s, c, "", func(page []shard.Entry[tally]) error {
+	err := shardCounts.Of(id).Each(j.shards, c, "", func(page []shard.Entry[shardCount]) error {
 		for _, e := range page {
 			for status, n := range e.Record.Counts {
 				all[status] += n
@@ -132,10 +161,11 @@ func (j *Jobs) Count(c iot.Call, id string) (Counts, error) {
 	return all, err
 }
 
-// count moves an execution from one status to another. Either may be empty.
-func count(tx *shard.Tx, id, from, to string) {
-	tx.ShardKey(func() {
-		t := cmp.Or(tallies.Of(id).Get(tx), &tally{Counts{}})
+// moveCount updates the shard's counts for an execution whose status changes. from is empty for a
+// new execution, and to for a deleted one.
+func moveCount(tx *shard.Tx, id, from, to string) {
+	tx.WithShardKey(func() {
+		t := cmp.Or(shardCounts.Of(id).Get(tx), &shardCount{Counts{}})
 		t.Counts[from]--
 		t.Counts[to]++
 		maps.DeleteFunc(t.Counts, func(status string, n int64) bool {
@@ -144,6 +174,6 @@ func count(tx *shard.Tx, id, from, to string) {
 		if len(t.Counts) == 0 {
 			t = nil
 		}
-		tallies.Of(id).Put(tx, t)
+		shardCounts.Of(id).Put(tx, t)
 	})
 }

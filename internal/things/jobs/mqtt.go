@@ -18,15 +18,17 @@ func IsRequest(path string) bool {
 		!strings.HasSuffix(path, "/rejected")
 }
 
-// codes are those that differ from the kinds of errors.
-var codes = map[iot.Kind]string{
+// mqttErrorCodes has the error codes of MQTT responses that differ from the names of their kinds.
+var mqttErrorCodes = map[iot.Kind]string{
 	iot.VersionConflict: "VersionMismatch", iot.Unavailable: "InternalError",
 	iot.Internal: "InternalError",
 }
 
+// mqttRequest is the payload of a device's MQTT request.
 type mqttRequest struct {
 	Request
-	Token string `json:"clientToken"`
+	// ClientToken is chosen by the device, and is repeated in the response.
+	ClientToken string `json:"clientToken"`
 }
 
 // Serve returns the response to an MQTT request. path is as for IsRequest.
@@ -35,20 +37,23 @@ func (j *Jobs) Serve(c iot.Call, thing, path string, payload []byte) (_ []byte, 
 	o, err := j.serve(c, thing, path, bytes.TrimSpace(payload), &in)
 	if err != nil {
 		e := iot.ErrorOf(err)
-		o = iot.Object{"code": cmp.Or(codes[e.Kind], string(e.Kind)), "message": e.Message}.
+		o = iot.Object{"code": cmp.Or(mqttErrorCodes[e.Kind], string(e.Kind)), "message": e.Message}.
 			With("executionState", e.Details["executionState"])
 	}
 	execution, _ := o["execution"].(map[string]any)
 	for _, part := range []map[string]any{o, execution} {
-		if text, ok := part["jobDocument"].(string); ok { // over HTTP it is text
+		// The document is a string over HTTP, but an object over MQTT.
+		if text, ok := part["jobDocument"].(string); ok {
 			part["jobDocument"] = json.RawMessage(text)
 		}
 	}
-	o.With("clientToken", in.Token).With("timestamp", clock.Now().Unix())
-	response, _ := json.Marshal(o) // it has come from JSON
+	o.With("clientToken", in.ClientToken).With("timestamp", clock.Now().Unix())
+	// Encoding cannot fail, because all values were decoded from JSON.
+	response, _ := json.Marshal(o)
 	return response, err == nil
 }
 
+// serve parses an MQTT request into in, and runs the operation that its topic names.
 func (j *Jobs) serve(
 	c iot.Call, thing, path string, payload []byte, in *mqttRequest,
 ) (iot.Object, error) {
@@ -59,16 +64,18 @@ func (j *Jobs) serve(
 		return nil, iot.Kind("InvalidJson").Errorf("expected JSON of at most 32 KiB")
 	}
 	if err := json.Unmarshal(payload, in); err != nil && len(payload) > 0 {
-		return nil, iot.InvalidRequest.Errorf("%s", iot.Mistake(err))
+		return nil, iot.InvalidRequest.Errorf("%s", iot.DescribeJSONError(err))
 	}
 	id, verb, _ := strings.Cut(path, "/")
-	op := map[string]deviceOp{"get": j.describe, "update": j.update}[verb]
+	op := map[string]deviceOp{"get": j.describeExecutionOp, "update": j.updateExecutionOp}[verb]
 	if id == path {
-		id, op = "", map[string]deviceOp{"get": j.getPending, "start-next": j.startNext}[path]
+		id = ""
+		op = map[string]deviceOp{"get": j.listPendingOp, "start-next": j.startNextOp}[path]
 	}
 	if op == nil {
 		return nil, iot.Kind("InvalidTopic").Errorf("expected get, start-next, ID/get or ID/update")
 	}
-	in.Thing, in.Job = thing, id
-	return j.do(c, &in.Request, op)
+	in.Thing = thing
+	in.Job = id
+	return j.runDeviceOp(c, &in.Request, op)
 }

@@ -13,41 +13,62 @@ import (
 )
 
 const (
-	stepSize = 256  // things
-	maxBurst = 5000 // milliseconds for which a rollout catches up
+	// stepSize is the number of things that one step of a job handles.
+	stepSize = 256
+	// maxCatchUpMillis is how far behind its rate a rollout may be and still catch up.
+	maxCatchUpMillis = 5000
 )
 
-// progress is what is left to do for the status of a job.
+// progress is the work that is left for the current status of a job: the rollout, or ending the
+// executions. The work is done in steps, each of which handles some things.
 type progress struct {
-	Round  int      `json:"round"` // grows with each change of the status
+	// Generation is incremented when the job leaves the status InProgress, and with each later
+	// change. A step that began in an earlier generation is discarded.
+	Generation int `json:"round"`
+	// Things has the things among the targets that have not got the job yet.
 	Things []string `json:"things,omitempty"`
+	// Groups has the groups whose members have not all got the job yet.
 	Groups []string `json:"groups,omitempty"`
-	After  string   `json:"after,omitempty"` // in the first group, or among the executions
-	Next   int64    `json:"next,omitempty"`  // when the rate allows the next thing
+	// LastThing is the name of the last thing that was handled: among the members of the first
+	// group during the rollout, and otherwise among the executions.
+	LastThing string `json:"after,omitempty"`
+	// NextOfferAt is when the rate of the rollout lets the next thing get the job, in milliseconds
+	// since 1970. It is zero before the first step.
+	NextOfferAt int64 `json:"next,omitempty"`
 }
 
-// step is the result of drive.
+// step is the result of one step of a job's work, in which some things get the job or have their
+// executions ended. It travels between nodes as JSON, so the names of its fields must stay.
 type step struct {
-	UID      string
+	// UID is the random id of the job that the step was made for. It tells the job from earlier
+	// jobs with the same name.
+	UID string
+	// Progress is the job's progress after the step.
 	Progress progress
-	Done     bool
-	Counts   Counts
+	// Done is true if no work is left for the job's status.
+	Done bool
+	// Counts are the numbers of executions before the step, for the event that reports the job's
+	// end.
+	Counts Counts
 }
 
-// drive does the next step for a job. A step may be repeated.
-func (j *Jobs) drive(c iot.Call, id string) (busy bool, err error) {
-	job, err := Records.Read(j.s, c, id)
+// runStep does the next piece of work for a job, and reports whether more can follow at once. A
+// step is safe to repeat.
+func (j *Jobs) runStep(c iot.Call, id string) (busy bool, err error) {
+	job, err := Records.Read(j.shards, c, id)
 	if err != nil {
 		return false, err
 	}
 	job = cmp.Or(job, new(Job))
 	s := step{UID: job.UID, Progress: job.Progress}
-	if s.Counts, err = j.Count(c, id); err != nil {
+	s.Counts, err = j.Count(c, id)
+	if err != nil {
 		return false, err
 	}
 	switch p := &s.Progress; {
 	case job.Status == Canceled || job.Status == Deleting:
-		busy, err = true, j.sweep(c, id, job, &s)
+		busy = true
+		err = j.endExecutions(c, id, job, &s)
 	case job.Status != InProgress:
 		s.Done = true
 	case slices.ContainsFunc(job.Settings.Abort.Criteria,
@@ -57,51 +78,57 @@ func (j *Jobs) drive(c iot.Call, id string) (busy bool, err error) {
 		})
 		return err == nil, err
 	case len(p.Things)+len(p.Groups) > 0:
-		if p.Next > clock.Now().UnixMilli() {
+		if p.NextOfferAt > clock.Now().UnixMilli() {
 			return false, nil
 		}
 		busy, err = j.rollOut(c, id, job, p, job.Settings.perMinute(s.Counts))
-	case job.Settings.Selection == isContinuous && len(job.Settings.Abort.Criteria) == 0,
-		job.Settings.Selection == isSnapshot && s.Counts[Queued]+s.Counts[InProgress] == 0:
+	case job.Settings.Selection == selectionContinuous && len(job.Settings.Abort.Criteria) == 0,
+		job.Settings.Selection == selectionSnapshot && s.Counts[Queued]+s.Counts[InProgress] == 0:
 		s.Done = true
 	default:
 		return false, nil
 	}
 	if err == nil {
-		err = j.advance.Do(c, id, s)
+		err = j.saveStepOp.Do(c, id, s)
 	}
 	return busy && err == nil, err
 }
 
-// rollOut offers the job to as many things as the rate allows. It reports whether that allows more.
+// rollOut offers the job to as many things as the rate allows. It reports whether the rate allows
+// more at once.
 func (j *Jobs) rollOut(
 	c iot.Call, id string, job *Job, p *progress, perMinute float64,
 ) (bool, error) {
-	now, interval := clock.Now().UnixMilli(), 60_000/perMinute
-	p.Next = max(cmp.Or(p.Next, now), now-maxBurst)
-	n := int(min(stepSize, 1+(float64(now-p.Next)+0.5)/interval))
-	things, o := []string(nil), job.offer(id)
+	now := clock.Now().UnixMilli()
+	interval := 60_000 / perMinute
+	p.NextOfferAt = max(cmp.Or(p.NextOfferAt, now), now-maxCatchUpMillis)
+	n := int(min(stepSize, 1+(float64(now-p.NextOfferAt)+0.5)/interval))
+	var things []string
+	o := job.offerFor(id)
 	if len(p.Things) > 0 {
 		n = min(n, len(p.Things))
-		things, p.Things = p.Things[:n], p.Things[n:]
+		things = p.Things[:n]
+		p.Things = p.Things[n:]
 	} else {
 		o.Group = p.Groups[0]
-		page, err := j.members(c, job, o.Group, p.After, n+1)
+		page, err := j.members(c, job, o.Group, p.LastThing, n+1)
 		if err != nil {
 			return false, err
 		}
 		if len(page) <= n {
-			p.Groups, p.After = p.Groups[1:], ""
+			p.Groups = p.Groups[1:]
+			p.LastThing = ""
 		} else {
-			page, p.After = page[:n], page[n-1].Key
+			page = page[:n]
+			p.LastThing = page[n-1].Key
 		}
 		things = shard.Keys(slices.DeleteFunc(page, func(e shard.Entry[registry.Member]) bool {
-			return job.Settings.Selection == isSnapshot && e.Record.Since > job.Created
+			return job.Settings.Selection == selectionSnapshot && e.Record.Since > job.Created
 		}))
 	}
-	_, err := j.enqueue.DoAll(c, things, o)
-	p.Next += int64(math.Ceil(interval * float64(len(things))))
-	return p.Next <= now, err
+	_, err := j.enqueueOp.DoAll(c, things, o)
+	p.NextOfferAt += int64(math.Ceil(interval * float64(len(things))))
+	return p.NextOfferAt <= now, err
 }
 
 // members returns the first members of one of a job's groups that come after a name. There are none
@@ -109,13 +136,13 @@ func (j *Jobs) rollOut(
 func (j *Jobs) members(
 	c iot.Call, job *Job, name, after string, n int,
 ) ([]shard.Entry[registry.Member], error) {
-	page, err := registry.Members.Of(name).Scan(j.s, c, "", after, n)
+	page, err := registry.Members.Of(name).Scan(j.shards, c, "", after, n)
 	if len(page) == 0 || job.hasGroup(name) {
 		return page, err
 	}
 	// The group is read after its members, so it is not older than they are.
-	group, err := registry.Groups.Read(j.s, c, name)
-	if err != nil || group != nil && !slices.ContainsFunc(group.Parents, job.hasGroup) {
+	group, err := registry.Groups.Read(j.shards, c, name)
+	if err != nil || group != nil && !slices.ContainsFunc(group.Ancestors, job.hasGroup) {
 		return nil, err
 	}
 	return page, nil
@@ -126,41 +153,45 @@ func (job *Job) hasGroup(name string) bool {
 	return slices.Contains(job.Targets, "thinggroup/"+name)
 }
 
-// sweep cancels or deletes some executions.
-func (j *Jobs) sweep(c iot.Call, id string, job *Job, s *step) error {
-	page, err := executions.Of(id).Scan(j.s, c, "", s.Progress.After, stepSize)
-	if s.Done = len(page) == 0; s.Done {
+// endExecutions cancels or deletes the next executions of a canceled or deleted job.
+func (j *Jobs) endExecutions(c iot.Call, id string, job *Job, s *step) error {
+	page, err := executions.Of(id).Scan(j.shards, c, "", s.Progress.LastThing, stepSize)
+	s.Done = len(page) == 0
+	if s.Done {
 		return err
 	}
-	s.Progress.After = page[len(page)-1].Key
-	_, err = j.end.DoAll(c, shard.Keys(page), job.ending(id))
+	s.Progress.LastThing = page[len(page)-1].Key
+	_, err = j.endExecutionOp.DoAll(c, shard.Keys(page), job.endingFor(id))
 	return err
 }
 
-func (job *Job) ending(id string) ending {
+// endingFor returns the order that ends an execution of a canceled or deleted job.
+func (job *Job) endingFor(id string) ending {
 	if job.Status == Deleting {
 		return ending{Job: id, UID: job.UID, Force: true}
 	}
-	return ending{Job: id, UID: job.UID, Status: Canceled, Force: job.Forced}
+	return ending{Job: id, UID: job.UID, Status: Canceled, Force: job.ForceCanceled}
 }
 
-// note stores a step, unless the status has changed meanwhile.
-func (j *Jobs) note(tx *shard.Tx, s step) error {
+// saveStep stores the result of a step, unless the job's status has changed meanwhile. After the
+// last step it publishes the job's event.
+func (j *Jobs) saveStep(tx *shard.Tx, s step) error {
 	job := Records.Get(tx)
 	if job == nil {
-		j.driver.Set(tx, 0)
+		j.stepTimer.Set(tx, 0)
 	}
-	if job == nil || job.UID != s.UID || job.Progress.Round != s.Progress.Round {
+	if job == nil || job.UID != s.UID || job.Progress.Generation != s.Progress.Generation {
 		return nil
 	}
 	job.Progress = s.Progress
-	if Records.Put(tx, job); !s.Done {
+	Records.Put(tx, job)
+	if !s.Done {
 		return nil
 	}
-	if job.Status == InProgress && job.Settings.Selection == isSnapshot {
+	if job.Status == InProgress && job.Settings.Selection == selectionSnapshot {
 		j.setStatus(tx, job, Completed)
 	}
-	j.driver.Set(tx, 0)
+	j.stepTimer.Set(tx, 0)
 	operation := strings.ToLower(job.Status)
 	switch job.Status {
 	case InProgress:
@@ -173,6 +204,6 @@ func (j *Jobs) note(tx *shard.Tx, s step) error {
 	tx.PublishJSON("$aws/events/job/"+tx.Key+"/"+operation, job.summary(tx.Key).
 		With("eventType", "JOB").With("eventId", registry.NewID()).
 		With("operation", operation).With("targets", iot.Map(job.Targets, iot.ARN)).
-		With("jobProcessDetails", s.Counts.details()))
+		With("jobProcessDetails", s.Counts.processDetails()))
 	return nil
 }

@@ -8,73 +8,105 @@ import (
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-const maxMinutes = 7 * 24 * 60 // of a timeout
+// maxTimeoutMinutes is the longest timeout of an execution or of one of its steps.
+const maxTimeoutMinutes = 7 * 24 * 60
 
 // Settings are the optional parts of a job, under AWS's names.
 type Settings struct {
+	// Description is free text.
 	Description string `json:"description,omitempty"`
-	Selection   string `json:"targetSelection"`
-	Rollout     struct {
-		PerMinute   int64 `json:"maximumPerMinute,omitempty"`
+	// Selection is SNAPSHOT if the job goes to the things that its groups have when it is created,
+	// and CONTINUOUS if it also goes to later members.
+	Selection string `json:"targetSelection"`
+	// Rollout limits how fast things get the job.
+	Rollout struct {
+		// PerMinute is the highest number of things in a minute. Zero means no limit.
+		PerMinute int64 `json:"maximumPerMinute,omitempty"`
+		// Exponential makes the rate grow as the rollout proceeds. It is nil for a constant rate.
 		Exponential *struct {
-			Base     float64 `json:"baseRatePerMinute"`
-			Factor   float64 `json:"incrementFactor"`
+			// Base is the first rate, in things per minute.
+			Base float64 `json:"baseRatePerMinute"`
+			// Factor multiplies the rate each time that Criteria is met again.
+			Factor float64 `json:"incrementFactor"`
+			// Criteria says when the rate grows. Exactly one of its fields is set.
 			Criteria struct {
-				Notified  int64 `json:"numberOfNotifiedThings,omitempty"`
+				// Notified is the number of things that get the job before each increase.
+				Notified int64 `json:"numberOfNotifiedThings,omitempty"`
+				// Succeeded is the number of executions that succeed before each increase.
 				Succeeded int64 `json:"numberOfSucceededThings,omitempty"`
 			} `json:"rateIncreaseCriteria"`
 		} `json:"exponentialRate,omitempty"`
 	} `json:"jobExecutionsRolloutConfig"`
+	// Abort cancels the job if too many executions fail.
 	Abort struct {
+		// Criteria are alternatives: the job is canceled when one of them is met.
 		Criteria []abortCriterion `json:"criteriaList"`
 	} `json:"abortConfig,omitzero"`
+	// Timeout ends executions that stay in progress for too long.
 	Timeout struct {
+		// Minutes is counted from the start of an execution. Zero means no timeout.
 		Minutes int64 `json:"inProgressTimeoutInMinutes"`
 	} `json:"timeoutConfig,omitzero"`
+	// Retry queues failed executions again.
 	Retry struct {
+		// Criteria has the number of retries for each kind of failure.
 		Criteria []retryCriterion `json:"criteriaList"`
 	} `json:"jobExecutionsRetryConfig,omitzero"`
 }
 
+// abortCriterion is a share of failed executions at which a job is canceled.
 type abortCriterion struct {
-	Failure string  `json:"failureType"`
-	Action  string  `json:"action"`
+	// Failure is the status that counts as a failure: FAILED, REJECTED, TIMED_OUT, or ALL for these
+	// three.
+	Failure string `json:"failureType"`
+	// Action must be CANCEL.
+	Action string `json:"action"`
+	// Percent is the share of all the job's executions, above 0 and up to 100.
 	Percent float64 `json:"thresholdPercentage"`
-	Least   int64   `json:"minNumberOfExecutedThings"`
+	// MinExecutions is the number of executions that the job must have before the criterion
+	// applies.
+	MinExecutions int64 `json:"minNumberOfExecutedThings"`
 }
 
+// retryCriterion is the number of retries for one kind of failure.
 type retryCriterion struct {
+	// Failure is FAILED, TIMED_OUT, or ALL for both.
 	Failure string `json:"failureType"`
-	Retries int    `json:"numberOfRetries"`
+	// Retries is the number of further attempts, from 0 to 10.
+	Retries int `json:"numberOfRetries"`
 }
 
 const (
-	anyFailure   = "ALL"
-	isSnapshot   = "SNAPSHOT"
-	isContinuous = "CONTINUOUS"
+	anyFailure          = "ALL"
+	selectionSnapshot   = "SNAPSHOT"
+	selectionContinuous = "CONTINUOUS"
 )
 
+// check returns an error for invalid settings, and fills in the default of Selection.
 func (s *Settings) check() error {
-	s.Selection = cmp.Or(s.Selection, isSnapshot)
+	s.Selection = cmp.Or(s.Selection, selectionSnapshot)
 	var expected string
-	switch x := s.Rollout.Exponential; {
-	case s.Selection != isSnapshot && s.Selection != isContinuous:
+	switch exponential := s.Rollout.Exponential; {
+	case s.Selection != selectionSnapshot && s.Selection != selectionContinuous:
 		expected = "the targetSelection SNAPSHOT or CONTINUOUS"
 	case len(s.Description) > 2028:
 		expected = "a description of at most 2,028 bytes"
 	case s.Rollout.PerMinute < 0:
 		expected = "a maximumPerMinute of at least 1"
-	case x != nil && (x.Base < 1 || x.Factor < 1 || x.Factor > 5 ||
-		min(x.Criteria.Notified, x.Criteria.Succeeded) != 0 ||
-		max(x.Criteria.Notified, x.Criteria.Succeeded) < 1):
+	case exponential != nil &&
+		(exponential.Base < 1 || exponential.Factor < 1 || exponential.Factor > 5 ||
+			min(exponential.Criteria.Notified, exponential.Criteria.Succeeded) != 0 ||
+			max(exponential.Criteria.Notified, exponential.Criteria.Succeeded) < 1):
 		expected = "a baseRatePerMinute of at least 1, an incrementFactor of 1 to 5, and one of " +
 			"the rateIncreaseCriteria"
-	case s.Timeout.Minutes < 0 || s.Timeout.Minutes > maxMinutes:
+	case s.Timeout.Minutes < 0 || s.Timeout.Minutes > maxTimeoutMinutes:
 		expected = "an inProgressTimeoutInMinutes of 1 to 10,080"
-	case len(s.Abort.Criteria) > 4 || slices.ContainsFunc(s.Abort.Criteria, abortCriterion.isWrong):
+	case len(s.Abort.Criteria) > 4 ||
+		slices.ContainsFunc(s.Abort.Criteria, abortCriterion.isInvalid):
 		expected = "abort criteria with the failureType FAILED, REJECTED, TIMED_OUT or ALL, the " +
 			"action CANCEL, a thresholdPercentage up to 100, and a minNumberOfExecutedThings"
-	case len(s.Retry.Criteria) > 2 || slices.ContainsFunc(s.Retry.Criteria, retryCriterion.isWrong):
+	case len(s.Retry.Criteria) > 2 ||
+		slices.ContainsFunc(s.Retry.Criteria, retryCriterion.isInvalid):
 		expected = "one or two retry criteria with the failureType FAILED, TIMED_OUT or ALL, and " +
 			"at most 10 retries"
 	default:
@@ -83,12 +115,12 @@ func (s *Settings) check() error {
 	return iot.InvalidRequest.Errorf("expected %s", expected)
 }
 
-func (a abortCriterion) isWrong() bool {
+func (a abortCriterion) isInvalid() bool {
 	return !slices.Contains([]string{Failed, Rejected, TimedOut, anyFailure}, a.Failure) ||
-		a.Action != "CANCEL" || a.Percent <= 0 || a.Percent > 100 || a.Least < 1
+		a.Action != "CANCEL" || a.Percent <= 0 || a.Percent > 100 || a.MinExecutions < 1
 }
 
-func (r retryCriterion) isWrong() bool {
+func (r retryCriterion) isInvalid() bool {
 	return !slices.Contains([]string{Failed, TimedOut, anyFailure}, r.Failure) ||
 		r.Retries < 0 || r.Retries > 10
 }
@@ -98,7 +130,7 @@ func (a abortCriterion) isMet(c Counts) bool {
 	if a.Failure == anyFailure {
 		failed = c[Failed] + c[Rejected] + c[TimedOut]
 	}
-	return c.sum() >= a.Least && 100*float64(failed) >= a.Percent*float64(c.sum())
+	return c.sum() >= a.MinExecutions && 100*float64(failed) >= a.Percent*float64(c.sum())
 }
 
 // perMinute returns how many things may be notified in a minute.
@@ -107,13 +139,13 @@ func (s *Settings) perMinute(c Counts) float64 {
 	if s.Rollout.PerMinute > 0 {
 		rate = float64(s.Rollout.PerMinute)
 	}
-	x := s.Rollout.Exponential
-	if x == nil {
+	exponential := s.Rollout.Exponential
+	if exponential == nil {
 		return rate
 	}
-	steps := c[Succeeded] / max(x.Criteria.Succeeded, 1)
-	if x.Criteria.Notified > 0 {
-		steps = c.sum() / x.Criteria.Notified
+	steps := c[Succeeded] / max(exponential.Criteria.Succeeded, 1)
+	if exponential.Criteria.Notified > 0 {
+		steps = c.sum() / exponential.Criteria.Notified
 	}
-	return min(rate, x.Base*math.Pow(x.Factor, float64(steps)))
+	return min(rate, exponential.Base*math.Pow(exponential.Factor, float64(steps)))
 }

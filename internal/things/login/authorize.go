@@ -13,36 +13,38 @@ import (
 	"github.com/uniomq/unio/internal/things/registry"
 )
 
-func (one *login) isUser() bool { return strings.HasPrefix(one.principal, registry.User) }
+// isUser reports whether the client has logged in by another backend than the registry.
+func (entry *login) isUser() bool { return strings.HasPrefix(entry.principal, registry.User) }
 
-// loginOf returns nil for flows, bridges and what is known of a client that has left.
+// loginOf returns a client's login. It returns nil for flows, bridges, and the record of a client
+// that has left.
 func loginOf(c *broker.Client) *login {
-	one, _ := auth.PoliciesOf(c).(*login)
-	return one
+	entry, _ := auth.PoliciesOf(c).(*login)
+	return entry
 }
 
 // PrincipalOf returns the key of the certificate or access key that a client has used, or "".
 func PrincipalOf(c *broker.Client) string {
-	if one := loginOf(c); one != nil && !one.isUser() {
-		return one.principal
+	if entry := loginOf(c); entry != nil && !entry.isUser() {
+		return entry.principal
 	}
 	return ""
 }
 
 // Authorize implements broker.Authorizer.
 func (*Logins) Authorize(q broker.Access) bool {
-	one := loginOf(q.Client)
-	if one == nil {
+	entry := loginOf(q.Client)
+	if entry == nil {
 		return true
 	}
-	allow, _ := one.state.Load().decide(&q, false)
+	allow, _ := entry.permissions.Load().decide(&q, false)
 	return allow
 }
 
 // Denial implements access.Policies.
 func (*Logins) Denial(q broker.Access) string {
-	if one := loginOf(q.Client); one != nil {
-		if allow, why := one.state.Load().decide(&q, true); !allow {
+	if entry := loginOf(q.Client); entry != nil {
+		if allow, why := entry.permissions.Load().decide(&q, true); !allow {
 			return why
 		}
 	}
@@ -52,52 +54,57 @@ func (*Logins) Denial(q broker.Access) string {
 // MayCall returns an error unless the client of an HTTP request may call an operation. Its
 // first resource must be allowed, and the others must not be denied.
 func MayCall(c *broker.Client, resources []string, names ...string) error {
-	s := loginOf(c).state.Load()
+	s := loginOf(c).permissions.Load()
 	for i, resource := range resources {
 		v := s.Rights.DecideOperation(resource, names...)
-		if !v.Allow && (i == 0 && !s.admin || v.By != "") {
+		if !v.Allow && (i == 0 && !s.isAdmin || v.By != "") {
 			return iot.Forbidden.Errorf("%.400s", v.Describe(names[0], resource))
 		}
 	}
 	return nil
 }
 
-// decide says why only if it is to explain.
-func (s *state) decide(q *broker.Access, explain bool) (allow bool, why string) {
-	topic := q.Topic
-	if q.Client.Tenant != nil {
+// decide decides about an access. It builds the text of a policy's reason only with explain,
+// because that allocates.
+func (p *permissions) decide(access *broker.Access, explain bool) (allow bool, why string) {
+	topic := access.Topic
+	if access.Client.Tenant != nil {
 		_, topic = broker.SplitTenant(topic)
 	}
 	switch {
-	case s.refusal != "":
-		return false, s.refusal
-	case q.Action == broker.ActionUnsubscribe:
+	case p.refusal != "":
+		return false, p.refusal
+	case access.Action == broker.ActionUnsubscribe:
 		return true, "unsubscribing needs none"
-	case !s.ruled && isOwn(q.Client.ID, topic):
+	case !p.hasPolicies && isOpenToClient(access.Client.ID, topic):
 		return true, "the client has none"
-	case !s.ruled:
+	case !p.hasPolicies:
 		return false, "without a policy, a client may use only $aws/things/ with its own client id"
-	case q.Client.Version == 0 && q.Action != broker.ActionPublish:
-		return true, "" // the operation of its HTTP request has a name of its own
+	case access.Client.Version == 0 && access.Action != broker.ActionPublish:
+		// An HTTP request has been authorized under the name of its operation: see MayCall.
+		return true, ""
 	}
-	var room [256]byte
-	action, resource := policy.Publish, append(append(room[:0], "topic/"...), topic...)
-	switch q.Action { //nolint:exhaustive // the others publish
+	var buffer [256]byte
+	action := policy.Publish
+	resource := append(append(buffer[:0], "topic/"...), topic...)
+	switch access.Action { //nolint:exhaustive // the others publish
 	case broker.ActionConnect:
-		action, resource = policy.Connect, append(append(room[:0], "client/"...), q.Client.ID...)
+		action = policy.Connect
+		resource = append(append(buffer[:0], "client/"...), access.Client.ID...)
 	case broker.ActionReceive:
 		action = policy.Receive
 	case broker.ActionSubscribe:
-		action, resource = policy.Subscribe, append(room[:0], "topicfilter/"...)
-		if q.Share != "" && !s.denies(action, append(resource, topic...)) {
-			resource = append(resource, "$share/"+q.Share+"/"...)
+		action = policy.Subscribe
+		resource = append(buffer[:0], "topicfilter/"...)
+		if access.Share != "" && !p.explicitlyDenies(action, append(resource, topic...)) {
+			resource = append(resource, "$share/"+access.Share+"/"...)
 		}
 		resource = append(resource, topic...)
 	}
-	v := s.judge(action, resource)
-	if v.Allow && action == policy.Publish && q.Retain {
+	v := p.evaluate(action, resource)
+	if v.Allow && action == policy.Publish && access.Retain {
 		action = policy.RetainPublish
-		v = s.judge(action, resource)
+		v = p.evaluate(action, resource)
 	}
 	if explain {
 		why = v.Describe(action.String(), string(resource))
@@ -105,22 +112,24 @@ func (s *state) decide(q *broker.Access, explain bool) (allow bool, why string) 
 	return v.Allow, why
 }
 
-// denies reports whether a statement says so.
-func (s *state) denies(a policy.Action, resource []byte) bool {
-	v := s.Rights.Decide(a, resource)
+// explicitlyDenies reports whether a statement denies the action, as opposed to none allowing it.
+func (p *permissions) explicitlyDenies(a policy.Action, resource []byte) bool {
+	v := p.Rights.Decide(a, resource)
 	return !v.Allow && v.By != ""
 }
 
-func (s *state) judge(a policy.Action, resource []byte) policy.Verdict {
-	v := s.Rights.Decide(a, resource)
-	if s.admin && v.By == "" {
+// evaluate applies the policies, and allows an admin key what no statement decides.
+func (p *permissions) evaluate(a policy.Action, resource []byte) policy.Verdict {
+	v := p.Rights.Decide(a, resource)
+	if p.isAdmin && v.By == "" {
 		return policy.Verdict{Allow: true, By: "its admin key"}
 	}
 	return v
 }
 
-// isOwn reports whether a topic or a filter is not reserved for other things and for provisioning.
-func isOwn(id string, topic []byte) bool {
+// isOpenToClient reports whether a client without policies may use a topic or a filter. It may not
+// use those of other things, nor those of provisioning.
+func isOpenToClient(id string, topic []byte) bool {
 	rest, ok := bytes.CutPrefix(topic, []byte("$aws/"))
 	if !ok {
 		return true
@@ -137,8 +146,9 @@ func isOwn(id string, topic []byte) bool {
 // connected client with its id, or its username as the id of a certificate or a key, as a user, or
 // as a principal. Without an address, that of the connected client counts.
 func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why string, _ error) {
-	c, s := q.Client, new(state)
-	certificate, _ := offerOf(c)
+	c := q.Client
+	perms := new(permissions)
+	certificate, _ := credentialsOf(c)
 	keys := []string{registry.Certificate + certificate}
 	session, ok := l.broker.Session(c.ID, broker.TenantPrefix(c.TenantName()))
 	var connected *broker.Client
@@ -157,18 +167,20 @@ func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why 
 		keys = append(keys, registry.Certificate+c.Username, registry.Key+c.Username,
 			registry.User+c.Username, c.Username)
 	}
-	found, err := registry.Principals.ReadAll(l.s, iot.Call{Context: ctx, Tenant: c.TenantName()},
+	found, err := registry.Principals.ReadAll(l.shards,
+		iot.Call{Context: ctx, Tenant: c.TenantName()},
 		keys...)
 	for i, p := range found {
 		if p != nil && err == nil {
-			s, err = l.read(ctx, &login{client: c, principal: keys[i]}, p)
+			perms, err = l.readPermissions(ctx, &login{client: c, principal: keys[i]}, p)
 			break
 		}
 	}
 	if err != nil {
 		return false, "", err
 	}
-	if allow, why = s.decide(&q, true); s.LacksAddress {
+	allow, why = perms.decide(&q, true)
+	if perms.LacksAddress {
 		why += "; a statement depends on aws:SourceIp, and the question has no address"
 	}
 	return allow, why, nil

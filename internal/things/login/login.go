@@ -2,7 +2,7 @@
 // policies to all clients that have logged in.
 //
 // A login reads the registry, and binds the policies to the client. Later changes are announced to
-// all nodes, which read again for the clients concerned (follow.go).
+// all nodes, which read again for the clients concerned (tracker.go).
 package login
 
 import (
@@ -31,13 +31,18 @@ import (
 // WebSocketService is the service that a WebSocket request is signed for.
 const WebSocketService = "iotdevicegateway"
 
-// Logins implements access.Policies.
+// Logins authenticates clients by the registry, and applies their policies. It implements
+// access.Policies.
 type Logins struct {
-	broker   *broker.Broker
-	s        *shard.Service
+	// broker is the MQTT broker of this node.
+	broker *broker.Broker
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// registry has the principals and their policies.
 	registry *registry.Registry
-	ready    func() error
-	follower
+	// checkReady returns an error while the registry cannot be used yet.
+	checkReady func() error
+	tracker
 }
 
 // New returns the Logins of a node. ready returns an error while there can be no registry.
@@ -45,117 +50,158 @@ func New(
 	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Machines,
 	ready func() error,
 ) *Logins {
-	l := &Logins{broker: b, s: s, registry: r, ready: ready}
-	l.addFollower(m)
+	l := &Logins{broker: b, shards: s, registry: r, checkReady: ready}
+	l.initTracker(m)
 	r.Changed = l.announce
 	return l
 }
 
-// login is the result of Govern.
+// login is the state of one client's login, which the broker keeps with the client. To reload a
+// login is to read its permissions from the registry again.
 type login struct {
-	client    *broker.Client
-	principal string // its key; empty: the client has proved no name
-	state     atomic.Pointer[state]
-	changes   int64 // follower.changes before the registry was read
+	// client is the client that has logged in. It is nil only in the shared login for anonymous
+	// clients.
+	client *broker.Client
+	// principal identifies the client's certificate, access key or user in the registry. It is
+	// empty if the client has proved no identity.
+	principal string
+	// permissions are the client's current permissions. A reload replaces them.
+	permissions atomic.Pointer[permissions]
+	// changeCountAtRead is the number of registry changes that this node had heard of before it
+	// read the registry for this login. It reveals changes made during the login.
+	changeCountAtRead int64
 
-	turn       sync.Mutex // keeps an older state from replacing a newer one
-	reads      int64      // that have begun
-	stored     int64      // the number of the read whose state is in force
-	prev, next *login     // of the same principal; follower.mu guards them
+	// reloadMu guards reloadsBegun and reloadInForce, which keep older permissions from replacing
+	// newer ones.
+	reloadMu sync.Mutex
+	// reloadsBegun counts the reloads that have begun, and so numbers them.
+	reloadsBegun int64
+	// reloadInForce is the number of the reload whose permissions are in force.
+	reloadInForce int64
+	// prev is the previous connected login of the same principal, or nil. tracker.mu guards it.
+	prev *login
+	// next is the next connected login of the same principal, or nil. tracker.mu guards it.
+	next *login
 }
 
-// state is what the registry says about a login.
-type state struct {
+// permissions are what the registry allows a login. They are not changed once they are in force.
+type permissions struct {
 	registry.Grant
-	ruled   bool // policies decide; otherwise the client may use only its own thing
-	admin   bool
-	refusal string // why its principal is not valid
+	// hasPolicies is true if policies decide for the client. That is so for every certificate and
+	// access key, and for a user with a policy. Other clients may use the reserved topics of their
+	// own thing only.
+	hasPolicies bool
+	// isAdmin is true for an access key that may do everything that no policy denies.
+	isAdmin bool
+	// refusal is why the client's certificate or key is no longer valid. It is empty if it is
+	// valid.
+	refusal string
 }
 
-// proof is auth.Answer.Proof. Govern takes the record out of it.
+// proof records the certificate or access key that a client has logged in with. The broker keeps it
+// with the client, as auth.Answer.Proof.
 type proof struct {
-	key     string
-	record  *registry.Principal
-	changes int64
+	// principalKey identifies the certificate or access key in the registry.
+	principalKey string
+	// record is the stored certificate or key, as it was read for authentication. It is set to nil
+	// to free the memory once the client's permissions have been derived from it.
+	record *registry.Principal
+	// changeCountAtRead is the number of registry changes that this node had heard of before it
+	// read the certificate or key. It reveals changes made during the login.
+	changeCountAtRead int64
 }
 
 // Name implements auth.Backend.
 func (*Logins) Name() string { return auth.PoliciesName }
 
-func offerOf(c *broker.Client) (certificate, signature string) {
+// credentialsOf returns the id of the certificate and the signature that a client has presented.
+// Each may be empty.
+func credentialsOf(c *broker.Client) (certificate, signature string) {
 	t := cmp.Or(c.Transport, new(broker.Transport))
 	o := cmp.Or(t.Offer, new(broker.Offer))
 	return cmp.Or(t.Fingerprint, o.Certificate), o.Signature
 }
 
+// principalID matches the id of a certificate or an access key.
 var principalID = regexp.MustCompile(`^([0-9a-f]{64}|UNIO[A-Z2-7]{16}(\..+)?)$`)
 
 // Foresee implements auth.Foreseer. As for Explain, the username may stand for a principal.
 func (*Logins) Foresee(c *broker.Client) (auth.Answer, bool) {
-	certificate, signature := offerOf(c)
+	certificate, signature := credentialsOf(c)
 	return auth.Answer{}, certificate+signature == "" && !principalID.MatchString(c.Username)
 }
 
 // Check implements auth.Backend. A certificate that is not registered is left to other backends.
 func (l *Logins) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
-	c, call := r.Client, iot.Call{Context: ctx, Tenant: r.Client.TenantName()}
-	id, signature := offerOf(c)
+	c := r.Client
+	call := iot.Call{Context: ctx, Tenant: r.Client.TenantName()}
+	id, signature := credentialsOf(c)
 	if id+signature == "" || c.Tenant != nil && !broker.ValidTenant(call.Tenant) ||
-		l.ready() != nil {
+		l.checkReady() != nil {
 		return auth.Answer{}, nil
 	}
-	var s *sigv4.Signature
-	p := &proof{key: registry.Certificate + id, changes: l.changes.Load()}
+	var sig *sigv4.Signature
+	p := &proof{principalKey: registry.Certificate + id, changeCountAtRead: l.changeCount.Load()}
 	if signature != "" {
-		if json.Unmarshal([]byte(signature), &s) != nil || s == nil {
+		if json.Unmarshal([]byte(signature), &sig) != nil || sig == nil {
 			return auth.Denied("the signature of its request is malformed"), nil //nolint:nilerr // a refusal
 		}
-		id, p.key = s.Key, registry.Key+s.Key
+		id = sig.Key
+		p.principalKey = registry.Key + sig.Key
 	}
 	var err error
-	switch p.record, err = registry.Principals.Read(l.s, call, p.key); {
+	p.record, err = registry.Principals.Read(l.shards, call, p.principalKey)
+	switch {
 	case err != nil:
 		return auth.Answer{}, err
-	case p.record == nil && s == nil:
+	case p.record == nil && sig == nil:
 		return auth.Unknown("its certificate is not registered"), nil
 	case p.record == nil:
 		return auth.Denied(sigv4.ErrMismatch.Error() + ", and its id"), nil
 	}
-	why := refusal(p.record)
-	if s != nil {
-		why, err = l.verify(call, c, s, p.record)
+	why := refusalReason(p.record)
+	if sig != nil {
+		why, err = l.verifySignature(call, c, sig, p.record)
 	}
 	if why != "" || err != nil {
 		return auth.Denied(why), err
 	}
 	return auth.Answer{
-		Verdict: auth.Allow, Reason: p.key, Username: cmp.Or(c.Transport.Username, id), Proof: p,
-		Attributes: map[string][]string{"principal": {id}}, OfTenant: true,
+		Verdict:    auth.Allow,
+		Reason:     p.principalKey,
+		Username:   cmp.Or(c.Transport.Username, id),
+		Proof:      p,
+		Attributes: map[string][]string{"principal": {id}},
+		OfTenant:   true,
 	}, nil
 }
 
-func (l *Logins) verify(
-	call iot.Call, c *broker.Client, s *sigv4.Signature, p *registry.Principal,
+// verifySignature checks the signature of a request with an access key's secret. It returns the
+// reason for refusing it, or "".
+func (l *Logins) verifySignature(
+	call iot.Call, c *broker.Client, sig *sigv4.Signature, p *registry.Principal,
 ) (why string, _ error) {
-	secret, err := l.registry.SecretOf(call, s.Key, p)
+	secret, err := l.registry.SecretOf(call, sig.Key, p)
 	if errors.Is(err, registry.ErrLocked) {
 		return err.Error(), nil
 	} else if err != nil {
 		return "", err
 	}
-	switch err := s.Verify(secret, s.Received); { // a move of the session checks it again later
+	// The time of receipt counts, because a move of the session checks the signature again later.
+	switch err := sig.Verify(secret, sig.Received); {
 	case err == sigv4.ErrMismatch: //nolint:errorlint // it is not wrapped
 		return err.Error() + ", and its id", nil
 	case err != nil:
 		return err.Error(), nil //nolint:nilerr // a refusal
-	case c.Version != 0 && s.Service() != WebSocketService:
+	case c.Version != 0 && sig.Service() != WebSocketService:
 		return "expected a signature for the service " + WebSocketService, nil
 	}
 	return "", nil
 }
 
-// refusal returns why a certificate or a key may not log in, or "". p may be nil.
-func refusal(p *registry.Principal) string {
+// refusalReason returns why a certificate or a key may not log in, or "". p is nil if it has been
+// deleted.
+func refusalReason(p *registry.Principal) string {
 	switch {
 	case p == nil:
 		return "its certificate or access key is deleted"
@@ -165,7 +211,8 @@ func refusal(p *registry.Principal) string {
 		return ""
 	}
 	cert, err := registry.ParseCertificate(p.PEM)
-	switch now := clock.Now(); {
+	now := clock.Now()
+	switch {
 	case err != nil:
 		return err.Error()
 	case now.Before(cert.NotBefore) || now.After(cert.NotAfter):
@@ -175,74 +222,86 @@ func refusal(p *registry.Principal) string {
 	return ""
 }
 
-// nobody is the login of the clients that have proved no name.
-var nobody = func() *login {
-	one := new(login)
-	one.state.Store(new(state))
-	return one
+// anonymous is the login that all clients share that have proved no name.
+var anonymous = func() *login {
+	entry := new(login)
+	entry.permissions.Store(new(permissions))
+	return entry
 }()
 
 // Govern implements auth.Policies.
 func (l *Logins) Govern(ctx context.Context, c *broker.Client) (any, error) {
-	p, own := auth.ProofOf(c).(*proof)
-	if !own {
+	p, isOurs := auth.ProofOf(c).(*proof)
+	if !isOurs {
 		if !c.LoggedIn || c.Username == "" {
-			return nobody, nil
+			return anonymous, nil
 		}
-		p = &proof{key: registry.User + c.Username, changes: l.changes.Load()}
+		p = &proof{
+			principalKey: registry.User + c.Username, changeCountAtRead: l.changeCount.Load(),
+		}
 	}
-	one := &login{client: c, principal: p.key, changes: p.changes}
-	s, err := l.read(ctx, one, p.record)
-	if p.record = nil; err != nil {
+	entry := &login{client: c, principal: p.principalKey, changeCountAtRead: p.changeCountAtRead}
+	perms, err := l.readPermissions(ctx, entry, p.record)
+	p.record = nil
+	if err != nil {
 		return nil, err
 	}
-	one.state.Store(s)
-	return one, nil
+	entry.permissions.Store(perms)
+	return entry, nil
 }
 
-// read returns the present state of a login. It reads the principal unless it gets it.
-func (l *Logins) read(ctx context.Context, one *login, p *registry.Principal) (*state, error) {
-	c, s := one.client, new(state)
-	call, err := iot.Call{Context: ctx, Tenant: c.TenantName()}, error(nil)
-	if p == nil && l.ready() == nil {
-		p, err = registry.Principals.Read(l.s, call, one.principal)
+// readPermissions returns the present permissions of a login. It reads the principal's record if p
+// is nil.
+func (l *Logins) readPermissions(
+	ctx context.Context, entry *login, p *registry.Principal,
+) (*permissions, error) {
+	c := entry.client
+	perms := new(permissions)
+	call := iot.Call{Context: ctx, Tenant: c.TenantName()}
+	var err error
+	if p == nil && l.checkReady() == nil {
+		p, err = registry.Principals.Read(l.shards, call, entry.principal)
 	}
-	if s.ruled = !one.isUser(); s.ruled {
-		s.refusal = refusal(p)
+	perms.hasPolicies = !entry.isUser()
+	if perms.hasPolicies {
+		perms.refusal = refusalReason(p)
 	}
-	if p == nil || s.refusal != "" {
-		return s, err
+	if p == nil || perms.refusal != "" {
+		return perms, err
 	}
 	facts := policy.Facts{Address: c.IP()}
 	// HTTP has no client id. No policy allows a longer one, and each variable would copy it.
 	if c.Version != 0 && len(c.ID) <= policy.MaxName {
 		facts.ClientID = c.ID
 	}
-	s.Grant, err = l.registry.GrantOf(call, one.principal, p, facts)
-	s.ruled, s.admin = s.ruled || len(s.Policies) > 0, p.Admin
-	return s, err
+	perms.Grant, err = l.registry.GrantOf(call, entry.principal, p, facts)
+	perms.hasPolicies = perms.hasPolicies || len(perms.Policies) > 0
+	perms.isAdmin = p.Admin
+	return perms, err
 }
 
-// reload applies the registry to a connected client.
-func (l *Logins) reload(ctx context.Context, one *login) error {
-	one.turn.Lock()
-	one.reads++
-	number := one.reads
-	one.turn.Unlock()
-	s, err := l.read(ctx, one, nil)
+// reload reads a connected client's permissions again, and disconnects the client or rechecks its
+// subscriptions.
+func (l *Logins) reload(ctx context.Context, entry *login) error {
+	entry.reloadMu.Lock()
+	entry.reloadsBegun++
+	number := entry.reloadsBegun
+	entry.reloadMu.Unlock()
+	perms, err := l.readPermissions(ctx, entry, nil)
 	if err != nil {
 		return err
 	}
-	one.turn.Lock()
-	if number > one.stored {
-		one.stored = number
-		one.state.Store(s)
+	entry.reloadMu.Lock()
+	if number > entry.reloadInForce {
+		entry.reloadInForce = number
+		entry.permissions.Store(perms)
 	}
-	one.turn.Unlock()
-	if why := l.Denial(broker.Access{Client: one.client, Action: broker.ActionConnect}); why != "" {
-		l.broker.DisconnectClient(one.client, fmt.Errorf("%s: %w", why, mqtt.NotAuthorized))
+	entry.reloadMu.Unlock()
+	why := l.Denial(broker.Access{Client: entry.client, Action: broker.ActionConnect})
+	if why != "" {
+		l.broker.DisconnectClient(entry.client, fmt.Errorf("%s: %w", why, mqtt.NotAuthorized))
 	} else {
-		l.broker.RecheckClient(one.client)
+		l.broker.RecheckClient(entry.client)
 	}
 	return nil
 }

@@ -9,12 +9,19 @@ import (
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-// A condition compares the values of a variable with those of the policy, as IAM does.
+// A condition is one test in the Condition of a policy's statement. It compares a variable, such as
+// the client's address, with values that the policy lists.
 type condition struct {
-	key      variable
-	negated  bool
-	forAll   bool // of the variable's values; so it holds if there are none
+	// variable supplies the client's values that the condition tests.
+	variable variable
+	// negated is true for an operator with Not in its name.
+	negated bool
+	// forAll is true if all values of the variable must pass, so that the condition also holds if
+	// there is none. Otherwise one value must pass.
+	forAll bool
+	// patterns are the policy's values for an operator on strings or Booleans.
 	patterns []template
+	// networks are the policy's values for IpAddress and NotIpAddress.
 	networks []netip.Prefix
 }
 
@@ -24,16 +31,16 @@ var operators = []string{
 }
 
 func parseConditions(text []byte) (all []condition, _ error) {
-	byOperator, err := members(text)
+	byOperator, err := parseObject(text)
 	if err != nil {
 		return nil, fmt.Errorf("Condition: %w", err) //nolint:staticcheck // the name of the member
 	}
-	for _, operator := range sorted(byOperator) {
-		byKey, err := members(byOperator[operator])
+	for _, operator := range sortedKeys(byOperator) {
+		byKey, err := parseObject(byOperator[operator])
 		if err != nil || len(byKey) == 0 {
 			return nil, fmt.Errorf("%.60s: expected an object with variables, each once", operator)
 		}
-		for _, key := range sorted(byKey) {
+		for _, key := range sortedKeys(byKey) {
 			c, err := parseCondition(operator, key, byKey[key])
 			if err != nil {
 				return nil, err
@@ -53,31 +60,35 @@ func parseCondition(operator, key string, text []byte) (c condition, err error) 
 	}
 	c.negated = strings.Contains(operator, "Not")
 	c.forAll = c.forAll || c.negated && !forAny
-	if c.key, err = parseVariable(key); err != nil {
+	c.variable, err = parseVariable(key)
+	if err != nil {
 		return c, err
 	}
-	values, err := texts(key, text)
+	values, err := parseStrings(key, text)
 	for _, value := range values {
-		if err := c.add(operator, value); err != nil {
+		if err := c.addValue(operator, value); err != nil {
 			return c, err
 		}
 	}
 	return c, err
 }
 
-func (c *condition) add(operator, value string) error {
+// addValue parses one of the policy's values for the operator.
+func (c *condition) addValue(operator, value string) error {
 	if strings.HasSuffix(operator, "IpAddress") {
 		network, err := netip.ParsePrefix(value)
 		if ip, other := netip.ParseAddr(value); other == nil {
 			network, err = ip.Prefix(ip.BitLen())
 		}
-		if c.networks = append(c.networks, network); err != nil {
+		c.networks = append(c.networks, network)
+		if err != nil {
 			return fmt.Errorf("%s: expected an address or a network, not %.60q", operator, value)
 		}
 		return nil
 	}
 	if operator == "Bool" {
-		if value = strings.ToLower(value); value != "true" && value != "false" {
+		value = strings.ToLower(value)
+		if value != "true" && value != "false" {
 			return fmt.Errorf("expected true or false with Bool, not %.60q", value)
 		}
 	}
@@ -86,17 +97,20 @@ func (c *condition) add(operator, value string) error {
 	return err
 }
 
+// holds reports whether the condition is true for a client. For strict, see template.expand.
 func (c *condition) holds(f *Facts, strict bool) bool {
-	for _, value := range c.key.of(f) {
-		if fits := c.matches(f, value, strict && !c.negated) != c.negated; fits != c.forAll {
-			return fits
+	for _, value := range c.variable.valuesFor(f) {
+		if passes := c.matches(f, value, strict && !c.negated) != c.negated; passes != c.forAll {
+			return passes
 		}
 	}
 	return c.forAll
 }
 
+// matches reports whether a value is in one of the networks, or matches one of the patterns.
 func (c *condition) matches(f *Facts, value string, strict bool) bool {
-	ip, _ := netip.ParseAddr(value) // other text is in no network
+	// Text that is no address gives the zero address, which is in no network.
+	ip, _ := netip.ParseAddr(value)
 	return slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(ip) }) ||
 		slices.ContainsFunc(c.patterns, func(t template) bool {
 			g, ok := t.expand(f, strict)

@@ -21,15 +21,27 @@ import (
 // MaxSize is the size of the largest document, without white space. AWS has 2,048.
 const MaxSize = 6144
 
-// Policy is a parsed document. It does not change.
-type Policy struct{ statements []*statement }
+// Policy is the parsed JSON document of a policy. It does not change.
+type Policy struct {
+	// statements are in the order of the document.
+	statements []*statement
+}
 
+// statement is one parsed statement of a policy. It allows or denies some actions, such as
+// iot:Publish, on some resources, such as topics.
 type statement struct {
-	place      string // such as: statement 2 of the policy P
-	deny       bool
-	actions    []iot.Glob // in lower case
-	mqtt       uint8      // a bit for each Action
-	resources  []template
+	// label names the statement in explanations, such as "statement 2 of the policy P".
+	label string
+	// deny is true for the Effect Deny, and false for Allow.
+	deny bool
+	// actions has the patterns of the statement's Action, in lower case.
+	actions []iot.Glob
+	// mqttActions is the set of the MQTT actions that the statement covers. It has the bit 1<<a set
+	// for each such Action a.
+	mqttActions uint8
+	// resources has the patterns of the statement's Resource, without the beginning of their ARNs.
+	resources []template
+	// conditions must all hold for the statement to apply.
 	conditions []condition
 }
 
@@ -53,7 +65,7 @@ func parse(name string, document []byte) (*Policy, error) {
 	if compact.Len() > MaxSize || len(document) > 8*MaxSize {
 		return nil, fmt.Errorf("expected at most %d bytes without white space", MaxSize)
 	}
-	top, err := members(compact.Bytes(), "Version", "Id", "Statement")
+	top, err := parseObject(compact.Bytes(), "Version", "Id", "Statement")
 	if err != nil {
 		return nil, err
 	}
@@ -61,12 +73,12 @@ func parse(name string, document []byte) (*Policy, error) {
 		return nil, fmt.Errorf(`expected the Version "2012-10-17", not %.40s`, v)
 	}
 	p := new(Policy)
-	for i, text := range list(top["Statement"]) {
+	for i, text := range asList(top["Statement"]) {
 		s, sid, err := parseStatement(text)
 		if err != nil {
 			return nil, fmt.Errorf("statement %d: %w", i+1, err)
 		}
-		s.place = fmt.Sprintf("statement %s of the policy %s", cmp.Or(sid, strconv.Itoa(i+1)), name)
+		s.label = fmt.Sprintf("statement %s of the policy %s", cmp.Or(sid, strconv.Itoa(i+1)), name)
 		p.statements = append(p.statements, s)
 	}
 	if len(p.statements) == 0 {
@@ -75,14 +87,17 @@ func parse(name string, document []byte) (*Policy, error) {
 	return p, nil
 }
 
-// members returns those of an object, each of which occurs once. With known, it refuses others.
-func members(text []byte, known ...string) (map[string]json.RawMessage, error) {
-	all, d := make(map[string]json.RawMessage), json.NewDecoder(bytes.NewReader(text))
+// parseObject returns the members of a JSON object, and refuses a name that occurs twice. If known
+// is given, it also refuses all other names.
+func parseObject(text []byte, known ...string) (map[string]json.RawMessage, error) {
+	all := make(map[string]json.RawMessage)
+	d := json.NewDecoder(bytes.NewReader(text))
 	if first, _ := d.Token(); first != json.Delim('{') {
 		return nil, fmt.Errorf("expected an object, not %.40s", text)
 	}
 	for d.More() {
-		token, _ := d.Token() // the text is valid
+		// Token cannot fail, because the text is valid JSON.
+		token, _ := d.Token()
 		name, _ := token.(string)
 		var value json.RawMessage
 		switch err := d.Decode(&value); {
@@ -98,17 +113,18 @@ func members(text []byte, known ...string) (map[string]json.RawMessage, error) {
 	return all, nil
 }
 
-// list returns the items of an array. Any other value stands for an array of itself.
-func list(text json.RawMessage) (all []json.RawMessage) {
+// asList returns the items of an array. Any other value counts as an array with that one item.
+func asList(text json.RawMessage) (all []json.RawMessage) {
 	if text != nil && json.Unmarshal(text, &all) != nil {
 		return []json.RawMessage{text}
 	}
 	return all
 }
 
-// texts is list for at least one string or Boolean.
-func texts(field string, text json.RawMessage) (all []string, _ error) {
-	for _, item := range list(text) {
+// parseStrings returns the strings or Booleans in a value, as asList finds them. There must be at
+// least one.
+func parseStrings(field string, text json.RawMessage) (all []string, _ error) {
+	for _, item := range asList(text) {
 		s := string(item)
 		if s != "true" && s != "false" && (item[0] != '"' || json.Unmarshal(item, &s) != nil) {
 			return nil, fmt.Errorf("%s: expected a string, not %.40s", field, item)
@@ -122,7 +138,7 @@ func texts(field string, text json.RawMessage) (all []string, _ error) {
 }
 
 func parseStatement(text []byte) (_ *statement, sid string, _ error) {
-	m, err := members(text, "Sid", "Effect", "Action", "Resource", "Condition")
+	m, err := parseObject(text, "Sid", "Effect", "Action", "Resource", "Condition")
 	if err != nil {
 		return nil, "", err
 	}
@@ -130,7 +146,10 @@ func parseStatement(text []byte) (_ *statement, sid string, _ error) {
 	if !s.deny && string(m["Effect"]) != `"Allow"` {
 		return nil, "", errors.New(`expected the Effect "Allow" or "Deny"`)
 	}
-	if err := cmp.Or(s.parseActions(m["Action"]), s.parseResources(m["Resource"])); err != nil {
+	if err := s.parseActions(m["Action"]); err != nil {
+		return nil, "", err
+	}
+	if err := s.parseResources(m["Resource"]); err != nil {
 		return nil, "", err
 	}
 	if m["Condition"] != nil {
@@ -140,7 +159,7 @@ func parseStatement(text []byte) (_ *statement, sid string, _ error) {
 }
 
 func (s *statement) parseActions(text json.RawMessage) error {
-	all, err := texts("Action", text)
+	all, err := parseStrings("Action", text)
 	for _, action := range all {
 		if action != "*" && !strings.Contains(action, ":") {
 			return fmt.Errorf("expected an Action such as iot:Publish, not %.60q", action)
@@ -148,19 +167,20 @@ func (s *statement) parseActions(text json.RawMessage) error {
 		s.actions = append(s.actions, iot.NewGlob(strings.ToLower(action)))
 	}
 	for a, name := range actionNames {
-		if s.has(strings.ToLower(name)) {
-			s.mqtt |= 1 << a
+		if s.coversAction(strings.ToLower(name)) {
+			s.mqttActions |= 1 << a
 		}
 	}
 	return err
 }
 
-func (s *statement) has(action string) bool {
+// coversAction reports whether one of the statement's patterns matches an action in lower case.
+func (s *statement) coversAction(action string) bool {
 	return slices.ContainsFunc(s.actions, func(g iot.Glob) bool { return iot.Matches(g, action) })
 }
 
 func (s *statement) parseResources(text json.RawMessage) error {
-	all, err := texts("Resource", text)
+	all, err := parseStrings("Resource", text)
 	for _, arn := range all {
 		resource := iot.Resource(arn)
 		if arn == "*" || arn == "arn:aws:iot:*" || arn == "arn:aws:iot:*:*" {
@@ -178,4 +198,4 @@ func (s *statement) parseResources(text json.RawMessage) error {
 	return err
 }
 
-func sorted(m map[string]json.RawMessage) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys(m map[string]json.RawMessage) []string { return slices.Sorted(maps.Keys(m)) }

@@ -11,7 +11,7 @@ import (
 // Action is what a client does by MQTT.
 type Action uint8
 
-// The actions.
+// The actions of MQTT clients.
 const (
 	Connect Action = iota
 	Publish
@@ -31,18 +31,25 @@ func (a Action) String() string { return actionNames[a] }
 // the work for a message. AWS has 256.
 const MaxName = 1024
 
-// Rights are what policies say about one client.
+// Rights are the policies of one client, with their variables and conditions already applied.
 type Rights struct {
-	rules    []rule
+	// rules has an entry for each resource, such as a topic pattern, of each policy statement whose
+	// conditions hold.
+	rules []rule
+	// ofTenant is true if the client belongs to a tenant. The work for one decision is then limited
+	// to maxTenantSteps.
 	ofTenant bool
 }
 
-// tenantSteps is how many characters one decision for a tenant's client may compare again after a
-// wildcard. Decisions run on the event loops, which all tenants share.
-const tenantSteps = 200_000
+// maxTenantSteps is how many characters one decision for a tenant's client may compare again after
+// a wildcard. Decisions run on the event loops, which all tenants share.
+const maxTenantSteps = 200_000
 
+// rule is a statement of a policy with one of the resources that it covers, such as a topic
+// pattern.
 type rule struct {
 	*statement
+	// resource is the resource's pattern, with the client's values filled in.
 	resource iot.Glob
 }
 
@@ -65,15 +72,18 @@ func Bind(policies []*Policy, f *Facts) Rights {
 	return Rights{rules: slices.Clone(r), ofTenant: f.OfTenant}
 }
 
-// Verdict is a decision. By is the statement that has made it, and empty if none applies.
+// Verdict says whether a client's policies allow an action.
 type Verdict struct {
+	// Allow is true if the action is allowed.
 	Allow bool
-	By    string
+	// By names the statement or the limit that has decided. It is empty if no statement applies.
+	By string
 }
 
 // Describe returns the verdict in words.
 func (v Verdict) Describe(action, resource string) string {
-	switch what := action + " on " + resource; {
+	what := action + " on " + resource
+	switch {
 	case v.Allow:
 		return v.By + " allows " + what
 	case v.By != "":
@@ -85,34 +95,36 @@ func (v Verdict) Describe(action, resource string) string {
 
 // Decide decides about an action on a resource, such as topic/a/b. Deny wins.
 func (r Rights) Decide(a Action, resource []byte) Verdict {
-	return r.decide(resource, func(s *statement) bool { return s.mqtt&(1<<a) != 0 })
+	return r.decide(resource, func(s *statement) bool { return s.mqttActions&(1<<a) != 0 })
 }
 
 // DecideOperation is Decide for an operation of the HTTP APIs, by any of its names.
 func (r Rights) DecideOperation(resource string, names ...string) Verdict {
 	names = iot.Map(names, strings.ToLower)
 	return r.decide([]byte(resource),
-		func(s *statement) bool { return slices.ContainsFunc(names, s.has) })
+		func(s *statement) bool { return slices.ContainsFunc(names, s.coversAction) })
 }
 
+// decide decides about a resource by the statements for which applies returns true.
 func (r Rights) decide(resource []byte, applies func(*statement) bool) (v Verdict) {
 	if len(resource) > MaxName+len("topicfilter/") {
 		return Verdict{By: "the limit of 1,024 bytes"}
 	}
 	steps := math.MaxInt
 	if r.ofTenant {
-		steps = tenantSteps
+		steps = maxTenantSteps
 	}
-	for _, one := range r.rules {
-		if !one.deny && v.Allow || !applies(one.statement) {
+	for _, candidate := range r.rules {
+		if !candidate.deny && v.Allow || !applies(candidate.statement) {
 			continue
 		}
-		matches := iot.MatchesWithin(one.resource, resource, &steps)
+		matches := iot.MatchesWithin(candidate.resource, resource, &steps)
 		if steps < 0 {
 			return Verdict{By: "the limit of 200,000 steps for the wildcards in a tenant's policies"}
 		}
 		if matches {
-			if v = (Verdict{!one.deny, one.place}); one.deny {
+			v = Verdict{Allow: !candidate.deny, By: candidate.label}
+			if candidate.deny {
 				break
 			}
 		}

@@ -13,40 +13,57 @@ import (
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-// Facts are what the variables of a policy stand for. Each may be missing.
+// Facts are what is known about a client, and supply the values of a policy's variables. Each may
+// be missing.
 type Facts struct {
-	OfTenant bool // the client belongs to one, so the work for its decisions is limited
+	// OfTenant is true if the client belongs to a tenant. The work for each of its decisions is
+	// then limited.
+	OfTenant bool
 
-	ClientID    string
-	Address     netip.Addr
+	// ClientID is the MQTT client id. It is empty for an HTTP request.
+	ClientID string
+	// Address is the client's IP address, for aws:SourceIp.
+	Address netip.Addr
+	// Certificate is the registered certificate that the client has logged in with, or nil.
 	Certificate *x509.Certificate
-	// Thing is the client id if the thing of this name is attached to the client's principal.
-	Thing, ThingType string
-	Attributes       map[string]string
+	// Thing equals ClientID if the thing of this name is attached to the client's principal.
+	// Otherwise it is empty.
+	Thing string
+	// ThingType is the type of Thing.
+	ThingType string
+	// Attributes are the attributes of Thing.
+	Attributes map[string]string
 
-	// LacksAddress is set by Bind if a statement needs Address, and there is none.
+	// LacksAddress is set while the policies are applied to the client, if a statement needs
+	// Address and there is none.
 	LacksAddress bool
 }
 
 // A variable returns its values. Empty ones count as missing.
 type variable func(*Facts) []string
 
-func one(value func(*Facts) string) variable {
+// singleValued turns a function with one result into a variable.
+func singleValued(value func(*Facts) string) variable {
 	return func(f *Facts) []string { return []string{value(f)} }
 }
 
-// variables has the names in lower case.
+// variables has the variables by their names in lower case.
 var variables = func() map[string]variable {
 	all := map[string]variable{
-		"iot:clientid":                       one(func(f *Facts) string { return f.ClientID }),
-		"iot:connection.thing.thingname":     one(func(f *Facts) string { return f.Thing }),
-		"iot:connection.thing.thingtypename": one(func(f *Facts) string { return f.ThingType }),
-		"iot:connection.thing.isattached": one(func(f *Facts) string {
+		"iot:clientid": singleValued(func(f *Facts) string { return f.ClientID }),
+		"iot:connection.thing.thingname": singleValued(func(f *Facts) string {
+			return f.Thing
+		}),
+		"iot:connection.thing.thingtypename": singleValued(func(f *Facts) string {
+			return f.ThingType
+		}),
+		"iot:connection.thing.isattached": singleValued(func(f *Facts) string {
 			return strconv.FormatBool(f.Thing != "")
 		}),
-		"aws:sourceip": one(func(f *Facts) string {
+		"aws:sourceip": singleValued(func(f *Facts) string {
 			f.LacksAddress = !f.Address.IsValid()
-			text, _ := f.Address.MarshalText() // it never fails
+			// MarshalText never fails.
+			text, _ := f.Address.MarshalText()
 			return string(text)
 		}),
 	}
@@ -96,18 +113,23 @@ func parseVariable(name string) (variable, error) {
 	if len(name) > len(attribute) && strings.EqualFold(name[:len(attribute)], attribute) &&
 		strings.HasSuffix(name, "]") {
 		key := name[len(attribute) : len(name)-1]
-		return one(func(f *Facts) string { return f.Attributes[key] }), nil
+		return singleValued(func(f *Facts) string { return f.Attributes[key] }), nil
 	}
 	return nil, fmt.Errorf("expected a variable that docs/things.md lists, not %.80q", name)
 }
 
-func (v variable) of(f *Facts) []string {
+// valuesFor returns the variable's values for a client, without the empty ones.
+func (v variable) valuesFor(f *Facts) []string {
 	return slices.DeleteFunc(slices.Clone(v(f)), func(s string) bool { return s == "" })
 }
 
-// A template is a pattern with variables: texts has one more element than variables.
+// A template is a pattern in a policy that may have variables, such as ${iot:ClientId}, which are
+// filled in for each client.
 type template struct {
-	texts     []iot.Glob
+	// texts are the parts before, between and after the variables. There is one more than there are
+	// variables.
+	texts []iot.Glob
+	// variables are filled in between the texts.
 	variables []variable
 }
 
@@ -122,7 +144,8 @@ func parseTemplate(text string, wildcards bool) (t template, _ error) {
 			*last += iot.Glob(before)
 		}
 		name, after, closed := strings.Cut(rest, "}")
-		switch text = after; {
+		text = after
+		switch {
 		case !found:
 			return t, nil
 		case !closed:
@@ -134,7 +157,8 @@ func parseTemplate(text string, wildcards bool) (t template, _ error) {
 			if err != nil {
 				return t, err
 			}
-			t.texts, t.variables = append(t.texts, ""), append(t.variables, v)
+			t.texts = append(t.texts, "")
+			t.variables = append(t.variables, v)
 		}
 	}
 }
@@ -142,11 +166,12 @@ func parseTemplate(text string, wildcards bool) (t template, _ error) {
 // maxValue is the length of the longest value of a variable.
 const maxValue = MaxName
 
-// expand fails if a value is missing. If strict, it also fails if one looks like a wildcard.
+// expand fills in the variables. It fails unless each has exactly one value of at most maxValue
+// bytes. With strict, it also fails if a value has a character that looks like a wildcard.
 func (t *template) expand(f *Facts, strict bool) (g iot.Glob, ok bool) {
 	g = t.texts[0]
 	for i, v := range t.variables {
-		values := v.of(f)
+		values := v.valuesFor(f)
 		if len(values) != 1 || len(values[0]) > maxValue ||
 			strict && strings.ContainsAny(values[0], "*?+#") {
 			return "", false

@@ -17,26 +17,34 @@ import (
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
-const hookTime = 5 * time.Second
+const hookTimeout = 5 * time.Second
 
-type verdict struct {
-	Allow     bool              `json:"allowProvisioning"`
+// hookResponse is the answer of a pre-provisioning hook, a web service that allows or refuses each
+// device.
+type hookResponse struct {
+	// Allow is true if the device may be provisioned.
+	Allow bool `json:"allowProvisioning"`
+	// Overrides has parameters that replace or add to those of the device.
 	Overrides map[string]string `json:"parameterOverrides"`
 }
 
-// askHook returns the parameters for the template. h may be nil.
+// askHook asks a template's hook about a device, and returns the device's parameters with the
+// hook's overrides. If h is nil, it returns a copy of the parameters.
 func (p *Provisioning) askHook(
 	c iot.Call, template string, h *Hook, parameters map[string]string, event iot.Object,
 ) (map[string]string, error) {
 	values := make(map[string]string)
-	if maps.Copy(values, parameters); h == nil {
+	maps.Copy(values, parameters)
+	if h == nil {
 		return values, nil
 	}
-	v, err := p.post(c, h.URL, event.With("parameters", values))
+	v, err := p.callHook(c, h.URL, event.With("parameters", values))
 	if e, ok := errors.AsType[*url.Error](err); ok {
-		err = e.Err // the URL may have a secret
+		// The URL is left out, because it may contain a secret.
+		err = e.Err
 	}
-	if p.noteHook(c.Tenant, template, err); err != nil {
+	p.recordHookResult(c.Tenant, template, err)
+	if err != nil {
 		p.log.Warn("things: a provisioning hook has failed", slog.String("template", template),
 			slog.String("tenant", c.Tenant), slog.Any("error", err))
 		return nil, iot.Internal.Errorf("the hook has failed: try again")
@@ -48,72 +56,88 @@ func (p *Provisioning) askHook(
 	return values, nil
 }
 
-// A HookFault is about a hook whose last call has failed.
+// A HookFault describes a pre-provisioning hook whose last call has failed. Such a hook is a web
+// service that a provisioning template names, and that allows or refuses each device.
 type HookFault struct {
-	Tenant, Template string
-	Count            int // calls in a row
-	Last             time.Time
-	Err              error
+	// Tenant is the tenant of the template. It is empty for the broker's own templates.
+	Tenant string
+	// Template is the name of the template that has the hook.
+	Template string
+	// Count is the number of calls in a row that have failed.
+	Count int
+	// Last is the time of the last failed call.
+	Last time.Time
+	// Err is the error of that call.
+	Err error
 }
 
 const (
-	faultTime = 10 * time.Minute // for which a fault is reported
+	// faultRetention is how long a fault is reported.
+	faultRetention = 10 * time.Minute
+	// maxFaults is the number of faults that are kept.
 	maxFaults = 1000
-	// tenantFaults is how many of them one tenant may have.
-	tenantFaults = 10
+	// maxFaultsPerTenant is how many of these one tenant may have.
+	maxFaultsPerTenant = 10
 )
 
-func (p *Provisioning) noteHook(tenant, template string, err error) {
+// recordHookResult records a failed call of a hook, or forgets the hook's failures if err is nil.
+func (p *Provisioning) recordHookResult(tenant, template string, err error) {
 	key := [2]string{tenant, template}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	count := p.faults[key].Count
-	if delete(p.faults, key); len(p.faults) == maxFaults {
-		p.forgetFaults()
+	count := p.hookFaults[key].Count
+	delete(p.hookFaults, key)
+	if len(p.hookFaults) == maxFaults {
+		p.expireFaults()
 	}
-	if err != nil && len(p.faults) < maxFaults && (tenant == "" || p.hasFewFaults(tenant)) {
-		p.faults[key] = HookFault{tenant, template, count + 1, time.Now(), err}
+	if err != nil && len(p.hookFaults) < maxFaults && (tenant == "" || p.mayRecordFault(tenant)) {
+		p.hookFaults[key] = HookFault{tenant, template, count + 1, time.Now(), err}
 	}
 }
 
-// hasFewFaults reports whether a tenant may have another fault. mu is held.
-func (p *Provisioning) hasFewFaults(tenant string) bool {
+// mayRecordFault reports whether a tenant has fewer than maxFaultsPerTenant recent faults. The
+// caller holds mu.
+func (p *Provisioning) mayRecordFault(tenant string) bool {
 	n := 0
-	for _, f := range p.faults {
-		if f.Tenant == tenant && time.Since(f.Last) <= faultTime {
+	for _, f := range p.hookFaults {
+		if f.Tenant == tenant && time.Since(f.Last) <= faultRetention {
 			n++
 		}
 	}
-	return n < tenantFaults
+	return n < maxFaultsPerTenant
 }
 
-// forgetFaults removes the old ones. mu is held.
-func (p *Provisioning) forgetFaults() {
-	maps.DeleteFunc(p.faults,
-		func(_ [2]string, f HookFault) bool { return time.Since(f.Last) > faultTime })
+// expireFaults removes the faults that are older than faultRetention. The caller holds mu.
+func (p *Provisioning) expireFaults() {
+	maps.DeleteFunc(p.hookFaults,
+		func(_ [2]string, f HookFault) bool { return time.Since(f.Last) > faultRetention })
 }
 
 // HookFaults returns the hooks that have failed lately on this node, and have not worked since.
 func (p *Provisioning) HookFaults() []HookFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.forgetFaults()
-	return slices.SortedFunc(maps.Values(p.faults),
+	p.expireFaults()
+	return slices.SortedFunc(maps.Values(p.hookFaults),
 		func(a, b HookFault) int { return b.Last.Compare(a.Last) })
 }
 
-func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict, _ error) {
-	ctx, cancel := context.WithTimeout(c, hookTime)
+// callHook posts an event to a hook, and returns the hook's response.
+func (p *Provisioning) callHook(
+	c iot.Call, hookURL string, event iot.Object,
+) (v hookResponse, _ error) {
+	ctx, cancel := context.WithTimeout(c, hookTimeout)
 	defer cancel()
-	text, _ := json.Marshal(event) // it has only strings
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(text))
+	// Encoding cannot fail, because the event has only strings.
+	text, _ := json.Marshal(event)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, hookURL, bytes.NewReader(text))
 	if err != nil {
 		return v, err
 	}
 	r.Header.Set("Content-Type", "application/json")
 	client := http.Client{
 		Transport: &http.Transport{
-			DialContext:            p.reach(c.Tenant).Dial,
+			DialContext:            p.hookPolicy(c.Tenant).Dial,
 			DisableKeepAlives:      true,
 			MaxResponseHeaderBytes: maxRequest,
 		},
@@ -125,7 +149,8 @@ func (p *Provisioning) post(c iot.Call, to string, event iot.Object) (v verdict,
 	if err != nil {
 		return v, err
 	}
-	defer func() { _ = response.Body.Close() }() // it is read
+	// An error from closing does not matter once the body has been read.
+	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
 		return v, fmt.Errorf("expected the status 200, not %.100s", response.Status)
 	}

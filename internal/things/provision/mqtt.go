@@ -22,15 +22,24 @@ import (
 
 const maxRequest = 32 << 10
 
-// Request is an MQTT request. Its response may have a private key.
+// Request is a device's MQTT request for provisioning. The response to it may contain a private
+// key.
 type Request struct {
-	ClientID    string
-	Certificate string // the id of the claim certificate, if the client has one
-	Payload     []byte
+	// ClientID is the MQTT client id of the device.
+	ClientID string
+	// ClaimCertificateID is the id of the certificate that the device has logged in with. It is
+	// empty if the device has used none.
+	ClaimCertificateID string
+	// Payload is the body of the request, in JSON or CBOR.
+	Payload []byte
 
-	operation string // create, create-from-csr or provision
-	template  string
-	cbor      bool
+	// operation is "create" to get a new key and certificate, "create-from-csr" to get a
+	// certificate for a signing request, or "provision" to be registered by a template.
+	operation string
+	// templateName names the template for the operation "provision".
+	templateName string
+	// isCBOR is true if the request and its response are in CBOR, and false for JSON.
+	isCBOR bool
 }
 
 // ParseTopic returns the request that a topic within a tenant stands for.
@@ -38,23 +47,31 @@ func ParseTopic(topic string) (r Request, ok bool) {
 	levels := strings.SplitN(topic, "/", 6)
 	switch n := len(levels); {
 	case n == 4 && levels[1] == "certificates":
-		r.operation, ok = levels[2], levels[2] == "create" || levels[2] == "create-from-csr"
+		r.operation = levels[2]
+		ok = levels[2] == "create" || levels[2] == "create-from-csr"
 	case n == 5 && levels[1] == "provisioning-templates":
-		r.template, r.operation, ok = levels[2], levels[3], levels[3] == "provision"
+		r.templateName = levels[2]
+		r.operation = levels[3]
+		ok = levels[3] == "provision"
 	}
 	format := levels[len(levels)-1]
-	r.cbor = format == "cbor"
-	return r, ok && levels[0] == "$aws" && (r.cbor || format == "json")
+	r.isCBOR = format == "cbor"
+	return r, ok && levels[0] == "$aws" && (r.isCBOR || format == "json")
 }
 
-type payload struct {
-	CSR        string            `json:"certificateSigningRequest"`
-	Token      string            `json:"certificateOwnershipToken"`
+// requestPayload is the decoded body of a device's MQTT request for provisioning.
+type requestPayload struct {
+	// CSR is the certificate signing request in PEM, for "create-from-csr".
+	CSR string `json:"certificateSigningRequest"`
+	// OwnershipToken is the secret that the device got with its new certificate. The device sends
+	// it back when it asks to be registered, to prove that the certificate is its own.
+	OwnershipToken string `json:"certificateOwnershipToken"`
+	// Parameters are the device's values for the template, for "provision".
 	Parameters map[string]string `json:"parameters"`
 }
 
-// codes are those that differ from the kinds of errors.
-var codes = map[iot.Kind]string{
+// mqttErrorCodes has the error codes of MQTT responses that differ from the names of their kinds.
+var mqttErrorCodes = map[iot.Kind]string{
 	iot.Forbidden: "AccessDenied", iot.InvalidRequest: "InvalidPayload",
 	iot.Conflict: "ResourceRegistrationFailure",
 }
@@ -65,23 +82,27 @@ func (p *Provisioning) Serve(c iot.Call, r *Request) (response []byte, accepted 
 	if err != nil {
 		e := iot.ErrorOf(err)
 		o = iot.Object{
-			"statusCode": e.Kind.Status(), "errorCode": cmp.Or(codes[e.Kind], string(e.Kind)),
+			"statusCode":   e.Kind.Status(),
+			"errorCode":    cmp.Or(mqttErrorCodes[e.Kind], string(e.Kind)),
 			"errorMessage": e.Message,
 		}
 	}
 	marshal := json.Marshal
-	if r.cbor {
+	if r.isCBOR {
 		marshal = cbor.Marshal
 	}
-	response, _ = marshal(o) // it has only what JSON has
+	// Encoding cannot fail, because the response has only the types of JSON.
+	response, _ = marshal(o)
 	return response, err == nil
 }
 
+// serve decodes a request, and runs its operation.
 func (p *Provisioning) serve(c iot.Call, r *Request) (iot.Object, error) {
-	var in payload
+	var in requestPayload
 	unmarshal := json.Unmarshal
-	if r.cbor {
-		unmarshal = cbor.Unmarshal // It has a limit of 32 levels.
+	if r.isCBOR {
+		// Package cbor limits the depth itself, to 32 levels.
+		unmarshal = cbor.Unmarshal
 	} else if err := iot.CheckDepth(r.Payload); err != nil {
 		return nil, err
 	}
@@ -97,101 +118,127 @@ func (p *Provisioning) serve(c iot.Call, r *Request) (iot.Object, error) {
 		return p.provision(c, r, &in)
 	}
 	var cert *x509.Certificate
-	private, err := "", error(nil)
+	var private string
+	var err error
 	if r.operation == "create" {
 		cert, private, err = p.registry.IssueWithKey(c)
-	} else if cert, err = p.registry.Issue(in.CSR); err != nil {
-		err = iot.Kind("InvalidCSR").Errorf("%v", err)
+	} else {
+		cert, err = p.registry.Issue(in.CSR)
+		if err != nil {
+			err = iot.Kind("InvalidCSR").Errorf("%v", err)
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	token := newToken(cert)
+	token := newOwnershipToken(cert)
 	o, err := p.registry.Register(c, cert, registry.Pending, token)
 	delete(o, "certificateArn")
 	return o.With("certificateOwnershipToken", token).With("privateKey", private), err
 }
 
-func newToken(cert *x509.Certificate) string { return certs.Fingerprint(cert) + "." + rand.Text() }
+// newOwnershipToken returns a token that consists of the certificate's id, a dot and a secret.
+func newOwnershipToken(cert *x509.Certificate) string {
+	return certs.Fingerprint(cert) + "." + rand.Text()
+}
 
-func (p *Provisioning) provision(c iot.Call, r *Request, in *payload) (iot.Object, error) {
-	t, err := templates.Need(p.s, c, "template", r.template)
+// provision registers a device by a template, with the certificate that its ownership token belongs
+// to.
+func (p *Provisioning) provision(c iot.Call, r *Request, in *requestPayload) (iot.Object, error) {
+	t, err := templates.Require(p.shards, c, "template", r.templateName)
 	if err != nil {
 		return nil, err
 	}
 	if !t.Enabled {
 		return nil, iot.Kind("TemplateDisabled").Errorf("the template %s is not enabled",
-			r.template)
+			r.templateName)
 	}
-	id, _, _ := strings.Cut(in.Token, ".")
-	principal, err := p.registry.Claim(c, id, in.Token, nil, "")
+	id, _, _ := strings.Cut(in.OwnershipToken, ".")
+	principal, err := p.registry.Claim(c, id, in.OwnershipToken, nil, "")
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(in.Parameters, // a template or a hook would take them for facts
+	// A device must not set the AWS:: parameters, because a template or a hook trusts them.
+	maps.DeleteFunc(in.Parameters,
 		func(name, _ string) bool { return strings.HasPrefix(name, "AWS::") })
-	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q", r.template, in.Parameters))
-	request := hex.EncodeToString(digest[:])
+	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q", r.templateName, in.Parameters))
+	requestDigest := hex.EncodeToString(digest[:])
 	if principal.IsProvisioned() {
-		return repeat(principal, request)
+		return storedResponse(principal, requestDigest)
 	}
-	values, err := p.askHook(c, r.template, t.Hook, in.Parameters, iot.Object{
-		"claimCertificateId": r.Certificate, "certificateId": id, "certificatePem": principal.PEM,
-		"templateArn": templateARN(r.template), "clientId": r.ClientID,
+	values, err := p.askHook(c, r.templateName, t.Hook, in.Parameters, iot.Object{
+		"claimCertificateId": r.ClaimCertificateID, "certificateId": id,
+		"certificatePem": principal.PEM,
+		"templateArn":    templateARN(r.templateName), "clientId": r.ClientID,
 	})
 	if err != nil {
 		return nil, err
 	}
-	if r.Certificate != "" { // it may have been revoked while the hook ran
-		claim, err := registry.Principals.Read(p.s, c, registry.Certificate+r.Certificate)
+	// The claim certificate may have been revoked while the hook ran.
+	if r.ClaimCertificateID != "" {
+		claim, err := registry.Principals.Read(p.shards, c,
+			registry.Certificate+r.ClaimCertificateID)
+		if err != nil {
+			return nil, err
+		}
 		if claim == nil || claim.Status != registry.Active {
-			return nil, cmp.Or(err, iot.Forbidden.Errorf("the claim certificate is not active"))
+			return nil, iot.Forbidden.Errorf("the claim certificate is not active")
 		}
 	}
-	values[certificateID] = id
-	b, err := parseStoredBody(t.Body)
+	values[certificateIDParameter] = id
+	body, err := parseStoredBody(t.Body)
 	if err != nil {
 		return nil, err
 	}
-	todo, err := b.plan(values, in.Parameters)
+	plan, err := body.evaluate(values, in.Parameters)
 	if err != nil {
 		return nil, iot.Kind("InvalidParameters").Errorf("%v", err)
 	}
-	return p.claim(c, todo, in.Token, request)
+	return p.applyWithToken(c, plan, in.OwnershipToken, requestDigest)
 }
 
-// repeat returns the response that a device has missed.
-func repeat(p *registry.Principal, request string) (iot.Object, error) {
-	thing, hasThing := p.Use.Response["thingName"].(string)
-	if p.Use.Request != request || hasThing && !slices.Contains(p.Things, thing) {
+// storedResponse returns the response that is stored with a used ownership token. It refuses any
+// request but the one that the token was used for.
+func storedResponse(p *registry.Principal, requestDigest string) (iot.Object, error) {
+	thing, hasThing := p.TokenUse.Response["thingName"].(string)
+	if p.TokenUse.RequestDigest != requestDigest || hasThing && !slices.Contains(p.Things, thing) {
 		return nil, iot.BadToken.Errorf("the ownership token is used up")
 	}
-	return p.Use.Response, nil
+	return p.TokenUse.Response, nil
 }
 
-// claim applies a plan to the certificate of a token, and activates it last.
-func (p *Provisioning) claim(c iot.Call, todo *plan, token, request string) (iot.Object, error) {
+// applyWithToken applies a plan to the certificate of an ownership token. It activates the
+// certificate last.
+func (p *Provisioning) applyWithToken(
+	c iot.Call, plan *provisioningPlan, token, requestDigest string,
+) (iot.Object, error) {
 	id, _, _ := strings.Cut(token, ".")
-	status, err := todo.status()
-	if todo.certificate["CertificateId"] != id {
+	status, err := plan.certificateStatus()
+	if plan.certificateProperties["CertificateId"] != id {
 		err = iot.InvalidRequest.Errorf(`the template: expected the CertificateId {"Ref": %q}`,
-			certificateID)
+			certificateIDParameter)
 	}
-	use := &registry.Use{Thing: cmp.Or(todo.thing, new(registry.NewThing)).Name, Request: request}
-	var principal *registry.Principal
-	if err = cmp.Or(err, p.check(c, todo)); err == nil {
-		principal, err = p.registry.Claim(c, id, token, use, "")
+	use := &registry.TokenUse{
+		Thing: cmp.Or(plan.thing, new(registry.NewThing)).Name, RequestDigest: requestDigest,
 	}
+	var failure iot.FirstError
+	failure.Add(err)
+	failure.Add(p.checkPlan(c, plan))
+	if err := failure.Err(); err != nil {
+		return nil, err
+	}
+	principal, err := p.registry.Claim(c, id, token, use, "")
 	if err == nil && !principal.IsProvisioned() {
-		err = p.apply(c, todo, id)
+		err = p.applyPlan(c, plan, id)
 	}
 	if err == nil {
-		use.Response = iot.Object{"deviceConfiguration": todo.configuration}.
+		use.Response = iot.Object{"deviceConfiguration": plan.deviceConfiguration}.
 			With("thingName", use.Thing)
 		principal, err = p.registry.Claim(c, id, token, use, status)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return repeat(principal, request) // another request may have been faster
+	// The stored response counts, because a concurrent request may have finished first.
+	return storedResponse(principal, requestDigest)
 }

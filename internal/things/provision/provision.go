@@ -18,86 +18,122 @@ import (
 
 const templates = shard.Table[template]("template")
 
-// perSecond bounds the MQTT requests to one node. Further ones wait.
-const perSecond = 200
+// requestsPerSecond bounds the MQTT requests to one node. Further ones wait.
+const requestsPerSecond = 200
 
+// template is the stored form of a provisioning template.
 type template struct {
-	Body        string `json:"body"`
+	// Body is the JSON text of the template. See templateBody.
+	Body string `json:"body"`
+	// Description is free text.
 	Description string `json:"description,omitempty"`
-	Enabled     bool   `json:"enabled"`
-	Role        string `json:"role,omitempty"`
-	Hook        *Hook  `json:"hook,omitempty"`
-	Created     int64  `json:"created"`
-	Updated     int64  `json:"updated"`
+	// Enabled is true if devices may use the template.
+	Enabled bool `json:"enabled"`
+	// Role is the AWS role that the template's creator has named (provisioningRoleArn). Unio only
+	// stores it.
+	Role string `json:"role,omitempty"`
+	// Hook is a web service that allows or refuses each device before it is provisioned. It may be
+	// nil.
+	Hook *Hook `json:"hook,omitempty"`
+	// Created is when the template was created, in seconds since 1970.
+	Created int64 `json:"created"`
+	// Updated is when the template was last changed, in seconds since 1970.
+	Updated int64 `json:"updated"`
 }
 
-// Hook has a URL where AWS has the ARN of a Lambda function.
+// Hook is a pre-provisioning hook: a web service that allows or refuses each device.
 type Hook struct {
-	URL     string `json:"targetArn"`
+	// URL is the HTTP or HTTPS address of the hook. AWS has the ARN of a Lambda function here.
+	URL string `json:"targetArn"`
+	// Version is the version of the format of the requests to the hook (payloadVersion). Unio only
+	// stores it.
 	Version string `json:"payloadVersion,omitempty"`
 }
 
-// TemplateName is the input of the operations that need only the name of a template.
+// TemplateName has the parameters of the API calls that need only the name of a template.
 type TemplateName struct {
 	Name string `json:"templateName"`
 }
 
-// TemplateChange is the input of UpdateProvisioningTemplate. The role has no meaning.
+// TemplateChange has the parameters of the API call UpdateProvisioningTemplate.
 type TemplateChange struct {
 	TemplateName
+	// Description replaces the template's description, unless it is nil.
 	Description *string `json:"description"`
-	Enabled     *bool   `json:"enabled"`
-	Role        string  `json:"provisioningRoleArn"`
-	Hook        *Hook   `json:"preProvisioningHook"`
-	RemoveHook  bool    `json:"removePreProvisioningHook"`
+	// Enabled enables or disables the template, unless it is nil.
+	Enabled *bool `json:"enabled"`
+	// Role replaces the AWS role that is stored with the template, unless it is empty. The role has
+	// no effect.
+	Role string `json:"provisioningRoleArn"`
+	// Hook replaces the web service that allows or refuses each device, unless it is nil.
+	Hook *Hook `json:"preProvisioningHook"`
+	// RemoveHook removes the web service that allows or refuses each device.
+	RemoveHook bool `json:"removePreProvisioningHook"`
 }
 
-// NewTemplate is the input of CreateProvisioningTemplate.
+// NewTemplate has the parameters of the API call CreateProvisioningTemplate.
 type NewTemplate struct {
 	TemplateChange
+	// Body is the JSON text of the template.
 	Body string `json:"templateBody"`
+	// Type is the kind of template. It must be empty or FLEET_PROVISIONING, the kind by which
+	// devices register themselves over MQTT.
 	Type string `json:"type"`
 }
 
 const fleetProvisioning = "FLEET_PROVISIONING"
 
-// Provisioning has the operations, under AWS's names.
+// Provisioning manages provisioning templates, and registers devices by them. Its methods have the
+// names of AWS's API calls. A template's hook is a web service that allows or refuses each device.
 type Provisioning struct {
-	log      *slog.Logger
-	s        *shard.Service
+	// log is the broker's log.
+	log *slog.Logger
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// registry stores the certificates, things and policies that provisioning creates.
 	registry *registry.Registry
-	reach    func(tenant string) reach.Policy
-	limiter  *rate.Limiter
+	// hookPolicy returns the hosts that the hooks of a tenant may connect to.
+	hookPolicy func(tenant string) reach.Policy
+	// limiter holds the MQTT requests to requestsPerSecond.
+	limiter *rate.Limiter
 
-	put    shard.Change[*NewTemplate] // without a body it changes one
-	remove shard.Change[struct{}]
+	// putTemplateOp creates a template, or changes one if its argument has no Body.
+	putTemplateOp shard.Change[*NewTemplate]
+	// deleteTemplateOp deletes a template.
+	deleteTemplateOp shard.Change[struct{}]
 
-	mu     sync.Mutex
-	faults map[[2]string]HookFault // by tenant and template
+	// mu guards hookFaults.
+	mu sync.Mutex
+	// hookFaults has the hooks whose last call has failed, by tenant and template name.
+	hookFaults map[[2]string]HookFault
 }
 
-// New adds the operations. hosts says where the hooks of a tenant may be.
+// New registers the operations. hookPolicy returns the hosts that the hooks of a tenant may connect
+// to.
 func New(
-	log *slog.Logger, s *shard.Service, r *registry.Registry, hosts func(string) reach.Policy,
+	log *slog.Logger, s *shard.Service, r *registry.Registry, hookPolicy func(string) reach.Policy,
 ) *Provisioning {
 	return &Provisioning{
-		log: log, s: s, registry: r, reach: hosts, limiter: rate.NewLimiter(perSecond, perSecond),
-		faults: make(map[[2]string]HookFault),
-		put:    shard.NewChange(s, "put-template", put),
-		remove: shard.NewChange(s, "delete-template", func(tx *shard.Tx, _ struct{}) error {
-			if templates.Get(tx) == nil {
-				return iot.Missing("template", tx.Key)
-			}
-			templates.Put(tx, nil)
-			return nil
-		}),
+		log: log, shards: s, registry: r, hookPolicy: hookPolicy,
+		limiter:       rate.NewLimiter(requestsPerSecond, requestsPerSecond),
+		hookFaults:    make(map[[2]string]HookFault),
+		putTemplateOp: shard.NewChange(s, "put-template", putTemplate),
+		deleteTemplateOp: shard.NewChange(s, "delete-template",
+			func(tx *shard.Tx, _ struct{}) error {
+				if templates.Get(tx) == nil {
+					return iot.Missing("template", tx.Key)
+				}
+				templates.Put(tx, nil)
+				return nil
+			}),
 	}
 }
 
 // Purge removes the templates of a tenant.
-func (p *Provisioning) Purge(c iot.Call) error { return templates.Purge(p.s, c, nil) }
+func (p *Provisioning) Purge(c iot.Call) error { return templates.Purge(p.shards, c, nil) }
 
-func put(tx *shard.Tx, in *NewTemplate) error {
+// putTemplate is the function of putTemplateOp.
+func putTemplate(tx *shard.Tx, in *NewTemplate) error {
 	t := templates.Get(tx)
 	switch {
 	case t == nil && in.Body == "":
@@ -108,14 +144,19 @@ func put(tx *shard.Tx, in *NewTemplate) error {
 		return iot.Exists.Errorf("the template %s exists", tx.Key)
 	}
 	t.Description = *cmp.Or(in.Description, &t.Description)
-	t.Enabled, t.Role = *cmp.Or(in.Enabled, &t.Enabled), cmp.Or(in.Role, t.Role)
-	if t.Hook, t.Updated = cmp.Or(in.Hook, t.Hook), tx.Now.Unix(); in.RemoveHook {
+	t.Enabled = *cmp.Or(in.Enabled, &t.Enabled)
+	t.Role = cmp.Or(in.Role, t.Role)
+	t.Hook = cmp.Or(in.Hook, t.Hook)
+	t.Updated = tx.Now.Unix()
+	if in.RemoveHook {
 		t.Hook = nil
 	}
 	templates.Put(tx, t)
 	return nil
 }
 
+// checkHook returns an error if a hook's URL is malformed, or names a host that the tenant may not
+// reach. h may be nil.
 func (p *Provisioning) checkHook(c iot.Call, h *Hook) error {
 	if h == nil {
 		return nil
@@ -124,7 +165,7 @@ func (p *Provisioning) checkHook(c iot.Call, h *Hook) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return iot.InvalidRequest.Errorf("expected an http or https URL as the targetArn of the hook")
 	}
-	if err := p.reach(c.Tenant).Foresee(c, u.Hostname()); err != nil {
+	if err := p.hookPolicy(c.Tenant).Foresee(c, u.Hostname()); err != nil {
 		return iot.InvalidRequest.Errorf("the hook: %v", err)
 	}
 	return nil
@@ -139,12 +180,16 @@ func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (
 	if cmp.Or(in.Type, fleetProvisioning) != fleetProvisioning {
 		err = iot.InvalidRequest.Errorf("Unio has only the type %s", fleetProvisioning)
 	}
-	if err = cmp.Or(iot.TemplateName.Check(in.Name), err, p.checkHook(c, in.Hook)); err != nil {
+	var failure iot.FirstError
+	failure.Add(iot.TemplateName.Check(in.Name))
+	failure.Add(err)
+	failure.Add(p.checkHook(c, in.Hook))
+	if err := failure.Err(); err != nil {
 		return nil, err
 	}
 	return iot.Object{
 		"templateName": in.Name, "templateArn": templateARN(in.Name), "defaultVersionId": 1,
-	}, p.put.Do(c, in.Name, in)
+	}, p.putTemplateOp.Do(c, in.Name, in)
 }
 
 func templateARN(name string) string { return iot.ARN("provisioningtemplate/" + name) }
@@ -156,7 +201,7 @@ func (p *Provisioning) UpdateProvisioningTemplate(
 	if err := p.checkHook(c, in.Hook); err != nil {
 		return nil, err
 	}
-	return nil, p.put.Do(c, in.Name, &NewTemplate{TemplateChange: *in})
+	return nil, p.putTemplateOp.Do(c, in.Name, &NewTemplate{TemplateChange: *in})
 }
 
 func (t *template) summary(name string) iot.Object {
@@ -170,7 +215,7 @@ func (t *template) summary(name string) iot.Object {
 func (p *Provisioning) DescribeProvisioningTemplate(
 	c iot.Call, in *TemplateName,
 ) (iot.Object, error) {
-	t, err := templates.Need(p.s, c, "template", in.Name)
+	t, err := templates.Require(p.shards, c, "template", in.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +228,7 @@ func (p *Provisioning) DescribeProvisioningTemplate(
 
 // ListProvisioningTemplates returns templates in the order of their names.
 func (p *Provisioning) ListProvisioningTemplates(c iot.Call, in *iot.Page) (iot.Object, error) {
-	items, next, err := templates.List(p.s, c, "", *in,
+	items, next, err := templates.List(p.shards, c, "", *in,
 		shard.Items(func(name string, t *template) any { return t.summary(name) }))
 	return iot.Object{"templates": items}.With("nextToken", next), err
 }
@@ -192,6 +237,6 @@ func (p *Provisioning) ListProvisioningTemplates(c iot.Call, in *iot.Page) (iot.
 func (p *Provisioning) DeleteProvisioningTemplate(
 	c iot.Call, in *TemplateName,
 ) (iot.Object, error) {
-	p.noteHook(c.Tenant, in.Name, nil)
-	return nil, p.remove.Do(c, in.Name, struct{}{})
+	p.recordHookResult(c.Tenant, in.Name, nil)
+	return nil, p.deleteTemplateOp.Do(c, in.Name, struct{}{})
 }

@@ -17,32 +17,45 @@ import (
 
 // The values of OverrideSettings.
 const (
-	fail    = "FAIL"
-	replace = "REPLACE"
-	merge   = "MERGE"
-	keep    = "DO_NOTHING"
+	overrideFail      = "FAIL"
+	overrideReplace   = "REPLACE"
+	overrideMerge     = "MERGE"
+	overrideDoNothing = "DO_NOTHING"
 )
 
-// plan is a template with its parameters filled in.
-type plan struct {
-	thing         *registry.NewThing // may be nil
-	groups        []string
-	overrides     overrides
-	certificate   map[string]string // its properties
-	policies      []registry.NewPolicy
-	configuration any
-	arns          map[string]string // by the names of the resources
-	resource      string            // the name of the certificate
+// provisioningPlan is a provisioning template with a device's parameters filled in. Its resources
+// are the thing, the certificate and the policies to create.
+type provisioningPlan struct {
+	// thing is the thing to create or update. It is nil if the template has none.
+	thing *registry.NewThing
+	// groups has the names of the groups that the thing joins.
+	groups []string
+	// overrides says what happens if the thing exists already.
+	overrides overrideSettings
+	// certificateProperties has the Properties of the template's certificate, by name.
+	certificateProperties map[string]string
+	// policies are attached to the certificate. One without a document must exist already.
+	policies []registry.NewPolicy
+	// deviceConfiguration is sent to the device in the response.
+	deviceConfiguration any
+	// resourceARNs has the ARN of each resource, by the resource's name in the template.
+	resourceARNs map[string]string
+	// certificateResource is the name of the certificate's resource in the template.
+	certificateResource string
 }
 
-// plan fills in values, of which a device has chosen those that equal its own.
-func (b *body) plan(values, own map[string]string) (*plan, error) {
-	e, p := &evaluator{body: b, values: values}, &plan{arns: map[string]string{}}
-	p.configuration = e.value(b.DeviceConfiguration)
+// evaluate fills in the parameters from values. deviceValues has those that a device has sent. They
+// must not bring the syntax of policies into a policy.
+func (b *templateBody) evaluate(values, deviceValues map[string]string) (*provisioningPlan, error) {
+	e := &evaluator{templateBody: b, values: values}
+	p := &provisioningPlan{resourceARNs: map[string]string{}}
+	p.deviceConfiguration = e.eval(b.DeviceConfiguration)
 	texts := func(v any) map[string]string {
-		all, members := map[string]string{}, map[string]any{}
+		all := map[string]string{}
+		members := map[string]any{}
 		if v != nil {
-			if members, _ = v.(map[string]any); members == nil {
+			members, _ = v.(map[string]any)
+			if members == nil {
 				e.fail("the template has no object where one is expected")
 			}
 		}
@@ -53,44 +66,55 @@ func (b *body) plan(values, own map[string]string) (*plan, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
 		r := b.Resources[name]
-		if e.suspect = nil; r.Properties["PolicyDocument"] != nil {
-			e.suspect = own
+		e.untrusted = nil
+		if r.Properties["PolicyDocument"] != nil {
+			e.untrusted = deviceValues
 		}
-		has, _ := e.value(r.Properties).(map[string]any)
+		properties, _ := e.eval(r.Properties).(map[string]any)
 		switch r.Type {
-		case aCertificate:
-			p.certificate, p.resource = texts(has), name
-		case aThing:
+		case certificateResourceType:
+			p.certificateProperties = texts(properties)
+			p.certificateResource = name
+		case thingResourceType:
 			p.thing = &registry.NewThing{
-				ThingName:  registry.ThingName{Name: e.text(has["ThingName"])},
-				Type:       e.text(has["ThingTypeName"]),
-				Attributes: &registry.AttributePayload{Attributes: texts(has["AttributePayload"])},
+				ThingName: registry.ThingName{Name: e.text(properties["ThingName"])},
+				Type:      e.text(properties["ThingTypeName"]),
+				Attributes: &registry.AttributePayload{
+					Attributes: texts(properties["AttributePayload"]),
+				},
 			}
-			p.groups, p.overrides = iot.Map(e.list(has["ThingGroups"]), e.text), r.OverrideSettings
-			p.arns[name] = iot.ARN("thing/" + p.thing.Name)
-			e.err = cmp.Or(e.err, iot.ThingName.Check(p.thing.Name))
+			p.groups = iot.Map(e.list(properties["ThingGroups"]), e.text)
+			p.overrides = r.OverrideSettings
+			p.resourceARNs[name] = iot.ARN("thing/" + p.thing.Name)
+			if e.err == nil {
+				e.err = iot.ThingName.Check(p.thing.Name)
+			}
 		default:
-			p.policies = append(p.policies, e.policy(has))
-			p.arns[name] = iot.ARN("policy/" + p.policies[len(p.policies)-1].Name)
+			p.policies = append(p.policies, e.buildPolicy(properties))
+			p.resourceARNs[name] = iot.ARN("policy/" + p.policies[len(p.policies)-1].Name)
 		}
 	}
 	return p, e.err
 }
 
-// policy names a document by its hash, unless the template names it.
-func (e *evaluator) policy(has map[string]any) (p registry.NewPolicy) {
-	if document, ok := has["PolicyDocument"].(map[string]any); ok {
-		text, _ := json.Marshal(document) // it has come from JSON
+// buildPolicy returns the policy for a resource's properties. Without a PolicyName, the hash of the
+// document is its name.
+func (e *evaluator) buildPolicy(properties map[string]any) (p registry.NewPolicy) {
+	if document, ok := properties["PolicyDocument"].(map[string]any); ok {
+		// Encoding cannot fail, because the value was decoded from JSON.
+		text, _ := json.Marshal(document)
 		p.Document = string(text)
 	} else {
-		p.Document = e.text(has["PolicyDocument"])
+		p.Document = e.text(properties["PolicyDocument"])
 	}
-	p.Name = cmp.Or(e.text(has["PolicyName"]), fmt.Sprintf("%x", sha256.Sum256([]byte(p.Document))))
+	p.Name = cmp.Or(e.text(properties["PolicyName"]),
+		fmt.Sprintf("%x", sha256.Sum256([]byte(p.Document))))
 	return p
 }
 
-func (p *plan) status() (string, error) {
-	status, err := parseStatus(p.certificate["Status"])
+// certificateStatus returns the status that the certificate gets in the end.
+func (p *provisioningPlan) certificateStatus() (string, error) {
+	status, err := parseStatus(p.certificateProperties["Status"])
 	if err != nil {
 		return "", iot.InvalidRequest.Errorf("the template: %v", err)
 	}
@@ -105,36 +129,39 @@ func parseStatus(text string) (string, error) {
 	return status, nil
 }
 
-// check finds what a plan lacks before anything is changed.
-func (p *Provisioning) check(c iot.Call, todo *plan) (err error) {
-	for _, group := range todo.groups {
-		_, missing := registry.Groups.Need(p.s, c, "group", group)
-		err = cmp.Or(err, missing)
+// checkPlan returns an error if a plan names a missing group or policy, or has an invalid policy.
+// It changes nothing.
+func (p *Provisioning) checkPlan(c iot.Call, plan *provisioningPlan) error {
+	var failure iot.FirstError
+	for _, group := range plan.groups {
+		_, err := registry.Groups.Require(p.shards, c, "group", group)
+		failure.Add(err)
 	}
-	for _, policy := range todo.policies {
+	for _, policy := range plan.policies {
 		if policy.Document == "" {
-			_, missing := p.registry.GetPolicy(c,
-				&registry.VersionID{PolicyName: policy.PolicyName})
-			err = cmp.Or(err, missing)
+			_, err := p.registry.GetPolicy(c, &registry.VersionID{PolicyName: policy.PolicyName})
+			failure.Add(err)
 		} else {
-			err = cmp.Or(err, policy.Check())
+			failure.Add(policy.Check())
 		}
 	}
-	return err
+	return failure.Err()
 }
 
-// apply does all but the activation of the certificate. It can be repeated.
-func (p *Provisioning) apply(c iot.Call, todo *plan, certificate string) (err error) {
-	r, key := p.registry, registry.Certificate+certificate
-	todo.arns[todo.resource] = iot.ARN(key)
-	if todo.thing != nil {
-		if err = p.applyThing(c, todo); err == nil {
+// applyPlan carries out a plan, except for activating the certificate. It is safe to repeat.
+func (p *Provisioning) applyPlan(c iot.Call, plan *provisioningPlan, certID string) (err error) {
+	r := p.registry
+	key := registry.Certificate + certID
+	plan.resourceARNs[plan.certificateResource] = iot.ARN(key)
+	if plan.thing != nil {
+		err = p.applyThing(c, plan)
+		if err == nil {
 			_, err = r.AttachThingPrincipal(c,
-				&registry.Attachment{ThingName: todo.thing.ThingName, Principal: key})
+				&registry.Attachment{ThingName: plan.thing.ThingName, Principal: key})
 		}
 	}
-	for i := 0; i < len(todo.policies) && err == nil; i++ {
-		policy := &todo.policies[i]
+	for i := 0; i < len(plan.policies) && err == nil; i++ {
+		policy := &plan.policies[i]
 		if policy.Document != "" {
 			_, err = r.CreatePolicy(c, policy)
 		}
@@ -145,48 +172,59 @@ func (p *Provisioning) apply(c iot.Call, todo *plan, certificate string) (err er
 	return err
 }
 
-func (p *Provisioning) applyThing(c iot.Call, todo *plan) error {
-	r, name, how := p.registry, todo.thing.Name, todo.overrides
-	old, err := registry.Things.Read(p.s, c, name)
+// applyThing creates or updates the thing of a plan, and sets its groups.
+func (p *Provisioning) applyThing(c iot.Call, plan *provisioningPlan) error {
+	r := p.registry
+	name := plan.thing.Name
+	overrides := plan.overrides
+	old, err := registry.Things.Read(p.shards, c, name)
 	if err != nil {
 		return err
 	}
 	if old == nil {
-		old, how = new(registry.Thing), overrides{}
-		_, err = r.CreateThing(c, todo.thing)
+		old = new(registry.Thing)
+		overrides = overrideSettings{}
+		_, err = r.CreateThing(c, plan.thing)
 	} else {
-		err = p.overrideThing(c, todo, old)
+		err = p.overrideThing(c, plan, old)
 	}
-	for _, group := range slices.Concat(todo.groups, old.Groups) {
+	for _, group := range slices.Concat(plan.groups, old.Groups) {
 		m := &registry.Membership{Thing: name, Group: group}
-		switch wanted := slices.Contains(todo.groups, group); {
-		case err != nil || how.ThingGroups == keep:
+		switch wanted := slices.Contains(plan.groups, group); {
+		case err != nil || overrides.ThingGroups == overrideDoNothing:
 		case wanted:
 			_, err = r.AddThingToThingGroup(c, m)
-		case how.ThingGroups == replace:
+		case overrides.ThingGroups == overrideReplace:
 			_, err = r.RemoveThingFromThingGroup(c, m)
 		}
 	}
 	return err
 }
 
-func (p *Provisioning) overrideThing(c iot.Call, todo *plan, old *registry.Thing) error {
-	want, how := todo.thing, todo.overrides
+// overrideThing changes the attributes and the type of an existing thing, as far as the plan's
+// overrides allow it.
+func (p *Provisioning) overrideThing(
+	c iot.Call, plan *provisioningPlan, old *registry.Thing,
+) error {
+	want := plan.thing
+	overrides := plan.overrides
 	maps.DeleteFunc(want.Attributes.Attributes, func(_, value string) bool { return value == "" })
 	otherAttributes := !maps.Equal(old.Attributes, want.Attributes.Attributes)
-	otherGroups := !slices.Equal(old.Groups, slices.Sorted(slices.Values(todo.groups)))
-	if otherAttributes && cmp.Or(how.AttributePayload, fail) == fail ||
-		old.Type != want.Type && cmp.Or(how.ThingTypeName, fail) == fail ||
-		otherGroups && how.ThingGroups == fail {
+	otherGroups := !slices.Equal(old.Groups, slices.Sorted(slices.Values(plan.groups)))
+	if otherAttributes && cmp.Or(overrides.AttributePayload, overrideFail) == overrideFail ||
+		old.Type != want.Type && cmp.Or(overrides.ThingTypeName, overrideFail) == overrideFail ||
+		otherGroups && overrides.ThingGroups == overrideFail {
 		return iot.Conflict.Errorf("the thing %s exists with other properties: see the template's "+
 			"OverrideSettings", want.Name)
 	}
 	change := &registry.ThingChange{NewThing: registry.NewThing{ThingName: want.ThingName}}
-	if otherAttributes && how.AttributePayload != keep {
-		change.Attributes, want.Attributes.Merge = want.Attributes, how.AttributePayload == merge
+	if otherAttributes && overrides.AttributePayload != overrideDoNothing {
+		want.Attributes.Merge = overrides.AttributePayload == overrideMerge
+		change.Attributes = want.Attributes
 	}
-	if old.Type != want.Type && how.ThingTypeName != keep {
-		change.Type, change.RemoveType = want.Type, want.Type == "" && how.ThingTypeName == replace
+	if old.Type != want.Type && overrides.ThingTypeName != overrideDoNothing {
+		change.Type = want.Type
+		change.RemoveType = want.Type == "" && overrides.ThingTypeName == overrideReplace
 	}
 	if change.Attributes == nil && change.Type == "" && !change.RemoveType {
 		return nil
@@ -195,44 +233,51 @@ func (p *Provisioning) overrideThing(c iot.Call, todo *plan, old *registry.Thing
 	return err
 }
 
-// Registration is the input of RegisterThing.
+// Registration has the parameters of the API call RegisterThing.
 type Registration struct {
-	Body       string            `json:"templateBody"`
+	// Body is the JSON text of a template.
+	Body string `json:"templateBody"`
+	// Parameters has the values for the template's parameters, by name.
 	Parameters map[string]string `json:"parameters"`
 }
 
-// RegisterThing applies a template for a backend. may returns an error if the thing is denied.
+// RegisterThing applies a template for a backend. authorize returns an error if the caller may not
+// register the thing.
 func (p *Provisioning) RegisterThing(
-	c iot.Call, in *Registration, may func(thing string) error,
+	c iot.Call, in *Registration, authorize func(thing string) error,
 ) (iot.Object, error) {
 	b, err := parseBody(in.Body)
 	if err != nil {
 		return nil, err
 	}
-	todo, err := b.plan(in.Parameters, nil)
+	plan, err := b.evaluate(in.Parameters, nil)
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("%v", err)
 	}
-	status, err := todo.status()
-	if todo.thing != nil {
-		err = cmp.Or(may(todo.thing.Name), err)
+	var failure iot.FirstError
+	if plan.thing != nil {
+		failure.Add(authorize(plan.thing.Name))
 	}
-	if err = cmp.Or(err, p.check(c, todo)); err != nil {
+	status, err := plan.certificateStatus()
+	failure.Add(err)
+	failure.Add(p.checkPlan(c, plan))
+	if err := failure.Err(); err != nil {
 		return nil, err
 	}
-	if todo.certificate["CertificateId"]+todo.certificate["CertificatePem"] == "" {
-		return p.registerByCSR(c, todo)
+	properties := plan.certificateProperties
+	if properties["CertificateId"] == "" && properties["CertificatePem"] == "" {
+		return p.registerByCSR(c, plan)
 	}
-	id, err := p.certificateOf(c, todo.certificate)
+	id, err := p.findOrRegisterCertificate(c, properties)
 	if err != nil {
 		return nil, err
 	}
-	principal, err := registry.Principals.Need(p.s, c, "principal", registry.Certificate+id)
+	principal, err := registry.Principals.Require(p.shards, c, "principal", registry.Certificate+id)
 	if err == nil && principal.Status == registry.Revoked {
 		err = iot.CertificateState.Errorf("the certificate is revoked")
 	}
 	if err == nil {
-		err = p.apply(c, todo, id)
+		err = p.applyPlan(c, plan, id)
 	}
 	if err == nil && status != principal.Status && status != registry.Pending {
 		_, err = p.registry.UpdateCertificate(c,
@@ -241,36 +286,43 @@ func (p *Provisioning) RegisterThing(
 	if err != nil {
 		return nil, err
 	}
-	return iot.Object{"certificatePem": principal.PEM, "resourceArns": todo.arns}, nil
+	return iot.Object{"certificatePem": principal.PEM, "resourceArns": plan.resourceARNs}, nil
 }
 
-// registerByCSR gives the certificate an ownership token, so that it expires after a failure.
-func (p *Provisioning) registerByCSR(c iot.Call, todo *plan) (iot.Object, error) {
-	cert, err := p.registry.Issue(todo.certificate["CertificateSigningRequest"])
+// registerByCSR issues the certificate of a plan from its signing request, and applies the plan.
+// The certificate gets an ownership token, so that it expires if the plan fails.
+func (p *Provisioning) registerByCSR(c iot.Call, plan *provisioningPlan) (iot.Object, error) {
+	cert, err := p.registry.Issue(plan.certificateProperties["CertificateSigningRequest"])
 	if err != nil {
 		return nil, err
 	}
-	todo.certificate["CertificateId"] = certs.Fingerprint(cert)
-	token := newToken(cert)
+	plan.certificateProperties["CertificateId"] = certs.Fingerprint(cert)
+	token := newOwnershipToken(cert)
 	made, err := p.registry.Register(c, cert, registry.Pending, token)
 	if err == nil {
-		_, err = p.claim(c, todo, token, "")
+		_, err = p.applyWithToken(c, plan, token, "")
 	}
 	if err != nil {
 		return nil, err
 	}
-	return iot.Object{"certificatePem": made["certificatePem"], "resourceArns": todo.arns}, nil
+	return iot.Object{
+		"certificatePem": made["certificatePem"], "resourceArns": plan.resourceARNs,
+	}, nil
 }
 
-// certificateOf returns the id of the certificate that some properties name, or that it has added.
-func (p *Provisioning) certificateOf(c iot.Call, has map[string]string) (string, error) {
-	if id := has["CertificateId"]; id != "" {
+// findOrRegisterCertificate returns the id of the certificate that the properties name. If they
+// have its PEM instead, it registers the certificate first.
+func (p *Provisioning) findOrRegisterCertificate(
+	c iot.Call, properties map[string]string,
+) (string, error) {
+	if id := properties["CertificateId"]; id != "" {
 		return id, nil
 	}
-	cert, err := registry.ParseCertificate(has["CertificatePem"])
+	cert, err := registry.ParseCertificate(properties["CertificatePem"])
 	if err == nil {
 		_, err = p.registry.RegisterCertificate(c, &registry.Registration{
-			PEM: has["CertificatePem"], CA: has["CACertificatePem"], Status: registry.Pending,
+			PEM: properties["CertificatePem"], CA: properties["CACertificatePem"],
+			Status: registry.Pending,
 		})
 	}
 	if err != nil && !iot.Is(err, iot.Exists) {

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,50 +13,74 @@ import (
 )
 
 const (
+	// maxTemplate is the size of the largest template, in bytes.
 	maxTemplate = 10 << 10
-	maxText     = 64 << 10 // that the functions of a template make, together
-	// certificateID is the parameter with the id of the certificate that is being claimed.
-	certificateID = "AWS::IoT::Certificate::Id"
-	// policySyntax has what could end a string of a policy, or widen it.
+	// maxText is the number of bytes that the functions of a template may produce together.
+	maxText = 64 << 10
+	// certificateIDParameter is the parameter with the id of the certificate that is being claimed.
+	certificateIDParameter = "AWS::IoT::Certificate::Id"
+	// policySyntax has the characters that could end a string in a policy, or widen a pattern.
 	policySyntax = `"\$*?+#`
 )
 
 // The types of resources.
 const (
-	aThing       = "AWS::IoT::Thing"
-	aCertificate = "AWS::IoT::Certificate"
-	aPolicy      = "AWS::IoT::Policy"
+	thingResourceType       = "AWS::IoT::Thing"
+	certificateResourceType = "AWS::IoT::Certificate"
+	policyResourceType      = "AWS::IoT::Policy"
 )
 
-// properties has those that each type of resource may have.
-var properties = map[string][]string{
-	aThing: {"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups"},
-	aCertificate: {
+// allowedProperties has the names of the properties that each type of resource may have.
+var allowedProperties = map[string][]string{
+	thingResourceType: {"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups"},
+	certificateResourceType: {
 		"CertificateId", "CertificateSigningRequest", "CertificatePem",
 		"CACertificatePem", "Status",
 	},
-	aPolicy: {"PolicyName", "PolicyDocument"},
+	policyResourceType: {"PolicyName", "PolicyDocument"},
 }
 
-// body is the text of a template.
-type body struct {
+// templateBody is the decoded text of a template. The names of its fields are those of AWS's
+// format.
+type templateBody struct {
+	// Parameters declares the values that a device or a hook may supply, by name.
 	Parameters map[string]struct {
-		Type, Description string
-		Default           *string
+		// Type is the declared type. Unio ignores it, and treats every value as text.
+		Type string
+		// Description is free text.
+		Description string
+		// Default applies if no value is supplied. If it is nil, a value is required.
+		Default *string
 	}
-	Mappings            map[string]map[string]map[string]any
+	// Mappings has the lookup tables that the template reads with the function Fn::FindInMap, by
+	// the table's name and two keys.
+	Mappings map[string]map[string]map[string]any
+	// DeviceConfiguration is evaluated, and sent to the device in the response.
 	DeviceConfiguration map[string]any
-	Resources           map[string]struct {
-		Type             string
-		Properties       map[string]any
-		OverrideSettings overrides
+	// Resources has the certificate, the thing and the policies, by names that the template
+	// chooses.
+	Resources map[string]struct {
+		// Type is AWS::IoT::Thing, AWS::IoT::Certificate or AWS::IoT::Policy.
+		Type string
+		// Properties describe the resource. Their values may use functions.
+		Properties map[string]any
+		// OverrideSettings matter only for a thing.
+		OverrideSettings overrideSettings
 	}
 }
 
-// overrides say what becomes of the properties of a thing that exists.
-type overrides struct{ AttributePayload, ThingTypeName, ThingGroups string }
+// overrideSettings say what happens to the properties of a thing that exists already. Each is FAIL,
+// REPLACE, MERGE, DO_NOTHING or empty.
+type overrideSettings struct {
+	// AttributePayload applies if the thing has other attributes. Empty means FAIL.
+	AttributePayload string
+	// ThingTypeName applies if the thing has another type. Empty means FAIL.
+	ThingTypeName string
+	// ThingGroups applies if the thing is in other groups. Empty means MERGE.
+	ThingGroups string
+}
 
-func parseBody(text string) (*body, error) {
+func parseBody(text string) (*templateBody, error) {
 	if err := iot.CheckDepth([]byte(text)); err != nil {
 		return nil, iot.InvalidRequest.Errorf("the template: %v", err)
 	}
@@ -65,8 +88,8 @@ func parseBody(text string) (*body, error) {
 }
 
 // parseStoredBody is parseBody for a template that was accepted earlier, perhaps with more levels.
-func parseStoredBody(text string) (*body, error) {
-	b := new(body)
+func parseStoredBody(text string) (*templateBody, error) {
+	b := new(templateBody)
 	if len(text) > maxTemplate {
 		return nil, iot.InvalidRequest.Errorf("expected a template of at most 10 KiB")
 	}
@@ -79,18 +102,21 @@ func parseStoredBody(text string) (*body, error) {
 	return b, nil
 }
 
-func (b *body) check() error {
+// check returns an error for an unknown type, property, function or setting.
+func (b *templateBody) check() error {
 	counts := make(map[string]int)
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
 		r := b.Resources[name]
-		if counts[r.Type]++; properties[r.Type] == nil {
-			return fmt.Errorf("%s: expected the Type %s, %s or %s", name, aThing, aCertificate,
-				aPolicy)
+		counts[r.Type]++
+		if allowedProperties[r.Type] == nil {
+			return fmt.Errorf("%s: expected the Type %s, %s or %s", name, thingResourceType,
+				certificateResourceType,
+				policyResourceType)
 		}
 		for property, value := range r.Properties {
-			if !slices.Contains(properties[r.Type], property) {
+			if !slices.Contains(allowedProperties[r.Type], property) {
 				return fmt.Errorf("%s: expected the Properties %s, not %.60q", name,
-					strings.Join(properties[r.Type], ", "), property)
+					strings.Join(allowedProperties[r.Type], ", "), property)
 			}
 			if err := b.checkFunctions(value); err != nil {
 				return fmt.Errorf("%s.%s: %w", name, property, err)
@@ -101,24 +127,26 @@ func (b *body) check() error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		o := r.OverrideSettings
-		for _, how := range []string{o.AttributePayload, o.ThingTypeName, o.ThingGroups} {
-			if !slices.Contains([]string{"", fail, replace, merge, keep}, how) {
+		for _, setting := range []string{o.AttributePayload, o.ThingTypeName, o.ThingGroups} {
+			if !slices.Contains([]string{
+				"", overrideFail, overrideReplace, overrideMerge, overrideDoNothing,
+			}, setting) {
 				return fmt.Errorf("%s: expected the OverrideSettings FAIL, REPLACE, MERGE or DO_NOTHING", name)
 			}
 		}
 	}
-	if counts[aCertificate] != 1 || counts[aThing] > 1 {
+	if counts[certificateResourceType] != 1 || counts[thingResourceType] > 1 {
 		return errors.New("expected one certificate, and at most one thing")
 	}
 	return b.checkFunctions(b.DeviceConfiguration)
 }
 
 // checkPolicies checks the documents that do not depend on parameters. A request checks the others.
-func (b *body) checkPolicies() error {
+func (b *templateBody) checkPolicies() error {
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
-		e := &evaluator{body: &body{Mappings: b.Mappings}}
-		document := e.value(b.Resources[name].Properties["PolicyDocument"])
-		p := e.policy(map[string]any{"PolicyDocument": document})
+		e := &evaluator{templateBody: &templateBody{Mappings: b.Mappings}}
+		document := e.eval(b.Resources[name].Properties["PolicyDocument"])
+		p := e.buildPolicy(map[string]any{"PolicyDocument": document})
 		if e.err != nil || p.Document == "" {
 			continue
 		}
@@ -131,11 +159,14 @@ func (b *body) checkPolicies() error {
 
 var functions = []string{"Ref", "Fn::Join", "Fn::Select", "Fn::Split", "Fn::Sub", "Fn::FindInMap"}
 
-func (b *body) checkFunctions(v any) (err error) {
+// checkFunctions returns an error if a part of a template uses an unknown function or an undeclared
+// parameter.
+func (b *templateBody) checkFunctions(v any) error {
+	var failure iot.FirstError
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {
-			err = cmp.Or(err, b.checkFunctions(item))
+			failure.Add(b.checkFunctions(item))
 		}
 	case map[string]any:
 		for key, item := range v {
@@ -143,38 +174,48 @@ func (b *body) checkFunctions(v any) (err error) {
 			if strings.HasPrefix(key, "Fn::") && !slices.Contains(functions, key) {
 				return fmt.Errorf("expected one of %s, not %.40q", strings.Join(functions, ", "),
 					key)
-			} else if key == "Ref" && !declared && item != certificateID {
+			} else if key == "Ref" && !declared && item != certificateIDParameter {
 				return fmt.Errorf("expected %.60q among the Parameters", item)
 			}
-			err = cmp.Or(err, b.checkFunctions(item))
+			failure.Add(b.checkFunctions(item))
 		}
 	}
-	return err
+	return failure.Err()
 }
 
-// evaluator applies the functions of a template. After an error its results mean nothing.
+// evaluator computes the values in a provisioning template, which may refer to parameters and call
+// functions such as Fn::Join. After an error its results mean nothing.
 type evaluator struct {
-	*body
-	values  map[string]string
-	suspect map[string]string // the values of a device, while a policy is filled in
-	size    int
-	err     error
+	*templateBody
+	// values has the values of the parameters, by name.
+	values map[string]string
+	// untrusted has the values that the device has sent, while a policy document is evaluated. It
+	// is nil otherwise.
+	untrusted map[string]string
+	// producedBytes is the size of all text produced so far. It is limited to maxText.
+	producedBytes int
+	// err is the first error, or nil.
+	err error
 }
 
+// fail records an error, unless there is one already.
 func (e *evaluator) fail(format string, args ...any) {
-	e.err = cmp.Or(e.err, iot.Kind("InvalidParameters").Errorf(format, args...))
+	if e.err == nil {
+		e.err = iot.Kind("InvalidParameters").Errorf(format, args...)
+	}
 }
 
-// value returns the result for a part of a template.
-func (e *evaluator) value(v any) any {
+// eval returns a part of a template with all its functions applied.
+func (e *evaluator) eval(v any) any {
 	switch v := v.(type) {
 	case []any:
-		return iot.Map(v, e.value)
+		return iot.Map(v, e.eval)
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for key, item := range v {
-			if out[key] = e.value(item); len(v) == 1 && slices.Contains(functions, key) {
-				return e.call(key, out[key])
+			out[key] = e.eval(item)
+			if len(v) == 1 && slices.Contains(functions, key) {
+				return e.callFunction(key, out[key])
 			}
 		}
 		return out
@@ -189,12 +230,14 @@ func (e *evaluator) text(v any) (s string) {
 	case string:
 		s = v
 	case float64, bool:
-		text, _ := json.Marshal(v) // it has come from JSON
+		// Encoding cannot fail, because the value was decoded from JSON.
+		text, _ := json.Marshal(v)
 		s = string(text)
 	default:
 		e.fail("the template has a list or an object where text is expected")
 	}
-	if e.size += len(s) + 1; e.size > maxText {
+	e.producedBytes += len(s) + 1
+	if e.producedBytes > maxText {
 		e.fail("the template makes more than 64 KiB of text")
 		return ""
 	}
@@ -213,10 +256,11 @@ func (e *evaluator) split(text, separator string) []any {
 	return iot.Map(strings.Split(text, separator), func(s string) any { return e.text(s) })
 }
 
+// parameter returns the value of a parameter, or its default.
 func (e *evaluator) parameter(name string) string {
 	p, declared := e.Parameters[name]
-	if value, ok := e.values[name]; ok && (declared || name == certificateID) {
-		if e.suspect[name] == value && strings.ContainsAny(value, policySyntax) {
+	if value, ok := e.values[name]; ok && (declared || name == certificateIDParameter) {
+		if e.untrusted[name] == value && strings.ContainsAny(value, policySyntax) {
 			e.fail("the parameter %.60q goes into a policy: expected none of %s", name, policySyntax)
 		}
 		return e.text(value)
@@ -227,18 +271,22 @@ func (e *evaluator) parameter(name string) string {
 	return ""
 }
 
-func (e *evaluator) call(function string, argument any) any {
+// callFunction applies one of the template's functions to its evaluated argument.
+func (e *evaluator) callFunction(function string, argument any) any {
 	args, isList := argument.([]any)
 	if !isList {
 		args = []any{argument}
 	}
+	// Missing arguments count as nil.
 	args = append(args, nil, nil, nil)
-	switch first := e.text(args[0]); function {
+	first := e.text(args[0])
+	switch function {
 	case "Ref":
 		return e.parameter(first)
 	case "Fn::Join":
 		return strings.Join(iot.Map(e.list(args[1]), func(v any) string {
-			e.text(first) // each separator counts
+			// This call counts the separator toward maxText.
+			e.text(first)
 			return e.text(v)
 		}), e.text(first))
 	case "Fn::Split":
@@ -250,8 +298,8 @@ func (e *evaluator) call(function string, argument any) any {
 		}
 		e.fail("Fn::Select: the list has no item %.20q", first)
 	case "Fn::Sub":
-		own, _ := args[1].(map[string]any)
-		return e.substitute(first, own)
+		variables, _ := args[1].(map[string]any)
+		return e.substitute(first, variables)
 	default:
 		if v := e.Mappings[first][e.text(args[1])][e.text(args[2])]; v != nil {
 			return v
@@ -261,7 +309,8 @@ func (e *evaluator) call(function string, argument any) any {
 	return nil
 }
 
-func (e *evaluator) substitute(text string, own map[string]any) string {
+// substitute implements Fn::Sub. A name is looked up in variables, and then among the parameters.
+func (e *evaluator) substitute(text string, variables map[string]any) string {
 	var out strings.Builder
 	for {
 		before, rest, found := strings.Cut(text, "${")
@@ -272,7 +321,7 @@ func (e *evaluator) substitute(text string, own map[string]any) string {
 		out.WriteString(before)
 		if literal, ok := strings.CutPrefix(name, "!"); ok {
 			out.WriteString("${" + literal + "}")
-		} else if v, ok := own[name]; ok {
+		} else if v, ok := variables[name]; ok {
 			out.WriteString(e.text(v))
 		} else {
 			out.WriteString(e.parameter(name))

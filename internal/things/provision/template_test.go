@@ -15,8 +15,8 @@ func evaluate(expression string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p, err := b.plan(map[string]string{"Serial": "a-7", "Undeclared": "x"}, nil)
-	return fmt.Sprint(p.configuration), err
+	p, err := b.evaluate(map[string]string{"Serial": "a-7", "Undeclared": "x"}, nil)
+	return fmt.Sprint(p.deviceConfiguration), err
 }
 
 func TestFunctionsOfTemplates(t *testing.T) {
@@ -79,10 +79,10 @@ func TestADeviceCannotWidenItsPolicy(t *testing.T) {
 		"lamp-1": false, `x","*`: true, "*": true, `\u002a`: true, "${iot:ClientId}": true,
 	} {
 		values := map[string]string{"N": value}
-		if _, err := b.plan(values, values); (err != nil) != refused {
+		if _, err := b.evaluate(values, values); (err != nil) != refused {
 			t.Errorf("%s of the device: %v", value, err)
 		}
-		if _, err := b.plan(values, map[string]string{"N": "other"}); err != nil {
+		if _, err := b.evaluate(values, map[string]string{"N": "other"}); err != nil {
 			t.Errorf("%s of the hook: %v", value, err)
 		}
 	}

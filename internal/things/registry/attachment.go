@@ -1,116 +1,135 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
+// attachmentOps are the transactions that attach things and principals to each other.
 type attachmentOps struct {
-	linkThing     shard.Change[link]       // to a principal
-	linkPrincipal shard.Change[link]       // to a thing
-	detachAll     shard.FollowUp[[]string] // the things of a deleted principal
+	// changeThingsOfPrincipal adds a thing to a principal's list of things, or removes it.
+	changeThingsOfPrincipal shard.Change[listChange]
+	// changePrincipalsOfThing adds a principal to a thing's list of principals, or removes it. The
+	// principal's own list is changed after the commit.
+	changePrincipalsOfThing shard.Change[listChange]
+	// detachThings removes a deleted principal from the things in its argument.
+	detachThings shard.FollowUp[[]string]
 }
 
-func (r *Registry) addAttachments() {
-	r.linkThing = shard.NewChange(r.s, "link-thing", func(tx *shard.Tx, l link) error {
-		return changePrincipal(tx, l.Add, func(p *Principal) error {
-			return l.apply(&p.Things, maxThings, "things of a principal")
+func (r *Registry) registerAttachmentOps() {
+	r.changeThingsOfPrincipal = shard.NewChange(r.shards, "link-thing",
+		func(tx *shard.Tx, link listChange) error {
+			return changePrincipal(tx, link.Add, func(p *Principal) error {
+				return link.apply(&p.Things, maxThings, "things of a principal")
+			})
 		})
-	})
-	mirror := shard.NewFollowUp(r.s, "mirror-attachment", r.mirror)
-	r.linkPrincipal = shard.NewChange(r.s, "link-principal", func(tx *shard.Tx, l link) error {
-		mirror.Add(tx, l.Name)
-		t := Things.Get(tx)
-		if t == nil && !l.Add {
-			return nil
-		} else if t == nil {
-			return iot.Missing("thing", tx.Key)
-		}
-		err := l.apply(&t.Principals, maxPrincipals, "principals of a thing")
-		Things.Put(tx, t)
-		return err
-	})
-	r.detachAll = shard.NewFollowUp(r.s, "detach-things",
+	mirror := shard.NewFollowUp(r.shards, "mirror-attachment", r.mirrorAttachment)
+	r.changePrincipalsOfThing = shard.NewChange(r.shards, "link-principal",
+		func(tx *shard.Tx, link listChange) error {
+			mirror.Add(tx, link.Name)
+			t := Things.Get(tx)
+			if t == nil && !link.Add {
+				return nil
+			} else if t == nil {
+				return iot.Missing("thing", tx.Key)
+			}
+			err := link.apply(&t.Principals, maxPrincipals, "principals of a thing")
+			Things.Put(tx, t)
+			return err
+		})
+	r.detachThings = shard.NewFollowUp(r.shards, "detach-things",
 		func(c iot.Call, principal string, things []string) error {
-			_, err := r.linkPrincipal.DoAll(c, things, link{Name: principal})
+			_, err := r.changePrincipalsOfThing.DoAll(c, things, listChange{Name: principal})
 			return err
 		})
 }
 
-// mirror copies the thing's side of an attachment to the principal, until that side stays the same.
-// If the principal refuses, the thing's side is removed.
-func (r *Registry) mirror(c iot.Call, thing, principal string) error {
-	for copied := (link{}); ; {
-		t, err := Things.Read(r.s, c, thing)
+// mirrorAttachment copies the thing's side of an attachment to the principal, and repeats that
+// until the thing's side has not changed meanwhile. If the principal refuses the attachment, the
+// thing's side is removed.
+func (r *Registry) mirrorAttachment(c iot.Call, thing, principal string) error {
+	for copied := (listChange{}); ; {
+		t, err := Things.Read(r.shards, c, thing)
 		if err != nil {
 			return err
 		}
-		now := link{thing, t != nil && slices.Contains(t.Principals, principal)}
-		if now == copied {
+		current := listChange{thing, t != nil && slices.Contains(t.Principals, principal)}
+		if current == copied {
 			return r.Changed(c, "thing/"+thing)
 		}
-		err = r.linkThing.Do(c, principal, now)
+		err = r.changeThingsOfPrincipal.Do(c, principal, current)
 		if iot.Is(err, iot.NotFound) || iot.Is(err, iot.LimitExceeded) {
-			err = cmp.Or(r.linkPrincipal.Do(c, thing, link{Name: principal}), err)
+			undoErr := r.changePrincipalsOfThing.Do(c, thing, listChange{Name: principal})
+			if undoErr != nil {
+				return undoErr
+			}
 		}
-		if copied = now; err != nil {
+		copied = current
+		if err != nil {
 			return err
 		}
 	}
 }
 
-// Attachment is the input of AttachThingPrincipal and DetachThingPrincipal.
+// Attachment has the parameters of the API calls AttachThingPrincipal and DetachThingPrincipal.
 type Attachment struct {
 	ThingName
+	// Principal identifies the certificate, access key or user, by its ARN or by its key in the
+	// store.
 	Principal string `json:"principal"`
 }
 
 // AttachThingPrincipal lets the policies of a principal refer to a thing.
 func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
-	if _, err := r.principal(c, in.Principal); err != nil {
+	if _, err := r.readPrincipal(c, in.Principal); err != nil {
 		return nil, err
 	}
-	return nil, r.relink(c, in, true)
+	return nil, r.attachOrDetachPrincipal(c, in, true)
 }
 
-// DetachThingPrincipal succeeds if they are not attached.
+// DetachThingPrincipal undoes AttachThingPrincipal. It also succeeds if the two are not attached.
 func (r *Registry) DetachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
-	return nil, r.relink(c, in, false)
+	return nil, r.attachOrDetachPrincipal(c, in, false)
 }
 
-func (r *Registry) relink(c iot.Call, in *Attachment, add bool) error {
+// attachOrDetachPrincipal checks the names of a request, and runs changePrincipalsOfThing.
+func (r *Registry) attachOrDetachPrincipal(c iot.Call, in *Attachment, add bool) error {
 	key, err := principalKey(in.Principal)
-	if err = cmp.Or(err, iot.ThingName.Check(in.Name)); err != nil {
+	if err != nil {
 		return err
 	}
-	return r.linkPrincipal.Do(c, in.Name, link{key, add})
+	if err := iot.ThingName.Check(in.Name); err != nil {
+		return err
+	}
+	return r.changePrincipalsOfThing.Do(c, in.Name, listChange{key, add})
 }
 
-// ListThingPrincipals returns their ARNs.
+// ListThingPrincipals returns the ARNs of a thing's principals.
 func (r *Registry) ListThingPrincipals(c iot.Call, in *ThingPage) (iot.Object, error) {
-	t, err := Things.Need(r.s, c, "thing", in.Name)
+	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err
 	}
-	page, next := Slice(t.Principals, in.Page)
+	page, next := PageOf(t.Principals, in.Page)
 	return iot.Object{"principals": iot.Map(page, iot.ARN)}.With("nextToken", next), nil
 }
 
-// PrincipalPage is the input of ListPrincipalThings.
+// PrincipalPage has the parameters of the API call ListPrincipalThings.
 type PrincipalPage struct {
 	iot.Page
+	// Principal identifies the certificate, access key or user, by its ARN or by its key in the
+	// store.
 	Principal string `json:"principal"`
 }
 
-// ListPrincipalThings returns their names.
+// ListPrincipalThings returns the names of a principal's things.
 func (r *Registry) ListPrincipalThings(c iot.Call, in *PrincipalPage) (iot.Object, error) {
-	p, err := r.principal(c, in.Principal)
+	p, err := r.readPrincipal(c, in.Principal)
 	if err != nil {
 		return nil, err
 	}
-	page, next := Slice(p.Things, in.Page)
+	page, next := PageOf(p.Things, in.Page)
 	return iot.Object{"things": page}.With("nextToken", next), nil
 }

@@ -19,21 +19,28 @@ import (
 // rsaBits is the size of AWS's keys, which devices may rely on.
 const rsaBits = 2048
 
-// authority signs certificates. The registry trusts them by their ids, so its key is not stored.
+// authority is the certificate authority that signs the certificates of devices. The registry
+// trusts them by their ids, so its key is not stored.
 type authority struct {
-	pair func() (*pki.Pair, error)
-	turn chan struct{} // a new RSA key takes a processor for a while
+	// keyPair returns the authority's certificate and key, which it creates on the first call.
+	keyPair func() (*pki.Pair, error)
+	// keygenLock is a semaphore that lets one RSA key be generated at a time, because that keeps a
+	// core busy for a while.
+	keygenLock chan struct{}
 }
 
 func newAuthority() authority {
-	return authority{turn: make(chan struct{}, 1), pair: sync.OnceValues(func() (*pki.Pair, error) {
-		t := template(pkix.Name{CommonName: "Unio Things"})
-		t.IsCA, t.KeyUsage = true, x509.KeyUsageCertSign
+	newKeyPair := func() (*pki.Pair, error) {
+		t := certificateTemplate(pkix.Name{CommonName: "Unio Things"})
+		t.IsCA = true
+		t.KeyUsage = x509.KeyUsageCertSign
 		return pki.Issue(t, nil, nil)
-	})}
+	}
+	return authority{keygenLock: make(chan struct{}, 1), keyPair: sync.OnceValues(newKeyPair)}
 }
 
-func template(subject pkix.Name) *x509.Certificate {
+// certificateTemplate returns the template for a certificate that is valid for 30 years.
+func certificateTemplate(subject pkix.Name) *x509.Certificate {
 	now := clock.Now()
 	return &x509.Certificate{
 		Subject: subject, NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(30, 0, 0),
@@ -41,50 +48,54 @@ func template(subject pkix.Name) *x509.Certificate {
 	}
 }
 
+// sign issues a certificate from a template for a public key.
 func (a *authority) sign(t *x509.Certificate, key crypto.PublicKey) (*x509.Certificate, error) {
-	by, err := a.pair()
+	issuer, err := a.keyPair()
 	if err != nil {
 		return nil, err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, by.Cert, key, by.Key)
+	der, err := x509.CreateCertificate(rand.Reader, t, issuer.Cert, key, issuer.Key)
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("the certificate cannot be created: %v", err)
 	}
 	return ParseCertificate(encodePEM("CERTIFICATE", der))
 }
 
-// errGone keeps devices that have given up from delaying those that still wait.
-var errGone = iot.Throttling.Errorf("the client has left before its key was created")
+// errClientGone ends the request of a device that has disconnected, so that it does not delay those
+// that still wait.
+var errClientGone = iot.Throttling.Errorf("the client has left before its key was created")
 
 // IssueWithKey returns a certificate that is not registered yet, and its private key in PEM.
 func (r *Registry) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string, _ error) {
 	if broker.Gone(c) {
-		return nil, "", errGone
+		return nil, "", errClientGone
 	}
-	end, err := r.s.BeginLongWork(c) // A tenant has few places in the line for the next turn.
+	// This bounds how many requests of one tenant can wait for keygenLock.
+	end, err := r.shards.BeginLongWork(c)
 	if err != nil {
 		return nil, "", err
 	}
 	defer end()
-	leave, err := sharded.Enter(c, r.authority.turn)
+	unlock, err := sharded.Enter(c, r.authority.keygenLock)
 	if err != nil {
 		return nil, "", iot.Throttling.Errorf("too many keys are being created: try again, or send a CSR")
 	}
-	defer leave()
+	defer unlock()
 	if broker.Gone(c) {
-		return nil, "", errGone
+		return nil, "", errClientGone
 	}
 	key, err := rsa.GenerateKey(rand.Reader, rsaBits)
 	if err != nil {
 		return nil, "", err
 	}
-	cert, err := r.authority.sign(template(pkix.Name{CommonName: "Unio Thing"}), key.Public())
+	cert, err := r.authority.sign(certificateTemplate(pkix.Name{CommonName: "Unio Thing"}),
+		key.Public())
 	return cert, encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)), err
 }
 
 // Issue returns a certificate that is not registered yet, with the subject and key of a CSR.
 func (r *Registry) Issue(csr string) (*x509.Certificate, error) {
-	request, err := x509.ParseCertificateRequest(block(csr))
+	request, err := x509.ParseCertificateRequest(decodePEM(csr))
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("expected a certificate signing request in PEM")
 	}
@@ -95,7 +106,7 @@ func (r *Registry) Issue(csr string) (*x509.Certificate, error) {
 	if err := request.CheckSignature(); err != nil {
 		return nil, iot.InvalidRequest.Errorf("the signature of the CSR: %v", err)
 	}
-	t := template(pkix.Name{})
+	t := certificateTemplate(pkix.Name{})
 	t.RawSubject = request.RawSubject
 	return r.authority.sign(t, request.PublicKey)
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
+// maxPEM is the size of the largest certificate or signing request, in bytes after decoding.
 const maxPEM = 16 << 10
 
-// block returns the first block of PEM, or nil.
-func block(text string) []byte {
+// decodePEM returns the bytes of the first PEM block in a text. It returns nil if there is none, or
+// if it is too large.
+func decodePEM(text string) []byte {
 	b, _ := pem.Decode([]byte(strings.TrimPrefix(text, "\ufeff")))
 	if b == nil || len(b.Bytes) > maxPEM {
 		return nil
@@ -25,7 +27,7 @@ func block(text string) []byte {
 
 // ParseCertificate reads the first certificate of a text.
 func ParseCertificate(text string) (*x509.Certificate, error) {
-	cert, err := x509.ParseCertificate(block(text))
+	cert, err := x509.ParseCertificate(decodePEM(text))
 	if err != nil {
 		return nil, iot.BadCertificate.Errorf("expected a certificate in PEM: %v", err)
 	}
@@ -36,7 +38,8 @@ func encodePEM(kind string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
-// Register adds a certificate. token, if not empty, lets a device claim it.
+// Register adds a certificate with a status. If token is not empty, it becomes the ownership token
+// by which a device can claim the certificate.
 func (r *Registry) Register(
 	c iot.Call, cert *x509.Certificate, status, token string,
 ) (iot.Object, error) {
@@ -47,15 +50,16 @@ func (r *Registry) Register(
 	id := certs.Fingerprint(cert)
 	p := &Principal{Status: status, PEM: encodePEM("CERTIFICATE", cert.Raw)}
 	if token != "" {
-		p.Claim = hashToken(token)
+		p.TokenHash = hashToken(token)
 	}
 	return iot.Object{
 		"certificateId": id, "certificateArn": iot.ARN(Certificate + id), "certificatePem": p.PEM,
 	}, r.createPrincipal.Do(c, Certificate+id, p)
 }
 
-// Activation says whether a new certificate is ACTIVE or INACTIVE.
+// Activation selects whether a new certificate is ACTIVE or INACTIVE.
 type Activation struct {
+	// Active is true for the status ACTIVE.
 	Active bool `json:"setAsActive"`
 }
 
@@ -66,7 +70,8 @@ func (a Activation) status() string {
 	return Inactive
 }
 
-// CreateKeysAndCertificate returns a private key, and does not keep it.
+// CreateKeysAndCertificate creates a key pair and registers its certificate. It returns the private
+// key, and does not keep it.
 func (r *Registry) CreateKeysAndCertificate(c iot.Call, in *Activation) (iot.Object, error) {
 	cert, private, err := r.IssueWithKey(c)
 	if err != nil {
@@ -78,13 +83,14 @@ func (r *Registry) CreateKeysAndCertificate(c iot.Call, in *Activation) (iot.Obj
 	}), err
 }
 
-// SigningRequest is the input of CreateCertificateFromCsr.
+// SigningRequest has the parameters of the API call CreateCertificateFromCsr.
 type SigningRequest struct {
 	Activation
+	// CSR is the certificate signing request in PEM.
 	CSR string `json:"certificateSigningRequest"`
 }
 
-// CreateCertificateFromCsr signs a request.
+// CreateCertificateFromCsr issues and registers a certificate for a signing request.
 func (r *Registry) CreateCertificateFromCsr(c iot.Call, in *SigningRequest) (iot.Object, error) {
 	cert, err := r.Issue(in.CSR)
 	if err != nil {
@@ -93,11 +99,15 @@ func (r *Registry) CreateCertificateFromCsr(c iot.Call, in *SigningRequest) (iot
 	return r.Register(c, cert, in.status(), "")
 }
 
-// Registration is the input of RegisterCertificate and RegisterCertificateWithoutCA.
+// Registration has the parameters of the API calls RegisterCertificate and
+// RegisterCertificateWithoutCA.
 type Registration struct {
 	Activation
-	PEM    string `json:"certificatePem"`
-	CA     string `json:"caCertificatePem"`
+	// PEM is the certificate to register.
+	PEM string `json:"certificatePem"`
+	// CA is the certificate of the issuer in PEM. It may be empty.
+	CA string `json:"caCertificatePem"`
+	// Status is the certificate's first status. If it is empty, Activation decides.
 	Status string `json:"status"`
 }
 
@@ -107,7 +117,8 @@ func (r *Registry) RegisterCertificate(c iot.Call, in *Registration) (iot.Object
 	cert, err := ParseCertificate(in.PEM)
 	if err == nil && in.CA != "" {
 		var ca *x509.Certificate
-		if ca, err = ParseCertificate(in.CA); err == nil && cert.CheckSignatureFrom(ca) != nil {
+		ca, err = ParseCertificate(in.CA)
+		if err == nil && cert.CheckSignatureFrom(ca) != nil {
 			err = iot.BadCertificate.Errorf("caCertificatePem has not signed the certificate")
 		}
 	}
@@ -117,7 +128,7 @@ func (r *Registry) RegisterCertificate(c iot.Call, in *Registration) (iot.Object
 	return r.Register(c, cert, cmp.Or(in.Status, in.status()), "")
 }
 
-// CertificateID is the input of DescribeCertificate.
+// CertificateID has the parameters of the API call DescribeCertificate.
 type CertificateID struct {
 	ID string `json:"certificateId"`
 }
@@ -131,7 +142,7 @@ func (p *Principal) describe(key string) iot.Object {
 
 // DescribeCertificate returns a certificate.
 func (r *Registry) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
-	p, err := Principals.Need(r.s, c, "principal", Certificate+in.ID)
+	p, err := Principals.Require(r.shards, c, "principal", Certificate+in.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -146,25 +157,29 @@ func (r *Registry) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Objec
 
 // ListCertificates returns certificates in the order of their ids.
 func (r *Registry) ListCertificates(c iot.Call, in *iot.Page) (iot.Object, error) {
-	return list(r, c, Principals, Certificate, *in, "certificates", "nextMarker",
+	return listPage(r, c, Principals, Certificate, *in, "certificates", "nextMarker",
 		func(key string, p *Principal) any { return p.describe(key) })
 }
 
-// StatusChange is the input of UpdateCertificate.
+// StatusChange has the parameters of the API call UpdateCertificate.
 type StatusChange struct {
 	CertificateID
+	// Status is Active, Inactive or Revoked.
 	Status string `json:"newStatus"`
 }
 
+// changeStatus is the function of the Op setStatus. It also invalidates the ownership token.
 func (r *Registry) changeStatus(tx *shard.Tx, status string) error {
 	if status != Active {
-		r.announce.Add(tx, tx.Key)
+		r.announceChange.Add(tx, tx.Key)
 	}
 	return changePrincipal(tx, true, func(p *Principal) error {
 		if p.Status == Revoked && status != Revoked {
 			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
 		}
-		p.Status, p.Claim, p.Use = status, "", nil
+		p.Status = status
+		p.TokenHash = ""
+		p.TokenUse = nil
 		return nil
 	})
 }
@@ -178,9 +193,10 @@ func (r *Registry) UpdateCertificate(c iot.Call, in *StatusChange) (iot.Object, 
 	return nil, r.setStatus.Do(c, Certificate+in.ID, in.Status)
 }
 
-// CertificateDeletion is the input of DeleteCertificate.
+// CertificateDeletion has the parameters of the API call DeleteCertificate.
 type CertificateDeletion struct {
 	CertificateID
+	// Force deletes the certificate even if policies are attached to it.
 	Force bool `json:"forceDelete"`
 }
 

@@ -149,7 +149,7 @@ func TestAnOwnershipTokenIsGoodForOneRequest(t *testing.T) {
 			s.Define("$CERT", id)
 			s.Script("%s", c.before)
 			for _, step := range c.steps {
-				use := &registry.Use{Request: step.request, Thing: step.thing}
+				use := &registry.TokenUse{RequestDigest: step.request, Thing: step.thing}
 				if step.succeeds {
 					use.Response = iot.Object{"thingName": step.thing}
 				}

@@ -10,22 +10,29 @@ import (
 	"github.com/uniomq/unio/internal/things/policy"
 )
 
-// Grant is what a client gets from its principal, its thing and the groups of that.
+// Grant is what a client gets from the policies of its principal, and of the groups of its thing.
 type Grant struct {
+	// Rights decides what the client may do.
 	Rights policy.Rights
-	// Policies and Groups are those that it depends on.
-	Policies, Groups []string
-	LacksAddress     bool // see policy.Facts
+	// Policies has the names of the policies that Rights depends on.
+	Policies []string
+	// Groups has the names of the groups that Rights depends on.
+	Groups []string
+	// LacksAddress is true if a policy needs the client's address, and that is not known.
+	LacksAddress bool
 }
 
 // GrantOf returns the Grant of a principal's client. It adds to the facts what the registry knows.
 func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts) (Grant, error) {
 	var groups map[string]*Group
-	var direct []string // with deleted ones, which may be restored
+	// direct includes deleted groups, because they may be restored.
+	var direct []string
 	if slices.Contains(p.Things, f.ClientID) {
-		t, err := Things.Read(r.s, c, f.ClientID)
+		t, err := Things.Read(r.shards, c, f.ClientID)
 		if t != nil && slices.Contains(t.Principals, key) {
-			f.Thing, f.ThingType, f.Attributes = f.ClientID, t.Type, t.Attributes
+			f.Thing = f.ClientID
+			f.ThingType = t.Type
+			f.Attributes = t.Attributes
 			direct = t.Groups
 			groups, err = r.WithAncestors(c, direct)
 		}
@@ -37,15 +44,16 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 	g.Groups = slices.AppendSeq(direct, maps.Keys(groups))
 	slices.Sort(g.Groups)
 	g.Groups = slices.Compact(g.Groups)
-	stored, err := policies.ReadAll(r.s, c, g.Policies...)
+	stored, err := policies.ReadAll(r.shards, c, g.Policies...)
 	if err == nil && p.PEM != "" {
 		f.Certificate, err = ParseCertificate(p.PEM)
 	}
 	var all []*policy.Policy
 	for i := 0; i < len(stored) && err == nil; i++ {
 		if stored[i] != nil {
-			all = append(all, nil)
-			all[len(all)-1], err = r.parsed.get(c.Tenant, g.Policies[i], stored[i].document())
+			var parsed *policy.Policy
+			parsed, err = r.policyCache.get(c.Tenant, g.Policies[i], stored[i].defaultDocument())
+			all = append(all, parsed)
 		}
 	}
 	if err != nil {
@@ -58,22 +66,29 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 }
 
 const (
-	maxParsed    = 1024 // policies in parsedPolicies
-	tenantParsed = 64   // those of one tenant
+	// maxCachedPolicies is the number of policies in a policyCache.
+	maxCachedPolicies = 1024
+	// maxCachedPerTenant is the number of one tenant's policies in a policyCache.
+	maxCachedPerTenant = 64
 )
 
-// parsedPolicies lets the clients of a policy share its memory. When it is full, the owner with the
-// most policies in it loses them.
-type parsedPolicies struct {
-	mu      sync.Mutex
-	byOwner map[string]map[[sha256.Size]byte]*policy.Policy // by tenant, and name and document
-	count   int
+// policyCache lets the clients of a policy share its parsed form. When the cache is full, the
+// tenant with the most policies in it loses them all.
+type policyCache struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// byTenant has each tenant's policies, by a hash of their name and document. The broker's own
+	// are under "".
+	byTenant map[string]map[[sha256.Size]byte]*policy.Policy
+	// count is the number of policies of all tenants together.
+	count int
 }
 
-func (p *parsedPolicies) get(tenant, name, document string) (*policy.Policy, error) {
+// get returns the parsed form of a policy, and parses it if it is not cached.
+func (p *policyCache) get(tenant, name, document string) (*policy.Policy, error) {
 	key := sha256.Sum256([]byte(name + "\x00" + document))
 	p.mu.Lock()
-	found := p.byOwner[tenant][key]
+	found := p.byTenant[tenant][key]
 	p.mu.Unlock()
 	if found != nil {
 		return found, nil
@@ -84,34 +99,34 @@ func (p *parsedPolicies) get(tenant, name, document string) (*policy.Policy, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if found := p.byOwner[tenant][key]; found != nil {
+	if found := p.byTenant[tenant][key]; found != nil {
 		return found, nil
 	}
 	p.evictFor(tenant)
-	if p.byOwner == nil {
-		p.byOwner = make(map[string]map[[sha256.Size]byte]*policy.Policy)
+	if p.byTenant == nil {
+		p.byTenant = make(map[string]map[[sha256.Size]byte]*policy.Policy)
 	}
-	if p.byOwner[tenant] == nil {
-		p.byOwner[tenant] = make(map[[sha256.Size]byte]*policy.Policy)
+	if p.byTenant[tenant] == nil {
+		p.byTenant[tenant] = make(map[[sha256.Size]byte]*policy.Policy)
 	}
-	p.byOwner[tenant][key] = parsed
+	p.byTenant[tenant][key] = parsed
 	p.count++
 	return parsed, nil
 }
 
-// evictFor makes space for a policy of a tenant, or of "". mu is held.
-func (p *parsedPolicies) evictFor(tenant string) {
-	loser := tenant
-	if tenant == "" || len(p.byOwner[tenant]) < tenantParsed {
-		if p.count < maxParsed {
+// evictFor makes space for one more policy of a tenant. The caller holds mu.
+func (p *policyCache) evictFor(tenant string) {
+	evicted := tenant
+	if tenant == "" || len(p.byTenant[tenant]) < maxCachedPerTenant {
+		if p.count < maxCachedPolicies {
 			return
 		}
-		for owner, all := range p.byOwner {
-			if len(all) > len(p.byOwner[loser]) {
-				loser = owner
+		for owner, all := range p.byTenant {
+			if len(all) > len(p.byTenant[evicted]) {
+				evicted = owner
 			}
 		}
 	}
-	p.count -= len(p.byOwner[loser])
-	delete(p.byOwner, loser)
+	p.count -= len(p.byTenant[evicted])
+	delete(p.byTenant, evicted)
 }

@@ -1,13 +1,13 @@
 package registry
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"strings"
 
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/store"
 )
 
 // CreateKey adds an access key. Its id ends with a dot and the tenant, if there is one.
@@ -15,13 +15,14 @@ func (r *Registry) CreateKey(c iot.Call, name string, admin bool) (id, secret st
 	id = strings.TrimSuffix("UNIO"+rand.Text()[:16]+"."+c.Tenant, ".")
 	secret = (rand.Text() + rand.Text())[:40]
 	p := &Principal{Status: Active, Name: name, Admin: admin, Secret: secret}
-	key, err := r.keys.Key(c)
+	key, err := r.keyring.Key(c)
 	if key != "" {
 		p.Secret = ""
-		p.Sealed, err = keyring.Seal(key, id, secret)
+		p.EncryptedSecret, err = keyring.Seal(key, id, secret)
 	}
 	if err != nil {
-		if c.Tenant != "" { // the cause names files and nodes
+		// A tenant does not get the cause, because it names files and nodes.
+		if c.Tenant != "" {
 			err = errors.New("ask the broker's operator")
 		}
 		return "", "", iot.Unavailable.Errorf(
@@ -38,28 +39,44 @@ func TenantOfKey(id string) string {
 
 // SecretOf returns the secret of an access key.
 func (r *Registry) SecretOf(c iot.Call, id string, p *Principal) (secret string, _ error) {
-	if p.Sealed == nil {
+	if p.EncryptedSecret == nil {
 		return p.Secret, nil
 	}
-	open := func() bool { return keyring.Open(r.keys.All(), id, p.Sealed, &secret) }
+	open := func() bool { return keyring.Open(r.keyring.All(), id, p.EncryptedSecret, &secret) }
 	if !open() {
-		_, _, err := r.keys.Exchange(c) // this node may have missed a new key
+		// This node may have missed a new key, so it asks the others.
+		_, _, err := r.keyring.Exchange(c)
 		if !open() {
-			r.locked.Store(id, true)
-			return "", cmp.Or(err, ErrLocked)
+			r.lockedKeys.Store(id, true)
+			if err != nil {
+				return "", err
+			}
+			return "", ErrLocked
 		}
 	}
-	r.locked.Delete(id)
+	r.lockedKeys.Delete(id)
 	return secret, nil
 }
 
-// ErrLocked is about an access key whose secret is lost.
+// LockedKey reports whether a value of a store is an access key whose secret none of the keys
+// decrypts, and returns its id.
+func LockedKey(v *store.Value, keys []string) (id string, locked bool) {
+	id, isKey := strings.CutPrefix(v.Key, Key)
+	if !isKey {
+		return "", false
+	}
+	p := Principals.Decode(TenantOfKey(id), v)
+	return id, p != nil && p.EncryptedSecret != nil &&
+		!keyring.Open(keys, id, p.EncryptedSecret, new(string))
+}
+
+// ErrLocked is the error for an access key whose secret cannot be decrypted.
 var ErrLocked = errors.New("flow_key_file cannot decrypt the secret of the access key: restore " +
 	"that file, or replace the access key")
 
-// Locked returns how many access keys have failed on this node for lack of their secrets.
-func (r *Registry) Locked() (n int) {
-	for range r.locked.Range {
+// LockedKeyCount returns the number of access keys whose secrets this node has failed to decrypt.
+func (r *Registry) LockedKeyCount() (n int) {
+	for range r.lockedKeys.Range {
 		n++
 	}
 	return n
@@ -67,6 +84,6 @@ func (r *Registry) Locked() (n int) {
 
 // DeleteKey deletes an access key, disconnects its clients, and detaches its things.
 func (r *Registry) DeleteKey(c iot.Call, id string) error {
-	r.locked.Delete(id)
+	r.lockedKeys.Delete(id)
 	return r.deletePrincipal.Do(c, Key+id, true)
 }

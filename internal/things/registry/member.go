@@ -8,88 +8,107 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// Member says since when a thing is in a group, or a policy has a target.
+// Member is the stored note that a thing is in a group, or that a policy is attached to a principal
+// or a group.
 type Member struct {
-	Since int64 `json:"since"` // milliseconds since 1970
+	// Since is when the thing was added or the policy was attached, in milliseconds since 1970.
+	Since int64 `json:"since"`
 }
 
-// Membership is the input of AddThingToThingGroup and RemoveThingFromThingGroup.
+// Membership has the parameters of the API calls AddThingToThingGroup and
+// RemoveThingFromThingGroup.
 type Membership struct {
 	Thing string `json:"thingName"`
 	Group string `json:"thingGroupName"`
 }
 
-// memberChange with Until is a part of the deletion of the group, and leaves later members.
+// memberChange asks for a thing to be added to a group, or removed from it. Its Name is that of the
+// group.
 type memberChange struct {
-	link
+	listChange
+	// Until is set only while a deleted group is emptied. A thing that has joined after this time,
+	// in milliseconds since 1970, belongs to a new group of the same name, and stays.
 	Until int64
 }
 
-// changeMembership reports whether the thing exists.
-func (r *Registry) changeMembership(tx *shard.Tx, l memberChange) (bool, error) {
-	t, members := Things.Get(tx), Members.Of(l.Name)
+// changeMembership is the function of the Op setMembership. It reports whether the thing exists.
+func (r *Registry) changeMembership(tx *shard.Tx, link memberChange) (bool, error) {
+	t := Things.Get(tx)
+	members := Members.Of(link.Name)
 	switch {
 	case t == nil:
 		return false, nil
-	case l.Until != 0 && cmp.Or(members.Get(tx), new(Member)).Since > l.Until:
+	case link.Until != 0 && cmp.Or(members.Get(tx), new(Member)).Since > link.Until:
 		return true, nil
-	case l.Add:
+	case link.Add:
 		members.Put(tx, cmp.Or(members.Get(tx), &Member{tx.Now.UnixMilli()}))
-		r.checkGroup.Add(tx, l.Name)
+		r.recheckGroup.Add(tx, link.Name)
 	default:
 		members.Put(tx, nil)
 	}
-	err := l.apply(&t.Groups, maxGroups, "groups of a thing")
-	if l.Until == 0 {
+	err := link.apply(&t.Groups, maxGroups, "groups of a thing")
+	if link.Until == 0 {
 		r.replaceThing(tx, t)
 	} else {
-		Things.Put(tx, t) // the deletion is announced already
+		// The deletion of the group has been announced already.
+		Things.Put(tx, t)
 	}
 	r.Regrouping(tx)
 	return true, err
 }
 
-// leaveIfDeleted follows an addition, which the deletion of the group may have missed.
+// leaveIfDeleted removes a thing from a group that no longer exists. It runs after each addition,
+// because a concurrent deletion of the group may have missed the new member.
 func (r *Registry) leaveIfDeleted(c iot.Call, thing, group string) error {
-	g, err := Groups.Read(r.s, c, group)
+	g, err := Groups.Read(r.shards, c, group)
 	if g == nil && err == nil {
-		_, err = r.join.Do(c, thing, memberChange{link: link{Name: group}})
+		_, err = r.setMembership.Do(c, thing, memberChange{listChange: listChange{Name: group}})
 	}
 	return err
 }
 
-// AddThingToThingGroup succeeds if the thing is a member already.
+// AddThingToThingGroup adds a thing to a group. It also succeeds if the thing is a member already.
 func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
-	_, err := Groups.Need(r.s, c, "group", in.Group)
+	_, err := Groups.Require(r.shards, c, "group", in.Group)
 	if err == nil {
-		err = r.regroup(c, in, true)
+		err = r.addOrRemoveMember(c, in, true)
 	}
 	if err == nil {
-		_, err = Groups.Need(r.s, c, "group", in.Group)
+		_, err = Groups.Require(r.shards, c, "group", in.Group)
 	}
 	return nil, err
 }
 
-// RemoveThingFromThingGroup succeeds if the thing is no member.
+// RemoveThingFromThingGroup removes a thing from a group. It also succeeds if the thing is no
+// member.
 func (r *Registry) RemoveThingFromThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
-	return nil, r.regroup(c, in, false)
+	return nil, r.addOrRemoveMember(c, in, false)
 }
 
-func (r *Registry) regroup(c iot.Call, in *Membership, add bool) error {
-	if err := cmp.Or(iot.ThingName.Check(in.Thing), iot.GroupName.Check(in.Group)); err != nil {
+// addOrRemoveMember checks the names of a request, and runs setMembership.
+func (r *Registry) addOrRemoveMember(c iot.Call, in *Membership, add bool) error {
+	if err := iot.ThingName.Check(in.Thing); err != nil {
 		return err
 	}
-	exists, err := r.join.Do(c, in.Thing, memberChange{link: link{in.Group, add}})
+	if err := iot.GroupName.Check(in.Group); err != nil {
+		return err
+	}
+	exists, err := r.setMembership.Do(c, in.Thing,
+		memberChange{listChange: listChange{in.Group, add}})
+	if err != nil {
+		return err
+	}
 	if !exists {
-		return cmp.Or(err, iot.Missing("thing", in.Thing))
+		return iot.Missing("thing", in.Thing)
 	}
 	return nil
 }
 
-// MemberQuery is the input of ListThingsInThingGroup.
+// MemberQuery has the parameters of the API call ListThingsInThingGroup.
 type MemberQuery struct {
 	iot.Page
 	GroupName
+	// Recursive includes the members of the groups below this one.
 	Recursive bool `json:"recursive"`
 }
 
@@ -100,19 +119,20 @@ func (r *Registry) ListThingsInThingGroup(c iot.Call, in *MemberQuery) (iot.Obje
 		return nil, err
 	}
 	if !in.Recursive || len(family) == 1 {
-		return list(r, c, Members.Of(in.Name), "", in.Page, "things", "nextToken",
+		return listPage(r, c, Members.Of(in.Name), "", in.Page, "things", "nextToken",
 			func(name string, _ *Member) any { return name })
 	}
-	return list(r, c, Things, "", in.Page, "things", "nextToken", func(name string, t *Thing) any {
-		related := func(g string) bool { return slices.Contains(family, g) }
-		if slices.ContainsFunc(t.Groups, related) {
-			return name
-		}
-		return nil
-	})
+	return listPage(r, c, Things, "", in.Page, "things", "nextToken",
+		func(name string, t *Thing) any {
+			related := func(g string) bool { return slices.Contains(family, g) }
+			if slices.ContainsFunc(t.Groups, related) {
+				return name
+			}
+			return nil
+		})
 }
 
-// ThingPage is the input of the lists about one thing.
+// ThingPage has the parameters of the API calls that return lists about one thing.
 type ThingPage struct {
 	iot.Page
 	ThingName
@@ -120,10 +140,10 @@ type ThingPage struct {
 
 // ListThingGroupsForThing returns the groups of which a thing is a direct member.
 func (r *Registry) ListThingGroupsForThing(c iot.Call, in *ThingPage) (iot.Object, error) {
-	t, err := Things.Need(r.s, c, "thing", in.Name)
+	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err
 	}
-	page, next := Slice(t.Groups, in.Page)
+	page, next := PageOf(t.Groups, in.Page)
 	return iot.Object{"thingGroups": iot.Map(page, nameAndARN)}.With("nextToken", next), nil
 }

@@ -12,86 +12,114 @@ import (
 
 const maxVersions = 5
 
+// storedPolicy is the stored form of a policy.
 type storedPolicy struct {
+	// Versions has the versions that exist, the oldest first.
 	Versions []policyVersion `json:"versions"`
-	Default  string          `json:"default"`
-	Last     int             `json:"last"` // the id of the newest version, which may be deleted
+	// DefaultID is the id of the version that is in force.
+	DefaultID string `json:"default"`
+	// LastID is the id of the newest version that was ever created. That version may have been
+	// deleted.
+	LastID int `json:"last"`
 }
 
+// policyVersion is one version of a policy.
 type policyVersion struct {
-	ID       string `json:"id"`
+	// ID is the version's number as text, from "1".
+	ID string `json:"id"`
+	// Document is the JSON text of the policy.
 	Document string `json:"document"`
-	Created  int64  `json:"created"`
+	// Created is when the version was created, in seconds since 1970.
+	Created int64 `json:"created"`
 }
 
-// PolicyName is the input of the operations that need only the name of a policy.
+// PolicyName has the parameters of the API calls that need only the name of a policy.
 type PolicyName struct {
 	Name string `json:"policyName"`
 }
 
-// NewPolicy is the input of CreatePolicy and CreatePolicyVersion.
+// NewPolicy has the parameters of the API calls CreatePolicy and CreatePolicyVersion.
 type NewPolicy struct {
 	PolicyName
-	Document  string `json:"policyDocument"`
-	AsDefault bool   `json:"setAsDefault"`
+	// Document is the JSON text of the policy.
+	Document string `json:"policyDocument"`
+	// AsDefault puts the new version in force.
+	AsDefault bool `json:"setAsDefault"`
 }
 
 // Check returns the error for a name or a document that would be refused.
 func (p *NewPolicy) Check() error {
+	if err := iot.PolicyName.Check(p.Name); err != nil {
+		return err
+	}
 	_, err := policy.Parse(p.Name, p.Document)
-	return cmp.Or(iot.PolicyName.Check(p.Name), err)
+	return err
 }
 
-// VersionID is the input of the operations about one version.
+// VersionID has the parameters of the API calls about one version.
 type VersionID struct {
 	PolicyName
 	ID string `json:"policyVersionId"`
 }
 
+// policyOps are the transactions on policies. Each runs on the node that owns the shard of the
+// policy's name, except for changePoliciesOfTarget.
 type policyOps struct {
-	createPolicy, addVersion  *shard.Op[*NewPolicy, *storedPolicy]
-	setDefault, deleteVersion shard.Change[string]
-	deletePolicy              *shard.Op[struct{}, *storedPolicy]
-	restorePolicy             shard.Change[*storedPolicy]
-	linkPolicy                shard.Change[link]
+	// createPolicy creates a policy with its first version.
+	createPolicy *shard.Op[*NewPolicy, *storedPolicy]
+	// addVersion adds a version to a policy.
+	addVersion *shard.Op[*NewPolicy, *storedPolicy]
+	// setDefault puts the version with the given id in force.
+	setDefault shard.Change[string]
+	// deleteVersion deletes the version with the given id.
+	deleteVersion shard.Change[string]
+	// deletePolicy deletes a policy, and returns it so that it can be restored.
+	deletePolicy *shard.Op[struct{}, *storedPolicy]
+	// restorePolicy undoes deletePolicy, if the policy turns out to have been attached meanwhile.
+	restorePolicy shard.Change[*storedPolicy]
+	// changePoliciesOfTarget attaches a policy to a principal or a group, or detaches it.
+	changePoliciesOfTarget shard.Change[listChange]
 }
 
-func (r *Registry) addPolicies() {
-	r.createPolicy = shard.NewOp(r.s, "create-policy",
+func (r *Registry) registerPolicyOps() {
+	r.createPolicy = shard.NewOp(r.shards, "create-policy",
 		func(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 			if policies.Get(tx) != nil {
 				return nil, iot.Exists.Errorf("the policy %s exists", tx.Key)
 			}
-			policies.Put(tx, &storedPolicy{Default: "1"})
+			policies.Put(tx, &storedPolicy{DefaultID: "1"})
 			return r.putVersion(tx, in)
 		})
-	r.addVersion = shard.NewOp(r.s, "add-version", r.putVersion)
-	r.setDefault = shard.NewChange(r.s, "set-default", func(tx *shard.Tx, id string) error {
-		r.announce.Add(tx, "policy/"+tx.Key)
-		return changeVersion(tx, id, func(p *storedPolicy, _ int) { p.Default = id })
+	r.addVersion = shard.NewOp(r.shards, "add-version", r.putVersion)
+	r.setDefault = shard.NewChange(r.shards, "set-default", func(tx *shard.Tx, id string) error {
+		r.announceChange.Add(tx, "policy/"+tx.Key)
+		return changeVersion(tx, id, func(p *storedPolicy, _ int) { p.DefaultID = id })
 	})
-	r.deleteVersion = shard.NewChange(r.s, "delete-version", func(tx *shard.Tx, id string) error {
-		return changeVersion(tx, id, func(p *storedPolicy, i int) {
-			if p.Versions = slices.Delete(p.Versions, i, i+1); id == p.Default {
-				tx.Fail(iot.DeleteConflict.Errorf("the default version cannot be deleted"))
-			}
+	r.deleteVersion = shard.NewChange(r.shards, "delete-version",
+		func(tx *shard.Tx, id string) error {
+			return changeVersion(tx, id, func(p *storedPolicy, i int) {
+				p.Versions = slices.Delete(p.Versions, i, i+1)
+				if id == p.DefaultID {
+					tx.Fail(iot.DeleteConflict.Errorf("the default version cannot be deleted"))
+				}
+			})
 		})
-	})
-	r.deletePolicy = shard.NewOp(r.s, "delete-policy",
+	r.deletePolicy = shard.NewOp(r.shards, "delete-policy",
 		func(tx *shard.Tx, _ struct{}) (*storedPolicy, error) {
 			p := policies.Get(tx)
 			policies.Put(tx, nil)
 			return p, nil
 		})
-	r.restorePolicy = shard.NewChange(r.s, "restore-policy",
+	r.restorePolicy = shard.NewChange(r.shards, "restore-policy",
 		func(tx *shard.Tx, p *storedPolicy) error {
 			policies.Put(tx, cmp.Or(policies.Get(tx), p))
-			r.announce.Add(tx, "policy/"+tx.Key)
+			r.announceChange.Add(tx, "policy/"+tx.Key)
 			return nil
 		})
-	r.linkPolicy = shard.NewChange(r.s, "link-policy", r.changeTarget)
+	r.changePoliciesOfTarget = shard.NewChange(r.shards, "link-policy", r.changeTarget)
 }
 
+// putVersion is the function of the Op addVersion.
 func (r *Registry) putVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 	p := policies.Get(tx)
 	if p == nil {
@@ -100,31 +128,38 @@ func (r *Registry) putVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error
 	if len(p.Versions) >= maxVersions {
 		return nil, iot.VersionsExceeded.Errorf("a policy has at most %d versions", maxVersions)
 	}
-	p.Last++
-	v := policyVersion{strconv.Itoa(p.Last), in.Document, tx.Now.Unix()}
-	if p.Versions = append(p.Versions, v); in.AsDefault {
-		p.Default = v.ID
-		r.announce.Add(tx, "policy/"+tx.Key)
+	p.LastID++
+	v := policyVersion{strconv.Itoa(p.LastID), in.Document, tx.Now.Unix()}
+	p.Versions = append(p.Versions, v)
+	if in.AsDefault {
+		p.DefaultID = v.ID
+		r.announceChange.Add(tx, "policy/"+tx.Key)
 	}
 	policies.Put(tx, p)
 	return p, nil
 }
 
+// changeVersion calls change with the policy of tx and the position of one version, and stores the
+// result.
 func changeVersion(tx *shard.Tx, id string, change func(p *storedPolicy, i int)) error {
 	p := policies.Get(tx)
-	if p == nil || p.index(id) < 0 {
+	if p == nil || p.versionIndex(id) < 0 {
 		return iot.Missing("policy version", tx.Key+"/"+id)
 	}
-	change(p, p.index(id))
+	change(p, p.versionIndex(id))
 	policies.Put(tx, p)
 	return nil
 }
 
-func (p *storedPolicy) index(id string) int {
+// versionIndex returns the position of a version in Versions, or -1.
+func (p *storedPolicy) versionIndex(id string) int {
 	return slices.IndexFunc(p.Versions, func(v policyVersion) bool { return v.ID == id })
 }
 
-func (p *storedPolicy) document() string { return p.Versions[p.index(p.Default)].Document }
+// defaultDocument returns the text of the version that is in force.
+func (p *storedPolicy) defaultDocument() string {
+	return p.Versions[p.versionIndex(p.DefaultID)].Document
+}
 
 func policyARN(name string) iot.Object {
 	return iot.Object{"policyName": name, "policyArn": iot.ARN("policy/" + name)}
@@ -133,11 +168,13 @@ func policyARN(name string) iot.Object {
 func (p *storedPolicy) describe(name string, i int) iot.Object {
 	v := p.Versions[i]
 	return policyARN(name).With("policyDocument", v.Document).With("policyVersionId", v.ID).
-		With("isDefaultVersion", v.ID == p.Default).With("defaultVersionId", p.Default).
+		With("isDefaultVersion", v.ID == p.DefaultID).With("defaultVersionId", p.DefaultID).
 		With("creationDate", v.Created).With("lastModifiedDate", v.Created)
 }
 
-func (r *Registry) addPolicy(
+// checkAndStorePolicy checks a new policy or version, stores it with op, and describes the new
+// version.
+func (r *Registry) checkAndStorePolicy(
 	c iot.Call, op *shard.Op[*NewPolicy, *storedPolicy], in *NewPolicy,
 ) (iot.Object, error) {
 	if err := in.Check(); err != nil {
@@ -150,23 +187,24 @@ func (r *Registry) addPolicy(
 	return p.describe(in.Name, len(p.Versions)-1), nil
 }
 
-// CreatePolicy refuses a document with anything that Unio does not evaluate.
+// CreatePolicy creates a policy. It refuses a document with any element that Unio does not
+// evaluate.
 func (r *Registry) CreatePolicy(c iot.Call, in *NewPolicy) (iot.Object, error) {
-	return r.addPolicy(c, r.createPolicy, in)
+	return r.checkAndStorePolicy(c, r.createPolicy, in)
 }
 
-// CreatePolicyVersion is CreatePolicy for a further version.
+// CreatePolicyVersion adds a version to a policy, with the same checks as CreatePolicy.
 func (r *Registry) CreatePolicyVersion(c iot.Call, in *NewPolicy) (iot.Object, error) {
-	return r.addPolicy(c, r.addVersion, in)
+	return r.checkAndStorePolicy(c, r.addVersion, in)
 }
 
 // GetPolicy returns a version, or else the default one.
 func (r *Registry) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
-	p, err := policies.Need(r.s, c, "policy", in.Name)
+	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
 	}
-	if i := p.index(cmp.Or(in.ID, p.Default)); i >= 0 {
+	if i := p.versionIndex(cmp.Or(in.ID, p.DefaultID)); i >= 0 {
 		return p.describe(in.Name, i), nil
 	}
 	return nil, iot.Missing("policy version", in.Name+"/"+in.ID)
@@ -174,19 +212,19 @@ func (r *Registry) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
 
 // ListPolicies returns policies in the order of their names.
 func (r *Registry) ListPolicies(c iot.Call, in *iot.Page) (iot.Object, error) {
-	return list(r, c, policies, "", *in, "policies", "nextMarker",
+	return listPage(r, c, policies, "", *in, "policies", "nextMarker",
 		func(name string, _ *storedPolicy) any { return policyARN(name) })
 }
 
-// ListPolicyVersions returns the oldest one first.
+// ListPolicyVersions returns the versions of a policy, the oldest first.
 func (r *Registry) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, error) {
-	p, err := policies.Need(r.s, c, "policy", in.Name)
+	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
 	}
 	return iot.Object{"policyVersions": iot.Map(p.Versions, func(v policyVersion) iot.Object {
 		return iot.Object{
-			"versionId": v.ID, "isDefaultVersion": v.ID == p.Default, "createDate": v.Created,
+			"versionId": v.ID, "isDefaultVersion": v.ID == p.DefaultID, "createDate": v.Created,
 		}
 	})}, nil
 }
@@ -203,27 +241,33 @@ func (r *Registry) DeletePolicyVersion(c iot.Call, in *VersionID) (iot.Object, e
 
 // DeletePolicy deletes a policy that has one version and no targets.
 func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) {
-	p, err := policies.Need(r.s, c, "policy", in.Name)
+	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
 	}
 	if len(p.Versions) > 1 {
 		return nil, iot.DeleteConflict.Errorf("delete the versions other than the default first")
 	}
-	if err = r.checkUnused(c, in.Name); err == nil {
+	err = r.checkUnused(c, in.Name)
+	if err == nil {
 		p, err = r.deletePolicy.Do(c, in.Name, struct{}{})
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err = r.checkUnused(c, in.Name); err != nil && p != nil {
-		err = cmp.Or(r.restorePolicy.Do(c, in.Name, p), err)
+	// The policy may have been attached meanwhile.
+	err = r.checkUnused(c, in.Name)
+	if err != nil && p != nil {
+		if undoErr := r.restorePolicy.Do(c, in.Name, p); undoErr != nil {
+			return nil, undoErr
+		}
 	}
 	return nil, err
 }
 
+// checkUnused returns an error if a policy is attached to a principal or a group.
 func (r *Registry) checkUnused(c iot.Call, policy string) error {
-	return targets.Of(policy).Each(r.s, c, "", func(page []shard.Entry[Member]) error {
+	return targets.Of(policy).Each(r.shards, c, "", func(page []shard.Entry[Member]) error {
 		if len(page) == 0 {
 			return nil
 		}

@@ -9,9 +9,13 @@ import (
 
 // The prefixes of the keys of principals.
 const (
+	// Certificate begins the key of a certificate.
 	Certificate = "cert/"
-	Key         = "key/"  // an access key
-	User        = "user/" // of any other login; it has a record only while something is attached
+	// Key begins the key of an access key.
+	Key = "key/"
+	// User begins the key of a user who logs in by any other backend. A user has a record only
+	// while a policy or a thing is attached.
+	User = "user/"
 )
 
 // The statuses of certificates.
@@ -23,44 +27,73 @@ const (
 )
 
 const (
-	maxPolicies = 10   // of a principal or a group
-	maxThings   = 1000 // of a principal
+	// maxPolicies is the number of policies that can be attached to a principal or a group.
+	maxPolicies = 10
+	// maxThings is the number of things that can be attached to a principal.
+	maxThings = 1000
 )
 
-// Principal is the record of something that logs in.
+// Principal is the stored form of an identity that logs in: a certificate, an access key or a user.
 type Principal struct {
-	Status   string   `json:"status"`
-	Created  int64    `json:"created"`
+	// Status is Active, Inactive, Revoked or Pending. Access keys and users are always Active.
+	Status string `json:"status"`
+	// Created is when the principal was created, in seconds since 1970.
+	Created int64 `json:"created"`
+	// Policies has the sorted names of the attached policies.
 	Policies []string `json:"policies,omitempty"`
-	Things   []string `json:"things,omitempty"`
+	// Things has the sorted names of the attached things.
+	Things []string `json:"things,omitempty"`
 
-	PEM   string `json:"pem,omitempty"`
-	Claim string `json:"claim,omitempty"` // the hash of an ownership token
-	Use   *Use   `json:"use,omitempty"`   // of that token
+	// PEM is the certificate. It is empty for other principals.
+	PEM string `json:"pem,omitempty"`
+	// TokenHash is the hash of the certificate's ownership token: a secret that a device gets with
+	// a new certificate, and sends back to be provisioned. It is empty if the certificate has no
+	// valid token.
+	TokenHash string `json:"claim,omitempty"`
+	// TokenUse is the provisioning request in which a device has proved that this new certificate
+	// is its own. It is nil before the first such request.
+	TokenUse *TokenUse `json:"use,omitempty"`
 
-	Name   string `json:"name,omitempty"`
-	Admin  bool   `json:"admin,omitempty"`  // it needs no policy
-	Secret string `json:"secret,omitempty"` // only without a key to seal it
-	Sealed []byte `json:"sealed,omitempty"`
+	// Name says what an access key is for. An operator chooses it.
+	Name string `json:"name,omitempty"`
+	// Admin is true for an access key that may do everything that no policy denies.
+	Admin bool `json:"admin,omitempty"`
+	// Secret is the secret of an access key in plain text. It is set only if the broker has no key
+	// to encrypt it.
+	Secret string `json:"secret,omitempty"`
+	// EncryptedSecret is the encrypted secret of an access key. It is nil if Secret is set.
+	EncryptedSecret []byte `json:"sealed,omitempty"`
 }
 
+// principalOps are the transactions on a principal. Each runs on the node that owns the shard of
+// the principal's key.
 type principalOps struct {
+	// createPrincipal stores a new principal.
 	createPrincipal shard.Change[*Principal]
-	setStatus       shard.Change[string]
+	// setStatus changes the status of a certificate.
+	setStatus shard.Change[string]
+	// deletePrincipal deletes a principal. If its argument is true, attached policies do not
+	// prevent that.
 	deletePrincipal shard.Change[bool]
 	attachmentOps
-	claim     *shard.Op[claim, *Principal]
-	unclaimed *shard.Timer
+	// claimCertificate checks the secret token by which a device proves, during provisioning, that
+	// a new certificate is its own. It also records the request that has used the token.
+	claimCertificate *shard.Op[claimStep, *Principal]
+	// tokenExpiry fires when the secret token expires that a device got with a new certificate for
+	// provisioning. It deletes the certificate if provisioning has not finished, and otherwise only
+	// the token.
+	tokenExpiry *shard.Timer
 }
 
-func (r *Registry) addPrincipals() {
-	r.createPrincipal = shard.NewChange(r.s, "create-principal", r.putPrincipal)
-	r.setStatus = shard.NewChange(r.s, "set-status", r.changeStatus)
-	r.deletePrincipal = shard.NewChange(r.s, "delete-principal", r.removePrincipal)
-	r.addAttachments()
-	r.addClaims()
+func (r *Registry) registerPrincipalOps() {
+	r.createPrincipal = shard.NewChange(r.shards, "create-principal", r.putPrincipal)
+	r.setStatus = shard.NewChange(r.shards, "set-status", r.changeStatus)
+	r.deletePrincipal = shard.NewChange(r.shards, "delete-principal", r.removePrincipal)
+	r.registerAttachmentOps()
+	r.registerClaimOps()
 }
 
+// putPrincipal is the function of the Op createPrincipal.
 func (r *Registry) putPrincipal(tx *shard.Tx, p *Principal) error {
 	if Principals.Get(tx) != nil {
 		id := strings.TrimPrefix(tx.Key, Certificate)
@@ -69,32 +102,37 @@ func (r *Registry) putPrincipal(tx *shard.Tx, p *Principal) error {
 			Details: iot.Object{"resourceId": id, "resourceArn": iot.ARN(tx.Key)},
 		}
 	}
-	if p.Created = tx.Now.Unix(); p.Claim != "" {
-		r.unclaimed.Set(tx, p.Created+claimTime)
+	p.Created = tx.Now.Unix()
+	if p.TokenHash != "" {
+		r.tokenExpiry.Set(tx, p.Created+tokenLifetimeSeconds)
 	}
 	Principals.Put(tx, p)
 	return nil
 }
 
-// changePrincipal changes the principal of tx. Unless needed, it may be missing.
-func changePrincipal(tx *shard.Tx, needed bool, change func(*Principal) error) error {
-	p, isUser := Principals.Get(tx), strings.HasPrefix(tx.Key, User)
+// changePrincipal applies change to the principal with the key of tx. It creates and deletes the
+// record of a user as needed. Another principal that is missing is an error only with mustExist.
+func changePrincipal(tx *shard.Tx, mustExist bool, change func(*Principal) error) error {
+	p := Principals.Get(tx)
+	isUser := strings.HasPrefix(tx.Key, User)
 	switch {
 	case p != nil:
 	case isUser:
 		p = &Principal{Status: Active, Created: tx.Now.Unix()}
-	case needed:
+	case mustExist:
 		return iot.Missing("principal", tx.Key)
 	default:
 		return nil
 	}
 	err := change(p)
-	if Principals.Put(tx, p); isUser && len(p.Policies)+len(p.Things) == 0 {
+	Principals.Put(tx, p)
+	if isUser && len(p.Policies)+len(p.Things) == 0 {
 		Principals.Put(tx, nil)
 	}
 	return err
 }
 
+// removePrincipal is the function of the Op deletePrincipal.
 func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 	switch p := Principals.Get(tx); {
 	case p == nil:
@@ -106,22 +144,23 @@ func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 	case len(p.Policies) > 0 && !force:
 		return iot.DeleteConflict.Errorf("it has the policy %s", p.Policies[0])
 	default:
-		r.drop(tx, p)
+		r.deleteWithAttachments(tx, p)
 		return nil
 	}
 }
 
-// drop deletes a principal with its attachments.
-func (r *Registry) drop(tx *shard.Tx, p *Principal) {
+// deleteWithAttachments deletes a principal, and detaches its policies and things.
+func (r *Registry) deleteWithAttachments(tx *shard.Tx, p *Principal) {
 	Principals.Put(tx, nil)
 	for _, policy := range p.Policies {
 		targets.Of(policy).Put(tx, nil)
 	}
-	if p.Status != Pending { // otherwise it has no clients
-		r.announce.Add(tx, tx.Key)
+	// A pending certificate has no clients whose rights could change.
+	if p.Status != Pending {
+		r.announceChange.Add(tx, tx.Key)
 	}
 	if len(p.Things) > 0 {
-		r.detachAll.Add(tx, p.Things)
+		r.detachThings.Add(tx, p.Things)
 	}
 }
 
@@ -137,13 +176,14 @@ func principalKey(text string) (string, error) {
 		"not %.140q", text)
 }
 
-// principal returns a principal by its ARN. Every user exists.
-func (r *Registry) principal(c iot.Call, arn string) (*Principal, error) {
+// readPrincipal returns the record of a principal by its ARN or key. For a user without a record it
+// returns an empty one.
+func (r *Registry) readPrincipal(c iot.Call, arn string) (*Principal, error) {
 	key, err := principalKey(arn)
 	if err != nil {
 		return nil, err
 	}
-	p, err := Principals.Need(r.s, c, "principal", key)
+	p, err := Principals.Require(r.shards, c, "principal", key)
 	if iot.Is(err, iot.NotFound) && strings.HasPrefix(key, User) {
 		return new(Principal), nil
 	}

@@ -10,7 +10,6 @@
 package registry
 
 import (
-	"cmp"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -21,89 +20,119 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-// The tables, by the names of their records.
+// The tables of the registry.
 const (
-	Things     = shard.Table[Thing]("thing")
-	Members    = shard.Table[Member]("member") // of a group
-	Groups     = shard.Table[Group]("group")
-	Principals = shard.Table[Principal]("principal") // by cert/ID, key/ID or user/NAME
-	types      = shard.Table[thingType]("type")
-	policies   = shard.Table[storedPolicy]("policy")
-	targets    = shard.Table[Member]("target") // of a policy
+	// Things has the things, by name.
+	Things = shard.Table[Thing]("thing")
+	// Members has the members of one group, by the name of the thing. Select the group with Of.
+	Members = shard.Table[Member]("member")
+	// Groups has the thing groups, by name.
+	Groups = shard.Table[Group]("group")
+	// Principals has the principals, by cert/ID, key/ID or user/NAME.
+	Principals = shard.Table[Principal]("principal")
+	// thingTypes has the thing types, by name.
+	thingTypes = shard.Table[thingType]("type")
+	// policies has the policies, by name.
+	policies = shard.Table[storedPolicy]("policy")
+	// targets has the principals and groups that one policy is attached to. Select the policy with
+	// Of.
+	targets = shard.Table[Member]("target")
 )
 
-// Hooks tell of changes. Set them before the service starts.
+// Hooks are the functions by which other services learn of changes. Set them before the service
+// starts.
 type Hooks struct {
-	// Changed says that the rights of clients may have changed. subject is the key of a principal,
-	// or thing/NAME, thinggroup/NAME or policy/NAME.
+	// Changed is called after a change that may alter the rights of clients. subject is the key of
+	// a principal, or thing/NAME, thinggroup/NAME or policy/NAME.
 	Changed func(c iot.Call, subject string) error
-	// Creating and Deleting are parts of the creation and the deletion of a thing.
-	Creating, Deleting func(*shard.Tx)
-	// Regrouping is a part of a change of its groups.
+	// Creating is called in the transaction that creates a thing.
+	Creating func(*shard.Tx)
+	// Deleting is called in the transaction that deletes a thing.
+	Deleting func(*shard.Tx)
+	// Regrouping is called in the transaction that changes the groups of a thing.
 	Regrouping func(*shard.Tx)
 }
 
-// Registry has the operations, under AWS's names.
+// Registry has the operations on things, groups, types, principals and policies. Its methods have
+// the names of AWS's API calls.
 type Registry struct {
 	Hooks
-	s        *shard.Service
-	keys     *keyring.Ring
-	announce shard.FollowUp[string] // calls Changed
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// keyring encrypts the secrets of access keys.
+	keyring *keyring.Ring
+	// announceChange reports, after a commit, which principal, thing, group or policy has changed,
+	// so that the permissions of clients are updated. It calls Hooks.Changed.
+	announceChange shard.FollowUp[string]
 	thingOps
 	groupOps
 	typeOps
 	principalOps
 	policyOps
+	// authority signs the certificates that the registry issues.
 	authority authority
-	parsed    parsedPolicies
-	locked    sync.Map // has the ids of access keys: see Locked
+	// policyCache holds parsed policies, so that clients share them.
+	policyCache policyCache
+	// lockedKeys is the set of the ids of access keys whose secrets this node has failed to
+	// decrypt.
+	lockedKeys sync.Map
 }
 
 // New adds the operations. keys encrypt the secrets of access keys.
 func New(s *shard.Service, keys *keyring.Ring) *Registry {
-	r := &Registry{s: s, keys: keys, authority: newAuthority()}
-	r.announce = shard.NewFollowUp(s, "announce",
+	r := &Registry{shards: s, keyring: keys, authority: newAuthority()}
+	r.announceChange = shard.NewFollowUp(s, "announce",
 		func(c iot.Call, _, subject string) error { return r.Changed(c, subject) })
-	r.addThings()
-	r.addGroups()
-	r.addTypes()
-	r.addPrincipals()
-	r.addPolicies()
+	r.registerThingOps()
+	r.registerGroupOps()
+	r.registerTypeOps()
+	r.registerPrincipalOps()
+	r.registerPolicyOps()
 	return r
 }
 
 // Purge removes all records of a tenant.
 func (r *Registry) Purge(c iot.Call) error {
-	return cmp.Or(
-		Things.Purge(r.s, c, func(name string, t *Thing) (err error) {
-			for _, group := range t.Groups {
-				err = cmp.Or(err, Members.Of(group).Remove(r.s, c, name))
-			}
-			return err
-		}),
-		policies.Purge(r.s, c, func(name string, _ *storedPolicy) error {
-			return targets.Of(name).Purge(r.s, c, nil)
-		}),
-		Groups.Purge(r.s, c, nil), deletedGroups.Purge(r.s, c, nil),
-		Principals.Purge(r.s, c, nil), types.Purge(r.s, c, nil))
+	leaveGroups := func(name string, t *Thing) error {
+		var failure iot.FirstError
+		for _, group := range t.Groups {
+			failure.Add(Members.Of(group).Remove(r.shards, c, name))
+		}
+		return failure.Err()
+	}
+	purgeTargets := func(name string, _ *storedPolicy) error {
+		return targets.Of(name).Purge(r.shards, c, nil)
+	}
+	var failure iot.FirstError
+	failure.Add(Things.Purge(r.shards, c, leaveGroups))
+	failure.Add(policies.Purge(r.shards, c, purgeTargets))
+	failure.Add(Groups.Purge(r.shards, c, nil))
+	failure.Add(deletedGroups.Purge(r.shards, c, nil))
+	failure.Add(Principals.Purge(r.shards, c, nil))
+	failure.Add(thingTypes.Purge(r.shards, c, nil))
+	return failure.Err()
 }
 
-// link is the input of the operations that add a name to a record, or remove it.
-type link struct {
+// listChange adds a name to a sorted list in a record, or removes it. It travels between nodes as
+// JSON, so the names of its fields must stay.
+type listChange struct {
+	// Name is the name to add or remove.
 	Name string
-	Add  bool
+	// Add is true to add the name, and false to remove it.
+	Add bool
 }
 
-// apply changes a sorted list of at most limit names.
-func (l link) apply(all *[]string, limit int, what string) error {
-	switch i, found := slices.BinarySearch(*all, l.Name); {
-	case found && !l.Add:
+// apply changes a sorted list, which may have at most limit names. what names the list's items in
+// the error.
+func (change listChange) apply(all *[]string, limit int, what string) error {
+	switch i, found := slices.BinarySearch(*all, change.Name); {
+	case found && !change.Add:
 		*all = slices.Delete(*all, i, i+1)
-	case found || !l.Add:
+	case found || !change.Add:
 	case len(*all) >= limit:
 		return iot.LimitExceeded.Errorf("expected at most %d %s", limit, what)
 	default:
-		*all = slices.Insert(*all, i, l.Name)
+		*all = slices.Insert(*all, i, change.Name)
 	}
 	return nil
 }
@@ -111,13 +140,16 @@ func (l link) apply(all *[]string, limit int, what string) error {
 // NewID returns a random UUID.
 func NewID() string {
 	var b [16]byte
-	_, _ = rand.Read(b[:]) // it never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	// Read never fails.
+	_, _ = rand.Read(b[:])
+	// These bits mark version 4 and the variant of RFC 9562.
+	b[6] = b[6]&0x0f | 0x40
+	b[8] = b[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// Slice returns a page of a short, sorted list, and the token for the next one.
-func Slice(all []string, p iot.Page) (page []string, next string) {
+// PageOf returns a page of a short, sorted list, and the token for the next one.
+func PageOf(all []string, p iot.Page) (page []string, next string) {
 	all = slices.DeleteFunc(append([]string{}, all...),
 		func(name string) bool { return name <= p.NextToken+p.Marker })
 	if len(all) <= p.Size() {
@@ -126,11 +158,13 @@ func Slice(all []string, p iot.Page) (page []string, next string) {
 	return all[:p.Size()], all[p.Size()-1]
 }
 
-// list returns a page of a table as a response. token is the name of the member for the next page.
-func list[T any](
-	r *Registry, c iot.Call, t shard.Table[T], prefix string, p iot.Page, member, token string,
+// listPage returns a page of a table as a response. itemsName and tokenName are the names of the
+// response's members for the items and for the token of the next page.
+func listPage[T any](
+	r *Registry, c iot.Call, t shard.Table[T], prefix string, p iot.Page,
+	itemsName, tokenName string,
 	item func(string, *T) any,
 ) (iot.Object, error) {
-	items, next, err := t.List(r.s, c, prefix, p, shard.Items(item))
-	return iot.Object{member: items}.With(token, next), err
+	items, next, err := t.List(r.shards, c, prefix, p, shard.Items(item))
+	return iot.Object{itemsName: items}.With(tokenName, next), err
 }

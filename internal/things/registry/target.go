@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -9,33 +8,35 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
-func (r *Registry) changeTarget(tx *shard.Tx, l link) error {
+// changeTarget is the function of the Op changePoliciesOfTarget.
+func (r *Registry) changeTarget(tx *shard.Tx, link listChange) error {
 	var m *Member
-	if l.Add {
+	if link.Add {
 		m = &Member{tx.Now.UnixMilli()}
 	}
-	targets.Of(l.Name).Put(tx, m)
+	targets.Of(link.Name).Put(tx, m)
 	if !isGroup(tx.Key) {
-		return changePrincipal(tx, l.Add, func(p *Principal) error {
+		return changePrincipal(tx, link.Add, func(p *Principal) error {
 			if p.Status == Active {
-				r.announce.Add(tx, tx.Key)
+				r.announceChange.Add(tx, tx.Key)
 			}
-			return l.apply(&p.Policies, maxPolicies, "policies")
+			return link.apply(&p.Policies, maxPolicies, "policies")
 		})
 	}
 	g := Groups.Get(tx)
 	if g == nil {
 		return iot.Missing("group", tx.Key)
 	}
-	err := l.apply(&g.Policies, maxPolicies, "policies")
+	err := link.apply(&g.Policies, maxPolicies, "policies")
 	Groups.Put(tx, g)
-	r.announce.Add(tx, targetName(tx.Key))
+	r.announceChange.Add(tx, targetName(tx.Key))
 	return err
 }
 
-// Target is the input of AttachPolicy and DetachPolicy.
+// Target has the parameters of the API calls AttachPolicy and DetachPolicy.
 type Target struct {
 	PolicyName
+	// Target is the ARN of a principal or a group.
 	Target string `json:"target"`
 }
 
@@ -47,7 +48,7 @@ func targetKey(text string) (string, error) {
 	return principalKey(text)
 }
 
-// isGroup tells the key of a group from that of a principal.
+// isGroup reports whether a result of targetKey is the key of a group, and not of a principal.
 func isGroup(key string) bool { return !strings.Contains(key, "/") }
 
 // targetName returns the end of the ARN for a result of targetKey.
@@ -60,65 +61,77 @@ func targetName(key string) string {
 
 // AttachPolicy applies a policy to a principal or a group, and to their connected clients.
 func (r *Registry) AttachPolicy(c iot.Call, in *Target) (iot.Object, error) {
-	return nil, r.attach(c, in, true)
+	return nil, r.attachOrDetachPolicy(c, in, true)
 }
 
 // DetachPolicy undoes AttachPolicy.
 func (r *Registry) DetachPolicy(c iot.Call, in *Target) (iot.Object, error) {
-	return nil, r.attach(c, in, false)
+	return nil, r.attachOrDetachPolicy(c, in, false)
 }
 
-func (r *Registry) attach(c iot.Call, in *Target, add bool) error {
-	key, err := targetKey(in.Target)
-	exists := func() error {
-		_, err := policies.Need(r.s, c, "policy", in.Name)
+// attachOrDetachPolicy attaches a policy or detaches it. It undoes an attachment if the policy was
+// deleted meanwhile.
+func (r *Registry) attachOrDetachPolicy(c iot.Call, in *Target, add bool) error {
+	if err := iot.PolicyName.Check(in.Name); err != nil {
 		return err
 	}
-	if err = cmp.Or(iot.PolicyName.Check(in.Name), err); err == nil {
-		err = exists()
+	key, err := targetKey(in.Target)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = r.linkPolicy.Do(c, key, link{in.Name, add})
+	if _, err := policies.Require(r.shards, c, "policy", in.Name); err != nil {
+		return err
 	}
+	err = r.changePoliciesOfTarget.Do(c, key, listChange{in.Name, add})
 	if err != nil || !add {
 		return err
 	}
-	if err = exists(); iot.Is(err, iot.NotFound) {
-		err = cmp.Or(r.linkPolicy.Do(c, key, link{Name: in.Name}), err)
+	_, err = policies.Require(r.shards, c, "policy", in.Name)
+	if iot.Is(err, iot.NotFound) {
+		if undoErr := r.changePoliciesOfTarget.Do(c, key,
+			listChange{Name: in.Name}); undoErr != nil {
+			return undoErr
+		}
 	}
 	return err
 }
 
-// TargetPage is the input of ListAttachedPolicies.
+// TargetPage has the parameters of the API call ListAttachedPolicies.
 type TargetPage struct {
 	iot.Page
-	Target    string `json:"target"`
-	Recursive bool   `json:"recursive"`
+	// Target is the ARN of a principal or a group.
+	Target string `json:"target"`
+	// Recursive includes the policies of a group's ancestors.
+	Recursive bool `json:"recursive"`
 }
 
-// ListAttachedPolicies returns those of a principal or a group, and maybe of its ancestors.
+// ListAttachedPolicies returns the policies that are attached to a principal or a group.
 func (r *Registry) ListAttachedPolicies(c iot.Call, in *TargetPage) (iot.Object, error) {
 	var all []string
 	if name, ok := strings.CutPrefix(iot.Resource(in.Target), groupPrefix); ok {
 		groups, err := r.WithAncestors(c, []string{name})
-		if groups[name] == nil {
-			return nil, cmp.Or(err, iot.Missing("group", name))
+		if err != nil {
+			return nil, err
 		}
-		if all = groups[name].Policies; in.Recursive {
+		if groups[name] == nil {
+			return nil, iot.Missing("group", name)
+		}
+		all = groups[name].Policies
+		if in.Recursive {
 			all = PoliciesOf(nil, groups)
 		}
 	} else {
-		p, err := r.principal(c, in.Target)
+		p, err := r.readPrincipal(c, in.Target)
 		if err != nil {
 			return nil, err
 		}
 		all = p.Policies
 	}
-	page, next := Slice(all, in.Page)
+	page, next := PageOf(all, in.Page)
 	return iot.Object{"policies": iot.Map(page, policyARN)}.With("nextMarker", next), nil
 }
 
-// PoliciesOf returns some policies and those of groups, in order.
+// PoliciesOf returns the names in own and those of the groups' policies, sorted and each once.
 func PoliciesOf(own []string, groups map[string]*Group) []string {
 	all := slices.Clone(own)
 	for _, g := range groups {
@@ -128,17 +141,17 @@ func PoliciesOf(own []string, groups map[string]*Group) []string {
 	return slices.Compact(all)
 }
 
-// PolicyPage is the input of ListTargetsForPolicy.
+// PolicyPage has the parameters of the API call ListTargetsForPolicy.
 type PolicyPage struct {
 	iot.Page
 	PolicyName
 }
 
-// ListTargetsForPolicy returns their ARNs.
+// ListTargetsForPolicy returns the ARNs of the principals and groups that a policy is attached to.
 func (r *Registry) ListTargetsForPolicy(c iot.Call, in *PolicyPage) (iot.Object, error) {
-	if _, err := policies.Need(r.s, c, "policy", in.Name); err != nil {
+	if _, err := policies.Require(r.shards, c, "policy", in.Name); err != nil {
 		return nil, err
 	}
-	return list(r, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
+	return listPage(r, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
 		func(key string, _ *Member) any { return iot.ARN(targetName(key)) })
 }

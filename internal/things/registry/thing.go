@@ -10,30 +10,41 @@ import (
 )
 
 const (
+	// maxAttributes is the number of attributes of a thing or a group.
 	maxAttributes = 50
-	maxGroups     = 10 // of a thing
-	maxPrincipals = 20 // of a thing
+	// maxGroups is the number of groups that a thing can be a direct member of.
+	maxGroups = 10
+	// maxPrincipals is the number of principals that can be attached to a thing.
+	maxPrincipals = 20
 )
 
-// Thing is the record of a thing.
+// Thing is the stored form of a thing.
 type Thing struct {
-	ID         string            `json:"id"`
-	Revision   int64             `json:"revision"`
-	Type       string            `json:"type,omitempty"`
+	// ID is a random UUID. It distinguishes the thing from earlier things of the same name.
+	ID string `json:"id"`
+	// Revision starts at 1, and grows with each UpdateThing. The API calls it the version.
+	Revision int64 `json:"revision"`
+	// Type is the name of the thing's type. It is empty if the thing has none.
+	Type string `json:"type,omitempty"`
+	// Attributes has the values of the thing's attributes, by name.
 	Attributes map[string]string `json:"attributes"`
-	Groups     []string          `json:"groups,omitempty"`
-	Principals []string          `json:"principals,omitempty"`
+	// Groups has the sorted names of the groups that the thing is a direct member of.
+	Groups []string `json:"groups,omitempty"`
+	// Principals has the sorted keys of the principals that are attached to the thing.
+	Principals []string `json:"principals,omitempty"`
 }
 
-// AttributePayload replaces attributes, or changes some. An empty value removes one.
+// AttributePayload is a change of the attributes of a thing or a group.
 type AttributePayload struct {
+	// Attributes has the new values, by name. An empty value removes the attribute.
 	Attributes map[string]string `json:"attributes"`
-	Merge      bool              `json:"merge"`
+	// Merge keeps the attributes that are not listed. Without it they are removed.
+	Merge bool `json:"merge"`
 }
 
-var attributeName = iot.Names{Field: "attributes", Others: "_.,@/:#-", Max: 128}
+var attributeName = iot.NameRule{Field: "attributes", Punctuation: "_.,@/:#-", MaxLength: 128}
 
-// apply returns the new attributes. p may be nil.
+// apply returns the attributes that result from the change. A nil receiver changes nothing.
 func (p *AttributePayload) apply(old map[string]string) (map[string]string, error) {
 	all := make(map[string]string)
 	if p == nil || p.Merge {
@@ -43,7 +54,8 @@ func (p *AttributePayload) apply(old map[string]string) (map[string]string, erro
 		if err := attributeName.Check(name); err != nil {
 			return nil, err
 		}
-		if all[name] = value; value == "" {
+		all[name] = value
+		if value == "" {
 			delete(all, name)
 		} else if len(value) > 800 {
 			return nil, iot.InvalidRequest.Errorf("the attribute %s: expected at most 800 bytes",
@@ -56,59 +68,71 @@ func (p *AttributePayload) apply(old map[string]string) (map[string]string, erro
 	return all, nil
 }
 
-// ThingName is the input of the operations that need only the name of a thing.
+// ThingName has the parameters of the API calls that need only the name of a thing.
 type ThingName struct {
 	Name string `json:"thingName"`
 }
 
-// NewThing is the input of CreateThing.
+// NewThing has the parameters of the API call CreateThing.
 type NewThing struct {
 	ThingName
-	Type       string            `json:"thingTypeName"`
+	// Type is the name of an existing thing type, or empty.
+	Type string `json:"thingTypeName"`
+	// Attributes has the names and values of the thing's attributes. It may be nil.
 	Attributes *AttributePayload `json:"attributePayload"`
 }
 
-// ThingVersion is the input of DeleteThing.
+// ThingVersion has the parameters of the API call DeleteThing.
 type ThingVersion struct {
 	ThingName
-	Expected *int64 `json:"expectedVersion"`
+	// ExpectedVersion makes the request fail if the thing has another version. It may be nil.
+	ExpectedVersion *int64 `json:"expectedVersion"`
 }
 
-// ThingChange is the input of UpdateThing.
+// ThingChange has the parameters of the API call UpdateThing.
 type ThingChange struct {
 	NewThing
-	Expected   *int64 `json:"expectedVersion"`
-	RemoveType bool   `json:"removeThingType"`
+	// ExpectedVersion makes the request fail if the thing has another version. It may be nil.
+	ExpectedVersion *int64 `json:"expectedVersion"`
+	// RemoveType leaves the thing without a type.
+	RemoveType bool `json:"removeThingType"`
 }
 
+// thingOps are the transactions on a thing. Each runs on the node that owns the shard of the
+// thing's name.
 type thingOps struct {
+	// createThing creates a thing, or returns the existing one if it is the same.
 	createThing *shard.Op[*NewThing, *Thing]
+	// updateThing changes the type and the attributes of a thing.
 	updateThing shard.Change[*ThingChange]
+	// deleteThing deletes a thing. Its argument is the version that it must have, or nil.
 	deleteThing shard.Change[*int64]
 }
 
-func (r *Registry) addThings() {
-	r.createThing = shard.NewOp(r.s, "create-thing", r.putThing)
-	r.updateThing = shard.NewChange(r.s, "update-thing", r.changeThing)
-	r.deleteThing = shard.NewChange(r.s, "delete-thing", func(tx *shard.Tx, expected *int64) error {
-		t := Things.Get(tx)
-		switch {
-		case t == nil:
-			return nil
-		case len(t.Principals) > 0:
-			return iot.InvalidRequest.Errorf("the thing %s is attached to %s: detach it first",
-				tx.Key, t.Principals[0])
-		}
-		for _, group := range t.Groups {
-			Members.Of(group).Put(tx, nil)
-		}
-		Things.Put(tx, nil)
-		r.Deleting(tx)
-		t.publish(tx, "deleted")
-		return iot.CheckVersion(expected, t.Revision)
-	})
+func (r *Registry) registerThingOps() {
+	r.createThing = shard.NewOp(r.shards, "create-thing", r.putThing)
+	r.updateThing = shard.NewChange(r.shards, "update-thing", r.changeThing)
+	r.deleteThing = shard.NewChange(r.shards, "delete-thing",
+		func(tx *shard.Tx, expected *int64) error {
+			t := Things.Get(tx)
+			switch {
+			case t == nil:
+				return nil
+			case len(t.Principals) > 0:
+				return iot.InvalidRequest.Errorf("the thing %s is attached to %s: detach it first",
+					tx.Key, t.Principals[0])
+			}
+			for _, group := range t.Groups {
+				Members.Of(group).Put(tx, nil)
+			}
+			Things.Put(tx, nil)
+			r.Deleting(tx)
+			t.publishEvent(tx, "deleted")
+			return iot.CheckVersion(expected, t.Revision)
+		})
 }
 
+// putThing is the function of the Op createThing.
 func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	attributes, err := in.Attributes.apply(nil)
 	if err != nil {
@@ -119,7 +143,7 @@ func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 		t = &Thing{ID: NewID(), Revision: 1, Type: in.Type, Attributes: attributes}
 		Things.Put(tx, t)
 		r.Creating(tx)
-		t.publish(tx, "created")
+		t.publishEvent(tx, "created")
 	} else if t.Type != in.Type || !maps.Equal(t.Attributes, attributes) {
 		return nil, iot.Exists.Errorf("the thing %s exists with another type or other attributes",
 			tx.Key)
@@ -127,31 +151,38 @@ func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	return t, nil
 }
 
+// changeThing is the function of the Op updateThing.
 func (r *Registry) changeThing(tx *shard.Tx, in *ThingChange) (err error) {
 	t := Things.Get(tx)
 	if t == nil {
 		return iot.Missing("thing", tx.Key)
 	}
-	if t.Attributes, err = in.Attributes.apply(t.Attributes); err != nil {
+	t.Attributes, err = in.Attributes.apply(t.Attributes)
+	if err != nil {
 		return err
 	}
-	err = iot.CheckVersion(in.Expected, t.Revision)
-	if t.Revision, t.Type = t.Revision+1, cmp.Or(in.Type, t.Type); in.RemoveType {
+	err = iot.CheckVersion(in.ExpectedVersion, t.Revision)
+	t.Revision++
+	t.Type = cmp.Or(in.Type, t.Type)
+	if in.RemoveType {
 		t.Type = ""
 	}
 	r.replaceThing(tx, t)
-	t.publish(tx, "updated")
+	t.publishEvent(tx, "updated")
 	return err
 }
 
-// replaceThing stores a change on which the rights of its clients may depend.
+// replaceThing stores a changed thing, and announces the change if the rights of clients may depend
+// on it.
 func (r *Registry) replaceThing(tx *shard.Tx, t *Thing) {
-	if Things.Put(tx, t); len(t.Principals) > 0 {
-		r.announce.Add(tx, "thing/"+tx.Key)
+	Things.Put(tx, t)
+	if len(t.Principals) > 0 {
+		r.announceChange.Add(tx, "thing/"+tx.Key)
 	}
 }
 
-func (t *Thing) publish(tx *shard.Tx, operation string) {
+// publishEvent publishes the event that the thing was created, updated or deleted.
+func (t *Thing) publishEvent(tx *shard.Tx, operation string) {
 	tx.PublishJSON("$aws/events/thing/"+tx.Key+"/"+operation, iot.Object{
 		"eventType": "THING_EVENT", "eventId": NewID(), "timestamp": tx.Now.UnixMilli(),
 		"operation": strings.ToUpper(operation), "thingId": t.ID, "thingName": tx.Key,
@@ -159,6 +190,7 @@ func (t *Thing) publish(tx *shard.Tx, operation string) {
 	}.With("thingTypeName", t.Type))
 }
 
+// describe returns the thing as AWS's API shows it.
 func (t *Thing) describe(name string) iot.Object {
 	return iot.Object{
 		"thingName": name, "thingId": t.ID, "thingArn": iot.ARN("thing/" + name),
@@ -166,9 +198,13 @@ func (t *Thing) describe(name string) iot.Object {
 	}.With("thingTypeName", t.Type)
 }
 
-// CreateThing succeeds if the thing exists as requested.
+// CreateThing creates a thing. It also succeeds if the thing exists with the same type and
+// attributes.
 func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
-	if err := cmp.Or(iot.ThingName.Check(in.Name), r.checkType(c, in.Type)); err != nil {
+	var failure iot.FirstError
+	failure.Add(iot.ThingName.Check(in.Name))
+	failure.Add(r.checkType(c, in.Type))
+	if err := failure.Err(); err != nil {
 		return nil, err
 	}
 	t, err := r.createThing.Do(c, in.Name, in)
@@ -180,7 +216,7 @@ func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
 
 // DescribeThing returns a thing.
 func (r *Registry) DescribeThing(c iot.Call, in *ThingName) (iot.Object, error) {
-	t, err := Things.Need(r.s, c, "thing", in.Name)
+	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -195,18 +231,22 @@ func (r *Registry) UpdateThing(c iot.Call, in *ThingChange) (iot.Object, error) 
 	return nil, r.updateThing.Do(c, in.Name, in)
 }
 
-// DeleteThing succeeds if there is no such thing. Its shadows stay.
+// DeleteThing deletes a thing, but not its shadows. It also succeeds if there is no such thing.
 func (r *Registry) DeleteThing(c iot.Call, in *ThingVersion) (iot.Object, error) {
-	return nil, r.deleteThing.Do(c, in.Name, in.Expected)
+	return nil, r.deleteThing.Do(c, in.Name, in.ExpectedVersion)
 }
 
-// ThingQuery is the input of ListThings.
+// ThingQuery has the parameters of the API call ListThings.
 type ThingQuery struct {
 	iot.Page
+	// Attribute is the name of an attribute that the listed things must have. It may be empty.
 	Attribute string `json:"attributeName"`
-	Value     string `json:"attributeValue"`
-	IsPrefix  bool   `json:"usePrefixAttributeValue"`
-	Type      string `json:"thingTypeName"`
+	// Value is the value that Attribute must have.
+	Value string `json:"attributeValue"`
+	// IsPrefix makes it enough that the attribute begins with Value.
+	IsPrefix bool `json:"usePrefixAttributeValue"`
+	// Type is the type that the listed things must have. It may be empty.
+	Type string `json:"thingTypeName"`
 }
 
 // ListThings returns things in the order of their names.
@@ -214,11 +254,12 @@ func (r *Registry) ListThings(c iot.Call, in *ThingQuery) (iot.Object, error) {
 	if (in.Attribute == "") != (in.Value == "") {
 		return nil, iot.InvalidRequest.Errorf("expected attributeName with attributeValue")
 	}
-	return list(r, c, Things, "", in.Page, "things", "nextToken", func(name string, t *Thing) any {
-		rest, has := strings.CutPrefix(t.Attributes[in.Attribute], in.Value)
-		if !has || rest != "" && !in.IsPrefix || cmp.Or(in.Type, t.Type) != t.Type {
-			return nil
-		}
-		return t.describe(name)
-	})
+	return listPage(r, c, Things, "", in.Page, "things", "nextToken",
+		func(name string, t *Thing) any {
+			rest, has := strings.CutPrefix(t.Attributes[in.Attribute], in.Value)
+			if !has || rest != "" && !in.IsPrefix || cmp.Or(in.Type, t.Type) != t.Type {
+				return nil
+			}
+			return t.describe(name)
+		})
 }

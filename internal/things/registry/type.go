@@ -8,80 +8,96 @@ import (
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
+// thingType is the stored form of a thing type.
 type thingType struct {
-	ID         string         `json:"id"`
+	// ID is a random UUID.
+	ID string `json:"id"`
+	// Properties are those that the type was created with.
 	Properties TypeProperties `json:"properties"`
-	Created    int64          `json:"created"`
-	Deprecated int64          `json:"deprecated,omitempty"`
+	// Created is when the type was created, in seconds since 1970.
+	Created int64 `json:"created"`
+	// Deprecated is when the type was deprecated, in seconds since 1970. It is zero if the type is
+	// not deprecated.
+	Deprecated int64 `json:"deprecated,omitempty"`
 }
 
-// TypeProperties describe a type. All attributes are searchable, whatever they say.
+// TypeProperties describe a thing type.
 type TypeProperties struct {
-	Description string   `json:"thingTypeDescription,omitempty"`
-	Searchable  []string `json:"searchableAttributes,omitempty"`
+	Description string `json:"thingTypeDescription,omitempty"`
+	// Searchable names the attributes by which things of this type can be searched at AWS. It is
+	// only stored, because Unio can search all attributes.
+	Searchable []string `json:"searchableAttributes,omitempty"`
 }
 
-// TypeName is the input of the operations that need only the name of a type.
+// TypeName has the parameters of the API calls that need only the name of a type.
 type TypeName struct {
 	Name string `json:"thingTypeName"`
 }
 
-// NewType is the input of CreateThingType.
+// NewType has the parameters of the API call CreateThingType.
 type NewType struct {
 	TypeName
 	Properties TypeProperties `json:"thingTypeProperties"`
 }
 
-// Deprecation is the input of DeprecateThingType.
+// Deprecation has the parameters of the API call DeprecateThingType.
 type Deprecation struct {
 	TypeName
+	// Undo makes a deprecated type usable again.
 	Undo bool `json:"undoDeprecate"`
 }
 
+// typeOps are the transactions on a thing type. Each runs on the node that owns the shard of the
+// type's name.
 type typeOps struct {
-	createType    *shard.Op[TypeProperties, *thingType]
+	// createType creates a type, or returns the existing one if it is the same.
+	createType *shard.Op[TypeProperties, *thingType]
+	// deprecateType deprecates a type, or undoes that if its argument is true.
 	deprecateType shard.Change[bool]
-	deleteType    shard.Change[struct{}]
+	// deleteType deletes a deprecated type.
+	deleteType shard.Change[struct{}]
 }
 
-func (r *Registry) addTypes() {
-	r.createType = shard.NewOp(r.s, "create-type", createType)
-	r.deprecateType = shard.NewChange(r.s, "deprecate-type", func(tx *shard.Tx, undo bool) error {
-		t := types.Get(tx)
-		if t == nil {
-			return iot.Missing("type", tx.Key)
-		}
-		if t.Deprecated = cmp.Or(t.Deprecated, tx.Now.Unix()); undo {
-			t.Deprecated = 0
-		}
-		types.Put(tx, t)
-		return nil
-	})
-	r.deleteType = shard.NewChange(r.s, "delete-type", func(tx *shard.Tx, _ struct{}) error {
-		if t := types.Get(tx); t != nil && t.Deprecated == 0 {
+func (r *Registry) registerTypeOps() {
+	r.createType = shard.NewOp(r.shards, "create-type", createType)
+	r.deprecateType = shard.NewChange(r.shards, "deprecate-type",
+		func(tx *shard.Tx, undo bool) error {
+			t := thingTypes.Get(tx)
+			if t == nil {
+				return iot.Missing("type", tx.Key)
+			}
+			t.Deprecated = cmp.Or(t.Deprecated, tx.Now.Unix())
+			if undo {
+				t.Deprecated = 0
+			}
+			thingTypes.Put(tx, t)
+			return nil
+		})
+	r.deleteType = shard.NewChange(r.shards, "delete-type", func(tx *shard.Tx, _ struct{}) error {
+		if t := thingTypes.Get(tx); t != nil && t.Deprecated == 0 {
 			return iot.InvalidRequest.Errorf("the type %s must be deprecated first", tx.Key)
 		}
-		types.Put(tx, nil)
+		thingTypes.Put(tx, nil)
 		return nil
 	})
 }
 
 func createType(tx *shard.Tx, p TypeProperties) (*thingType, error) {
-	t := cmp.Or(types.Get(tx), &thingType{ID: NewID(), Properties: p, Created: tx.Now.Unix()})
+	t := cmp.Or(thingTypes.Get(tx), &thingType{ID: NewID(), Properties: p, Created: tx.Now.Unix()})
 	if t.Properties.Description != p.Description ||
 		!slices.Equal(t.Properties.Searchable, p.Searchable) {
 		return nil, iot.Exists.Errorf("the type %s exists with other properties", tx.Key)
 	}
-	types.Put(tx, t)
+	thingTypes.Put(tx, t)
 	return t, nil
 }
 
-// checkType returns an error unless a thing may get a type, which may be empty.
+// checkType returns an error unless the name is empty, or is that of a type that is not deprecated.
 func (r *Registry) checkType(c iot.Call, name string) error {
 	if name == "" {
 		return nil
 	}
-	t, err := types.Need(r.s, c, "type", name)
+	t, err := thingTypes.Require(r.shards, c, "type", name)
 	if err == nil && t.Deprecated != 0 {
 		return iot.InvalidRequest.Errorf("the type %s is deprecated", name)
 	}
@@ -97,7 +113,7 @@ func (t *thingType) describe(name string) iot.Object {
 	}
 }
 
-// CreateThingType succeeds if the type exists as requested.
+// CreateThingType creates a type. It also succeeds if the type exists with the same properties.
 func (r *Registry) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) {
 	if err := iot.TypeName.Check(in.Name); err != nil {
 		return nil, err
@@ -111,14 +127,14 @@ func (r *Registry) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) 
 
 // DescribeThingType returns a type.
 func (r *Registry) DescribeThingType(c iot.Call, in *TypeName) (iot.Object, error) {
-	t, err := types.Need(r.s, c, "type", in.Name)
+	t, err := thingTypes.Require(r.shards, c, "type", in.Name)
 	if err != nil {
 		return nil, err
 	}
 	return t.describe(in.Name), nil
 }
 
-// TypeQuery is the input of ListThingTypes.
+// TypeQuery has the parameters of the API call ListThingTypes.
 type TypeQuery struct {
 	iot.Page
 	TypeName
@@ -126,7 +142,7 @@ type TypeQuery struct {
 
 // ListThingTypes returns types in the order of their names.
 func (r *Registry) ListThingTypes(c iot.Call, in *TypeQuery) (iot.Object, error) {
-	return list(r, c, types, in.Name, in.Page, "thingTypes", "nextToken",
+	return listPage(r, c, thingTypes, in.Name, in.Page, "thingTypes", "nextToken",
 		func(name string, t *thingType) any {
 			if cmp.Or(in.Name, name) != name {
 				return nil
@@ -142,14 +158,15 @@ func (r *Registry) DeprecateThingType(c iot.Call, in *Deprecation) (iot.Object, 
 
 // DeleteThingType deletes a deprecated type that no thing has.
 func (r *Registry) DeleteThingType(c iot.Call, in *TypeName) (iot.Object, error) {
-	if err := Things.Each(r.s, c, "", func(page []shard.Entry[Thing]) error {
+	err := Things.Each(r.shards, c, "", func(page []shard.Entry[Thing]) error {
 		for _, e := range page {
 			if e.Record.Type == in.Name {
 				return iot.InvalidRequest.Errorf("the thing %s has the type %s", e.Key, in.Name)
 			}
 		}
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	return nil, r.deleteType.Do(c, in.Name, struct{}{})

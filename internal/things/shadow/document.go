@@ -14,10 +14,14 @@ import (
 )
 
 const (
-	maxState   = 8 << 10 // without white space
+	// maxState is the size of the largest state of a shadow, in bytes without white space.
+	maxState = 8 << 10
+	// maxRequest is the size of the largest request, in bytes.
 	maxRequest = 64 << 10
-	maxLevels  = 8
-	maxToken   = 64
+	// maxLevels is how deeply the desired and the reported state may be nested.
+	maxLevels = 8
+	// maxToken is the length of the longest clientToken, in bytes.
+	maxToken = 64
 )
 
 var (
@@ -27,36 +31,46 @@ var (
 	storedBegin  = fmt.Appendf(nil, `{"version":%d,"revision":`, format.Things)
 )
 
-// document is a shadow. It is stored with its state, and the times of its leaves in their order.
+// document is a shadow. Its stored form has the state, and a list with the time of each leaf of the
+// state.
 type document struct {
-	state   value
+	// state is the object with the members desired and reported.
+	state jsonValue
+	// version grows by one with each update.
 	version int64
-	deleted int64 // seconds since 1970; 0: it exists
+	// deletedAt is when the shadow was deleted, in seconds since 1970. It is zero if the shadow
+	// exists.
+	deletedAt int64
 }
 
-// decode returns a document that was deleted long ago if data is nil.
+// decode decodes a stored shadow. If data is nil, it returns a shadow that was deleted long ago.
 func decode(data []byte) (d document, _ error) {
 	if data == nil {
-		return document{state: emptyObject, deleted: 1}, nil
+		return document{state: emptyObject, deletedAt: 1}, nil
 	}
 	if !bytes.HasPrefix(data, storedBegin) || !json.Valid(data) {
-		return d, iot.Internal.Errorf("the stored shadow: %v",
-			cmp.Or(format.Things.Check(data), fmt.Errorf("it is damaged: %.40q", data)))
+		err := format.Things.Check(data)
+		if err == nil {
+			err = fmt.Errorf("it is damaged: %.40q", data)
+		}
+		return d, iot.Internal.Errorf("the stored shadow: %v", err)
 	}
 	all, _ := parse(data)
-	d.state = *cmp.Or(all.get(stateName), &emptyObject)
-	d.version = number(all.get([]byte(`"revision"`)))
-	d.deleted = number(all.get([]byte(`"deleted"`)))
-	times := cmp.Or(all.get([]byte(`"times"`)), &emptyObject).items
-	d.state.leaves(func(leaf *value) {
+	d.state = *cmp.Or(all.member(stateName), &emptyObject)
+	d.version = intOf(all.member([]byte(`"revision"`)))
+	d.deletedAt = intOf(all.member([]byte(`"deleted"`)))
+	times := cmp.Or(all.member([]byte(`"times"`)), &emptyObject).items
+	d.state.forEachLeaf(func(leaf *jsonValue) {
 		if len(times) > 0 {
-			leaf.time, times = number(&times[0]), times[1:]
+			leaf.updatedAt = intOf(&times[0])
+			times = times[1:]
 		}
 	})
 	return d, nil
 }
 
-func number(v *value) int64 {
+// intOf returns the integer in v, or 0 if v is nil or no integer.
+func intOf(v *jsonValue) int64 {
 	if v == nil {
 		return 0
 	}
@@ -64,49 +78,68 @@ func number(v *value) int64 {
 	return n
 }
 
-// encode also returns the size of the state. The members are in the order of their names after the
-// first two.
-func (d *document) encode(room int) (data []byte, size int) {
-	b := strconv.AppendInt(append(make([]byte, 0, room), storedBegin...), d.version, 10)
-	if d.deleted != 0 {
-		return append(strconv.AppendInt(append(b, `,"deleted":`...), d.deleted, 10), '}'), 0
+// encode returns the stored form, and the size of the state in it. capacity is the size of the
+// buffer to begin with.
+func (d *document) encode(capacity int) (data []byte, size int) {
+	b := append(make([]byte, 0, capacity), storedBegin...)
+	b = strconv.AppendInt(b, d.version, 10)
+	if d.deletedAt != 0 {
+		b = append(b, `,"deleted":`...)
+		b = strconv.AppendInt(b, d.deletedAt, 10)
+		return append(b, '}'), 0
 	}
 	b = append(b, `,"state":`...)
-	size = -len(b)
-	b = d.state.append(b)
-	size += len(b)
+	stateStart := len(b)
+	b = d.state.appendJSON(b)
+	size = len(b) - stateStart
 	b = append(b, `,"times":[`...)
-	d.state.leaves(func(leaf *value) { b = append(strconv.AppendInt(b, leaf.time, 10), ',') })
+	d.state.forEachLeaf(func(leaf *jsonValue) {
+		b = append(strconv.AppendInt(b, leaf.updatedAt, 10),
+			',')
+	})
 	return append(bytes.TrimSuffix(b, []byte(",")), "]}"...), size
 }
 
-// delta returns what is desired, and not reported.
-func (d *document) delta() (value, bool) {
-	return delta(cmp.Or(d.state.get(desiredName), &emptyObject), d.state.get(reportedName))
+// delta returns the parts of the desired state that differ from the reported one, and whether there
+// are any.
+func (d *document) delta() (jsonValue, bool) {
+	return delta(cmp.Or(d.state.member(desiredName), &emptyObject), d.state.member(reportedName))
 }
 
-// appendParts begins an object with a state, its metadata and a version.
-func appendParts(b []byte, state, metadata *value, version int64) []byte {
-	b = state.append(append(b, `{"state":`...))
+// beginResponse appends an object with a state, its metadata and a version to b. The object is left
+// open.
+func beginResponse(b []byte, state, metadata *jsonValue, version int64) []byte {
+	b = state.appendJSON(append(b, `{"state":`...))
 	b = metadata.appendMetadata(append(b, `,"metadata":`...))
 	return strconv.AppendInt(append(b, `,"version":`...), version, 10)
 }
 
-// whole begins the response to get.
-func (d *document) whole() []byte {
+// beginGetResponse returns the response to get, without its end: see requestPayload.finishResponse.
+func (d *document) beginGetResponse() []byte {
 	state := d.state
 	if delta, differs := d.delta(); differs {
 		delta.name = []byte(`"delta"`)
 		state.items = append(slices.Clip(state.items), delta)
 	}
-	return appendParts(nil, &state, &d.state, d.version)
+	return beginResponse(nil, &state, &d.state, d.version)
 }
 
-// request is the payload of a request. Its members may be nil.
-type request struct{ state, version, token *value }
+// requestPayload is the parsed JSON of a request to get, update or delete a shadow.
+type requestPayload struct {
+	// state has the desired and reported values to set. It is nil if the payload has no member
+	// "state".
+	state *jsonValue
+	// version is the version that the shadow must have for the request to succeed, or nil if the
+	// request names none.
+	version *jsonValue
+	// clientToken is a text of the client's choice that the responses repeat, so that the client
+	// can match them to its request. It is nil if the request has none.
+	clientToken *jsonValue
+}
 
-// parseRequest returns the token even with an error, if it can.
-func parseRequest(payload []byte) (r request, _ error) {
+// parsePayload parses the payload of a request. With an error it still returns the clientToken, if
+// it could read that.
+func parsePayload(payload []byte) (r requestPayload, _ error) {
 	switch {
 	case len(bytes.TrimSpace(payload)) == 0:
 		return r, nil
@@ -122,17 +155,18 @@ func parseRequest(payload []byte) (r request, _ error) {
 		return r, invalid("Invalid JSON")
 	}
 	all, _ := parse(payload)
-	if !all.is('{') {
+	if !all.beginsWith('{') {
 		return r, invalid("Invalid JSON: expected an object")
 	}
-	token := all.get([]byte(`"clientToken"`))
-	if token != nil && !token.is('n') {
-		if !token.is('"') || len(token.text) > maxToken+2 {
+	token := all.member([]byte(`"clientToken"`))
+	if token != nil && !token.beginsWith('n') {
+		if !token.beginsWith('"') || len(token.text) > maxToken+2 {
 			return r, invalid("Invalid clientToken: expected a string of at most %d bytes", maxToken)
 		}
-		r.token = token
+		r.clientToken = token
 	}
-	r.state, r.version = all.get(stateName), all.get([]byte(`"version"`))
+	r.state = all.member(stateName)
+	r.version = all.member([]byte(`"version"`))
 	return r, nil
 }
 
@@ -141,8 +175,9 @@ var errTooLarge = iot.TooLarge.Errorf("The payload exceeds the maximum size allo
 
 func invalid(format string, args ...any) error { return iot.InvalidRequest.Errorf(format, args...) }
 
-func (r *request) checkVersion(d *document) error {
-	if r.version == nil || r.version.is('n') {
+// checkVersion returns an error if the request expects another version than the document has.
+func (r *requestPayload) checkVersion(d *document) error {
+	if r.version == nil || r.version.beginsWith('n') {
 		return nil
 	}
 	switch n, err := strconv.ParseInt(string(r.version.text), 10, 64); {
@@ -154,11 +189,12 @@ func (r *request) checkVersion(d *document) error {
 	return nil
 }
 
-func (r *request) checkState() error {
+// checkState returns an error unless the state is valid for an update.
+func (r *requestPayload) checkState() error {
 	switch {
 	case r.state == nil:
 		return invalid("Missing required node: state")
-	case !r.state.is('{') && !r.state.is('n'):
+	case !r.state.beginsWith('{') && !r.state.beginsWith('n'):
 		return invalid("State node must be an object")
 	}
 	for i := range r.state.items {
@@ -166,7 +202,7 @@ func (r *request) checkState() error {
 		switch levels, hasNull := section.depth(false); {
 		case !bytes.Equal(section.name, desiredName) && !bytes.Equal(section.name, reportedName):
 			return invalid("State contains an invalid node: %.64s", section.name)
-		case !section.is('{') && !section.is('n'):
+		case !section.beginsWith('{') && !section.beginsWith('n'):
 			return invalid("The node %s must be an object", section.name)
 		case levels > maxLevels:
 			return invalid("JSON contains too many levels of nesting; maximum is %d", maxLevels)
@@ -178,24 +214,28 @@ func (r *request) checkState() error {
 }
 
 // apply returns the next version of a document.
-func (r *request) apply(old *document, now int64) (d document, _ error) {
-	if err := cmp.Or(r.checkState(), r.checkVersion(old)); err != nil {
+func (r *requestPayload) apply(old *document, now int64) (d document, _ error) {
+	if err := r.checkState(); err != nil {
 		return d, err
 	}
-	r.state.leaves(func(leaf *value) { leaf.time = now })
-	if d = (document{state: emptyObject, version: old.version + 1}); r.state.is('{') {
+	if err := r.checkVersion(old); err != nil {
+		return d, err
+	}
+	r.state.forEachLeaf(func(leaf *jsonValue) { leaf.updatedAt = now })
+	d = document{state: emptyObject, version: old.version + 1}
+	if r.state.beginsWith('{') {
 		d.state = merge(&old.state, r.state)
 		d.state.items = slices.DeleteFunc(d.state.items,
-			func(section value) bool { return len(section.items) == 0 })
+			func(section jsonValue) bool { return len(section.items) == 0 })
 	}
 	return d, nil
 }
 
-// end ends an object with the time and the token.
-func (r *request) end(b []byte, now int64) []byte {
+// finishResponse appends the timestamp and the clientToken to an open object, and closes it.
+func (r *requestPayload) finishResponse(b []byte, now int64) []byte {
 	b = strconv.AppendInt(append(b, `,"timestamp":`...), now, 10)
-	if r.token != nil {
-		b = append(append(b, `,"clientToken":`...), r.token.text...)
+	if r.clientToken != nil {
+		b = append(append(b, `,"clientToken":`...), r.clientToken.text...)
 	}
 	return append(b, '}')
 }

@@ -24,7 +24,8 @@ func plainMerge(old, patch any) any {
 	out := object{}
 	maps.Copy(out, before)
 	for name, change := range changes {
-		if out[name] = plainMerge(out[name], change); change == nil {
+		out[name] = plainMerge(out[name], change)
+		if change == nil {
 			delete(out, name)
 		}
 	}
@@ -60,7 +61,7 @@ func step(t *testing.T, stored []byte, model object, payload []byte) ([]byte, ob
 		t.Fatal(err)
 	}
 	var d document
-	r, err := parseRequest(payload)
+	r, err := parsePayload(payload)
 	if err == nil {
 		d, err = r.apply(&old, 7)
 	}
@@ -69,7 +70,8 @@ func step(t *testing.T, stored []byte, model object, payload []byte) ([]byte, ob
 		return stored, model
 	}
 	stored, _ = d.encode(0)
-	if d, err = decode(stored); err != nil {
+	d, err = decode(stored)
+	if err != nil {
 		t.Fatal(err)
 	}
 	model, _ = plainMerge(model, in["state"]).(object)
@@ -80,7 +82,7 @@ func step(t *testing.T, stored []byte, model object, payload []byte) ([]byte, ob
 		want["delta"] = delta
 	}
 	var got struct{ State object }
-	text := r.end(d.whole(), 0)
+	text := r.finishResponse(d.beginGetResponse(), 0)
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got.State, want) {
 		t.Fatalf("after %s: %v\ngot  %s\nwant %v", payload, err, text, want)
 	}
@@ -146,7 +148,7 @@ func TestWrongUpdatesHaveAWSsCodes(t *testing.T) {
 		`{"state":{},"version":1}`: 409, `{"state":null,"version":0}`: 0, "\"\xff\"": 415,
 		`{"state":{},"clientToken":"` + strings.Repeat("x", 65) + `"}`: 400,
 	} {
-		r, err := parseRequest([]byte(payload))
+		r, err := parsePayload([]byte(payload))
 		if err == nil {
 			_, err = r.apply(&document{state: emptyObject}, 1)
 		}

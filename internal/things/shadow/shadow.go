@@ -20,35 +20,48 @@ import (
 )
 
 const (
-	maxNamed = 100 // of one thing, with those whose version is remembered
-	// remembered is for how many seconds the version of a deleted shadow counts on.
-	remembered = 48 * 60 * 60
+	// maxNamed is the number of named shadows of one thing. It includes deleted ones whose version
+	// is still remembered.
+	maxNamed = 100
+	// versionRetentionSeconds is how long the version of a deleted shadow is remembered. A shadow
+	// that is created again in this time continues with the next version.
+	versionRetentionSeconds = 48 * 60 * 60
 )
 
-// The key of both tables is the thing.
+// The tables of shadows.
 const (
-	documents = shard.Table[document]("shadow") // of a name; the classic one has ""
-	indexes   = shard.Table[index]("shadows")
+	// documents has the shadows with one name, by the name of the thing. Select the shadow's name
+	// with Of; the classic shadow has the name "".
+	documents = shard.Table[document]("shadow")
+	// indexes has the index of each thing's shadows, by the name of the thing.
+	indexes = shard.Table[index]("shadows")
 )
 
-// index has the named shadows of a thing, and the classic one while it is deleted.
+// index lists the named shadows of a thing, and its classic shadow while that is deleted.
 type index struct {
-	Deleted map[string]int64 `json:"deleted"` // by name; 0: it exists
+	// DeletedAt has the time of each shadow's deletion in seconds since 1970, by the shadow's name.
+	// It is zero for a shadow that exists.
+	DeletedAt map[string]int64 `json:"deleted"`
 }
 
-// The operations.
+// The operations on a shadow.
 const (
 	Get    = "get"
 	Update = "update"
 	Delete = "delete"
 )
 
-// Request is an operation on a shadow.
+// Request is an operation on a shadow. It travels between nodes as JSON, so the names of its fields
+// must stay.
 type Request struct {
-	Thing     string
-	Name      string // empty for the classic shadow
+	// Thing is the name of the thing.
+	Thing string
+	// Name is the name of the shadow. It is empty for the classic shadow.
+	Name string
+	// Operation is Get, Update or Delete.
 	Operation string
-	Payload   []byte
+	// Payload is the JSON of the request. It may be empty, except for Update.
+	Payload []byte
 }
 
 // ParseTopic returns the request that a topic within a tenant stands for.
@@ -67,17 +80,23 @@ func ParseTopic(topic string) (r Request, ok bool) {
 		iot.ThingName.Valid(r.Thing)
 }
 
-// ShardOf is the function of the broker.Service.
+// ShardOf returns the shard of the thing that a request to a shadow is about. It returns false for
+// other topics.
 func ShardOf(topic []byte) (byte, bool) {
 	const shortest = "$aws/things/T/shadow/get"
-	if _, topic = broker.SplitTenant(topic); len(topic) < len(shortest) || topic[1] != 'a' ||
-		topic[len(topic)-1] != 'e' && topic[len(topic)-1] != 't' { // most are responses
+	_, topic = broker.SplitTenant(topic)
+	if len(topic) < len(shortest) || topic[1] != 'a' {
+		return 0, false
+	}
+	// Most topics are those of responses, and the last letter rules them out cheaply.
+	if last := topic[len(topic)-1]; last != 'e' && last != 't' {
 		return 0, false
 	}
 	r, ok := ParseTopic(string(topic))
 	return store.ShardOf(r.Thing), ok
 }
 
+// topic returns the topic of the request, without the tenant's prefix.
 func (r *Request) topic() string {
 	if r.Name == "" {
 		return "$aws/things/" + r.Thing + "/shadow/" + r.Operation
@@ -87,9 +106,13 @@ func (r *Request) topic() string {
 
 // Shadows are the shadows of all tenants.
 type Shadows struct {
-	s      *shard.Service
-	do     *shard.Op[Request, []byte]
-	forget *shard.Timer
+	// shards reads and changes the stored data, on the nodes that own its shards.
+	shards *shard.Service
+	// requestOp runs an update or a deletion that has not come by MQTT.
+	requestOp *shard.Op[Request, []byte]
+	// expiryTimer removes what is left of a deleted shadow, its version number, after
+	// versionRetentionSeconds.
+	expiryTimer *shard.Timer
 
 	// Rejected counts the MQTT requests that got an error.
 	Rejected atomic.Int64
@@ -97,15 +120,15 @@ type Shadows struct {
 
 // New adds the operations on shadows.
 func New(s *shard.Service) *Shadows {
-	sh := &Shadows{s: s}
-	sh.do = shard.NewOp(s, "shadow", func(tx *shard.Tx, r Request) ([]byte, error) {
-		parsed, err := parseRequest(r.Payload)
+	sh := &Shadows{shards: s}
+	sh.requestOp = shard.NewOp(s, "shadow", func(tx *shard.Tx, r Request) ([]byte, error) {
+		parsed, err := parsePayload(r.Payload)
 		if err != nil {
 			return nil, err
 		}
 		return sh.run(tx, &r, &parsed)
 	})
-	sh.forget = shard.NewTxTimer(s, "shadows", time.Hour,
+	sh.expiryTimer = shard.NewTxTimer(s, "shadows", time.Hour,
 		func(tx *shard.Tx) { sh.changeIndex(tx, func(map[string]int64) {}) })
 	return sh
 }
@@ -116,39 +139,47 @@ func (sh *Shadows) Do(c iot.Call, r Request) ([]byte, error) {
 		return nil, err
 	}
 	if r.Operation != Get {
-		return sh.do.Do(c, r.Thing, r)
+		return sh.requestOp.Do(c, r.Thing, r)
 	}
 	all, err := sh.ReadAll(c, r.Name, r.Thing)
-	if err != nil || all[0] == nil {
-		return nil, cmp.Or(err, r.missing())
+	if err != nil {
+		return nil, err
+	}
+	if all[0] == nil {
+		return nil, r.notFoundError()
 	}
 	return all[0], nil
 }
 
 func (r *Request) check() error {
-	switch {
-	case len(r.Payload) > maxRequest:
+	if len(r.Payload) > maxRequest {
 		return errTooLarge
-	case r.Name != "":
-		return cmp.Or(iot.ThingName.Check(r.Thing), iot.ShadowName.Check(r.Name))
 	}
-	return iot.ThingName.Check(r.Thing)
+	if err := iot.ThingName.Check(r.Thing); err != nil {
+		return err
+	}
+	if r.Name != "" {
+		return iot.ShadowName.Check(r.Name)
+	}
+	return nil
 }
 
-func (r *Request) missing() error {
+func (r *Request) notFoundError() error {
 	return iot.NotFound.Errorf("No shadow exists with name: '%s'", cmp.Or(r.Name, r.Thing))
 }
 
-// ReadAll returns the shadow with a name of each thing, as get does, or nil.
+// ReadAll returns the shadow with the given name for each thing, in the form of the response to
+// get. The entry of a thing without this shadow is nil.
 func (sh *Shadows) ReadAll(c iot.Call, name string, things ...string) ([][]byte, error) {
-	all, err := documents.Of(name).LoadAll(sh.s, c, things...)
+	all, err := documents.Of(name).LoadAll(sh.shards, c, things...)
 	for i, data := range all {
 		d, err := decode(data)
 		if err != nil {
 			return nil, err
 		}
-		if all[i] = nil; d.deleted == 0 {
-			all[i] = new(request).end(d.whole(), clock.Now().Unix())
+		all[i] = nil
+		if d.deletedAt == 0 {
+			all[i] = new(requestPayload).finishResponse(d.beginGetResponse(), clock.Now().Unix())
 		}
 	}
 	return all, err
@@ -156,44 +187,52 @@ func (sh *Shadows) ReadAll(c iot.Call, name string, things ...string) ([][]byte,
 
 // Names returns the names of a thing's named shadows, in order, as of its last response or later.
 func (sh *Shadows) Names(c iot.Call, thing string) ([]string, error) {
-	sh.s.AwaitCommit(c, thing)
-	x, err := indexes.Read(sh.s, c, thing)
+	sh.shards.AwaitCommit(c, thing)
+	x, err := indexes.Read(sh.shards, c, thing)
 	if x == nil {
 		return []string{}, err
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.Deleted)),
-		func(name string) bool { return x.Deleted[name] != 0 }), nil
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.DeletedAt)),
+		func(name string) bool { return x.DeletedAt[name] != 0 }), nil
 }
 
 var errThrottled = iot.Throttling.Errorf("Too many requests of this tenant wait, or their " +
 	"responses exceed its share of memory_limit")
 
-// Handle is the shard.Handler.
+// Handle implements shard.Handler for the MQTT requests to shadows.
 func (sh *Shadows) Handle(tx *shard.Tx, m *store.Message) {
 	tenant, topic := broker.SplitTenant(m.Topic)
 	r, _ := ParseTopic(topic)
-	tx.Tenant, tx.Key, r.Payload = tenant, r.Thing, m.Payload
-	parsed, err := parseRequest(m.Payload)
+	tx.Tenant = tenant
+	tx.Key = r.Thing
+	r.Payload = m.Payload
+	parsed, err := parsePayload(m.Payload)
 	if err == nil && tx.Throttled {
 		err = errThrottled
 	}
 	if err == nil {
 		_, err = sh.run(tx, &r, &parsed)
 	}
-	if err = tx.Reset(err); err != nil {
+	err = tx.RollbackOnError(err)
+	if err != nil {
 		e := iot.ErrorOf(err)
-		message, _ := json.Marshal(e.Message) // a string always works
-		tx.Publish(topic+"/rejected", parsed.end(
+		// Encoding a string cannot fail.
+		message, _ := json.Marshal(e.Message)
+		tx.Publish(topic+"/rejected", parsed.finishResponse(
 			fmt.Appendf(nil, `{"code":%d,"message":%s`, e.Kind.Status(), message), tx.Now.Unix()))
 		sh.Rejected.Add(1)
 	}
 }
 
-// run publishes the response, and returns it.
-func (sh *Shadows) run(tx *shard.Tx, r *Request, parsed *request) (accepted []byte, _ error) {
-	stored, now := documents.Of(r.Name).Load(tx), tx.Now.Unix()
+// run carries out a request, publishes the response on its accepted topic, and returns the
+// response.
+func (sh *Shadows) run(
+	tx *shard.Tx, r *Request, parsed *requestPayload,
+) (accepted []byte, _ error) {
+	stored := documents.Of(r.Name).Load(tx)
+	now := tx.Now.Unix()
 	old, err := decode(stored)
-	if old.deleted != 0 && old.deleted+remembered <= now {
+	if old.deletedAt != 0 && old.deletedAt+versionRetentionSeconds <= now {
 		old.version = 0
 	}
 	switch {
@@ -201,28 +240,30 @@ func (sh *Shadows) run(tx *shard.Tx, r *Request, parsed *request) (accepted []by
 		return nil, err
 	case r.Operation == Update:
 		return sh.update(tx, r, parsed, &old, len(stored))
-	case old.deleted != 0:
-		return nil, r.missing()
+	case old.deletedAt != 0:
+		return nil, r.notFoundError()
 	case r.Operation == Get:
-		accepted = old.whole()
+		accepted = old.beginGetResponse()
 	default:
 		if err := parsed.checkVersion(&old); err != nil {
 			return nil, err
 		}
-		data, _ := (&document{version: old.version, deleted: now}).encode(0)
+		data, _ := (&document{version: old.version, deletedAt: now}).encode(0)
 		documents.Of(r.Name).Store(tx, data)
 		sh.changeIndex(tx, func(deleted map[string]int64) { deleted[r.Name] = now })
 		accepted = strconv.AppendInt([]byte(`{"version":`), old.version, 10)
 	}
-	accepted = parsed.end(accepted, now)
+	accepted = parsed.finishResponse(accepted, now)
 	tx.Publish(r.topic()+"/accepted", accepted)
 	return accepted, nil
 }
 
+// update merges a request into a shadow, and publishes to the topics accepted, documents and delta.
 func (sh *Shadows) update(
-	tx *shard.Tx, r *Request, parsed *request, old *document, oldSize int,
+	tx *shard.Tx, r *Request, parsed *requestPayload, old *document, oldSize int,
 ) ([]byte, error) {
-	now, topic := tx.Now.Unix(), r.topic()
+	now := tx.Now.Unix()
+	topic := r.topic()
 	d, err := parsed.apply(old, now)
 	if err != nil {
 		return nil, err
@@ -231,9 +272,10 @@ func (sh *Shadows) update(
 	if size > maxState {
 		return nil, errTooLarge
 	}
-	if old.deleted != 0 && (r.Name != "" || oldSize > 0) {
+	if old.deletedAt != 0 && (r.Name != "" || oldSize > 0) {
 		sh.changeIndex(tx, func(deleted map[string]int64) {
-			if deleted[r.Name] = 0; r.Name == "" {
+			deleted[r.Name] = 0
+			if r.Name == "" {
 				delete(deleted, "")
 			} else if len(deleted) > maxNamed {
 				tx.Fail(invalid("A thing has at most %d named shadows, with those deleted in the "+
@@ -242,50 +284,62 @@ func (sh *Shadows) update(
 		})
 	}
 	documents.Of(r.Name).Store(tx, data)
-	accepted := parsed.end(appendParts(make([]byte, 0, 2*len(r.Payload)+128), parsed.state,
-		parsed.state, d.version), now)
+	accepted := make([]byte, 0, 2*len(r.Payload)+128)
+	accepted = beginResponse(accepted, parsed.state, parsed.state, d.version)
+	accepted = parsed.finishResponse(accepted, now)
 	tx.Publish(topic+"/accepted", accepted)
 	b := append(make([]byte, 0, 3*(oldSize+len(data))+128), `{"previous":`...)
-	if old.deleted != 0 {
+	if old.deletedAt != 0 {
 		b = append(b, "null"...)
 	} else {
-		b = append(appendParts(b, &old.state, &old.state, old.version), '}')
+		b = beginResponse(b, &old.state, &old.state, old.version)
+		b = append(b, '}')
 	}
-	b = append(appendParts(append(b, `,"current":`...), &d.state, &d.state, d.version), '}')
-	tx.Publish(topic+"/documents", parsed.end(b, now))
+	b = append(b, `,"current":`...)
+	b = beginResponse(b, &d.state, &d.state, d.version)
+	b = append(b, '}')
+	tx.Publish(topic+"/documents", parsed.finishResponse(b, now))
 	if delta, differs := d.delta(); differs {
-		tx.Publish(topic+"/delta", parsed.end(appendParts(nil, &delta, &delta, d.version), now))
+		tx.Publish(topic+"/delta",
+			parsed.finishResponse(beginResponse(nil, &delta, &delta, d.version), now))
 	}
 	return accepted, nil
 }
 
-// changeIndex also removes the shadows that were deleted long ago.
+// changeIndex applies change to the index of the thing of tx. It also removes the shadows that were
+// deleted long ago, and sets the timer for the next one.
 func (sh *Shadows) changeIndex(tx *shard.Tx, change func(deleted map[string]int64)) {
-	x, next := cmp.Or(indexes.Get(tx), &index{map[string]int64{}}), int64(0)
-	change(x.Deleted)
-	for name, at := range x.Deleted {
-		switch end := at + remembered; {
+	idx := cmp.Or(indexes.Get(tx), &index{map[string]int64{}})
+	var nextExpiry int64
+	change(idx.DeletedAt)
+	for name, at := range idx.DeletedAt {
+		switch end := at + versionRetentionSeconds; {
 		case at == 0:
 		case end <= tx.Now.Unix():
 			documents.Of(name).Store(tx, nil)
-			delete(x.Deleted, name)
-		case next == 0 || end < next:
-			next = end
+			delete(idx.DeletedAt, name)
+		case nextExpiry == 0 || end < nextExpiry:
+			nextExpiry = end
 		}
 	}
-	if sh.forget.Set(tx, next); len(x.Deleted) == 0 {
-		x = nil
+	sh.expiryTimer.Set(tx, nextExpiry)
+	if len(idx.DeletedAt) == 0 {
+		idx = nil
 	}
-	indexes.Put(tx, x)
+	indexes.Put(tx, idx)
 }
 
 // Purge removes the shadows of a tenant.
 func (sh *Shadows) Purge(c iot.Call) error {
-	return cmp.Or(documents.Of("").Purge(sh.s, c, nil),
-		indexes.Purge(sh.s, c, func(thing string, x *index) (err error) {
-			for name := range x.Deleted {
-				err = cmp.Or(err, documents.Of(name).Remove(sh.s, c, thing))
-			}
-			return err
-		}))
+	purgeIndexed := func(thing string, x *index) error {
+		var failure iot.FirstError
+		for name := range x.DeletedAt {
+			failure.Add(documents.Of(name).Remove(sh.shards, c, thing))
+		}
+		return failure.Err()
+	}
+	var failure iot.FirstError
+	failure.Add(documents.Of("").Purge(sh.shards, c, nil))
+	failure.Add(indexes.Purge(sh.shards, c, purgeIndexed))
+	return failure.Err()
 }

@@ -7,77 +7,96 @@ import (
 	"strconv"
 )
 
-// value is JSON with the time at which each part was set. Numbers keep their digits.
-type value struct {
-	name  []byte  // with its quotes; nil unless it is a member
-	text  []byte  // of a scalar; otherwise "{" or "["
-	items []value // of an array; or of an object, ordered by name
-	time  int64   // unless it is an object, in seconds since 1970
+// jsonValue is a JSON value with the time at which each of its parts was set. Numbers keep their
+// digits.
+type jsonValue struct {
+	// name is the value's name in its object, with the quotes. It is nil if the value is no member
+	// of an object.
+	name []byte
+	// text is the JSON text of a scalar. It is "{" for an object, and "[" for an array.
+	text []byte
+	// items are the elements of an array, or the members of an object in the order of their names.
+	items []jsonValue
+	// updatedAt is when the value was set, in seconds since 1970. It is zero for an object, and for
+	// anything inside an array.
+	updatedAt int64
 }
 
-var emptyObject = value{text: []byte("{")}
+var emptyObject = jsonValue{text: []byte("{")}
 
-func (v *value) is(first byte) bool { return v != nil && v.text[0] == first }
+// beginsWith reports whether the value's text begins with a byte, which tells its type: '{', '[',
+// '"', or 'n' for null. v may be nil.
+func (v *jsonValue) beginsWith(first byte) bool { return v != nil && v.text[0] == first }
 
-func byName(a, b value) int { return bytes.Compare(a.name, b.name) }
+func byName(a, b jsonValue) int { return bytes.Compare(a.name, b.name) }
 
-// get returns a member, or nil. The name has its quotes. v may be nil.
-func (v *value) get(name []byte) *value {
-	if v.is('{') {
-		if i, ok := slices.BinarySearchFunc(v.items, value{name: name}, byName); ok {
+// member returns a member of an object, or nil. The name is given with its quotes. v may be nil.
+func (v *jsonValue) member(name []byte) *jsonValue {
+	if v.beginsWith('{') {
+		if i, ok := slices.BinarySearchFunc(v.items, jsonValue{name: name}, byName); ok {
 			return &v.items[i]
 		}
 	}
 	return nil
 }
 
-// parse reads a value from the beginning of valid JSON. Of members with one name, the last counts.
-func parse(text []byte) (v value, rest []byte) {
-	text = skip(text)
-	switch n := 1; text[0] {
+// parse reads a value from the beginning of valid JSON. If several members have the same name, the
+// last one counts.
+func parse(text []byte) (v jsonValue, rest []byte) {
+	text = skipSeparators(text)
+	n := 1
+	switch text[0] {
 	case '{', '[':
 		return parseItems(text)
 	case '"':
 		escaped := false
 		for ; text[n] != '"'; n++ {
 			if text[n] == '\\' {
-				n, escaped = n+1, true
+				n++
+				escaped = true
 			}
 		}
-		if v.text = text[:n+1]; escaped {
-			v.text = normal(v.text)
+		v.text = text[:n+1]
+		if escaped {
+			v.text = normalizeString(v.text)
 		}
 		return v, text[n+1:]
 	default:
 		for n < len(text) && text[n] > ' ' && text[n] != ',' && text[n] != '}' && text[n] != ']' {
 			n++
 		}
-		return value{text: text[:n]}, text[n:]
+		return jsonValue{text: text[:n]}, text[n:]
 	}
 }
 
-func parseItems(text []byte) (v value, _ []byte) {
+// parseItems reads the object or array at the beginning of valid JSON.
+func parseItems(text []byte) (v jsonValue, _ []byte) {
 	v.text = text[:1]
-	for text = skip(text[1:]); text[0] != '}' && text[0] != ']'; text = skip(text) {
-		var name, item value
-		if v.is('{') {
+	text = skipSeparators(text[1:])
+	for text[0] != '}' && text[0] != ']' {
+		var name, item jsonValue
+		if v.beginsWith('{') {
 			name, text = parse(text)
 		}
 		item, text = parse(text)
-		if item.name = name.text; v.items == nil {
-			v.items = make([]value, 0, 4)
+		item.name = name.text
+		if v.items == nil {
+			v.items = make([]jsonValue, 0, 4)
 		}
 		v.items = append(v.items, item)
+		text = skipSeparators(text)
 	}
-	if v.is('{') && !ascends(v.items) {
+	if v.beginsWith('{') && !isStrictlySorted(v.items) {
 		slices.Reverse(v.items)
 		slices.SortStableFunc(v.items, byName)
-		v.items = slices.CompactFunc(v.items, func(a, b value) bool { return byName(a, b) == 0 })
+		v.items = slices.CompactFunc(v.items,
+			func(a, b jsonValue) bool { return byName(a, b) == 0 })
 	}
 	return v, text[1:]
 }
 
-func ascends(members []value) bool {
+// isStrictlySorted reports whether the names of members ascend without a repetition.
+func isStrictlySorted(members []jsonValue) bool {
 	for i := 1; i < len(members); i++ {
 		if bytes.Compare(members[i-1].name, members[i].name) >= 0 {
 			return false
@@ -86,18 +105,20 @@ func ascends(members []value) bool {
 	return true
 }
 
-func skip(text []byte) []byte {
+// skipSeparators removes white space, commas and colons from the beginning of text.
+func skipSeparators(text []byte) []byte {
 	for text[0] <= ' ' || text[0] == ',' || text[0] == ':' {
 		text = text[1:]
 	}
 	return text
 }
 
-// normal returns a string with only the escapes that it needs, so that equal strings are equal
-// bytes.
-func normal(quoted []byte) []byte {
+// normalizeString returns a quoted string with only the escapes that it needs, so that equal
+// strings have equal bytes.
+func normalizeString(quoted []byte) []byte {
 	var s string
-	_ = json.Unmarshal(quoted, &s) // it is valid
+	// Decoding cannot fail, because the text is valid JSON.
+	_ = json.Unmarshal(quoted, &s)
 	out := []byte{'"'}
 	for _, c := range []byte(s) {
 		switch i := bytes.IndexByte([]byte("\"\\\n\r\t"), c); {
@@ -112,46 +133,49 @@ func normal(quoted []byte) []byte {
 	return append(out, '"')
 }
 
-// leaves calls fn for each value that is no object, and is in no array.
-func (v *value) leaves(fn func(*value)) {
-	if !v.is('{') {
+// forEachLeaf calls fn for each scalar and each array in v. It does not look into arrays.
+func (v *jsonValue) forEachLeaf(fn func(*jsonValue)) {
+	if !v.beginsWith('{') {
 		fn(v)
 		return
 	}
 	for i := range v.items {
-		v.items[i].leaves(fn)
+		v.items[i].forEachLeaf(fn)
 	}
 }
 
 // depth returns how many levels are below v, and whether an array has a null.
-func (v *value) depth(inArray bool) (levels int, hasNull bool) {
+func (v *jsonValue) depth(inArray bool) (levels int, hasNull bool) {
 	for i := range v.items {
-		n, null := v.items[i].depth(inArray || v.is('['))
-		levels, hasNull = max(levels, n+1), hasNull || null
+		n, null := v.items[i].depth(inArray || v.beginsWith('['))
+		levels = max(levels, n+1)
+		hasNull = hasNull || null
 	}
-	return levels, hasNull || inArray && v.is('n')
+	return levels, hasNull || inArray && v.beginsWith('n')
 }
 
 // merge returns old with a patch, as in RFC 7386. old may be nil. It changes neither.
-func merge(old, patch *value) value {
-	if !patch.is('{') {
+func merge(old, patch *jsonValue) jsonValue {
+	if !patch.beginsWith('{') {
 		return *patch
 	}
-	var rest []value
-	if old.is('{') {
+	var rest []jsonValue
+	if old.beginsWith('{') {
 		rest = old.items
 	}
 	out := *patch
-	out.items = make([]value, 0, len(rest)+len(patch.items))
+	out.items = make([]jsonValue, 0, len(rest)+len(patch.items))
 	for i := range patch.items {
 		change := &patch.items[i]
 		n, found := slices.BinarySearchFunc(rest, *change, byName)
-		out.items, rest = append(out.items, rest[:n]...), rest[n:]
-		var before *value
+		out.items = append(out.items, rest[:n]...)
+		rest = rest[n:]
+		var before *jsonValue
 		if found {
-			before, rest = &rest[0], rest[1:]
+			before = &rest[0]
+			rest = rest[1:]
 		}
-		if !change.is('n') {
+		if !change.beginsWith('n') {
 			out.items = append(out.items, merge(before, change))
 		}
 	}
@@ -159,42 +183,51 @@ func merge(old, patch *value) value {
 	return out
 }
 
-// delta returns the leaves of desired that reported lacks. reported may be nil.
-func delta(desired, reported *value) (out value, differs bool) {
-	if out = *desired; !desired.is('{') {
+// delta returns the leaves of desired that reported lacks or has another value for. reported may be
+// nil.
+func delta(desired, reported *jsonValue) (out jsonValue, differs bool) {
+	out = *desired
+	if !desired.beginsWith('{') {
 		return out, reported == nil || !equal(out, *reported)
 	}
 	out.items = nil
 	for i := range desired.items {
-		if d, differs := delta(&desired.items[i], reported.get(desired.items[i].name)); differs {
+		if d, differs := delta(&desired.items[i], reported.member(desired.items[i].name)); differs {
 			out.items = append(out.items, d)
 		}
 	}
 	return out, out.items != nil
 }
 
-func equal(a, b value) bool {
+// equal reports whether two values are the same, apart from their times and the notation of
+// numbers.
+func equal(a, b jsonValue) bool {
 	if bytes.Equal(a.text, b.text) {
 		return slices.EqualFunc(a.items, b.items,
-			func(a, b value) bool { return byName(a, b) == 0 && equal(a, b) })
+			func(a, b jsonValue) bool { return byName(a, b) == 0 && equal(a, b) })
 	}
-	if a.is('"') || !bytes.ContainsAny(a.text, ".eE") && !bytes.ContainsAny(b.text, ".eE") {
+	if a.beginsWith('"') || !bytes.ContainsAny(a.text, ".eE") && !bytes.ContainsAny(b.text, ".eE") {
 		return false
 	}
-	x, errA := strconv.ParseFloat(string(a.text), 64) // such as 1 and 1.0
+	// Numbers such as 1 and 1.0 are equal.
+	x, errA := strconv.ParseFloat(string(a.text), 64)
 	y, errB := strconv.ParseFloat(string(b.text), 64)
 	return errA == nil && errB == nil && x == y
 }
 
-func (v *value) append(b []byte) []byte { return v.write(b, false, 0) }
+// appendJSON appends the JSON text of v to b.
+func (v *jsonValue) appendJSON(b []byte) []byte { return v.write(b, false, 0) }
 
 // appendMetadata appends v with a timestamp in place of each scalar.
-func (v *value) appendMetadata(b []byte) []byte { return v.write(b, true, 0) }
+func (v *jsonValue) appendMetadata(b []byte) []byte { return v.write(b, true, 0) }
 
-func (v *value) write(b []byte, metadata bool, time int64) []byte {
-	if time = max(time, v.time); !v.is('{') && !v.is('[') {
+// write appends v to b. With metadata, it writes a timestamp in place of each scalar. updatedAt is
+// the time of the array around v, if there is one.
+func (v *jsonValue) write(b []byte, metadata bool, updatedAt int64) []byte {
+	updatedAt = max(updatedAt, v.updatedAt)
+	if !v.beginsWith('{') && !v.beginsWith('[') {
 		if metadata {
-			return append(strconv.AppendInt(append(b, `{"timestamp":`...), time, 10), '}')
+			return append(strconv.AppendInt(append(b, `{"timestamp":`...), updatedAt, 10), '}')
 		}
 		return append(b, v.text...)
 	}
@@ -203,10 +236,11 @@ func (v *value) write(b []byte, metadata bool, time int64) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if v.is('{') {
+		if v.beginsWith('{') {
 			b = append(append(b, v.items[i].name...), ':')
 		}
-		b = v.items[i].write(b, metadata, time)
+		b = v.items[i].write(b, metadata, updatedAt)
 	}
-	return append(b, v.text[0]+2) // } or ]
+	// In ASCII, each closing bracket comes two after its opening one.
+	return append(b, v.text[0]+2)
 }

@@ -53,7 +53,8 @@ func TestAFloodIsRefusedBeforeItFillsTheShard(t *testing.T) {
 		open, throttled := make(chan struct{}), map[string]int{}
 		handle := func(tx *shard.Tx, m *store.Message) {
 			<-open
-			if tenant, _ := broker.SplitTenant(m.Topic); tx.Throttled {
+			tenant, _ := broker.SplitTenant(m.Topic)
+			if tx.Throttled {
 				throttled[tenant]++
 			}
 		}

@@ -12,10 +12,13 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// An Op is a function that runs in the shard of a key. Its input and output travel as JSON. If it
+// An Op is an operation on the stored data of one key, such as a thing's name. It runs as a
+// transaction on the node that owns the key's shard. Its input and output travel as JSON. If it
 // returns an error, it changes nothing. It may run twice if a node fails meanwhile.
 type Op[I, O any] struct {
-	s    *Service
+	// service runs the transactions on the shards.
+	service *Service
+	// name identifies the Op in requests between nodes.
 	name string
 }
 
@@ -45,18 +48,31 @@ func (o Change[I]) Do(c iot.Call, key string, in I) error {
 	return err
 }
 
-type request struct {
-	Op, Tenant, Key string
-	Input           json.RawMessage
+// opCall asks the owner of a shard to run an operation (an Op) as a transaction. It travels between
+// nodes as JSON, so the names of its fields must stay.
+type opCall struct {
+	// Op is the name of the operation.
+	Op string
+	// Tenant is the tenant whose data the operation uses. It is empty for the broker's own things.
+	Tenant string
+	// Key says whose data the operation uses, such as the name of a thing. It selects the shard.
+	Key string
+	// Input is the argument of the operation.
+	Input json.RawMessage
 }
 
-type result struct {
+// opResult is the result of an operation (an Op) that the owner of a shard has run as a
+// transaction. It travels between nodes as JSON, so the names of its fields must stay.
+type opResult struct {
+	// Output is what the operation has returned. It is nil after an error.
 	Output json.RawMessage `json:",omitempty"`
-	Tasks  []task          `json:",omitempty"`
-	Error  *iot.Error      `json:",omitempty"`
+	// Tasks are the follow-ups, work outside the shard, that the caller runs after the commit.
+	Tasks []task `json:",omitempty"`
+	// Error is why the operation has failed, or nil.
+	Error *iot.Error `json:",omitempty"`
 }
 
-// Do returns when the changes are durable, and what follows them is done.
+// Do runs the Op for a key. It returns when the changes are durable and their follow-ups are done.
 func (o *Op[I, O]) Do(c iot.Call, key string, in I) (out O, _ error) {
 	all, err := o.DoAll(c, []string{key}, in)
 	if err != nil {
@@ -65,77 +81,95 @@ func (o *Op[I, O]) Do(c iot.Call, key string, in I) (out O, _ error) {
 	return all[0], nil
 }
 
-// DoAll is Do for several keys, each by itself. It returns the first error.
+// DoAll runs the Op for several keys, in a separate transaction for each. It returns the first
+// error.
 func (o *Op[I, O]) DoAll(c iot.Call, keys []string, in I) ([]O, error) {
 	input, err := json.Marshal(in)
 	if err != nil {
 		return nil, err
 	}
-	results, err := o.s.ask.Ask(c,
-		iot.Map(keys, func(key string) request { return request{o.name, c.Tenant, key, input} })...)
-	all, err := make([]O, len(results)), cmp.Or(err, o.s.finishAll(c, keys, results))
+	results, err := o.service.opRequest.Ask(c,
+		iot.Map(keys, func(key string) opCall { return opCall{o.name, c.Tenant, key, input} })...)
+	var failure iot.FirstError
+	failure.Add(err)
+	failure.Add(o.service.runTasksOfResults(c, keys, results))
+	all := make([]O, len(results))
 	for i, r := range results {
 		if r.Error != nil {
 			return nil, r.Error
 		}
-		err = cmp.Or(err, json.Unmarshal(r.Output, &all[i]))
+		failure.Add(json.Unmarshal(r.Output, &all[i]))
 	}
-	return all, err
+	return all, failure.Err()
 }
 
-// group runs functions that call Ops. Running them together lets them share commits.
-type group struct {
+// callGroup runs functions concurrently, so that the transactions (Ops) that they start can share
+// commits.
+type callGroup struct {
 	errgroup.Group
-	s *Service
+	// service runs the transactions on the shards.
+	service *Service
 }
 
-func (s *Service) newGroup() *group {
-	const most = 32
-	g := &group{s: s}
-	g.SetLimit(most)
+func (s *Service) newCallGroup() *callGroup {
+	const maxConcurrent = 32
+	g := &callGroup{service: s}
+	g.SetLimit(maxConcurrent)
 	return g
 }
 
-func (g *group) run(fn func() error) { g.Go(func() error { return g.s.recovered(fn) }) }
+// run starts fn in a goroutine of the group. A panic becomes an error.
+func (g *callGroup) run(fn func() error) { g.Go(func() error { return g.service.catchPanic(fn) }) }
 
-// call has the requests of one question for one shard.
-type call struct {
-	requests []request
-	results  []*result
-	done     chan error
+// shardCalls has the transactions (calls of Ops) that one request between nodes asks one shard to
+// run.
+type shardCalls struct {
+	// requests are the calls to run.
+	requests []opCall
+	// results points to the place for the result of each call.
+	results []*opResult
+	// done gets the result of the commit.
+	done chan error
 }
 
-func (c *call) run(b *batch) {
+// run runs each call as a transaction of the batch.
+func (c *shardCalls) run(b *batch) {
 	for i, r := range c.requests {
-		if err := b.run(r.Tenant, r.Key, func(tx *Tx) error {
+		err := b.run(r.Tenant, r.Key, func(tx *Tx) error {
 			op := b.ops[r.Op]
 			if op == nil {
-				return lacks(r.Op)
+				return unknownOpError(r.Op)
 			}
 			out, err := op(tx, r.Input)
-			if c.results[i].Tasks = tx.tasks; err == nil {
+			c.results[i].Tasks = tx.tasks
+			if err == nil {
 				c.results[i].Output, err = json.Marshal(out)
 			}
 			return err
-		}); err != nil {
-			*c.results[i] = result{Error: iot.ErrorOf(err)}
+		})
+		if err != nil {
+			*c.results[i] = opResult{Error: iot.ErrorOf(err)}
 		}
 	}
 }
 
-func (s *Service) answer(ctx context.Context, requests []request) ([]result, error) {
+// serveOps runs calls of Ops in the shards of this node, and returns their results after the
+// commits.
+func (s *Service) serveOps(ctx context.Context, requests []opCall) ([]opResult, error) {
 	if !s.Started() {
 		return nil, errors.New("a node lacks 'things true'")
 	}
 	if err := s.broker.Stalled(); err != nil {
 		return nil, err
 	}
-	results, byShard := make([]result, len(requests)), make(map[byte]*call)
+	results := make([]opResult, len(requests))
+	byShard := make(map[byte]*shardCalls)
 	done := make(chan error, len(requests))
 	for i, r := range requests {
 		shard := store.ShardOf(r.Key)
-		c := cmp.Or(byShard[shard], &call{done: done})
-		c.requests, c.results = append(c.requests, r), append(c.results, &results[i])
+		c := cmp.Or(byShard[shard], &shardCalls{done: done})
+		c.requests = append(c.requests, r)
+		c.results = append(c.results, &results[i])
 		byShard[shard] = c
 	}
 	for shard, c := range byShard {
@@ -158,6 +192,7 @@ func (s *Service) answer(ctx context.Context, requests []request) ([]result, err
 	return results, nil
 }
 
-func lacks(op string) error {
+// unknownOpError returns the error for an Op or a FollowUp that this node's release does not have.
+func unknownOpError(op string) error {
 	return iot.Internal.Errorf("a node lacks the operation %s: upgrade it", op)
 }

@@ -13,81 +13,91 @@ import (
 )
 
 const (
-	roundKeys  = 50_000 // keys of a tenant in one round
-	roundCalls = 4      // calls for a tenant at once
+	// maxRoundKeys is the number of a tenant's keys in one round.
+	maxRoundKeys = 50_000
+	// maxRoundConcurrency is the number of calls that one round makes at a time.
+	maxRoundConcurrency = 4
 )
 
-// rounds are the calls of a Timer for tenants. In a round, each key of one tenant that was due is
-// fired once. The Timer does not wait for it, so a tenant with much work delays only itself.
-type rounds struct {
-	busy    chan struct{} // gets a value when a round has ended that has left work
-	running sync.WaitGroup
-	// leastPause keeps busy rounds from making the Timer scan all the time. Only its loop uses it.
-	leastPause time.Duration
+// tenantRounds runs a Timer's function for the keys of tenants, such as the ids of their jobs. A
+// round calls it once for each key of one tenant that was due. The Timer does not wait for a round,
+// so a tenant with much work delays only itself.
+type tenantRounds struct {
+	// workLeft is signaled when a round ends with work left, so that the Timer polls again early.
+	workLeft chan struct{}
+	// goroutines waits for the rounds.
+	goroutines sync.WaitGroup
+	// minPause keeps busy rounds from making the Timer scan all the time. Only the Timer's
+	// goroutine uses it.
+	minPause time.Duration
 
-	mu      sync.Mutex
-	working map[string]bool // by tenant
-	failed  error
+	// mu guards the fields below.
+	mu sync.Mutex
+	// active is the set of tenants that have a round in progress.
+	active map[string]bool
+	// lastErr is the error of the last round that has failed since takeError was called, or nil.
+	lastErr error
 }
 
-func newRounds() *rounds {
-	return &rounds{busy: make(chan struct{}, 1), working: make(map[string]bool)}
+func newTenantRounds() *tenantRounds {
+	return &tenantRounds{workLeft: make(chan struct{}, 1), active: make(map[string]bool)}
 }
 
 type fireFunc func(ctx context.Context, tenant, key string, more *atomic.Bool) error
 
 // start begins a round for a tenant that has none.
-func (r *rounds) start(ctx context.Context, tenant string, keys []string, fire fireFunc) {
+func (r *tenantRounds) start(ctx context.Context, tenant string, keys []string, fire fireFunc) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.working[tenant] = true
-	r.running.Go(func() {
+	r.active[tenant] = true
+	r.goroutines.Go(func() {
 		var calls errgroup.Group
 		var more atomic.Bool
-		calls.SetLimit(roundCalls)
+		calls.SetLimit(maxRoundConcurrency)
 		began := time.Now()
 		for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
 			calls.Go(func() error { return fire(ctx, tenant, keys[i], &more) })
 		}
 		err := calls.Wait()
 		if err == nil && !more.Load() {
-			clock.Sleep(ctx, min(9*time.Since(began), maxRest))
+			clock.Sleep(ctx, min(9*time.Since(began), maxPauseAfterFiring))
 		}
 		r.end(tenant, err == nil && more.Load(), err)
 	})
 }
 
-func (r *rounds) end(tenant string, busy bool, err error) {
+// end records that a tenant's round has ended.
+func (r *tenantRounds) end(tenant string, busy bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.working, tenant)
+	delete(r.active, tenant)
 	if err != nil {
-		r.failed = err
+		r.lastErr = err
 	}
-	if busy && len(r.busy) == 0 {
-		r.busy <- struct{}{}
+	if busy && len(r.workLeft) == 0 {
+		r.workLeft <- struct{}{}
 	}
 }
 
-// tenants returns those that have a round now.
-func (r *rounds) tenants() map[string]bool {
+// activeTenants returns the tenants that have a round in progress.
+func (r *tenantRounds) activeTenants() map[string]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.working)
+	return maps.Clone(r.active)
 }
 
 // takeError returns the error of a round that has failed since the last call, or nil.
-func (r *rounds) takeError() error {
+func (r *tenantRounds) takeError() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	err := r.failed
-	r.failed = nil
+	err := r.lastErr
+	r.lastErr = nil
 	return err
 }
 
 // sleep waits for some time, or until a round has left work. It returns false when ctx ends.
-func (r *rounds) sleep(ctx context.Context, pause time.Duration) bool {
-	least := min(r.leastPause, pause)
+func (r *tenantRounds) sleep(ctx context.Context, pause time.Duration) bool {
+	least := min(r.minPause, pause)
 	if !clock.Sleep(ctx, least) {
 		return false
 	}
@@ -95,10 +105,10 @@ func (r *rounds) sleep(ctx context.Context, pause time.Duration) bool {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-r.busy:
+	case <-r.workLeft:
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
 }
 
-func (r *rounds) wait() { r.running.Wait() }
+func (r *tenantRounds) wait() { r.goroutines.Wait() }

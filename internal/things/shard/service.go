@@ -24,32 +24,52 @@ import (
 )
 
 const (
-	maxBatch   = 64     // requests in one commit
-	maxWaiting = 10_000 // requests in one mailbox; further ones are refused
-	// maxRejections is maxBatch while requests are throttled, which costs little.
-	maxRejections = 1024
-	retryTime     = 100 * time.Millisecond
+	// maxBatch is the number of requests in one commit.
+	maxBatch = 64
+	// maxWaiting is the number of requests in one mailbox. Further ones are refused.
+	maxWaiting = 10_000
+	// maxThrottledBatch replaces maxBatch while requests are throttled, because rejecting one costs
+	// little.
+	maxThrottledBatch = 1024
+	// retryInterval is the pause before a worker tries again after an error.
+	retryInterval = 100 * time.Millisecond
 )
 
-// Service has the goroutines of the shards that this node owns.
+// Service runs the transactions on things, shadows and jobs, with a worker goroutine for each shard
+// that this node owns. A transaction is either a device's MQTT request, which waits in the shard's
+// queue (its mailbox), or a call of a named operation (an Op).
 type Service struct {
-	log    *slog.Logger
+	// log is the broker's log.
+	log *slog.Logger
+	// broker is the MQTT broker of this node.
 	broker *broker.Broker
+	// values is the cluster's key-value store. It reads and writes data on whichever node owns it.
 	values *sharded.Values
-	ask    *sharded.Question[request, result]
-	ops    map[string]func(*Tx, json.RawMessage) (any, error)
+	// opRequest sends the calls of Ops to the owners of their keys.
+	opRequest *sharded.Question[opCall, opResult]
+	// ops has the function of each Op, by the Op's name.
+	ops map[string]func(*Tx, json.RawMessage) (any, error)
+	// timers are the timers that Start runs. Each does work that is due at a stored time, such as
+	// timing out a job's executions.
 	timers []*Timer
-	idle   *Op[struct{}, bool]
+	// idleOp changes nothing, and reports whether the mailbox of its shard is empty.
+	idleOp *Op[struct{}, bool]
 	outboxOps
-	tenants tenantLimits
+	// tenantLimits bounds the work and the memory of each tenant on this node.
+	tenantLimits tenantLimits
 
-	calls   []chan *call // by shard
+	// calls has a channel for each shard, which hands calls of Ops to the shard's worker.
+	calls []chan *shardCalls
+	// started is true once Start has started the workers.
 	started atomic.Bool
-	faults  sync.Map // by shard or timer: the last error
-	running sync.WaitGroup
-	stop    context.CancelFunc
+	// faults maps the name of each worker or timer that is failing to its last error.
+	faults sync.Map
+	// goroutines waits for the workers and the timers.
+	goroutines sync.WaitGroup
+	// stop ends the workers and the timers.
+	stop context.CancelFunc
 
-	// Requests counts what has been taken from the mailboxes.
+	// Requests counts the MQTT requests that the workers have handled and committed.
 	Requests atomic.Int64
 }
 
@@ -59,8 +79,9 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 		log: log, broker: b, values: v, stop: func() {},
 		ops: make(map[string]func(*Tx, json.RawMessage) (any, error)),
 	}
-	s.ask = sharded.Add(v, "things", func(r request) string { return r.Key }, s.answer)
-	s.idle = NewOp(s, "idle", func(tx *Tx, _ struct{}) (bool, error) { return tx.idle, nil })
+	s.opRequest = sharded.Add(v, "things", func(r opCall) string { return r.Key }, s.serveOps)
+	s.idleOp = NewOp(s, "idle",
+		func(tx *Tx, _ struct{}) (bool, error) { return tx.mailboxEmpty, nil })
 	s.addOutbox()
 	s.SetMemoryLimit(0, true)
 	return s
@@ -76,27 +97,30 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() 
 	ctx, s.stop = context.WithCancel(context.Background())
 	var opening sync.WaitGroup
 	_, clustered := s.broker.Shards()
-	s.calls = make([]chan *call, store.Shards)
+	s.calls = make([]chan *shardCalls, store.Shards)
 	for i := range s.calls {
-		s.calls[i] = make(chan *call)
+		s.calls[i] = make(chan *shardCalls)
 		w := &worker{
-			s: s, shard: byte(i), id: mailboxes.Mailbox(byte(i)), calls: s.calls[i], handle: handle,
+			service: s, shard: byte(i), mailboxID: mailboxes.Mailbox(byte(i)), calls: s.calls[i],
+			handle: handle,
 		}
-		if w.opened = func() {}; clustered == 0 { // in a cluster, requests wait for the mailbox
+		w.onOpened = func() {}
+		// In a cluster, requests wait for the mailbox, so Start need not.
+		if clustered == 0 {
 			opening.Add(1)
-			w.opened = sync.OnceFunc(opening.Done)
+			w.onOpened = sync.OnceFunc(opening.Done)
 		}
-		s.running.Go(func() {
+		s.goroutines.Go(func() {
 			for ready() != nil && clock.Sleep(ctx, time.Second) {
 				continue
 			}
-			s.broker.RunOnOne(ctx, w.id, w.run)
+			s.broker.RunOnOne(ctx, w.mailboxID, w.run)
 		})
 	}
 	s.started.Store(true)
 	opening.Wait()
 	for _, t := range s.timers {
-		s.running.Go(func() { t.run(ctx) })
+		s.goroutines.Go(func() { t.run(ctx) })
 	}
 }
 
@@ -106,38 +130,43 @@ func (s *Service) Started() bool { return s.started.Load() }
 // Close waits for the goroutines.
 func (s *Service) Close() {
 	s.stop()
-	s.running.Wait()
+	s.goroutines.Wait()
 }
 
 // Faults returns how many shards and timers fail, and one of their errors.
-func (s *Service) Faults() (n int, one error) {
+func (s *Service) Faults() (n int, example error) {
 	for _, err := range s.faults.Range {
-		n, one = n+1, err.(error)
+		n++
+		example = err.(error)
 	}
-	return n, one
+	return n, example
 }
 
-func (s *Service) note(who string, err error) {
+// setFault records the latest result of a worker or a timer. It logs the first error after a
+// success.
+func (s *Service) setFault(name string, err error) {
 	if err == nil {
-		s.faults.Delete(who)
-	} else if _, known := s.faults.Swap(who, err); !known {
-		s.log.Warn("things: work is retried", slog.String("part", who), slog.Any("error", err))
+		s.faults.Delete(name)
+	} else if _, known := s.faults.Swap(name, err); !known {
+		s.log.Warn("things: work is retried", slog.String("part", name), slog.Any("error", err))
 	}
 }
 
 // AwaitCommit waits for the commit that is under way in the shard of a key. A subscriber at QoS 0
 // may have its responses before a Table shows its changes.
 func (s *Service) AwaitCommit(c iot.Call, key string) {
-	_, _ = s.idle.Do(c, key, struct{}{}) // a shard that commits nothing can still be read
+	// The error is ignored, because a shard that cannot commit can still be read.
+	_, _ = s.idleOp.Do(c, key, struct{}{})
 }
 
-// Drained returns an error unless each shard has handled all requests that it had before the call.
-func (s *Service) Drained(ctx context.Context) error {
+// CheckDrained returns an error unless each shard has handled all requests that it had before the
+// call.
+func (s *Service) CheckDrained(ctx context.Context) error {
 	keys := make([]string, store.Shards)
 	for i := range keys {
 		keys[i] = store.KeyIn(byte(i), "")
 	}
-	all, err := s.idle.DoAll(iot.Call{Context: ctx}, keys, struct{}{})
+	all, err := s.idleOp.DoAll(iot.Call{Context: ctx}, keys, struct{}{})
 	for _, idle := range all {
 		if !idle {
 			return errors.New("requests to shadows are waiting")
@@ -146,66 +175,81 @@ func (s *Service) Drained(ctx context.Context) error {
 	return err
 }
 
+// worker runs the transactions of one shard, one after another. They are the MQTT requests of
+// devices, which wait in the shard's queue (its mailbox), and calls of named operations (Ops).
 type worker struct {
-	s      *Service
-	shard  byte
-	id     string
-	calls  chan *call
+	// service runs the transactions on the shards.
+	service *Service
+	// shard is the number of the shard.
+	shard byte
+	// mailboxID is the id of the shard's mailbox. It also names the worker in Service.faults.
+	mailboxID string
+	// calls delivers the calls of Ops for this shard.
+	calls chan *shardCalls
+	// handle handles a request from the mailbox.
 	handle Handler
-	opened func()
+	// onOpened is called after each attempt to open the mailbox, so that Start can return.
+	onOpened func()
 }
 
 // run works while this node owns the shard. After an error, the mailbox is opened again, so the
 // requests that were not settled come again.
 func (w *worker) run(ctx context.Context) {
-	defer w.s.note(w.id, nil)
+	defer w.service.setFault(w.mailboxID, nil)
 	for {
-		c, err := w.s.broker.Consume(ctx, broker.MailboxOptions{
-			ID: w.id, Stored: true, Refuse: true, MaxMessages: maxWaiting, MaxBytes: broker.None,
-			Exempt: w.countRequest,
+		c, err := w.service.broker.Consume(ctx, broker.MailboxOptions{
+			ID: w.mailboxID, Stored: true, Refuse: true, MaxMessages: maxWaiting,
+			MaxBytes: broker.None,
+			Exempt:   w.countRequest,
 		})
-		if w.opened(); err == nil {
-			w.s.note(w.id, nil)
+		w.onOpened()
+		if err == nil {
+			w.service.setFault(w.mailboxID, nil)
 			err = w.consume(ctx, c)
 			c.Close(false)
 		}
-		w.s.tenants.backlog.reset(w.shard)
-		if !clock.Sleep(ctx, retryTime) {
+		w.service.tenantLimits.backlog.reset(w.shard)
+		if !clock.Sleep(ctx, retryInterval) {
 			return
 		}
-		w.s.note(w.id, err)
+		w.service.setFault(w.mailboxID, err)
 	}
 }
 
-// countRequest is broker.MailboxOptions.Exempt, which is asked about each request that is queued.
-// It exempts none.
+// countRequest adds a request that enters the mailbox to its tenant's backlog. It is called as
+// broker.MailboxOptions.Exempt, because the broker asks that about each request, and it exempts
+// none.
 func (w *worker) countRequest(m *store.Message) bool {
 	if tenant, _ := broker.SplitTenant(m.Topic); tenant != "" {
-		w.s.tenants.backlog.add(w.shard, tenant, m)
+		w.service.tenantLimits.backlog.add(w.shard, tenant, m)
 	}
 	return false
 }
 
-// release takes a batch and its requests off the accounts of their tenants.
+// release removes a finished batch and its requests from the counts of their tenants.
 func (w *worker) release(b *batch, requests []store.Delivery, c *broker.Consumer) {
-	t := &w.s.tenants
+	limits := &w.service.tenantLimits
 	for tenant, bytes := range b.charged {
-		t.responses.Add(tenant, -bytes)
+		limits.responseBytes.Add(tenant, -bytes)
 	}
 	for _, request := range requests {
 		if tenant, _ := broker.SplitTenant(request.Message.Topic); tenant != "" {
-			t.backlog.remove(w.shard, tenant, request.Message)
+			limits.backlog.remove(w.shard, tenant, request.Message)
 		}
 	}
-	if len(b.charged) > 0 && c.Waiting() == 0 { // The store may have left out a counted request.
-		t.backlog.reset(w.shard)
+	// The store may have left out a counted request, so an empty mailbox resets the counts.
+	if len(b.charged) > 0 && c.Waiting() == 0 {
+		limits.backlog.reset(w.shard)
 	}
 }
 
+// consume takes requests and calls in batches, and commits each batch. It returns when ctx ends or
+// a commit fails.
 func (w *worker) consume(ctx context.Context, c *broker.Consumer) error {
 	buffer := make([]store.Delivery, 0, 4)
 	for ctx.Err() == nil {
-		requests, calls := c.Next(buffer), w.waiting(nil)
+		requests := c.Next(buffer)
+		calls := w.takeCalls(nil)
 		if len(requests)+len(calls) == 0 {
 			select {
 			case <-ctx.Done():
@@ -213,37 +257,40 @@ func (w *worker) consume(ctx context.Context, c *broker.Consumer) error {
 			case <-c.Ready():
 				continue
 			case first := <-w.calls:
-				requests, calls = c.Next(buffer), w.waiting([]*call{first})
+				requests = c.Next(buffer)
+				calls = w.takeCalls([]*shardCalls{first})
 			}
 		}
-		b := &batch{Service: w.s, ctx: ctx, idle: len(requests) < cap(buffer)}
+		b := &batch{Service: w.service, ctx: ctx, mailboxEmpty: len(requests) < cap(buffer)}
 		for i := range requests {
 			w.serve(b, requests[i].Message)
 		}
-		for _, one := range calls {
-			one.run(b)
+		for _, call := range calls {
+			call.run(b)
 		}
 		err := w.commit(ctx, c, b.unit(requests))
 		w.release(b, requests, c)
-		for _, one := range calls {
-			one.done <- err
+		for _, call := range calls {
+			call.done <- err
 		}
-		if clear(requests); err != nil {
+		clear(requests)
+		if err != nil {
 			return err
 		}
-		w.s.Requests.Add(int64(len(requests)))
+		w.service.Requests.Add(int64(len(requests)))
 		limit := maxBatch
-		if b.throttled {
-			limit = maxRejections
+		if b.anyThrottled {
+			limit = maxThrottledBatch
 		}
-		if cap(buffer) > limit || !b.idle && cap(buffer) < limit {
+		if cap(buffer) > limit || !b.mailboxEmpty && cap(buffer) < limit {
 			buffer = make([]store.Delivery, 0, min(2*cap(buffer), limit))
 		}
 	}
 	return ctx.Err()
 }
 
-func (w *worker) waiting(calls []*call) []*call {
+// takeCalls appends the calls that are waiting to calls, up to maxBatch in all. It does not block.
+func (w *worker) takeCalls(calls []*shardCalls) []*shardCalls {
 	for len(calls) < maxBatch {
 		select {
 		case c := <-w.calls:
@@ -255,21 +302,25 @@ func (w *worker) waiting(calls []*call) []*call {
 	return calls
 }
 
-// serve handles a request. One of a tenant waits for a slot of that tenant, and is charged to it
-// until the commit.
+// serve handles a request from the mailbox. A tenant's request waits for one of the tenant's slots,
+// and its size is charged to the tenant until the commit.
 func (w *worker) serve(b *batch, m *store.Message) {
-	t := &w.s.tenants
+	limits := &w.service.tenantLimits
 	tenant, _ := broker.SplitTenant(m.Topic)
 	throttled := tenant != "" &&
-		(t.backlog.isFlooded(w.shard, tenant) || t.responses.UsedUp(tenant))
-	b.throttled = b.throttled || throttled
+		(limits.backlog.isFlooded(w.shard, tenant) || limits.responseBytes.UsedUp(tenant))
+	b.anyThrottled = b.anyThrottled || throttled
 	if tenant != "" && !throttled {
-		// A request must be handled once it is taken. Those who have slots wait for nothing.
-		_ = t.serving.Acquire(context.Background(), tenant)
-		defer t.serving.Release(tenant)
+		// A request must be handled once it is taken, so the wait has no deadline. It is short,
+		// because the holders of slots wait for nothing.
+		_ = limits.handlerSlots.Acquire(context.Background(), tenant)
+		defer limits.handlerSlots.Release(tenant)
 	}
-	_ = b.run("", "", func(tx *Tx) error { // the handler answers errors, and run logs a panic
-		tx.hops, tx.accepted, tx.Throttled = m.Hops, true, throttled
+	// The error is ignored, because the handler answers errors itself, and run logs a panic.
+	_ = b.run("", "", func(tx *Tx) error {
+		tx.hops = m.Hops
+		tx.ignoreFullStore = true
+		tx.Throttled = throttled
 		w.handle(tx, m)
 		if tenant != "" {
 			b.charge(tenant, tx.size())
@@ -278,12 +329,13 @@ func (w *worker) serve(b *batch, m *store.Message) {
 	})
 }
 
-// commit waits while a receiver has no room for a message of the unit.
+// commit commits a unit. It tries again for as long as a receiver has no space for one of the
+// unit's messages.
 func (w *worker) commit(ctx context.Context, c *broker.Consumer, u broker.Unit) error {
 	if len(u.Settle)+len(u.Publish)+len(u.Put)+len(u.Delete) == 0 {
 		return nil
 	}
-	var apart []*store.Message
+	var publishLater []*store.Message
 	for done := make(chan error, 1); ; {
 		err := c.Commit(u, func(err error) { done <- err })
 		switch {
@@ -293,20 +345,24 @@ func (w *worker) commit(ctx context.Context, c *broker.Consumer, u broker.Unit) 
 			case <-ctx.Done():
 				err = ctx.Err()
 			}
-			for i := 0; i < len(apart) && err == nil; i++ {
-				_ = w.s.broker.Publish(apart[i]) // the broker counts a refusal
+			for i := 0; i < len(publishLater) && err == nil; i++ {
+				// The broker counts a message that it refuses.
+				_ = w.service.broker.Publish(publishLater[i])
 			}
-			w.s.note(w.id, nil)
+			w.service.setFault(w.mailboxID, nil)
 			return err
 		case errors.Is(err, mqtt.QuotaExceeded):
-			w.s.note(w.id, fmt.Errorf("a response waits: %w", err))
-			if !clock.Sleep(ctx, retryTime) {
+			w.service.setFault(w.mailboxID, fmt.Errorf("a response waits: %w", err))
+			if !clock.Sleep(ctx, retryInterval) {
 				return ctx.Err()
 			}
 		case errors.Is(err, broker.ErrMailboxClosed) || len(u.Publish) == 0:
 			return err
-		default: // a validation refuses a message, which must not stop the shard
-			apart, u.Publish = u.Publish, nil
+		default:
+			// A validation has refused a message. That must not stop the shard, so the unit is
+			// committed without its messages, and they are published one by one afterwards.
+			publishLater = u.Publish
+			u.Publish = nil
 		}
 	}
 }

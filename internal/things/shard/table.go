@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"cmp"
 	"encoding/base64"
 	"time"
 
@@ -11,19 +10,25 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A Table has records of one type, for each tenant. T is a struct without a member "version".
+// A Table is the name of a set of records of one type. Each tenant has its own set. T is a struct
+// without a JSON member "version".
 type Table[T any] string
 
-// An Entry is a record with its key.
+// An Entry is a stored value, such as a thing, with its key.
 type Entry[T any] struct {
-	Key    string
+	// Key is the value's key in its table, such as the name of a thing.
+	Key string
+	// Record is the decoded value.
 	Record *T
 }
 
-// Of returns the table for one of several things of a kind, such as the members of a group.
+// Of returns the sub-table for one owner, such as the members of one group.
 func (t Table[T]) Of(name string) Table[T] { return t + "/" + Table[T](name) }
 
-func (t Table[T]) in(tenant string) string { return format.ThingTables + tenant + "/" + string(t) }
+// storeName returns the name of a tenant's table in the store.
+func (t Table[T]) storeName(tenant string) string {
+	return format.ThingTables + tenant + "/" + string(t)
+}
 
 func decode[T any](data []byte) (*T, error) {
 	if data == nil {
@@ -36,6 +41,17 @@ func decode[T any](data []byte) (*T, error) {
 	return record, nil
 }
 
+// Decode returns the record in a value of a store. It returns nil if the value is not in this table
+// of the tenant, or is damaged.
+func (t Table[T]) Decode(tenant string, v *store.Value) *T {
+	if v.Table != t.storeName(tenant) {
+		return nil
+	}
+	// The broker reports the damage when it reads the record.
+	record, _ := decode[T](v.Data)
+	return record
+}
+
 // Get returns the record with the key of tx, or nil.
 func (t Table[T]) Get(tx *Tx) *T {
 	record, err := decode[T](t.Load(tx))
@@ -43,7 +59,7 @@ func (t Table[T]) Get(tx *Tx) *T {
 	return record
 }
 
-// Put replaces that record. nil deletes it.
+// Put replaces the record with the key of tx. A nil record deletes it.
 func (t Table[T]) Put(tx *Tx, record *T) { t.Store(tx, encode(tx, record)) }
 
 func encode[T any](tx *Tx, record *T) []byte {
@@ -56,12 +72,12 @@ func encode[T any](tx *Tx, record *T) []byte {
 }
 
 // Load is Get without decoding.
-func (t Table[T]) Load(tx *Tx) []byte { return tx.load(t.in(tx.Tenant), tx.Key) }
+func (t Table[T]) Load(tx *Tx) []byte { return tx.load(t.storeName(tx.Tenant), tx.Key) }
 
 // Store is Put without encoding.
-func (t Table[T]) Store(tx *Tx, data []byte) { tx.store(t.in(tx.Tenant), tx.Key, data) }
+func (t Table[T]) Store(tx *Tx, data []byte) { tx.store(t.storeName(tx.Tenant), tx.Key, data) }
 
-// Read is Get from any node.
+// Read returns the committed record with a key, or nil. It works on any node.
 func (t Table[T]) Read(s *Service, c iot.Call, key string) (*T, error) {
 	all, err := t.ReadAll(s, c, key)
 	if err != nil {
@@ -70,11 +86,15 @@ func (t Table[T]) Read(s *Service, c iot.Call, key string) (*T, error) {
 	return all[0], nil
 }
 
-// Need is Read with an error for a missing record. kind names it.
-func (t Table[T]) Need(s *Service, c iot.Call, kind, key string) (*T, error) {
+// Require is like Read, but returns a NotFound error for a missing record. kind is the record's
+// name in that error.
+func (t Table[T]) Require(s *Service, c iot.Call, kind, key string) (*T, error) {
 	record, err := t.Read(s, c, key)
+	if err != nil {
+		return nil, err
+	}
 	if record == nil {
-		return nil, cmp.Or(err, iot.Missing(kind, key))
+		return nil, iot.Missing(kind, key)
 	}
 	return record, nil
 }
@@ -91,13 +111,14 @@ func (t Table[T]) ReadAll(s *Service, c iot.Call, keys ...string) ([]*T, error) 
 
 // LoadAll is ReadAll without decoding.
 func (t Table[T]) LoadAll(s *Service, c iot.Call, keys ...string) ([][]byte, error) {
-	return s.values.GetAll(c, t.in(c.Tenant), keys)
+	return s.values.GetAll(c, t.storeName(c.Tenant), keys)
 }
 
-// Scan returns the first records with a prefix that come after a key, in the order of their keys.
+// Scan returns up to n records whose keys have the prefix and sort after the key after, in the
+// order of their keys.
 func (t Table[T]) Scan(s *Service, c iot.Call, prefix, after string, n int) ([]Entry[T], error) {
 	values, err := s.values.Scan(c,
-		store.Range{Table: t.in(c.Tenant), Prefix: prefix, After: after}, n)
+		store.Range{Table: t.storeName(c.Tenant), Prefix: prefix, After: after}, n)
 	all := make([]Entry[T], len(values))
 	for i := 0; i < len(values) && err == nil; i++ {
 		all[i].Key = values[i].Key
@@ -109,8 +130,8 @@ func (t Table[T]) Scan(s *Service, c iot.Call, prefix, after string, n int) ([]E
 	return all, nil
 }
 
-// scanPage is how many records are read at once, at most.
-const scanPage = 512
+// maxScanPage is the highest number of records that are read at once.
+const maxScanPage = 512
 
 // Each calls fn for all records with a prefix, page by page.
 func (t Table[T]) Each(s *Service, c iot.Call, prefix string, fn func([]Entry[T]) error) error {
@@ -142,10 +163,11 @@ func Items[T any](item func(key string, record *T) any) Filter[T] {
 	}
 }
 
-// listTime is how long List searches. Then it returns a short page.
-const listTime = 2 * time.Second
+// listTimeout is how long List searches before it returns a short page.
+const listTimeout = 2 * time.Second
 
-// List returns a page of a list, and the token for the next one, if there may be one.
+// List returns one page of the items that filter makes of the records with a prefix. It also
+// returns the token for the next page, if there may be one.
 func (t Table[T]) List(
 	s *Service, c iot.Call, prefix string, p iot.Page, filter Filter[T],
 ) (items []any, next string, _ error) {
@@ -161,16 +183,18 @@ func (t Table[T]) List(
 	items = []any{}
 	scanSize := s.pageSize(c.Tenant)
 	size := min(p.Size(), scanSize)
-	for n, began := size+1, time.Now(); time.Since(began) < listTime; n = scanSize {
+	for n, began := size+1, time.Now(); time.Since(began) < listTimeout; n = scanSize {
 		page, err := t.Scan(s, c, prefix, string(after), n)
 		if len(page) == 0 {
 			return items, "", err
 		}
-		found, err := filter(page)
-		for i, item := range found {
+		filtered, err := filter(page)
+		for i, item := range filtered {
 			if item != nil && len(items) == size {
 				return items, base64.StdEncoding.EncodeToString(after), err
-			} else if after = []byte(page[i].Key); item != nil {
+			}
+			after = []byte(page[i].Key)
+			if item != nil {
 				items = append(items, item)
 			}
 		}
@@ -181,18 +205,20 @@ func (t Table[T]) List(
 	return items, base64.StdEncoding.EncodeToString(after), nil
 }
 
-// Remove deletes records without their shard's goroutine. It is for those that nothing changes.
+// Remove deletes records directly, without their shard's worker. Use it only for records that
+// nothing changes any more.
 func (t Table[T]) Remove(s *Service, c iot.Call, keys ...string) error {
 	return s.values.Put(c, iot.Map(keys, func(key string) store.Value {
-		return store.Value{Table: t.in(c.Tenant), Key: key}
+		return store.Value{Table: t.storeName(c.Tenant), Key: key}
 	}))
 }
 
-// Purge is Remove for all records. It first calls before for each, unless that is nil.
+// Purge removes all records of the tenant, as Remove does. It first calls before for each record,
+// unless before is nil.
 func (t Table[T]) Purge(s *Service, c iot.Call, before func(key string, record *T) error) error {
 	if before == nil {
-		return sharded.Scanner(s.values.Scan).Each(c, store.Range{Table: t.in(c.Tenant)},
-			func(some []store.Value) (string, error) { return "", s.values.Delete(c, some) })
+		return sharded.Scanner(s.values.Scan).Each(c, store.Range{Table: t.storeName(c.Tenant)},
+			func(page []store.Value) (string, error) { return "", s.values.Delete(c, page) })
 	}
 	return t.Each(s, c, "", func(page []Entry[T]) error {
 		for _, e := range page {

@@ -13,65 +13,83 @@ import (
 // tenantLimits bound what the things of each tenant make this node hold and do. They do not apply
 // to the things of the broker itself.
 type tenantLimits struct {
+	// backlog counts each tenant's MQTT requests, such as updates of shadows, that wait in the
+	// queues of the shards.
 	backlog backlog
-	// responses has the bytes that MQTT requests have added to commits that are under way.
-	responses turns.Shares
-	serving   turns.Slots // for the MQTT requests that are being handled in the shards
-	requests  turns.Slots // see Service.BeginRequest
-	longWork  turns.Slots // see Service.BeginLongWork
-	bodies    turns.Slots // see Service.BeginLargeBody
-	pageSize  atomic.Int64
-	records   recordMemory
+	// responseBytes has the bytes that each tenant's MQTT requests have added to commits in
+	// progress.
+	responseBytes turns.Shares
+	// handlerSlots bounds how many of a tenant's MQTT requests the workers handle at one time.
+	handlerSlots turns.Slots
+	// requestSlots bounds a tenant's concurrent requests that do not wait in the queue of a shard,
+	// such as those by HTTP. See Service.BeginRequest.
+	requestSlots turns.Slots
+	// longWorkSlots bounds a tenant's concurrent lists, searches and key generations. See
+	// Service.BeginLongWork.
+	longWorkSlots turns.Slots
+	// largeBodySlots bounds the large HTTP bodies that are read from one address at a time. See
+	// Service.BeginLargeBody.
+	largeBodySlots turns.Slots
+	// pageSize is the number of a tenant's stored items, such as things, that a list reads at once.
+	pageSize atomic.Int64
+	// records bounds the memory that a tenant's things, shadows, jobs and other stored items take
+	// in a store without persistence.
+	records recordMemory
 }
 
-// SetMemoryLimit derives the limits of tenants from memory_limit, which may be 0. persistent says
-// that the store is on a disk.
+// SetMemoryLimit derives the limits of tenants from memory_limit, which is 0 if there is none.
+// persistent is true if the store is on a disk.
 func (s *Service) SetMemoryLimit(limit int64, persistent bool) {
-	// scaled returns one unit for so many bytes of the limit, but from least to most.
-	scaled := func(bytesPerUnit, least, most int64) int64 {
+	// scaled returns one unit for each bytesPerUnit of the limit, but from lowest to highest.
+	scaled := func(bytesPerUnit, lowest, highest int64) int64 {
 		if limit == 0 {
-			return most
+			return highest
 		}
-		return min(max(limit/bytesPerUnit, least), most)
+		return min(max(limit/bytesPerUnit, lowest), highest)
 	}
-	t, halfOfCores := &s.tenants, int64(max(runtime.GOMAXPROCS(0)/2, 1))
-	t.backlog.setMaxBytes(scaled(64, 512<<10, 256<<20))
-	t.responses.SetSize(limit / 16)
-	t.serving.SetLimits(0, int(halfOfCores))
-	t.requests.SetLimits(0, int(scaled(16<<20, 4, 64)))
-	t.longWork.SetLimits(0, int(scaled(256<<20, 1, halfOfCores)))
-	t.bodies.SetLimits(0, int(scaled(16<<20, 4, 1<<20)))
-	t.pageSize.Store(scaled(8<<20, 8, scanPage))
+	limits := &s.tenantLimits
+	halfOfCores := int64(max(runtime.GOMAXPROCS(0)/2, 1))
+	limits.backlog.setMaxBytes(scaled(64, 512<<10, 256<<20))
+	limits.responseBytes.SetSize(limit / 16)
+	limits.handlerSlots.SetLimits(0, int(halfOfCores))
+	limits.requestSlots.SetLimits(0, int(scaled(16<<20, 4, 64)))
+	limits.longWorkSlots.SetLimits(0, int(scaled(256<<20, 1, halfOfCores)))
+	limits.largeBodySlots.SetLimits(0, int(scaled(16<<20, 4, 1<<20)))
+	limits.pageSize.Store(scaled(8<<20, 8, maxScanPage))
 	if persistent {
-		t.records.limit.Store(0)
+		limits.records.limit.Store(0)
 	} else {
-		t.records.limit.Store(limit / 32)
+		limits.records.limit.Store(limit / 32)
 	}
 }
 
 // Admit reports whether a tenant may queue another request in the mailbox of a shard.
 func (s *Service) Admit(shard byte, tenant string) bool {
-	return s.tenants.backlog.admit(shard, tenant)
+	return s.tenantLimits.backlog.admit(shard, tenant)
 }
 
 // BeginRequest waits until a tenant may begin another request that has not come from a mailbox. The
 // caller must call end unless there is an error, and must not nest calls.
 func (s *Service) BeginRequest(c iot.Call) (end func(), _ error) {
-	return acquire(c, &s.tenants.requests, c.Tenant, "requests of this tenant")
+	return acquireSlot(c, &s.tenantLimits.requestSlots, c.Tenant, "requests of this tenant")
 }
 
 // BeginLongWork is BeginRequest for a part of a request that keeps a core busy.
 func (s *Service) BeginLongWork(c iot.Call) (end func(), _ error) {
-	return acquire(c, &s.tenants.longWork, c.Tenant, "lists, searches and new keys of this tenant")
+	return acquireSlot(c, &s.tenantLimits.longWorkSlots, c.Tenant,
+		"lists, searches and new keys of this tenant")
 }
 
 // BeginLargeBody is BeginRequest for a request whose large body must be read before its tenant is
 // known. It counts for the address of the caller.
 func (s *Service) BeginLargeBody(ctx context.Context, address string) (end func(), _ error) {
-	return acquire(ctx, &s.tenants.bodies, "from "+address, "large requests from this address")
+	return acquireSlot(ctx, &s.tenantLimits.largeBodySlots, "from "+address,
+		"large requests from this address")
 }
 
-func acquire(ctx context.Context, slots *turns.Slots, key, what string) (end func(), _ error) {
+// acquireSlot waits for one of the slots of a key, until ctx ends. The empty key has no limit. what
+// names the slots in the error.
+func acquireSlot(ctx context.Context, slots *turns.Slots, key, what string) (end func(), _ error) {
 	if key == "" {
 		return func() {}, nil
 	}
@@ -84,17 +102,21 @@ func acquire(ctx context.Context, slots *turns.Slots, key, what string) (end fun
 // pageSize returns how many records of a tenant, or of "", are read at once.
 func (s *Service) pageSize(tenant string) int {
 	if tenant == "" {
-		return scanPage
+		return maxScanPage
 	}
-	return int(s.tenants.pageSize.Load())
+	return int(s.tenantLimits.pageSize.Load())
 }
 
-// recordMemory counts the records of each tenant while the store keeps them in memory. Such a store
-// begins empty.
+// recordMemory counts the bytes of each tenant's records, its stored things, shadows, jobs and so
+// on, while the store keeps them in memory. Such a store begins empty.
 type recordMemory struct {
-	limit atomic.Int64 // for one tenant; 0: nothing is counted
+	// limit is the number of bytes for the records of one tenant. If it is zero, nothing is
+	// counted.
+	limit atomic.Int64
 
-	mu   sync.Mutex
+	// mu guards used.
+	mu sync.Mutex
+	// used has the bytes of each tenant's records, as recordSize estimates them.
 	used map[string]int64
 }
 
@@ -130,21 +152,21 @@ func (r *recordMemory) add(tenant string, growth int64) {
 	}
 }
 
-// ForgetTenant says that all records of a tenant were removed.
+// ForgetTenant resets the counts of a tenant whose records have all been removed.
 func (s *Service) ForgetTenant(tenant string) {
-	s.tenants.backlog.forgetRefusals(tenant)
-	r := &s.tenants.records
+	s.tenantLimits.backlog.forgetRefusals(tenant)
+	r := &s.tenantLimits.records
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.used, tenant)
 }
 
-// RecordsFull returns an error if the records of a tenant have about reached their limit in a store
-// without persistence.
-func (s *Service) RecordsFull(tenant string) error {
+// CheckRecordSpace returns an error if the records of a tenant have about reached their limit in a
+// store without persistence.
+func (s *Service) CheckRecordSpace(tenant string) error {
 	const largeRecord = 64 << 10
-	if s.tenants.records.limit.Load() == 0 {
+	if s.tenantLimits.records.limit.Load() == 0 {
 		return nil
 	}
-	return s.tenants.records.check(tenant, largeRecord)
+	return s.tenantLimits.records.check(tenant, largeRecord)
 }

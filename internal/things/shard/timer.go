@@ -13,19 +13,27 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A Timer calls a function for each key that is due, until a Tx sets another time. The times are in
-// one table for all tenants, which the owner of each shard polls.
+// A Timer calls a function for each key, such as the id of a job, whose stored time has come, until
+// a transaction sets another time. The times are in one table for all tenants, which the owner of
+// each shard polls.
 type Timer struct {
-	s      *Service
-	table  string
+	// service runs the transactions on the shards.
+	service *Service
+	// table is the name of the store's table that says when each key is due.
+	table string
+	// period is the usual time between two scans of the table.
 	period time.Duration
-	fire   func(c iot.Call, key string) (busy bool, _ error)
-	rounds *rounds
+	// fire is called for a key that is due. It reports whether more work is left for the key.
+	fire func(c iot.Call, key string) (busy bool, _ error)
+	// rounds runs the calls of fire for the keys of tenants.
+	rounds *tenantRounds
 }
 
-// due has the times of one key, in seconds since 1970 by tenant.
-type due struct {
-	At map[string]int64 `json:"at"`
+// dueTimes is the stored form of the times at which a Timer calls its function for one key, such as
+// the id of a job. Several tenants may use the same key.
+type dueTimes struct {
+	// ByTenant has the time for each tenant that has set one, in seconds since 1970.
+	ByTenant map[string]int64 `json:"at"`
 }
 
 // NewTimer adds a Timer that polls once in a period. Its scans take a tenth of the time at most. If
@@ -33,7 +41,13 @@ type due struct {
 func NewTimer(
 	s *Service, name string, period time.Duration, fire func(iot.Call, string) (bool, error),
 ) *Timer {
-	t := &Timer{s, format.ThingTables + "$due/" + name, period, fire, newRounds()}
+	t := &Timer{
+		service: s,
+		table:   format.ThingTables + "$due/" + name,
+		period:  period,
+		fire:    fire,
+		rounds:  newTenantRounds(),
+	}
 	s.timers = append(s.timers, t)
 	return t
 }
@@ -50,85 +64,101 @@ func NewTxTimer(s *Service, name string, period time.Duration, fire func(*Tx)) *
 
 // Set sets the time for the key of tx, in seconds since 1970. 0 means never.
 func (t *Timer) Set(tx *Tx, at int64) {
-	d, err := decode[due](tx.load(t.table, tx.Key))
+	d, err := decode[dueTimes](tx.load(t.table, tx.Key))
 	tx.Fail(err)
-	if d = cmp.Or(d, &due{map[string]int64{}}); d.At[tx.Tenant] == at {
+	d = cmp.Or(d, &dueTimes{map[string]int64{}})
+	if d.ByTenant[tx.Tenant] == at {
 		return
 	}
-	if d.At[tx.Tenant] = at; at == 0 {
-		delete(d.At, tx.Tenant)
+	d.ByTenant[tx.Tenant] = at
+	if at == 0 {
+		delete(d.ByTenant, tx.Tenant)
 	}
-	if len(d.At) == 0 {
+	if len(d.ByTenant) == 0 {
 		d = nil
 	}
 	tx.store(t.table, tx.Key, encode(tx, d))
 }
 
-// maxRest bounds the pause after slow calls of fire, which may only have waited for another node.
-const maxRest = 2 * time.Second
+// maxPauseAfterFiring bounds the pause after slow calls of fire, which may only have waited for
+// another node.
+const maxPauseAfterFiring = 2 * time.Second
 
+// run polls until ctx ends. It pauses nine times as long as a poll has taken, so that it uses a
+// tenth of the time.
 func (t *Timer) run(ctx context.Context) {
 	defer t.rounds.wait()
 	for pause := min(t.period, time.Minute); t.rounds.sleep(ctx, pause); {
 		began := time.Now()
 		busy, firing, err := t.poll(ctx)
 		if ctx.Err() == nil {
-			t.s.note(t.table, cmp.Or(err, t.rounds.takeError()))
+			var failure iot.FirstError
+			failure.Add(err)
+			failure.Add(t.rounds.takeError())
+			t.service.setFault(t.table, failure.Err())
 		}
 		scanning := time.Since(began) - firing
-		pause = max(t.period, 9*scanning, min(9*firing, maxRest))
+		pause = max(t.period, 9*scanning, min(9*firing, maxPauseAfterFiring))
 		switch {
 		case err != nil:
 			pause = t.period
 		case busy:
 			pause = 0
 		}
-		t.rounds.leastPause = 9 * scanning
+		t.rounds.minPause = 9 * scanning
 	}
 }
 
-// poll fires for the broker's own keys, and starts a round for each tenant that has none.
-func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, failed error) {
+// poll calls fire for the broker's own keys that are due, and starts a round for each tenant that
+// has due keys and no round.
+func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, _ error) {
 	var more atomic.Bool
-	ofTenants, working := make(map[string][]string), t.rounds.tenants()
-	err := sharded.Scanner(t.s.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
-		func(some []store.Value) (string, error) {
-			g, began := t.s.newGroup(), time.Time{}
-			for _, v := range some {
-				d, err := decode[due](v.Data)
-				failed = cmp.Or(failed, err)
-				for tenant, at := range cmp.Or(d, new(due)).At {
+	var failure iot.FirstError
+	dueByTenant := make(map[string][]string)
+	inRound := t.rounds.activeTenants()
+	err := sharded.Scanner(t.service.values.ScanOwned).Each(ctx, store.Range{Table: t.table},
+		func(page []store.Value) (string, error) {
+			g := t.service.newCallGroup()
+			var began time.Time
+			for _, v := range page {
+				d, err := decode[dueTimes](v.Data)
+				failure.Add(err)
+				for tenant, at := range cmp.Or(d, new(dueTimes)).ByTenant {
 					switch {
-					case at > clock.Now().Unix() || working[tenant]:
+					case at > clock.Now().Unix() || inRound[tenant]:
 					case tenant == "":
 						began = cmp.Or(began, time.Now())
 						g.run(func() error { return t.fireFor(ctx, "", v.Key, &more) })
-					case len(ofTenants[tenant]) < roundKeys:
-						ofTenants[tenant] = append(ofTenants[tenant], v.Key)
+					case len(dueByTenant[tenant]) < maxRoundKeys:
+						dueByTenant[tenant] = append(dueByTenant[tenant], v.Key)
 					}
 				}
 			}
-			failed = cmp.Or(failed, g.Wait())
+			failure.Add(g.Wait())
 			if !began.IsZero() {
 				firing += time.Since(began)
 			}
 			return "", ctx.Err()
 		})
-	for tenant, keys := range ofTenants {
+	for tenant, keys := range dueByTenant {
 		t.rounds.start(ctx, tenant, keys, t.fireFor)
 	}
-	return more.Load(), firing, cmp.Or(err, failed)
+	if err == nil {
+		err = failure.Err()
+	}
+	return more.Load(), firing, err
 }
 
-// fireFor calls fire, and sets more if that is busy.
+// fireFor calls fire for one key, and sets more if work is left.
 func (t *Timer) fireFor(ctx context.Context, tenant, key string, more *atomic.Bool) error {
 	var busy bool
-	err := t.s.recovered(func() (err error) {
+	err := t.service.catchPanic(func() (err error) {
 		busy, err = t.fire(iot.Call{Context: ctx, Tenant: tenant}, key)
 		return err
 	})
-	if iot.Is(err, iot.LimitExceeded) && t.s.RecordsFull(tenant) != nil {
-		return nil // It is the tenant's problem, and is retried.
+	if iot.Is(err, iot.LimitExceeded) && t.service.CheckRecordSpace(tenant) != nil {
+		// The tenant's own limit is no fault of the timer. The key stays due, and is retried.
+		return nil
 	}
 	more.CompareAndSwap(false, busy)
 	return err

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,42 +15,72 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// batch is what one commit will do.
+// batch collects the changes and the messages of the transactions in one shard that share one
+// commit.
 type batch struct {
 	*Service
-	ctx      context.Context
-	idle     bool // the mailbox has no further requests
-	values   map[[2]string][]byte
-	messages []*store.Message
+	// ctx ends when the worker stops or loses its shard.
+	ctx context.Context
+	// mailboxEmpty is true if no more MQTT requests were waiting for the shard than those of this
+	// batch.
+	mailboxEmpty bool
+	// pendingValues has the new values by table and key. A nil value is a deletion.
+	pendingValues map[[2]string][]byte
+	// pendingMessages are the messages that the commit will publish.
+	pendingMessages []*store.Message
 
-	charged   map[string]int64 // what it has added to tenantLimits.responses, by tenant
-	throttled bool             // one of its requests was
+	// charged has the bytes that the batch counts against each tenant's limit for commits in
+	// progress (tenantLimits.responseBytes).
+	charged map[string]int64
+	// anyThrottled is true if a request of the batch was rejected because its tenant had too many.
+	anyThrottled bool
 }
 
+// charge counts bytes against a tenant's share of the commits in progress.
 func (b *batch) charge(tenant string, bytes int64) {
 	if b.charged == nil {
 		b.charged = make(map[string]int64)
 	}
 	b.charged[tenant] += bytes
-	b.tenants.responses.Add(tenant, bytes)
+	b.tenantLimits.responseBytes.Add(tenant, bytes)
 }
 
-// Tx is one request in a shard. It reads and writes the values with its key.
+// Tx is the transaction of one request in a shard. It reads and writes the values that have its
+// key.
 type Tx struct {
-	Tenant, Key string
-	Now         time.Time
-	// Throttled says that the Handler must reject the request, because its tenant has too many.
+	// Tenant is the tenant whose tables the transaction uses. It is empty for the broker's own
+	// things.
+	Tenant string
+	// Key says whose data the transaction uses, such as the name of a thing. It selects the shard.
+	Key string
+	// Now is the time at which the transaction began.
+	Now time.Time
+	// Throttled is true if the Handler must reject the request, because its tenant has too many.
 	Throttled bool
 
 	*batch
-	writes   []store.Value
+	// writes are the values that the transaction has written, in order. One without data is a
+	// deletion.
+	writes []store.Value
+	// messages are the messages that the transaction has published.
 	messages []*store.Message
-	tasks    []task
-	hops     uint8
-	accepted bool  // the request is acknowledged, so it is too late to refuse it
-	forced   bool  // see Regardless
-	growth   int64 // of the tenant's records: see recordMemory
-	err      error
+	// tasks are the follow-ups that the transaction has added: work outside the shard that runs
+	// after the commit.
+	tasks []task
+	// hops is how many brokers and flows the MQTT request has come through. The messages of the
+	// transaction get this count too, so that loops end.
+	hops uint8
+	// ignoreFullStore is true if a full store must not fail the transaction, for example because
+	// its request has been acknowledged already.
+	ignoreFullStore bool
+	// ignoreRecordLimit is true if the limit on the memory for the tenant's stored data must not
+	// fail the transaction. See IgnoringLimits.
+	ignoreRecordLimit bool
+	// recordGrowth is the number of bytes by which the transaction changes the memory for the
+	// tenant's stored data.
+	recordGrowth int64
+	// err is the first error that was passed to Fail, or nil.
+	err error
 }
 
 // size returns the bytes that the request adds to the commit.
@@ -65,8 +94,9 @@ func (tx *Tx) size() (bytes int64) {
 	return bytes
 }
 
-// recovered turns a panic into an error. Stored work would cause it again at each start.
-func (s *Service) recovered(fn func() error) (err error) {
+// catchPanic calls fn, and turns a panic into an error. Otherwise stored work would crash the
+// broker again at each start.
+func (s *Service) catchPanic(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.log.Error("things: a request has caused a panic", slog.Any("panic", v),
@@ -77,29 +107,34 @@ func (s *Service) recovered(fn func() error) (err error) {
 	return fn()
 }
 
-// run keeps what fn has done, unless it fails.
+// run runs fn as a transaction. It adds the transaction's changes and messages to the batch, unless
+// it fails.
 func (b *batch) run(tenant, key string, fn func(*Tx) error) error {
 	tx := &Tx{Tenant: tenant, Key: key, Now: clock.Now(), batch: b}
-	if err := b.recovered(func() error { return fn(tx) }); err != nil || tx.err != nil {
-		return cmp.Or(tx.err, err)
+	err := b.catchPanic(func() error { return fn(tx) })
+	tx.Fail(err)
+	if tx.err != nil {
+		return tx.err
 	}
-	if b.values == nil {
-		b.values = make(map[[2]string][]byte)
+	if b.pendingValues == nil {
+		b.pendingValues = make(map[[2]string][]byte)
 	}
 	for _, v := range tx.writes {
-		b.values[[2]string{v.Table, v.Key}] = v.Data
+		b.pendingValues[[2]string{v.Table, v.Key}] = v.Data
 	}
-	b.messages = append(b.messages, tx.messages...)
-	if tx.growth != 0 {
-		b.tenants.records.add(tx.Tenant, tx.growth)
+	b.pendingMessages = append(b.pendingMessages, tx.messages...)
+	if tx.recordGrowth != 0 {
+		b.tenantLimits.records.add(tx.Tenant, tx.recordGrowth)
 	}
 	return nil
 }
 
+// unit returns the broker.Unit that commits the batch and settles the requests.
 func (b *batch) unit(requests []store.Delivery) broker.Unit {
-	u := broker.Unit{Settle: requests, Publish: b.messages}
-	for at, data := range b.values {
-		if v := (store.Value{Table: at[0], Key: at[1], Data: data}); data == nil {
+	u := broker.Unit{Settle: requests, Publish: b.pendingMessages}
+	for tableAndKey, data := range b.pendingValues {
+		v := store.Value{Table: tableAndKey[0], Key: tableAndKey[1], Data: data}
+		if data == nil {
 			u.Delete = append(u.Delete, v)
 		} else {
 			u.Put = append(u.Put, v)
@@ -108,28 +143,43 @@ func (b *batch) unit(requests []store.Delivery) broker.Unit {
 	return u
 }
 
-// Call returns a context for reading from other shards. Meanwhile this one waits.
+// Call returns a context for reading from other shards. The transaction's own shard waits
+// meanwhile.
 func (tx *Tx) Call() iot.Call { return iot.Call{Context: tx.ctx, Tenant: tx.Tenant} }
 
-// Fail makes the request fail with the first error, whatever it returns. err may be nil.
-func (tx *Tx) Fail(err error) { tx.err = cmp.Or(tx.err, err) }
+// Fail makes the transaction fail with err, whatever its function returns. The first error is kept.
+// Fail does nothing if err is nil.
+func (tx *Tx) Fail(err error) {
+	if tx.err == nil {
+		tx.err = err
+	}
+}
 
-// Reset undoes the request if err is not nil or it has failed, and returns that error.
-func (tx *Tx) Reset(err error) error {
-	if err = cmp.Or(tx.err, err); err != nil {
-		tx.writes, tx.messages, tx.tasks, tx.err = nil, nil, nil, nil
-		tx.growth = 0
+// RollbackOnError undoes the transaction if Fail was called or err is not nil. It returns the error
+// from Fail, or else err.
+func (tx *Tx) RollbackOnError(err error) error {
+	if tx.err != nil {
+		err = tx.err
+	}
+	if err != nil {
+		tx.writes = nil
+		tx.messages = nil
+		tx.tasks = nil
+		tx.err = nil
+		tx.recordGrowth = 0
 	}
 	return err
 }
 
+// load returns a value as the transaction sees it, with the uncommitted writes of its batch. It
+// returns nil if there is none.
 func (tx *Tx) load(table, key string) []byte {
 	for _, v := range slices.Backward(tx.writes) {
 		if v.Table == table && v.Key == key {
 			return v.Data
 		}
 	}
-	if data, ok := tx.values[[2]string{table, key}]; ok {
+	if data, ok := tx.pendingValues[[2]string{table, key}]; ok {
 		return data
 	}
 	data, _, err := tx.broker.Store().Get(table, key)
@@ -137,44 +187,52 @@ func (tx *Tx) load(table, key string) []byte {
 	return data
 }
 
+// store writes a value, or deletes it if data is nil. It fails the transaction if the store or the
+// tenant has no space.
 func (tx *Tx) store(table, key string, data []byte) {
-	if data != nil && !tx.accepted && !tx.broker.HasRoom() && tx.load(table, key) == nil {
+	if data != nil && !tx.ignoreFullStore && !tx.broker.HasRoom() && tx.load(table, key) == nil {
 		tx.Fail(errors.New("the disk is full, or memory is short"))
 	}
-	if records := &tx.tenants.records; tx.Tenant != "" && records.limit.Load() > 0 {
+	if records := &tx.tenantLimits.records; tx.Tenant != "" && records.limit.Load() > 0 {
 		growth := recordSize(table, key, data) - recordSize(table, key, tx.load(table, key))
-		tx.growth += growth
-		if growth > 0 && tx.growth > 0 && !tx.forced {
-			tx.Fail(records.check(tx.Tenant, tx.growth))
+		tx.recordGrowth += growth
+		if growth > 0 && tx.recordGrowth > 0 && !tx.ignoreRecordLimit {
+			tx.Fail(records.check(tx.Tenant, tx.recordGrowth))
 		}
 	}
 	tx.writes = append(tx.writes, store.Value{Table: table, Key: key, Data: data})
 }
 
-// Regardless calls fn, whose writes a full disk does not refuse. It is for what a deletion needs.
-func (tx *Tx) Regardless(fn func()) {
-	accepted, forced := tx.accepted, tx.forced
-	tx.accepted, tx.forced = true, true
+// IgnoringLimits calls fn, whose writes neither a full store nor a tenant's limit refuses. It is
+// for the writes that a deletion needs.
+func (tx *Tx) IgnoringLimits(fn func()) {
+	ignoredFullStore := tx.ignoreFullStore
+	ignoredRecordLimit := tx.ignoreRecordLimit
+	tx.ignoreFullStore = true
+	tx.ignoreRecordLimit = true
 	fn()
-	tx.accepted, tx.forced = accepted, forced
+	tx.ignoreFullStore = ignoredFullStore
+	tx.ignoreRecordLimit = ignoredRecordLimit
 }
 
-// ShardKey calls fn while tx has the key of the shard itself.
-func (tx *Tx) ShardKey(fn func()) {
+// WithShardKey calls fn with Key set to the key of the shard itself, for records that exist once in
+// each shard.
+func (tx *Tx) WithShardKey(fn func()) {
 	key := tx.Key
 	tx.Key = store.KeyIn(store.ShardOf(key), "")
 	fn()
 	tx.Key = key
 }
 
-// Publish sends a message at QoS 1 with the commit. The topic is that within the tenant.
+// Publish sends a message at QoS 1 with the commit. The topic is without the tenant's prefix.
 func (tx *Tx) Publish(topic string, payload []byte) {
 	tx.messages = append(tx.messages, &store.Message{
 		Topic: broker.TenantPrefix(tx.Tenant) + topic, Payload: payload, QoS: 1, Hops: tx.hops,
 	})
 }
 
-// PublishJSON is Publish for an object, to which it adds the time in seconds.
+// PublishJSON publishes an object as JSON. If the object has no timestamp, it gets one in seconds
+// since 1970.
 func (tx *Tx) PublishJSON(topic string, o iot.Object) {
 	if o["timestamp"] == nil {
 		o["timestamp"] = tx.Now.Unix()

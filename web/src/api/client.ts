@@ -10,6 +10,7 @@ export class Problem extends Error {
     readonly code: string,
     detail: string,
     readonly field = '',
+    readonly summary = '', // one sentence, if the detail is the error of another server
   ) {
     super(detail)
     this.name = 'Problem'
@@ -26,7 +27,7 @@ async function problemOf(answer: Response): Promise<Problem> {
   try {
     const p = JSON.parse(text) as Partial<Schemas['Problem']>
     if (p.detail || p.title) {
-      return new Problem(answer.status, p.code ?? '', p.detail ?? p.title ?? '', p.field)
+      return new Problem(answer.status, p.code ?? '', p.detail ?? p.title ?? '', p.field, p.summary)
     }
   } catch {
     // a proxy in front of the broker has answered

@@ -507,6 +507,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/connectors/{id}/tables": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Create a table in the database of a connector */
+        post: operations["create-table"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/dynamic-security": {
         parameters: {
             query?: never;
@@ -1065,6 +1082,23 @@ export interface paths {
         };
         /** List problems of the broker, its bridges, flows and clients, the worst first */
         get: operations["list-problems"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/problems/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List when problems were raised and resolved, the newest first */
+        get: operations["list-problem-history"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1991,6 +2025,8 @@ export interface components {
             cause?: string;
             /** Format: int64 */
             connections: number;
+            /** Format: date-time */
+            down_since?: string;
             dropped?: {
                 [key: string]: number;
             };
@@ -2004,6 +2040,7 @@ export interface components {
             messages_out: number;
             name: string;
             node?: string;
+            pending?: boolean;
             /** Format: int64 */
             queue: number;
             /** Format: int64 */
@@ -2016,6 +2053,7 @@ export interface components {
             /** Format: date-time */
             since: string;
             state: string;
+            summary?: string;
         };
         BridgeStatusList: {
             items: components["schemas"]["BridgeStatus"][];
@@ -2106,7 +2144,7 @@ export interface components {
             shared_subscriptions: number;
             /**
              * Format: date-time
-             * @description when it connected or disconnected; absent if before the broker started
+             * @description when it connected or disconnected; absent if that is not known any more
              */
             since?: string;
             /** @enum {string} */
@@ -2198,6 +2236,16 @@ export interface components {
             node?: string;
             /**
              * Format: int64
+             * @description how many messages its queue holds; absent without a limit
+             */
+            queue_limit?: number;
+            /**
+             * Format: int64
+             * @description how many bytes its queue holds; absent without a limit
+             */
+            queue_limit_bytes?: number;
+            /**
+             * Format: int64
              * @description queued messages
              */
             queued: number;
@@ -2214,7 +2262,7 @@ export interface components {
             shared_subscriptions: number;
             /**
              * Format: date-time
-             * @description when it connected or disconnected; absent if before the broker started
+             * @description when it connected or disconnected; absent if that is not known any more
              */
             since?: string;
             /** @enum {string} */
@@ -2315,10 +2363,13 @@ export interface components {
              * @description how many more nodes can fail, whichever they are
              */
             tolerates: number;
+            /** @description the values of cluster_zone among the data nodes */
+            zones?: components["schemas"]["Zone"][];
         };
         ConfigCheck: {
             mistakes: components["schemas"]["ConfigMistake"][];
             ok: boolean;
+            /** @description after a reload, the changes that are not in force yet */
             warnings: string[];
         };
         ConfigDiff: {
@@ -2417,6 +2468,8 @@ export interface components {
              */
             live?: number;
             payload?: string;
+            /** @description a binary payload, instead of payload */
+            payload_base64?: string;
             /** @enum {string} */
             profile?: "emqx" | "aws";
             sql: string;
@@ -2484,6 +2537,8 @@ export interface components {
             total: number;
         };
         Finding: {
+            /** @description of the client, or of a bridge's remote broker */
+            address?: string;
             /** @description as in the timeline */
             cause?: string;
             client?: string;
@@ -2492,19 +2547,35 @@ export interface components {
              * @description how often, or how many messages are queued
              */
             count: number;
+            /** @description the original error, if summary does not contain it */
+            detail?: string;
             /** @enum {string} */
             kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported";
             /** Format: date-time */
             last?: string;
-            /** @description of the bridge or the flow */
+            /** @description of the bridge, the flow, the listener or the cluster node */
             name?: string;
             /** @description the cluster node that reports it */
             node?: string;
             /** @enum {string} */
             severity: "error" | "warning" | "info";
+            /**
+             * Format: date-time
+             * @description when the problem began
+             */
+            since?: string;
+            /** @description replaces text with one sentence, if text quotes an error */
+            summary?: string;
             /** @description of the client */
             tenant?: string;
             text: string;
+            /**
+             * @description what count counts; absent if count adds nothing to the text
+             * @enum {string}
+             */
+            unit?: "times" | "queued" | "dropped" | "messages" | "clients";
+            /** @description the username of the client */
+            user?: string;
         };
         FindingList: {
             items: components["schemas"]["Finding"][];
@@ -2572,6 +2643,8 @@ export interface components {
             since: string;
             /** @enum {string} */
             state: "running" | "failing" | "paused" | "elsewhere";
+            /** @description cause in one short sentence */
+            summary?: string;
             /** Format: int64 */
             without_result: number;
         };
@@ -2694,8 +2767,13 @@ export interface components {
             action?: string;
             clientid?: string;
             error?: string;
-            /** @enum {string} */
-            outcome: "other_topic" | "filtered" | "passed" | "sent" | "retried" | "failed";
+            /** @description the topic of a Sparkplug birth that the message needs, and that is not known */
+            missing_birth?: string;
+            /**
+             * @description incomplete: the results lack names or signs, because of missing_birth
+             * @enum {string}
+             */
+            outcome: "other_topic" | "filtered" | "passed" | "incomplete" | "sent" | "retried" | "failed";
             /** @description its first 4096 characters */
             payload: string;
             /** @description the first 20, as JSON; each is cut like the payload */
@@ -2776,6 +2854,49 @@ export interface components {
             user?: string;
             /** @description the operator's reason */
             why?: string;
+        };
+        Incident: {
+            /** @description of the client, or of a bridge's remote broker */
+            address?: string;
+            /** @description as in the timeline */
+            cause?: string;
+            client?: string;
+            /** @description the original error, if summary does not contain it */
+            detail?: string;
+            /** @description is the same whenever this problem occurs */
+            key: string;
+            /** @enum {string} */
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported";
+            /** @description of the bridge, the flow, the listener or the cluster node */
+            name?: string;
+            /** @description the cluster node that recorded it */
+            node?: string;
+            /**
+             * Format: date-time
+             * @description when the problem ended; absent while it lasts
+             */
+            resolved?: string;
+            /** @enum {string} */
+            severity: "error" | "warning" | "info";
+            /**
+             * Format: date-time
+             * @description when the problem began
+             */
+            since: string;
+            /** @description the problem in one sentence */
+            summary: string;
+            tenant?: string;
+            /**
+             * Format: int64
+             * @description how often it occurred, with less than 5 minutes in between
+             */
+            times: number;
+            user?: string;
+        };
+        IncidentList: {
+            items: components["schemas"]["Incident"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
         };
         Job: {
             /** Format: date-time */
@@ -2996,6 +3117,10 @@ export interface components {
             /** @description confines the key to this tenant; by default the caller's */
             tenant?: string;
         };
+        NewTable: {
+            /** @description one CREATE TABLE statement */
+            statement: string;
+        };
         NewTenant: {
             limits?: string;
             /** @description 1 to 63 of a-z, 0-9 and - */
@@ -3016,6 +3141,11 @@ export interface components {
             clients: number;
             /** @description only for the node that answered */
             cluster?: components["schemas"]["ClusterHealth"];
+            /**
+             * @description only a node that is serving is ready; missing for a lost node, before cluster level 5 and without a cluster
+             * @enum {string}
+             */
+            cluster_state?: "joining" | "copying" | "serving" | "without_quorum" | "stalled" | "draining" | "removed";
             /**
              * Format: int64
              * @description percentage of the stored data that it has on disk
@@ -3058,6 +3188,8 @@ export interface components {
             state: "running" | "draining" | "drained" | "lost";
             system: string;
             version: string;
+            /** @description its cluster_zone */
+            zone?: string;
         };
         NodeList: {
             items: components["schemas"]["Node"][];
@@ -3117,6 +3249,8 @@ export interface components {
             field?: string;
             /** Format: int64 */
             status: number;
+            /** @description one sentence, if detail quotes another server */
+            summary?: string;
             /** @description the meaning of the status */
             title: string;
         };
@@ -3137,6 +3271,11 @@ export interface components {
             required?: boolean;
             /** @description it cannot be read back */
             secret?: boolean;
+            /**
+             * @description of a text with several lines
+             * @enum {string}
+             */
+            syntax?: "pem" | "sql";
         };
         ProductList: {
             items: components["schemas"]["Product"][];
@@ -3394,6 +3533,8 @@ export interface components {
             created: string;
             /** @description limit lines, which replace those of the broker */
             limits: string;
+            /** @description how its clients log in; only when one tenant is read */
+            logins?: components["schemas"]["TenantLogin"][];
             name: string;
             /** @description a login has created it, and it ends after a week without use */
             room: boolean;
@@ -3408,6 +3549,23 @@ export interface components {
             limits?: string;
             /** @enum {string} */
             state?: "active" | "suspended";
+        };
+        TenantLogin: {
+            /**
+             * @description the kind of tenant_from
+             * @enum {string}
+             */
+            from: "name" | "user" | "host" | "certificate" | "attribute";
+            /**
+             * Format: int32
+             * @description absent for a Unix socket
+             */
+            port?: number;
+            /** @enum {string} */
+            protocol: "mqtt" | "websockets";
+            tls: boolean;
+            /** @description the separator in the user name, the field of the certificate, or the attribute */
+            value?: string;
         };
         TenantPage: {
             items: components["schemas"]["Tenant"][];
@@ -3724,6 +3882,16 @@ export interface components {
             items: components["schemas"]["UserOfTenant"][];
             /** @description the parameter after for the next page */
             next?: string;
+        };
+        Zone: {
+            name: string;
+            /**
+             * Format: int64
+             * @description its data nodes
+             */
+            nodes: number;
+            /** @description every shard keeps its quorum if this zone is lost now */
+            survivable: boolean;
         };
     };
     responses: never;
@@ -5989,6 +6157,69 @@ export interface operations {
             };
         };
     };
+    "create-table": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewTable"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "change-dynamic-security": {
         parameters: {
             query?: never;
@@ -7340,9 +7571,17 @@ export interface operations {
     "list-last-seen": {
         parameters: {
             query?: {
+                /** @description such as keep_alive or credentials */
+                cause?: string;
+                /** @description only the client with this id */
+                client?: string;
                 limit?: number;
+                /** @description include connections that look like health checks or port scans */
+                probes?: boolean;
                 /** @description a part of the client id, the user name or the IP address */
                 q?: string;
+                /** @description only the clients of this tenant, and those that have named it */
+                tenant?: string;
             };
             header?: never;
             path?: never;
@@ -8073,6 +8312,68 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["FindingList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-problem-history": {
+        parameters: {
+            query?: {
+                /** @description only problems of this kind, such as bridge */
+                kind?: string;
+                limit?: number;
+                /** @description only the data of this cluster node: its name or ID, as in /nodes */
+                node?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["IncidentList"];
                 };
             };
             /** @description Unauthorized */
@@ -10743,11 +11044,15 @@ export interface operations {
                 cursor?: string;
                 /** @description such as disconnected, refused, denied or dropped */
                 event?: string[];
+                /** @description only events at or after this time, such as 2026-01-31T22:00:00Z */
+                from?: string;
                 limit?: number;
                 /** @description only the data of this cluster node: its name or ID, as in /nodes */
                 node?: string;
                 /** @description only the clients of this tenant. Without it, client finds only a client that has none */
                 tenant?: string;
+                /** @description only events that have begun before this time */
+                to?: string;
             };
             header?: never;
             path?: never;

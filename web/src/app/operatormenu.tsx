@@ -1,6 +1,7 @@
 import { useQueryClient, useMutation } from '@tanstack/react-query'
 import { Menu } from '@base-ui/react/menu'
 import { api } from '../api/client'
+import { ManualLink } from '../ui/manuallink'
 import { become } from './me'
 import { useMe } from './session'
 import { useTheme, setTheme, type Theme } from './theme'
@@ -27,6 +28,7 @@ export function OperatorMenu() {
                 </Menu.RadioItem>
               ))}
             </Menu.RadioGroup>
+            <Menu.Item render={<ManualLink />}>Manual</Menu.Item>
             <Menu.Item render={<a href="./api" target="_blank" rel="noreferrer" />}>API reference</Menu.Item>
             {me.via === 'session' && <Menu.Item onClick={() => logout.mutate()}>Log out</Menu.Item>}
           </Menu.Popup>

@@ -4,6 +4,7 @@ import type { Scope } from './session'
 export type PageInfo = {
   name: string
   to: string // the path
+  manual: string // the page of the manual that explains it
   about: string
   needs?: Scope
   count?: string // the series whose newest number stands beside the name
@@ -14,38 +15,38 @@ export type PageGroup = { name: string; pages: readonly PageInfo[] }
 
 // groups are the pages in the order of the navigation.
 export const groups: readonly PageGroup[] = [
-  { name: '', pages: [{ name: 'Overview', to: '/', about: 'broker status', quick: true }] },
+  { name: '', pages: [{ name: 'Overview', to: '/', manual: 'console.md', about: 'broker status', quick: true }] },
   {
     name: 'Monitor',
     pages: [
-      { name: 'Clients', to: '/clients', about: 'connections, sessions and disconnect reasons', quick: true },
-      { name: 'Things', to: '/things', about: 'registered devices, their shadows and jobs' },
-      { name: 'Topics', to: '/topics', about: 'live messages by topic', quick: true },
-      { name: 'Retained', to: '/retained', about: 'the last retained message of each topic', count: 'retained_user_messages' },
-      { name: 'Subscriptions', to: '/subscriptions', about: 'topic filters and their subscribers', count: 'subscriptions' },
-      { name: 'Problems', to: '/problems', about: 'what needs attention', quick: true },
+      { name: 'Clients', to: '/clients', manual: 'guides/clients.md', about: 'connections, sessions and disconnect reasons', quick: true },
+      { name: 'Things', to: '/things', manual: 'things.md', about: 'registered devices, their shadows and jobs' },
+      { name: 'Topics', to: '/topics', manual: 'console.md', about: 'live messages by topic', quick: true },
+      { name: 'Retained', to: '/retained', manual: 'console.md', about: 'the last retained message of each topic', count: 'retained_user_messages' },
+      { name: 'Subscriptions', to: '/subscriptions', manual: 'console.md', about: 'topic filters and their subscribers', count: 'subscriptions' },
+      { name: 'Problems', to: '/problems', manual: 'guides/refused.md', about: 'what needs attention', quick: true },
     ],
   },
   {
     name: 'Diagnose',
     pages: [
-      { name: 'Live trace', to: '/traces', about: 'a client\'s packets', needs: 'trace' },
-      { name: 'Logs', to: '/logs', about: 'the broker\'s log', needs: 'audit:read' },
-      { name: 'Audit', to: '/audit', about: 'who changed what', needs: 'audit:read' },
+      { name: 'Live trace', to: '/traces', manual: 'tracing.md', about: 'a client\'s packets', needs: 'trace' },
+      { name: 'Logs', to: '/logs', manual: 'reasons.md', about: 'the broker\'s log', needs: 'audit:read' },
+      { name: 'Audit', to: '/audit', manual: 'admin.md', about: 'who changed what', needs: 'audit:read' },
     ],
   },
   {
     name: 'Configure',
     pages: [
-      { name: 'Access', to: '/access', about: 'authentication and authorization', needs: 'access:read' },
-      { name: 'Tenants', to: '/tenants', about: 'separate users, topics and limits', needs: 'access:read' },
-      { name: 'Tenant', to: '/tenant', about: 'users, rules and usage' },
-      { name: 'Listeners', to: '/listeners', about: 'ports and certificates' },
-      { name: 'Bridges', to: '/bridges', about: 'links to other brokers' },
-      { name: 'Flows', to: '/flows', about: 'process messages with SQL and send them to other systems' },
-      { name: 'Nodes', to: '/nodes', about: 'cluster members and their status' },
-      { name: 'Settings', to: '/settings', about: 'the active configuration and its sources', needs: 'config:read' },
-      { name: 'MQTT client', to: '/mqtt', about: 'publish and subscribe from the browser', needs: 'publish' },
+      { name: 'Access', to: '/access', manual: 'guides/access-methods.md', about: 'authentication and authorization', needs: 'access:read' },
+      { name: 'Tenants', to: '/tenants', manual: 'tenants.md', about: 'separate users, topics and limits', needs: 'access:read' },
+      { name: 'Tenant', to: '/tenant', manual: 'tenants.md', about: 'users, rules and usage' },
+      { name: 'Listeners', to: '/listeners', manual: 'listeners.md', about: 'ports and certificates' },
+      { name: 'Bridges', to: '/bridges', manual: 'bridges.md', about: 'links to other brokers' },
+      { name: 'Flows', to: '/flows', manual: 'flows.md', about: 'process messages with SQL and send them to other systems' },
+      { name: 'Nodes', to: '/nodes', manual: 'cluster.md', about: 'cluster members and their status' },
+      { name: 'Settings', to: '/settings', manual: 'unio.conf.md', about: 'the active configuration and its sources', needs: 'config:read' },
+      { name: 'MQTT client', to: '/mqtt', manual: 'console.md', about: 'publish and subscribe from the browser', needs: 'publish' },
     ],
   },
 ]

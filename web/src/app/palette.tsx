@@ -15,13 +15,13 @@ type Item = { id: string; label: string; note: string; go?: NavigateOptions; act
 
 const most = 8 // clients, and topics
 
-async function find(text: string, tenant?: string): Promise<Item[]> {
+async function find(text: string): Promise<Item[]> {
   if (text === '') {
     return []
   }
   const [clients, gone, topics] = await Promise.all([
     body(api.GET('/api/v1/clients', { params: { query: { q: text, limit: most } } })),
-    tenant ? { items: [] } : body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
+    body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
     body(api.GET('/api/v1/topics/find', { params: { query: { text, limit: most } } })),
   ])
   return [
@@ -44,7 +44,7 @@ export function Palette({ close }: { close: () => void }) {
   const navigate = useNavigate()
   const [text, setText] = useState('')
   const found = useQuery({
-    queryKey: ['palette', text], queryFn: () => find(text, me.tenant), placeholderData: keepPreviousData,
+    queryKey: ['palette', text], queryFn: () => find(text), placeholderData: keepPreviousData,
   })
   const fixed: Item[] = [
     ...pages

@@ -6,6 +6,7 @@ import type { Now } from '../api/history'
 import { rate } from '../format/number'
 import { useCluster } from '../machines/machines'
 import { Go } from '../ui/go'
+import { ManualLink } from '../ui/manuallink'
 import { LiveButton } from './livebutton'
 import { Logo } from './logo'
 import { OperatorMenu } from './operatormenu'
@@ -44,6 +45,7 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
       <button type="button" className="pill find" onClick={search}>
         Search <kbd>Ctrl K</kbd>
       </button>
+      <ManualLink className="pill help" page={page.manual} aria-label="Manual" title="Open the manual for this page">?</ManualLink>
       <LiveButton />
       <OperatorMenu />
     </header>

@@ -1,6 +1,8 @@
 import { useInfiniteQuery, useQueryClient, type InfiniteData } from '@tanstack/react-query'
+import { Fragment } from 'react'
 import { api, body, type Schemas } from '../api/client'
 import { useLive } from '../api/live'
+import { dayOf } from '../format/number'
 import { Button } from '../ui/button'
 import { Loaded } from '../ui/loaded'
 import { Empty } from '../ui/empty'
@@ -29,6 +31,11 @@ export const keyOf = (e: Event) => `${e.id} ${e.node ?? ''}`
 export function newer(old: Event[], add: Event[]): Event[] {
   const keys = new Set(add.map(keyOf))
   return [...add.toReversed(), ...old.filter((e) => !keys.has(keyOf(e)))].slice(0, mostLive)
+}
+
+// beginsDay reports whether an event needs a heading with its date. The events of today need none.
+export function beginsDay(e: Event, above?: Event): boolean {
+  return dayOf(e.time) !== dayOf(above?.time ?? new Date().toISOString())
 }
 
 type Props = { filter: EventFilter; empty?: string; short?: boolean }
@@ -64,7 +71,12 @@ export function Events({ filter, empty = 'No events yet', short }: Props) {
         : (
             <>
               <ol className={short ? 'events short' : 'events'} tabIndex={short ? 0 : undefined}>
-                {all.filter((e) => filter.cause || !toldBefore(e)).map((e) => <EventLine key={keyOf(e)} e={e} client={!filter.client} />)}
+                {all.filter((e) => filter.cause || !toldBefore(e)).map((e, i, shown) => (
+                  <Fragment key={keyOf(e)}>
+                    {beginsDay(e, shown[i - 1]) && <li className="event muted">{dayOf(e.time)}</li>}
+                    <EventLine e={e} client={!filter.client} />
+                  </Fragment>
+                ))}
               </ol>
               {found.hasNextPage && !short && (
                 <div className="panel-body">

@@ -24,9 +24,19 @@ const causes: Record<string, readonly [words: string, advice?: string]> = {
   expired: ['credentials expired', 'The client needs a new token to reconnect.'],
   administrative_action: ['disconnected by an operator', 'The Audit page shows who did it.'],
   shutdown: ['broker shutdown'],
+  crash: [
+    'broker crash',
+    'The client was connected when the broker ended without a shutdown. The time is the broker\'s last sign of life. ' +
+      'Check the host\'s power supply, its memory and its system log.',
+  ],
   busy: ['broker overloaded', 'The memory limit was reached, or the disk is full.'],
   fault: ['internal error', 'The log has the details. Please report it.'],
 }
 
 export const causeWords = (cause: string) => causes[cause]?.[0] ?? cause.replaceAll('_', ' ')
-export const causeAdvice = (cause: string) => causes[cause]?.[1]
+
+// The advice for these causes is only for the broker's own operators.
+const aboutTheBroker = new Set(['not_authorized', 'administrative_action', 'crash', 'busy', 'fault'])
+
+// causeAdvice returns what an operator can do. tenant is the operator's own, if there is one.
+export const causeAdvice = (cause: string, tenant?: string) => (tenant && aboutTheBroker.has(cause) ? undefined : causes[cause]?.[1])

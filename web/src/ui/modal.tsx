@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react'
 import { Dialog } from '@base-ui/react/dialog'
-import { told } from '../api/client'
 import { Button } from './button'
+import { RequestError } from './requesterror'
 import './overlays.css'
 
 type ModalProps = {
@@ -31,7 +31,7 @@ export function Modal(p: ModalProps) {
             }}
           >
             {p.children}
-            {Boolean(p.error) && <p className="bad" role="alert">{told(p.error)}</p>}
+            {Boolean(p.error) && <RequestError error={p.error} />}
             <div className="dialog-actions">
               {!p.closes && <Dialog.Close render={<Button />}>Cancel</Dialog.Close>}
               <Button kind="main" type="submit" busy={p.busy}>{p.action}</Button>

@@ -8,18 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/failover"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -33,6 +32,9 @@ type Options struct {
 	ACLURL, SuperuserURL string
 	// GoAuth is a response mode of mosquitto-go-auth: status, json or text. It may be empty.
 	GoAuth string
+	Compat Compat
+	// Insecure accepts every certificate of the server.
+	Insecure bool
 	// CA holds PEM certificates of the authorities that may sign the server's certificate. nil
 	// means those of the system.
 	CA     []byte
@@ -40,9 +42,13 @@ type Options struct {
 	Get    bool        // send a GET with the fields in the query
 	Form   bool        // without Get: send the fields as a form instead of JSON
 	Fields [][2]string // name and template of each field; nil means DefaultFields
+	// ACLFields are the same for ACLURL; nil means the fields of both EMQX and go-auth.
+	ACLFields [][2]string
 	// StatusOnly means that the status code is the answer: 200 and 204 allow, 401 and 403 deny, and
 	// 404 means an unknown client.
 	StatusOnly bool
+	// SkipAnonymous means that the server is not asked about clients without a user name.
+	SkipAnonymous bool
 	// Connections is the maximum number of connections to the server; 0 means DefaultConnections.
 	Connections int
 }
@@ -55,20 +61,21 @@ var DefaultFields = [][2]string{
 // DefaultConnections is the default maximum number of connections to the server.
 const DefaultConnections = 32
 
+const formType = "application/x-www-form-urlencoded"
+
 // maxBody is the maximum length of an answer, in bytes.
 const maxBody = 256 << 10
 
 // Backend asks a web server.
 type Backend struct {
 	o      Options
-	fields []field
 	client *http.Client
+	// Each endpoint is nil without its URL.
+	login, access, superuser *endpoint
 }
 
-type field struct {
-	name  string
-	value *auth.Template
-}
+// loginLetters are the placeholders of a login.
+const loginLetters = "p" + auth.ClientLetters
 
 var (
 	_ auth.Bounded   = (*Backend)(nil)
@@ -77,27 +84,13 @@ var (
 
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
-	first := cmp.Or(o.URL, o.ACLURL)
-	for _, text := range []string{first, o.ACLURL, o.SuperuserURL} {
-		u, err := url.Parse(cmp.Or(text, first))
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
-			u.User != nil {
-			return nil, errors.New("expected a URL https://HOST/PATH; a password for it has its place in auth_http_header_file")
-		}
-	}
 	b := &Backend{o: o}
-	if o.Fields == nil {
-		o.Fields = DefaultFields
-	}
-	for _, f := range o.Fields {
-		t, err := auth.ParseTemplate(f[1], "upcat")
-		if err != nil {
-			return nil, err
-		}
-		b.fields = append(b.fields, field{f[0], t})
+	if err := b.parseEndpoints(); err != nil {
+		return nil, err
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true,
+		DialContext:     new(failover.Dialer).DialContext,
 		IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: bounded.MaxHeader,
 		MaxConnsPerHost: b.Connections(), TLSHandshakeTimeout: 10 * time.Second,
 	}
@@ -106,12 +99,59 @@ func New(o Options) (*Backend, error) {
 	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
 		return nil, err
 	}
+	if o.Insecure {
+		transport.TLSClientConfig.InsecureSkipVerify = true
+	}
 	b.client = &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse // a redirect must not send passwords to another server
 		},
 	}
 	return b, nil
+}
+
+func (b *Backend) parseEndpoints() error {
+	o := b.o
+	if o.URL+o.ACLURL == "" {
+		return errors.New("expected a URL https://HOST/PATH")
+	}
+	if o.Fields == nil {
+		o.Fields = DefaultFields
+	}
+	headers, err := parseHeaders(o.Header)
+	if err != nil {
+		return auth.InOption("auth_http_header_file", err)
+	}
+	if o.Compat.Bearer {
+		bearer, _ := auth.ParseTemplate("Bearer %u", "u") // This template is valid.
+		headers = append(headers, field{"Authorization", bearer})
+	}
+	laterHeaders := slices.DeleteFunc(slices.Clone(headers), // only the login has the password
+		func(h field) bool { return h.value.Has('p') })
+	for _, e := range []struct {
+		to                   **endpoint
+		option, url, letters string
+		fields               [][2]string
+		headers              []field
+	}{
+		{&b.login, "auth_http", o.URL, loginLetters, o.Fields, headers},
+		{&b.access, "auth_http_acl", o.ACLURL, auth.RequestLetters, o.ACLFields, laterHeaders},
+		{&b.superuser, "auth_http_superuser", o.SuperuserURL, auth.ACLLetters, nil, laterHeaders},
+	} {
+		fields, err := parseFields(e.fields, e.letters)
+		if err != nil {
+			return auth.InOption(e.option+"_field", err)
+		}
+		parsed, err := parseEndpoint(e.url, e.letters)
+		if err != nil {
+			return auth.InOption(e.option+"_url", err)
+		}
+		if parsed != nil {
+			parsed.fields, parsed.headers = fields, e.headers
+			*e.to = parsed
+		}
+	}
+	return nil
 }
 
 // Close closes idle connections.
@@ -135,16 +175,14 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if b.o.URL == "" {
 		return auth.Unknown("it has only ACLs"), nil
 	}
+	if b.o.SkipAnonymous && !r.Client.HasUsername {
+		return auth.Unknown("no user name"), nil
+	}
 	if !b.o.Get && !b.o.Form && !utf8.Valid(r.Password) {
 		return auth.Denied("the password is not UTF-8, which JSON cannot carry as it is"), nil
 	}
-	fields := map[string]any{}
-	for _, f := range b.fields {
-		fields[f.name] = f.value.Expand(func(letter byte) string {
-			return auth.ValueOf(letter, r.Client, r.Password)
-		})
-	}
-	a, err := b.ask(ctx, b.o.URL, withTenant(r.Client, fields))
+	v := auth.ValuesOf(r.Client, r.Password)
+	a, err := b.ask(ctx, b.login, v, withTenant(r.Client, b.login.object(v)))
 	if a.Verdict == auth.Allow {
 		a.Proof = b
 	}
@@ -160,8 +198,17 @@ func withTenant(c *broker.Client, fields map[string]any) map[string]any {
 }
 
 // ask sends a request and reads the answer.
-func (b *Backend) ask(ctx context.Context, to string, fields map[string]any) (auth.Answer, error) {
-	req, err := b.request(ctx, to, fields)
+func (b *Backend) ask(
+	ctx context.Context, to *endpoint, v auth.Values, fields map[string]any,
+) (auth.Answer, error) {
+	token, valid := b.reduce(to, v.Client, fields)
+	if !valid {
+		return auth.Unknown("the user name is no valid token"), nil
+	}
+	req, err := b.request(ctx, to, v, fields)
+	if errors.Is(err, errUnsendable) {
+		return auth.Denied(err.Error()), nil
+	}
 	if err != nil {
 		return auth.Answer{}, plain(err)
 	}
@@ -177,11 +224,13 @@ func (b *Backend) ask(ctx context.Context, to string, fields map[string]any) (au
 	}
 	switch {
 	case b.o.GoAuth != "":
-		return goAuthAnswer(b.o.GoAuth, res.StatusCode, body)
-	case res.StatusCode == http.StatusNoContent && fields["acc"] != nil && to == b.o.ACLURL:
-		return auth.Answer{Verdict: auth.Allow}, nil // as in EMQX
+		a, err := b.goAuthAnswer(res.StatusCode, body)
+		a.Expires = token.Expires
+		return a, err
+	case res.StatusCode == http.StatusNoContent && to != b.superuser: // as in EMQX
+		return auth.Answer{Verdict: auth.Allow, Reason: "status 204"}, nil
 	}
-	return b.answer(res, body)
+	return b.answer(v.Client, res, body)
 }
 
 // plain removes the URL from an error, because the URL may hold a password.
@@ -193,11 +242,15 @@ func plain(err error) error {
 }
 
 func (b *Backend) request(
-	ctx context.Context, to string, object map[string]any,
+	ctx context.Context, e *endpoint, v auth.Values, object map[string]any,
 ) (*http.Request, error) {
+	to, err := e.url(v)
+	if err != nil {
+		return nil, err
+	}
 	form := url.Values{}
-	for name, v := range object {
-		form.Set(name, fmt.Sprint(v))
+	for name, value := range object {
+		form.Set(name, fmt.Sprint(value))
 	}
 	method, kind := http.MethodPost, "application/json"
 	var body []byte
@@ -210,18 +263,20 @@ func (b *Backend) request(
 		}
 		to += separator + form.Encode()
 	case b.o.Form:
-		kind, body = "application/x-www-form-urlencoded", []byte(form.Encode())
+		kind, body = formType, []byte(form.Encode())
 	default:
-		var err error
 		if body, err = json.Marshal(object); err != nil {
 			return nil, err
 		}
 	}
+	method = cmp.Or(b.o.Compat.Method, method)
 	req, err := http.NewRequestWithContext(ctx, method, to, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(req.Header, b.o.Header)
+	if req.Header, err = e.header(v); err != nil {
+		return nil, err
+	}
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}
@@ -232,7 +287,7 @@ func (b *Backend) request(
 }
 
 // answer converts the server's response.
-func (b *Backend) answer(res *http.Response, body []byte) (auth.Answer, error) {
+func (b *Backend) answer(c *broker.Client, res *http.Response, body []byte) (auth.Answer, error) {
 	switch {
 	case res.StatusCode == http.StatusUnauthorized, res.StatusCode == http.StatusForbidden:
 		return auth.Denied(fmt.Sprintf("status %d", res.StatusCode)), nil
@@ -246,82 +301,12 @@ func (b *Backend) answer(res *http.Response, body []byte) (auth.Answer, error) {
 	case res.StatusCode != http.StatusOK || b.o.StatusOnly:
 		return auth.Answer{}, fmt.Errorf("status %d is no answer", res.StatusCode)
 	}
-	kind, _, err := mime.ParseMediaType(res.Header.Get("Content-Type"))
-	if err != nil || kind != "application/json" {
-		return auth.Answer{}, errors.New("expected an answer of the type application/json")
-	}
-	return parse(body)
-}
-
-// reply is the JSON object of an answer. The names are those of EMQX.
-type reply struct {
-	Result    single[string]  `json:"result"`
-	Superuser single[bool]    `json:"is_superuser"`
-	Groups    []string        `json:"groups"`
-	Expires   json.Number     `json:"expire_at"` // seconds since 1970
-	Attrs     json.RawMessage `json:"client_attrs"`
-	ACL       json.RawMessage `json:"acl"`
-}
-
-// single is a member that an object may have only once, in any case of its name. Otherwise the last
-// one would win.
-type single[T any] struct {
-	value T
-	set   bool
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (s *single[T]) UnmarshalJSON(text []byte) error {
-	if s.set {
-		return errors.New("a member is there twice")
-	}
-	s.set = true
-	return json.Unmarshal(text, &s.value)
-}
-
-func parse(body []byte) (auth.Answer, error) {
-	var r reply
 	if len(body) > maxBody {
 		return auth.Answer{}, fmt.Errorf("expected an answer of at most %d bytes", maxBody)
 	}
-	if err := json.Unmarshal(body, &r); err != nil {
-		return auth.Answer{}, errors.New("expected a JSON object with result, is_superuser, " +
-			"groups, client_attrs, acl and expire_at")
+	r, err := decodeReply(res.Header.Get("Content-Type"), body)
+	if err != nil {
+		return auth.Answer{}, err
 	}
-	switch r.Result.value {
-	case "deny":
-		return auth.Denied("result deny"), nil
-	case "ignore":
-		return auth.Unknown("result ignore"), nil
-	case "allow":
-	default:
-		return auth.Answer{}, errors.New("expected the result allow, deny or ignore")
-	}
-	a := auth.Answer{Verdict: auth.Allow, Reason: "result allow", Attributes: map[string][]string{}}
-	var attributes map[string]string
-	if r.Attrs != nil && json.Unmarshal(r.Attrs, &attributes) != nil {
-		return auth.Answer{}, errors.New("expected an object of texts in client_attrs")
-	}
-	for name, value := range attributes {
-		a.Attributes[name] = []string{value}
-	}
-	if len(r.Groups) > 0 {
-		a.Attributes["groups"] = r.Groups
-	}
-	if r.Superuser.value {
-		a.Attributes["superuser"] = []string{"true"}
-	} else {
-		var err error
-		if a.Grant, err = acl.ParseGrant(r.ACL); err != nil {
-			return auth.Answer{}, err
-		}
-	}
-	if r.Expires != "" {
-		at, err := r.Expires.Int64()
-		if err != nil {
-			return auth.Answer{}, errors.New("expected whole seconds since 1970 in expire_at")
-		}
-		a.Expires = time.Unix(at, 0)
-	}
-	return a, nil
+	return r.answer(c)
 }

@@ -133,7 +133,7 @@ func TestStatusAndBodyDecide(t *testing.T) {
 		{"redirection", 302, "application/json", `{"result":"allow"}`, false, 0, "status 302"},
 		{"fault", 500, "application/json", `{"result":"allow"}`, false, 0, "status 500"},
 		{"404", 404, "application/json", `{"result":"allow"}`, false, 0, "status 404"},
-		{"204", 204, "", ``, false, 0, "status 204"},
+		{"204", 204, "", ``, false, auth.Allow, ""},
 		{"status 200", 200, "text/html", `whatever`, true, auth.Allow, ""},
 		{"status 204", 204, "", ``, true, auth.Allow, ""},
 		{"status 403", 403, "text/html", `whatever`, true, auth.Deny, ""},

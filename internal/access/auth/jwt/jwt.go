@@ -110,7 +110,8 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 func (b *Backend) grant(claims gojwt.MapClaims) (*acl.Grant, error) {
 	name := cmp.Or(b.o.ACLClaim, "acl")
 	rights := lookup(claims, name)
-	if _, there := claims[name]; rights == nil && !there || claims["is_superuser"] == true {
+	_, there := claims[name]
+	if rights == nil && !there || auth.MeansSuperuser(claims["is_superuser"]) {
 		return nil, nil
 	}
 	text, err := json.Marshal(rights)
@@ -148,6 +149,10 @@ func (b *Backend) judge(c *broker.Client, claims gojwt.MapClaims) auth.Answer {
 			return auth.Denied("the claim " + check.claim + " does not fit the client")
 		}
 	}
+	if auth.OverridesID(c, claims[auth.OverrideField]) {
+		return auth.Denied(auth.OverrideReason)
+	}
+	a.Attributes = b.emqxAttributes(claims)
 	for name, claim := range b.o.Attributes {
 		if values := Values(claims, claim); values != nil {
 			if a.Attributes == nil {
@@ -160,6 +165,30 @@ func (b *Backend) judge(c *broker.Client, claims gojwt.MapClaims) auth.Answer {
 		a.Expires = end.Add(b.o.Leeway)
 	}
 	return a
+}
+
+// reservedAttributes give rights by their names alone, so only an option takes them from a token.
+var reservedAttributes = []string{"superuser", "is_superuser", "group", "groups", "role", "roles"}
+
+// emqxAttributes returns the attributes from the claims is_superuser and client_attrs, or nil. The
+// placeholders in the token's ACL may need the latter.
+func (b *Backend) emqxAttributes(claims gojwt.MapClaims) map[string][]string {
+	attributes := map[string][]string{}
+	if auth.MeansSuperuser(claims["is_superuser"]) {
+		attributes["superuser"] = []string{"true"}
+	}
+	members, _ := claims["client_attrs"].(map[string]any)
+	for name, value := range members {
+		_, isMapped := b.o.Attributes[name]
+		text, isText := value.(string)
+		if isText && !isMapped && !slices.Contains(reservedAttributes, name) {
+			attributes[name] = []string{text}
+		}
+	}
+	if len(attributes) == 0 {
+		return nil
+	}
+	return attributes
 }
 
 // maxName is the longest user name in MQTT, in bytes.

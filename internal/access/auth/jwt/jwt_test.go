@@ -65,8 +65,8 @@ func (s signer) pem(t *testing.T) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
 }
 
-// jwks returns a JWKS with the public keys of signers and one key of an unknown type.
-func jwks(t *testing.T, signers ...signer) []byte {
+// keySet returns a JWKS with the public keys of signers and one key of an unknown type.
+func keySet(t *testing.T, signers ...signer) []byte {
 	t.Helper()
 	set := jwkset.NewMemoryStorage()
 	for _, s := range signers {
@@ -341,7 +341,7 @@ func TestKeysAreRefreshedFromTheURL(t *testing.T) {
 	first, second := newSigner(t, "1"), newSigner(t, "2")
 	var set atomic.Pointer[[]byte]
 	publish := func(s ...signer) {
-		text := jwks(t, s...)
+		text := keySet(t, s...)
 		set.Store(&text)
 	}
 	publish(first)
@@ -422,7 +422,7 @@ func TestInvalidOptionsAreRefused(t *testing.T) {
 			_ = b.Close()
 		}
 	}
-	if _, err := New(Options{JWKS: jwks(t, s)}); err != nil {
+	if _, err := New(Options{JWKS: keySet(t, s)}); err != nil {
 		t.Error(err)
 	}
 }
@@ -439,4 +439,29 @@ func FuzzCheck(f *testing.F) {
 			t.Fatalf("%v, %v", a, err)
 		}
 	})
+}
+
+func TestOddKeysAreReportedOnceAndTheOthersWork(t *testing.T) {
+	t.Parallel()
+	s := newSigner(t, "1")
+	text := strings.Replace(string(keySet(t, s)), `"kid":"1"`, `"kid":"1","x5t":"QUJD"`, 1)
+	text = strings.Replace(text, "[", `[{"kty":"RSA","kid":"broken"},`, 1)
+	var fetches, reports atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fetches.Add(1)
+		_, _ = w.Write([]byte(text))
+	}))
+	defer server.Close()
+	b := backend(t, Options{
+		JWKSURL: server.URL, Refresh: time.Millisecond,
+		KeysSkipped: func(string) { reports.Add(1) },
+	})
+	testenv.Until(t, "the keys are fetched again", func() bool { return fetches.Load() > 2 })
+	if got := ask(t, b, joe(), s.sign(t, with(nil))); got.Verdict != auth.Allow {
+		t.Errorf("%v, %s", got.Verdict, got.Reason)
+	}
+	got := fmt.Sprint(b.SkippedKeys())
+	if reports.Load() != 1 || !strings.Contains(got, `skipped 2 of 3 keys: key 1 (kid "broken")`) {
+		t.Errorf("%d reports: %s", reports.Load(), got)
+	}
 }

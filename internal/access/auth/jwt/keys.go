@@ -2,9 +2,7 @@ package jwt
 
 import (
 	"context"
-	"crypto"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -16,11 +14,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/MicahParks/jwkset"
 	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/failover"
+	"github.com/uniomq/unio/internal/lib/jwks"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -31,28 +30,20 @@ var (
 
 // The limits for fetching keys.
 const (
-	maxJWKS      = 1 << 20          // length of a JWKS, in bytes
-	maxKeys      = 100              // number of keys in a JWKS
 	fetchTimeout = 10 * time.Second // time limit of one fetch
 	// fetchPause is the pause between two fetches, even if many tokens name unknown keys.
 	fetchPause = 10 * time.Second
 )
 
-// key is one key that can verify signatures.
-type key struct {
-	id        string // the kid in the JWKS; empty fits every token
-	algorithm string // empty allows every algorithm that fits the key
-	key       any
-}
-
 // keys are the keys of a backend: the fixed ones, and those fetched from the URL.
 type keys struct {
-	fixed   []key
-	fetched atomic.Pointer[[]key] // nil if there is no URL, or until the first successful fetch
+	fixed   jwks.Set                 // only those of a JWKS have ids; an empty id fits every token
+	fetched atomic.Pointer[jwks.Set] // nil if there is no URL, or until the first successful fetch
 	url     string
 	client  *http.Client
 	refresh time.Duration
 	failed  func(error)
+	skipped func(string)
 
 	missing chan struct{} // receives a value when a token names an unknown key
 	cancel  context.CancelFunc
@@ -65,24 +56,25 @@ type keys struct {
 func newKeys(o *Options) (*keys, error) {
 	k := &keys{
 		url: o.JWKSURL, refresh: o.Refresh, failed: o.FetchFailed, missing: make(chan struct{}, 1),
-		next: make(chan struct{}), cancel: func() {},
+		next: make(chan struct{}), cancel: func() {}, skipped: o.KeysSkipped,
 	}
 	for _, text := range o.Keys {
 		public, err := parsePEM(text)
 		if err != nil {
 			return nil, err
 		}
-		k.fixed = append(k.fixed, key{key: public})
+		k.fixed.Keys = append(k.fixed.Keys, jwks.Key{Key: public})
 	}
 	if o.Secret != nil {
-		k.fixed = append(k.fixed, key{key: o.Secret})
+		k.fixed.Keys = append(k.fixed.Keys, jwks.Key{Key: o.Secret})
 	}
 	if o.JWKS != nil {
-		set, err := parseJWKS(o.JWKS)
+		set, err := jwks.Parse(o.JWKS)
 		if err != nil {
-			return nil, err
+			return nil, auth.InOption("auth_jwt_jwks_file", err)
 		}
-		k.fixed = append(k.fixed, set...)
+		k.fixed = jwks.Set{Keys: append(k.fixed.Keys, set.Keys...), Skipped: set.Skipped}
+		k.logSkipped(fileSource, set, nil)
 	}
 	if k.url == "" {
 		return k, nil
@@ -91,6 +83,7 @@ func newKeys(o *Options) (*keys, error) {
 		k.refresh = DefaultRefresh
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = new(failover.Dialer).DialContext
 	transport.MaxResponseHeaderBytes = bounded.MaxHeader
 	var err error
 	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
@@ -125,7 +118,8 @@ func (k *keys) run(ctx context.Context) {
 		set, err := k.fetch(ctx)
 		wait := k.refresh
 		if err == nil {
-			k.fetched.Store(&set)
+			before := k.fetched.Swap(&set)
+			k.logSkipped(urlSource, set, before)
 		} else if ctx.Err() == nil {
 			wait = min(wait, fetchPause)
 			if k.failed != nil {
@@ -145,27 +139,52 @@ func (k *keys) run(ctx context.Context) {
 	}
 }
 
-func (k *keys) fetch(ctx context.Context) ([]key, error) {
+// The beginnings of the reports about skipped keys.
+const (
+	fileSource = "the JWKS of auth_jwt_jwks_file: "
+	urlSource  = "the JWKS of auth_jwt_jwks_url: "
+)
+
+// logSkipped reports the skipped keys of a set, unless the set before had the same. before may be
+// nil.
+func (k *keys) logSkipped(source string, set jwks.Set, before *jwks.Set) {
+	if k.skipped != nil && set.Skipped != "" && (before == nil || before.Skipped != set.Skipped) {
+		k.skipped(source + set.Skipped)
+	}
+}
+
+// SkippedKeys implements auth.KeySkipper.
+func (b *Backend) SkippedKeys() (reports []string) {
+	if skipped := b.keys.fixed.Skipped; skipped != "" {
+		reports = append(reports, fileSource+skipped)
+	}
+	if set := b.keys.fetched.Load(); set != nil && set.Skipped != "" {
+		reports = append(reports, urlSource+set.Skipped)
+	}
+	return reports
+}
+
+func (k *keys) fetch(ctx context.Context) (jwks.Set, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
-		return nil, err
+		return jwks.Set{}, err
 	}
 	res, err := k.client.Do(req)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok { // the error's text repeats the URL
 			err = u.Err
 		}
-		return nil, err
+		return jwks.Set{}, err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("expected status 200, not %d", res.StatusCode)
+		return jwks.Set{}, fmt.Errorf("expected status 200, not %d", res.StatusCode)
 	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxJWKS+1))
+	text, err := io.ReadAll(io.LimitReader(res.Body, jwks.MaxBytes+1))
 	if err != nil {
-		return nil, err
+		return jwks.Set{}, err
 	}
-	return parseJWKS(text)
+	return jwks.Parse(text)
 }
 
 // find returns the keys that may verify a token.
@@ -204,15 +223,15 @@ func (k *keys) await(ctx context.Context, next <-chan struct{}) {
 // matching returns the keys with this id that can be used with the algorithm. If id is empty, it
 // returns the keys with any id.
 func (k *keys) matching(id, algorithm string) []gojwt.VerificationKey {
-	all := k.fixed
+	all := k.fixed.Keys
 	if set := k.fetched.Load(); set != nil {
-		all = append(slices.Clip(all), *set...)
+		all = append(slices.Clip(all), set.Keys...)
 	}
 	var found []gojwt.VerificationKey
 	for _, key := range all {
-		if (id == "" || key.id == "" || key.id == id) &&
-			(key.algorithm == "" || key.algorithm == algorithm) && fits(key.key, algorithm) {
-			found = append(found, key.key)
+		if (id == "" || key.ID == "" || key.ID == id) &&
+			(key.Algorithm == "" || key.Algorithm == algorithm) && fits(key.Key, algorithm) {
+			found = append(found, key.Key)
 		}
 	}
 	return found
@@ -223,41 +242,6 @@ func (k *keys) matching(id, algorithm string) []gojwt.VerificationKey {
 func fits(key any, algorithm string) bool {
 	_, secret := key.([]byte)
 	return secret == (algorithm[0] == 'H')
-}
-
-// parseJWKS reads the signature keys of a JWKS. It skips keys of unknown types (RFC 7517, 5).
-func parseJWKS(text []byte) ([]key, error) {
-	var set jwkset.JWKSMarshal
-	if len(text) > maxJWKS {
-		return nil, fmt.Errorf("expected a JWKS of at most %d bytes", maxJWKS)
-	}
-	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, errors.New("expected a JWKS: a JSON object with keys")
-	}
-	var all []key
-	for _, m := range set.Keys {
-		if m.USE != "" && m.USE != jwkset.UseSig {
-			continue
-		}
-		jwk, err := jwkset.NewJWKFromMarshal(m, jwkset.JWKMarshalOptions{Private: true},
-			jwkset.JWKValidateOptions{})
-		if errors.Is(err, jwkset.ErrUnsupportedKey) {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("expected a JWKS, but its key %q is not valid", m.KID)
-		}
-		k := key{id: m.KID, algorithm: m.ALG.String(), key: jwk.Key()}
-		if private, ok := k.key.(crypto.Signer); ok {
-			k.key = private.Public()
-		}
-		all = append(all, k)
-	}
-	if len(all) == 0 || len(all) > maxKeys {
-		return nil, fmt.Errorf("expected a JWKS with 1 to %d keys for signatures, not %d",
-			maxKeys, len(all))
-	}
-	return all, nil
 }
 
 // parsePEM reads a public key or a certificate.

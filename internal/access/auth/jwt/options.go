@@ -50,6 +50,9 @@ type Options struct {
 
 	// FetchFailed is called with the error when keys could not be fetched. It may be nil.
 	FetchFailed func(error)
+	// KeysSkipped is called with a report when a JWKS has other unusable keys than before. It may
+	// be nil.
+	KeysSkipped func(string)
 }
 
 // Check requires a claim to have a value. Value is a template that may contain %u and %c.
@@ -121,7 +124,7 @@ func parseChecks(checks []Check) ([]check, error) {
 	for i, c := range checks {
 		t, err := auth.ParseTemplate(c.Value, "uc")
 		if err != nil {
-			return nil, err
+			return nil, auth.InOption("auth_jwt_check", err)
 		}
 		parsed[i] = check{c.Claim, t}
 	}

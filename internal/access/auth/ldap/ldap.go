@@ -59,6 +59,7 @@ var (
 func New(o Options) (*Backend, error) {
 	b := &Backend{o: o, pool: &pool{
 		startTLS: o.StartTLS, slots: make(chan struct{}, maxConnections),
+		servers: make(map[string]*server),
 	}}
 	for _, text := range o.URLs {
 		u, err := url.Parse(text)
@@ -71,7 +72,7 @@ func New(o Options) (*Backend, error) {
 			return nil, errors.New(
 				"expected ldap:// with auth_ldap_starttls: ldaps:// has TLS from the beginning")
 		}
-		b.pool.urls = append(b.pool.urls, u)
+		b.pool.urls, b.pool.servers[text] = append(b.pool.urls, text), &server{url: u}
 	}
 	if len(o.URLs) == 0 {
 		return nil, errors.New("expected a server")
@@ -91,15 +92,19 @@ func New(o Options) (*Backend, error) {
 
 func (b *Backend) parseTemplates() error {
 	for _, t := range []struct {
-		text, letters string
-		to            **auth.Template
-	}{{b.o.DN, "u", &b.dn}, {b.o.Filter, "u", &b.filter}, {b.o.GroupFilter, "ud", &b.groupFilter}} {
+		option, text, letters string
+		to                    **auth.Template
+	}{
+		{"auth_ldap_dn", b.o.DN, "u", &b.dn},
+		{"auth_ldap_filter", b.o.Filter, "u", &b.filter},
+		{"auth_ldap_group_filter", b.o.GroupFilter, "ud", &b.groupFilter},
+	} {
 		if t.text == "" {
 			continue
 		}
 		var err error
 		if *t.to, err = auth.ParseTemplate(t.text, t.letters); err != nil {
-			return err
+			return auth.InOption(t.option, err)
 		}
 		if !(*t.to).Has('u') && !(*t.to).Has('d') {
 			return fmt.Errorf("expected %%u in %q: without it all users are the same", t.text)
@@ -140,10 +145,8 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if len(r.Password) == 0 { // RFC 4513, 5.1.2: the server would not check the user
 		return auth.Denied("no password"), nil
 	}
-	var a auth.Answer
-	err := b.pool.use(ctx, func(c *ldap.Conn) (err error) {
-		a, err = b.login(c, user, string(r.Password))
-		return err
+	a, err := use(ctx, b.pool, func(c *ldap.Conn) (auth.Answer, error) {
+		return b.login(c, user, string(r.Password))
 	})
 	if err != nil {
 		return auth.Answer{}, err
@@ -164,11 +167,14 @@ func (b *Backend) login(c *ldap.Conn, user, password string) (auth.Answer, error
 	}
 	err = c.Bind(dn, password)
 	switch {
-	case !known && !broken(err):
+	case !known && !isOutage(c, err):
 		return auth.Unknown("unknown user"), nil
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultNoSuchObject,
 		ldap.LDAPResultInvalidDNSyntax, ldap.LDAPResultInappropriateAuthentication):
 		return auth.Denied("the server refuses name and password"), nil
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultConstraintViolation,
+		ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultInsufficientAccessRights):
+		return auth.Denied("the server refuses the account, which may be locked or disabled"), nil
 	case err != nil:
 		return auth.Answer{}, fmt.Errorf("log in as the user: %w", err)
 	}
@@ -259,21 +265,19 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 	if b.dn != nil && b.o.BindDN == "" {
 		return b.dn.Expand(func(byte) string { return ldap.EscapeDN(c.Username) }) == dn, nil
 	}
-	found := dn
-	err := b.pool.use(ctx, func(conn *ldap.Conn) (err error) {
+	found, err := use(ctx, b.pool, func(conn *ldap.Conn) (string, error) {
 		if b.dn == nil {
-			found, err = b.find(conn, c.Username)
-			return err
+			return b.find(conn, c.Username)
 		}
 		if err := b.bind(conn); err != nil {
-			return err
+			return "", err
 		}
-		_, err = conn.Search(ldap.NewSearchRequest(dn, ldap.ScopeBaseObject, ldap.NeverDerefAliases,
-			0, 0, false, "(objectClass=*)", []string{"1.1"}, nil))
+		_, err := conn.Search(ldap.NewSearchRequest(dn, ldap.ScopeBaseObject,
+			ldap.NeverDerefAliases, 0, 0, false, "(objectClass=*)", []string{"1.1"}, nil))
 		if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
-			found, err = "", nil
+			return "", nil
 		}
-		return err
+		return dn, err
 	})
 	return err == nil && found == dn, err
 }

@@ -156,10 +156,10 @@ func testConnections(t *testing.T, b *Backend) {
 		})
 	}
 	done.Wait()
-	if n := len(b.pool.idle); n < 1 || n > maxConnections {
+	if n := len(b.pool.servers[b.o.URLs[0]].idle); n < 1 || n > maxConnections {
 		t.Errorf("%d connections are kept, want 1 to %d", n, maxConnections)
 	}
-	for _, i := range b.pool.idle {
+	for _, i := range b.pool.servers[b.o.URLs[0]].idle {
 		_ = i.conn.Close()
 	}
 	if a, err := ask(t, b, "joe", "JOE"); err != nil || a.Verdict != auth.Allow {

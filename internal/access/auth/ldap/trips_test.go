@@ -16,6 +16,8 @@ import (
 // directory is a server with the entry cn=joe, which refuses every password. It records the
 // operations of the requests.
 type directory struct {
+	bindResult *byte // replaces the refusal, if it is not nil
+
 	mu  sync.Mutex
 	ops []string
 }
@@ -62,6 +64,8 @@ func (d *directory) serve(c net.Conn) {
 		switch {
 		case tag == bindRequest && bytes.Contains(m, []byte("service")):
 			_, _ = c.Write(message(id, bindResponse, result(0)...))
+		case tag == bindRequest && d.bindResult != nil:
+			_, _ = c.Write(message(id, bindResponse, result(*d.bindResult)...))
 		case tag == bindRequest:
 			_, _ = c.Write(message(id, bindResponse, result(invalidCredentials)...))
 		case tag == searchRequest:

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,49 +19,45 @@ import (
 var _ auth.Source = (*Backend)(nil)
 
 // HasACL implements auth.Source.
-func (b *Backend) HasACL() bool { return b.goAuth || b.aclKey != nil }
+func (b *Backend) HasACL() bool {
+	return b.aclKey != nil || b.goAuth && (b.answers("acl") || b.answers("superuser"))
+}
 
 // FetchACL implements auth.Source.
 func (b *Backend) FetchACL(ctx context.Context, c *broker.Client, f *acl.Fetched) error {
 	if b.goAuth {
 		return b.fetchSets(ctx, c.Username, f)
 	}
-	key := b.aclKey.Expand(func(letter byte) string { return auth.ValueOf(letter, c, nil) })
+	key := b.aclKey.Fill(auth.ValuesOf(c, nil))
 	actions, err := redigo.StringMap(b.ask(ctx, "HGETALL", key))
 	if err != nil {
 		return err
 	}
 	for _, topic := range slices.Sorted(maps.Keys(actions)) {
-		r, err := ruleOf(topic, actions[topic])
+		rules, err := rulesOf(topic, actions[topic])
 		if err != nil {
 			return fmt.Errorf("%.100q, field %.100q: expected an action, or JSON with action, qos "+
 				"and retain: %w", key, topic, err)
 		}
-		f.Rules = append(f.Rules, r)
+		f.Rules = append(f.Rules, rules...)
 	}
 	return nil
 }
 
-// ruleOf reads a field in the form of EMQX.
-func ruleOf(topic, text string) (acl.GrantRule, error) {
-	r := acl.GrantRule{From: "auth_redis_acl_key", Permission: "allow", Action: text, Topic: topic}
+// rulesOf reads a field in the form of EMQX.
+func rulesOf(topic, text string) ([]acl.GrantRule, error) {
+	fields := map[string]any{}
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
-		return r, nil
+		fields["action"] = text
+	} else if err := json.Unmarshal([]byte(text), &fields); err != nil {
+		return nil, err
 	}
-	var v struct {
-		Action string
-		QoS    json.RawMessage // a number or a list
-		Retain *bool
+	// A hash has no order, so none of its rules can be an exception to another one.
+	if permission := fields["permission"]; permission != nil && permission != "allow" {
+		return nil, errors.New("a rule in Redis can only allow")
 	}
-	d := json.NewDecoder(strings.NewReader(text))
-	d.DisallowUnknownFields()
-	err := d.Decode(&v)
-	if r.Action, r.Retain = v.Action, v.Retain; err == nil && v.QoS != nil &&
-		json.Unmarshal(v.QoS, &r.QoS) != nil {
-		r.QoS = make([]int, 1)
-		err = json.Unmarshal(v.QoS, &r.QoS[0])
-	}
-	return r, err
+	fields["permission"], fields["topic"] = "allow", topic
+	return acl.ReadRule("auth_redis_acl_key", fields)
 }
 
 // sets has the suffixes of go-auth's keys.
@@ -70,21 +67,43 @@ var sets = map[int][]string{
 }
 
 func (b *Backend) fetchSets(ctx context.Context, user string, f *acl.Fetched) error {
-	su, err := b.get(ctx, user+":su")
-	if f.Superuser = su == "true"; err != nil || f.Superuser {
+	if b.answers("superuser") {
+		su, err := b.get(ctx, user+":su")
+		f.Superuser = su == "true"
+		if err != nil || f.Superuser {
+			return err
+		}
+	}
+	switch {
+	case !b.answers("acl"):
+		return nil
+	case !b.compat:
+		return b.addSets(ctx, f, acl.Patterns, user, "common")
+	}
+	// go-auth fills in %u and %c only in the common sets.
+	if err := b.addSets(ctx, f, acl.GoAuthTopics, user); err != nil {
 		return err
 	}
+	return b.addSets(ctx, f, acl.GoAuthPatterns, "common")
+}
+
+// addSets adds the topics of the sets whose keys begin with one of the owners.
+func (b *Backend) addSets(
+	ctx context.Context, f *acl.Fetched, form acl.TopicForm, owners ...string,
+) (err error) {
 	topics := make(map[int][]string)
 	for access, suffixes := range sets {
 		var keys []any
 		for _, suffix := range suffixes {
-			keys = append(keys, user+suffix, "common"+suffix)
+			for _, owner := range owners {
+				keys = append(keys, owner+suffix)
+			}
 		}
 		if topics[access], err = redigo.Strings(b.ask(ctx, "SUNION", keys...)); err != nil {
 			return err
 		}
 	}
-	f.AddAccess("auth_redis_layout", topics)
+	f.AddAccess("auth_redis_layout", form, topics)
 	return nil
 }
 

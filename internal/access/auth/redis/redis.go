@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	redigo "github.com/gomodule/redigo/redis"
@@ -27,8 +28,13 @@ type Options struct {
 	Field      string   // the field that holds the hash of the password; empty means DefaultField
 	Attributes []string // the fields that become attributes of the client, for access control
 	ACLKey     string   // the key of a hash with the rules of a client; may be empty
-	// GoAuth replaces the four fields above by the keys of mosquitto-go-auth.
+	Hash       string   // the text of an auth.Scheme; may be empty
+	// GoAuth replaces the five fields above by the keys of mosquitto-go-auth. Hash may then name
+	// one of its hashers. Checks has those of user, superuser and acl that are read; nil means all.
 	GoAuth bool
+	Checks []string
+	// Compat makes the topics of these keys match as in go-auth.
+	Compat bool
 	// Gate limits how many hashes are computed at the same time.
 	Gate *auth.Gate
 }
@@ -45,7 +51,10 @@ type Backend struct {
 	key    *auth.Template
 	aclKey *auth.Template // may be nil
 	goAuth bool
-	fields []string // the first one holds the hash
+	compat bool
+	checks []string
+	fields []string     // the first one holds the hash, and with a scheme the second one the salt
+	scheme *auth.Scheme // may be nil
 	gate   *auth.Gate
 	decoy  auth.Decoy
 
@@ -64,17 +73,21 @@ var (
 // New returns a Backend. It does not connect to the server yet.
 func New(o Options) (*Backend, error) {
 	b := &Backend{gate: o.Gate, goAuth: o.GoAuth, connections: auth.NewConnections(maxConnections)}
+	b.compat, b.checks = o.Compat, o.Checks
 	var err error
 	if b.server, err = parseURL(&o); err != nil {
 		return nil, err
 	}
 	b.pool = redigo.Pool{DialContext: b.server.dial, MaxIdle: maxConnections, IdleTimeout: maxIdle}
-	if o.GoAuth && (o.Key+o.Field+o.ACLKey != "" || o.Attributes != nil) {
-		return nil, errors.New("expected no key, field or attributes with the layout go-auth")
+	if b.scheme, err = auth.ParseScheme(o.Hash); err != nil {
+		return nil, auth.InOption("auth_redis_hash", err)
+	}
+	if o.GoAuth && (o.Key+o.Field+o.ACLKey != "" || o.Attributes != nil || b.hasSalt()) {
+		return nil, errors.New("expected no key, field, hash or attributes with the layout go-auth")
 	}
 	if o.ACLKey != "" {
-		if b.aclKey, err = auth.ParseTemplate(o.ACLKey, "uct"); err != nil {
-			return nil, err
+		if b.aclKey, err = auth.ParseTemplate(o.ACLKey, auth.ACLLetters); err != nil {
+			return nil, auth.InOption("auth_redis_acl_key", err)
 		}
 	}
 	if o.Key == "" {
@@ -83,14 +96,27 @@ func New(o Options) (*Backend, error) {
 	if o.Field == "" {
 		o.Field = DefaultField
 	}
-	if b.key, err = auth.ParseTemplate(o.Key, "uct"); err != nil {
-		return nil, err
+	if b.key, err = auth.ParseTemplate(o.Key, auth.ClientLetters); err != nil {
+		return nil, auth.InOption("auth_redis_key", err)
 	}
-	if !b.key.Has('u') && !b.key.Has('c') {
-		return nil, errors.New("expected a key with %u or %c: without one all users are the same")
+	if !strings.ContainsAny(b.key.Letters(), auth.IdentityLetters) {
+		return nil, auth.InOption("auth_redis_key",
+			errors.New("expected a key with %u or %c: without one all users are the same"))
 	}
-	b.fields = append([]string{o.Field}, o.Attributes...)
+	b.fields = []string{o.Field}
+	if b.hasSalt() {
+		b.fields = append(b.fields, auth.SaltField)
+	}
+	b.fields = append(b.fields, o.Attributes...)
 	return b, nil
+}
+
+// hasSalt reports whether the salt is in a field of its own.
+func (b *Backend) hasSalt() bool { return b.scheme != nil && !b.scheme.IsGoAuth() }
+
+// answers reports whether one of go-auth's checks is among the Checks.
+func (b *Backend) answers(check string) bool {
+	return b.checks == nil || slices.Contains(b.checks, check)
 }
 
 // Name returns Name.
@@ -98,6 +124,9 @@ func (*Backend) Name() string { return Name }
 
 // Check looks the user up and checks the password.
 func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
+	if !b.answers("user") {
+		return auth.Unknown("it has only ACLs"), nil
+	}
 	if !r.Client.HasUsername && b.key.Has('u') {
 		return auth.Unknown("no user name"), nil
 	}
@@ -108,19 +137,31 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if values[0] == "" {
 		return b.decoy.Unknown(ctx, b.gate, r)
 	}
-	a, err := b.decoy.Check(ctx, b.gate, r, values[0])
+	a, err := b.decoy.CheckStored(ctx, b.gate, r, b.scheme, b.stored(values))
 	if err != nil || a.Verdict != auth.Allow {
 		return a, err
 	}
 	a.Attributes, a.OfTenant = b.attributes(values), b.key.Has('t') && !b.goAuth
+	if auth.OverridesID(r.Client, strings.Join(a.Attributes[auth.OverrideField], ",")) {
+		return auth.Denied(auth.OverrideReason), nil
+	}
 	return a, nil
+}
+
+// stored returns the password among the values of a user.
+func (b *Backend) stored(values []string) auth.Stored {
+	if !b.hasSalt() {
+		return auth.Stored{Hash: values[0]}
+	}
+	return auth.Stored{Hash: values[0], Salt: values[1]}
 }
 
 // attributes returns those among the values of a user.
 func (b *Backend) attributes(values []string) map[string][]string {
 	all := map[string][]string{}
 	for i, field := range b.fields[1:] {
-		if list := auth.SplitList(values[i+1]); len(list) > 0 {
+		isSalt := b.hasSalt() && field == auth.SaltField
+		if list := auth.SplitList(values[i+1]); len(list) > 0 && !isSalt {
 			all[field] = list
 		}
 	}
@@ -130,7 +171,7 @@ func (b *Backend) attributes(values []string) map[string][]string {
 // Recheck reports whether the user still exists with the hash that the password matched.
 func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (bool, error) {
 	values, err := b.user(ctx, c)
-	return err == nil && values[0] != "" && proof == values[0] &&
+	return err == nil && values[0] != "" && proof == b.stored(values).Proof() &&
 		auth.KeepsTenant(c, b.attributes(values)), err
 }
 
@@ -144,8 +185,7 @@ func (b *Backend) user(ctx context.Context, c *broker.Client) ([]string, error) 
 		return []string{hash}, err
 	}
 	args := make([]any, 0, 1+len(b.fields))
-	args = append(args,
-		b.key.Expand(func(letter byte) string { return auth.ValueOf(letter, c, nil) }))
+	args = append(args, b.key.Fill(auth.ValuesOf(c, nil)))
 	for _, field := range b.fields {
 		args = append(args, field)
 	}

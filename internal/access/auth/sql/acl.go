@@ -20,25 +20,32 @@ const aclOption = "auth_sql_acl_query"
 var _ auth.Source = (*Backend)(nil)
 
 func (b *Backend) prepareACL(o *Options, numbered bool) (err error) {
-	if b.superusers, err = b.statement(o.SuperuserQuery, numbered); err != nil {
-		return err
+	if b.superusers, err = b.statement(o.SuperuserQuery, auth.ACLLetters, numbered); err != nil {
+		return auth.InOption("auth_sql_superuser_query", err)
 	}
 	if withAccess(o.ACLQuery, "") == o.ACLQuery {
-		b.rules, err = b.statement(o.ACLQuery, numbered)
-		return err
+		b.rules, err = b.statement(o.ACLQuery, auth.ACLLetters, numbered)
+		return auth.InOption(aclOption, err)
 	}
 	b.topics = make(map[int]*statement)
-	for _, access := range []int{acl.AccessRead, acl.AccessWrite, acl.AccessSubscribe} {
-		value := strconv.Itoa(access)
-		if numbered { // PostgreSQL infers the type, as for a parameter
-			value = "'" + value + "'"
-		}
-		b.topics[access], err = b.statement(withAccess(o.ACLQuery, value), numbered)
+	for _, access := range accesses {
+		text := withAccess(o.ACLQuery, accessText(access, numbered))
+		b.topics[access], err = b.statement(text, auth.ACLLetters, numbered)
 		if err != nil {
-			return err
+			return auth.InOption(aclOption, err)
 		}
 	}
 	return nil
+}
+
+// accesses are the values of %r.
+var accesses = []int{acl.AccessRead, acl.AccessWrite, acl.AccessSubscribe}
+
+func accessText(access int, numbered bool) string {
+	if numbered { // PostgreSQL infers the type, as for a parameter
+		return "'" + strconv.Itoa(access) + "'"
+	}
+	return strconv.Itoa(access)
 }
 
 func withAccess(query, value string) string {
@@ -63,56 +70,48 @@ func (b *Backend) FetchACL(ctx context.Context, c *broker.Client, f *acl.Fetched
 	if err != nil || f.Superuser {
 		return err
 	}
-	topics := make(map[int][]string)
-	for access, s := range b.topics {
-		if err := s.each(ctx, c, func(_, row []string) error {
-			if topics[access] = append(topics[access], row[0]); len(row) > 1 {
-				return errors.New("expected only the topic from a query with %r")
-			}
-			return nil
-		}); err != nil {
-			return err
-		}
-	}
-	f.AddAccess(aclOption, topics)
-	return b.rules.each(ctx, c, func(columns, row []string) error {
-		r, err := ruleOf(columns, row)
-		f.Rules = append(f.Rules, r)
+	topics, err := b.Topics(ctx, c)
+	if err != nil {
 		return err
+	}
+	f.AddAccess(aclOption, acl.Patterns, topics)
+	return b.rules.each(ctx, c, func(columns, row []string) error {
+		rules, err := acl.ReadRule(aclOption, fieldsOf(columns, row))
+		if err != nil {
+			return fmt.Errorf("%s: rule %d: %w", aclOption, len(f.Rules)+1, err)
+		}
+		f.Rules = append(f.Rules, rules...)
+		return nil
 	})
 }
 
-// ruleOf reads a row in the form of EMQX.
-func ruleOf(columns, row []string) (r acl.GrantRule, _ error) {
-	r.From = aclOption
-	for i, text := range row {
-		switch strings.ToLower(columns[i]) {
-		case "permission":
-			r.Permission = strings.TrimSpace(text) // CHAR(n) is padded
-		case "action":
-			r.Action = strings.TrimSpace(text)
-		case "topic":
-			r.Topic = text
-		case "qos":
-			for _, level := range auth.SplitList(text) {
-				n, err := strconv.Atoi(level)
-				if err != nil {
-					return r, fmt.Errorf("expected NULL or a list like 0,1 in qos, not %.50q", text)
-				}
-				r.QoS = append(r.QoS, n)
-			}
-		case "retain":
-			if on, err := strconv.ParseBool(text); err == nil {
-				r.Retain = &on
-			} else if text != "" {
-				return r, fmt.Errorf("expected NULL, 0 or 1 in retain, not %.50q", text)
-			}
-		default:
-			return r, fmt.Errorf("expected the columns permission, action, topic, qos and retain "+
-				"from %s, not %q", aclOption, columns[i])
+// Topics returns the result of the ACLQuery for each access value.
+func (b *Backend) Topics(ctx context.Context, c *broker.Client) (_ map[int][]string, err error) {
+	topics := make(map[int][]string)
+	for access, s := range b.topics {
+		if topics[access], err = s.column(ctx, c); err != nil {
+			return nil, err
 		}
 	}
-	return r, nil
+	return topics, nil
+}
+
+// fieldsOf returns the columns of a row that are neither NULL nor empty.
+func fieldsOf(columns, row []string) map[string]any {
+	fields := make(map[string]any)
+	for i, text := range row {
+		name := strings.ToLower(columns[i])
+		switch name {
+		case "qos":
+			text = strings.Trim(text, " {}") // an array of PostgreSQL has braces
+		case "permission", "action", "retain", "ipaddr":
+			text = strings.TrimSpace(text) // CHAR(n) is padded
+		}
+		if text != "" {
+			fields[name] = text
+		}
+	}
+	return fields
 }
 
 // each calls fn for the rows of a query, with NULL as an empty text. s may be nil.

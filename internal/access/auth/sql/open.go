@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
+	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/driver"
 
 	"github.com/uniomq/unio/internal/lib/bounded"
@@ -34,9 +35,10 @@ var errURL = errors.New("expected postgres://USER@HOST[:PORT]/DATABASE, mysql://
 
 // open returns a database without connecting to it. numbered reports whether its parameters are
 // numbered ($1, $2) instead of question marks.
-func open(text, password string) (db *sql.DB, numbered bool, err error) {
+func open(o *Options) (db *sql.DB, numbered bool, err error) {
+	text, password := o.URL, o.Password
 	if path, ok := strings.CutPrefix(text, "sqlite:"); ok {
-		db, err = openSQLite(strings.TrimPrefix(path, "//"))
+		db, err = openSQLite(strings.TrimPrefix(path, "//"), o.doubleQuotedStrings)
 		return db, false, err
 	}
 	u, err := url.Parse(text)
@@ -125,10 +127,14 @@ type quiet struct{}
 func (quiet) Print(...any) {}
 
 // openSQLite opens an existing file for reading only.
-func openSQLite(path string) (*sql.DB, error) {
+func openSQLite(path string, doubleQuotedStrings bool) (*sql.DB, error) {
 	if path == "" {
 		return nil, errURL
 	}
 	name := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
-	return driver.Open(name + "?mode=ro&_pragma=busy_timeout(2000)&_pragma=query_only(1)")
+	configure := func(c *sqlite3.Conn) error {
+		_, err := c.Config(sqlite3.DBCONFIG_DQS_DML, doubleQuotedStrings)
+		return err
+	}
+	return driver.Open(name+"?mode=ro&_pragma=busy_timeout(2000)&_pragma=query_only(1)", configure)
 }

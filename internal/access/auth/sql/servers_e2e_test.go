@@ -12,13 +12,14 @@ import (
 )
 
 func testServer(t *testing.T, url string) {
-	db, numbered, err := open(url, servers.Password)
+	db, numbered, err := open(&Options{URL: url, Password: servers.Password})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
 	fill(t, db, numbered)
 	testBackend(t, db, Options{URL: url, Password: servers.Password})
+	testEMQX(t, db, Options{URL: url, Password: servers.Password})
 	wrong, err := New(Options{
 		URL: url, Password: "guess", Query: "SELECT hash FROM users WHERE name = %u",
 		Gate: auth.NewGate(),

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -26,9 +27,16 @@ type Options struct {
 	// ACLQuery returns the rules of a client, and SuperuserQuery whether it needs none. With
 	// ACLQuery, Query may be empty.
 	ACLQuery, SuperuserQuery string
-	Connections              int // maximum number of connections; 0 means defaultConnections
+	// Hash is the text of an auth.Scheme; it may be empty. With it, the columns password_hash and
+	// salt of Query are found by their names.
+	Hash        string
+	Connections int // maximum number of connections; 0 means defaultConnections
 	// Gate limits how many hashes are computed at the same time.
 	Gate *auth.Gate
+
+	// doubleQuotedStrings makes SQLite read "text" as a string if no column has that name. It is
+	// off by default, because a misspelled column could then make a condition true.
+	doubleQuotedStrings bool
 }
 
 // Backend reads users from a database.
@@ -39,6 +47,7 @@ type Backend struct {
 	users, groups     *statement // each is nil without its query
 	superusers, rules *statement
 	topics            map[int]*statement // instead of rules, by the value of %r
+	scheme            *auth.Scheme       // may be nil
 	decoy             auth.Decoy
 }
 
@@ -49,9 +58,21 @@ var (
 
 // New returns a Backend. It does not connect to the database yet.
 func New(o Options) (*Backend, error) {
-	db, numbered, err := open(o.URL, o.Password)
+	b, numbered, err := connect(o)
 	if err != nil {
 		return nil, err
+	}
+	if err := b.prepare(&o, numbered); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// connect returns a Backend without queries. numbered is that of open.
+func connect(o Options) (_ *Backend, numbered bool, _ error) {
+	db, numbered, err := open(&o)
+	if err != nil {
+		return nil, false, err
 	}
 	n := o.Connections
 	if n <= 0 {
@@ -61,22 +82,29 @@ func New(o Options) (*Backend, error) {
 	db.SetMaxIdleConns(n)
 	db.SetConnMaxLifetime(maxLifetime)
 	db.SetConnMaxIdleTime(maxIdle)
-	b := &Backend{db: db, connections: auth.NewConnections(n), gate: o.Gate}
-	if b.users, err = b.statement(o.Query, numbered); err == nil {
-		b.groups, err = b.statement(o.GroupQuery, numbered)
+	return &Backend{db: db, connections: auth.NewConnections(n), gate: o.Gate}, numbered, nil
+}
+
+// prepare reads the queries and the scheme.
+func (b *Backend) prepare(o *Options, numbered bool) (err error) {
+	if b.scheme, err = auth.ParseScheme(o.Hash); err != nil {
+		return auth.InOption("auth_sql_hash", err)
 	}
-	if err == nil {
-		err = b.prepareACL(&o, numbered)
+	if b.users, err = b.statement(o.Query, auth.ClientLetters, numbered); err != nil {
+		return auth.InOption("auth_sql_query", err)
 	}
-	if err == nil && (b.users == nil && !b.HasACL() ||
-		b.users != nil && !strings.ContainsAny(b.users.letters, "uc")) {
-		err = errors.New(
-			"expected a query with %u, or with %c: without one it finds the same for all")
+	if b.groups, err = b.statement(o.GroupQuery, auth.ClientLetters, numbered); err != nil {
+		return auth.InOption("auth_sql_group_query", err)
 	}
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
+	if err := b.prepareACL(o, numbered); err != nil {
+		return err
 	}
-	return b, nil
+	if b.users == nil && !b.HasACL() ||
+		b.users != nil && !strings.ContainsAny(b.users.letters, auth.IdentityLetters) {
+		return auth.InOption("auth_sql_query", errors.New(
+			"expected a query with %u, or with %c: without one it finds the same for all"))
+	}
+	return nil
 }
 
 // Close closes the connections.
@@ -93,19 +121,22 @@ func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	if !r.Client.HasUsername && strings.Contains(b.users.letters, "u") {
 		return auth.Unknown("no user name"), nil
 	}
-	text, attributes, err := b.user(ctx, r.Client)
+	stored, attributes, err := b.user(ctx, r.Client)
 	if errors.Is(err, sql.ErrNoRows) || isUnstorable(err, b.users, r.Client) {
 		return b.decoy.Unknown(ctx, b.gate, r)
 	}
 	if err != nil {
 		return auth.Answer{}, err
 	}
-	if text == "" {
+	if stored.Hash == "" {
 		return auth.Denied("the user has no password"), nil
 	}
-	answer, err := b.decoy.Check(ctx, b.gate, r, text)
+	answer, err := b.decoy.CheckStored(ctx, b.gate, r, b.scheme, stored)
 	if err != nil || answer.Verdict != auth.Allow {
 		return answer, err
+	}
+	if auth.OverridesID(r.Client, strings.Join(attributes[auth.OverrideField], ",")) {
+		return auth.Denied(auth.OverrideReason), nil
 	}
 	if b.groups != nil {
 		groups, err := b.groupsOf(ctx, r.Client)
@@ -125,50 +156,76 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 	if b.users == nil {
 		return false, nil
 	}
-	text, attributes, err := b.user(ctx, c)
+	stored, attributes, err := b.user(ctx, c)
 	if errors.Is(err, sql.ErrNoRows) {
 		return false, nil
 	}
-	return err == nil && proof == text && auth.KeepsTenant(c, attributes), err
+	return err == nil && proof == stored.Proof() && auth.KeepsTenant(c, attributes), err
 }
 
 // user returns the hash and the attributes of a user. The error is sql.ErrNoRows if the user is
 // unknown.
 func (b *Backend) user(
 	ctx context.Context, c *broker.Client,
-) (hash string, attributes map[string][]string, err error) {
+) (stored auth.Stored, attributes map[string][]string, err error) {
 	rows, err := b.users.run(ctx, c)
 	if err != nil {
-		return "", nil, err
+		return stored, nil, err
 	}
 	defer rows.Close()
 	columns, err := rows.Columns()
 	if err != nil {
-		return "", nil, err
+		return stored, nil, err
 	}
 	if !rows.Next() {
 		if err := rows.Err(); err != nil {
-			return "", nil, err
+			return stored, nil, err
 		}
-		return "", nil, sql.ErrNoRows
+		return stored, nil, sql.ErrNoRows
 	}
 	values, to := make([]sql.NullString, len(columns)), make([]any, len(columns))
 	for i := range values {
 		to[i] = &values[i]
 	}
 	if err := rows.Scan(to...); err != nil {
-		return "", nil, err
+		return stored, nil, err
 	}
 	if rows.Next() {
-		return "", nil, fmt.Errorf("expected one row for user %q, not several", c.Username)
+		return stored, nil, fmt.Errorf("expected one row for user %q, not several", c.Username)
+	}
+	stored, attributes = b.readUser(columns, values)
+	return stored, attributes, rows.Err()
+}
+
+// readUser splits a row into the password and the attributes.
+func (b *Backend) readUser(
+	columns []string, values []sql.NullString,
+) (stored auth.Stored, attributes map[string][]string) {
+	find := func(name string) int {
+		if b.scheme == nil {
+			return -1
+		}
+		return slices.IndexFunc(columns, func(c string) bool { return strings.EqualFold(c, name) })
+	}
+	hashAt, passwordAt, saltAt := find("password_hash"), find("password"), find(auth.SaltField)
+	if hashAt < 0 {
+		hashAt = max(passwordAt, 0)
 	}
 	attributes = map[string][]string{}
-	for i, v := range values[1:] {
-		if list := auth.SplitList(v.String); len(list) > 0 {
-			attributes[columns[i+1]] = list
+	for i, v := range values {
+		switch i {
+		case hashAt:
+			stored.Hash = v.String
+		case saltAt:
+			stored.Salt = v.String
+		case passwordAt: // a secret must not become an attribute
+		default:
+			if list := auth.SplitList(v.String); len(list) > 0 {
+				attributes[columns[i]] = list
+			}
 		}
 	}
-	return values[0].String, attributes, rows.Err()
+	return stored, attributes
 }
 
 // maxGroups limits the number of groups of one user.
@@ -198,16 +255,18 @@ type statement struct {
 	query
 	db          *sql.DB
 	connections auth.Connections
+	// takesAnyName makes column return no rows for a name that the database cannot store.
+	takesAnyName bool
 
 	mu       sync.Mutex // guards prepared; also held while the query is prepared
 	prepared *sql.Stmt
 }
 
-func (b *Backend) statement(text string, numbered bool) (*statement, error) {
+func (b *Backend) statement(text, letters string, numbered bool) (*statement, error) {
 	if text == "" {
 		return nil, nil
 	}
-	q, err := parseQuery(text, numbered)
+	q, err := parseQuery(text, letters, numbered)
 	return &statement{query: q, db: b.db, connections: b.connections}, err
 }
 
@@ -239,9 +298,9 @@ func (s *statement) rowsOf(ctx context.Context, c *broker.Client) (*sql.Rows, er
 	if err != nil {
 		return nil, err
 	}
-	args := make([]any, len(s.letters))
-	for i := range args {
-		args[i] = auth.ValueOf(s.letters[i], c, nil)
+	args, err := s.arguments(auth.ValuesOf(c, nil))
+	if err != nil {
+		return nil, err
 	}
 	return stmt.QueryContext(ctx, args...)
 }

@@ -194,19 +194,21 @@ func TestQueriesGetParameters(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"SELECT h FROM t WHERE u=%u AND c=%c AND a = %a": "SELECT h FROM t WHERE u=$1 AND c=$2 AND a = $3 uca",
+		"u = ${username} AND u NOT LIKE '%admin%'":       "u = $1 AND u NOT LIKE '%admin%' u",
 		"WHERE u = %u OR x = %u":                         "WHERE u = $1 OR x = $2 uu",
 		"WHERE n LIKE '%x%' AND i %amount = 0 AND u=%u":  "WHERE n LIKE '%x%' AND i %amount = 0 AND u=$1 u",
 		`WHERE "a'b" = %u -- x`:                          `WHERE "a'b" = $1 -- x u`,
 	} {
-		q, err := parseQuery(text, true)
+		q, err := parseQuery(text, auth.ClientLetters, true)
 		if got := q.text + " " + q.letters; err != nil || got != want {
 			t.Errorf("%s becomes %s, %v; want %s", text, got, err, want)
 		}
 	}
 	for _, text := range []string{
 		"u = '%u'", `u = "x%cx"`, "u = `%u`", "/* %u */", "-- %a", "u = '%u",
+		"u LIKE '%u_%'", "u LIKE '%admin%c'",
 	} {
-		if q, err := parseQuery(text, true); err == nil {
+		if q, err := parseQuery(text, auth.ClientLetters, true); err == nil {
 			t.Errorf("%s becomes %s", text, q.text)
 		}
 	}

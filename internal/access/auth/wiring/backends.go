@@ -112,7 +112,7 @@ func (x *listener) jwt() {
 		return
 	}
 	parts := fmt.Sprintf("%#v", o)
-	o.FetchFailed = x.maker.failed
+	o.FetchFailed, o.KeysSkipped = x.maker.failed, x.maker.KeysSkipped
 	b := x.use(option, parts, func() (auth.Backend, error) { return made(jwt.New(o)) })
 	if b != nil {
 		x.backend = b
@@ -137,8 +137,11 @@ func (x *listener) http() {
 	o := http.Options{
 		URL: a.URL, CA: x.file("auth_http_cafile", a.CAFile), Get: a.Method == "get",
 		Form: a.Format == "form", StatusOnly: a.Reply == "status", Fields: a.Fields,
-		ACLURL: a.ACLURL, SuperuserURL: a.SuperuserURL,
+		ACLURL: a.ACLURL, SuperuserURL: a.SuperuserURL, ACLFields: a.ACLFields,
+		SkipAnonymous: a.SkipAnonymous,
 	}
+	o.Compat, o.Insecure = x.httpCompat(), a.Insecure
+	o.Get = o.Get && !o.Compat.On // go-auth sends a body with GET, too.
 	_, o.GoAuth, _ = strings.Cut(a.Reply, "go-auth-")
 	if text := x.secret("auth_http_header_file", a.HeaderFile); text != nil {
 		var err error
@@ -203,7 +206,11 @@ func (x *listener) ldap() {
 			x.plaintext("auth_ldap_url", u)
 		}
 	}
-	x.remote("auth_ldap_url", fmt.Sprintf("%#v", o), func() (auth.Backend, error) {
+	rights := x.ldapACL()
+	x.remote("auth_ldap_url", fmt.Sprintf("%#v %#v", o, rights), func() (auth.Backend, error) {
+		if rights.SuperuserFilter+rights.Filter != "" {
+			return made(ldap.NewWithACL(o, rights))
+		}
 		return made(ldap.New(o))
 	})
 }
@@ -221,14 +228,20 @@ func (x *listener) sql() {
 	o := sql.Options{
 		URL: a.URL, Password: string(x.secret("auth_sql_password_file", a.PasswordFile)),
 		Query: a.Query, GroupQuery: a.GroupQuery, Connections: a.Connections,
-		ACLQuery: a.ACLQuery, SuperuserQuery: a.SuperuserQuery,
+		ACLQuery: a.ACLQuery, SuperuserQuery: a.SuperuserQuery, Hash: a.Hash,
 	}
+	x.warnOfPlainPasswords("auth_sql_hash", a.Hash)
 	if len(x.mistakes) > before {
 		return
 	}
-	parts := fmt.Sprintf("%#v", o)
+	parts := fmt.Sprintf("%#v %s", o, x.auth.Compat)
 	o.Gate = x.maker.gate
-	x.remote("auth_sql_url", parts, func() (auth.Backend, error) { return made(sql.New(o)) })
+	x.remote("auth_sql_url", parts, func() (auth.Backend, error) {
+		if x.auth.IsGoAuth() {
+			return made(sql.NewGoAuth(o))
+		}
+		return made(sql.New(o))
+	})
 }
 
 func (x *listener) redis() {
@@ -241,8 +254,10 @@ func (x *listener) redis() {
 		URL: a.URL, Password: string(x.secret("auth_redis_password_file", a.PasswordFile)),
 		CA:  x.file("auth_redis_cafile", a.CAFile),
 		Key: a.Key, Field: a.Field, Attributes: a.Attributes,
-		ACLKey: a.ACLKey, GoAuth: a.Layout == "go-auth",
+		ACLKey: a.ACLKey, GoAuth: a.Layout == "go-auth", Hash: a.Hash,
+		Checks: a.Checks, Compat: x.auth.IsGoAuth(),
 	}
+	x.warnOfPlainPasswords("auth_redis_hash", a.Hash)
 	if len(x.mistakes) > before {
 		return
 	}
@@ -273,6 +288,37 @@ func (x *listener) checkACL(links []string) {
 		"http in auth_chain")
 	needs("auth_sql_superuser_query", a.SQL.SuperuserQuery != "", a.SQL.ACLQuery != "",
 		"auth_sql_acl_query, too")
+	needs("auth_sql_hash", a.SQL.Hash != "", a.SQL.Query != "", "auth_sql_query, too")
+	inChain("auth_redis_hash", a.Redis.Hash != "", redis.Name)
+	needs("auth_http_acl_field", a.HTTP.ACLFields != nil, a.HTTP.ACLURL != "",
+		"auth_http_acl_url, too")
 	needs("auth_http_superuser_url", a.HTTP.SuperuserURL != "", a.HTTP.ACLURL != "",
 		"auth_http_acl_url, too")
+}
+
+func (x *listener) warnOfPlainPasswords(option, text string) {
+	if scheme, err := auth.ParseScheme(text); err == nil && scheme.IsPlain() {
+		x.warn(option, "whoever can read the database can read the passwords: replace them by "+
+			"hashes from unio passwd")
+	}
+}
+
+// checkPlainText refuses ${NAME} in options that have no placeholders, though their counterparts in
+// EMQX do.
+func (x *listener) checkPlainText() {
+	a := x.auth
+	if a == nil {
+		return
+	}
+	const useFilter = "put it into the filter, or use auth_ldap_dn"
+	for _, o := range []struct{ name, text, advice string }{
+		{"auth_ldap_base", a.LDAP.Base, useFilter},
+		{"auth_ldap_group_base", a.LDAP.GroupBase, useFilter},
+		{"auth_jwt_issuer", a.JWT.Issuer, "use auth_jwt_check"},
+		{"auth_jwt_audience", a.JWT.Audience, "use auth_jwt_check"},
+	} {
+		if strings.Contains(o.text, "${") {
+			x.wrong(o.name, errors.New("expected no placeholder here: "+o.advice))
+		}
+	}
 }

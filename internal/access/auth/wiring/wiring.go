@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/auth/scram"
@@ -14,6 +15,9 @@ import (
 
 // Maker creates backends. It remembers the ones in use.
 type Maker struct {
+	// KeysSkipped is called with reports about unusable keys in a JWKS. It may be nil.
+	KeysSkipped func(string)
+
 	gate   *auth.Gate
 	failed func(error) // called with errors of background work; may be nil
 	kept   map[[sha256.Size]byte]auth.Backend
@@ -76,9 +80,11 @@ func (b *Build) Chain(i int, passwords *auth.Passwords) []auth.Backend {
 	x := &listener{Build: b, index: i, auth: l.Auth}
 	makers := map[string]func(){
 		"jwt": x.jwt, "sql": x.sql, "redis": x.redis, "ldap": x.ldap, "http": x.http,
-		"scram": x.scram,
+		"scram": x.scram, "user_token": x.userToken,
 	}
 	x.checkACL(l.Links())
+	x.checkPlainText()
+	x.checkGoAuth(l.Links())
 	chain := []auth.Backend{}
 	for _, name := range l.Links() {
 		x.backend = nil
@@ -144,6 +150,9 @@ func (x *listener) use(
 	if b == nil {
 		var err error
 		if b, err = make(); err != nil {
+			if about, ok := errors.AsType[*broker.OptionError](err); ok {
+				option, err = about.Option, about.Err
+			}
 			x.wrong(option, err)
 			return nil
 		}

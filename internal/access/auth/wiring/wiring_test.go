@@ -153,3 +153,24 @@ func TestTokensWithoutAUserNameGiveAWarning(t *testing.T) {
 		b.Discard()
 	}
 }
+
+func TestAPlaceholderWithoutAValueIsRefusedAtItsLine(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"auth_redis_acl_key rights:${zone}", "auth_redis_key ${client_attrs.a}:%u",
+		"auth_redis_hash sha256", "auth_sql_acl_query SELECT ${topic}", "auth_sql_hash md4",
+		"auth_sql_group_query SELECT ${password}", "auth_http_field a ${cert_pem}",
+		"auth_http_acl_url https://${username}/", "auth_http_acl_url https://h/${listener}",
+		"auth_ldap_group_base ou=${username}", "auth_jwt_issuer ${clientid}",
+	} {
+		b := NewMaker(auth.NewGate(), nil).Begin(parse(t, line, "auth_redis_url redis://h",
+			"auth_sql_url sqlite:x", "auth_sql_query SELECT ${username}",
+			"auth_http_url https://h/${clientid}"))
+		b.Chain(0, nil)
+		m := b.Mistakes()
+		if len(m) != 1 || m[0].Line != 1 || m[0].Option != strings.Fields(line)[0] {
+			t.Errorf("%s: %v", line, m)
+		}
+		b.Discard()
+	}
+}

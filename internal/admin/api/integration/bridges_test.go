@@ -121,7 +121,8 @@ func TestABridgeQueuesWhileItsKeyIsLost(t *testing.T) {
 	t.Run("made", func(t *testing.T) {
 		d := start(t, stored)
 		var r bridge.Report
-		if d.do("POST", "/bridges/b/test-draft", b, &r); !r.OK {
+		d.do("POST", "/bridges/b/test-draft", b, &r)
+		if !r.OK {
 			t.Errorf("the test says\n%s", r.Steps)
 		}
 		d.do("PUT", "/bridges/b", b, nil)

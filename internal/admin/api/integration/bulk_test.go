@@ -34,7 +34,8 @@ func (d *desk) countRetained(filter string) (n int) {
 	for after := ""; ; {
 		var page struct{ Items []struct{ Topic string } }
 		d.do("GET", "/retained", nil, &page, "filter", filter, "after", after, "limit", "500")
-		if n += len(page.Items); len(page.Items) < 500 {
+		n += len(page.Items)
+		if len(page.Items) < 500 {
 			return n
 		}
 		after = page.Items[499].Topic
@@ -69,14 +70,16 @@ func TestManyRetainedMessagesAreDeletedAndRestored(t *testing.T) {
 	selection["token"], selection["per_second"] = p.Token, 100
 	d.do("POST", "/retained/jobs", selection, &j)
 	d.do("DELETE", "/retained/jobs/"+j.ID, nil, nil)
-	if j = d.finish(j); j.State != "cancelled" || j.Done == all {
+	j = d.finish(j)
+	if j.State != "cancelled" || j.Done == all {
 		t.Errorf("after a cancel the job is %+v", j)
 	}
 	selection = map[string]any{"filter": "home/#"}
 	d.do("POST", "/retained/preview", selection, &p)
 	selection["token"], selection["per_second"] = p.Token, 1_000_000
 	d.do("POST", "/retained/jobs", selection, &j)
-	if j = d.finish(j); j.Failed != 0 || d.countRetained("home/#") != 0 {
+	j = d.finish(j)
+	if j.Failed != 0 || d.countRetained("home/#") != 0 {
 		t.Fatalf("the job is %+v", j)
 	}
 	d.do("POST", "/publish",
@@ -85,7 +88,8 @@ func TestManyRetainedMessagesAreDeletedAndRestored(t *testing.T) {
 	d.do("GET", "/retained/deletions", nil, &deletions)
 	for _, deletion := range deletions.Items {
 		d.do("POST", "/retained/deletions/"+deletion.ID+"/undo", nil, &j)
-		if j = d.finish(j); j.Failed != 0 {
+		j = d.finish(j)
+		if j.Failed != 0 {
 			t.Errorf("the undo is %+v", j)
 		}
 	}

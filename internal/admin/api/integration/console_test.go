@@ -215,7 +215,8 @@ func TestAResumedFlowDoesNotOverrunASubscriber(t *testing.T) {
 	d.do("POST", "/flows/f/resume", nil, nil)
 	for i := range n {
 		p := sub.Message()
-		if sub.Acknowledge(p); string(p.Payload) != strconv.Itoa(i) {
+		sub.Acknowledge(p)
+		if string(p.Payload) != strconv.Itoa(i) {
 			t.Fatalf("got %s, want %d", p.Payload, i)
 		}
 	}

@@ -34,7 +34,8 @@ func (d *desk) shows(path, want string) string {
 	d.t.Helper()
 	var got json.RawMessage
 	testenv.Eventually(d.t, func() error {
-		if d.do("GET", path, nil, &got); !strings.Contains(string(got), want) {
+		d.do("GET", path, nil, &got)
+		if !strings.Contains(string(got), want) {
 			return fmt.Errorf("%s has no %s: %s", path, want, got)
 		}
 		return nil

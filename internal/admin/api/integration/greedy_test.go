@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // startLimited starts a broker with memory_limit and the empty tenants acme and zebra. The limit is
@@ -122,7 +123,14 @@ func TestAnAnswerToATenantHasALargestSize(t *testing.T) {
 	d := startLimited(t, nil)
 	c := d.enter("1", "ann@acme")
 	for i := range 140 {
-		retain(c, fmt.Sprint(i, strings.Repeat("x", 65_000)), "1")
+		p := mqtt.Publish{
+			Topic: fmt.Append(nil, i, strings.Repeat("x", 65_000)), Payload: []byte("1"),
+			QoS: 1, Retain: true,
+		}
+		// Parallel tests share the heap, so the broker may be short of memory for a moment.
+		testenv.Until(t, "the message is retained", func() bool {
+			return !c.PublishPacket(p).Failed()
+		})
 	}
 	for _, path := range []string{"/retained", "/topics"} {
 		d.asks("GET", path+"?limit=500", "", http.StatusUnprocessableEntity, "8388608 bytes")

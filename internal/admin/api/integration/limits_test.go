@@ -18,7 +18,8 @@ func TestALimitThatActsIsShown(t *testing.T) {
 	d.awaitProblem("limited", "warning", "publishes too fast (limit messages=1/h per=client)")
 	d.shows("/limits", `"hits":1`)
 	var a explain.Answer
-	if d.do("GET", "/explain", nil, &a, "action", "connect", "client", "c"); len(a.Limits) != 1 {
+	d.do("GET", "/explain", nil, &a, "action", "connect", "client", "c")
+	if len(a.Limits) != 1 {
 		t.Errorf("explain says %+v", a)
 	}
 	d.do("PUT", "/rules/console", api.ConsoleRules{}, nil)

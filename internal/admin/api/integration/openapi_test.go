@@ -77,7 +77,8 @@ func mismatch(schemas map[string]schema, s *schema, value any) string {
 	case bool:
 		got = "boolean"
 	case float64:
-		if got = "number"; value == math.Trunc(value) && strings.Contains(types, "integer") {
+		got = "number"
+		if value == math.Trunc(value) && strings.Contains(types, "integer") {
 			got = "integer"
 		}
 	case []any:

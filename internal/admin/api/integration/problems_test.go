@@ -119,7 +119,8 @@ func TestAMovedLineIsNoChange(t *testing.T) {
 	next.Admin = cfg.Admin
 	d.ReadConfig = func() (*config.Config, error) { return next, nil }
 	var diff struct{ Added []string }
-	if d.do("GET", "/config/diff", nil, &diff); len(diff.Added) != 1 {
+	d.do("GET", "/config/diff", nil, &diff)
+	if len(diff.Added) != 1 {
 		t.Errorf("added: %q", diff.Added)
 	}
 }
@@ -141,7 +142,8 @@ func TestTheOwnHostNameIsKnownAndAnotherGetsAPage(t *testing.T) {
 			t.Fatal(err)
 		}
 		body, _ := io.ReadAll(answer.Body)
-		if _ = answer.Body.Close(); !strings.HasSuffix(string(body), want+"\n") {
+		_ = answer.Body.Close()
+		if !strings.HasSuffix(string(body), want+"\n") {
 			t.Errorf("%s: %s", name, body)
 		}
 	}

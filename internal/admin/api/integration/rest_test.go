@@ -126,17 +126,20 @@ func TestClientsAreListedPageByPage(t *testing.T) {
 		for cursor := ""; ; {
 			var p page
 			d.do("GET", "/clients", nil, &p, "limit", "3", "sort", order, "cursor", cursor)
-			if got = append(got, p.ids()...); p.Total != 10 {
+			got = append(got, p.ids()...)
+			if p.Total != 10 {
 				t.Errorf("%d clients in all", p.Total)
 			}
-			if cursor = p.Next; cursor == "" {
+			cursor = p.Next
+			if cursor == "" {
 				break
 			}
 		}
 		if order == "-id" {
 			slices.Reverse(got)
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("by %s: %v", order, got)
 		}
 	}

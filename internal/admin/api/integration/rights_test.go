@@ -335,7 +335,8 @@ func TestValidationQuotesNoFileOfTheHost(t *testing.T) {
 	}
 	servertest.Write(t, own, "tpoic #\n")
 	large := filepath.Join(dir, "large")
-	if servertest.Write(t, large, ""); os.Truncate(large, 17<<20) != nil {
+	servertest.Write(t, large, "")
+	if os.Truncate(large, 17<<20) != nil {
 		t.Fatal("no large file")
 	}
 	for _, e := range [][2]string{
@@ -375,7 +376,8 @@ func TestClientsAndOperatorsAreBannedApart(t *testing.T) {
 				Admin bool
 			}
 		}
-		if d.do("GET", "/bans", nil, &bans); len(bans.Items) != 1 || bans.Items[0].Admin != admin {
+		d.do("GET", "/bans", nil, &bans)
+		if len(bans.Items) != 1 || bans.Items[0].Admin != admin {
 			t.Fatalf("the bans are %+v", bans)
 		}
 		d.do("DELETE", "/bans/"+bans.Items[0].ID, nil, nil)

@@ -103,7 +103,8 @@ func (d *tenants) send(method, path, body string) (status int, text string) {
 		d.t.Fatal(err)
 	}
 	// emVicmE is zebra in Base64
-	if text = string(all); foreign.MatchString(text) || strings.Contains(text, "emVicmE") {
+	text = string(all)
+	if foreign.MatchString(text) || strings.Contains(text, "emVicmE") {
 		d.t.Errorf("%s %s shows %s", method, path, text)
 	}
 	return a.StatusCode, text
@@ -241,7 +242,8 @@ func TestATenantSeesItsOwnWithoutThePrefix(t *testing.T) {
 	}
 
 	var p page
-	if d.do("GET", "/clients", nil, &p, "tenant", "zebra"); p.Total != 2 {
+	d.do("GET", "/clients", nil, &p, "tenant", "zebra")
+	if p.Total != 2 {
 		t.Errorf("the broker's operator finds %+v", p)
 	}
 	for tenant, want := range map[string]int{"acme": 1, "zebra": 0, "": 0} {

@@ -98,7 +98,8 @@ func webhook(t *testing.T) (string, chan string) {
 	got := make(chan string, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if got <- string(body); strings.Contains(string(body), "bad") {
+		got <- string(body)
+		if strings.Contains(string(body), "bad") {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 	}))

@@ -65,6 +65,12 @@ func TestAKeyIsPrintedOnceAndOpensTheBrokerFromElsewhere(t *testing.T) {
 	s.fail(exit.OK, "clients", "--url", url)
 	shows(t, s.fail(exit.Failure, "kick", "a", "--url", url), `it requires the scope clients:act`)
 	shows(t, s.fail(exit.Failure, "admin", "user", "list", "--url", url), `without --url$`)
+	status, out, errs := clitest.Unio("clients", "-c", s.conf)
+	if status != exit.OK || out != "None.\n" {
+		t.Errorf("over the socket: status %d\n%s", status, out)
+	}
+	shows(t, errs, `UNIO_KEY is ignored without --url`)
+	t.Setenv("UNIO_KEY", "")
 	list := s.ask("admin", "key", "list")
 	shows(t, list, `^ID +NAME +OWNER +SINCE +ENDS +SCOPES$`, `^\w+ +laptop .* clients:read$`)
 	if strings.Contains(list, secret) {
@@ -75,6 +81,7 @@ func TestAKeyIsPrintedOnceAndOpensTheBrokerFromElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ask("admin", "key", "delete", k.ID)
+	t.Setenv("UNIO_KEY", secret)
 	shows(t, s.fail(exit.Failure, "clients", "--url", url), `rejected the API key`)
 }
 

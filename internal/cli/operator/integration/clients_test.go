@@ -77,7 +77,7 @@ func TestAClientIsShownWithAllThatIsKnownAboutIt(t *testing.T) {
 	s.awaitEnd("once")
 	shows(t, s.ask("clients", "once"), `no session$`, `disconnected`)
 	shows(t, s.ask("sessions"), `^CLIENT +AWAY +ENDS IN +SUBSCRIPTIONS +QUEUED +SIZE`,
-		`^away +\d+s +(59m\d\ds|1h00m) +1 +2 +`)
+		`^away +\d+s +(59m\d\ds|1h00m) +1 +2 +`, `^DROPPED counts since the broker started`)
 	shows(t, s.fail(exit.Failure, "clients", "nobody", "-c", s.conf),
 		`no client with the id "nobody"`)
 }

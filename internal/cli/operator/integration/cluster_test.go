@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/store/disk"
 )
 
 // A configuration that cannot be in a cluster stays as it is, so that it can be mended.
@@ -78,5 +79,35 @@ func TestAMachineJoinsAgain(t *testing.T) {
 	if s := string(text); strings.Count(s, "cluster_") != 2 ||
 		!strings.HasPrefix(s, "cluster_name second\n") || !strings.Contains(s, "persistence true") {
 		t.Errorf("the configuration is\n%s", s)
+	}
+}
+
+func TestJoinRefusesDataButNotEmptyMailboxes(t *testing.T) {
+	t.Parallel()
+	status, token, errs := clitest.Unio("cluster", "init", "-c", filepath.Join(t.TempDir(), "c"))
+	if status != exit.OK {
+		t.Fatal(errs)
+	}
+	for session, want := range map[string]int{"$flow/hot": exit.OK, "lamp": exit.Failure} {
+		data := t.TempDir()
+		conf := clitest.File(t, "persistence true", "persistence_location "+data, "user root")
+		content := &disk.Content{Sessions: []disk.Session{{}}}
+		content.Sessions[0].ClientID, content.Sessions[0].Expiry = session, 3600
+		err := disk.Import(filepath.Join(data, "mosquitto.db.unio"), content, disk.NewFolder{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := string(testenv.ReadFile(t, conf))
+		status, _, errs := clitest.Unio("cluster", "join", "-c", conf, token)
+		if status != want {
+			t.Errorf("with the session %s: status %d, want %d\n%s", session, status, want, errs)
+		}
+		if want == exit.OK {
+			continue
+		}
+		shows(t, errs, `must have no data.* the session of the client "lamp"`)
+		if after := string(testenv.ReadFile(t, conf)); after != before {
+			t.Errorf("the configuration has changed:\n%s", after)
+		}
 	}
 }

@@ -28,7 +28,11 @@ func TestReloadTellsMistakesAndStatusAPendingRestart(t *testing.T) {
 	expect(exit.Failure, "reload", "frobnicate")
 	testenv.WriteFile(t, s.conf, fmt.Sprint(before, "\nlistener ", testenv.FreePort(t)))
 	expect(exit.OK, "reload", "needs a restart")
+	expect(exit.OK, "reload", "1 change is not in force yet")
 	expect(exit.OK, "status", "needs attention")
+	if got := s.ask("status", "--history"); !strings.Contains(got, "ongoing") {
+		t.Errorf("the history is\n%s", got)
+	}
 }
 
 func TestSearchFindsAClientWithoutASession(t *testing.T) {

@@ -26,7 +26,11 @@ func TestATenantFromItsCreationToItsDeletion(t *testing.T) {
 	s.fail(exit.Failure, "tenant", "user", "delete", "acme", "..", "-c", s.conf)
 	shows(t, s.ask("tenant", "user", "list", "acme"), `^ann$`)
 	publish := []string{"-u", "ann@acme", "-P", "secret", "-q", "1", "-t", "a", "-m", "12345"}
-	s.run("pub", publish...)
+	s.run("pub", append(publish, "-i", "pump", "-c")...)
+	shows(t, s.ask("clients", "pump@acme"), `^pump \(\$tenant/acme/\)$`)
+	shows(t, s.fail(exit.Failure, "clients", "pump@other", "-c", s.conf), `"pump@other"`)
+	shows(t, s.fail(exit.Failure, "kick", "pump@acme", "-c", s.conf),
+		`--mount-point '\$tenant/acme/'`)
 	shows(t, s.ask("tenant", "usage", "acme"), `^acme +\S+ 00:00 +\S+ +1 +1 +5 +0 `)
 	shows(t, s.ask("tenant", "usage", "--csv"), `^tenant,time,`, `^acme,[^,]+,[^,]+,1,1,5,0,`)
 

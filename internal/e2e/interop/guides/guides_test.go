@@ -95,7 +95,7 @@ func newReader(t *testing.T) *reader {
 func (r *reader) notify() string { return filepath.Join(r.root, "run", "notify") }
 
 // port finds the ports that guides use.
-var port = regexp.MustCompile(`\b(80|443|188[3-5]|7883|8080|8443|888[3-4]|9001)\b`)
+var port = regexp.MustCompile(`\b(80|443|188[3-5]|7883|8080|8443|888[3-4]|9001|9883)\b`)
 
 // path finds paths of folders that belong to the reader's machine.
 var path = regexp.MustCompile(`(^|[^\w./-])/(config|data|etc|run|share|srv|var)\b`)

@@ -46,6 +46,7 @@ var codecs = map[string]kgo.CompressionCodec{
 
 type connector struct {
 	options []kgo.Opt
+	seeds   seeds
 	dial    sink.Dialer
 	limits  sink.Limits
 	client  atomic.Pointer[client]
@@ -91,8 +92,9 @@ func New(t sink.Table) sink.Connector {
 	}
 	c := &connector{
 		dial: sink.NewDialer(t), limits: sink.LimitsOf(t), turns: semaphore.NewWeighted(allTurns),
+		seeds: seeds{all: o.Servers, turn: make(chan struct{}, 1)},
 	}
-	if o.Encrypted || o.HasFiles() {
+	if o.Encrypted || o.HasCertificates() {
 		c.dial = c.dial.WithTLS(o.Config(t))
 	}
 	// The library requires that fetches fit, although the connector makes none.
@@ -110,17 +112,22 @@ func New(t sink.Table) sink.Connector {
 	return c
 }
 
-func (c *connector) newClient() (err error) {
+func (c *connector) newClient() error {
+	next, err := c.clientWith(c.options)
+	if err == nil {
+		c.client.Store(next)
+	}
+	return err
+}
+
+func (c *connector) clientWith(options []kgo.Opt) (_ *client, err error) {
 	next, dial := new(client), c.dial
 	if c.limits.OfTenant {
 		next.footprint = newFootprint()
 		dial = next.footprint.dialer(dial, c.limits.Response)
 	}
-	next.Client, err = kgo.NewClient(append(slices.Clip(c.options), kgo.Dialer(dial))...)
-	if err == nil {
-		c.client.Store(next)
-	}
-	return err
+	next.Client, err = kgo.NewClient(append(slices.Clip(options), kgo.Dialer(dial))...)
+	return next, err
 }
 
 // replaceFullClient replaces a client that has seen too many brokers or partitions.
@@ -236,7 +243,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 		return err
 	}
 	if !a.reached.Load() { // Produce would wait, and not say why
-		if err := a.client.Load().Ping(ctx); err != nil {
+		if err := a.ping(ctx); err != nil {
 			return err
 		}
 	}

@@ -114,11 +114,13 @@ func fromServer(
 	}
 }
 
-// webClient returns the client for token_url. It trusts the system's authorities and ca_file, and
-// follows no redirect.
+// webClient returns the client for token_url. It trusts the system's authorities and the
+// connector's CA, and follows no redirect.
 func (o *options) webClient(t sink.Table) *http.Client {
 	config := certs.ForHost("")
-	if o.CAFile != "" && t.Uses("ca_file", o.CAFile) {
+	if o.CA != "" {
+		config = certs.TrustingAlso([]byte(o.CA))
+	} else if o.CAFile != "" && t.Uses("ca_file", o.CAFile) {
 		text, _ := files.Read(o.CAFile, files.MaxText) // TLS.Config reports it
 		config = certs.TrustingAlso(text)
 	}

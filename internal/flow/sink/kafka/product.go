@@ -24,5 +24,5 @@ func Products() []sink.Product {
 
 // Ping implements sink.Pinger.
 func (c *connector) Ping(ctx context.Context) (bool, error) {
-	return true, c.client.Load().Ping(ctx)
+	return true, c.ping(ctx)
 }

@@ -33,6 +33,7 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer context.AfterFunc(d.ctx, func() { _ = socket.Close() })()
 	d.socket = socket
 	d.conn, err = d.greet(address)
 	if err != nil {

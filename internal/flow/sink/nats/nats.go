@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/url"
 	"regexp"
@@ -23,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/failover"
 )
 
 // options are the keys of a connector.
@@ -34,7 +36,8 @@ type options struct {
 }
 
 type connector struct {
-	url     string
+	urls    []string
+	history failover.History
 	dial    sink.Dialer
 	tls     *tls.Config // nil: only if the server requires it
 	limits  sink.Limits
@@ -70,7 +73,7 @@ func New(t sink.Table) sink.Connector {
 	if strings.Contains(o.URL, "@") {
 		t.Wrong("url", "expected no password in the URL: use username and password_file")
 	}
-	c := &connector{url: o.URL, dial: sink.NewDialer(t), options: []nats.Option{
+	c := &connector{urls: splitURLs(o.URL), dial: sink.NewDialer(t), options: []nats.Option{
 		nats.Name("unio"), nats.NoReconnect(), nats.NoEcho(),
 		nats.SkipHostLookup(), nats.IgnoreDiscoveredServers(),
 	}}
@@ -97,9 +100,27 @@ func (c *connector) take(ctx context.Context) (l *link, err error) {
 	if c.mu.Unlock(); l != nil {
 		return l, nil
 	}
+	return failover.Search[*link]{
+		Servers: c.urls, Try: c.connect, Discard: func(l *link) { l.Close() },
+	}.First(ctx, &c.history)
+}
+
+// splitURLs returns the URLs of a list in a random order, which spreads brokers over the servers.
+func splitURLs(list string) (urls []string) {
+	for one := range strings.SplitSeq(list, ",") {
+		if one = strings.TrimSpace(one); one != "" { // the library takes no URL for its default
+			urls = append(urls, one)
+		}
+	}
+	rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
+	return urls
+}
+
+// connect makes a link to one server.
+func (c *connector) connect(ctx context.Context, server string) (l *link, err error) {
 	l = &link{ended: make(chan struct{})}
 	d := &dialer{connector: c, ctx: ctx}
-	l.Conn, err = nats.Connect(c.url, append(slices.Clip(c.options),
+	l.Conn, err = nats.Connect(server, append(slices.Clip(c.options),
 		nats.SetCustomDialer(d),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			l.denied = append(l.denied, err.Error())

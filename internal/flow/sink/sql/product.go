@@ -13,10 +13,11 @@ func Products() []sink.Product {
 			Name: name, Type: "sql", Schemes: schemes,
 			Connector: []sink.ProductKey{
 				sink.Required("url", "URL", schemes[0]+"://user@host/database"),
-				sink.PasswordKey, sink.TLSKey,
+				sink.PasswordKey, sink.TLSKey, sink.CAKey,
 			},
 			Action: []sink.ProductKey{
-				sink.Required("statement", "SQL", "INSERT INTO readings (temp) VALUES (${temp})"),
+				sink.Required("statement", "INSERT statement",
+					"INSERT INTO readings (id, temp) VALUES (${id}, ${temp})").WithSyntax("sql"),
 			},
 		}
 	}

@@ -173,7 +173,8 @@ func TestAStartIn1970MovesNoDeadline(t *testing.T) {
 	m = m.restart(in1970)
 	clock.Shift(2 * day)
 	testenv.Until(t, "five days are left", func() bool { return near(m.left(), 5*day) })
-	if m = m.restart(2 * day); !near(m.left(), 5*day) {
+	m = m.restart(2 * day)
+	if !near(m.left(), 5*day) {
 		t.Errorf("the session lasts for %v", m.left())
 	}
 }
@@ -191,7 +192,8 @@ func TestTimeWithoutTheBrokerCounts(t *testing.T) {
 func TestAShutdownPublishesNoDelayedWill(t *testing.T) {
 	m := boot(t, t.TempDir(), 0)
 	m.connect("sub", true)
-	if m = m.restart(day / 48); m.Retained().Get("will") != nil {
+	m = m.restart(day / 48)
+	if m.Retained().Get("will") != nil {
 		t.Fatal("the will was published early")
 	}
 	m = m.restart(day / 12)

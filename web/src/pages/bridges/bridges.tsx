@@ -1,7 +1,7 @@
 import { useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
-import { api, body } from '../../api/client'
+import { api, body, type Schemas } from '../../api/client'
 import { useMay } from '../../app/session'
 import { bytes, exact, secondsSince, span } from '../../format/number'
 import { State } from '../../ui/state'
@@ -10,6 +10,8 @@ import { Facts } from '../../ui/facts'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
+import { ErrorText } from '../../ui/errortext'
+import { ManualLink } from '../../ui/manuallink'
 import { Button } from '../../ui/button'
 import { Acts } from './acts'
 import { BridgeDialog } from './bridgedialog'
@@ -18,6 +20,12 @@ import { BridgeDialog } from './bridgedialog'
 function kindOf(b: { state: string; cause?: string }) {
   if (b.state === 'connected') return 'on'
   return b.state === 'elsewhere' && !b.cause ? 'off' : 'bad'
+}
+
+// stateOf does not tell the attempts of a bridge that is down apart from the pauses between them.
+function stateOf(b: Schemas['BridgeStatus']): string {
+  if (b.state === 'elsewhere' && b.node) return `runs on ${b.node}`
+  return b.down_since && b.state !== 'ended' ? 'down' : b.state
 }
 
 export function Bridges() {
@@ -39,6 +47,7 @@ export function Bridges() {
               <Panel>
                 <Empty title="No bridges">
                   <p>A bridge forwards messages between two brokers. It queues them while the other one is down.</p>
+                  <ManualLink page="guides/bridge.md">Read the guide</ManualLink>
                 </Empty>
               </Panel>
             )
@@ -51,15 +60,21 @@ export function Bridges() {
                   title={<State kind={kindOf(b)}>{b.name}</State>}
                   aside={(
                     <span className="muted">
-                      {elsewhere && b.node ? `runs on ${b.node}` : b.state} for {span(secondsSince(b.since))}
+                      {stateOf(b)} for {span(secondsSince(b.down_since ?? b.since))}
                     </span>
                   )}
                 >
+                  {b.cause && <div className="panel-body"><ErrorText sentence={b.summary} original={b.cause} /></div>}
+                  {b.pending && (
+                    <p className="panel-body warn">
+                      A reload has changed this bridge, but it keeps its old settings until its connection ends. To apply the new ones now,
+                      add <code>bridge_reload_type immediate</code> to it, and reload.
+                    </p>
+                  )}
                   <Facts
                     of={[
                       ['Address', b.address && <span key="a" className="mono">{b.address}</span>],
                       ['Node', !elsewhere && b.node],
-                      ['Reason', b.cause],
                       ['Received', `${exact(b.messages_in)}, ${bytes(b.bytes_in)}`],
                       ['Sent', `${exact(b.messages_out)}, ${bytes(b.bytes_out)}`],
                       ['Queued', <span key="q" className={b.queue > 0 ? 'warn' : ''}>{exact(b.queue)}</span>],

@@ -48,8 +48,10 @@ export function ClientPage() {
   if (Problem.is(found.error, 'unknown_client')) {
     return (
       <Page title={id} actions={<ThingOfClient id={id} mount={mount} />}>
-        {!own && <LastSeen text={id} tenant={tenant} exactly />}
-        <Panel><Empty title="No session">{!own && 'Its recent events are below.'}</Empty></Panel>
+        <LastSeen client={id} tenant={tenant} />
+        <Panel>
+          <Empty title="No session">The client is not connected, and the broker keeps no subscriptions or messages for it.</Empty>
+        </Panel>
         {!own && <Panel title="Timeline"><Events filter={{ client: id, tenant }} /></Panel>}
       </Page>
     )
@@ -92,7 +94,7 @@ export function ClientPage() {
         {(c) => (
           <>
             {c.state === 'offline' && <Left of={c} />}
-            {c.state === 'offline' && !own && <LastSeen text={id} tenant={tenant} exactly />}
+            {c.state === 'offline' && <LastSeen client={id} tenant={tenant} />}
             {!own && <Traffic id={id} mount={mount} on={c.state === 'connected'} />}
             <div className="columns">
               <div className="stack">

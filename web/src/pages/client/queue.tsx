@@ -6,6 +6,7 @@ import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
+import { QueueRemedy } from '../problems/remedy'
 
 const most = 100 // messages
 
@@ -23,12 +24,14 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
   if (!waits || !c.stored) {
     return (
       <Panel title="Queue">
+        <QueueRemedy of={c} />
         <Empty title={waits ? `${plural(c.queued, 'message')} in memory` : 'No queued messages'} />
       </Panel>
     )
   }
   return (
     <Panel title="Queue" aside={<span className="muted">{plural(c.queued, 'message')}, {bytes(c.queued_bytes)}</span>}>
+      <QueueRemedy of={c} />
       <Loaded of={found}>
         {({ items }) => (
           <Table label="Queue" head={['Topic', 'QoS', 'State', 'Payload']}>

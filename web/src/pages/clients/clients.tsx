@@ -14,10 +14,11 @@ import { Listed } from '../../ui/listed'
 import { useNarrow } from '../../ui/narrow'
 import { Page } from '../../ui/page'
 import { Empty } from '../../ui/empty'
+import { Suggestion } from '../overview/suggestion'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
 import { clientColumns, idOf, keyOf, tenantOf, type Client } from './columns'
-import { parseFilter } from './filter'
+import { parseFilter, selectsDeparted } from './filter'
 import { LastSeen } from './lastseen'
 import { useQueueLimit } from './limit'
 import { Why } from './why'
@@ -85,6 +86,7 @@ export function Clients() {
   const tenants = [...new Set([...selected].map(tenantOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
+  const departed = selectsDeparted(filter) && <LastSeen text={filter.q} tenant={filter.tenant} cause={filter.cause} />
   return (
     <Page title="Clients" note="connections, sessions and disconnect reasons" fill>
       {!phone && !own && <Traffic />}
@@ -112,7 +114,7 @@ export function Clients() {
       {(phone ? state === 'offline' || cause : state !== 'connected') && facets?.cause && (
         <Why counts={facets.cause} chosen={cause} choose={(c) => setSearch({ cause: c })} />
       )}
-      {!own && filter.q && filter.state !== 'connected' && <LastSeen text={filter.q} />}
+      {filter.q && departed}
       <Listed
         label="Clients" unit="sessions" of={list} columns={columns} rowKey={keyOf} open={open} actions={actions}
         sort={sort} onSort={(order) => setSearch({ sort: order })}
@@ -123,10 +125,11 @@ export function Clients() {
           : (
               <Empty title="No client is connected">
                 <p>Try it from a terminal on the broker's host:</p>
-                <code>unio sub -t '#' -v</code>
+                <Suggestion command="sub" rest="-t '#' -v" />
               </Empty>
             )}
       />
+      {!filter.q && departed}
       {dialog}
       {bulk && (
         <BulkDialog

@@ -70,7 +70,7 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
       ),
     },
     {
-      id: 'dropped', title: 'Dropped', width: '88px', sorts: true, number: true, phone: 'extra',
+      id: 'dropped', title: 'Dropped since start', width: '150px', sorts: true, number: true, phone: 'extra',
       cell: (c) => <Count of={c.traffic.dropped} text={short(c.traffic.dropped)} loss />,
     },
   ]

@@ -60,3 +60,10 @@ export function parseFilter(text: string): ClientFilter {
   }
   return filter
 }
+
+// selectsDeparted reports whether clients without a session are listed for a filter. They can be found
+// by a text, a tenant and a cause.
+export function selectsDeparted(filter: ClientFilter): boolean {
+  const applies = (name: string) => ['tenant', 'cause', 'state'].includes(name)
+  return filter.state !== 'connected' && (Boolean(filter.q) || Object.keys(filter).every(applies))
+}

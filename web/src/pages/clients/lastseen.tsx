@@ -1,34 +1,63 @@
-import { useQuery } from '@tanstack/react-query'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
-import { api, body } from '../../api/client'
+import { useState } from 'react'
+import { api, body, type Schemas } from '../../api/client'
+import { useTenant } from '../../app/session'
 import { causeAdvice } from '../../format/causes'
-import { secondsSince, span } from '../../format/number'
+import { dateAndTime, secondsSince, span } from '../../format/number'
+import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
 import { mountOf } from '../tenants/mount'
 import { LetIn } from './letin'
 import './lastseen.css'
 
-// LastSeen lists the clients that were refused or have left. With exactly, text is a whole client id.
-export function LastSeen({ text, exactly, tenant }: { text: string; exactly?: boolean; tenant?: string }) {
+const firstRows = 20
+const mostRows = 200 // the API returns no more
+
+type Props = {
+  text?: string // a part of the client id, the user or the address
+  client?: string // a whole client id
+  tenant?: string
+  cause?: string
+}
+
+// LastSeen lists the clients that were refused, or have left and have no session. If it searches for
+// a text or a client, it also gives advice and shows what looks like a health check.
+export function LastSeen({ text, client, tenant, cause }: Props) {
+  const own = useTenant()
+  const [limit, setLimit] = useState(firstRows)
+  const searching = Boolean(text) || client !== undefined
+  const query = { q: text, client, tenant, cause, limit, probes: searching }
   const found = useQuery({
-    queryKey: ['last-seen', text, exactly],
-    queryFn: () => body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: exactly ? 200 : 20 } } })),
+    queryKey: ['last-seen', query],
+    queryFn: () => body(api.GET('/api/v1/last-seen', { params: { query } })),
     refetchInterval: 5000,
+    placeholderData: keepPreviousData,
   })
-  const items = found.data?.items.filter((e) => !exactly || (e.client === text && e.tenant === tenant)) ?? []
+  const isWanted = (e: Schemas['LastSeen']) => client === undefined || (e.client === client && e.tenant === (own ?? tenant))
+  const items = found.data?.items.filter(isWanted) ?? []
+  const aside = items.length === firstRows && limit === firstRows
+    ? <Button kind="quiet" onClick={() => setLimit(mostRows)}>Show more than {firstRows}</Button>
+    : items.length > 1 && <span className="muted">{items.length === mostRows && 'the latest '}{items.length} clients</span>
   return items.length > 0 && (
-    <Panel title="Refused or gone" className="last-seen">
+    <Panel title="Refused or gone" className="last-seen" aside={aside}>
       <Table label="Refused or gone" head={['Client', 'When', 'User', 'Address', 'Reason', '']}>
         {items.map((e, i) => (
           <tr key={e.client ? `${e.tenant ?? ''} ${e.client}` : i}>
-            <td className="break">{e.client && <Link className="mono" to="/clients/client" search={{ id: e.client, mount: mountOf(e.tenant) }}>{e.client}</Link>}</td>
-            <td className="muted num">{span(secondsSince(e.time))} ago</td>
-            <td className="break">{e.user}{e.tenant && <span className="faint"> of {e.tenant}</span>}</td>
+            <td className="break">
+              {e.client && (
+                <Link className="mono" to="/clients/client" search={{ id: e.client, mount: own ? undefined : mountOf(e.tenant) }}>
+                  {e.client}
+                </Link>
+              )}
+            </td>
+            <td className="muted num" title={dateAndTime(e.time)}>{span(secondsSince(e.time))} ago</td>
+            <td className="break">{e.user}{e.tenant && !own && <span className="faint"> of {e.tenant}</span>}</td>
             <td className="mono break">{e.address}</td>
             <td className="break">
               {e.event === 'refused' ? <span className="bad">refused: {e.reason}</span> : e.reason}
-              <div className="muted">{e.advice ?? causeAdvice(e.cause ?? '')}</div>
+              {searching && <div className="muted">{e.advice ?? causeAdvice(e.cause ?? '', own)}</div>}
             </td>
             <td className="acts">{e.cause === 'credentials' && e.user && !e.tenant && <LetIn name={e.user} />}</td>
           </tr>

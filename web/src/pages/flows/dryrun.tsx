@@ -1,24 +1,33 @@
 import { useMutation } from '@tanstack/react-query'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { api, body } from '../../api/client'
 import { Button } from '../../ui/button'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
-import type { Draft } from './draft'
+import { isSparkplug, type Draft } from './draft'
 import { Steps } from './steps'
 
-export function DryRun({ sql, profile, draft }: { sql: string; profile: 'emqx' | 'aws'; draft?: Draft }) {
-  const [topic, setTopic] = useState(draft?.topic ?? 'plant/1')
-  const [payload, setPayload] = useState(draft?.payload ?? '{"temp": 31.5}')
+export function DryRun({ sql, profile, draft }: { sql: string; profile: 'emqx' | 'aws'; draft: Draft }) {
+  const [topic, setTopic] = useState(draft.topic)
+  const [payload, setPayload] = useState(draft.payload)
+  const sample = draft.binary ? { payload_base64: payload.trim() } : { payload }
   const run = useMutation({
     mutationFn: (live: number) =>
-      body(api.POST('/api/v1/flow-sql/try', { body: { sql, profile, topic, payload, clientid: 'example', live } })),
+      body(api.POST('/api/v1/flow-sql/try', { body: { sql, profile, topic, ...sample, clientid: 'example', live } })),
   })
+  const { mutate } = run
+  useEffect(() => {
+    if (isSparkplug(draft.topic)) {
+      mutate(0) // so that the operator learns of a missing birth before saving
+    }
+  }, [draft, mutate])
   return (
     <Panel title="Dry run" aside={<span className="muted">nothing is sent</span>}>
       <div className="panel-body stack">
         <Field label="Sample topic"><input className="mono" value={topic} onChange={(e) => setTopic(e.target.value)} /></Field>
-        <Field label="Sample payload"><textarea value={payload} onChange={(e) => setPayload(e.target.value)} /></Field>
+        <Field label={draft.binary ? 'Sample payload (Base64)' : 'Sample payload'}>
+          <textarea value={payload} onChange={(e) => setPayload(e.target.value)} />
+        </Field>
         <div className="tools">
           <Button busy={run.isPending} onClick={() => run.mutate(0)}>Test with sample</Button>
           <Button busy={run.isPending} onClick={() => run.mutate(10)}>Test with live messages</Button>

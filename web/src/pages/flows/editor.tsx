@@ -1,20 +1,24 @@
 import { useMutation } from '@tanstack/react-query'
 import { useRef, useState } from 'react'
 import { api, told, type Schemas } from '../../api/client'
+import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Button } from '../../ui/button'
+import { Check } from '../../ui/check'
 import { Confirm } from '../../ui/confirm'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
 import { say } from '../../ui/toast'
 import { Unsaved } from '../../ui/unsaved'
 import { ActionFields } from './actionfields'
-import type { Draft } from './draft'
+import { isSparkplug, type Draft } from './draft'
 import { DryRun } from './dryrun'
 import { named, useFlows } from './queries'
+import { requestRebirth } from './rebirth'
 import { Statement } from './statement'
+import { newAction, tableOf } from './targets'
 
-type Props = { old: string; saved: Schemas['FlowDefinition']; fixed: boolean; draft?: Draft }
+type Props = { old: string; saved: Schemas['FlowDefinition']; fixed: boolean; draft: Draft }
 
 // Editor changes a flow. The statement of a fixed one can be changed and tried, but not saved.
 export function Editor({ old, saved, fixed, draft }: Props) {
@@ -32,11 +36,17 @@ export function Editor({ old, saved, fixed, draft }: Props) {
   const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
   const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name)) ?? []
   const [asking, setAsking] = useState(false)
+  const table = profile === 'emqx' ? tableOf(flow.sql, draft) : undefined
+  const offersRebirth = useMay('publish') && !old && isSparkplug(draft.topic)
+  const [rebirth, setRebirth] = useState(true)
   const save = useMutation({
     mutationFn: () => api.PUT('/api/v1/flows/{id}', { ...named(name), body: flow }),
     onSuccess: () => {
       unsaved.current = false
       say(`${name} is saved`)
+      if (offersRebirth && rebirth) {
+        requestRebirth(draft.topic).catch((error: unknown) => say(`No rebirth was requested: ${told(error)}`))
+      }
       go({ name })
     },
     onSettled: () => setAsking(false),
@@ -71,19 +81,21 @@ export function Editor({ old, saved, fixed, draft }: Props) {
             )}
           </div>
           <Statement text={flow.sql} profile={profile} onChange={(sql) => change({ sql })} />
+          {!old && draft.omitted > 0 && <p className="warn">The payload has {draft.omitted} more fields, which the statement leaves out.</p>}
           {!fixed && (
             <>
               {actions.map((keys, i) => (
                 <ActionFields
-                  key={`${i} of ${actions.length}`} label={`Action ${i + 1}`} keys={keys} draft={draft}
+                  key={`${i} of ${actions.length}`} label={`Action ${i + 1}`} keys={keys} table={table}
                   onChange={(to) => change({ actions: actions.map((a, j) => (j === i ? to : a)).filter((a) => a !== undefined) })}
                 />
               ))}
               {flow.error_action && <ActionFields label="Error action" keys={flow.error_action} onChange={(to) => change({ error_action: to })} />}
               {old && <p className="faint">An action's queue is tied to its name, or to its connector if it has no name. Changing that deletes the queued messages.</p>}
+              {offersRebirth && <Check label="Request a rebirth from the edge node after saving" checked={rebirth} onChange={setRebirth} />}
               {save.error && <p className="bad" role="alert">{told(save.error)}</p>}
               <div className="tools">
-                <Button onClick={() => change({ actions: [...actions, {}] })}>Add an action</Button>
+                <Button onClick={() => change({ actions: [...actions, newAction] })}>Add an action</Button>
                 {!flow.error_action && <Button onClick={() => change({ error_action: {} })}>Add an error action</Button>}
                 <Button className="right" kind="main" type="submit" disabled={taken === true || save.isPending}>Save</Button>
               </div>

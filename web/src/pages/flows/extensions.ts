@@ -35,10 +35,10 @@ const typeOver = EditorView.domEventHandlers({
   },
 })
 
-export const basics: Extension = [
+export const basics = (label: string): Extension => [
   theme, colours, typeOver, history(), bracketMatching(), EditorView.lineWrapping,
   keymap.of([{ key: 'Tab', run: acceptCompletion }, ...standardKeymap, ...historyKeymap]),
-  EditorView.contentAttributes.of({ 'aria-label': 'Statement', tabindex: '0' }),
+  EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' }),
 ]
 
 // completion offers words outside of literals and comments.

@@ -6,27 +6,26 @@ import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Loaded } from '../../ui/loaded'
 import { Page } from '../../ui/page'
-import { draftKey, type Draft } from './draft'
+import { draftKey, example, type Draft } from './draft'
 import { Editor } from './editor'
 import { Health } from './health'
 import { Letters } from './letters'
 import { named, useFlows } from './queries'
 import { Remove } from './remove'
+import { newAction } from './targets'
 import { Trace } from './trace'
-
-const example = { sql: 'SELECT clientid, payload.temp AS temp\nFROM "plant/#"\nWHERE temp > 30', actions: [{}] }
 
 // FlowPage shows one flow, or makes a new one if the address has no name.
 export function FlowPage() {
   const [{ name = '', part }] = useAddress()
   const client = useQueryClient()
-  const [draft] = useState(() => (part === 'draft' ? client.getQueryData<Draft>(draftKey) : undefined))
+  const [draft] = useState(() => (part === 'draft' ? client.getQueryData<Draft>(draftKey) : undefined) ?? example)
   const navigate = useNavigate()
   const flow = useFlows().data?.items.find((f) => f.name === name)
   const fixed = !useMay('flows:write') || flow?.in_file === true
   const found = useQuery({
     queryKey: ['flow', name], gcTime: 0,
-    queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { ...example, sql: draft?.sql ?? example.sql }),
+    queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { sql: draft.sql, actions: [newAction] }),
   })
   return (
     <Page

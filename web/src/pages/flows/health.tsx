@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react'
 import type { Schemas } from '../../api/client'
-import { exact, span } from '../../format/number'
+import { exact, secondsSince, span } from '../../format/number'
+import { ErrorText } from '../../ui/errortext'
 import { Panel } from '../../ui/panel'
 import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
@@ -38,7 +39,8 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
             <td>{a.name}<div className="faint">{a.node}</div></td>
             <td>
               {flow.paused ? <State kind="waits">paused</State> : <State kind={flow.problem ? 'bad' : kinds[a.state]}>{states[a.state]}</State>}
-              <div className="faint">{a.cause}</div>
+              {a.state === 'failing' && <span className="muted"> for {span(secondsSince(a.since))}</span>}
+              {a.cause && <ErrorText sentence={a.summary} original={a.cause} />}
             </td>
             <td>{exact(total(a))}</td>
             <td>{exact(a.filtered + a.without_result)}</td>

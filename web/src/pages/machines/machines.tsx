@@ -48,9 +48,28 @@ function Health({ of }: { of: Schemas['ClusterHealth'] }) {
         {of.shards_without_quorum === 0 && (
           <State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} can fail without loss of quorum. Replicas per shard: {of.replicas}</State>
         )}
+        {of.zones?.map((zone) => (
+          <div key={zone.name} className="break">
+            <State kind={zone.survivable ? 'on' : 'waits'}>
+              The cluster {zone.survivable ? 'survives' : 'does not survive'} the loss of zone {zone.name}.
+            </State>
+          </div>
+        ))}
       </div>
     </Panel>
   )
+}
+
+// NodeState shows the same word as the column STATE of `unio cluster status`.
+function NodeState({ of }: { of: Machine }) {
+  const running = of.state === 'running'
+  if (of.problem) {
+    return <State kind="bad">{running ? 'impaired' : of.state}</State>
+  }
+  if (running && (of.cluster_state === 'joining' || of.cluster_state === 'copying')) {
+    return <State kind="waits">{of.cluster_state}</State>
+  }
+  return <State kind={kinds[of.state]}>{of.state}</State>
 }
 
 export function Machines() {
@@ -87,9 +106,10 @@ export function Machines() {
                   <td>
                     {m.name}{m.here && items.length > 1 && <span className="muted"> (this node)</span>}
                     {m.address && <div className="mono muted">{m.address}</div>}
+                    {m.zone && <div className="muted break">zone {m.zone}</div>}
                   </td>
                   <td>
-                    <State kind={m.problem ? 'bad' : kinds[m.state]}>{m.problem && m.state === 'running' ? 'impaired' : m.state}</State>
+                    <NodeState of={m} />
                     {m.problem && <div className="muted break">{m.problem}</div>}
                   </td>
                   <td><Link to="/clients" search={items.length > 1 ? { node: m.name } : {}}>{exact(m.clients)}</Link></td>

@@ -4,9 +4,7 @@ import { api, body } from '../../api/client'
 import type { Now } from '../../api/history'
 import { Panel } from '../../ui/panel'
 import { Command } from './command'
-
-// portOf returns the port of a listener's name, such as 0.0.0.0:1883.
-const portOf = (name: string) => /:(\d+)$/.exec(name)?.[1]
+import { commandFor, portOf } from './suggestion'
 
 const isLocal = (name: string): boolean => !portOf(name) || /^(127\.|\[::1]|localhost:)/.test(name)
 
@@ -21,9 +19,6 @@ export function FirstSteps({ now }: { now: Now }) {
     return null
   }
   const mqtt = listeners.data.items.find((l) => l.protocol === 'mqtt' && !l.tls)
-  const port = mqtt && portOf(mqtt.name)
-  const option = port && port !== '1883' ? ` -p ${port}` : ''
-  const login = mqtt && !mqtt.allow_anonymous ? ' -u NAME -P PASSWORD' : ''
   const remote = listeners.data.items.find((l) => l.protocol !== 'http_api' && !isLocal(l.name))
   return (
     <Panel className="steps">
@@ -36,7 +31,7 @@ export function FirstSteps({ now }: { now: Now }) {
         </li>
         <li>
           Or publish a message from a terminal on this host, and see it in <Link to="/topics">Topics</Link>:
-          <Command text={`unio pub${option}${login} -t home/kitchen/temperature -m 21.5 -r`} />
+          <Command text={commandFor(listeners.data.items, 'pub', '-t home/kitchen/temperature -m 21.5 -r')} />
         </li>
       </ol>
       {mqtt && !mqtt.allow_anonymous && (

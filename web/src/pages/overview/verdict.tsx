@@ -1,6 +1,6 @@
 import { Link } from '@tanstack/react-router'
 import { told } from '../../api/client'
-import { plural } from '../../format/number'
+import { plural, secondsSince, span } from '../../format/number'
 import { Panel } from '../../ui/panel'
 import { State } from '../../ui/state'
 import { marks, titleOf, useProblems } from '../problems/query'
@@ -25,7 +25,10 @@ export function Verdict() {
     >
       <div className="panel-body">
         {problems.slice(0, shown).map((p, i) => (
-          <p key={i} className="break"><b>{[titleOf(p), p.name ?? p.client].filter(Boolean).join(', ')}:</b> {p.text}</p>
+          <p key={i} className="break">
+            <b>{[titleOf(p), p.name ?? p.client ?? p.address].filter(Boolean).join(', ')}:</b> {p.summary ?? p.text}
+            {p.since && <span className="muted"> (for {span(secondsSince(p.since))})</span>}
+          </p>
         ))}
       </div>
     </Panel>

@@ -20,7 +20,7 @@ export function Findings() {
           )
         : Object.entries(groups).map(([severity, title]) => items.some((p) => p.severity === severity) && (
             <Panel key={severity} title={title}>
-              <Table label={title} head={['Problem', 'Name', 'Details', 'Count', 'Last seen', '']}>
+              <Table label={title} head={['Problem', 'Who', 'Details', 'Since', 'Amount', '']}>
                 {items.map((p, i) => p.severity === severity && <FindingRow key={i} of={p} />)}
               </Table>
             </Panel>

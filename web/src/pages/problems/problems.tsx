@@ -2,6 +2,7 @@ import { useAddress } from '../../app/where'
 import { Page } from '../../ui/page'
 import { Tabs } from '../../ui/tabs'
 import { Findings } from './findings'
+import { History } from './history'
 import { Timeline } from './timeline'
 
 export function Problems() {
@@ -11,11 +12,12 @@ export function Problems() {
       <Tabs
         label="Parts of this page"
         of={[
-          { name: 'Current', to: '/problems', current: part !== 'events' },
+          { name: 'Current', to: '/problems', current: part !== 'events' && part !== 'history' },
+          { name: 'History', to: '/problems', search: { part: 'history' }, current: part === 'history' },
           { name: 'All events', to: '/problems', search: { part: 'events' }, current: part === 'events' },
         ]}
       />
-      {part === 'events' ? <Timeline /> : <Findings />}
+      {part === 'events' ? <Timeline /> : part === 'history' ? <History /> : <Findings />}
     </Page>
   )
 }

@@ -4,13 +4,16 @@ import { useTenant } from '../../app/session'
 
 export type Finding = Schemas['Finding']
 
-const kinds: Record<Finding['kind'], string> = {
+// Subject is what a current problem and one of the history have in common.
+export type Subject = Pick<Finding, 'kind' | 'name' | 'client' | 'tenant' | 'user' | 'address' | 'cause' | 'node'>
+
+export const kinds: Record<Finding['kind'], string> = {
   machine: 'Cluster', store: 'Disk', broker: 'Broker', bridge: 'Bridge', flow: 'Flow', certificate: 'Certificate expiry',
   settings: 'Settings', slow: 'Slow consumer', flapping: 'Flapping client', denied: 'Denied', dropped: 'Dropped messages',
   refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic',
 }
 
-export const titleOf = (p: Finding): string => (p.cause === 'taken_over' ? 'Duplicate client id' : kinds[p.kind])
+export const titleOf = (p: Subject): string => (p.cause === 'taken_over' ? 'Duplicate client id' : kinds[p.kind])
 
 export const marks = { error: 'bad', warning: 'waits', info: 'off' } as const
 

@@ -14,6 +14,7 @@ import { Panel } from '../../ui/panel'
 import { Loading } from '../../ui/loading'
 import { Failed } from '../../ui/failed'
 import { Empty } from '../../ui/empty'
+import { Suggestion } from '../overview/suggestion'
 import { DeleteDialog } from './delete'
 import { Deletions } from './deletions'
 
@@ -98,7 +99,7 @@ export function RetainedPage() {
                 <Panel>
                   <Empty title={filter === '#' ? 'No retained messages' : 'No matching retained messages'}>
                     <p>The broker keeps the last message published to a topic with the retain flag:</p>
-                    <code>unio pub -r -t home/door -m closed</code>
+                    <Suggestion command="pub" rest="-r -t home/door -m closed" />
                   </Empty>
                 </Panel>
               )

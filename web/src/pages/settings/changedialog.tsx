@@ -2,6 +2,7 @@ import { useState } from 'react'
 import { Field } from '../../ui/field'
 import { Lines } from '../../ui/lines'
 import { Modal } from '../../ui/modal'
+import { Description } from './description'
 import type { Option } from './options'
 import { usePaste } from './paste'
 
@@ -16,7 +17,7 @@ export function ChangeDialog({ of: o, all, close }: { of: Option; all: Option[];
   const added = head && o !== head ? `Add it to unio.conf, below "${head.name} ${head.value}"` : 'Add it to unio.conf'
   return (
     <Modal wide title={o.name} onClose={close} {...modal}>
-      <Field label="Value" help={o.summary} error={mistakes?.[0]?.text}>
+      <Field label="Value" help={<Description text={o.summary} />} error={mistakes?.[0]?.text}>
         <input className="mono" required value={value} onChange={(e) => setValue(e.target.value)} />
       </Field>
       {mistakes?.length === 0 && (

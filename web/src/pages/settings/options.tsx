@@ -7,9 +7,11 @@ import { Button } from '../../ui/button'
 import { Chip } from '../../ui/chip'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
+import { ManualLink } from '../../ui/manuallink'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
 import { ChangeDialog } from './changedialog'
+import { Description } from './description'
 import { Origin } from './origin'
 
 export type Option = Schemas['ConfigOption']
@@ -47,10 +49,10 @@ export function Options() {
                 <Table label={name} head={['Option', 'Value', 'Source', 'Description', '']}>
                   {options.map((o, i) => (
                     <tr key={o.name + String(i)}>
-                      <td className="mono">{o.name}</td>
+                      <td className="mono"><ManualLink page={`unio.conf.md#${o.anchor}`}>{o.name}</ManualLink></td>
                       <td className="mono break">{o.value}</td>
                       <td className="muted break"><Origin of={o} /></td>
-                      <td className="muted">{o.summary}{o.restart && ' Changing it requires a restart.'}</td>
+                      <td className="muted"><Description text={o.summary} />{o.restart && ' Changing it requires a restart.'}</td>
                       <td className="acts">{may && <Button kind="quiet" onClick={() => setChanging(o)}>Change</Button>}</td>
                     </tr>
                   ))}

@@ -2,6 +2,7 @@ import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { api, body } from '../../api/client'
 import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
+import { Modal } from '../../ui/modal'
 import { say } from '../../ui/toast'
 import { Mistakes } from './mistakes'
 import './settings.css'
@@ -17,11 +18,21 @@ export function Reload({ close }: { close: () => void }) {
     onSuccess: (answer) => {
       if (answer.ok) {
         void client.invalidateQueries()
+      }
+      if (answer.ok && answer.warnings.length === 0) {
         say('The configuration was reloaded.')
         close()
       }
     },
   })
+  if (reload.data?.ok && reload.data.warnings.length > 0) {
+    return (
+      <Modal title="Some changes are not in force yet" action="Close" closes onSubmit={close} onClose={close}>
+        <p>The configuration was reloaded. Problems lists these changes until they are in force:</p>
+        <ul>{reload.data.warnings.map((w) => <li key={w} className="break">{w}</li>)}</ul>
+      </Modal>
+    )
+  }
   return (
     <Confirm
       title="Reload the configuration?" action="Reload" busy={reload.isPending} error={reload.error} disabled={!diff.data}

@@ -8,6 +8,7 @@ import { Listed } from '../../ui/listed'
 import { Count } from '../../ui/count'
 import { Page } from '../../ui/page'
 import { Empty } from '../../ui/empty'
+import { Suggestion } from '../overview/suggestion'
 import { Subscribers } from './subscribers'
 
 type Filter = Schemas['SubscribedFilter']
@@ -54,7 +55,7 @@ export function Subscriptions() {
           ? <Empty title="No subscribers for this topic" />
           : (
               <Empty title={search.q ? 'No matching filters' : 'No subscriptions yet'}>
-                <code>unio sub -t 'home/#' -v</code>
+                <Suggestion command="sub" rest="-t 'home/#' -v" />
               </Empty>
             )}
       />

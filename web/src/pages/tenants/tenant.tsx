@@ -8,6 +8,7 @@ import { Page } from '../../ui/page'
 import { Tabs } from '../../ui/tabs'
 import { Keys } from '../access/keys'
 import { Operators } from '../access/operators'
+import { Logins } from './logins'
 import { TenantText } from './text'
 import { Usage } from './usage'
 import { TenantUsers } from './users'
@@ -35,6 +36,10 @@ export function TenantPage({ name }: { name: string }) {
     queryKey: ['tenants', 'one', name], enabled: reads,
     queryFn: () => body(api.GET('/api/v1/tenants/{name}', { params: { path: { name } } })),
   })
+  const firstUser = useQuery({
+    queryKey: ['tenants', 'users', name, { limit: 1 }], enabled: part === 'users',
+    queryFn: () => body(api.GET('/api/v1/tenants/{name}/users', { params: { path: { name }, query: { limit: 1 } } })),
+  })
   return (
     <Page
       title={name} note={found.data?.state}
@@ -51,6 +56,7 @@ export function TenantPage({ name }: { name: string }) {
           name: titles[p], to: own ? '/tenant' : '/tenants', search: { id: own ? '' : name, part: p }, current: p === part,
         }))}
       />
+      {part === 'users' && found.data && <Logins of={found.data} user={firstUser.data?.items[0]?.name} />}
       {part === 'users' && <TenantUsers name={name} />}
       {(part === 'rules' || part === 'limits') && <Loaded of={found}>{(t) => <TenantText key={part} of={t} part={part} />}</Loaded>}
       {part === 'usage' && <Usage tenant={name} />}

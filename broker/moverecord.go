@@ -1,0 +1,75 @@
+package broker
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+)
+
+// moveRecords are the values of the store that name moving connections.
+//
+// A ticket may arrive after the client has had a later connection, at an owner that has never seen
+// that one. What the earlier connection has left unread must not be handled then. So a record names
+// the moving connection until the session gets its next one (ADR 115).
+type moveRecords struct {
+	b       *Broker       // It is nil without a cluster.
+	cluster ticketChecker // It is nil if the Cluster lacks that method.
+}
+
+// moveTable is the table of the store with these records, by the key of the session.
+const moveTable = "cluster/moves"
+
+// moveRecordVersion is the first byte of a record.
+const moveRecordVersion = 1
+
+// ticketChecker is a Cluster that knows whether a ticket needs a record.
+type ticketChecker interface {
+	// RecordsMoves reports whether all brokers write the records.
+	RecordsMoves() bool
+}
+
+// moveRecord names a connection by the node with its socket, and by its number there.
+func moveRecord(node, number uint64) []byte {
+	b := binary.BigEndian.AppendUint64([]byte{moveRecordVersion}, node)
+	return binary.AppendUvarint(b, number)
+}
+
+// recordOf returns the record of a connection that has a ticket.
+func (r *moveRecords) recordOf(c *conn) []byte {
+	if f, forwarded := c.Net().(*forwardedConn); forwarded {
+		return moveRecord(f.node, f.number)
+	}
+	return moveRecord(r.b.cluster.Node(), c.proxy().number)
+}
+
+// write stores that a connection has got a ticket. The caller holds its session.
+func (r *moveRecords) write(c *conn) {
+	bt := r.b.newBatch()
+	defer bt.finish(nil)
+	// Without the record, the ticket is refused and the client reconnects.
+	_ = bt.stage().Put(moveTable, c.sub.key, r.recordOf(c))
+}
+
+// admits reports whether the store names a connection that has come with a ticket. It may wait for
+// the disk.
+func (r *moveRecords) admits(c *conn) bool {
+	if r.cluster == nil || !r.cluster.RecordsMoves() {
+		return true
+	}
+	record, _, err := r.b.store.Get(moveTable, c.sessionKey())
+	return err == nil && bytes.Equal(record, r.recordOf(c))
+}
+
+// delete makes the ticket of a session void, if it may have one: its last connection has left with
+// a ticket, or was at an earlier owner. The caller holds sub.
+func (r *moveRecords) delete(sub *subscriber) {
+	away := sub.away.Load()
+	if r.b == nil || away == nil || sub.ref() == 0 {
+		return
+	}
+	if away.since.IsZero() || errors.Is(away.cause, ErrHandedOver) {
+		bt := r.b.newBatch()
+		defer bt.finish(nil)
+		bt.stage().Delete(moveTable, sub.key)
+	}
+}

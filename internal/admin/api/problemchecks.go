@@ -1,0 +1,173 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/observe/incident"
+)
+
+const (
+	// restFactor is how many times as long as its last run a check rests at least. So each check
+	// takes at most 0.1 % of a processor while no operator asks.
+	restFactor = 1000
+	// maxRest bounds that time, because a run may be slow for a reason that passes.
+	maxRest = 10 * time.Minute
+)
+
+// A check finds one group of this node's problems, and records them in the history. It runs when an
+// operator asks, and periodically. Each check has a goroutine of its own, so that one that waits
+// for a disk or for other nodes does not keep the others from noticing that.
+type check struct {
+	name   string // is stored in the history
+	period time.Duration
+	find   func(context.Context) ([]Finding, error)
+	// asksNodes says that a slow run has waited for the network, and is no reason to rest.
+	asksNodes bool
+
+	history *incident.Log
+	turn    chan struct{} // holds a value during a run, so that results are recorded in order
+}
+
+// problemChecks are all checks of a node.
+type problemChecks struct {
+	node, queues, events, cluster *check
+
+	created time.Time
+	stop    context.CancelFunc // nil before start
+	running sync.WaitGroup
+}
+
+func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
+	newCheck := func(
+		name string, period time.Duration, find func(context.Context) ([]Finding, error),
+	) *check {
+		return &check{
+			name: name, period: period, find: find, history: o.Incidents,
+			turn: make(chan struct{}, 1),
+		}
+	}
+	ofNode := func(ctx context.Context) ([]Finding, error) {
+		return slices.Concat(o.endings(), o.Problems(admin.CallerOf(ctx)), o.ofSettings(a),
+			o.ofHistoryFile()), nil
+	}
+	ofEvents := func(context.Context) ([]Finding, error) {
+		return append(o.unrest(), o.unsupported()...), nil
+	}
+	checks := &problemChecks{
+		node:    newCheck("node", 10*time.Second, ofNode),
+		events:  newCheck("events", 10*time.Second, ofEvents),
+		queues:  newCheck("queues", 30*time.Second, o.slowClients),
+		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
+	}
+	checks.cluster.asksNodes = true
+	checks.created = time.Now()
+	return checks
+}
+
+// start runs the checks periodically, until close.
+func (p *problemChecks) start() {
+	ctx := admin.WithCaller(context.Background(),
+		&admin.Caller{Scopes: []accounts.Scope{accounts.ReadPayloads}})
+	ctx, p.stop = context.WithCancel(ctx)
+	for _, c := range []*check{p.node, p.queues, p.events, p.cluster} {
+		p.running.Go(func() { c.repeat(ctx) })
+	}
+}
+
+func (p *problemChecks) close() {
+	if p.stop != nil {
+		p.stop()
+	}
+	p.running.Wait()
+}
+
+// ofThisNode runs all checks but that of the cluster.
+func (p *problemChecks) ofThisNode(ctx context.Context) (all []Finding, _ error) {
+	for _, c := range []*check{p.node, p.queues, p.events} {
+		found, err := c.run(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// repeat runs the check on the beats of its period, until ctx ends.
+func (c *check) repeat(ctx context.Context) {
+	var rest time.Duration
+	for clock.Sleep(ctx, rest+clock.UntilBeat(time.Now().Add(rest), c.period)) {
+		began := time.Now()
+		_, _ = c.run(ctx) // a failed run records nothing, and the next one tries again
+		if !c.asksNodes {
+			rest = min(time.Since(began)*restFactor, maxRest)
+		}
+	}
+}
+
+// run returns the problems that the caller may see, each with the time at which it began.
+func (c *check) run(ctx context.Context) ([]Finding, error) {
+	hasTurn := c.takeTurn(ctx)
+	if hasTurn {
+		defer func() { <-c.turn }()
+	}
+	found, err := c.find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err // the result may be incomplete
+	}
+	rank(found)
+	caller := admin.CallerOf(ctx)
+	seesAll := caller.May(accounts.ReadPayloads) && caller.Tenant == ""
+	if hasTurn && seesAll {
+		problems := make([]incident.Problem, len(found))
+		for i := range found {
+			problems[i] = found[i].problem()
+		}
+		c.history.Update(c.name, problems)
+	}
+	for i := range found {
+		setSince(&found[i], c.history)
+	}
+	return found, nil
+}
+
+// takeTurn waits until no other run records, and reports whether this one may. A check that asks
+// other nodes does not wait, because the timeouts of a silent node would add up.
+func (c *check) takeTurn(ctx context.Context) bool {
+	if c.asksNodes {
+		select {
+		case c.turn <- struct{}{}:
+			return true
+		default:
+			return false
+		}
+	}
+	select {
+	case c.turn <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// setSince gives a finding its beginning. The history comes first, because it outlasts a restart.
+// A problem that neither the history nor its source can date has only just been noticed.
+func setSince(f *Finding, history *incident.Log) {
+	switch recorded := history.Began(f.key()); {
+	case !recorded.IsZero():
+		f.Since = recorded
+	case f.Since.IsZero():
+		f.Since = clock.Now().UTC()
+	default:
+		f.Since = clock.Date(f.Since).UTC()
+	}
+}

@@ -1,0 +1,108 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/internal/observe/incident"
+)
+
+func TestProblemsAreRecordedWhileNobodyAsksAndSlowChecksRest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		history, began := incident.New(slog.New(slog.DiscardHandler)), time.Now()
+		newCheck := func(name string, find func(ctx context.Context) []Finding) *check {
+			return &check{
+				name: name, period: 10 * time.Second, history: history,
+				turn: make(chan struct{}, 1),
+				find: func(ctx context.Context) ([]Finding, error) { return find(ctx), nil },
+			}
+		}
+		slowRuns := 0
+		checks := &problemChecks{
+			node: newCheck("node", func(context.Context) []Finding {
+				if time.Since(began) >= time.Minute {
+					return nil
+				}
+				return []Finding{{Kind: "store", Text: "the disk is full: " + time.Now().String()}}
+			}),
+			queues: newCheck("slow", func(context.Context) []Finding {
+				slowRuns++
+				time.Sleep(200 * time.Millisecond)
+				return nil
+			}),
+			events: newCheck("empty", func(context.Context) []Finding { return nil }),
+			cluster: newCheck("hanging", func(ctx context.Context) []Finding {
+				<-ctx.Done()
+				return nil
+			}),
+		}
+		checks.start()
+		time.Sleep(1000 * time.Second)
+		checks.close()
+		all := history.List()
+		if len(all) != 1 || all[0].Resolved.Sub(all[0].Since) != 50*time.Second {
+			t.Errorf("the history is %+v", all)
+		}
+		if slowRuns != 5 {
+			t.Errorf("a check of 0.2 s has run %d times in 1000 s", slowRuns)
+		}
+	})
+}
+
+func TestAProblemKeepsItsKeyWhileNumbersAndErrorsChange(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		a, b string
+		same bool
+	}{
+		{"800 messages are queued", "950 messages are queued", true},
+		{"not connected: EOF", "not connected: i/o timeout", true},
+		{"node1 has no data yet", "node2 has no data yet", false},
+		{"presence: messages were dropped", "presence: the clients of node a", false},
+	} {
+		a, b := Finding{Text: c.a}, Finding{Text: c.b}
+		if (a.key() == b.key()) != c.same {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+func TestAProblemOfTheClusterIsListedOnceForAllNodes(t *testing.T) {
+	t.Parallel()
+	seen := func(node string, from, to int64) incident.Incident {
+		return incident.Incident{
+			Problem:  incident.Problem{Key: "lost", Kind: "machine", Since: time.Unix(from, 0)},
+			Resolved: time.Unix(to, 0), Node: node,
+		}
+	}
+	all := newestIncidents(
+		[]incident.Incident{seen("b", 12, 52), seen("a", 10, 50), seen("b", 900, 950)}, 10)
+	if len(all) != 2 || all[0].Node != "b" || all[1].Node != "a" {
+		t.Errorf("the history is %+v", all)
+	}
+}
+
+func TestAnIncidentOfTheClusterIsTheSameWhicheverNodesRespond(t *testing.T) {
+	t.Parallel()
+	seen := func(severity string, from, to int64, times int) incident.Incident {
+		return incident.Incident{
+			Problem: incident.Problem{
+				Key: "replicas", Kind: "machine", Severity: severity, Since: time.Unix(from, 0),
+			},
+			Resolved: time.Unix(to, 0), Times: times,
+		}
+	}
+	first, second := seen(SeverityInfo, 0, 29, 1), seen(SeverityError, 120, 180, 1)
+	both := seen(SeverityError, 0, 180, 2)
+	for _, records := range [][]incident.Incident{
+		{both, second}, {first, both, second}, {first, second},
+	} {
+		if all := newestIncidents(records, 10); len(all) != 1 || all[0] != both {
+			t.Errorf("the history is %+v", all)
+		}
+	}
+}

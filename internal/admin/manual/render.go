@@ -1,0 +1,160 @@
+package manual
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/text"
+)
+
+// repository is where the links lead whose targets are not in the manual, such as the source code.
+const repository = "https://github.com/uniomq/unio/blob/main/"
+
+// page is a rendered file.
+type page struct {
+	title, html string
+}
+
+// document is a parsed file. Its headings have the attribute id.
+type document struct {
+	markdown goldmark.Markdown
+	source   []byte
+	root     ast.Node
+	headings []*ast.Heading
+}
+
+func (m *Manual) parse(name string) *document {
+	source, err := fs.ReadFile(m.files, name)
+	if err != nil {
+		panic(err) // New has found the file, and the files do not change.
+	}
+	// The Content-Security-Policy allows no attribute style. The manual's HTML is only anchors.
+	tables := extension.NewTable(
+		extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	d := &document{source: source, markdown: goldmark.New(
+		goldmark.WithExtensions(tables), goldmark.WithRendererOptions(html.WithUnsafe()))}
+	d.root = d.markdown.Parser().Parse(text.NewReader(source))
+	uses := make(map[string]int)
+	for n := d.root.FirstChild(); n != nil; n = n.NextSibling() {
+		heading, ok := n.(*ast.Heading)
+		if !ok {
+			continue
+		}
+		id := slug(d.text(heading))
+		uses[id]++
+		if uses[id] > 1 {
+			id = fmt.Sprint(id, "-", uses[id]-1)
+		}
+		heading.SetAttributeString("id", []byte(id))
+		d.headings = append(d.headings, heading)
+	}
+	return d
+}
+
+// slug returns the anchor of a heading as GitHub makes it, so that the same links work in both.
+func slug(heading string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, heading)
+}
+
+func idOf(heading *ast.Heading) string {
+	id, _ := heading.AttributeString("id")
+	return string(id.([]byte))
+}
+
+// walk calls visit for a node and all below it, in the order of the text.
+func walk(root ast.Node, visit func(ast.Node)) {
+	visit(root)
+	for n := root.FirstChild(); n != nil; n = n.NextSibling() {
+		walk(n, visit)
+	}
+}
+
+// text returns what a reader sees of a node, on one line.
+func (d *document) text(root ast.Node) string {
+	var b bytes.Buffer
+	walk(root, func(n ast.Node) {
+		if n.Type() == ast.TypeBlock {
+			b.WriteByte(' ')
+		}
+		switch n := n.(type) {
+		case *ast.Text:
+			b.Write(n.Value(d.source))
+			if n.SoftLineBreak() {
+				b.WriteByte(' ')
+			}
+		case *ast.FencedCodeBlock, *ast.CodeBlock:
+			b.Write(n.Lines().Value(d.source))
+		}
+	})
+	return strings.Join(strings.Fields(b.String()), " ")
+}
+
+func (d *document) title() string {
+	if len(d.headings) == 0 {
+		return ""
+	}
+	return d.text(d.headings[0])
+}
+
+func (m *Manual) render(name string) *page {
+	d := m.parse(name)
+	walk(d.root, func(n ast.Node) {
+		if link, ok := n.(*ast.Link); ok {
+			link.Destination = []byte(m.resolve(name, string(link.Destination)))
+		}
+	})
+	var b strings.Builder
+	_ = d.markdown.Renderer().Render(&b, d.source, d.root) // A Builder has no errors.
+	// A wide table or example scrolls by itself, and the keyboard must be able to scroll it.
+	body := strings.NewReplacer("<table>", `<table tabindex="0">`, "<pre>", `<pre tabindex="0">`).
+		Replace(b.String())
+	return &page{title: d.title(), html: d.contents() + body}
+}
+
+// resolve returns the address for a link on a page.
+func (m *Manual) resolve(pageName, link string) string {
+	file, anchor, hasAnchor := strings.Cut(link, "#")
+	target := path.Join(path.Dir(pageName), file)
+	if file == "" || strings.Contains(file, ":") || m.isFile(target) {
+		return link
+	}
+	address := repository + path.Join("docs", target)
+	if hasAnchor {
+		address += "#" + anchor
+	}
+	return address
+}
+
+// minSections is how many sections a page needs for a list of them.
+const minSections = 3
+
+// contents returns the list of the page's sections, as HTML.
+func (d *document) contents() string {
+	var items []string
+	for _, heading := range d.headings {
+		if heading.Level == 2 {
+			items = append(items, "<li>"+anchorTo("#"+idOf(heading), d.text(heading))+"</li>\n")
+		}
+	}
+	if len(items) < minSections {
+		return ""
+	}
+	return `<nav class="sections" aria-label="On this page"><ul>` + strings.Join(items, "") +
+		"</ul></nav>\n"
+}

@@ -1,0 +1,207 @@
+package replica
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// A node owns the shards of a group only while it holds the group's lease. The Raft loop grants the
+// lease to a leader, and renews it at each tick at which it has heard from a quorum. A loop that
+// waits for the disk renews nothing, so a separate goroutine ends the leases that have expired or
+// that a higher epoch has superseded.
+//
+// Safety does not depend on this clock, because the stores ignore entries of an earlier epoch. The
+// lease makes a former owner let go of its clients. Its clock counts ticks and not wall time, so a
+// pause of the whole host does not end the leases of all nodes at once.
+
+// These errors say why a node is stalled although its disk has room.
+var (
+	errLogsOverdue  = errors.New("the disk does not respond: a write to the Raft logs is overdue")
+	errStoreOverdue = errors.New("the disk does not respond: a write to the store is overdue")
+)
+
+const (
+	// storeProbeTicks is how often the lease clock checks that the store finishes its work.
+	storeProbeTicks = 10
+	// storeLeases is for how many lease durations a probe may wait. It queues behind all other
+	// work, so a busy store needs more time than a single write does.
+	storeLeases = 4
+)
+
+// lease is this node's right to serve the shards of one group.
+type lease struct {
+	epoch      uint64 // It is zero if the node does not hold the lease.
+	renewed    int
+	superseded bool
+}
+
+// leases has the leases of all groups. Its times are ticks of its own clock.
+type leases struct {
+	store    *disk.Store
+	duration int
+
+	logsOverdue  atomic.Bool // The clock sets it, and the Raft loop clears it after stepping down.
+	storeOverdue atomic.Bool
+
+	mu         sync.Mutex // It guards the rest, and keeps the calls of Gain and Lose in order.
+	now        int
+	loopSeen   int
+	probeBegan int // It is zero while no probe waits for the store.
+	groups     [Groups]lease
+}
+
+// run is the clock. It returns when stop is closed.
+func (l *leases) run(tick time.Duration, stop <-chan struct{}) {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-stop:
+			return
+		}
+		if l.advance() {
+			l.store.Commit(&store.Tx{Done: l.probeDone})
+		}
+	}
+}
+
+// advance ends the leases that are due, and reports whether the store is to be probed now.
+func (l *leases) advance() (probe bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.now++
+	if l.now-l.loopSeen > l.duration {
+		l.logsOverdue.Store(true)
+	}
+	if l.probeBegan != 0 && l.now-l.probeBegan > storeLeases*l.duration {
+		l.storeOverdue.Store(true)
+	}
+	for group, held := range &l.groups {
+		if held.superseded || l.now-held.renewed > l.duration {
+			l.endLocked(byte(group))
+		}
+	}
+	if l.probeBegan != 0 || l.now%storeProbeTicks != 0 {
+		return false
+	}
+	l.probeBegan = l.now
+	return true
+}
+
+// probeDone ignores the error, because a store reports its own failure.
+func (l *leases) probeDone(error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.probeBegan = 0
+	l.storeOverdue.Store(false)
+}
+
+// overdue returns an error while the disk does not complete a write.
+func (l *leases) overdue() error {
+	switch {
+	case l.logsOverdue.Load():
+		return errLogsOverdue
+	case l.storeOverdue.Load():
+		return errStoreOverdue
+	}
+	return nil
+}
+
+// noteLoop records that the Raft loop does not wait for the disk.
+func (l *leases) noteLoop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loopSeen = l.now
+}
+
+// grant makes this node the owner of a group's shards.
+func (l *leases) grant(group byte, epoch uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.groups[group] = lease{epoch: epoch, renewed: l.now}
+	for _, shard := range shardsOf(group) {
+		l.store.Gain(shard, epoch, time.Now())
+	}
+}
+
+// renew extends the lease of a group. A lease that has ended stays ended.
+func (l *leases) renew(group byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.groups[group].renewed = l.now
+}
+
+// holds reports whether this node holds the lease of a group.
+func (l *leases) holds(group byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.groups[group].epoch != 0
+}
+
+// count returns how many leases this node holds.
+func (l *leases) count() (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, held := range &l.groups {
+		if held.epoch != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// end gives up the lease of a group, if this node holds it.
+func (l *leases) end(group byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.endLocked(group)
+}
+
+func (l *leases) endLocked(group byte) {
+	if l.groups[group].epoch == 0 {
+		return
+	}
+	l.groups[group] = lease{}
+	for _, shard := range shardsOf(group) {
+		l.store.Lose(shard)
+	}
+}
+
+// Supersede reports that another node owns a shard in an epoch. If this node holds an earlier
+// lease, that ends at the next tick. Supersede does not wait.
+func (r *Replica) Supersede(shard byte, epoch uint64) {
+	r.leases.mu.Lock()
+	defer r.leases.mu.Unlock()
+	held := &r.leases.groups[shard%Groups]
+	if held.epoch != 0 && held.epoch < epoch {
+		held.superseded = true
+	}
+}
+
+// firstEpoch is more than the epochs of a store that was not in a cluster: they count its starts.
+const firstEpoch = 1 << 32
+
+// acquireLease is called when an entry of the leader's own term is applied. The leader then has
+// everything that earlier ones have committed. It gets one lease in each term.
+func (r *Replica) acquireLease(g *group) {
+	term := g.node.BasicStatus().GetTerm()
+	if g.leaseTerm == term || g.loading {
+		return
+	}
+	g.leaseTerm = term
+	r.leases.grant(g.number, firstEpoch+term)
+}
+
+// releaseLease ends what acquireLease has begun.
+func (r *Replica) releaseLease(g *group) {
+	if g.leaseTerm != 0 {
+		g.leaseTerm = 0
+		r.leases.end(g.number)
+	}
+}

@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+)
+
+// share is this node's part of the groups. The Raft loop publishes it at each tick, so that it can
+// be read while the loop waits for the disk.
+type share struct {
+	leads, copies, moving int
+	copying               bool
+	criticalZones         []string
+}
+
+// Leads returns how many groups this node serves. A stalled node serves none, even while it is
+// still giving up its leases.
+func (r *Replica) Leads() int {
+	leads := min(r.share.Load().leads, r.leases.count())
+	if leads > 0 && r.Stalled() != nil {
+		return 0
+	}
+	return leads
+}
+
+// Copies returns of how many groups this node has a complete replica. While the node leaves the
+// cluster, incomplete ones count too, because they are still needed there. The result is neither
+// none nor all until the same is true of the group with the members.
+func (r *Replica) Copies() int { return r.share.Load().copies }
+
+// Moving returns how many of the groups that this node leads will get another leader, or other
+// members.
+func (r *Replica) Moving() int { return r.share.Load().moving }
+
+// Copying reports whether this node still lacks replicas that it should have had since its start.
+// Once it has had all of them, later moves do not count: a drain adds replicas to all other nodes
+// at once, and they must stay ready.
+func (r *Replica) Copying() bool { return r.share.Load().copying }
+
+// CriticalZones returns the zones whose loss would cost a group that this node leads its quorum.
+func (r *Replica) CriticalZones() []string { return r.share.Load().criticalZones }
+
+func (r *Replica) publishShare() {
+	s := share{copies: r.countCopies(), copying: r.isCopying(), criticalZones: r.criticalZones()}
+	for _, g := range r.groups[:Groups] {
+		if g.leaseTerm == 0 {
+			continue
+		}
+		s.leads++
+		if !g.settled(r.o.ID, r.wanted(g)) {
+			s.moving++
+		}
+	}
+	r.share.Store(&s)
+}
+
+func (r *Replica) countCopies() (n int) {
+	has := func(g *group) bool {
+		return slices.Contains(g.log.conf.GetConfState().GetVoters(), r.o.ID) && !g.left &&
+			!g.dropped && (!g.loading || r.members[r.o.ID].Leaving)
+	}
+	for _, g := range r.groups[:Groups] {
+		if has(g) {
+			n++
+		}
+	}
+	if has(r.groups[meta]) {
+		return max(n, 1)
+	}
+	return min(n, Groups-1)
+}
+
+// isCopying leaves out the groups without a quorum, because nothing can be copied from them.
+func (r *Replica) isCopying() (copying bool) {
+	if r.copied {
+		return false
+	}
+	_, isMember := r.members[r.o.ID]
+	if !isMember || !r.groups[meta].caughtUp() {
+		return true
+	}
+	complete := true
+	for _, g := range r.groups {
+		if slices.Contains(r.wanted(g), r.o.ID) && !r.countsForQuorum(g) {
+			complete = false
+			copying = copying || r.isCurrent(r.views[g.number])
+		}
+	}
+	r.copied = complete
+	return copying
+}
+
+// caughtUp reports whether this node knows the leader, and has applied what the group had committed
+// when the node began to follow it.
+func (g *group) caughtUp() bool {
+	return g.node.BasicStatus().Lead != raft.None && g.applied >= g.firstCommitSeen
+}
+
+// countsForQuorum reports whether this node has the data of a group, and a vote in it. The vote may
+// have to wait for a lost node, and then the data is enough.
+func (r *Replica) countsForQuorum(g *group) bool {
+	if g.loading || !g.has(r.o.ID) || !g.caughtUp() {
+		return false
+	}
+	if g.complete(r.o.ID) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(r.wanted(g), func(id uint64) bool {
+		return id != r.o.ID && !r.o.Linked(id)
+	})
+}
+
+func (r *Replica) criticalZones() (critical []string) {
+	if len(r.zones) == 0 {
+		return nil
+	}
+	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.zones))) {
+		needsZone := func(g *group) bool {
+			survives := func(id uint64) bool {
+				return r.hears(id) && !g.loads[id] && r.zones[id] != zone
+			}
+			_, quorum := judge(g.log.conf.GetConfState(), survives, nil)
+			return !quorum && g.leads()
+		}
+		if slices.ContainsFunc(r.groups[:], needsZone) {
+			critical = append(critical, zone)
+		}
+	}
+	return critical
+}

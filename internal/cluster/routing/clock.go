@@ -1,0 +1,78 @@
+package routing
+
+import (
+	"sync"
+	"time"
+)
+
+// The number of a claim is the cluster's time when the CONNECT came. So all nodes agree on which of
+// two connections is the later one, however late they hear of them. See ADR 90.
+
+// clock is the cluster's time in microseconds. It begins at the wall clock, runs with the monotonic
+// one, and jumps forward to the time of any node that is ahead. Its methods take mu themselves.
+type clock struct {
+	started time.Time
+
+	mu          sync.Mutex
+	offset      uint64
+	last        uint64 // This is the last claim number or stamp.
+	lastRunning uint64 // This is the last tick before which the node had not stood still.
+}
+
+// clockError is far more than the clocks of two linked nodes differ by, in microseconds.
+const clockError = 100_000
+
+func newClock() *clock {
+	now := time.Now()
+	return &clock{started: now, offset: uint64(max(0, now.UnixMicro()))}
+}
+
+func (c *clock) atLocked(t time.Time) uint64 {
+	return c.offset + uint64(t.Sub(c.started).Microseconds())
+}
+
+func (c *clock) now() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.atLocked(time.Now())
+}
+
+// next returns a time that is later than all that it has returned before.
+func (c *clock) next() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = max(c.last+1, c.atLocked(time.Now()))
+	return c.last
+}
+
+// beforePause is next for something that has begun before the node was paused.
+func (c *clock) beforePause() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = max(c.last+1, c.lastRunning)
+	return c.last
+}
+
+// noteRunning notes a tick that has followed no pause.
+func (c *clock) noteRunning(tick time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastRunning = c.atLocked(tick)
+}
+
+// observe moves the clock forward to the time of another node, if that is ahead.
+func (c *clock) observe(other uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := c.atLocked(time.Now()); other > now {
+		c.offset += other - now
+	}
+}
+
+// broadcastTime keeps the clocks from drifting apart. A new link gets the time from beginCopies.
+func (c *coordinator) broadcastTime(now time.Time) {
+	if c.view.level >= willsLevel && now.Sub(c.lastTimeBroadcast) >= time.Second {
+		c.lastTimeBroadcast = now
+		c.view.broadcast(numberFrame(frameTime, c.view.clock.now()))
+	}
+}

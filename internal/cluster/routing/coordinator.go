@@ -1,0 +1,292 @@
+package routing
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+// coordinator changes the view, and lets all parts react in the same step.
+type coordinator struct {
+	parts
+	superseded func(shard byte, epoch uint64) // This is Options.Superseded.
+	serves     func() bool                    // This is Options.Serves.
+	ready      chan struct{}                  // It is closed when every shard has had an owner.
+	readyOnce  sync.Once
+
+	// The lock of the view guards these.
+	deferred          []func()
+	listeners         ownListeners
+	lastTimeBroadcast time.Time
+}
+
+func newCoordinator(p parts, o Options) *coordinator {
+	return &coordinator{
+		parts: p, superseded: o.Superseded, serves: o.Serves, ready: make(chan struct{}),
+		listeners: ownListeners{frame: listenersFrame(nil)},
+	}
+}
+
+// do calls fn with the write lock of the view, so fn may use all parts without their locks. The
+// caller holds no lock. Its other methods, but for run and isHealthy, are called within do.
+func (c *coordinator) do(fn func()) {
+	c.view.mu.Lock()
+	fn()
+	deferred := slices.Concat(c.deferred, c.gaps.takeDeferred(), c.outbound.takeDeferred(),
+		c.inbound.takeDeferred(), c.feeds.takeDeferred(), c.announcements.takeDeferred(),
+		c.claims.takeDeferred(), c.wills.takeDeferred(), c.calls.takeDeferred())
+	c.deferred = nil
+	c.view.mu.Unlock()
+	for _, call := range deferred {
+		call()
+	}
+}
+
+// afterUnlock is as for a guard.
+func (c *coordinator) afterUnlock(fn func()) { c.deferred = append(c.deferred, fn) }
+
+// tickEvery is how often a node looks for what is overdue.
+const tickEvery = 50 * time.Millisecond
+
+// run ticks until the Node is closed.
+func (c *coordinator) run() {
+	t := time.NewTicker(tickEvery)
+	defer t.Stop()
+	for {
+		select {
+		case now := <-t.C:
+			healthy := c.isHealthy()
+			c.do(func() { c.tick(now, healthy) })
+			c.inbound.releaseHeld()
+			c.feeds.broadcastAbsent()
+		case <-c.view.stop:
+			return
+		}
+	}
+}
+
+// isHealthy calls Options.Serves, but not while the node is still being set up. The caller holds no
+// lock.
+func (c *coordinator) isHealthy() bool {
+	started := false
+	c.view.read(func() { started = c.view.links[c.view.id] })
+	return !started || c.serves == nil || c.serves()
+}
+
+func (c *coordinator) tick(now time.Time, healthy bool) {
+	c.view.healthy = healthy
+	c.view.noteTick(now)
+	c.catchUp(now)
+	c.listeners.broadcastChange(c.view, now)
+	c.broadcastTime(now)
+	c.outbound.retry()
+	c.forgetLostNodes(now)
+	c.gaps.noteIsolation(now)
+	c.updateRecords()
+	c.records.save()
+	c.outbound.expire(now)
+	c.inbound.tick(now)
+	c.feeds.repartition()
+	c.wills.tick(now)
+	c.outbound.answerQuestions()
+	c.announcements.repeatPolls(now)
+	c.announcements.complete(now)
+	c.checkReady()
+}
+
+// checkReady closes c.ready if the node knows all shards, and the other nodes have had the time to
+// link with it.
+func (c *coordinator) checkReady() {
+	v := c.view
+	if v.allResolved() && (!v.lacksLinks() || time.Now().After(v.graceEnds)) {
+		c.readyOnce.Do(func() { close(c.ready) })
+	}
+}
+
+func (c *coordinator) linkUp(to uint64) {
+	v := c.view
+	if c.gaps.wasIsolated && !v.hasQuorum() {
+		c.outbound.abandonRetained()
+	}
+	v.links[to] = true
+	v.pause.rounds = -1
+	if v.peers[to] == nil {
+		v.peers[to] = new(peer)
+		c.gaps.report(to)
+	}
+	v.peers[to].downSince = time.Time{}
+	c.inbound.linkUp(to)
+	if to != v.id {
+		v.send(to, liveFrame(c.feeds.clean.list()))
+		c.wills.linkUp(to)
+		c.feeds.linkUp(to)
+		v.send(to, c.listeners.frame)
+		c.routes.exchangeAbsent(to)
+	}
+	c.records.linkUp(to)
+	c.outbound.linkUp(to)
+	c.announcements.linkUp(to)
+}
+
+func (c *coordinator) linkDown(to uint64) {
+	v, now := c.view, time.Now()
+	delete(v.links, to)
+	v.pause.rounds = -1
+	v.peers[to].downSince, v.peers[to].fed = now, false
+	v.linksNoticed = now.Add(v.timeouts.grace)
+	v.graceEnds = v.linksNoticed
+	c.wills.linkDown(to, now)
+	c.calls.linkDown(to)
+	c.claims.linkDown(to)
+	c.feeds.linkDown(to)
+	c.inbound.linkDown(to)
+	c.outbound.linkDown(to)
+	c.records.linkDown(to)
+	for shard := range store.Shards {
+		if v.owner(byte(shard)) == to {
+			c.markUnfed(byte(shard))
+		}
+	}
+	c.updateRecords()
+	c.announcements.linkDown(to, now)
+}
+
+// forgetLostNodes removes the nodes whose link has ended some time ago. Their clean sessions get no
+// more messages. A node without a quorum keeps all others.
+func (c *coordinator) forgetLostNodes(now time.Time) {
+	if !c.gaps.hasLastingQuorum(now) {
+		return
+	}
+	for id, p := range c.view.peers {
+		if p.downSince.IsZero() || now.Sub(p.downSince) < c.view.timeouts.grace {
+			continue
+		}
+		c.routes.removeNode(id)
+		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id))
+		c.gaps.unconfirmed += c.outbound.removeNode(id)
+		delete(c.view.peers, id)
+	}
+}
+
+// updateRecords records the shards that are not fed. Of those that a quorum has recorded, it
+// releases the messages that they do not want.
+func (c *coordinator) updateRecords() {
+	c.records.recordUnfed()
+	for _, shard := range c.records.count() {
+		c.outbound.dropUnwanted(shard)
+	}
+}
+
+func (c *coordinator) gainShard(shard byte, epoch uint64) {
+	v := c.view
+	if latest := v.shards[shard].epoch; epoch < latest {
+		c.inbound.noteOutdated(shard)
+		c.reportSuperseded(shard, latest)
+		return // The loss of the shard follows.
+	}
+	c.markFed(shard, v.id, epoch)
+	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
+	if len(c.outbound.shardStreams[shard].transfers) > 0 {
+		c.routes.replace(to, own)
+		c.outbound.dropUnwanted(shard)
+	}
+	c.routes.replace(to, nil)
+	for _, filter := range own {
+		c.routes.addOwn(filter, to)
+	}
+	v.graceEnds = time.Now().Add(v.timeouts.grace)
+	c.feeds.gainShard(shard)
+	c.resumeShard(shard)
+}
+
+func (c *coordinator) loseShard(shard byte) {
+	v := c.view
+	c.claims.dropHolders(shard)
+	c.outbound.dropOutbox(shard)
+	c.inbound.noteOutdated(shard) // The store may have replaced retained messages in a failed gain.
+	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
+	if v.owns(shard) {
+		c.routes.replace(to, own) // The next owner has the same sessions.
+		v.broadcast(lostFrame(shard, v.shards[shard].epoch))
+		v.shards[shard].owner = 0
+		c.markUnfed(shard)
+	}
+	for _, filter := range own {
+		c.routes.removeOwn(filter, to)
+	}
+	c.feeds.stored[shard] = nil
+	c.updateRecords()
+}
+
+// learnFeed handles the feed of a shard from its owner.
+func (c *coordinator) learnFeed(from uint64, f *shardFeed) {
+	s := c.view.shards[f.shard]
+	if f.epoch < s.epoch || f.epoch == s.epoch && s.owner != from && s.owner != 0 {
+		return // It is from an earlier owner.
+	}
+	if c.view.owns(f.shard) {
+		c.reportSuperseded(f.shard, f.epoch)
+	}
+	c.markFed(f.shard, from, f.epoch)
+	c.routes.replace(destination{shard: f.shard}, f.filters)
+	c.feeds.learnRetainedOf(f)
+	c.outbound.dropUnwanted(f.shard)
+	c.resumeShard(f.shard)
+}
+
+// learnLost handles the news that a node has lost a shard. The routes stay, because the next owner
+// has the same sessions.
+func (c *coordinator) learnLost(from uint64, shard byte, epoch uint64) {
+	if s := &c.view.shards[shard]; s.owner == from && s.epoch == epoch {
+		s.owner = 0
+		c.markUnfed(shard)
+		c.updateRecords()
+	}
+}
+
+// learnLive handles the filters of the clean sessions of another node.
+func (c *coordinator) learnLive(from uint64, filters []string) {
+	c.routes.replace(destination{node: from}, filters)
+	c.view.peers[from].fed = true
+	c.outbound.dropUnwantedByNode(from)
+}
+
+func (c *coordinator) reportSuperseded(shard byte, epoch uint64) {
+	if c.superseded != nil {
+		c.afterUnlock(func() { c.superseded(shard, epoch) })
+	}
+}
+
+// markFed notes the owner of a shard, whose filters the caller puts into the routes.
+func (c *coordinator) markFed(shard byte, owner, epoch uint64) {
+	c.view.shards[shard] = shardState{owner: owner, epoch: epoch}
+	c.view.fed.Add(shard)
+	if !c.records.lift(shard) {
+		return
+	}
+	c.announcements.askLinked(func() {
+		c.do(func() {
+			c.records.endLift()
+			c.outbound.answerQuestions()
+		})
+	})
+}
+
+// markUnfed notes that a shard has lost its owner, or that this node has lost the link to it.
+func (c *coordinator) markUnfed(shard byte) {
+	c.view.shards[shard].unfedSince = time.Now()
+	c.view.fed.Remove(shard)
+	c.outbound.restart(&c.outbound.shardStreams[shard])
+}
+
+// resumeShard sends the owner of a shard all messages, wills and claims that have waited for it.
+func (c *coordinator) resumeShard(shard byte) {
+	c.outbound.restart(&c.outbound.shardStreams[shard])
+	if c.view.links[c.view.owner(shard)] {
+		c.wills.ownerChanged(shard)
+		c.claims.repeat(shard)
+	}
+	c.checkReady()
+}

@@ -1,0 +1,236 @@
+package routing
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// inbound gives the messages of all nodes to the broker, and replies when they are durable.
+type inbound struct {
+	guard
+	feeds         *feeds
+	announcements *announcements
+
+	// refusing has, for each link, the shards that refuse its messages until a new series begins.
+	refusing map[uint64]*store.ShardSet
+	// lastNumber has the last message of each source that the clean sessions here have got.
+	lastNumber map[uint64]uint64
+	held       []*arrival // Their replies wait until queues have room: see pace.go.
+	stamps     stamps
+	// outdated has the shards whose retained messages this node has changed as a former owner.
+	outdated store.ShardSet
+}
+
+// arrival is a frame with a message that is being delivered. Its methods are called without locks,
+// but for accept.
+type arrival struct {
+	in       *inbound
+	from     uint64
+	frame    uint64 // This is the number of the frame.
+	delivery broker.Arrival
+	more     []*store.Message // These are the further messages of delivery.
+	asked    store.ShardSet   // These are all shards that the frame is for.
+	paced    bool             // The message is of a backlog.
+	stamp    uint64           // It is 0 unless the message is retained.
+	topic    uint64           // This is the digest of the topic, if stamps has the stamp.
+
+	mu      sync.Mutex
+	pending int // Deliver must return, and the store must have everything.
+	missing store.ShardSet
+	taken   bool
+	err     error
+}
+
+func newInbound(v *view, f *feeds, as *announcements) *inbound {
+	return &inbound{
+		guard: guard{view: v}, feeds: f, announcements: as,
+		refusing: make(map[uint64]*store.ShardSet), lastNumber: make(map[uint64]uint64),
+	}
+}
+
+func (in *inbound) linkUp(to uint64) { in.refusing[to] = new(store.AllShards) }
+
+func (in *inbound) linkDown(to uint64) { delete(in.refusing, to) }
+
+// receive decodes the rest of a parcelFrame, and delivers its message.
+func (a *arrival) receive(d *wire.Decoder) error {
+	a.frame, a.delivery.Source, a.delivery.Number = d.Uint(), d.Fixed(), d.Uint()
+	fresh := d.Shards()
+	if d.Bad {
+		return d.Err()
+	}
+	p, err := broker.DecodeParcel(d.P)
+	if err != nil {
+		return err
+	}
+	for _, m := range a.more {
+		m.Origin = p.Message.Origin
+	}
+	a.deliver(p, &fresh)
+	return nil
+}
+
+// receiveOwn delivers a frame of this node, which needs no encoding. The caller holds no lock.
+func (in *inbound) receiveOwn(o *outbound, number uint64) {
+	var frame *inflightFrame
+	o.do(func() { frame = o.inflight[number] })
+	if frame == nil { // The link has ended.
+		return
+	}
+	t, p := frame.transfer, frame.parcel()
+	a := &arrival{
+		in: in, from: in.view.id, frame: number, paced: frame.paced, stamp: t.stamp, more: t.more,
+	}
+	a.delivery.Source, a.delivery.Number = t.source, t.number
+	a.deliver(&p, &frame.fresh)
+}
+
+// receiveCast gives a message at QoS 0 to the broker. The caller holds no lock.
+func (in *inbound) receiveCast(d *wire.Decoder, out *broker.Flusher) error {
+	p, err := broker.DecodeParcel(d.P)
+	if err != nil {
+		return err
+	}
+	a := &broker.Arrival{
+		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, in.view.id),
+		Group: p.Group, Retain: p.Retain, Flusher: out,
+	}
+	in.view.broker.Deliver(a, func(err error) {
+		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {
+			in.feeds.broadcastRetained(a.Message.Topic, 0)
+		}
+	})
+	return nil
+}
+
+func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
+	in, d := a.in, &a.delivery
+	a.asked, a.pending, a.taken = p.Shards, 2, true
+	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
+	d.Here = slices.Contains(p.Nodes, in.view.id)
+	shard := store.ShardOf(p.Message.Topic)
+	if a.stamp != 0 && p.Shards.Has(shard) {
+		in.stamps.arriving[shard].Lock()
+		defer in.stamps.arriving[shard].Unlock()
+	}
+	in.do(func() {
+		a.accept(fresh)
+		if a.stamp != 0 && d.Shards.Has(shard) {
+			in.view.clock.observe(a.stamp)
+			a.topic = digest(p.Message.Topic)
+			d.Superseded = !in.stamps.note(a.topic, a.stamp)
+		}
+	})
+	if !d.Here && d.Shards.Empty() {
+		a.pending, a.paced = 1, false
+		a.event(nil)
+		return
+	}
+	missing, taken := in.view.broker.Deliver(d, a.event)
+	a.mu.Lock()
+	for i := range missing {
+		a.missing[i] |= missing[i]
+	}
+	a.taken = taken
+	a.mu.Unlock()
+	a.refuse(&missing)
+	a.event(nil)
+}
+
+// accept removes the destinations that must not get the message: shards whose earlier messages were
+// refused, and the clean sessions if they have it already. It needs the lock of inbound.
+func (a *arrival) accept(fresh *store.ShardSet) {
+	d, refusing := &a.delivery, a.in.refusing[a.from]
+	if refusing == nil { // The link has ended.
+		a.missing, d.Shards, d.Here = d.Shards, store.ShardSet{}, false
+		return
+	}
+	for i := range refusing {
+		refusing[i] &^= fresh[i]
+		a.missing[i] = d.Shards[i] & refusing[i]
+		d.Shards[i] &^= a.missing[i]
+	}
+	if d.Here && d.Source != 0 {
+		last := a.in.lastNumber[d.Source]
+		d.Here = d.Number > last
+		a.in.lastNumber[d.Source] = max(d.Number, last)
+	}
+}
+
+// refuse notes that shards have not accepted a message, so that they accept no later one before it.
+func (a *arrival) refuse(missing *store.ShardSet) {
+	if missing.Empty() {
+		return
+	}
+	a.in.do(func() {
+		if refusing := a.in.refusing[a.from]; refusing != nil {
+			for i := range refusing {
+				refusing[i] |= missing[i]
+			}
+		}
+	})
+}
+
+// event notes that Deliver has returned, or that the store has everything or has failed.
+func (a *arrival) event(err error) {
+	if err != nil {
+		a.refuse(&a.delivery.Shards)
+	}
+	a.mu.Lock()
+	if err != nil {
+		a.err = err
+	}
+	a.pending--
+	pending := a.pending
+	a.mu.Unlock()
+	if pending > 0 {
+		return
+	}
+	if a.err != nil { // A shard that has the message recognizes it if it comes again.
+		a.missing = a.asked
+	}
+	if a.delivery.Retain && a.asked.Has(store.ShardOf(a.delivery.Message.Topic)) {
+		a.replyRetained()
+	} else {
+		a.reply()
+	}
+}
+
+// replyRetained is reply at the owner of a retained message's topic. It first waits until all other
+// nodes have the message.
+func (a *arrival) replyRetained() {
+	in, topic := a.in, a.delivery.Message.Topic
+	shard := store.ShardOf(topic)
+	attempted, failed := a.delivery.Shards.Has(shard), a.missing.Has(shard)
+	in.do(func() {
+		if failed {
+			in.stamps.withdraw(a.topic, a.stamp)
+		}
+		if attempted {
+			in.noteOutdated(shard)
+		}
+	})
+	switch {
+	case !attempted:
+		a.reply()
+	case failed: // The store may have it nevertheless, and the sender may be gone.
+		in.feeds.broadcastRetained(topic, 0)
+		a.reply()
+	default:
+		in.feeds.broadcastRetained(topic, a.stamp)
+		in.announcements.announce(frameAsk, func(int) { a.reply() })
+	}
+}
+
+func (a *arrival) reply() {
+	in := a.in
+	if a.paced && in.view.broker.Crowded(&a.delivery) {
+		in.do(func() { in.held = append(in.held, a) })
+		return
+	}
+	in.view.read(func() { in.view.send(a.from, replyFrame(a.frame, &a.missing, a.taken)) })
+}

@@ -1,0 +1,61 @@
+package routing
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// ownListeners is what this node has last sent the others about its listeners.
+type ownListeners struct {
+	frame     []byte
+	lastCheck time.Time
+}
+
+// Reference implements broker.Cluster.
+func (n *Node) Reference(node uint64, from broker.Door) string {
+	v := n.view
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for id, p := range v.peers { // The order is random, so clients are spread.
+		if id == v.id || !v.links[id] || node != 0 && node != id {
+			continue
+		}
+		if same := from.SameDoor(p.listeners); same != nil && same.Reference != "" {
+			return same.Reference
+		}
+	}
+	return ""
+}
+
+// broadcastChange sends the other nodes the listeners if they have changed, each second at most.
+func (l *ownListeners) broadcastChange(v *view, now time.Time) {
+	if now.Sub(l.lastCheck) < time.Second {
+		return
+	}
+	l.lastCheck = now
+	if frame := listenersFrame(v.broker.Doors()); !bytes.Equal(frame, l.frame) {
+		l.frame = frame
+		v.broadcast(frame)
+	}
+}
+
+func listenersFrame(all []broker.Door) []byte {
+	b := binary.AppendUvarint([]byte{frameListeners}, uint64(len(all)))
+	for _, d := range all {
+		b = binary.AppendUvarint(wire.AppendText(b, d.Listener), uint64(d.Order))
+		b = wire.AppendText(b, d.Reference)
+	}
+	return b
+}
+
+func readListeners(d *wire.Decoder) (all []broker.Door) {
+	for n := d.Uint(); n > 0 && !d.Bad; n-- {
+		l := broker.Door{Listener: d.Text(), Order: int(d.Uint()), Reference: d.Text()}
+		all = append(all, l)
+	}
+	return all
+}

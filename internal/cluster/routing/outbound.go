@@ -1,0 +1,529 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// outbound sends Parcels to their destinations, and retries until each one has accepted them.
+type outbound struct {
+	guard
+	routes  *routes
+	records *records
+	gaps    *gaps
+
+	shardStreams [store.Shards]stream
+	nodeStreams  map[uint64]*stream // There is one for each of view.peers.
+
+	lastNumber   uint64 // This is transfer.number of the last transfer that is in no outbox.
+	lastSequence uint64 // This is transfer.sequence of the last transfer.
+	lastFrame    uint64 // This is the number of the last frame with a message.
+	inflight     map[uint64]*inflightFrame
+	awaited      map[*transfer]struct{} // Publishers wait for these.
+	lastDrained  time.Time              // This is when a backlog last became shorter.
+
+	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
+	outbox      map[parcelID]*transfer
+	lastRelayed [store.Shards]uint64 // These are the last numbers that Relay has got.
+
+	retaining map[*transfer]struct{} // The messages of these are not retained everywhere yet.
+	questions []question             // These wait for some of retaining.
+	unacked   unacked
+	closed    bool // The node has stopped, so nothing is retried.
+}
+
+// transfer is a Parcel on its way. It is in the stream of each destination that lacks it.
+type transfer struct {
+	parcel         *broker.Parcel
+	more           []*store.Message // These follow the message of the Parcel: see batch.go.
+	source, number uint64           // They are as in broker.Arrival.
+	sequence       uint64           // It orders all transfers of this node, of any source.
+	stamp          uint64           // A retained message has one: see stamps.go.
+	remaining      int              // This many destinations lack it.
+
+	inOutbox    bool
+	outboxShard byte
+
+	done        func(error) // It is called at the end, and may be nil.
+	deadline    time.Time   // Then done is called in any case.
+	blocksUntil time.Time   // Until then questions wait for the transfer.
+}
+
+// stream has the transfers to one destination, in order. The first ones were sent, and have no
+// reply yet. If one of them is lost or refused, or if the shard gets another owner, all are sent
+// again from the first one on.
+type stream struct {
+	destination
+	transfers  []*transfer
+	sent       int
+	firstFrame uint64    // This frame has begun the series. If it is 0, the next one does.
+	refused    bool      // The stream waits for the next owner, or for the next retry.
+	pacedUntil time.Time // Until then the transfers are a backlog: see pace.go.
+}
+
+// inflightFrame is a frame with a message that has no reply yet.
+type inflightFrame struct {
+	to       uint64
+	transfer *transfer
+	streams  []*stream
+	first    [1]*stream     // This is the memory for streams, if there is only one.
+	fresh    store.ShardSet // For these shards the frame begins a series: see stream.
+	paced    bool
+}
+
+// errTimeout is the error if the owner of a shard does not answer.
+var errTimeout = fmt.Errorf("a node that owns some of the sessions is not responding: %w",
+	mqtt.ServerUnavailable)
+
+// errClosed is the error for a message that has not arrived when the node stops.
+var errClosed = fmt.Errorf("the node has stopped: %w", mqtt.ServerShuttingDown)
+
+func newOutbound(v *view, routes *routes, records *records, gaps *gaps) *outbound {
+	o := &outbound{
+		guard: guard{view: v}, routes: routes, records: records, gaps: gaps,
+		nodeStreams: map[uint64]*stream{v.id: {destination: destination{node: v.id}}},
+		inflight:    make(map[uint64]*inflightFrame),
+		awaited:     make(map[*transfer]struct{}),
+		outbox:      make(map[parcelID]*transfer),
+		retaining:   make(map[*transfer]struct{}),
+		unacked:     unacked{next: make(map[string]*transfer)},
+	}
+	for i := range o.shardStreams {
+		o.shardStreams[i].shard = byte(i)
+	}
+	return o
+}
+
+// Send implements broker.Cluster.
+func (n *Node) Send(p *broker.Parcel, done func(error)) { n.outbound.send(p, done) }
+
+// send is Node.Send. The caller holds no lock.
+func (o *outbound) send(p *broker.Parcel, done func(error)) {
+	if p.Message.QoS == 0 && !p.Retain {
+		o.view.mu.RLock()
+		defer o.view.mu.RUnlock()
+		o.cast(p)
+		return
+	}
+	o.do(func() {
+		if p.Message.QoS > 0 {
+			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
+			return
+		}
+		if o.retainUnacked(p.Message, done) {
+			p.Shards = store.ShardSet{}
+		}
+		o.cast(p)
+	})
+}
+
+// cast sends a message at QoS 0, whose frames get no reply. It needs only the lock of the view.
+func (o *outbound) cast(p *broker.Parcel) {
+	nodes := slices.Clone(p.Nodes)
+	for shard := range p.Shards.All { // This is the shard of a retained message.
+		if node := o.view.owner(shard); node != 0 && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	frame := p.Append(messageFrame(frameCast, p.Message))
+	for _, node := range nodes {
+		o.view.send(node, frame)
+	}
+}
+
+// dispatch numbers and enqueues a transfer that is in no outbox. done is as for Send.
+func (o *outbound) dispatch(t *transfer, done func(error)) {
+	// It has a number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
+	o.lastNumber++
+	t.number = o.lastNumber
+	o.await(t, done)
+	if o.closed {
+		o.endRetaining(t)
+		o.notify(t, errClosed)
+		return
+	}
+	o.enqueue(t)
+}
+
+// await makes a transfer call done at its end or at its deadline. done may be nil.
+func (o *outbound) await(t *transfer, done func(error)) {
+	t.done, t.deadline = done, time.Now().Add(o.view.timeouts.ack)
+	if done != nil {
+		o.awaited[t] = struct{}{}
+	}
+}
+
+func (o *outbound) nextSequence() uint64 {
+	o.lastSequence++
+	return o.lastSequence
+}
+
+// isInherited reports whether an earlier owner has left a transfer in the outbox of a shard. Relay
+// gets those before Gained.
+func (o *outbound) isInherited(t *transfer) bool {
+	return t.inOutbox && !o.view.owns(t.outboxShard)
+}
+
+// enqueue puts a transfer into the streams of its destinations, and sends one frame to each node
+// that has some of them.
+func (o *outbound) enqueue(t *transfer) {
+	if t.sequence == 0 { // Otherwise it has waited in unacked.
+		t.sequence = o.nextSequence()
+		if t.parcel.Retain {
+			if !o.isInherited(t) { // An inherited message may be old, or retained already.
+				t.stamp = o.view.newStamp(t.parcel.Message)
+			}
+			o.beginRetaining(t)
+		}
+	}
+	streams := o.appendStreams(make([]*stream, 0, 4), t)
+	t.remaining = len(streams)
+	if t.remaining == 0 {
+		o.complete(t)
+		return
+	}
+	frames := make([]*inflightFrame, 0, 4)
+	for _, s := range streams {
+		s.transfers = append(s.transfers, t)
+		if o.isInherited(t) {
+			s.pace()
+		}
+		if s.isPaced() {
+			o.resume(s)
+			continue
+		}
+		node := o.view.nodeOf(s.destination)
+		if !o.view.links[node] || s.refused || s.sent < len(s.transfers)-1 {
+			continue // It has to wait.
+		}
+		i := slices.IndexFunc(frames, func(f *inflightFrame) bool { return f.to == node })
+		if i < 0 {
+			i, frames = len(frames), append(frames, &inflightFrame{to: node, transfer: t})
+			frames[i].streams = frames[i].first[:0]
+		}
+		frames[i].streams = append(frames[i].streams, s)
+	}
+	for _, frame := range frames {
+		o.transmit(frame)
+	}
+}
+
+// appendStreams appends the streams of the destinations that may want a transfer.
+func (o *outbound) appendStreams(streams []*stream, t *transfer) []*stream {
+	for shard := range t.parcel.Shards.All {
+		if !o.view.usesLastFilters(shard) || o.wants(shard, t) {
+			streams = append(streams, &o.shardStreams[shard])
+		}
+	}
+	for _, node := range t.parcel.Nodes {
+		if s := o.nodeStreams[node]; s != nil {
+			streams = append(streams, s)
+		} else {
+			o.gaps.noteOmission()
+		}
+	}
+	return streams
+}
+
+// wants reports whether a shard, whose filters must be in the routes, has a use for a transfer.
+func (o *outbound) wants(shard byte, t *transfer) bool {
+	p := t.parcel
+	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
+		return true
+	}
+	matches := func(m *store.Message) bool {
+		return o.routes.leadsTo(destination{shard: shard}, m.Topic) ||
+			o.view.broker.IsRequest(m.Topic, shard)
+	}
+	return matches(p.Message) || slices.ContainsFunc(t.more, matches)
+}
+
+// dropUnwanted removes the transfers that wait for a shard only because its filters were unknown. A
+// backlog has a frame for each destination, so it would carry each message for all shards of a lost
+// node.
+func (o *outbound) dropUnwanted(shard byte) {
+	s := &o.shardStreams[shard]
+	for _, t := range slices.Clone(s.transfers) {
+		if !o.wants(shard, t) {
+			o.delivered(t, s)
+		}
+	}
+}
+
+// transmit sends a transfer to destinations of one node. It must be next in all their streams.
+func (o *outbound) transmit(frame *inflightFrame) {
+	o.lastFrame++
+	number := o.lastFrame
+	for _, s := range frame.streams {
+		if s.firstFrame == 0 {
+			s.firstFrame = number
+			if s.isShard() {
+				frame.fresh.Add(s.shard)
+			}
+		}
+		s.sent++
+	}
+	o.inflight[number] = frame
+	if frame.to == o.view.id {
+		o.view.send(frame.to, numberFrame(frameOwn, number))
+		return
+	}
+	t := frame.transfer
+	o.view.send(frame.to, stamped(t.stamp, batched(t.more, parcelFrame(number, frame))))
+}
+
+// restart sends everything of a stream again, if its destination has a node.
+func (o *outbound) restart(s *stream) {
+	s.sent, s.firstFrame, s.refused = 0, 0, false
+	if len(s.transfers) > 0 {
+		s.pace()
+		o.resume(s)
+	}
+}
+
+// retry sends again what was refused, and the backlogs whose time is over. Each tick calls it.
+func (o *outbound) retry() {
+	for s := range o.streams {
+		if s.refused {
+			o.restart(s)
+		} else {
+			o.resume(s)
+		}
+	}
+}
+
+// streams yields the streams to all shards and nodes.
+func (o *outbound) streams(yield func(*stream) bool) {
+	for i := range o.shardStreams {
+		if !yield(&o.shardStreams[i]) {
+			return
+		}
+	}
+	maps.Values(o.nodeStreams)(yield)
+}
+
+func (o *outbound) linkUp(to uint64) {
+	if o.nodeStreams[to] == nil {
+		o.nodeStreams[to] = &stream{destination: destination{node: to}}
+	}
+	o.restart(o.nodeStreams[to])
+}
+
+func (o *outbound) linkDown(to uint64) {
+	o.questions = slices.DeleteFunc(o.questions, func(q question) bool { return q.from == to })
+	maps.DeleteFunc(o.inflight, func(_ uint64, f *inflightFrame) bool { return f.to == to })
+	o.restart(o.nodeStreams[to])
+}
+
+func (o *outbound) hasTransfersTo(node uint64) bool {
+	return len(o.nodeStreams[node].transfers) > 0
+}
+
+// removeNode ends the transfers to the clean sessions of a lost node. It returns how many messages
+// of shared subscriptions get no other member, because the first may have them [MQTT-4.8.2-5].
+func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
+	s := o.nodeStreams[node]
+	for _, t := range slices.Clone(s.transfers) {
+		switch {
+		case t.parcel.Group == "":
+			o.delivered(t, s)
+		case t.parcel.Message.QoS == 1:
+			o.reassign(t, s)
+		default:
+			unconfirmed++
+			o.delivered(t, s)
+		}
+	}
+	delete(o.nodeStreams, node)
+	return unconfirmed
+}
+
+// learnReply handles the reply to a frame with a message. missing are the shards that have not
+// accepted it.
+func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool) {
+	frame := o.inflight[number]
+	if frame == nil {
+		return // It was sent again, over another link.
+	}
+	delete(o.inflight, number)
+	for _, s := range frame.streams {
+		switch {
+		case s.isShard() && missing.Has(s.shard):
+			if s.firstFrame != 0 && number >= s.firstFrame {
+				s.refused = true
+			}
+		case !taken:
+			o.reassign(frame.transfer, s)
+		default:
+			o.delivered(frame.transfer, s)
+		}
+		o.resume(s)
+	}
+}
+
+// delivered notes that the destination of a stream has a transfer, or does not need it.
+func (o *outbound) delivered(t *transfer, s *stream) {
+	if !s.remove(t) {
+		return // An earlier reply has said so.
+	}
+	if s.isPaced() {
+		o.lastDrained = time.Now()
+	}
+	t.remaining--
+	if t.remaining == 0 {
+		o.complete(t)
+	}
+}
+
+// remove removes a transfer, and reports whether it was there.
+func (s *stream) remove(t *transfer) bool {
+	i := slices.Index(s.transfers, t)
+	if i < 0 {
+		return false
+	}
+	if i == 0 && len(s.transfers) > 32 { // A short list is moved, and so keeps its memory.
+		s.transfers[0], s.transfers = nil, s.transfers[1:]
+	} else {
+		s.transfers = slices.Delete(s.transfers, i, i+1)
+	}
+	if i < s.sent {
+		s.sent--
+	}
+	return true
+}
+
+// complete ends a transfer that has arrived everywhere.
+func (o *outbound) complete(t *transfer) {
+	o.endRetaining(t)
+	if t.inOutbox {
+		o.removeFromOutbox(t, nil)
+	}
+	o.notify(t, nil)
+}
+
+// notify ends the wait of the publisher of a transfer, if there is one.
+func (o *outbound) notify(t *transfer, err error) {
+	delete(o.awaited, t)
+	if done := t.done; done != nil {
+		t.done = nil
+		o.afterUnlock(func() { done(err) })
+	}
+}
+
+// reassign looks for another member of a shared subscription, because the chosen one has left. If
+// there is none, nobody gets the message.
+func (o *outbound) reassign(t *transfer, s *stream) {
+	next := o.routes.member(t.parcel.Group, t.parcel.Message.QoS)
+	if next == nil {
+		o.delivered(t, s)
+		return
+	}
+	if !s.remove(t) {
+		return
+	}
+	next.Message = t.parcel.Message
+	if t.inOutbox {
+		o.notify(t, nil)
+		o.removeFromOutbox(t, next)
+		return
+	}
+	delete(o.awaited, t)
+	o.afterUnlock(func() { o.send(next, t.done) })
+}
+
+// removeAll removes transfers from all streams.
+func (o *outbound) removeAll(which func(*transfer) bool) {
+	for s := range o.streams {
+		for _, t := range slices.Clone(s.transfers) {
+			if which(t) {
+				s.remove(t)
+			}
+		}
+	}
+}
+
+// expire stops what publishers have waited for too long. They may send the message again. What an
+// outbox has is safe, so it goes on. While a backlog drains, publishers wait longer, because their
+// retries would make it grow.
+func (o *outbound) expire(now time.Time) {
+	if now.Sub(o.lastDrained) < 2*o.view.timeouts.grace {
+		now = now.Add(-paceTime)
+	}
+	o.abandon(func(t *transfer) bool { return !now.Before(t.deadline) }, errTimeout)
+}
+
+// Flush waits until the messages that this node has sent so far have arrived, or until ctx ends. It
+// does not wait for an outbox, which its next owner continues.
+func (n *Node) Flush(ctx context.Context) {
+	o := n.outbound
+	var last uint64
+	o.do(func() { last = o.lastSequence })
+	for o.awaitsUpTo(last) {
+		select {
+		case <-time.After(flushPoll):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// flushPoll is how often Flush looks for messages that have not arrived.
+const flushPoll = 10 * time.Millisecond
+
+// awaitsUpTo reports whether a transfer up to a sequence number is awaited, and in no outbox. The
+// caller holds no lock.
+func (o *outbound) awaitsUpTo(sequence uint64) (awaits bool) {
+	o.do(func() {
+		for t := range o.awaited {
+			awaits = awaits || !t.inOutbox && t.sequence <= sequence
+		}
+	})
+	return awaits
+}
+
+// close fails the transfers that are awaited and all later ones, so that the broker counts them.
+func (o *outbound) close() {
+	o.closed = true
+	o.abandon(func(t *transfer) bool { return !t.inOutbox }, errClosed)
+}
+
+// abandon ends the wait for some transfers. Those that are in no outbox fail with err.
+func (o *outbound) abandon(which func(*transfer) bool, err error) {
+	failed := make(map[*transfer]bool)
+	for t := range o.awaited {
+		switch {
+		case !which(t):
+		case t.inOutbox:
+			o.notify(t, nil)
+		default:
+			failed[t] = true
+			o.endRetaining(t)
+			o.notify(t, err)
+		}
+	}
+	if len(failed) > 0 {
+		o.removeAll(func(t *transfer) bool { return failed[t] })
+	}
+}
+
+// oldestAwaited returns the sequence number of each client's oldest transfer that it waits for and
+// that is in no outbox.
+func (o *outbound) oldestAwaited() map[string]uint64 {
+	oldest := make(map[string]uint64)
+	for t := range o.awaited {
+		if t.inOutbox {
+			continue
+		}
+		if id := t.parcel.Message.ClientID; oldest[id] == 0 || t.sequence < oldest[id] {
+			oldest[id] = t.sequence
+		}
+	}
+	return oldest
+}

@@ -1,0 +1,133 @@
+package routing
+
+import (
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+)
+
+// waitsForShard0 reports whether a message at QoS 1 goes to the shard 0.
+func waitsForShard0(n *Node, topic string) bool {
+	var p broker.Parcel
+	n.Route([]byte(topic), 1, &p)
+	return p.Shards.Has(0)
+}
+
+// inTransit returns a node of five whose shard 0 has lost its owner, and is recorded by three.
+func inTransit(t *testing.T) *Node {
+	n := linkedNode(transitLevel, 5, Options{Grace: time.Hour})
+	receive(t, n, 2, feedFrame(0, 1, "own"), lostFrame(0, 1), ownerlessFrame(0, nil))
+	if !waitsForShard0(n, "other") {
+		t.Error("two records of five are enough")
+	}
+	receive(t, n, 3, ownerlessFrame(0, []string{"third"}))
+	return n
+}
+
+func TestARecordedShardWantsTheFiltersOfAllRecords(t *testing.T) {
+	n := inTransit(t)
+	receive(t, n, 4, ownerlessFrame(0, []string{"late"}))
+	receive(t, n, 3, []byte{frameOwned, 0})
+	for topic, want := range map[string]bool{"own": true, "third": true, "late": true, "x": false} {
+		if got := waitsForShard0(n, topic); got != want {
+			t.Errorf("the shard wants %s: %v", topic, got)
+		}
+	}
+	n.Down(4)
+	if !waitsForShard0(n, "x") {
+		t.Error("the record of a node without a link counts")
+	}
+}
+
+func TestAPausedNodeReliesOnNoRecord(t *testing.T) {
+	n, p := inTransit(t), parcels(1)[0]
+	n.Stall(time.Hour)
+	n.Send(p, nil)
+	if len(n.outbound.shardStreams[0].transfers) != 1 {
+		t.Error("the message has skipped the shard")
+	}
+	n.coordinator.do(func() { n.coordinator.tick(time.Now(), true) })
+	if n.view.recorded.Has(0) {
+		t.Error("the shard counts as recorded")
+	}
+}
+
+func TestANodeAnswersOnlyWhenAllKnowThatItsRecordIsLifted(t *testing.T) {
+	n := inTransit(t)
+	receive(t, n, 5, feedFrame(0, 2), numberFrame(frameAskAll, 77))
+	for node := uint64(2); node <= 5; node++ {
+		if len(takeSent(n, 5, frameAnswer)) > 0 {
+			t.Fatalf("it has answered before the node %d", node)
+		}
+		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+	}
+	if len(takeSent(n, 5, frameAnswer)) != 1 {
+		t.Error("it does not answer")
+	}
+}
+
+func TestALiftWaitsUntilANodeHasNoticedThatItsLinkHasEnded(t *testing.T) {
+	n := inTransit(t)
+	receive(t, n, 5, feedFrame(0, 2))
+	n.Down(4)
+	for _, node := range []uint64{2, 3, 5} {
+		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+	}
+	if now := time.Now(); !n.records.isLifting(now) || n.records.isLifting(now.Add(time.Hour)) {
+		t.Errorf("the lift ends at %v", n.records.liftedUntil)
+	}
+}
+
+func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
+	n, done := linkedNode(transitLevel, 3, Options{Grace: time.Hour}), false
+	n.Down(3)
+	n.Announced(func() { done = true })
+	n.Up(3)
+	for node := uint64(1); node <= 3; node++ {
+		if done {
+			t.Fatalf("it has ended without the node %d", node)
+		}
+		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+	}
+	if !done {
+		t.Error("it does not end")
+	}
+}
+
+func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
+	n, done := linkedNode(transitLevel, 2, Options{Grace: time.Hour}), false
+	n.feeds.links[2].awaitedAnswer = 1000 // The window is full.
+	n.Gained(0, 1)
+	n.Announced(func() { done = true })
+	for node := uint64(1); node <= 2; node++ {
+		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+	}
+	if done {
+		t.Fatal("it has ended while the other node may route by the feed of the earlier owner")
+	}
+	n.announcements.do(func() { n.announcements.complete(time.Now().Add(time.Hour)) })
+	if !done {
+		t.Error("it does not end")
+	}
+}
+
+func TestANodeThatReturnsHoldsUpOnlyItsMessages(t *testing.T) {
+	n := linkedNode(transitLevel, 3, Options{Grace: time.Hour})
+	n.Down(3)
+	n.Up(3)
+	acknowledged := make(map[string]bool)
+	for _, topic := range []string{"wanted", "unwanted"} {
+		p := &broker.Parcel{Message: &store.Message{Topic: topic, QoS: 1}}
+		n.Route([]byte(topic), 1, p)
+		n.Send(p, func(error) { acknowledged[topic] = true })
+	}
+	if len(acknowledged) > 0 {
+		t.Errorf("before the node's filters have come: %v", acknowledged)
+	}
+	receive(t, n, 3, liveFrame([]string{"wanted"}))
+	if acknowledged["wanted"] || !acknowledged["unwanted"] {
+		t.Errorf("afterwards: %v", acknowledged)
+	}
+}

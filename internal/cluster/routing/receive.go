@@ -1,0 +1,263 @@
+package routing
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// flushBytes is the size of the frames whose messages are written to a client together.
+const flushBytes = 16 << 10
+
+// Receive handles frames from another node, or from this one. The Mesh calls it for the frames of a
+// node in their order. An error means that a frame is not what this version of Unio expects, and
+// that the Mesh must end the link.
+func (n *Node) Receive(from uint64, frames ...[]byte) error {
+	var out broker.Flusher
+	defer out.Flush()
+	r := receiver{parts: &n.parts, coordinator: n.coordinator, from: from, out: &out}
+	unflushed := 0
+	for _, frame := range frames {
+		unflushed += len(frame)
+		if unflushed > flushBytes {
+			out.Flush()
+			unflushed = len(frame)
+		}
+		if err := r.receive(frame); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// receiver decodes the frames of one node, and passes each to the part that handles it.
+type receiver struct {
+	*parts
+	coordinator *coordinator
+	from        uint64
+	out         *broker.Flusher
+}
+
+// A handler is a decoded frame: run handles it, within a call of lock.
+type handler struct {
+	lock func(func())
+	run  func()
+}
+
+func (r receiver) receive(frame []byte) error {
+	d := &wire.Decoder{P: frame}
+	kind, stamp := d.Byte(), uint64(0)
+	if kind == frameStamped {
+		stamp, kind = d.Uint(), d.Byte()
+	}
+	var more []*store.Message
+	if kind == frameBatch {
+		more, kind = readBatch(d), d.Byte()
+	}
+	var h handler
+	switch kind {
+	case frameParcel, framePaced:
+		a := &arrival{in: r.inbound, from: r.from, paced: kind == framePaced, stamp: stamp}
+		a.more, a.delivery.Flusher = more, r.out
+		return a.receive(d)
+	case frameOwn:
+		r.inbound.receiveOwn(r.outbound, d.Uint())
+		return d.Err()
+	case frameCast:
+		return r.inbound.receiveCast(d, r.out)
+	case frameReply:
+		return r.receiveReply(d)
+	case frameShard, framePartition, frameLost, frameLive, frameListeners, frameOwnerless,
+		frameOwned:
+		h = handler{r.coordinator.do, r.decodeViewChange(kind, d)}
+	case frameSubscribed, frameUnsubscribed, frameAbsent, frameRefeed, frameSize, frameRetained,
+		frameDigest, frameGap:
+		h = r.decodeFeedChange(kind, stamp, d)
+	case frameAsk, frameAskAll, frameAnswer:
+		h = r.decodeAnnouncement(kind, d)
+	case frameCall, frameReturn, frameWaits, frameWaiting:
+		h = handler{r.calls.do, r.decodeCall(kind, d)}
+	case frameClaim, frameGrant, frameEvict, frameRelease, frameHave, frameReplaced, frameRecent:
+		h = r.decodeClaim(kind, d)
+	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry, frameTime:
+		h = handler{r.wills.do, r.decodeWills(kind, d)}
+	default:
+		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version",
+			kind)
+	}
+	if d.Bad {
+		return d.Err()
+	}
+	h.lock(func() {
+		if r.view.links[r.from] {
+			h.run()
+		}
+	})
+	return nil
+}
+
+// receiveReply needs no handler, which would allocate for each message: the frames that were
+// inflight on a link are forgotten when it ends.
+func (r receiver) receiveReply(d *wire.Decoder) error {
+	number, missing, taken := d.Uint(), d.Shards(), d.Byte() != 0
+	if d.Bad {
+		return d.Err()
+	}
+	r.outbound.do(func() { r.outbound.learnReply(number, &missing, taken) })
+	return nil
+}
+
+func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
+	switch kind {
+	case frameShard, framePartition:
+		feed := readShard(kind, d)
+		return func() { r.coordinator.learnFeed(r.from, feed) }
+	case frameLost:
+		shard, epoch := d.Byte(), d.Uint()
+		return func() { r.coordinator.learnLost(r.from, shard, epoch) }
+	case frameLive:
+		filters := readFilters(d)
+		return func() { r.coordinator.learnLive(r.from, filters) }
+	case frameListeners:
+		listeners := readListeners(d)
+		return func() { r.view.peers[r.from].listeners = listeners }
+	case frameOwnerless:
+		shard, filters := d.Byte(), readFilters(d)
+		return func() {
+			r.records.learn(r.from, shard, filters)
+			r.coordinator.updateRecords()
+		}
+	default: // It is frameOwned.
+		shard := d.Byte()
+		return func() {
+			delete(r.records.byNode[r.from], shard)
+			r.coordinator.updateRecords()
+		}
+	}
+}
+
+func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) handler {
+	switch kind {
+	case frameSubscribed, frameUnsubscribed:
+		stored, shard := d.Byte() != 0, d.Byte()
+		filter, to := string(d.P), destination{node: r.from}
+		if stored {
+			to = destination{shard: shard}
+		}
+		return handler{r.view.read, func() {
+			r.routes.learnFilter(r.from, to, filter, kind == frameSubscribed)
+		}}
+	case frameAbsent:
+		absent := d.Shards()
+		group := string(d.P)
+		return handler{r.view.read, func() { r.routes.setAbsent(r.from, group, absent) }}
+	case frameRefeed:
+		shard := d.Byte()
+		return handler{r.feeds.do, func() { r.feeds.sendTo(r.from, shard) }}
+	case frameSize:
+		shard, size := d.Byte(), readSize(d)
+		return handler{r.feeds.do, func() { r.feeds.learnSize(r.from, shard, size) }}
+	case frameRetained:
+		m := d.Message()
+		return handler{r.inbound.do, func() { r.inbound.learnRetained(r.from, m, stamp) }}
+	case frameDigest:
+		shard, topic := d.Byte(), d.Fixed()
+		return handler{r.inbound.do, func() { r.inbound.learnStamp(r.from, shard, topic, stamp) }}
+	default: // It is frameGap.
+		return handler{r.gaps.do, r.gaps.disconnectSubscribers}
+	}
+}
+
+func (r receiver) decodeAnnouncement(kind byte, d *wire.Decoder) handler {
+	number := d.Uint()
+	switch kind {
+	case frameAsk:
+		answer := numberFrame(frameAnswer, number)
+		return handler{r.view.read, func() { r.view.send(r.from, answer) }}
+	case frameAskAll:
+		return handler{r.outbound.do, func() { r.outbound.learnQuestion(r.from, number) }}
+	default: // It is frameAnswer.
+		return handler{r.announcements.do, func() { r.announcements.learnAnswer(r.from, number) }}
+	}
+}
+
+func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
+	number := d.Uint()
+	switch kind {
+	case frameCall:
+		request := bytes.Clone(d.P)
+		return func() { go r.calls.serve(r.from, number, request) }
+	case frameReturn:
+		answer := bytes.Clone(d.P)
+		return func() { r.calls.end(number, answer) }
+	case frameWaits:
+		client := d.Uint()
+		return func() { r.calls.learnWaits(r.from, number, client) }
+	default: // It is frameWaiting.
+		connected := d.Byte() != 0
+		return func() { r.calls.learnWaiting(number, connected) }
+	}
+}
+
+func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
+	switch kind {
+	case frameReplaced:
+		claim, key := d.Uint(), d.Text()
+		return handler{r.takeover.do, func() { r.takeover.replaceEarlier(key, claim) }}
+	case frameRecent:
+		claims := readRecent(d)
+		return handler{r.takeover.do, func() { r.takeover.learnRecent(claims) }}
+	}
+	h := holder{node: r.from, stored: d.Byte() != 0, number: d.Uint()}
+	key := string(d.P)
+	switch kind {
+	case frameClaim:
+		return handler{r.takeover.do, func() { r.takeover.learnClaim(key, h) }}
+	case frameGrant:
+		return handler{r.claims.do, func() { r.claims.learnGrant(key, h.number) }}
+	case frameEvict:
+		return handler{r.claims.do, func() { r.claims.learnEvict(key, h.number, h.stored) }}
+	case frameRelease:
+		return handler{r.claims.do, func() { r.claims.learnRelease(key, h) }}
+	default: // It is frameHave.
+		return handler{r.claims.do, func() { r.claims.learnHave(key, h) }}
+	}
+}
+
+func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
+	switch kind {
+	case frameWills:
+		p := &part{
+			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
+			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
+		}
+		return func() { r.wills.learnPart(r.from, p) }
+	case frameCopied:
+		origin, highest, last := d.Uint(), d.Uint(), d.Byte() != 0
+		return func() { r.wills.learnCopied(r.from, origin, highest, last) }
+	case frameDiscard:
+		shard, number, position := d.Byte(), d.Uint(), d.Uint()
+		return func() { r.wills.learnDiscard(r.from, shard, number, position) }
+	case framePosition:
+		origin, position := d.Uint(), d.Uint()
+		return func() { r.wills.learnPosition(r.from, origin, position) }
+	case framePublish:
+		req := &request{
+			from: r.from, shard: d.Byte(), origin: d.Uint(), upTo: d.Uint(), wills: readWills(d),
+		}
+		for _, w := range req.wills {
+			m, err := decodeWill(w.data)
+			req.messages, d.Bad = append(req.messages, m), d.Bad || err != nil
+		}
+		return func() { r.wills.ledgers.learnRequest(req) }
+	case frameEntry:
+		shard, e := d.Byte(), readEntry(d)
+		return func() { r.wills.learnEntry(r.from, shard, e) }
+	default: // It is frameTime.
+		now := d.Uint()
+		return func() { r.view.clock.observe(now) }
+	}
+}

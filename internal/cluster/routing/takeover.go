@@ -1,0 +1,194 @@
+package routing
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+// takeover has the steps by which a connection replaces the earlier ones of its client. They change
+// claims and wills together, so that no will is published after the next CONNACK.
+type takeover struct {
+	view   *view
+	claims *claims
+	wills  *wills
+}
+
+// claimRetry is how often a node repeats a claim that has no answer.
+const claimRetry = 500 * time.Millisecond
+
+// do calls fn with the locks of wills and claims. The caller holds no lock.
+func (t *takeover) do(fn func()) { t.wills.do(func() { t.claims.nested(fn) }) }
+
+// patience returns how long a client waits until other connections and sessions with its id are
+// known to end. After that the node accepts it, so that every part of a cluster goes on serving
+// clean sessions. A node that serves can expect an owner, and so waits longer. The caller holds no
+// lock.
+func (v *view) patience() time.Duration {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	switch {
+	case v.serves():
+		return v.timeouts.patientClaim
+	case v.members == 1: // No other node can have the client.
+		return 0
+	}
+	return v.timeouts.claim
+}
+
+// Claim implements broker.Cluster.
+func (n *Node) Claim(
+	ctx context.Context, key string, stored bool, stays func(context.Context) error,
+) (claim uint64) {
+	var c *localClaim
+	n.takeover.do(func() { c = n.takeover.beginClaim(key, stored) })
+	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.patientClaim)
+	defer cancel()
+	retry := time.NewTicker(claimRetry)
+	defer retry.Stop()
+	for time.Since(c.began) < n.view.patience() {
+		select {
+		case <-c.granted:
+			return c.number
+		case <-ctx.Done():
+			return c.number
+		case <-c.ownerChanged:
+		case <-retry.C:
+			if time.Since(c.began) >= n.view.patience() || n.Ownerless(store.ShardOf(key)) {
+				return c.number
+			}
+		}
+		// A client that has waited may have left, and connected elsewhere.
+		if stays(ctx) != nil {
+			n.Release(key, c.number)
+			return 0
+		}
+		n.claims.do(func() { n.claims.request(key, c) })
+	}
+	return c.number
+}
+
+func (t *takeover) beginClaim(key string, stored bool) *localClaim {
+	c, replaces := t.claims.begin(key, stored)
+	if replaces && t.wills.latestOwn(key) != nil && t.view.level >= willsLevel {
+		t.claims.evict(key, true) // The owner waits for the will of the earlier connection.
+	}
+	return c
+}
+
+// learnClaim handles a claim at the owner of the client's shard. It grants the claim when the
+// client's stored session and its earlier wills are out of the way.
+func (t *takeover) learnClaim(key string, h holder) {
+	h.pending = true
+	if !t.claims.register(key, h) {
+		return
+	}
+	// A clean session on another node ends the client's stored session here.
+	endsSession := h.node != t.view.id && !h.stored
+	if !endsSession && len(t.wills.earlier(key, h.node, h.number)) == 0 {
+		t.claims.grant(key, h)
+		return
+	}
+	go func() {
+		// After a failure the sender retries, perhaps at the next owner of the shard.
+		if endsSession && t.view.broker.Evict(key, false) != nil {
+			return
+		}
+		if t.awaitEarlierWills(key, h) {
+			t.do(func() { t.claims.grant(key, h) })
+		}
+	}()
+}
+
+// awaitEarlierWills waits until the earlier wills of a client have arrived, or will never be
+// published. It returns false if the claim must not be granted yet. The caller holds no lock.
+func (t *takeover) awaitEarlierWills(key string, h holder) bool {
+	v, ws := t.view, t.wills
+	id, _ := store.SplitKey(key)
+	overdue := false
+	expire := func(anyway bool) {
+		ws.do(func() {
+			// While another node is missing, a healthy one delays its wills: see submitEnded.
+			overdue = anyway || !v.lacksLinks()
+			ws.wake(id)
+		})
+	}
+	defer time.AfterFunc(v.timeouts.will, func() { expire(false) }).Stop()
+	defer time.AfterFunc(v.timeouts.will+v.timeouts.lost, func() { expire(true) }).Stop()
+	holds := true
+	ended := ws.await(context.Background(), id, func() bool {
+		t.claims.nested(func() { holds = t.claims.isHolder(key, h) })
+		if !holds {
+			return true
+		}
+		earlier := ws.earlier(key, h.node, h.number)
+		for _, w := range earlier {
+			if overdue || !v.links[w.set.origin] {
+				ws.ledgers.revoke(w)
+			}
+		}
+		return len(earlier) == 0 && ws.publishing[id] == 0
+	})
+	return ended && holds
+}
+
+// Accept is called before CONNACK. It implements an optional method of broker.Cluster.
+func (n *Node) Accept(
+	ctx context.Context, key string, claim uint64, w *store.Will, end func(error),
+) {
+	id, _ := store.SplitKey(key)
+	n.wills.await(ctx, id, func() bool { return n.wills.publishing[id] == 0 })
+	var c *localClaim
+	var held *will
+	n.takeover.do(func() {
+		c = n.claims.find(key, claim)
+		if c == nil {
+			return // The connection ends.
+		}
+		n.takeover.accept(key, c)
+		if w != nil {
+			held = &will{key: key, data: encodeWill(w), claim: claim, own: &ownWill{end: end}}
+			n.wills.addOwn(held)
+		}
+	})
+	if held != nil {
+		n.wills.awaitCopies(ctx, held, c.began)
+	}
+}
+
+// accept makes a claim final, also if nobody has answered it.
+func (t *takeover) accept(key string, c *localClaim) {
+	v := t.view
+	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
+	// has ended the earlier connection.
+	unended := !c.isGranted && !c.stored || len(t.wills.earlier(key, v.id, c.number)) > 0
+	if unended && v.level >= willsLevel {
+		v.broadcast(replacedFrame(c.number, key))
+		t.replaceEarlier(key, c.number)
+	}
+	c.grant()
+	t.wills.recent.note(key, c.number)
+}
+
+// replaceEarlier ends the client's connections and wills from before a claim that has got its
+// CONNACK. These wills must not be published any more. Stored sessions are not affected.
+func (t *takeover) replaceEarlier(key string, claim uint64) {
+	t.wills.dropEarlier(key, claim)
+	t.claims.evictEarlier(key, claim)
+}
+
+// learnRecent calls replaceEarlier for the recent clients of another node.
+func (t *takeover) learnRecent(claims map[uint64]uint64) {
+	for _, keys := range []iter.Seq[string]{
+		maps.Keys(t.wills.byKey), maps.Keys(t.claims.holders), maps.Keys(t.claims.local),
+	} {
+		for key := range keys {
+			if claim, ok := claims[digest(key)]; ok {
+				t.replaceEarlier(key, claim)
+			}
+		}
+	}
+}

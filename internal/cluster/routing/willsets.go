@@ -1,0 +1,411 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+// willSet has the wills of the clients of one node, its origin. The origin numbers them, and sends
+// them to all others in this order. So a copy has all wills up to a number, and one number says
+// which wills of a lost node are published.
+type willSet struct {
+	origin  uint64
+	highest uint64 // The set has all wills up to this number that have not ended.
+	// position is how many changes of the origin the set has. It is 0 while a copy is incomplete.
+	position      uint64
+	shards        [store.Shards]shardWills
+	open          store.ShardSet // The owners of these shards must get a request.
+	inflightBytes int            // This is the size of the requests without an answer.
+
+	source uint64 // This node sends the copy.
+	// lastHeard is when the origin was last linked, or another node had a later copy.
+	lastHeard time.Time
+	// lastCompared is when this node last asked the others whether they have a later copy.
+	lastCompared time.Time
+	lost         bool // The origin is lost, and all wills are submitted.
+}
+
+// shardWills is the part of a willSet for one shard.
+type shardWills struct {
+	wills         map[uint64]*will // The key is the number.
+	due           []*will          // The owner must publish these.
+	upTo          uint64           // The ledger has all wills up to this number.
+	requested     time.Time        // It is zero while no answer is expected.
+	inflightBytes int              // This is the size of the last request.
+}
+
+// size returns about how many bytes a will has in a frame.
+func (w *will) size() int { return len(w.key) + len(w.data) + 16 }
+
+// all returns the wills in any order.
+func (s *willSet) all() iter.Seq[*will] {
+	return func(yield func(*will) bool) {
+		for i := range s.shards {
+			for _, w := range s.shards[i].wills {
+				if !yield(w) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func byNumber(a, b *will) int { return cmp.Compare(a.number, b.number) }
+
+func (ws *wills) add(s *willSet, w *will) {
+	p := &s.shards[store.ShardOf(w.key)]
+	if p.wills == nil {
+		p.wills = make(map[uint64]*will)
+	}
+	w.set, w.next = s, ws.byKey[w.key]
+	p.wills[w.number], ws.byKey[w.key] = w, w
+}
+
+// remove takes a will out of its set. Lists that have it skip it from then on.
+func (ws *wills) remove(w *will) {
+	delete(w.set.shards[store.ShardOf(w.key)].wills, w.number)
+	switch before := ws.byKey[w.key]; {
+	case before != w:
+		for before.next != w {
+			before = before.next
+		}
+		before.next = w.next
+	case w.next != nil:
+		ws.byKey[w.key] = w.next
+	default:
+		delete(ws.byKey, w.key)
+	}
+	w.set, w.next, w.data = nil, nil, nil
+	ws.wake(w.key)
+}
+
+// close forgets a set.
+func (ws *wills) close(s *willSet) {
+	for w := range s.all() {
+		ws.remove(w)
+	}
+	delete(ws.sets, s.origin)
+}
+
+// willReplica is a node with a link, which gets copies of the sets here.
+type willReplica struct {
+	// copying has what is not sent yet of each set. It is nil while the cluster's level is too low.
+	copying   map[uint64]*copying
+	confirmed uint64 // The node has all wills of this one up to this number.
+}
+
+// copying is a set on its way. The next part follows when the replica has got the last one.
+type copying struct {
+	set  *willSet
+	left []*will
+}
+
+// partSize is how many bytes of wills a frame has, and one will more.
+const partSize = 64 << 10
+
+// beginCopies sends the sets of this node and of lost ones over a link, once.
+func (ws *wills) beginCopies(to uint64, r *willReplica) {
+	if r.copying != nil || ws.view.level < willsLevel {
+		return
+	}
+	r.copying = make(map[uint64]*copying)
+	ws.view.send(to, numberFrame(frameTime, ws.view.clock.now()))
+	ws.recent.send(ws.view, to)
+	for origin, s := range ws.sets {
+		if origin == ws.view.id || !ws.view.links[origin] {
+			r.copying[origin] = &copying{s, slices.SortedFunc(s.all(), byNumber)}
+			ws.copyPart(to, r, origin, true)
+		}
+	}
+}
+
+func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) {
+	c := r.copying[origin]
+	if c == nil || ws.sets[origin] != c.set {
+		delete(r.copying, origin)
+		return
+	}
+	p := &part{origin: origin, first: first, position: c.set.position}
+	p.wills, c.left = take(c.left)
+	if len(c.left) > 0 {
+		p.highest = p.wills[len(p.wills)-1].number
+	} else {
+		p.highest, p.last = c.set.highest, true
+		delete(r.copying, origin)
+	}
+	ws.view.send(to, p.frame())
+}
+
+// take returns the first wills of a list that fill a frame, and the rest.
+func take(all []*will) (some, rest []*will) {
+	for size := 0; len(all) > 0 && size < partSize; all = all[1:] {
+		if w := all[0]; w.set != nil {
+			some, size = append(some, w), size+w.size()
+		}
+	}
+	return some, all
+}
+
+// addOwn adds a will to the set of this node, and to its copies.
+func (ws *wills) addOwn(w *will) {
+	s := ws.own
+	s.highest++
+	s.position++
+	w.number = s.highest
+	ws.add(s, w)
+	frame := (&part{
+		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
+	}).frame()
+	for to, r := range ws.replicas {
+		if c := r.copying[ws.view.id]; c != nil {
+			c.left = append(c.left, w)
+		} else if r.copying != nil {
+			ws.view.send(to, frame)
+		}
+	}
+}
+
+// discard removes a will from the set of this node, and from its copies.
+func (ws *wills) discard(w *will) {
+	shard := store.ShardOf(w.key)
+	if w.own.end == nil {
+		ws.endedBytes[shard] -= w.size()
+	}
+	ws.remove(w)
+	ws.own.position++
+	frame := discardFrame(shard, w.number, ws.own.position)
+	for to, r := range ws.replicas {
+		if r.copying != nil {
+			ws.view.send(to, frame)
+		}
+	}
+}
+
+// awaitCopies waits until most nodes have a will, and the owner that grants the next claim. For
+// that one, and without a quorum, it waits until timeouts.claim after the claim has begun. The
+// caller holds no lock.
+func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
+	id, _ := store.SplitKey(w.key)
+	limit := ws.view.timeouts.claim
+	t := time.AfterFunc(limit-time.Since(began), func() { ws.do(func() { ws.wake(id) }) })
+	defer t.Stop()
+	defer ws.do(func() { delete(ws.uncopied, w.number) })
+	ws.await(ctx, id, func() bool {
+		late := time.Since(began) >= limit
+		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
+		if ws.view.level < willsLevel || w.set == nil ||
+			ws.copied(w) && (late || owner == nil || owner.confirmed >= w.number) {
+			return true
+		}
+		ws.uncopied[w.number] = w
+		return !ws.view.hasQuorum() && late
+	})
+}
+
+// copied reports whether enough nodes have a will of this one.
+func (ws *wills) copied(w *will) bool {
+	copies := 0
+	for _, r := range ws.replicas {
+		if r.confirmed >= w.number {
+			copies++
+		}
+	}
+	return copies >= min(ws.view.members/2, len(ws.replicas)) && ws.view.hasQuorum()
+}
+
+// learnCopied notes that another node has a part of a set.
+func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
+	r := ws.replicas[from]
+	if r == nil {
+		return
+	}
+	if !last {
+		ws.copyPart(from, r, origin, false)
+	}
+	if origin != ws.view.id {
+		return
+	}
+	if w := ws.uncopied[highest]; w != nil && highest == r.confirmed+1 {
+		ws.wake(w.key)
+	} else if highest > r.confirmed+1 {
+		for _, w := range ws.uncopied {
+			ws.wake(w.key)
+		}
+	}
+	r.confirmed = highest
+}
+
+// learnPart adds to the copy of a set. It comes from the origin, or from another node that has
+// lost the origin.
+func (ws *wills) learnPart(from uint64, p *part) {
+	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
+	s := ws.sets[p.origin]
+	if p.first {
+		needless := ws.view.links[p.origin] || s != nil && s.position >= p.position
+		if from != p.origin && needless {
+			return
+		}
+		if s != nil {
+			ws.close(s)
+		}
+		s = &willSet{origin: p.origin, source: from}
+		ws.sets[p.origin] = s
+	}
+	if s == nil || s.source != from || s.lost {
+		return
+	}
+	for _, w := range p.wills {
+		ws.add(s, w)
+	}
+	s.highest, s.lastHeard = p.highest, time.Now()
+	if p.last {
+		s.position = p.position
+	}
+}
+
+func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) {
+	s := ws.sets[from]
+	if s == nil || s.source != from {
+		return
+	}
+	if w := s.shards[shard].wills[number]; w != nil {
+		ws.remove(w)
+	}
+	if s.position != 0 {
+		s.position = position
+	}
+}
+
+// isLost reports whether this node must have the wills of another one published. It must not while
+// a third one has a link to the origin, or a later copy. Then it would publish wills that their
+// clients have discarded.
+func (ws *wills) isLost(s *willSet, now time.Time) bool {
+	if ws.view.links[s.origin] {
+		return false
+	}
+	if s.highest == 0 || s.lost && s.open.Empty() {
+		ws.close(s)
+		return false
+	}
+	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
+		s.lastCompared = now
+		ws.view.broadcast(positionFrame(s.origin, s.position))
+	}
+	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
+	if silence < ws.view.timeouts.lost || ws.view.hasStaleOwners() {
+		return false
+	}
+	if !s.lost {
+		// Also shards without wills note the number, because other copies may be older.
+		s.lost, s.open = true, store.AllShards
+		for i := range s.shards {
+			s.shards[i].due = slices.SortedFunc(maps.Values(s.shards[i].wills), byNumber)
+		}
+	}
+	return true
+}
+
+// learnPosition compares the copy of another node with that of this one.
+func (ws *wills) learnPosition(from, origin, position uint64) {
+	s, here := ws.sets[origin], uint64(0)
+	switch {
+	case ws.view.links[origin]:
+		here = math.MaxUint64
+	case s != nil:
+		here = s.position
+	}
+	if here > position {
+		ws.view.send(from, positionFrame(origin, here))
+	} else if here < position && s != nil {
+		s.lastHeard = time.Now()
+	}
+}
+
+// submit adds a will to those that the owner must publish.
+func (s *willSet) submit(w *will) {
+	shard := store.ShardOf(w.key)
+	s.shards[shard].due = append(s.shards[shard].due, w)
+	s.open.Add(shard)
+}
+
+// maxRequestBytes is how many bytes of requests for one set may be without an answer.
+const maxRequestBytes = 4 << 20
+
+// request sends the due wills of a set to the owners of their shards.
+func (ws *wills) request(s *willSet, now time.Time) {
+	s.open.All(func(shard byte) bool {
+		ws.requestOf(s, shard, now)
+		return true
+	})
+}
+
+func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
+	p, owner := &s.shards[shard], ws.view.owner(shard)
+	if now.Sub(p.requested) < ws.view.timeouts.grace ||
+		s == ws.own && ws.view.level < willsLevel {
+		return
+	}
+	s.inflightBytes -= p.inflightBytes
+	p.inflightBytes = 0
+	if !ws.view.links[owner] || s.inflightBytes > maxRequestBytes {
+		return
+	}
+	r := &request{origin: s.origin, shard: shard}
+	var rest []*will
+	r.wills, rest = take(p.due)
+	if s.lost && len(rest) > 0 {
+		r.upTo = r.wills[len(r.wills)-1].number
+	} else if s.lost {
+		r.upTo = s.highest
+	}
+	frame := r.frame()
+	s.inflightBytes += len(frame)
+	p.inflightBytes, p.requested = len(frame), now
+	ws.view.send(owner, frame)
+}
+
+// learnEntry takes what the ledger of a shard says about a set.
+func (ws *wills) learnEntry(from uint64, shard byte, e *entry) {
+	now := time.Now()
+	s := ws.sets[e.origin]
+	if s == nil || s != ws.own && !s.lost {
+		return
+	}
+	p := &s.shards[shard]
+	for number := range e.numbers {
+		if w := p.wills[number]; w != nil {
+			ws.settle(w)
+		}
+	}
+	if e.upTo > p.upTo {
+		p.upTo = e.upTo
+		for number, w := range p.wills {
+			if number <= e.upTo {
+				ws.settle(w)
+			}
+		}
+	}
+	p.due = slices.DeleteFunc(p.due, func(w *will) bool { return w.set == nil })
+	if from != ws.view.owner(shard) {
+		return
+	}
+	s.inflightBytes -= p.inflightBytes
+	p.inflightBytes, p.requested = 0, time.Time{}
+	switch {
+	case len(p.due) == 0 && (s == ws.own || p.upTo >= s.highest):
+		p.due = nil
+		s.open.Remove(shard)
+	case s == ws.own || ws.isLost(s, now):
+		ws.requestOf(s, shard, now)
+	}
+	if s == ws.own {
+		ws.unansweredSince[shard] = now
+	}
+}

@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+)
+
+// State says whether a node may serve clients, and why not.
+type State string
+
+// These are the states of a node. Only one that is Serving is ready.
+const (
+	// Joining is the state of a node that starts, and does not accept clients yet.
+	Joining State = "joining"
+	// Copying is the state of a node that serves clients, but does not have its replicas yet.
+	Copying State = "copying"
+	// Serving is the state of a healthy node.
+	Serving State = "serving"
+	// WithoutQuorum is the state of a node that sees no progress of the cluster.
+	WithoutQuorum State = "without_quorum"
+	// Stalled is the state of a node whose disk is full or does not respond.
+	Stalled State = "stalled"
+	// Draining is the state of a node that gives its clients and its data to the others.
+	Draining State = "draining"
+	// Removed is the state of a node that is no member any more.
+	Removed State = "removed"
+)
+
+// States has all states.
+var States = []State{Joining, Copying, Serving, WithoutQuorum, Stalled, Draining, Removed}
+
+// Impaired reports whether the state is a fault. Such a node serves no persistent sessions.
+func (s State) Impaired() bool { return s == WithoutQuorum || s == Stalled || s == Removed }
+
+var (
+	// ErrRemoved is the problem of a node that is no member any more.
+	ErrRemoved = errors.New("this node was removed from its cluster: stop it")
+
+	errDraining = errors.New("the broker is drained, so that it can be stopped")
+	errCopying  = errors.New("this node is still copying its replicas, so do not stop another one")
+)
+
+// State returns the state of this node and, unless it is Serving, the reason. Readiness, status,
+// metrics and the admission of clients all follow from it. Without a cluster the state is empty.
+// State may be called at any time, and waits neither for the network nor for the disk. It shows a
+// change only when the broker acts on it, so a node that is not ready refuses clients already.
+func (p *Part) State() (State, error) {
+	enforced := p.enforced.Load()
+	if enforced != nil && !p.isRemoved(p.Members()) { // A removal drains the broker at once.
+		return enforced.state, enforced.cause
+	}
+	return p.assess()
+}
+
+// assessment is a result of assess.
+type assessment struct {
+	state State
+	cause error
+}
+
+// assess is the rule for the state.
+func (p *Part) assess() (State, error) {
+	if why := p.outside.Load(); why != nil {
+		return Joining, errors.New(*why)
+	}
+	members := p.Members()
+	if members == nil {
+		return "", nil
+	}
+	if p.isRemoved(members) {
+		return Removed, ErrRemoved
+	}
+	if err := p.replica.Stalled(); err != nil {
+		return Stalled, fmt.Errorf("nothing can be written, so all that must be stored is "+
+			"refused: %w", err)
+	}
+	switch {
+	case !p.started.Load():
+		return Joining, p.awaited()
+	case !p.hasQuorum(p.replica.Health()):
+		return WithoutQuorum, p.noQuorum()
+	case p.b.Draining():
+		return Draining, errDraining
+	case p.replica.Copying():
+		return Copying, errCopying
+	}
+	return Serving, nil
+}
+
+// hasQuorum reports whether the cluster makes progress that this node can see. That needs some
+// shard with an owner, and a majority of the data nodes. Either the group of all data nodes or the
+// links prove the majority, so that neither one election nor one broken link changes the state.
+func (p *Part) hasQuorum(groups replica.Health) bool {
+	return groups.Leaderless < Groups && (groups.Quorum || p.node.HasQuorum())
+}
+
+// serves is routing.Options.Serves.
+func (p *Part) serves() bool {
+	state, _ := p.State()
+	return !state.Impaired()
+}
+
+// BeginShutdown is called before any part of the server is closed. A stalled node sends its clients
+// away at once, because each part that writes waits for as long as the disk hangs.
+func (p *Part) BeginShutdown() {
+	if state, _ := p.State(); state == Stalled {
+		p.wg.Go(func() { p.b.Drain(p.stop, 0) })
+	}
+}
+
+// stateInterval is how often the state is assessed.
+const stateInterval = 100 * time.Millisecond
+
+// watchState keeps the state current from the end of the start until the part stops.
+func (p *Part) watchState() {
+	ticker := time.NewTicker(stateInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			p.enforceState()
+		case <-p.stop.Done():
+			return
+		}
+	}
+}
+
+// enforceState suspends the persistent sessions while the node is impaired, and then publishes the
+// state.
+func (p *Part) enforceState() {
+	state, cause := p.assess()
+	last := p.enforced.Load()
+	switch {
+	case last != nil && last.state == state:
+	case state.Impaired():
+		p.node.Suspend(cause, state == Stalled)
+	default:
+		p.node.Suspend(nil, false)
+	}
+	p.enforced.Store(&assessment{state, cause})
+}

@@ -1,0 +1,313 @@
+package eventlog
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// run is one run of a broker, from its start to its end.
+type run struct {
+	*Log
+	broker.Events
+	t *testing.T
+}
+
+func newConfig(t *testing.T) *config.Config {
+	t.Helper()
+	cfg := config.Default()
+	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()+"/"
+	if err := os.Mkdir(cfg.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+// load starts a Log that does not save yet.
+func load(t *testing.T, cfg *config.Config) *run {
+	t.Helper()
+	events := timeline.New()
+	l := New(Options{Log: slog.New(slog.DiscardHandler), Timeline: events, Heartbeat: "heartbeat"})
+	p, _ := l.Prepare(cfg)
+	p.Use()
+	if err := l.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.saving.Stop)
+	return &run{l, events.Observe(reason.New(cfg), nil), t}
+}
+
+func start(t *testing.T, cfg *config.Config) *run {
+	t.Helper()
+	r := load(t, cfg)
+	if err := r.BeginSaving(); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func (r *run) shutDown() { _ = r.Close(r.t.Context()) }
+
+// crashAfterBatch ends the run as kill -9 does, just after a write.
+func (r *run) crashAfterBatch() {
+	r.saving.Stop()
+	r.save(false)
+}
+
+// expect checks the timeline, the oldest event first.
+func (r *run) expect(want ...string) {
+	r.t.Helper()
+	var got []string
+	for _, e := range slices.Backward(r.options.Timeline.Events(timeline.Filter{}, 100)) {
+		got = append(got, fmt.Sprintf("%s %s %s x%d", e.Client, e.Event, e.Cause, e.Count))
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("got  %q\nwant %q", got, want)
+	}
+}
+
+func client(id string) *broker.Client {
+	return &broker.Client{
+		ID: id, Username: "ann", Listener: ":1883",
+		RemoteAddr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 50000},
+	}
+}
+
+func journalOf(cfg *config.Config) []byte {
+	data, _ := os.ReadFile(filepath.Join(cfg.StorePath(), fileName)) // it may not exist
+	return data
+}
+
+func put(t *testing.T, cfg *config.Config, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(cfg.StorePath(), name), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestEventsSurviveARestartWithTheirCounts(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.saving.Stop()
+	r.Connected(client("door"))
+	r.Subscribed(client("door"), "a", 0)
+	r.Disconnected(client("door"), mqtt.KeepAliveTimeout)
+	r.Refused(client("lamp"), mqtt.NotAuthorized)
+	r.Dropped("door", broker.DropQueueFull, "a")
+	r.save(false)
+	r.Dropped("door", broker.DropQueueFull, "a")
+	r.shutDown()
+	for range 2 {
+		r = start(t, cfg)
+		r.expect("door connected  x1", "door disconnected keep_alive x1",
+			"lamp refused credentials x1", "door dropped queue_full x2")
+		if e := r.Departure("door", ""); e == nil || e.User != "ann" || e.Cause != "keep_alive" {
+			t.Errorf("got %+v", e)
+		}
+		r.shutDown()
+	}
+}
+
+func TestACrashIsWhyTheConnectedClientsLeft(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Connected(client("door"))
+	r.Connected(client("lamp"))
+	r.Disconnected(client("lamp"), nil)
+	r.crashAfterBatch()
+	put(t, cfg, "heartbeat", nil)
+	lastAlive := time.Now().Add(time.Hour).Truncate(time.Second)
+	err := os.Chtimes(filepath.Join(cfg.StorePath(), "heartbeat"), lastAlive, lastAlive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the second crash finds nobody connected
+		r = start(t, cfg)
+		r.expect("door connected  x1", "lamp connected  x1", "lamp disconnected disconnect x1",
+			"door disconnected crash x1")
+		if e := r.Departure("door", ""); e == nil || !e.Time.Equal(lastAlive) {
+			t.Errorf("got %+v", e)
+		}
+		r.crashAfterBatch()
+	}
+}
+
+func TestAShutdownIsNoCrashEvenIfADisconnectIsMissing(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Connected(client("door"))
+	r.shutDown()
+	start(t, cfg).expect("door connected  x1", "door disconnected shutdown x1")
+}
+
+func TestABrokerThatDoesNotGetTheStoreWritesNothing(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Connected(client("door"))
+	r.crashAfterBatch()
+	before := journalOf(cfg)
+	load(t, cfg).shutDown()
+	if after := journalOf(cfg); !bytes.Equal(before, after) {
+		t.Errorf("the journal has %s", after)
+	}
+}
+
+func TestAQuietBrokerWritesNothingAndABusyOneOnceAMinute(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		r.Refused(&broker.Client{}, net.ErrClosed) // a health check
+		time.Sleep(10 * time.Minute)
+		if data := journalOf(cfg); data != nil {
+			t.Fatalf("the journal has %s", data)
+		}
+		writes, size := 0, 0
+		for range 58 {
+			r.Connected(client("door"))
+			r.Disconnected(client("door"), mqtt.KeepAliveTimeout)
+			time.Sleep(5 * time.Second)
+			synctest.Wait()
+			if now := len(journalOf(cfg)); now != size {
+				writes, size = writes+1, now
+			}
+		}
+		if writes != 5 {
+			t.Errorf("%d writes in 5 minutes", writes)
+		}
+		r.shutDown()
+	})
+}
+
+func TestAFloodLeavesThePastOfOthersInTheJournal(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	cfg.EventHistory.MaxBytes = 100_000
+	r := start(t, cfg)
+	r.saving.Stop()
+	r.Disconnected(client("door"), nil)
+	greedy := &broker.Tenant{Name: "greedy"}
+	for round := range 3 {
+		for i := range 2000 {
+			id := fmt.Sprint(round, "-", i)
+			script, device := client(id), client(id)
+			script.Username, device.Tenant = "script", greedy
+			r.Disconnected(script, nil)
+			r.Disconnected(device, nil)
+			r.Refused(client(id), mqtt.NotAuthorized)
+		}
+		r.save(false)
+	}
+	r.shutDown()
+	if size := len(journalOf(cfg)); size > 100_000 || start(t, cfg).Departure("door", "") == nil {
+		t.Errorf("the journal has %d bytes, and may lack the door", size)
+	}
+}
+
+func TestADamagedJournalIsReportedAndRepaired(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Refused(client("door"), mqtt.NotAuthorized)
+	r.Refused(client("lamp"), mqtt.NotAuthorized)
+	r.crashAfterBatch()
+	whole := journalOf(cfg)
+	put(t, cfg, fileName, whole[:len(whole)-9])
+	r = start(t, cfg)
+	if loading, _ := r.Faults(); !strings.Contains(loading, "lines skipped: 1") {
+		t.Errorf("got %q", loading)
+	}
+	r.Refused(client("gate"), mqtt.NotAuthorized)
+	r.shutDown()
+	r = start(t, cfg)
+	r.expect("door refused credentials x1", "gate refused credentials x1")
+	if loading, _ := r.Faults(); loading != "" {
+		t.Errorf("got %q", loading)
+	}
+}
+
+func TestAFailedWriteIsReportedAndTriedAgain(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.saving.Stop()
+	if err := os.Remove(cfg.StorePath()); err != nil {
+		t.Fatal(err)
+	}
+	r.Refused(client("door"), mqtt.NotAuthorized)
+	r.save(false)
+	if _, saving := r.Faults(); saving == "" {
+		t.Error("the failure is not reported")
+	}
+	if err := os.Mkdir(cfg.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	r.shutDown()
+	if _, saving := r.Faults(); saving != "" {
+		t.Errorf("got %q", saving)
+	}
+	start(t, cfg).expect("door refused credentials x1")
+}
+
+func TestTheLastSeenFileMovesIntoTheJournal(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "last-seen", lastSeenVersion, func(text []byte) ([]byte, error) {
+		var file lastSeenFile
+		if err := lastSeenVersion.Unmarshal(text, &file); err != nil {
+			return nil, err
+		}
+		return lastSeenVersion.Marshal(file)
+	})
+	released := golden.Read(t, "last-seen-1.json", nil)
+	synctest.Test(t, func(t *testing.T) { // in the year 2000, the events have not expired
+		cfg := newConfig(t)
+		put(t, cfg, lastSeenName, released)
+		for range 2 {
+			r := start(t, cfg)
+			r.expect("door refused credentials x2")
+			r.shutDown()
+		}
+	})
+}
+
+func TestTheJournalKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		device := client("door")
+		device.Tenant = &broker.Tenant{Name: "acme", Proven: true}
+		r.Refused(device, mqtt.NotAuthorized)
+		r.Connected(device)
+		r.Disconnected(device, mqtt.KeepAliveTimeout)
+		r.Dropped("lamp", broker.DropQueueFull, "a/b")
+		r.Dropped("lamp", broker.DropQueueFull, "a/b")
+		r.shutDown()
+		released := golden.Read(t, "events-1.journal", journalOf(cfg))
+		if now := journalOf(cfg); !bytes.Equal(now, released) {
+			t.Errorf("the journal is now\n%s", now)
+		}
+		put(t, cfg, fileName, released)
+		start(t, cfg).expect("door refused credentials x1", "door connected  x1",
+			"door disconnected keep_alive x1", "lamp dropped queue_full x2")
+	})
+}
