@@ -1,16 +1,24 @@
-# A container image with nothing but the broker and its tools. docs/install.md says how to use it.
+# A container image that replaces eclipse-mosquitto. docs/install.md says how to use it.
 #   docker build --tag unio .
 # The binary has the version of the checkout. --build-arg VERSION=1.2.3 gives it another one.
+
+# Mosquitto's image has this base, so scripts and health checks find the same shell and tools.
+FROM alpine:3.23 AS base
+
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
 COPY . .
+COPY --from=base /etc/passwd /etc/group /image/etc/
 RUN GOOS=$TARGETOS GOARCH=$TARGETARCH packaging/image/files.sh /image "$VERSION"
 
-FROM scratch
+FROM base
 COPY --from=build /image /
-ENV PATH=/usr/bin ZONEINFO=/usr/share/zoneinfo.zip
+# Docker mounts the shorter path first. So a volume that the user mounts at /mosquitto/data covers
+# this one, whereas a volume declared there would cover the user's at /data.
+VOLUME ["/data", "/log"]
 EXPOSE 1883 8883
-HEALTHCHECK --start-period=30s CMD ["unio", "health", "-c", "/mosquitto/config/mosquitto.conf"]
+HEALTHCHECK --start-period=30s CMD ["/docker-healthcheck.sh"]
+ENTRYPOINT ["/docker-entrypoint.sh"]
 # The broker begins as root, gives /data to its user, and becomes that user: PUID and PGID, or 1883.
-CMD ["mosquitto", "-c", "/mosquitto/config/mosquitto.conf"]
+CMD ["/usr/sbin/mosquitto", "-c", "/mosquitto/config/mosquitto.conf"]

@@ -6,6 +6,11 @@
 #   kubectl exec unio-0 -- unio cluster status -c /config/mosquitto.conf
 #
 # Before you use it: set users and passwords instead of allow_anonymous, and the size of the disks.
+#
+# While no pod is ready, as after a wrong image, Kubernetes does not finish a rollout. Apply the
+# correction, then replace all pods. Their data stays.
+#
+#   kubectl delete pod -l app=unio
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -17,6 +22,8 @@ data:
 
     persistence true
     persistence_location /data/
+    # Half of the container's limit.
+    memory_limit 1073741824
 
     cluster_name home
     cluster_address %h.unio-machines:7883
@@ -76,9 +83,16 @@ spec:
       labels:
         app: unio
     spec:
-      # the broker begins as root, and becomes this user
+      automountServiceAccountToken: false
+      # With the container's, this meets the Pod Security Standard "restricted".
       securityContext:
+        runAsNonRoot: true
+        runAsUser: 1883
+        runAsGroup: 1883
         fsGroup: 1883
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
       # a node that stops gives its sessions to the others first
       terminationGracePeriodSeconds: 60
       affinity:
@@ -90,9 +104,31 @@ spec:
                 labelSelector:
                   matchLabels:
                     app: unio
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: unio
       containers:
         - name: unio
           image: uniomq/unio
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          resources:
+            requests:
+              memory: 256Mi
+            limits:
+              memory: 2Gi
+          env:
+            - name: UNIO_CLUSTER_ZONE # Kubernetes 1.35 copies this label from the pod's node.
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
           ports:
             - name: mqtt
               containerPort: 1883
@@ -117,7 +153,11 @@ spec:
               mountPath: /config
             - name: secret
               mountPath: /secret
+            - name: tmp # for the admin socket
+              mountPath: /tmp
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: config
           configMap:
             name: unio
@@ -125,6 +165,7 @@ spec:
           secret:
             secretName: unio
             defaultMode: 0440
+  # To enlarge the volumes later, see Operations in docs/guides/kubernetes.md.
   volumeClaimTemplates:
     - metadata:
         name: data

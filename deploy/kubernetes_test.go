@@ -38,6 +38,7 @@ func decode(t *testing.T, text []byte) (set apps.StatefulSet, settings core.Conf
 		}
 		to := map[string]any{
 			"v1 ConfigMap": &settings, "v1 Service": new(core.Service),
+			"v1 ServiceAccount":                       new(core.ServiceAccount),
 			"policy/v1 PodDisruptionBudget":           new(policy.PodDisruptionBudget),
 			"apps/v1 StatefulSet":                     &set,
 			"cert-manager.io/v1 Certificate":          new(map[string]any),

@@ -8,6 +8,11 @@ startup: system
 timeout: 30
 map: [ssl, share]
 
+# A backup copies /data while the broker runs, so it gets a consistent snapshot of the store, too.
+# The app knows a restore by the missing file "started".
+backup_pre: unio db backup --store /data/mosquitto.db.unio /data/snapshot.tar
+backup_exclude: [started]
+
 auth_api: true
 discovery: [mqtt]
 services: ["mqtt:provide"]
@@ -40,4 +45,7 @@ schema:
   cafile: str?
   require_certificate: bool
   customize: {active: bool, folder: str}
+  log_dest: ["list(none|stdout|stderr|topic)?"]
+  log_type: ["list(none|debug|error|warning|notice|information|subscribe|unsubscribe|websockets|all)?"]
   debug: bool?
+  damaged_store: list(stop|salvage|discard)?

@@ -5,7 +5,7 @@
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ include "unio.name" . }}
+  name: {{ include "unio.name" . | quote }}
   labels: {{ include "unio.labels" . }}
 spec:
   secretName: {{ include "unio.tlsSecret" . | quote }}

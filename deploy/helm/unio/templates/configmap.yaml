@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "unio.name" . }}
+  name: {{ include "unio.name" . | quote }}
   labels: {{ include "unio.labels" . }}
 data:
   mosquitto.conf: |

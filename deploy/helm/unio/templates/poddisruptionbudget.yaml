@@ -1,7 +1,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "unio.name" . }}
+  name: {{ include "unio.name" . | quote }}
   labels: {{ include "unio.labels" . }}
 spec:
   maxUnavailable: 1

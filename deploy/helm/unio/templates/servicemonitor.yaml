@@ -2,8 +2,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ include "unio.name" . }}
-  labels: {{ toJson .Values.serviceMonitor.labels }}
+  name: {{ include "unio.name" . | quote }}
+  labels: {{ include "unio.strings" .Values.serviceMonitor.labels }}
 spec:
   jobLabel: app.kubernetes.io/name
   selector:

@@ -1,17 +1,27 @@
+{{- $service := .Values.service }}
+{{- $external := or (ne $service.type "ClusterIP") $service.externalIPs }}
+{{- if and (eq (toString $service.externalTrafficPolicy) "Local") (not $external) }}
+{{- fail "service.externalTrafficPolicy Local needs the service.type NodePort or LoadBalancer" }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "unio.name" . }}
-  labels: {{ include "unio.labels" . }}
-  annotations: {{ toJson .Values.service.annotations }}
+  name: {{ include "unio.name" . | quote }}
+  labels: {{ merge (include "unio.labels" . | fromYaml) (include "unio.strings" $service.labels | fromJson) | toJson }}
+  annotations: {{ include "unio.strings" $service.annotations }}
 spec:
-  type: {{ .Values.service.type }}
+  type: {{ $service.type }}
+  {{- if and $external $service.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ $service.externalTrafficPolicy }}
+  {{- end }}
+  {{- range $key, $value := omit $service "type" "annotations" "labels" "ports" "nodePorts" "externalTrafficPolicy" }}
+  {{- if $value }}
+  {{ $key }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
   selector: {{ include "unio.labels" . }}
   ports:
-    - {name: mqtt, port: 1883}
-    {{- if include "unio.tlsSecret" . }}
-    - {name: mqtts, port: 8883}
-    {{- end }}
+    {{- include "unio.servicePorts" . | trim | required "service.ports leaves the Service no port" | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service

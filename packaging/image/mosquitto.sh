@@ -1,0 +1,27 @@
+#!/bin/sh
+# This is /usr/sbin/mosquitto in the image. It prepares the data volume, and becomes the broker.
+data=/mosquitto/data/
+
+config='' previous='' only_test=''
+for argument; do
+	case $previous in -c | --config-file) config=$argument ;; esac
+	case $argument in --test-config) only_test=yes ;; esac
+	previous=$argument
+done
+if [ -z "$config" ] || [ -n "$only_test" ]; then
+	exec /usr/bin/mosquitto "$@"
+fi
+
+# The first start on a volume of Mosquitto imports its sessions and retained messages. If that
+# fails, the report says why, and the broker starts without them.
+if [ -s "${data}mosquitto.db" ] && [ ! -e "${data}mosquitto.db.unio" ]; then
+	unio migrate --from "$config"
+fi
+
+# Scripts create password files here as root. The slash at the end of the path makes chown follow
+# the link. A volume may be read-only, and the broker reports what it really cannot use.
+if [ "$(id -u)" = 0 ]; then
+	chown -R "${PUID:-1883}:${PGID:-${PUID:-1883}}" "$data" 2>/dev/null
+fi
+
+exec /usr/bin/mosquitto "$@"
