@@ -64,10 +64,12 @@ type heldTenant struct {
 	quotas map[string]broker.Quota
 }
 
-// TenantQuota implements broker.Limiter.
-func (l *Limiter) TenantQuota(name, listener string) (_ broker.Quota, known bool) {
+// cachedTenant returns the entry of a tenant that is loaded. Otherwise it returns nil, and loads
+// the tenant in the background.
+func (l *Limiter) cachedTenant(name string) *heldTenant {
 	cache := &l.heldTenants
 	cache.mu.Lock()
+	defer cache.mu.Unlock()
 	entry := cache.byName[name]
 	if entry == nil && cache.loading < maxLoading && len(cache.byName) < maxHeld &&
 		cache.ctx.Err() == nil {
@@ -81,10 +83,20 @@ func (l *Limiter) TenantQuota(name, listener string) (_ broker.Quota, known bool
 		})
 	}
 	if entry == nil || entry.tenant == nil {
-		cache.mu.Unlock()
-		return nil, false
+		return nil
 	}
 	entry.idleSeconds = 0
+	return entry
+}
+
+// TenantQuota implements broker.Limiter.
+func (l *Limiter) TenantQuota(name, listener string) (_ broker.Quota, known bool) {
+	entry := l.cachedTenant(name)
+	if entry == nil {
+		return nil, false
+	}
+	cache := &l.heldTenants
+	cache.mu.Lock()
 	q, ok := entry.quotas[listener]
 	t := entry.tenant
 	quotas := entry.quotas

@@ -13,8 +13,8 @@ import (
 // Quantity is what a Limit is about.
 type Quantity uint8
 
-// The quantities: rates, then numbers that clients share, then those of a single client, and then
-// the resources of a node.
+// The quantities: rates, then numbers that clients share, then those of a single client, the
+// resources of a node, and then what a tenant may keep in logs.
 const (
 	Messages Quantity = iota
 	Bytes
@@ -38,6 +38,9 @@ const (
 	Memory
 	Buffered
 	CPUs
+	Streams
+	StreamBytes
+	Delayed
 	Quantities // their number
 )
 
@@ -45,7 +48,7 @@ var quantityNames = [Quantities]string{
 	"messages", "bytes", "deliveries", "delivered_bytes", "subscribes", "connects", "connections",
 	"sessions", "retained", "stored", "subscriptions", "shared_subscriptions", "name_size",
 	"packet_size", "queue", "session_expiry", "keepalive", "message_expiry", "subscription_time",
-	"memory", "buffered", "cpus",
+	"memory", "buffered", "cpus", "streams", "stream_bytes", "delayed",
 }
 
 // String returns the key in a limit line.
@@ -58,7 +61,10 @@ func (q Quantity) IsRate() bool { return q <= Connects }
 func (q Quantity) IsStorage() bool { return q == Retained || q == Stored }
 
 // IsResource reports whether the quantity is about the memory or the CPU time of a node.
-func (q Quantity) IsResource() bool { return q >= Memory }
+func (q Quantity) IsResource() bool { return q >= Memory && q <= CPUs }
+
+// IsOfLogs reports whether the quantity is about streams, queues or delayed messages.
+func (q Quantity) IsOfLogs() bool { return q >= Streams }
 
 // The values of per and over.
 const (

@@ -44,8 +44,13 @@ func (p *rulesParser) limit(words []word) {
 	if err == nil && len(m.limits)+len(all) > maxLimits {
 		err = fmt.Errorf("expected at most %d limits in a file: use groups", maxLimits)
 	}
+	aboutClients := slices.ContainsFunc(r.conditions,
+		func(c condition) bool { return c.key.id != keyTenant })
+	if aboutClients && slices.ContainsFunc(all, func(l *Limit) bool { return l.Of.IsOfLogs() }) {
+		err = errors.New("expected no condition but tenant with streams, stream_bytes or delayed")
+	}
 	if given["per"] == PerTenant && given["retained"]+given["stored"]+given["memory"] != "" &&
-		slices.ContainsFunc(r.conditions, func(c condition) bool { return c.key.id != keyTenant }) {
+		aboutClients {
 		// it must also be known for sessions whose client is not
 		err = errors.New(
 			"expected no condition but tenant with retained or stored per=tenant, nor with memory")
@@ -117,10 +122,12 @@ func (l *Limit) setValue(text, burst string) error {
 		form, l.Max = "a whole number of processors, such as 2", amount(text, noUnits, maxCPUs)
 	case l.Of.IsResource():
 		form, l.Max = "a number of bytes, such as 500M", amount(text, numberUnits, maxStored)
-	case l.Of == Stored && l.Per != PerTenant:
-		return errors.New("expected per=tenant with stored")
-	case l.Of == Stored:
+	case (l.Of == Stored || l.Of.IsOfLogs()) && l.Per != PerTenant:
+		return fmt.Errorf("expected per=tenant with %s", l.Of)
+	case l.Of == Stored || l.Of == StreamBytes:
 		form, l.Max = "a number of bytes, such as 500M", amount(text, numberUnits, maxStored)
+	case l.Of.IsOfLogs():
+		l.Max = amount(text, numberUnits, math.MaxInt32)
 	case shared && l.Per == PerClient:
 		return fmt.Errorf("expected per=user, address or tenant with %s", l.Of)
 	case l.Of > Stored && l.Per != PerClient:
