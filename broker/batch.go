@@ -303,13 +303,19 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	default:
 		limit = box.limit(bt.o)
 	}
+	bt.enqueueWithin(sub, d, limit)
+	bt.commit.mailboxes = bt.commit.mailboxes || box != nil
+}
+
+// enqueueWithin adds a delivery to the transaction, which the store drops if the queue has reached
+// a limit.
+func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Limit) {
 	bt.number(sub.ref().Shard())
 	bt.stage().Enqueue(sub.ref(), d, limit)
 	if d.Message.Topic[0] == TenantRoot[0] {
 		bt.commit.books = true
 		bt.b.ledger.queue(sub, d.Message, 1, 1)
 	}
-	bt.commit.mailboxes = bt.commit.mailboxes || box != nil
 	bt.commit.queued = append(bt.commit.queued, sub)
 }
 

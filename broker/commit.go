@@ -299,7 +299,7 @@ func (cm *commit) reportDrops() {
 			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
 		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {
-				box.arrived(cmd.Ordinal)
+				box.arrived(cmd.Ordinal, cmd.Delivery.Message)
 			}
 		}
 	}

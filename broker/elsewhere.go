@@ -28,6 +28,6 @@ func (b *Broker) overflowsElsewhere(bt *batch) bool {
 		return mqtt.SubscribeOptions(s.Options).QoS() > 0 && topic.Match(s.Filter, bt.message.topic)
 	}
 	return slices.ContainsFunc(*all, func(o MailboxOptions) bool {
-		return slices.ContainsFunc(o.Filters, matches) && (&mailbox{o: o}).wants(bt)
+		return slices.ContainsFunc(o.Filters, matches) && (&mailbox{o: o}).refuses(bt)
 	})
 }

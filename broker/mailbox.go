@@ -25,6 +25,7 @@ type mailbox struct {
 	o   MailboxOptions
 	// gets the messages; nil: a Link, which gets them only while it is connected
 	consumer *Consumer
+	log      *Log // It is nil unless the mailbox is that of a Log.
 	// term is that in which the mailbox was opened. It is nil if no other broker can get it.
 	term *term
 
@@ -283,6 +284,9 @@ func (m *mailbox) release() bool {
 	}
 	m.b.counters.mailboxes.Add(-1)
 	m.b.mode.attendance(m.sub)
+	if m.log != nil {
+		close(m.log.closed)
+	}
 	if m.full.CompareAndSwap(true, false) {
 		m.b.fullMailboxes.Add(-1)
 	}
@@ -316,9 +320,17 @@ func (b *Broker) RemoveSession(id string) {
 
 // wants reports whether the mailbox gets bt.message.
 func (m *mailbox) wants(bt *batch) bool {
-	if m.o.Match == nil {
-		return true
-	}
+	return m.o.Match == nil || m.o.Match(bt.lentMessage(), &bt.memo)
+}
+
+// refuses reports whether bt.message must be refused if the mailbox is full.
+func (m *mailbox) refuses(bt *batch) bool {
+	exempts := m.o.Exempt != nil && strings.HasPrefix(m.o.ID, LogIDs)
+	return m.wants(bt) && (!exempts || !m.o.Exempt(bt.lentMessage()))
+}
+
+// lentMessage returns bt.message without a copy of its payload. It is valid until the next message.
+func (bt *batch) lentMessage() *store.Message {
 	msg := &bt.message
 	if !msg.matched {
 		msg.matched, bt.memo.Valid = true, false
@@ -331,7 +343,7 @@ func (m *mailbox) wants(bt *batch) bool {
 			bt.lent.Topic = name
 		}
 	}
-	return m.o.Match(cmp.Or(msg.stored, &bt.lent), &bt.memo)
+	return cmp.Or(msg.stored, &bt.lent)
 }
 
 // limit returns the limit for what waits.
@@ -346,8 +358,11 @@ func (m *mailbox) limit(o *Options) store.Limit {
 	return l
 }
 
-// arrived records the ordinal of a delivery that the store has put into the queue.
-func (m *mailbox) arrived(ordinal uint64) {
+// arrived records a delivery that the store has put into the queue.
+func (m *mailbox) arrived(ordinal uint64, msg *store.Message) {
+	if m.log != nil {
+		m.log.arrived(ordinal, msg)
+	}
 	raise(&m.newest, ordinal)
 	m.noteFull()
 }
@@ -369,6 +384,11 @@ func (m *mailbox) noteFull() {
 // publish nothing meanwhile, so overflows alone would not notice it.
 func (m *mailbox) left(ordinal uint64) {
 	raise(&m.taken, ordinal)
+	m.noteRoom()
+}
+
+// noteRoom ends the effect of noteFull if the mailbox has room again.
+func (m *mailbox) noteRoom() {
 	if m.full.Load() && !m.isFull(m.b.options.Load()) && m.full.CompareAndSwap(true, false) {
 		m.b.fullMailboxes.Add(-1)
 		m.noteFull() // a message may have arrived in between
@@ -383,6 +403,9 @@ func (m *mailbox) waiting() int64 {
 }
 
 func (m *mailbox) isFull(o *Options) bool {
+	if m.log != nil {
+		return m.log.Full()
+	}
 	limit := m.limit(o).Messages
 	return limit > 0 && m.waiting() >= int64(limit)
 }
@@ -405,7 +428,7 @@ func (b *Broker) overflows(bt *batch) bool {
 	refuses := func(s topic.Subscription[*subscriber]) bool {
 		m := s.Key.mailbox.Load()
 		if m == nil || !m.full.Load() || bt.message.qos == 0 ||
-			mqtt.SubscribeOptions(s.Options).QoS() == 0 || !m.wants(bt) {
+			mqtt.SubscribeOptions(s.Options).QoS() == 0 || !m.refuses(bt) {
 			return false
 		}
 		if m.isFull(bt.o) {

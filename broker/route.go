@@ -215,6 +215,9 @@ func (b *Broker) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
 	bt.matches.Reset()
 	b.match(bt)
 	stored := func(s topic.Subscription[*subscriber]) bool {
+		if isLog(&s) {
+			return bt.logNeedsRoom(&s) && counts(s.Key)
+		}
 		return s.Key.ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
 			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS) && counts(s.Key)
 	}
@@ -351,6 +354,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	qos := bt.o.deliveryQoS(m.qos, o)
 	if o&storesQoS0 != 0 {
+		if isLog(s) {
+			return bt.appendToLog(s)
+		}
 		qos = max(qos, 1)
 	}
 	// [MQTT-3.3.1-12, -13]

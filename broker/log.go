@@ -1,0 +1,260 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+
+	"github.com/uniomq/unio/store"
+)
+
+// LogIDs is how the ids of all logs begin.
+const LogIDs = "$service/log/"
+
+// MaxPartitions is how many logs can divide the messages of their filters among themselves.
+const MaxPartitions = 16
+
+// LogOptions describe a [Log].
+type LogOptions struct {
+	ID string // It begins with LogIDs.
+	// Filters replace those that the log has from an earlier time. The log gets one copy of each
+	// message that any of them matches, at each QoS. It gets them also while it is closed.
+	Filters []string
+	// With several Partitions, the log gets only topics whose [PartitionOf] is Partition.
+	Partition, Partitions int
+	// DropOnFullStore makes the log miss a message for which the store has no room, as a counted
+	// drop. Otherwise the broker refuses the message, unless it has QoS 0.
+	DropOnFullStore bool
+	// When the open log has MaxMessages or MaxBytes, the broker refuses its messages as for
+	// [MailboxOptions.Refuse], and counts a drop for those at QoS 0. Zero means no limit.
+	MaxMessages int
+	MaxBytes    int64
+	// Exempt, if it is set, reports whether a full log still takes a message.
+	Exempt func(m *store.Message) bool
+	// Filled, if it is set, is called when the log is opened or gets a message, and is full then.
+	Filled func()
+	// Match, if it is set, selects among the messages of the filters while the log is open. Like
+	// Exempt and Filled it must not wait, and m is valid only during the call.
+	Match func(m *store.Message) bool
+}
+
+// Mailbox returns the options of the log's mailbox, which [Broker.SetFullElsewhere] takes.
+func (o LogOptions) Mailbox() MailboxOptions {
+	m := MailboxOptions{
+		ID: o.ID, Stored: true, StoreQoS0: true, MaxMessages: None, MaxBytes: None,
+		Refuse: o.MaxMessages > 0 || o.MaxBytes > 0, Filled: o.Filled, Exempt: o.Exempt,
+	}
+	for _, filter := range o.Filters {
+		m.Filters = append(m.Filters,
+			store.Subscription{Filter: filter, Options: 1, ID: uint32(routeOf(o))})
+	}
+	if o.Match != nil {
+		m.Match = func(msg *store.Message, _ *Memo) bool { return o.Match(msg) }
+	}
+	return m
+}
+
+// A Log is a stored mailbox that any number of goroutines read at any position, and whose messages
+// are settled in any order. A message stays until a [Unit] settles it, however often it is read.
+// The memory of a Log does not grow with its messages.
+//
+// The ordinals of the messages begin at 1 and have no gaps, except for settled messages. A crash
+// may lose the last messages at QoS 0, and then their ordinals are used again.
+//
+// In a cluster, one broker has a log at a time, so open it in [Broker.RunOnOne].
+type Log struct {
+	o        LogOptions
+	consumer Consumer // It commits the Units, and its Next is never called.
+	reader   store.SpanReader
+	closed   chan struct{}
+
+	mu   sync.Mutex
+	size LogSize
+	// counted is the newest ordinal at the time of the opening. Messages up to it are in size
+	// without a call of arrived. It is math.MaxUint64 until then.
+	counted uint64
+	tail    logTail
+	grown   chan struct{} // It is closed by the next arrival, and nil while nobody waits.
+}
+
+// LogSize says how much a Log has.
+type LogSize struct {
+	Messages int64
+	Bytes    int64  // This is the sum of store.Message.Size.
+	Newest   uint64 // This is the ordinal of the last message that has arrived, or 0.
+}
+
+// OpenLog opens a log, and creates it if it is new. The Store must be a [store.SpanReader]. OpenLog
+// reads the messages that are older than the newest settled one, to count them.
+//
+// If another broker of a cluster has the log, the error wraps mqtt.UseAnotherServer.
+func (b *Broker) OpenLog(ctx context.Context, o LogOptions) (*Log, error) {
+	reader, ok := b.store.(store.SpanReader)
+	switch {
+	case !ok:
+		return nil, errors.New("broker: a log needs a store that is a store.SpanReader")
+	case !strings.HasPrefix(o.ID, LogIDs):
+		return nil, fmt.Errorf("broker: the id of a log must begin with %s: %q", LogIDs, o.ID)
+	case o.Partitions > MaxPartitions || o.Partition < 0 || o.Partition >= max(o.Partitions, 1):
+		return nil, fmt.Errorf("broker: there is no partition %d of %d", o.Partition, o.Partitions)
+	}
+	l := &Log{o: o, reader: reader, closed: make(chan struct{}), counted: math.MaxUint64}
+	l.consumer.unstored = &unstored{ready: make(chan struct{}, 1)}
+	box := &l.consumer.mailbox
+	box.o, box.consumer, box.log = o.Mailbox(), &l.consumer, l
+	release, err := b.openMailbox(ctx, box)
+	if err != nil {
+		return nil, err
+	}
+	settledUpTo := box.taken.Load()
+	err = l.countWaiting(settledUpTo)
+	b.rest(box.sub) // The store then keeps no messages of the log in memory.
+	release()
+	if err == nil {
+		err = l.countUpTo(ctx, settledUpTo)
+	}
+	if err != nil {
+		l.Close(false)
+		return nil, err
+	}
+	box.noteFull()
+	return l, nil
+}
+
+// countWaiting begins to count. The store knows the totals of the messages after the newest settled
+// one. It does not wait for a disk, because the session is attached.
+func (l *Log) countWaiting(settledUpTo uint64) error {
+	box := &l.consumer.mailbox
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	waiting, err := box.b.store.Waiting(box.sub.ref())
+	l.counted = settledUpTo + uint64(waiting.Messages)
+	l.size = LogSize{Messages: int64(waiting.Messages), Bytes: waiting.Bytes, Newest: l.counted}
+	return err
+}
+
+// countUpTo adds the messages up to an ordinal to the size.
+func (l *Log) countUpTo(ctx context.Context, to uint64) error {
+	buffer := make([]store.Delivery, 0, 256)
+	for after := uint64(0); ctx.Err() == nil; {
+		part, err := l.Read(store.Span{After: after, To: to}, buffer)
+		if err != nil || len(part) == 0 {
+			return err
+		}
+		l.addToSize(part, 1)
+		after = part[len(part)-1].Ordinal
+	}
+	return ctx.Err()
+}
+
+// addToSize adds some messages to the size if sign is 1, and subtracts them if it is -1.
+func (l *Log) addToSize(all []store.Delivery, sign int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range all {
+		l.size.Messages += sign
+		l.size.Bytes += sign * all[i].Message.Size()
+		if sign < 0 {
+			l.tail.dropUpTo(all[i].Ordinal)
+		}
+	}
+}
+
+// arrived records a message that the store has committed.
+func (l *Log) arrived(ordinal uint64, m *store.Message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ordinal <= l.counted {
+		return
+	}
+	l.size.Messages++
+	l.size.Bytes += m.Size()
+	if ordinal < l.size.Newest { // Two commits may finish on different goroutines.
+		return
+	}
+	l.size.Newest = ordinal
+	l.tail.add(ordinal, m)
+	if l.grown != nil {
+		close(l.grown)
+		l.grown = nil
+	}
+}
+
+// Size returns how much the log has.
+func (l *Log) Size() LogSize {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.size
+}
+
+// Full reports whether the log has MaxMessages or MaxBytes.
+func (l *Log) Full() bool {
+	size := l.Size()
+	return l.o.MaxMessages > 0 && size.Messages >= int64(l.o.MaxMessages) ||
+		l.o.MaxBytes > 0 && size.Bytes >= l.o.MaxBytes
+}
+
+// Read appends the first committed messages of a span to dst, up to cap(dst). It may stop earlier
+// to bound their memory, but appends at least one if the span has any. Only Ordinal and Message are
+// set. Messages must not be changed, but may be kept. Read may wait for a disk.
+func (l *Log) Read(span store.Span, dst []store.Delivery) ([]store.Delivery, error) {
+	box := &l.consumer.mailbox
+	if !box.isOpen() {
+		return dst, ErrMailboxClosed
+	}
+	l.mu.Lock()
+	span.To = min(span.To, l.size.Newest)
+	dst, inTail := l.tail.read(span, dst)
+	l.mu.Unlock()
+	if inTail {
+		return dst, nil
+	}
+	dst, err := l.reader.ReadSpan(box.sub.ref(), span, dst)
+	if err == nil && !box.isOpen() { // The store may have removed the messages meanwhile.
+		err = ErrMailboxClosed
+	}
+	return dst, err
+}
+
+// Await waits until a message with an ordinal above after has arrived. It returns the error of ctx,
+// or [ErrMailboxClosed], if one of them ends first.
+func (l *Log) Await(ctx context.Context, after uint64) error {
+	for {
+		l.mu.Lock()
+		if l.size.Newest > after {
+			l.mu.Unlock()
+			return nil
+		}
+		if l.grown == nil {
+			l.grown = make(chan struct{})
+		}
+		grown := l.grown
+		l.mu.Unlock()
+		select {
+		case <-grown:
+		case <-l.closed:
+			return ErrMailboxClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Commit is like [Consumer.Commit]. The deliveries of u.Settle are results of Read. Each may be
+// settled only once, and the slice must not be changed until done is called.
+func (l *Log) Commit(u Unit, done func(error)) error {
+	return l.consumer.Commit(u, func(err error) {
+		if err == nil {
+			l.addToSize(u.Settle, -1)
+			l.consumer.mailbox.noteRoom()
+		}
+		done(err)
+	})
+}
+
+// Close ends the use of the log, which goes on to get messages. If remove is true, the log and its
+// messages are removed.
+func (l *Log) Close(remove bool) { l.consumer.Close(remove) }

@@ -1,0 +1,86 @@
+package broker
+
+import (
+	"hash/crc32"
+	"strings"
+
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// logRoute has those options of a Log that routing needs while the log is closed, too: at a start,
+// and during a failover. It is stored as the identifier of the log's subscriptions, so it is a
+// format: bits 0 to 3 have the partition, bits 4 to 7 the highest partition, and bit 8 is
+// DropOnFullStore.
+type logRoute uint32
+
+const dropsOnFullStore logRoute = 1 << 8
+
+func routeOf(o LogOptions) logRoute {
+	r := logRoute(o.Partition | (max(o.Partitions, 1)-1)<<4)
+	if o.DropOnFullStore {
+		r |= dropsOnFullStore
+	}
+	return r
+}
+
+// has reports whether a topic name belongs to the log's partition.
+func (r logRoute) has(name []byte) bool {
+	partition, partitions := int(r&15), int(r>>4&15)+1
+	return PartitionOf(name, partitions) == partition
+}
+
+// PartitionOf returns which of several logs gets the messages of a topic name. It is the same in
+// all releases.
+func PartitionOf(name []byte, partitions int) int {
+	if partitions <= 1 {
+		return 0
+	}
+	return int(crc32.ChecksumIEEE(name) % uint32(partitions))
+}
+
+// isLog reports whether a subscription belongs to a Log.
+func isLog(s *topic.Subscription[*subscriber]) bool {
+	return s.Options&storesQoS0 != 0 && strings.HasPrefix(s.Key.key, LogIDs)
+}
+
+// logNeedsRoom reports whether bt.message must be refused for a log if the store has no room.
+func (bt *batch) logNeedsRoom(s *topic.Subscription[*subscriber]) bool {
+	route := logRoute(s.ID)
+	return bt.message.qos > 0 && route&dropsOnFullStore == 0 && route.has(bt.message.topic)
+}
+
+// appendToLog is the end of Broker.offer for the subscription of a Log.
+func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
+	m, sub := &bt.message, s.Key
+	box := sub.mailbox.Load()
+	switch {
+	case !logRoute(s.ID).has(m.topic) || bt.isStagedFor(sub):
+		return skipped
+	case m.unstored || !bt.logNeedsRoom(s) && !bt.b.HasRoom():
+		return DropStoreFull
+	case m.qos == 0 && box != nil && box.full.Load() && box.refuses(bt):
+		return DropQueueFull // Such a message cannot be refused.
+	}
+	bt.enqueueWithin(sub, store.Delivery{Message: bt.kept(), QoS: 1}, store.Limit{})
+	bt.commit.mailboxes = true // The log may be opened before the commit has finished.
+	return delivered
+}
+
+// isStagedFor reports whether another filter has already staged bt.message for a session.
+func (bt *batch) isStagedFor(sub *subscriber) bool {
+	if bt.matches.Filters <= 1 || bt.commit == nil {
+		return false
+	}
+	commands := bt.commit.tx.Commands
+	for i := len(commands) - 1; i >= 0; i-- {
+		switch c := &commands[i]; {
+		case c.Op != store.Enqueue:
+		case c.Delivery.Message != bt.message.stored:
+			return false
+		case c.Ref == sub.ref():
+			return true
+		}
+	}
+	return false
+}
