@@ -85,6 +85,7 @@ type document struct {
 	Cases       []*Case                   `toml:"case"`
 	Schemas     map[string]toml.Primitive `toml:"schema"`
 	Validations map[string]toml.Primitive `toml:"validation"`
+	logTables
 }
 
 // Letter is the statement of error actions: they get what a target does not take as JSON.
@@ -167,6 +168,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		}
 		r.distinct(table, next.Actions)
 	}
+	r.logs(d.logTables) // ParseLogs returns them.
 	r.findLoops()
 	r.reportUnknown(meta.Undecoded())
 	for i, c := range f.Cases {

@@ -56,7 +56,7 @@ func keysOf(s reflect.Type) (keys []string) {
 	for f := range s.Fields() {
 		if f.Anonymous {
 			keys = append(keys, keysOf(f.Type)...)
-		} else if key := f.Tag.Get("toml"); key != "" {
+		} else if key, _, _ := strings.Cut(f.Tag.Get("toml"), ","); key != "" {
 			keys = append(keys, key)
 		}
 	}

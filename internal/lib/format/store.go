@@ -29,6 +29,12 @@ const (
 
 	BridgeTopicsTable = "bridge/topics"
 	BridgeTopics      = Version(1)
+
+	// The document of streams and queues is in ConsoleTable, under the key "streams".
+	Streams = Version(1)
+
+	LogTable = "stream/logs"
+	Log      = Version(1)
 )
 
 // The tables that may be large. Their values are checked when they are read.
@@ -53,6 +59,7 @@ func Tables() map[string]func(data []byte) error {
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
 		BridgeTopicsTable: BridgeTopics.checkJSON, FlowEditTable: FlowEdit.checkJSON,
 		FlowBirthTable: FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
+		LogTable: Log.checkJSON,
 	}
 }
 

@@ -1,0 +1,264 @@
+// Package logset keeps a set of logs open, each on the node that owns it. Streams, queues and
+// delayed messages each have a Set. It opens a log again after a failover or an error, and removes
+// the logs that have left the set.
+//
+// Each node of a cluster has the same Specs. A node may lack one for a while, for example until its
+// flow_file is updated, so a Set removes a log only if it knows that the log is not needed.
+package logset
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// level is the cluster level from which all nodes know logs.
+const level = 5
+
+const (
+	openRetry = time.Second
+	// openPatience is how long Update waits for a log. A log has its filters long before a large
+	// one is open.
+	openPatience = time.Second
+	// sweepPeriod is how often a node of a cluster looks for logs that it has gained and must remove.
+	sweepPeriod = 30 * time.Second
+)
+
+// Cluster is what logs need of a cluster.Part.
+type Cluster interface {
+	Level() int
+	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
+	Filled()
+}
+
+// Host is the server that has the logs.
+type Host struct {
+	Log     *slog.Logger
+	Broker  *broker.Broker
+	Cluster Cluster
+}
+
+// Clustered reports whether the broker is in a cluster. The broker must have started.
+func (h Host) Clustered() bool {
+	_, version := h.Broker.Shards()
+	return version != 0
+}
+
+// Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
+func (h Host) Upgraded() error {
+	if h.Clustered() && h.Cluster.Level() < level {
+		return files.ErrOlder
+	}
+	return nil
+}
+
+// A Spec describes one log of a Set.
+type Spec struct {
+	// Options.Filled is set by the Set.
+	Options broker.LogOptions
+	// Version must change with everything that Options and Run depend on. Then the log is opened
+	// again. It keeps its messages, and misses none meanwhile.
+	Version string
+	// Run is called when this node has opened the log, and must return when ctx ends. After any
+	// other return the log is closed, and opened again a second later.
+	Run func(ctx context.Context, l *broker.Log) error
+}
+
+// A Set has all logs whose ids begin with one prefix. Call Update only after the broker's start.
+type Set struct {
+	Host
+	prefix  string
+	sweeper part.Periodic
+
+	changing sync.Mutex // It is held during Update, Close and each sweep, and guards the next four.
+	sweeping bool
+	closed   bool
+	obsolete func(id string) bool
+	retired  map[string]bool // These ids were in the Set, and their logs may still exist.
+
+	members atomic.Pointer[map[string]*member] // The map is replaced, and never changed.
+	orphans atomic.Pointer[[]string]
+}
+
+// member is a Spec that is in force.
+type member struct {
+	Spec
+	stop  func()
+	tried chan struct{} // It is closed after the first attempt to open the log.
+	open  atomic.Pointer[broker.Log]
+	err   atomic.Pointer[error]
+}
+
+// New returns an empty Set. prefix begins with broker.LogIDs.
+func New(h Host, prefix string) *Set {
+	s := &Set{Host: h, prefix: prefix, retired: make(map[string]bool)}
+	s.members.Store(new(map[string]*member))
+	s.orphans.Store(new([]string))
+	return s
+}
+
+// Update puts some Specs in force, and removes the logs of all earlier ones, with their messages.
+// A single broker also removes the logs that it has created in an earlier run. Other logs without a
+// Spec are removed only if obsolete, which may be nil, reports true for their ids.
+//
+// Without a cluster, the logs get their messages from the time that Update returns.
+func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	if s.closed {
+		return
+	}
+	before, next := *s.members.Load(), make(map[string]*member, len(specs))
+	var added []*member
+	for _, spec := range specs {
+		id := spec.Options.ID
+		m := before[id]
+		if m == nil || m.Version != spec.Version {
+			m = &member{Spec: spec, tried: make(chan struct{})}
+			added = append(added, m)
+		}
+		next[id] = m
+		delete(s.retired, id)
+	}
+	for id, m := range before {
+		if next[id] != m {
+			m.stop()
+		}
+		if next[id] == nil {
+			s.retired[id] = true
+		}
+	}
+	for _, m := range added {
+		s.start(m)
+	}
+	s.members.Store(&next)
+	s.obsolete = obsolete
+	s.sweep()
+	if !s.Clustered() {
+		awaitFirstAttempts(added)
+	} else if !s.sweeping {
+		s.sweeping = true
+		s.sweeper.Start(sweepPeriod, s.sweepAgain)
+	}
+}
+
+func awaitFirstAttempts(all []*member) {
+	ctx, cancel := context.WithTimeout(context.Background(), openPatience)
+	defer cancel()
+	for _, m := range all {
+		select {
+		case <-m.tried:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Close closes all logs. They go on to get messages.
+func (s *Set) Close() {
+	s.changing.Lock()
+	s.closed = true
+	for _, m := range *s.members.Swap(new(map[string]*member)) {
+		m.stop()
+	}
+	s.changing.Unlock()
+	s.sweeper.Stop()
+}
+
+// Err returns why this node cannot keep a log open. It is nil while the log is open, or belongs to
+// another node.
+func (s *Set) Err(id string) error {
+	if m := (*s.members.Load())[id]; m != nil {
+		if err := m.err.Load(); err != nil {
+			return *err
+		}
+	}
+	return nil
+}
+
+// Orphans returns the ids of the logs that this node owns, has no Spec for, and may not remove.
+// Nobody trims them.
+func (s *Set) Orphans() []string { return *s.orphans.Load() }
+
+// start begins to keep the log of a member open whenever this node owns it.
+func (s *Set) start(m *member) {
+	unshare := func() {}
+	if box := m.Options.Mailbox(); box.Refuse && s.Clustered() {
+		m.Options.Filled = s.Cluster.Filled
+		unshare = s.Cluster.ShareFull(box, func() bool {
+			l := m.open.Load()
+			return l != nil && l.Full()
+		})
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		tried := sync.OnceFunc(func() { close(m.tried) })
+		s.Broker.RunOnOne(ctx, m.Options.ID, func(owned context.Context) {
+			s.keepOpen(owned, m, tried)
+		})
+	})
+	m.stop = func() {
+		cancel()
+		running.Wait()
+		unshare()
+	}
+}
+
+// keepOpen opens the log of a member again and again, until ctx ends.
+func (s *Set) keepOpen(ctx context.Context, m *member, tried func()) {
+	defer m.err.Store(nil)
+	for logged := ""; ; {
+		err := s.openAndRun(ctx, m, tried)
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil {
+			err = errors.New("it was closed")
+		}
+		m.err.Store(&err)
+		if err.Error() != logged {
+			logged = err.Error()
+			s.Log.Warn("The log " + m.Options.ID + " is not open: " + logged + ".")
+		}
+		if !clock.Sleep(ctx, openRetry) {
+			return
+		}
+	}
+}
+
+func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
+	defer tried()
+	if err := s.Upgraded(); err != nil {
+		return err
+	}
+	if err := s.remember(m.Options.ID); err != nil {
+		return err
+	}
+	l, err := s.Broker.OpenLog(ctx, m.Options)
+	if err != nil {
+		return err
+	}
+	defer l.Close(false)
+	m.err.Store(nil)
+	m.open.Store(l)
+	defer m.open.Store(nil)
+	tried()
+	return m.Run(ctx, l)
+}
+
+// Commit commits a Unit of a log, and waits until it is durable.
+func Commit(l *broker.Log, u broker.Unit) error {
+	done := make(chan error, 1)
+	if err := l.Commit(u, func(err error) { done <- err }); err != nil {
+		return err
+	}
+	return <-done
+}
