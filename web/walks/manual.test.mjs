@@ -18,7 +18,7 @@ after(async () => {
 test('a page of the console leads to its manual, whose search finds an option', async () => {
   const page = await openPage(browser)
   await login(page, broker)
-  await page.getByRole('link', { name: 'Bridges' }).click()
+  await page.getByRole('link', { name: 'Bridges', exact: true }).click()
   const opened = page.context().waitForEvent('page')
   await page.getByRole('link', { name: 'Manual' }).click()
   const manual = await opened
