@@ -71,6 +71,9 @@ func (b *Broker) attach(
 	if err == nil && !fresh && at.Ref != sub.ref() {
 		err = errSessionLost
 	}
+	if err == nil && !fresh {
+		err = restoreFeeds(ctx, c, sub, at)
+	}
 	if err != nil {
 		c.b.mode.release(c)
 		b.giveBackSession(c, sub, fresh)
@@ -134,6 +137,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.Lock()
 	c.pump(bt) // sends what waited; for later messages the store calls wake
 	c.Unlock()
+	startFeeds(c)
 }
 
 // resumeSubscriptions adapts the subscriptions of a session to its new connection. The user or the
@@ -240,6 +244,7 @@ func (b *Broker) replaceSession(
 		// that.
 		replaced = sub.ref() != 0
 		b.cluster.moves.delete(sub)
+		deleteCursors(b, sub)
 		b.endSession(sub) // [MQTT-3.1.2-4]
 	}
 	if fresh = sub.dead; fresh {
@@ -331,6 +336,7 @@ func (b *Broker) leave(sub *subscriber, c *conn) {
 		a.Leave()
 	}
 	retained := c.takeBacklog()
+	leaveFeeds(c)
 	var grace uint32
 	if c.handedOver() {
 		grace = moveGrace
@@ -422,6 +428,7 @@ func (b *Broker) endSession(sub *subscriber) {
 // also ends the session, or nil. The caller holds sub.
 func (b *Broker) removeSession(sub *subscriber, c *conn) {
 	b.cluster.moves.delete(sub)
+	deleteCursors(b, sub)
 	b.endSession(sub)
 	if sub.ref() != 0 {
 		bt := b.newBatch()

@@ -23,6 +23,11 @@ func (c *conn) autoSubscribe(bt *batch) error {
 		if !bt.accepts(s.Filter) || c.sub.filters.has(filter) {
 			continue
 		}
+		if found := lookUpFeed(c, s.Filter, nil); !found.isOrdinary() {
+			found.subscribe(c, bt, s, 0)
+			bt.why = ""
+			continue
+		}
 		code, retained := c.subscribe(bt, filter, s.Options, 0)
 		added, bt.why = added || !code.Failed(), "" // there is no SUBACK for it
 		if retained {

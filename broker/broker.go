@@ -299,7 +299,7 @@ func (b *Broker) Store() store.Store { return b.store }
 func (b *Broker) WalkSubscriptions(fn func(clientID string, s store.Subscription) bool) {
 	b.index.Walk(func(filter string, s topic.Subscription[*subscriber]) bool {
 		return fn(s.Key.clientID(),
-			store.Subscription{Filter: filter, Options: s.Options, ID: s.ID})
+			store.Subscription{Filter: filter, Options: shownOptions(s.Options), ID: s.ID})
 	})
 }
 

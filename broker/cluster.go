@@ -351,6 +351,7 @@ func (b *Broker) Evict(key string, stored bool) error {
 	if sub.dead {
 		return nil
 	}
+	deleteCursors(b, sub)
 	b.endSession(sub)
 	done := make(chan error, 1)
 	bt := b.newBatch()

@@ -99,6 +99,7 @@ func (c *conn) will() *will {
 type waits struct {
 	pending []*commit     // commits whose acknowledgements are not sent yet, in order
 	backlog *backlog      // retained messages that are still to be sent; nil: none
+	feeds   *feedSet      // nil: the connection has never had a feed
 	resumed chan struct{} // closed when a paused reader may continue; nil: the reader is not paused
 	gone    chan struct{} // closed when nothing is read any more; nil: no goroutine waits for that
 }

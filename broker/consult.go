@@ -71,10 +71,10 @@ func (c *conn) toSubscribe(filter string, o mqtt.SubscribeOptions) Access {
 	}
 }
 
-// consultFilters asks about the valid filters of a SUBSCRIBE.
-func (c *conn) consultFilters(bt *batch, all []mqtt.Subscription) error {
+// consultFilters asks about the valid filters of a SUBSCRIBE, except those of feeds.
+func (c *conn) consultFilters(bt *batch, all []mqtt.Subscription, feeds foundFeeds) error {
 	for _, s := range all {
-		if !c.client.Granted || !bt.accepts(s.Filter) {
+		if !c.client.Granted || !bt.accepts(s.Filter) || !feeds[s.Filter].isOrdinary() {
 			continue
 		}
 		if err := c.consultIn(bt, c.toSubscribe(c.mountFilter(s.Filter), s.Options)); err != nil {
@@ -91,10 +91,16 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 	}
 	all := Session{c.b, sub}.Subscriptions()
 	for _, s := range c.automatic() {
+		if !lookUpFeed(c, s.Filter, nil).isOrdinary() {
+			continue
+		}
 		s.Filter = c.mountFilter(s.Filter)
 		all = append(all, store.Subscription{Filter: s.Filter, Options: byte(s.Options)})
 	}
 	for _, s := range all {
+		if hasFeed(c.b, sub, s.Filter) {
+			continue // restoreFeeds asks about the filters that it stands for.
+		}
 		a := c.toSubscribe(s.Filter, mqtt.SubscribeOptions(s.Options))
 		if err := c.consult(ctx, a); err != nil {
 			return err
@@ -105,7 +111,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 
 // forget tells the Consultant of a filter that was refused or has ended.
 func (c *conn) forget(filter string) {
-	if by := c.consultant(); by != nil && !c.sub.filters.has(filter) {
+	if by := c.consultant(); by != nil && !c.sub.filters.has(filter) && !standsFor(c, filter) {
 		a := c.toSubscribe(filter, 0)
 		by.Forget(a.Share, string(a.Topic))
 	}

@@ -305,6 +305,7 @@ func (c *conn) pump(bt *batch) {
 		c.sess.Pop()
 	}
 	c.sendRetained(bt)
+	feedsOf(c).pump(bt)
 }
 
 // Room implements netio.Owner. It runs in a goroutine of its own when the output has room again. It
@@ -414,6 +415,9 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 		c.b.ledger.queue(c.sub, d.Message, -1, 0)
 	}
 	sent := c.forward(bt, d)
+	if !sent {
+		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
+	}
 	if !sent || d.QoS == 0 {
 		bt.stage().Settle(c.sub.ref(), d.Ordinal)
 	}
@@ -432,7 +436,8 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 		return false
 	}
 	bt.scratch = append(bt.scratch[:0], m.Topic...)
-	if !c.mayReceive(bt, bt.scratch, len(m.Payload), d) || c.sub.isRevoked(m.Topic) {
+	if !c.mayReceive(bt, bt.scratch, len(m.Payload), d) ||
+		c.sub.isRevoked(m.Topic) && !feedsOf(c).covers(m.Topic) {
 		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return false
 	}

@@ -67,6 +67,7 @@
 //   - Tenants, rate limits and quotas: [Tenant], [Limiter], [Allowance], [Quota], [Cap], [Use] and
 //     [Account].
 //   - Device services and remote ACLs: [Service] and [Consultant].
+//   - Reading streams and queues: [FeedSource], [FeedRequest], [Feed], [FeedReader] and [FeedPage].
 //   - OpenTelemetry spans: [Follower], [Journey] and [Passage].
 //   - The server's own transports: [LayeredConn], [SocketListener], [Broker.AdmitAddress],
 //     [Broker.Refuse], and the fields Admitted, Proxied and Harmless of [ListenerOptions].

@@ -55,6 +55,7 @@ func (c *conn) enterClosing(cause error) (was session.Phase) {
 	was = c.phase.Enter(session.Closing)
 	c.cause = cause
 	c.dropPending()
+	feedsOf(c).stop()
 	c.unpause()
 	return was
 }

@@ -42,6 +42,7 @@ package broker
 //   - while its socket is full, or while a long search for retained messages goes on (conn.Room);
 //   - while packets are handled that could block an event loop, or that wait for a rate or for
 //     the turn of their tenant (conn.catchUp);
+//   - for each subscription that reads a feed (runningFeed.run);
 //   - while the connection ends (conn.Gone), and while it waits for the client to read the reason;
 //   - while its will is published, if an Interceptor may block (publishWill);
 //   - during each step of an enhanced re-authentication (conn.reauthStep).

@@ -222,7 +222,7 @@ func (c *conn) issueTicket() []byte {
 		return nil
 	}
 	bl := c.backlog()
-	if bl != nil && bl.staged {
+	if bl != nil && bl.staged || feedsOf(c).hasUnsent() {
 		return nil
 	}
 	m := c.extra.move

@@ -67,6 +67,8 @@ type Options struct {
 	Restored func() error
 	// Services get requests in the mailbox of a shard.
 	Services []*Service
+	// Feeds serve the subscriptions whose messages do not come from routing, such as streams.
+	Feeds []FeedSource
 	// Audience returns "" for an ordinary topic. Otherwise only sessions whose client ids begin
 	// with the result get messages to the topic, once each, and no shared subscription does. It
 	// must not wait, and may be nil.

@@ -284,6 +284,13 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		c.dismiss(DropRefused, p.Topic)
 		return mqtt.TopicNameInvalid, false
 	}
+	if onlyForReading(o, c, p.Topic) {
+		c.dismiss(DropRefused, p.Topic)
+		if p.QoS > 0 && !c.terse {
+			bt.why = whyOnlyForReading
+		}
+		return mqtt.TopicNameInvalid, false
+	}
 	if Reserved(p.Topic) || c.forges(p.Topic) {
 		c.dismiss(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
@@ -414,6 +421,7 @@ func (c *conn) acknowledged(bt *batch, out session.Outcome) {
 	a := &bt.ack
 	if out.Done {
 		bt.count(inFlight, -1)
+		feedsOf(c).acknowledged(out.Ordinal, a.Reason)
 	}
 	if ref := c.sub.ref(); ref != 0 && out.Known {
 		if !out.Done {

@@ -68,6 +68,12 @@ func (c *conn) recheck(bt *batch) (ended int) {
 		if !ok {
 			continue
 		}
+		if isFeedSubscription(s.Options) {
+			if recheckFeed(c, bt, filter, s.Options) {
+				ended++
+			}
+			continue
+		}
 		group, rest, _ := topic.SplitShare(filter)
 		a := Access{
 			Client: c.client, Action: ActionSubscribe, Topic: []byte(rest), Share: group,

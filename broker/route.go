@@ -333,7 +333,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if o.NoLocal() && sub == m.from {
 		return skipped // [MQTT-3.8.3-3]
 	}
-	if group != "" && hides(sub.mountPoint(), group, m.topic) {
+	if isFeedSubscription(s.Options) || group != "" && hides(sub.mountPoint(), group, m.topic) {
 		return skipped
 	}
 	switch {

@@ -172,7 +172,8 @@ func (s Session) Subscriptions() []store.Subscription {
 	all := make([]store.Subscription, 0, len(filters))
 	for _, filter := range filters {
 		if has, ok := s.b.index.Get(filter, s.sub); ok {
-			all = append(all, store.Subscription{Filter: filter, Options: has.Options, ID: has.ID})
+			options := shownOptions(has.Options)
+			all = append(all, store.Subscription{Filter: filter, Options: options, ID: has.ID})
 		}
 	}
 	return all
@@ -391,7 +392,11 @@ func (s Session) Subscribe(o store.Subscription) error {
 		return err
 	}
 	defer s.b.registry.release(s.sub)
-	o.Filter = mountFilter(s.MountPoint(), o.Filter)
+	if _, rest, _ := topic.SplitShare(o.Filter); s.b.options.Load().reservedByFeed(s.Tenant(), rest) {
+		return fmt.Errorf("only the client itself can subscribe to %q: %w", o.Filter,
+			mqtt.TopicFilterInvalid)
+	}
+	o.Filter, o.Options = mountFilter(s.MountPoint(), o.Filter), shownOptions(o.Options)
 	if len(o.Filter) > topic.MaxBytes {
 		return mqtt.TopicFilterInvalid
 	}

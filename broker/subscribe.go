@@ -20,7 +20,11 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
-	if err := c.consultFilters(bt, p.Subscriptions); err != nil {
+	feeds, err := findFeeds(c, bt, &p)
+	if err != nil {
+		return err
+	}
+	if err := c.consultFilters(bt, p.Subscriptions, feeds); err != nil {
 		return err
 	}
 	if c.b.options.Load().watched {
@@ -41,6 +45,9 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		kind: mqtt.SUBACK, id: p.PacketID, reasons: make([]mqtt.ReasonCode, len(p.Subscriptions)),
 	}
 	last := lastOf(p.Subscriptions)
+	if feeds != nil {
+		defer startFeeds(c)
+	}
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		if last != nil && last[s.Filter] != i {
@@ -51,6 +58,12 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		}
 		if !bt.accepts(s.Filter) {
 			out.reasons[i] = mqtt.TopicFilterInvalid
+			continue
+		}
+		if found, ok := feeds[s.Filter]; ok {
+			out.reasons[i] = found.subscribe(c, bt, *s, id)
+			out.opens = true
+			out.because(bt)
 			continue
 		}
 		var retained bool
@@ -303,6 +316,11 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 		if c.Meter != nil && c.Stopped() { // as for SUBSCRIBE
 			return net.ErrClosed
 		}
+		if code, handled := unsubscribeFeed(c, bt, filter); handled {
+			out.reasons[i] = code
+			out.because(bt)
+			continue
+		}
 		filter = c.mountFilter(filter)
 		if len(filter) > topic.MaxBytes {
 			out.reasons[i] = mqtt.TopicFilterInvalid
@@ -329,11 +347,14 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 // unsubscribe removes a subscription of a session from the index and the store, and reports whether
 // there was one.
 func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
+	isFeed := hasFeed(bt.b, sub, filter)
 	if !bt.b.unsubscribe(sub, filter) {
 		return false
 	}
 	sub.filters.remove(filter)
-	if c := sub.conn.Load(); c != nil {
+	if isFeed {
+		endFeed(bt, sub, filter)
+	} else if c := sub.conn.Load(); c != nil {
 		c.forget(filter)
 	}
 	if sub.ref() != 0 {

@@ -27,8 +27,9 @@ func (b *Broker) Subscribers(filter string) []Subscriber {
 	found := b.index.Subscribers(filter)
 	all := make([]Subscriber, len(found))
 	for i, s := range found {
+		options := shownOptions(s.Options)
 		all[i] = Subscriber{
-			Session{b, s.Key}, store.Subscription{Filter: filter, Options: s.Options, ID: s.ID},
+			Session{b, s.Key}, store.Subscription{Filter: filter, Options: options, ID: s.ID},
 		}
 	}
 	return all

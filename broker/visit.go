@@ -41,6 +41,8 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 		return err
 	case Reserved(name) || IsControl(name) || v.forges(name):
 		return fmt.Errorf("a topic of the broker: %w", mqtt.NotAuthorized)
+	case v.b.options.Load().reservedByFeed(c.TenantName(), string(v.unmount(name))):
+		return fmt.Errorf("%s: %w", whyOnlyForReading, mqtt.TopicNameInvalid)
 	case m.Retain && v.b.options.Load().RefuseRetained:
 		return byOption("retain_available", false, errRetain)
 	case int64(len(m.Payload)) > v.MaxPayload():

@@ -59,7 +59,8 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	switch {
 	case c.forges(a.Topic) && isBridgeState(c.unmount(a.Topic)): // as below
 		return nil, nil
-	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic):
+	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic) ||
+		onlyForReading(c.b.options.Load(), c, a.Topic):
 		denial = errWillReserved
 	case c.b.counters.judged(a.Action, l.may(&a)):
 	case isBridgeState(a.Topic): // the client is a bridge, and is accepted without this will

@@ -1,0 +1,513 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+const (
+	// feedPageMessages is the most messages that a feed pulls at once.
+	feedPageMessages = 256
+	// A feed pulls only while fewer than feedWaiting messages wait in the store's queue, and fewer
+	// than feedBuffer bytes in the output.
+	feedWaiting = 100
+	feedBuffer  = 64 << 10
+	// feedRetry is the pause before a feed that has failed is opened again.
+	feedRetry = 250 * time.Millisecond
+	// emptiedQueuePoll is how often a feed that waits for room looks at the store's queue.
+	emptiedQueuePoll = 2 * time.Second
+	// cursorInterval is how often the cursor is stored while no message goes through the store.
+	cursorInterval = 5 * time.Second
+)
+
+// runningFeed is the subscription of a feed on one connection.
+type runningFeed struct {
+	set    *feedSet
+	ctx    context.Context // It ends with the subscription or with the connection.
+	cancel context.CancelFunc
+	woken  chan struct{}
+
+	// Only the goroutine of the feed uses these fields, once it has started.
+	reader    FeedReader // It is nil while the feed is not open.
+	lastSaved time.Time
+
+	// The lock of the connection guards the fields below.
+	subscription store.Subscription
+	feed         *Feed // It is nil until the source has found a resumed feed.
+	cursor       []byte
+	started      bool
+	waitsForRoom bool
+	awaited      int // This many messages of the feed are in feedSet.awaited.
+	page         heldPage
+}
+
+// heldPage is a page on its way to the client.
+type heldPage struct {
+	FeedPage
+	// delivery has the QoS and the subscription identifier for all messages.
+	delivery store.Delivery
+	sent     int   // This many of the messages are finished.
+	cost     int64 // The Meter is charged for this many bytes.
+}
+
+func (s *feedSet) newFeed(sub store.Subscription, feed *Feed, cursor []byte) *runningFeed {
+	f := &runningFeed{
+		set: s, woken: make(chan struct{}, 1), subscription: sub, feed: feed, cursor: cursor,
+		lastSaved: time.Now(),
+	}
+	f.ctx, f.cancel = context.WithCancel(s.ctx)
+	return f
+}
+
+func (f *runningFeed) wake() {
+	select {
+	case f.woken <- struct{}{}:
+	default:
+	}
+}
+
+// run is the goroutine of the feed.
+func (f *runningFeed) run() {
+	c := f.set.c
+	var panicked error
+	defer func() {
+		if panicked != nil {
+			c.Close(panicked)
+		}
+	}()
+	defer c.contain(&panicked, nil)
+	if c.Meter != nil {
+		c.Meter.Add(charge.Memory, feedCost)
+		defer c.Meter.Add(charge.Memory, -feedCost)
+	}
+	defer f.finish()
+	for f.ctx.Err() == nil {
+		err := f.step()
+		switch {
+		case err == nil || f.ctx.Err() != nil:
+		case errors.Is(err, mqtt.TopicFilterInvalid):
+			f.abandon(err)
+			return
+		default:
+			f.closeReader()
+			clock.Sleep(f.ctx, feedRetry)
+		}
+	}
+}
+
+// step opens the feed, or pulls one page and passes it on.
+func (f *runningFeed) step() error {
+	if f.reader == nil {
+		return f.reopen()
+	}
+	limit := f.awaitRoom()
+	if limit == 0 {
+		return f.ctx.Err()
+	}
+	page, err := f.reader.Next(f.ctx, limit)
+	if err != nil {
+		return err
+	}
+	held := f.hold(page)
+	if f.set.c.sub.ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
+		return f.enqueue(held)
+	}
+	return f.send(held)
+}
+
+// reopen opens the feed at its cursor. What it stands for may have changed, so it asks for the
+// rights again.
+func (f *runningFeed) reopen() error {
+	c := f.set.c
+	c.Lock()
+	subscription, cursor := f.subscription, f.cursor
+	c.Unlock()
+	feed, err := findResumed(c, subscription.Filter)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, feedOpenTime)
+	defer cancel()
+	if err := consultFeed(ctx, c, feed, subscription.Options); err != nil {
+		return err
+	}
+	c.Lock()
+	before := f.feed
+	f.feed = feed
+	c.Unlock()
+	forgetFilters(c, before)
+	if f.isDeniedNow(subscription) {
+		return mqtt.NotAuthorized
+	}
+	reader, err := feed.Open(ctx, cursor)
+	if err != nil {
+		return err
+	}
+	f.reader = reader
+	return nil
+}
+
+func (f *runningFeed) isDeniedNow(s store.Subscription) bool {
+	bt := f.set.c.b.newBatch()
+	defer bt.finish(nil)
+	return recheckFeed(f.set.c, bt, s.Filter, s.Options)
+}
+
+var errFeedNotServed = fmt.Errorf("the broker does not serve this prefix any more: %w",
+	mqtt.TopicFilterInvalid)
+
+// findResumed returns the feed of a subscription that the session has.
+func findResumed(c *conn, filter string) (*Feed, error) {
+	feed, err := c.b.options.Load().findFeed(FeedRequest{
+		Client: c.client, MountPoint: c.ns.MountPoint,
+		Filter: strings.TrimPrefix(filter, c.ns.MountPoint), Resumed: true,
+	})
+	if feed == nil && err == nil {
+		return nil, errFeedNotServed
+	}
+	return feed, err
+}
+
+// abandon ends a subscription whose feed does not exist any more. MQTT can tell the client only by
+// ending the connection.
+func (f *runningFeed) abandon(cause error) {
+	c := f.set.c
+	c.Lock()
+	filter := f.subscription.Filter
+	c.Unlock()
+	if !f.set.takeTurn(f.ctx) {
+		return
+	}
+	_, _ = f.set.commit(func(bt *batch) { c.unsubscribe(bt, filter) }) // It handles a failure.
+	f.set.endTurn()
+	c.Close(WithReason(cause, textWithoutCode(cause)))
+}
+
+// finish is the end of the goroutine. After UNSUBSCRIBE the client still answers the messages that
+// it has, so the reader stays open for their outcomes.
+func (f *runningFeed) finish() {
+	s := f.set
+	defer f.closeReader()
+	f.cancel()
+	for {
+		s.c.Lock()
+		f.dropPage()
+		awaited := f.awaited
+		s.c.Unlock()
+		if awaited == 0 || s.ctx.Err() != nil {
+			break
+		}
+		select {
+		case <-f.woken:
+		case <-s.ctx.Done():
+		}
+	}
+	if s.takeTurn(s.ctx) {
+		s.saveCursors()
+		s.endTurn()
+	}
+}
+
+func (f *runningFeed) closeReader() {
+	if f.reader != nil {
+		f.reader.Close()
+		f.reader = nil
+	}
+}
+
+// awaitRoom waits until the feed may pull, and returns how many messages. It returns 0 if the feed
+// ends first.
+func (f *runningFeed) awaitRoom() int {
+	c := f.set.c
+	for f.ctx.Err() == nil {
+		if f.lacksResources() {
+			clock.Sleep(f.ctx, bufferPoll)
+			continue
+		}
+		bt := c.b.newBatch()
+		c.Lock()
+		limit := f.room(bt)
+		f.waitsForRoom = limit == 0
+		c.Unlock()
+		bt.finish(nil)
+		if limit > 0 {
+			return limit
+		}
+		select {
+		case <-f.woken:
+		case <-time.After(emptiedQueuePoll):
+			f.set.noteEmptiedQueue()
+		case <-f.ctx.Done():
+		}
+	}
+	return 0
+}
+
+// noteEmptiedQueue lets the feeds go on if their messages have left the store's queue without being
+// sent, for example because an operator has emptied it.
+func (s *feedSet) noteEmptiedQueue() {
+	c := s.c
+	c.Lock()
+	until, isWaiting := s.queuedUntil, s.queuedUntil > c.cursor
+	c.Unlock()
+	if !isWaiting {
+		return
+	}
+	waiting, err := c.b.store.Waiting(c.sub.ref())
+	c.Lock()
+	defer c.Unlock()
+	if err == nil && waiting.Messages == 0 && s.queuedUntil == until {
+		s.queuedUntil = 0
+	}
+}
+
+// lacksResources reports whether the broker, or the account of the client, has no room for a page.
+func (f *runningFeed) lacksResources() bool {
+	c := f.set.c
+	if c.Meter != nil && (c.Meter.CheckBuffered() != nil || c.Meter.OutrunsStore(writeShare)) {
+		return true
+	}
+	return c.b.noRoom() || c.sub.ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
+}
+
+// room returns how many messages the feed may pull now. The caller holds the lock.
+func (f *runningFeed) room(bt *batch) int {
+	s, c := f.set, f.set.c
+	if m := c.movable(); f.unsent() > 0 || m != nil && m.asked.Load() {
+		return 0
+	}
+	if c.Load() >= min(feedBuffer, bt.maxBuffered()) {
+		c.WantRoom()
+		bt.mark(c)
+		return 0
+	}
+	limit, queued := feedPageMessages, 0
+	qos := mqtt.SubscribeOptions(f.subscription.Options).QoS()
+	if c.sub.ref() != 0 && qos > 0 {
+		queued = int(max(s.queuedUntil, c.cursor) - c.cursor)
+		if most := c.sub.queueLimit(bt.o).Messages; most > 0 {
+			limit = min(limit, max(most/4, 1)) // The rest is left for other subscriptions.
+		}
+		if queued >= min(feedWaiting, limit) || queued > 0 && s.queuedLarge {
+			return 0
+		}
+	}
+	if f.feed.Acknowledged && qos > 0 {
+		return min(limit, max(c.sess.Room()-queued, 0))
+	}
+	return limit
+}
+
+// hold prepares a page for the client. It counts what was missed, and replaces the messages that
+// the subscription must not get with nil.
+func (f *runningFeed) hold(page FeedPage) heldPage {
+	c := f.set.c
+	c.Lock()
+	s, filters := f.subscription, f.feed.Filters
+	c.Unlock()
+	if page.Missed > 0 { // The events get one drop for all of them.
+		c.b.counters.dropped[DropExpired].Add(page.Missed - 1)
+		c.sess.Count().Out.Dropped.Add(uint32(page.Missed - 1))
+		drop(c.b, c.sub, DropExpired, s.Filter, "")
+	}
+	options := mqtt.SubscribeOptions(s.Options)
+	held := heldPage{
+		FeedPage: page, delivery: store.Delivery{QoS: options.QoS(), SubscriptionID: s.ID},
+	}
+	for i, m := range page.Messages {
+		isOwn := options.NoLocal() && c.b.sessionOf(m) == c.sub.key
+		if isOwn || !visibleBelow(c.ns.MountPoint, filters, m.Topic) {
+			page.Messages[i] = nil
+			held.done(i, ErrNotDelivered)
+			continue
+		}
+		held.cost += charge.MessageCost(m)
+	}
+	return held
+}
+
+// visibleBelow reports whether the clients of a mount point get a topic for one of the filters.
+func visibleBelow(point string, filters []string, name string) bool {
+	if !strings.HasPrefix(name, point) || isBlank(point, name) {
+		return false
+	}
+	return !seesDollar(point, name) || slices.ContainsFunc(filters, func(filter string) bool {
+		return topic.Match(filter, name) && !hides(point, filter, name)
+	})
+}
+
+func (p *heldPage) done(index int, outcome error) {
+	if p.Done != nil {
+		p.Done(index, outcome)
+	}
+}
+
+// send makes a page wait in memory, and sends as much of it as there is room for.
+func (f *runningFeed) send(page heldPage) error {
+	s, c := f.set, f.set.c
+	if !f.accept(page, f.reader.Cursor()) {
+		return net.ErrClosed
+	}
+	if c.sub.ref() != 0 && time.Since(f.lastSaved) >= cursorInterval && s.takeTurn(f.ctx) {
+		s.saveCursors()
+		s.endTurn()
+		f.lastSaved = time.Now()
+	}
+	return nil
+}
+
+// accept is the part of send that needs the lock. It returns false if the feed has ended.
+func (f *runningFeed) accept(page heldPage, cursor []byte) bool {
+	c := f.set.c
+	defer c.Meter.AwaitTurn().End()
+	bt := c.b.newBatch()
+	defer bt.finish(nil)
+	c.Lock()
+	defer c.Unlock()
+	if c.phase != session.Live || f.ctx.Err() != nil {
+		return false
+	}
+	f.set.unsaved = f.set.unsaved || !slices.Equal(f.cursor, cursor)
+	f.page, f.cursor = page, cursor
+	bt.grown += page.cost
+	if c.Meter != nil {
+		c.Meter.Add(charge.Buffered, page.cost)
+	}
+	c.pump(bt)
+	return true
+}
+
+// unsent returns how many messages wait in memory. The caller holds the lock.
+func (f *runningFeed) unsent() int { return len(f.page.Messages) - f.page.sent }
+
+// dropPage gives up the page in memory. The caller holds the lock.
+func (f *runningFeed) dropPage() {
+	if meter := f.set.c.Meter; meter != nil {
+		meter.Add(charge.Buffered, -f.page.cost)
+	}
+	f.page = heldPage{}
+}
+
+// sendPage sends the page in memory, as far as there is room. The caller holds the lock.
+func (f *runningFeed) sendPage(bt *batch) {
+	s, c, p := f.set, f.set.c, &f.page
+	d := &bt.delivery
+	for ; p.sent < len(p.Messages); p.sent++ {
+		*d = p.delivery
+		d.Message = p.Messages[p.sent]
+		if d.Message == nil {
+			continue
+		}
+		if d.QoS > 0 {
+			d.PacketID = c.sess.NextID()
+		}
+		if !f.maySend(bt, d) {
+			return
+		}
+		if p.Done != nil {
+			s.lastNumber++
+			d.Ordinal = s.lastNumber
+		}
+		sent := c.forward(bt, d)
+		switch {
+		case p.Done == nil:
+		case !sent:
+			p.Done(p.sent, ErrNotDelivered)
+		case d.QoS == 0:
+			p.Done(p.sent, nil)
+		default:
+			s.await(d.Ordinal, awaitedOutcome{f, p.Done, p.sent})
+		}
+	}
+	f.dropPage()
+}
+
+// maySend reports whether the window, the output and the rates have room for a delivery. If not,
+// pump is called when that changes. The caller holds the lock.
+func (f *runningFeed) maySend(bt *batch, d *store.Delivery) bool {
+	c := f.set.c
+	if d.QoS > 0 && !c.sess.CanSend(d.PacketID) {
+		return false
+	}
+	load := c.Load()
+	if load >= min(2*feedBuffer, bt.maxBuffered()) ||
+		load > 0 && c.Meter != nil && !c.Meter.AllowsBacklog(int64(c.Buffered())) {
+		c.WantRoom()
+		bt.mark(c)
+		return false
+	}
+	return !c.holds(bt, len(d.Message.Payload))
+}
+
+// enqueue puts a page into the queue of a stored session, together with the cursor after it.
+func (f *runningFeed) enqueue(page heldPage) error {
+	s, c := f.set, f.set.c
+	if c.Meter != nil {
+		c.Meter.Add(charge.Buffered, page.cost)
+		defer c.Meter.Add(charge.Buffered, -page.cost)
+	}
+	if !s.takeTurn(f.ctx) {
+		return net.ErrClosed
+	}
+	defer s.endTurn()
+	cursor := f.reader.Cursor()
+	c.Lock()
+	f.cursor = cursor
+	if page.Done != nil {
+		s.early = make(map[uint64]error)
+	}
+	c.Unlock()
+	var size int64
+	ordinals, err := s.commit(func(bt *batch) {
+		for _, m := range page.Messages {
+			if m != nil {
+				page.delivery.Message = m
+				bt.enqueue(c.sub, page.delivery, ownLimit) // The queue must not drop it.
+				size += m.Size()
+			}
+		}
+		bt.grown += size
+		if cursor != nil {
+			s.stageCursors(bt)
+		}
+	})
+	f.lastSaved = time.Now()
+	c.Lock()
+	defer c.Unlock()
+	if err == nil && len(ordinals) > 0 {
+		s.queuedUntil, s.queuedLarge = max(s.queuedUntil, slices.Max(ordinals)), size > feedBuffer
+		f.awaitQueued(page, ordinals)
+	}
+	s.early = nil
+	return err
+}
+
+// awaitQueued notes the ordinals that the messages of a page have got. The caller holds the lock.
+func (f *runningFeed) awaitQueued(page heldPage, ordinals []uint64) {
+	if page.Done == nil {
+		return
+	}
+	for i, m := range page.Messages {
+		if m == nil {
+			continue
+		}
+		if ordinals[0] == 0 {
+			page.Done(i, ErrNotDelivered)
+		} else {
+			f.set.await(ordinals[0], awaitedOutcome{f, page.Done, i})
+		}
+		ordinals = ordinals[1:]
+	}
+}

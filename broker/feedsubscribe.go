@@ -1,0 +1,368 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// This file begins and ends the subscriptions of feeds, and asks for the rights to them.
+
+const (
+	// maxFeeds is how many feeds one session may have.
+	maxFeeds = 16
+	// feedCost is about how many bytes the goroutine and the reader of a feed need.
+	feedCost = 32 << 10
+	// feedOpenTime is how long Feed.Open may take.
+	feedOpenTime = 15 * time.Second
+)
+
+var (
+	errMaxFeeds   = fmt.Errorf("a session can read at most %d streams and queues", maxFeeds)
+	errSharedFeed = fmt.Errorf("a subscription with this prefix cannot be shared, so leave out "+
+		"$share and the group: %w", mqtt.SharedSubscriptionsNotSupported)
+)
+
+// foundFeed is the answer of the sources about one filter. Both fields are nil for an ordinary one.
+type foundFeed struct {
+	feed    *Feed
+	refusal error
+}
+
+func (f foundFeed) isOrdinary() bool { return f.feed == nil && f.refusal == nil }
+
+// foundFeeds has the filters of a SUBSCRIBE that are not ordinary, as the client has sent them.
+type foundFeeds map[string]foundFeed
+
+// findFeeds asks the sources about the filters of a SUBSCRIBE. Opening a feed waits, so in an event
+// loop it returns errMayWait if there is one.
+func findFeeds(c *conn, bt *batch, p *mqtt.Subscribe) (foundFeeds, error) {
+	if len(bt.o.Feeds) == 0 {
+		return nil, nil
+	}
+	var all foundFeeds
+	for _, s := range p.Subscriptions {
+		if !bt.accepts(s.Filter) {
+			continue
+		}
+		found := lookUpFeed(c, s.Filter, p.Properties.User)
+		if found.isOrdinary() {
+			continue
+		}
+		if bt.round != nil {
+			return nil, errMayWait
+		}
+		if all == nil {
+			all = make(foundFeeds)
+		}
+		all[s.Filter] = found
+	}
+	return all, nil
+}
+
+// lookUpFeed asks the sources about a valid filter, as the client has sent it.
+func lookUpFeed(c *conn, filter string, properties []mqtt.UserProperty) foundFeed {
+	o := c.b.options.Load()
+	_, rest, shared := topic.SplitShare(filter)
+	if shared && o.reservedByFeed(c.client.TenantName(), rest) {
+		return foundFeed{refusal: errSharedFeed}
+	}
+	feed, err := o.findFeed(FeedRequest{
+		Client: c.client, MountPoint: c.ns.MountPoint, Filter: filter, Properties: properties,
+	})
+	return foundFeed{feed, err}
+}
+
+// subscribe adds the subscription of a feed, and returns its reason code. It waits, and it commits
+// what bt has staged. The feed runs after feedSet.start.
+func (found foundFeed) subscribe(
+	c *conn, bt *batch, asked mqtt.Subscription, id uint32,
+) mqtt.ReasonCode {
+	if found.refusal != nil {
+		return refuseFeed(c, bt, found.refusal)
+	}
+	feed, options := found.feed, asked.Options
+	qos := min(options.QoS(), byte(c.ns.MaxQoS))
+	if feed.Acknowledged {
+		qos = min(qos, 1)
+	}
+	options = options&^3 | mqtt.SubscribeOptions(qos) | feedMark
+	if c.client.Bridge {
+		options = options.Bridged()
+	}
+	s := store.Subscription{Filter: c.mountFilter(feed.Filter), Options: byte(options), ID: id}
+	if len(s.Filter) > topic.MaxBytes {
+		return mqtt.TopicFilterInvalid
+	}
+	code := addFeed(c, bt, feed, s)
+	if code.Failed() {
+		forgetFilters(c, feed)
+		return code
+	}
+	if asked.Filter != feed.Filter {
+		// The session may have this filter as an ordinary one, from before the feed existed.
+		c.unsubscribe(bt, c.mountFilter(asked.Filter))
+	}
+	if event := bt.o.Events.Subscribed; event != nil {
+		event(c.client, s.Filter, qos)
+	}
+	return code
+}
+
+// addFeed checks the rights and the limits for a subscription, and opens and stores its feed.
+func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCode {
+	qos := mqtt.SubscribeOptions(s.Options).QoS()
+	for _, filter := range feed.Filters {
+		if err := c.consultIn(bt, c.toSubscribe(filter, mqtt.SubscribeOptions(qos))); err != nil {
+			c.Close(err)
+			return mqtt.UnspecifiedError
+		}
+	}
+	rules := c.b.rechecks.Load()
+	if !mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+		return mqtt.NotAuthorized
+	}
+	set := withFeeds(c)
+	if err := set.mayAdd(bt, s.Filter); err != nil {
+		c.reportLimit(bt, s.Filter, err)
+		return mqtt.QuotaExceeded
+	}
+	if !feed.Restart && set.changeOptions(s) {
+		bt.subscribe(c.sub, s)
+		return mqtt.ReasonCode(qos)
+	}
+	bt.settleUp(c) // Earlier messages must not wait, and earlier commands must come first.
+	bt.flush()
+	c.beginWait()
+	err := set.open(feed, s)
+	c.endWait()
+	if err != nil {
+		return refuseFeed(c, bt, err)
+	}
+	if c.b.rechecks.Load() != rules && !mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+		// Recheck was called meanwhile, and may not have seen this subscription.
+		c.unsubscribe(bt, s.Filter)
+		return mqtt.NotAuthorized
+	}
+	return mqtt.ReasonCode(qos)
+}
+
+// refuseFeed returns the reason code of an error, and makes its text the reason string.
+func refuseFeed(c *conn, bt *batch, err error) mqtt.ReasonCode {
+	if c.version == mqtt.V5 && !c.terse {
+		bt.why = reasonString(textWithoutCode(err))
+	}
+	return reason(err, mqtt.UnspecifiedError).In(mqtt.SUBACK)
+}
+
+// textWithoutCode returns the text of an error without that of a reason code at its end.
+func textWithoutCode(err error) string {
+	if code, ok := errors.AsType[mqtt.ReasonCode](err); ok {
+		return strings.TrimSuffix(err.Error(), ": "+code.Error())
+	}
+	return err.Error()
+}
+
+// mayUseFeed asks the Authorizer about each of the filters that a feed stands for.
+func mayUseFeed(c *conn, bt *batch, action Action, feed *Feed, qos byte) bool {
+	for _, filter := range feed.Filters {
+		a := Access{Client: c.client, Action: action, Topic: []byte(filter), QoS: qos}
+		if !c.mayChange(bt, a) {
+			return false
+		}
+	}
+	return true
+}
+
+// consultFeed asks the Consultant about each of the filters that a feed stands for.
+func consultFeed(ctx context.Context, c *conn, feed *Feed, options byte) error {
+	for _, filter := range feed.Filters {
+		a := c.toSubscribe(filter, mqtt.SubscribeOptions(options))
+		if err := c.consult(ctx, a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetFilters tells the Consultant that a feed was refused or has ended. feed may be nil.
+func forgetFilters(c *conn, feed *Feed) {
+	if feed != nil {
+		for _, filter := range feed.Filters {
+			c.forget(filter)
+		}
+	}
+}
+
+// mayAdd returns an error if the session may not have the feed with this filter.
+func (s *feedSet) mayAdd(bt *batch, filter string) error {
+	c := s.c
+	c.Lock()
+	isNew, count := s.find(filter) == nil, len(s.running)
+	c.Unlock()
+	if isNew && count >= maxFeeds {
+		return errMaxFeeds
+	}
+	if isNew && c.Meter != nil {
+		if err := c.Meter.CheckMemory(charge.ForCleanSubscription, feedCost); err != nil {
+			return err
+		}
+	}
+	return c.mayAdd(bt, filter, false)
+}
+
+// changeOptions gives a running feed the options of a new SUBSCRIBE. It reports whether there is
+// such a feed.
+func (s *feedSet) changeOptions(to store.Subscription) bool {
+	s.c.Lock()
+	defer s.c.Unlock()
+	f := s.find(to.Filter)
+	if f != nil {
+		f.subscription = to
+	}
+	return f != nil
+}
+
+// open opens a feed, which replaces one with the same filter. For a stored session, it stores the
+// subscription and the first cursor in one transaction, and waits for that.
+func (s *feedSet) open(feed *Feed, subscription store.Subscription) error {
+	c := s.c
+	ctx, cancel := context.WithTimeout(s.ctx, feedOpenTime)
+	defer cancel()
+	reader, err := feed.Open(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if !s.takeTurn(ctx) {
+		reader.Close()
+		return ctx.Err()
+	}
+	defer s.endTurn()
+	f := s.newFeed(subscription, feed, reader.Cursor())
+	f.reader = reader
+	c.Lock()
+	s.remove(subscription.Filter)
+	s.running = append(s.running, f)
+	c.Unlock()
+	c.b.subscribe(c.sub, subscription)
+	if c.sub.ref() == 0 {
+		return nil
+	}
+	_, err = s.commit(func(bt *batch) {
+		bt.stage().Subscribe(c.sub.ref(), subscription)
+		s.stageCursors(bt)
+	})
+	return err
+}
+
+// unsubscribeFeed handles a filter of an UNSUBSCRIBE, as the client has sent it, unless the filter
+// is an ordinary one.
+func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, handled bool) {
+	if asked[0] != '$' || topic.ValidFilter(asked) != nil {
+		return 0, false
+	}
+	filter := c.mountFilter(asked)
+	if !c.sub.filters.has(filter) {
+		found := lookUpFeed(c, asked, nil)
+		if found.feed == nil {
+			return mqtt.NoSubscriptionExisted, found.refusal != nil
+		}
+		filter = c.mountFilter(found.feed.Filter)
+	} else if !hasFeed(c.b, c.sub, filter) {
+		return 0, false
+	}
+	feed := feedOf(c, filter)
+	if feed != nil && !mayUseFeed(c, bt, ActionUnsubscribe, feed, 0) {
+		return mqtt.NotAuthorized, true
+	}
+	if !c.unsubscribe(bt, filter) {
+		return mqtt.NoSubscriptionExisted, true
+	}
+	return mqtt.Success, true
+}
+
+// hasFeed reports whether the session has a subscription with this filter that is for a feed.
+func hasFeed(b *Broker, sub *subscriber, filter string) bool {
+	if !strings.HasPrefix(strings.TrimPrefix(filter, sub.mountPoint()), "$") {
+		return false
+	}
+	s, ok := b.index.Get(filter, sub)
+	return ok && isFeedSubscription(s.Options)
+}
+
+func hasAnyFeed(b *Broker, sub *subscriber) bool {
+	return slices.ContainsFunc(sub.filters.all(), func(filter string) bool {
+		return hasFeed(b, sub, filter)
+	})
+}
+
+// feedOf returns the feed of a subscription. It is nil while its source cannot find it.
+func feedOf(c *conn, filter string) *Feed {
+	c.Lock()
+	defer c.Unlock()
+	if f := feedsOf(c).find(filter); f != nil {
+		return f.feed
+	}
+	return nil
+}
+
+// endFeed stops the feed of a subscription that was just removed.
+func endFeed(bt *batch, sub *subscriber, filter string) {
+	if sub.ref() != 0 && !hasAnyFeed(bt.b, sub) {
+		stageNoCursors(bt, sub)
+	}
+	c := sub.conn.Load()
+	if c == nil {
+		return
+	}
+	c.Lock()
+	feed := feedsOf(c).remove(filter)
+	c.Unlock()
+	forgetFilters(c, feed)
+}
+
+// recheckFeed asks the Authorizer about a feed again, and ends it if it is denied. Messages that
+// wait only because of it will not be delivered. It reports whether it has ended the feed.
+func recheckFeed(c *conn, bt *batch, filter string, options byte) bool {
+	feed, qos := feedOf(c, filter), mqtt.SubscribeOptions(options).QoS()
+	if feed == nil || mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+		return false
+	}
+	bt.why = "" // No packet tells the client.
+	for _, denied := range feed.Filters {
+		c.sub.revoke(denied)
+	}
+	c.Lock()
+	feedsOf(c).remove(filter) // While a client connects, endFeed does not find its connection.
+	c.Unlock()
+	ended := c.unsubscribe(bt, filter)
+	forgetFilters(c, feed)
+	return ended
+}
+
+// standsFor reports whether a feed of c stands for this filter.
+func standsFor(c *conn, filter string) bool {
+	c.Lock()
+	defer c.Unlock()
+	return feedsOf(c).anyFilter(func(other string) bool { return other == filter })
+}
+
+// covers reports whether a topic may be that of a message of a feed. s may be nil. The caller holds
+// the lock of the connection.
+func (s *feedSet) covers(name string) bool {
+	return s.anyFilter(func(filter string) bool { return topic.Match(filter, name) })
+}
+
+func (s *feedSet) anyFilter(match func(filter string) bool) bool {
+	return s != nil && slices.ContainsFunc(s.running, func(f *runningFeed) bool {
+		return f.feed != nil && slices.ContainsFunc(f.feed.Filters, match)
+	})
+}
