@@ -131,11 +131,9 @@ func (o *Options) reservedByFeed(tenant, name string) bool {
 // onlyForReading reports whether c must not publish to a topic, because it is below the prefix of a
 // feed. The name has the mount point.
 func onlyForReading(o *Options, c *conn, name []byte) bool {
-	if len(o.Feeds) == 0 {
-		return false
-	}
-	name = c.unmount(name)
-	return len(name) > 0 && name[0] == '$' && o.reservedByFeed(c.client.TenantName(), string(name))
+	own := len(c.ns.MountPoint)
+	return len(name) > own && name[own] == '$' && len(o.Feeds) > 0 &&
+		o.reservedByFeed(c.client.TenantName(), string(name[own:]))
 }
 
 const whyOnlyForReading = "topics with this prefix are only for subscribing: " +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -102,7 +103,8 @@ func withFeedSite(t *testing.T, o broker.Options, test func(*testing.T, feedSite
 	synctest.Test(t, func(t *testing.T) {
 		source := &counting{outcomes: make(map[int]error)}
 		o.Feeds = []broker.FeedSource{source}
-		b, l := serveNarrow(t, o)
+		b, l := serve(t, o)
+		synctest.Wait()
 		test(t, feedSite{source, t, b, l})
 	})
 }
@@ -113,7 +115,9 @@ func (s feedSite) connect(stored bool) *servertest.Client {
 	if stored {
 		p.Properties.SetSessionExpiry(3600)
 	}
-	c := servertest.NewClient(s.t, dial(s.t, s.l, mqtt.V5).nc, mqtt.V5)
+	near, far := net.Pipe() // It has no buffer, so what the client does not read waits in the broker.
+	s.b.ServeConn(s.l, far)
+	c := servertest.NewClient(s.t, near, mqtt.V5)
 	c.Connect(p)
 	return c
 }
@@ -148,8 +152,7 @@ func TestAFeedIsPulledOnlyAsFastAsItsClientReads(t *testing.T) {
 				c := s.connect(stored)
 				c.Subscribe("$count/1000000", qos)
 				synctest.Wait()
-				// At QoS 0, most of them are in the buffer of the network.
-				if n := s.pulled.Load(); n == 0 || n > 12_000 || qos > 0 && n > 400 {
+				if n := s.pulled.Load(); n == 0 || n > 2000 || qos > 0 && n > 400 {
 					t.Errorf("stored %v, QoS %d: %d messages were pulled", stored, qos, n)
 				}
 				expectNumbers(t, c, 1, int(s.pulled.Load())+1000)
