@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -40,14 +39,17 @@ func appendCursor(data []byte, filter string, cursor []byte) []byte {
 	return append(data, cursor...)
 }
 
-var errDamagedCursors = errors.New("the value is damaged")
+var (
+	errDamagedCursors = errors.New("the value is damaged")
+	errNewerCursors   = errors.New("a newer version of Unio has written the value")
+)
 
 // decodeCursors returns the cursors in a value. There are none if it is of another session.
 func decodeCursors(data []byte, ref store.Ref) (map[filterDigest][]byte, error) {
 	const head, digestSize = 1 + 8, len(filterDigest{})
 	switch {
 	case len(data) > 0 && data[0] > feedCursorVersion:
-		return nil, format.ErrNewer
+		return nil, errNewerCursors
 	case len(data) < head:
 		return nil, errDamagedCursors
 	case store.Ref(binary.BigEndian.Uint64(data[1:])) != ref:

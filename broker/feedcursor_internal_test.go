@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 )
 
@@ -28,7 +27,7 @@ func TestCursorsOfFeedsKeepTheirFormat(t *testing.T) {
 		t.Errorf("a value without its end: %v", err)
 	}
 	data[0]++
-	if _, err := decodeCursors(data, 7); !errors.Is(err, format.ErrNewer) {
+	if _, err := decodeCursors(data, 7); !errors.Is(err, errNewerCursors) {
 		t.Errorf("a newer version: %v", err)
 	}
 }

@@ -310,13 +310,12 @@ func TestAnAcknowledgedFeedLearnsEachOutcome(t *testing.T) {
 func TestAFeedSurvivesAFailureAndEndsWithItsSource(t *testing.T) {
 	withFeedSite(t, broker.Options{}, func(t *testing.T, s feedSite) {
 		c := s.connect(true)
-		c.Subscribe("$count/5000", 1)
+		c.Subscribe("$count/1000000", 0)
 		s.failure.Store(new(error(mqtt.ServerUnavailable)))
-		expectNumbers(t, c, 1, 1000)
+		expectNumbers(t, c, 1, 4000)
 		s.failure.Store(new(fmt.Errorf("it was deleted: %w", mqtt.TopicFilterInvalid)))
 		p := c.Receive()
-		for m, ok := p.(*mqtt.Publish); ok; m, ok = p.(*mqtt.Publish) {
-			_ = c.TrySend(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: m.PacketID}) // It may be closed.
+		for p.Type() == mqtt.PUBLISH {
 			p = c.Receive()
 		}
 		end, ok := p.(*mqtt.Disconnect)
