@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/filters"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -164,9 +165,9 @@ func (f *Filter) matchesFilter(fa *facts, asked, share string, allow bool) bool 
 		case Same:
 			ok = own == asked
 		case Covers:
-			ok = covers(own, asked)
+			ok = filters.Covers(own, asked)
 		case Overlaps:
-			ok = overlaps(own, asked)
+			ok = filters.Overlaps(own, asked)
 		case Wild:
 			ok = hasWildcard(asked)
 		case byLevel:
@@ -189,57 +190,4 @@ func (f *Filter) literal() string {
 		texts[i] = f.levels[i].text
 	}
 	return strings.Join(texts, "/")
-}
-
-// dollarSeparates reports whether one of the filters begins with a wildcard and the other one with
-// $. Such filters have no topic in common. [MQTT-4.7.2-1]
-func dollarSeparates(a, b string) bool {
-	begins := func(s, set string) bool { return s != "" && strings.IndexByte(set, s[0]) >= 0 }
-	return begins(a, "+#") && begins(b, "$") || begins(b, "+#") && begins(a, "$")
-}
-
-// covers reports whether wide matches every topic that narrow matches.
-func covers(wide, narrow string) bool {
-	if dollarSeparates(wide, narrow) {
-		return false
-	}
-	for {
-		w, restW, moreW := strings.Cut(wide, "/")
-		n, restN, moreN := strings.Cut(narrow, "/")
-		switch {
-		case w == "#":
-			return true
-		case n == "#" || w != "+" && w != n:
-			return false
-		case !moreW:
-			return !moreN
-		case !moreN: // "a/#" matches "a", too
-			return restW == "#"
-		}
-		wide, narrow = restW, restN
-	}
-}
-
-// overlaps reports whether at least one topic matches both filters.
-func overlaps(a, b string) bool {
-	if dollarSeparates(a, b) {
-		return false
-	}
-	for {
-		la, restA, moreA := strings.Cut(a, "/")
-		lb, restB, moreB := strings.Cut(b, "/")
-		switch {
-		case la == "#" || lb == "#":
-			return true
-		case la != "+" && lb != "+" && la != lb:
-			return false
-		case !moreA && !moreB:
-			return true
-		case !moreA:
-			return restB == "#"
-		case !moreB:
-			return restA == "#"
-		}
-		a, b = restA, restB
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/filters"
 )
 
 // MayReceiveAny reports false if the rules deny a client every topic that a filter matches. An ACL
@@ -26,9 +27,9 @@ func (s *set) mayReceiveAny(filter string) bool {
 		}
 		switch {
 		case !rule.Actions.has(broker.ActionReceive):
-		case rule.Allow && has(overlaps):
+		case rule.Allow && has(filters.Overlaps):
 			return true
-		case !rule.Allow && len(rule.conditions) == rule.clients && has(covers):
+		case !rule.Allow && len(rule.conditions) == rule.clients && has(filters.Covers):
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/lib/filters"
 )
 
 // manyRulesCompared is the largest number of rules in a file that are compared with each other.
@@ -190,7 +191,7 @@ func (r *Rule) shadows(other *Rule) bool {
 			case wide.marked || f.marked || wide.match == Same:
 				return false
 			}
-			return covers(wide.literal(), f.literal())
+			return filters.Covers(wide.literal(), f.literal())
 		})
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/filters"
 )
 
 // TenantRules are what a tenant has besides the rules of the listeners.
@@ -173,7 +174,7 @@ func (s *set) spells(q *broker.Access) bool {
 	// shared subscription, and take messages from it.
 	covering := func(f Filter) bool {
 		return spelled(f) && slices.ContainsFunc(f.expand(s.facts, true),
-			func(own string) bool { return covers(own, string(q.Topic)) })
+			func(own string) bool { return filters.Covers(own, string(q.Topic)) })
 	}
 	reads := func(r *Rule) bool {
 		return r.Allow && r.Actions.has(broker.ActionReceive) &&

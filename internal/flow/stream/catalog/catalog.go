@@ -32,7 +32,6 @@ const documentName = "streams"
 type Tenants interface {
 	Hold(ctx context.Context, name string) (t *broker.Tenant, release func(), _ error)
 	Active(*broker.Tenant) bool
-	OnDelete(func(ctx context.Context, name string) error)
 }
 
 // Options are what a Catalog needs of a server. A caller that only calls Prepare may leave them
@@ -158,9 +157,6 @@ func (c *Catalog) Start() error {
 			c.Log.Warn("Other nodes do not have the streams from the console: " + err.Error() + ".")
 		}
 	}
-	if c.Tenants != nil {
-		c.Tenants.OnDelete(c.removeTenant)
-	}
 	return nil
 }
 
@@ -276,6 +272,12 @@ func (c *Catalog) Stream(tenant, name string) *Stream {
 		}
 	}
 	return nil
+}
+
+// Has reports whether a stream is still in force, possibly with a changed definition.
+func (c *Catalog) Has(s *Stream) bool {
+	now := c.Stream(s.Tenant, s.Name)
+	return now != nil && now.Generation == s.Generation
 }
 
 // Queue is like Stream.

@@ -156,3 +156,14 @@ func OwnerOf(id string) (o Owner, ok bool) {
 	o.Generation = generation
 	return o, err == nil
 }
+
+// PartitionsOf returns how many partitions the stream of a log has.
+func PartitionsOf(id string) int {
+	levels := strings.Split(strings.TrimPrefix(id, StreamIDs), "/")
+	if len(levels) < 3 {
+		return 0
+	}
+	_, count, _ := strings.Cut(levels[2], "-of-")
+	n, _ := strconv.Atoi(count) // It is 0 for another id.
+	return n
+}

@@ -269,8 +269,8 @@ func remove[M, F any](made map[string]M, file map[string]F, tenant, name string)
 	return ErrUnknown
 }
 
-// removeTenant deletes the streams and queues of a tenant that is not active.
-func (c *Catalog) removeTenant(ctx context.Context, tenant string) error {
+// RemoveTenant deletes the streams and queues of a tenant that is not active.
+func (c *Catalog) RemoveTenant(ctx context.Context, tenant string) error {
 	// A change that began before the deletion of the tenant has its turn first.
 	if err := c.edits.Acquire(ctx, tenant); err != nil {
 		return err

@@ -1,0 +1,170 @@
+package stream
+
+import (
+	"container/list"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// history is the index of a partition with keep: the ordinals of the last messages of each topic.
+// It is only in memory, and is built by one pass over the log. Only partition.maintain changes it.
+type history struct {
+	keep      int
+	maxTopics int
+
+	mu        sync.RWMutex
+	topics    map[string]*list.Element
+	byAge     list.List // It has each *topicIndex, the one that was quiet longest first.
+	nameBytes int       // This is the length of all topic names.
+	indexed   uint64    // Messages up to this ordinal were added.
+
+	// evicted has the ordinals that have left the index, but not the log yet, oldest eviction first.
+	// Only partition.maintain uses it.
+	evicted []uint64
+}
+
+type topicIndex struct {
+	name     string
+	ordinals []uint64 // They ascend, and there is at least one.
+}
+
+// topicBytes is the average length that topic names may have. A history with longer ones keeps fewer
+// topics, so that its memory stays bounded.
+const topicBytes = 256
+
+func newHistory(keep, maxTopics int) *history {
+	return &history{keep: keep, maxTopics: maxTopics, topics: make(map[string]*list.Element)}
+}
+
+func (h *history) indexedUpTo() uint64 {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.indexed
+}
+
+func (h *history) topicCount() int {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return len(h.topics)
+}
+
+// add adds the next messages of the log, which has no others up to an ordinal.
+func (h *history) add(all []store.Delivery, upTo uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range all {
+		t := h.touch(all[i].Message.Topic)
+		if len(t.ordinals) == h.keep {
+			h.evicted, t.ordinals = append(h.evicted, t.ordinals[0]), t.ordinals[1:]
+		}
+		if n := len(t.ordinals); n == cap(t.ordinals) { // append would double the memory.
+			t.ordinals = append(make([]uint64, 0, n+n/4+1), t.ordinals...)
+		}
+		t.ordinals = append(t.ordinals, all[i].Ordinal)
+		for len(h.topics) > h.maxTopics || len(h.topics) > 1 && h.nameBytes > h.maxTopics*topicBytes {
+			h.evicted = append(h.evicted, h.removeTopic(h.byAge.Front()).ordinals...)
+		}
+	}
+	h.indexed = upTo
+}
+
+// touch returns the index of a topic, and makes it the most recent one. The caller holds mu.
+func (h *history) touch(name string) *topicIndex {
+	element := h.topics[name]
+	if element == nil {
+		name = strings.Clone(name) // It shares its memory with other texts of the message.
+		element = h.byAge.PushBack(&topicIndex{name: name})
+		h.topics[name] = element
+		h.nameBytes += len(name)
+	}
+	h.byAge.MoveToBack(element)
+	return element.Value.(*topicIndex)
+}
+
+// removeTopic removes a topic from the index. The caller holds mu.
+func (h *history) removeTopic(element *list.Element) *topicIndex {
+	t := h.byAge.Remove(element).(*topicIndex)
+	delete(h.topics, t.name)
+	h.nameBytes -= len(t.name)
+	return t
+}
+
+// forget removes the oldest messages of the log from the index.
+func (h *history) forget(all []store.Delivery) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range all {
+		element := h.topics[all[i].Message.Topic]
+		if element == nil {
+			continue
+		}
+		t := element.Value.(*topicIndex)
+		if t.ordinals[0] == all[i].Ordinal {
+			t.ordinals = t.ordinals[1:]
+		}
+		if len(t.ordinals) == 0 {
+			h.removeTopic(element)
+		}
+	}
+}
+
+// last returns the last n ordinals of the topic among those up to an ordinal.
+func (t *topicIndex) last(n int, upTo uint64) []uint64 {
+	end, _ := slices.BinarySearch(t.ordinals, upTo+1)
+	return t.ordinals[max(end-n, 0):end]
+}
+
+// isAmongLast reports whether a message is one of the last n of its topic, up to an ordinal.
+func (h *history) isAmongLast(d *store.Delivery, n int, upTo uint64) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	element := h.topics[d.Message.Topic]
+	if element == nil {
+		return false
+	}
+	_, found := slices.BinarySearch(element.Value.(*topicIndex).last(n, upTo), d.Ordinal)
+	return found
+}
+
+// lookupTopics is the number of topics up to which a filter with wildcards is compared with all of
+// them for each page. Beyond it, one pass over the log is cheaper.
+const lookupTopics = 10_000
+
+// lookUp returns the first limit ordinals of a span that are among the last n of their topic, for
+// the topics of a filter. ok is false if the caller should scan the log instead.
+func (h *history) lookUp(filter string, n int, span store.Span, limit int) (all []uint64, ok bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	bound := span.To // Higher ordinals cannot be among the first limit.
+	collect := func(t *topicIndex) {
+		last := t.last(n, span.To)
+		first, _ := slices.BinarySearch(last, span.After+1)
+		end, _ := slices.BinarySearch(last, bound+1)
+		all = append(all, last[first:max(first, min(end, first+limit))]...)
+		if len(all) >= 2*limit {
+			slices.Sort(all)
+			all = all[:limit]
+			bound = all[limit-1]
+		}
+	}
+	switch {
+	case filter != "" && !strings.ContainsAny(filter, "+#"):
+		if element := h.topics[filter]; element != nil {
+			collect(element.Value.(*topicIndex))
+		}
+	case len(h.topics) > lookupTopics:
+		return nil, false
+	default:
+		for element := h.byAge.Front(); element != nil; element = element.Next() {
+			if t := element.Value.(*topicIndex); filter == "" || topic.Match(filter, t.name) {
+				collect(t)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all[:min(len(all), limit)], true
+}

@@ -1,0 +1,191 @@
+// Package stream runs streams: logs of the messages that match some filters, which are trimmed by
+// age and size, and can be read from any position. A history is a stream that keeps only the last
+// messages of each topic. See ADR 122.
+//
+// Each partition of a stream is a [broker.Log] on the node that owns it. There one goroutine indexes
+// and trims it (partition.go, history.go, trim.go), and any goroutine answers requests (seek.go,
+// scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at a time,
+// and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses no
+// position.
+//
+// All topics and filters are as inside the broker, with their mount point. Times are milliseconds
+// since 1970.
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/lib/filters"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// The errors of reading.
+var (
+	// ErrDeleted means that the stream does not exist any more.
+	ErrDeleted = errors.New("the stream was deleted")
+	// ErrUnavailable means that a partition has had no owner that responds for fanout.Patience.
+	// The Reader stays valid.
+	ErrUnavailable = errors.New("the stream cannot be read now")
+	// ErrInvalid is wrapped by the errors about an offset or a Selection.
+	ErrInvalid = errors.New("the request does not fit the stream")
+)
+
+// Options are what streams need of a server. A caller that only calls Prepare needs only Catalog.
+type Options struct {
+	Catalog  *catalog.Catalog
+	Machines *fanout.Machines
+	// Home returns the name of the node that owns the shard of a key, as cluster.Part.Home does.
+	Home func(key string) string
+}
+
+// Streams is the part of a server that runs all its streams.
+type Streams struct {
+	Catalog *catalog.Catalog
+	logs    *logset.Set
+	owners  *owners
+
+	// running has the streams that are in force by their keys. The map is replaced, never changed.
+	running atomic.Pointer[map[string]*running]
+}
+
+// running is what this node knows of a stream. It outlives changes of the stream's definition.
+type running struct {
+	dropped event // These messages did not reach the stream.
+	missed  event // These were trimmed before a reader on this node had them.
+
+	mu      sync.Mutex
+	readers map[*Reader]struct{} // It has those with a name.
+}
+
+// New returns the streams of a server.
+func New(o Options) *Streams {
+	s := &Streams{Catalog: o.Catalog, logs: logset.New(o.Catalog.Host, catalog.StreamIDs)}
+	s.owners = newOwners(o.Machines, o.Home)
+	s.running.Store(new(map[string]*running))
+	return s
+}
+
+// Prepare implements part.Part. The Catalog reads the definitions.
+func (*Streams) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part.
+func (s *Streams) Start() error {
+	if err := s.checkPartitions(); err != nil {
+		return err
+	}
+	s.Catalog.Watch(s.update)
+	return nil
+}
+
+// checkPartitions refuses a stream of flow_file whose number of partitions was changed while the
+// broker was stopped. Otherwise its logs would be removed.
+func (s *Streams) checkPartitions() error {
+	ids, err := s.logs.Stored()
+	for _, id := range ids {
+		owner, _ := catalog.OwnerOf(id)
+		st := s.Catalog.Stream(owner.Tenant, owner.Name)
+		if st != nil && st.Generation == owner.Generation && !slices.Contains(st.Logs, id) {
+			return fmt.Errorf("flow_file: stream %s: partitions: %w", st.Name,
+				catalog.PartitionsError(catalog.PartitionsOf(id)))
+		}
+	}
+	return err
+}
+
+// Close implements part.Part.
+func (s *Streams) Close(context.Context) error {
+	s.logs.Close()
+	s.owners.close()
+	return nil
+}
+
+// update runs the streams that the Catalog has now.
+func (s *Streams) update() {
+	before, next := *s.running.Load(), make(map[string]*running)
+	var specs []logset.Spec
+	for _, st := range s.Catalog.Streams() {
+		r := before[st.Key()]
+		if r == nil {
+			r = &running{readers: make(map[*Reader]struct{})}
+		}
+		next[st.Key()] = r
+		for number := range st.Logs {
+			specs = append(specs, s.specOf(st, number))
+		}
+	}
+	s.running.Store(&next)
+	s.logs.Update(specs, s.Catalog.Obsolete())
+}
+
+// specOf describes the log of one partition.
+func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
+	return logset.Spec{
+		Options: broker.LogOptions{
+			ID: st.Logs[number], Filters: st.Filters, Match: st.Match(),
+			Partition: number, Partitions: len(st.Logs),
+			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
+		},
+		Version: fmt.Sprintf("%#v", st.Definition),
+		Run: func(ctx context.Context, l *broker.Log) error {
+			p, err := openPartition(s.Catalog.Host, st, number, l)
+			if err != nil {
+				return err
+			}
+			s.owners.local.Store(p.id, p)
+			defer s.owners.local.Delete(p.id)
+			return p.maintain(ctx)
+		},
+	}
+}
+
+// AddHooks lets the streams count the messages that they miss.
+func (s *Streams) AddHooks(o *broker.Options) {
+	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
+}
+
+func (s *Streams) dropped(clientID string, _ broker.DropCause, _ string) {
+	if !strings.HasPrefix(clientID, catalog.StreamIDs) {
+		return
+	}
+	owner, _ := catalog.OwnerOf(clientID)
+	if r := s.runningOf(s.Find(owner.Tenant, owner.Name)); r != nil {
+		r.dropped.add(1)
+	}
+}
+
+// runningOf returns nil if the stream, which may be nil, is not in force.
+func (s *Streams) runningOf(st *catalog.Stream) *running {
+	if st == nil {
+		return nil
+	}
+	return (*s.running.Load())[st.Key()]
+}
+
+// Find returns a stream of a tenant or of the broker, or nil if there is none with the name.
+func (s *Streams) Find(tenant, name string) *catalog.Stream { return s.Catalog.Stream(tenant, name) }
+
+// Covering returns the first stream by name that has all messages of a filter, or nil. With
+// needsKeep it looks only at histories.
+func (s *Streams) Covering(tenant, filter string, needsKeep bool) *catalog.Stream {
+	for _, st := range s.Catalog.StreamsOf(tenant) {
+		rest, inside := strings.CutPrefix(filter, st.Mount)
+		covers := func(own string) bool { return filters.Covers(own, rest) }
+		if inside && (st.Definition.Keep > 0 || !needsKeep) &&
+			slices.ContainsFunc(st.Definition.Filters, covers) {
+			return st
+		}
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package stream
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/store"
+)
+
+// limits are the share of a stream's limits that one partition has.
+type limits struct {
+	age      time.Duration // 0 means that there is no limit.
+	bytes    int64
+	messages int64
+	topics   int
+}
+
+// A history keeps at most so many messages, because its index is in memory.
+const (
+	maxHistory       = 5_000_000
+	maxTenantHistory = 500_000
+)
+
+func limitsOf(st *catalog.Stream) limits {
+	n := len(st.Logs)
+	l := limits{
+		age: st.MaxAge, bytes: st.MaxBytes / int64(n), messages: math.MaxInt64 / 2,
+		topics: (st.Definition.MaxTopics + n - 1) / n,
+	}
+	switch {
+	case st.Definition.Keep == 0:
+	case st.Tenant == "":
+		l.messages = maxHistory / int64(n)
+	default:
+		l.messages = maxTenantHistory / int64(n)
+	}
+	return l
+}
+
+const (
+	// trimPeriod is how often a partition is trimmed, unless it is far beyond a limit. Each trim
+	// forces a sync, which wears SD cards.
+	trimPeriod = 10 * time.Second
+	// slackDivisor gives the excess at which a partition is trimmed early: 5 % of a limit.
+	slackDivisor = 20
+	// maxEvicted is how many evicted messages of a history make it trim early. It then spares the
+	// last graceEvicted, for live readers.
+	maxEvicted, graceEvicted = 1 << 16, 1 << 14
+	// One transaction settles at most so many messages, or so many bytes of them.
+	settleMessages, settleBytes = 2048, 4 << 20
+
+	// leastOverhead is what the store needs for a message besides its texts, in bytes.
+	leastOverhead   = 32
+	overheadSamples = 32
+)
+
+// trimmer settles the messages that a partition must not keep. Only partition.maintain uses it.
+type trimmer struct {
+	p   *partition
+	due time.Time // This is when the next periodic trim is.
+	// ripe is how many messages had been evicted at the last periodic trim. The others stay for one
+	// more period, so that a live reader of a history does not miss them.
+	ripe    int
+	sampled uint64 // This was the newest ordinal when the overhead was last estimated.
+
+	batch      []store.Delivery
+	batchBytes int64
+}
+
+// trim trims the partition if its period is over, or if it is far beyond a limit.
+func (t *trimmer) trim(ctx context.Context) error {
+	p := t.p
+	isDue := !time.Now().Before(t.due)
+	if isDue {
+		t.due = time.Now().Add(trimPeriod)
+		if err := t.estimateOverhead(); err != nil {
+			return err
+		}
+	}
+	size := p.log.Size()
+	isOver := p.storedBytes(size) > p.limits.bytes+p.limits.bytes/slackDivisor ||
+		size.Messages > p.limits.messages+p.limits.messages/slackDivisor
+	if p.history != nil {
+		if err := t.trimEvicted(isDue, isOver); err != nil {
+			return err
+		}
+	}
+	if !isDue && !isOver {
+		return nil
+	}
+	return t.trimOldest(ctx)
+}
+
+// trimEvicted settles messages that have left the index of a history.
+func (t *trimmer) trimEvicted(isDue, isOver bool) error {
+	h, n := t.p.history, 0
+	switch {
+	case isOver || t.p.exceeds(t.p.log.Size()) && isDue: // They go before the oldest that are kept.
+		n = len(h.evicted)
+	case len(h.evicted) > maxEvicted:
+		n = len(h.evicted) - graceEvicted
+	case isDue:
+		n = t.ripe
+	}
+	ordinals := h.evicted[:n]
+	if n > 0 {
+		h.evicted = slices.Clone(h.evicted[n:])
+	}
+	t.ripe = max(t.ripe-n, 0)
+	if isDue {
+		t.ripe = len(h.evicted)
+	}
+	slices.Sort(ordinals)
+	var failed error
+	err := t.p.readAt(ordinals, func(d store.Delivery) bool {
+		if t.add(d) {
+			failed = t.settle()
+		}
+		return failed == nil
+	})
+	if failed != nil {
+		return failed
+	}
+	if err != nil {
+		return err
+	}
+	return t.settle()
+}
+
+// exceeds reports whether a size is beyond the limits of the partition.
+func (p *partition) exceeds(size broker.LogSize) bool {
+	return p.storedBytes(size) > p.limits.bytes || size.Messages > p.limits.messages
+}
+
+// trimOldest settles the oldest messages, until the partition is within its limits.
+func (t *trimmer) trimOldest(ctx context.Context) error {
+	p := t.p
+	size, dates := p.log.Size(), p.log.Dates()
+	span := store.Span{After: p.floor.Load(), To: size.Newest}
+	if p.history != nil {
+		span.To = p.history.indexedUpTo()
+	}
+	mustGo := func(m *store.Message) bool {
+		age := time.Duration(dates.Now-dates.Of(m.Accepted)) * time.Millisecond
+		return p.exceeds(size) || p.limits.age > 0 && age > p.limits.age
+	}
+	buffer := make([]store.Delivery, 0, 1) // Mostly the oldest message stays.
+	for done := false; !done && ctx.Err() == nil; {
+		chunk, err := p.log.Read(span, buffer)
+		if err != nil {
+			return err
+		}
+		isFull := false
+		for _, d := range chunk {
+			if !mustGo(d.Message) {
+				done = true
+				break
+			}
+			size.Messages, size.Bytes = size.Messages-1, size.Bytes-d.Message.Size()
+			span.After, isFull = d.Ordinal, t.add(d)
+		}
+		done = done || len(chunk) == 0
+		if !done && cap(buffer) < readChunk {
+			buffer = make([]store.Delivery, 0, readChunk)
+		}
+		if done || isFull {
+			if err := t.settleOldest(span.After); err != nil {
+				return err
+			}
+		}
+	}
+	return p.raiseFloor()
+}
+
+// settleOldest settles the batch, which has all messages up to an ordinal.
+func (t *trimmer) settleOldest(upTo uint64) error {
+	t.p.floor.Store(upTo) // A reader that finds a gap must already know that it was trimmed.
+	if t.p.history != nil {
+		t.p.history.forget(t.batch)
+	}
+	return t.settle()
+}
+
+// add adds a message to the batch, and reports whether that is full.
+func (t *trimmer) add(d store.Delivery) (isFull bool) {
+	t.batch = append(t.batch, d)
+	t.batchBytes += d.Message.Size()
+	return len(t.batch) >= settleMessages || t.batchBytes >= settleBytes
+}
+
+// settle settles the batch, and waits until that is durable.
+func (t *trimmer) settle() error {
+	batch := t.batch
+	t.batch, t.batchBytes = nil, 0
+	if len(batch) == 0 {
+		return nil
+	}
+	return logset.Commit(t.p.log, broker.Unit{Settle: batch})
+}
+
+// estimateOverhead samples the log for the names of publishers and listeners. The store keeps them
+// with each message but does not count them, and they may be longer than the message.
+func (t *trimmer) estimateOverhead() error {
+	floor, newest := t.p.floor.Load(), t.p.log.Size().Newest
+	if newest == t.sampled || newest <= floor {
+		return nil
+	}
+	t.sampled = newest
+	stride := max((newest-floor)/overheadSamples, 1)
+	sum, n := 0, 0
+	for after := floor + rand.Uint64N(stride); after < newest; after += stride {
+		d, found, err := t.p.first(store.Span{After: after, To: newest})
+		if err != nil {
+			return err
+		}
+		if found {
+			sum += len(d.Message.ClientID) + len(d.Message.Username) + len(d.Message.Listener)
+			n++
+		}
+	}
+	t.p.overhead.Store(int64(leastOverhead + sum/max(n, 1)))
+	return nil
+}
