@@ -19,6 +19,10 @@ import (
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
 	flows "github.com/uniomq/unio/internal/flow/api"
+	"github.com/uniomq/unio/internal/flow/stream"
+	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/limit"
@@ -51,6 +55,10 @@ type services struct {
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
+	machines     *fanout.Machines
+	flows        *flow.Flows      // set by its feature, like the next two
+	catalog      *catalog.Catalog // has the definitions of streams and queues
+	streams      *stream.Streams
 }
 
 // features lists the features, in the order in which they start. Tests add one.
@@ -68,7 +76,7 @@ var features = []func(*services) part.Part{
 		})
 	},
 	func(v *services) part.Part {
-		return flows.New(flow.Options{
+		f := flows.New(flow.Options{
 			Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
@@ -77,13 +85,32 @@ var features = []func(*services) part.Part{
 				return v.limiter.Allowance(c, mountPoint)
 			},
 		})
+		v.flows = f.Flows
+		return f
 	},
 	func(v *services) part.Part {
 		v.limiter = limit.New(v.broker, v.rules, v.tenants)
 		return v.limiter
 	},
+	func(v *services) part.Part {
+		v.catalog = catalog.New(catalog.Options{
+			Host: v.logHost(), Shared: v.shared, Tenants: v.tenants, Alone: v.alone,
+			Limits: v.limiter.StreamLimits,
+		})
+		return v.catalog
+	},
+	func(v *services) part.Part {
+		v.streams = stream.New(stream.Options{
+			Catalog: v.catalog, Machines: v.machines, Home: v.cluster.Home,
+		})
+		return streams.Feature{Streams: v.streams, Flows: v.flows, Tenants: v.tenants}
+	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
+}
+
+func (v *services) logHost() logset.Host {
+	return logset.Host{Log: v.log, Broker: v.broker, Cluster: v.cluster}
 }
 
 func newFeatures(v *services) (all part.List) {

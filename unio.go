@@ -253,7 +253,7 @@ func (s *Server) make() {
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
-		ownsProcess: func() bool { return s.OwnsProcess },
+		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
 	})
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),

@@ -123,22 +123,14 @@ func (s *Flows) beginTrial(ctx context.Context, tenant string) (release func(), 
 	return func() { s.trials.Release(tenant) }, nil
 }
 
-// Try applies a statement to a message, and sends nothing. Without a message it takes the next n
-// that the broker gets, until ctx ends. With a tenant it sees what a flow of that tenant would.
-func (s *Flows) Try(
-	ctx context.Context, tenant, sql, profile string, m *store.Message, n int,
-) (all []Step, _ error) {
-	release, err := s.beginTrial(ctx, tenant)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	quota, memory := new(lang.Quota), int64(0)
-	if bounds := s.current.Load().bounds; tenant != "" {
+// newDryRun returns a flow that has only a statement, as a flow of a tenant or of "" would have it.
+func (s *Flows) newDryRun(ctx context.Context, tenant, sql, profile string) (*running, error) {
+	quota := new(lang.Quota)
+	if tenant != "" {
 		if len(sql) > tenantDefinition {
 			return nil, Mistake{fmt.Errorf("sql: expected at most %d bytes", tenantDefinition)}
 		}
-		quota.Limit, memory = bounds.compiled(), bounds.unstored()
+		quota.Limit = s.current.Load().bounds.compiled()
 	}
 	p, wrong := syntax.ParseProfile(profile)
 	statement, err := quota.Parse(sql, p)
@@ -153,8 +145,26 @@ func (s *Flows) Try(
 	if err := s.whyNoShadows(s.current.Load().things); f.shadows && err != nil {
 		return nil, Mistake{err}
 	}
-	if err := f.watchBirths(ctx); err != nil {
+	return f, f.watchBirths(ctx)
+}
+
+// Try applies a statement to a message, and sends nothing. Without a message it takes the next n
+// that the broker gets, until ctx ends. With a tenant it sees what a flow of that tenant would.
+func (s *Flows) Try(
+	ctx context.Context, tenant, sql, profile string, m *store.Message, n int,
+) (all []Step, _ error) {
+	release, err := s.beginTrial(ctx, tenant)
+	if err != nil {
 		return nil, err
+	}
+	defer release()
+	f, err := s.newDryRun(ctx, tenant, sql, profile)
+	if err != nil {
+		return nil, err
+	}
+	file, statement, memory := f.source, f.Statement, int64(0)
+	if tenant != "" {
+		memory = s.current.Load().bounds.unstored()
 	}
 	if m != nil {
 		m.Topic = file.mount + m.Topic

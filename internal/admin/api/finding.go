@@ -17,9 +17,9 @@ import (
 
 // Finding is something that an operator should look at.
 type Finding struct {
-	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported"`
+	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream"`
 	Severity string    `json:"severity" enum:"error,warning,info"`
-	Name     string    `json:"name,omitempty" doc:"of the bridge, the flow, the listener or the cluster node"`
+	Name     string    `json:"name,omitempty" doc:"of the bridge, the flow, the stream or queue, the listener or the cluster node"`
 	Client   string    `json:"client,omitempty"`
 	Tenant   string    `json:"tenant,omitempty" doc:"of the client"`
 	User     string    `json:"user,omitempty" doc:"the username of the client"`
@@ -115,8 +115,8 @@ func (f *Finding) problem() incident.Problem {
 
 // kinds are the kinds of findings in the order of a list.
 var kinds = []string{
-	"machine", "store", "broker", "bridge", "flow", "certificate", "settings", "slow", "flapping",
-	"dropped", "denied", "limited", "refused", "unsupported",
+	"machine", "store", "broker", "bridge", "flow", "stream", "certificate", "settings", "slow",
+	"flapping", "dropped", "denied", "limited", "refused", "unsupported",
 }
 
 // severities are the severities of findings, the worst first.

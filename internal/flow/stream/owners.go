@@ -20,6 +20,8 @@ type request struct {
 	Selection Selection
 	// Seek, if it is set, asks only for the Position of a Start.
 	Seek *Start `json:",omitempty"`
+	// Turn asks only for the position before the message that a reverse reader has passed last.
+	Turn bool `json:",omitempty"`
 
 	Position Position
 	Epoch    uint64 // If it is the partition's, the Position need not be verified.

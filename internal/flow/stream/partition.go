@@ -9,7 +9,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/store"
 )
 
@@ -43,15 +42,10 @@ type partition struct {
 	hurry   chan struct{} // It asks maintain to bring the history up to date now.
 }
 
-func openPartition(
-	h logset.Host, st *catalog.Stream, number int, l *broker.Log,
-) (*partition, error) {
+func openPartition(st *catalog.Stream, number int, l *broker.Log, skew int64) (*partition, error) {
 	p := &partition{
-		id: st.Logs[number], number: number, log: l, limits: limitsOf(st),
+		id: st.Logs[number], number: number, log: l, limits: limitsOf(st), skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1),
-	}
-	if h.Clustered() {
-		p.skew = clusterSkew
 	}
 	if keep := st.Definition.Keep; keep > 0 {
 		p.history = newHistory(keep, p.limits.topics)

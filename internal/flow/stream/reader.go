@@ -23,6 +23,8 @@ type Selection struct {
 	// PerTopic, unless it is 0, selects only the last messages of each topic among those that a
 	// history had when the reader began. All later ones follow.
 	PerTopic int `json:"per_topic,omitempty"`
+	// Snapshot leaves out the messages that arrive after the reader has begun.
+	Snapshot bool `json:"snapshot,omitempty"`
 	// Reverse makes the reader begin at To, or at the newest message, and go back in time.
 	Reverse bool `json:"reverse,omitempty"`
 	// Distinct lets an owner leave out messages whose topic is in the same page already.
@@ -76,16 +78,35 @@ func (s *Streams) NewReader(
 	if err != nil {
 		return nil, err
 	}
-	answers, err := r.askAll(ctx, func(number int) request {
+	return r, r.seek(ctx, func(number int) request {
 		return request{Selection: sel, Seek: new(start.ofPartition(number))}
 	})
+}
+
+// Turn returns a Reader that reads forward the messages that a reverse one has passed, up to its
+// Cursor.
+func (s *Streams) Turn(
+	ctx context.Context, st *catalog.Stream, sel Selection, c Cursor,
+) (*Reader, error) {
+	r, err := s.Resume(st, sel, c)
 	if err != nil {
 		return nil, err
+	}
+	return r, r.seek(ctx, func(number int) request {
+		return request{Position: c.Positions[number], Turn: true}
+	})
+}
+
+// seek sets the cursor to the positions that the owners answer.
+func (r *Reader) seek(ctx context.Context, of func(number int) request) error {
+	answers, err := r.askAll(ctx, of)
+	if err != nil {
+		return err
 	}
 	for i := range answers {
 		r.cursor.Positions[i], r.epochs[i] = answers[i].Position, answers[i].Epoch
 	}
-	return r, nil
+	return nil
 }
 
 // Resume returns a Reader that continues at a Cursor. It does not wait. The error is ErrDeleted if
@@ -138,7 +159,7 @@ const idlePause = 50 * time.Millisecond
 
 // Next returns the next page, with at most limit entries. Without wait, the page may be empty
 // although more follows: see Page.End. With wait, Next returns only when it has entries or missed
-// messages, and so needs a Selection without To and Reverse.
+// messages, and so needs a Selection without To, Snapshot and Reverse.
 func (r *Reader) Next(ctx context.Context, limit int, wait bool) (Page, error) {
 	for woken := false; ; {
 		page, err := r.step(ctx, limit)

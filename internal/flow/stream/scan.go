@@ -41,6 +41,10 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 		s.a.Position, err = p.seek(q.Seek, &q.Selection)
 		return s.a, err
 	}
+	if q.Turn {
+		s.a.Position, err = p.positionAt(max(q.Position.Ordinal, 1)-1, Position{Began: q.Position.Began})
+		return s.a, err
+	}
 	if q.Selection.Distinct {
 		s.seen = make(map[string]bool)
 	}
@@ -164,6 +168,9 @@ func (s *scan) forward(ctx context.Context) (err error) {
 		}
 	}
 	newest := s.p.log.Size().Newest
+	if s.q.Selection.Snapshot {
+		newest = min(newest, pos.Began)
+	}
 	whole, err := s.chunks(store.Span{After: pos.Ordinal, To: newest},
 		func(chunk []store.Delivery) bool {
 			s.a.End = s.allOutside(chunk)

@@ -139,7 +139,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
 		},
 		Version: fmt.Sprintf("%#v", st.Definition),
 		Run: func(ctx context.Context, l *broker.Log) error {
-			p, err := openPartition(s.Catalog.Host, st, number, l)
+			p, err := openPartition(st, number, l, s.skew())
 			if err != nil {
 				return err
 			}
@@ -171,6 +171,14 @@ func (s *Streams) runningOf(st *catalog.Stream) *running {
 		return nil
 	}
 	return (*s.running.Load())[st.Key()]
+}
+
+// skew returns how far the times in a partition may be out of order because of clocks.
+func (s *Streams) skew() int64 {
+	if s.Catalog.Clustered() {
+		return clusterSkew
+	}
+	return 0
 }
 
 // Find returns a stream of a tenant or of the broker, or nil if there is none with the name.
