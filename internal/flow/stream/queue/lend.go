@@ -1,0 +1,125 @@
+package queue
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+const (
+	// pageBytes is the size of messages at which an answer to a pull ends.
+	pageBytes = 128 << 10
+	// readAtOnce is the most messages that one read of the log returns.
+	readAtOnce = 256
+)
+
+// answerPulls lends messages to the members that wait, the one that has waited longest first.
+func (d *dispatcher) answerPulls() error {
+	var left []*waitingPull
+	for i, w := range d.waiting {
+		available := int(d.log.Size().Newest-d.offered) + len(d.returned)
+		if available == 0 {
+			d.waiting = append(left, d.waiting[i:]...)
+			return nil
+		}
+		m := d.members[w.Member]
+		share := max(available/(len(d.waiting)-i), 1)
+		p := page{to: m, limit: min(w.Limit, share, maxLoans-len(m.loans)-len(m.declined))}
+		if err := d.fill(&p); err != nil {
+			return err
+		}
+		if len(p.messages) > 0 {
+			w.answer <- p.messages
+		} else {
+			left = append(left, w)
+		}
+	}
+	d.waiting = left
+	return nil
+}
+
+// page collects the answer to one pull.
+type page struct {
+	to       *borrower
+	limit    int
+	messages []lentMessage
+	bytes    int64
+}
+
+func (p *page) isFull() bool { return len(p.messages) >= p.limit || p.bytes >= pageBytes }
+
+// fill lends messages that have come back, and then new ones.
+func (d *dispatcher) fill(p *page) error {
+	for _, ordinal := range slices.Clone(d.returned) {
+		if p.isFull() {
+			return nil
+		}
+		if p.to.declined[ordinal] {
+			continue
+		}
+		found, err := d.load([]uint64{ordinal})
+		if err != nil {
+			return err
+		}
+		d.offer(p, found[0], d.entries[ordinal])
+	}
+	// Entries that cannot be settled must not pile up.
+	for !p.isFull() && len(d.dying) < maxLoans && len(d.finished) < maxLoans {
+		newest := d.log.Size().Newest
+		buffer := make([]store.Delivery, 0, min(p.limit-len(p.messages), readAtOnce))
+		found, err := d.log.Read(store.Span{After: d.offered, To: newest}, buffer)
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 { // An earlier dispatcher has settled the rest.
+			d.offered = newest
+			return nil
+		}
+		for i := 0; i < len(found) && !p.isFull(); i++ {
+			d.offer(p, found[i], d.newEntry(found[i].Ordinal))
+		}
+	}
+	return nil
+}
+
+// newEntry returns the entry of the first message that has not been offered.
+func (d *dispatcher) newEntry(ordinal uint64) *entry {
+	e := new(entry)
+	d.entries[ordinal], d.offered = e, ordinal
+	return e
+}
+
+// offer lends a message, unless no member should get it.
+func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
+	m := original(stored.Message)
+	switch {
+	case d.isTooOld(stored.Message) || m.Expired(time.Now()):
+		d.counts.expired.Add(1)
+		d.finish(stored.Ordinal, e)
+	case !d.queue.Takes(m.Topic):
+		// The members have asked for the rights to the current filter only.
+		d.giveUp(stored.Ordinal, e, "its topic does not match the filter of the queue")
+	default:
+		d.detach(stored.Ordinal, e)
+		if e.attempts > 0 {
+			d.counts.redelivered.Add(1)
+		}
+		e.attempts++
+		e.holder, p.to.loans[stored.Ordinal] = p.to, true
+		p.messages = append(p.messages, lend(stored.Ordinal, m))
+		p.bytes += m.Size()
+	}
+}
+
+func (d *dispatcher) isTooOld(m *store.Message) bool {
+	return d.queue.MaxAge > 0 && time.Since(d.acceptedAt(m)) > d.queue.MaxAge
+}
+
+func (d *dispatcher) acceptedAt(m *store.Message) time.Time {
+	return d.queues.catalog.Broker.AcceptedAt(m)
+}
+
+// wholeLog is the span of all messages after an ordinal.
+func wholeLog(after uint64) store.Span { return store.Span{After: after, To: math.MaxUint64} }
