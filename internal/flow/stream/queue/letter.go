@@ -78,17 +78,18 @@ func openLetter(letter *store.Message) (*store.Message, letterHead, error) {
 		return nil, head, err
 	}
 	own := len(p.User) - 2
-	if own < 0 || string(p.User[own].Name) != topicProperty ||
-		string(p.User[own+1].Name) != headProperty {
+	for own >= 0 && string(p.User[own+1].Name) != headProperty { // An Interceptor may add more.
+		own--
+	}
+	if own < 0 || string(p.User[own].Name) != topicProperty {
 		return nil, head, errNotALetter
 	}
 	if err := letterVersion.Unmarshal(p.User[own+1].Value, &head); err != nil {
 		return nil, head, err
 	}
-	added := mqtt.Properties{User: p.User[own:]}
-	added.Set(mqtt.PropUser)
 	m := readdress(letter, string(p.User[own].Value))
-	m.Properties = m.Properties[:len(m.Properties)-len(added.AppendForwarded(nil))]
+	p.User = p.User[:own]
+	m.Properties = p.AppendForwarded(nil)
 	m.Accepted, m.Expires = head.Accepted, head.Expires
 	return m, head, nil
 }

@@ -1,0 +1,72 @@
+package feed
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// cursorVersion is that of the stream.Cursor in JSON that a session stores.
+const cursorVersion format.Version = 1
+
+var (
+	errDeleted = refusal("the stream was deleted, and the subscription has ended")
+	errLost    = refusal("the position in the stream is lost, and the subscription has ended")
+	// errUnknownHere is for a stream that is newer than this node's copy of the catalog.
+	errUnknownHere = errors.New("this node does not know the stream yet")
+)
+
+// withCode gives an error of package stream its reason code.
+func withCode(err error) error {
+	switch {
+	case errors.Is(err, stream.ErrDeleted):
+		return errDeleted
+	case errors.Is(err, stream.ErrInvalid):
+		return refusal("%v", err)
+	case errors.Is(err, stream.ErrUnavailable): // The rest of its text may name nodes.
+		return fmt.Errorf("%w: %w", stream.ErrUnavailable, mqtt.UnspecifiedError)
+	}
+	return err
+}
+
+// resume returns a reader that continues at a stored cursor.
+func (r *request) resume(stored []byte) (*stream.Reader, error) {
+	var cursor stream.Cursor
+	err := cursorVersion.Unmarshal(stored, &cursor)
+	if errors.Is(err, format.ErrNewer) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, errLost
+	}
+	if r.stream == nil {
+		r.stream, err = r.streamWithKey(cursor.Stream)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.stream.Definition.Keep == 0 { // The stream has been a history, and keeps all messages now.
+		r.selection.PerTopic = 0
+	}
+	return r.streams.Resume(r.stream, r.selection, cursor)
+}
+
+// streamWithKey returns the stream of the client's tenant that has a key.
+func (r *request) streamWithKey(key string) (*catalog.Stream, error) {
+	all := r.streams.Catalog
+	for _, st := range all.StreamsOf(r.client.TenantName()) {
+		if st.Key() == key {
+			return st, nil
+		}
+	}
+	log := catalog.StreamIDs + key + "/"
+	owner, _ := catalog.OwnerOf(log)
+	if all.Clustered() && owner.Generation != 0 && !all.Obsolete()(log) {
+		return nil, errUnknownHere
+	}
+	return nil, errDeleted
+}

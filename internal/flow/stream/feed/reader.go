@@ -1,0 +1,85 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// idleTime is how long Next waits for a message. Then the broker can store how far the reader has
+// come among the messages of other topics.
+const idleTime = 10 * time.Second
+
+// reader is the broker.FeedReader of one subscription.
+type reader struct {
+	*request
+	from *stream.Reader
+	hide func()
+}
+
+// errNewFilters makes the broker open the feed again, and ask for the rights to its filters.
+var errNewFilters = errors.New("the filters of the stream have changed")
+
+// Next implements broker.FeedReader.
+func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
+	idle, cancel := context.WithTimeout(ctx, idleTime)
+	defer cancel()
+	page, err := r.from.Next(idle, limit, true)
+	switch {
+	case r.hasNewFilters():
+		return broker.FeedPage{}, errNewFilters
+	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
+		return broker.FeedPage{}, nil
+	case err != nil:
+		return broker.FeedPage{}, withCode(err)
+	}
+	now := time.Now()
+	entries := slices.DeleteFunc(page.Entries, func(e stream.Entry) bool {
+		return e.Message.Expired(now) || !r.selects(e.Message.Topic)
+	})
+	return broker.FeedPage{Messages: r.messagesOf(entries), Missed: page.Missed}, nil
+}
+
+// hasNewFilters reports whether the subscription stands for other filters than it was allowed.
+func (r *reader) hasNewFilters() bool {
+	if !r.isWhole {
+		return false
+	}
+	now := r.streams.Find(r.stream.Tenant, r.stream.Name)
+	return now != nil && !slices.Equal(now.Filters, r.stream.Filters)
+}
+
+// selects reports whether a topic matches one of the subscription's filters. A stream also has the
+// messages of filters that it had earlier.
+func (r *reader) selects(name string) bool {
+	return r.selection.Filter != "" || slices.ContainsFunc(r.filters, func(filter string) bool {
+		return topic.Match(filter, name)
+	})
+}
+
+func (r *reader) messagesOf(entries []stream.Entry) []*store.Message {
+	if r.client.Version >= mqtt.V5 {
+		return withProperties(entries, r.mount)
+	}
+	messages := make([]*store.Message, len(entries))
+	for i := range entries {
+		messages[i] = entries[i].Message
+	}
+	return messages
+}
+
+// Cursor implements broker.FeedReader.
+func (r *reader) Cursor() []byte {
+	text, _ := cursorVersion.Marshal(r.from.Cursor()) // It has only numbers and a string.
+	return text
+}
+
+// Close implements broker.FeedReader.
+func (r *reader) Close() { r.hide() }
