@@ -22,7 +22,9 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream"
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/feed"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/flow/stream/queue"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/limit"
@@ -105,6 +107,8 @@ var features = []func(*services) part.Part{
 		})
 		return streams.Feature{Streams: v.streams, Flows: v.flows, Tenants: v.tenants}
 	},
+	func(v *services) part.Part { return feed.Feature{Streams: v.streams} },
+	func(v *services) part.Part { return queue.New(v.catalog, v.cluster.Home) },
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }

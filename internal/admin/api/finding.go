@@ -17,7 +17,7 @@ import (
 
 // Finding is something that an operator should look at.
 type Finding struct {
-	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream"`
+	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream,queue"`
 	Severity string    `json:"severity" enum:"error,warning,info"`
 	Name     string    `json:"name,omitempty" doc:"of the bridge, the flow, the stream or queue, the listener or the cluster node"`
 	Client   string    `json:"client,omitempty"`

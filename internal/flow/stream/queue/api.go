@@ -91,26 +91,26 @@ type routes struct {
 func (s *Queues) Routes(a *admin.API, m *fanout.Machines) {
 	s.addQuestions(m)
 	r := &routes{Queues: s}
-	r.statuses = fanout.Add(m, "queues", r.statusesHere)
+	r.statuses = fanout.Add(m, "queue-statuses", r.statusesHere)
 	r.listLetters = fanout.Add(m, "queue-letters", r.listLettersHere)
 	r.takeLetters = fanout.Add(m, "queue-take-letters", r.takeLettersHere)
 	const one, letters = "/queues/{name}", "/queues/{name}/dead-letters"
 	op := func(method, path, name, summary string) huma.Operation {
 		return admin.Describe(method, path, name, "Queues", summary)
 	}
-	addOwned(a, accounts.ReadClients, op(http.MethodGet, "/queues", "list-queues",
+	addOwned(a, accounts.ReadClients, op(http.MethodGet, "/queues", "list-work-queues",
 		"List queues, with their lengths and members"), r.list)
-	addOwned(a, accounts.ReadClients, op(http.MethodGet, one, "get-queue",
+	addOwned(a, accounts.ReadClients, op(http.MethodGet, one, "get-work-queue",
 		"Get a queue, with its length and members"), r.get)
-	addOwned(a, accounts.WriteFlows, op(http.MethodPut, one, "set-queue",
+	addOwned(a, accounts.WriteFlows, op(http.MethodPut, one, "set-work-queue",
 		"Create a queue, or change one, which keeps its messages"), r.set)
-	addOwned(a, accounts.WriteFlows, op(http.MethodDelete, one, "delete-queue",
+	addOwned(a, accounts.WriteFlows, op(http.MethodDelete, one, "delete-work-queue",
 		"Delete a queue with its messages and dead letters"), r.remove)
-	addOwned(a, accounts.ReadPayloads, op(http.MethodGet, letters, "list-queue-dead-letters",
+	addOwned(a, accounts.ReadPayloads, op(http.MethodGet, letters, "list-work-queue-dead-letters",
 		"List a queue's dead letters, oldest first"), r.letters)
 	addOwned(a, accounts.ActOnClients, op(http.MethodPost, letters+"/retry",
-		"retry-queue-dead-letters", "Put a queue's dead letters at its end"), r.taker(true))
-	addOwned(a, accounts.ActOnClients, op(http.MethodDelete, letters, "purge-queue-dead-letters",
+		"retry-work-queue-dead-letters", "Put a queue's dead letters at its end"), r.taker(true))
+	addOwned(a, accounts.ActOnClients, op(http.MethodDelete, letters, "purge-work-queue-dead-letters",
 		"Delete a queue's dead letters"), r.taker(false))
 }
 

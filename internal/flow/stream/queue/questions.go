@@ -16,8 +16,8 @@ import (
 // because a pull that waits for messages would take one of the few places there.
 type questions struct {
 	machines *fanout.Machines
-	pull   *fanout.Question[pull, loans]
-	report *fanout.Question[report, struct{}]
+	pull     *fanout.Question[pull, loans]
+	report   *fanout.Question[report, struct{}]
 }
 
 // memberID identifies a member among those of all nodes.
