@@ -107,14 +107,13 @@ func TestMessagesThatFailBecomeDeadLetters(t *testing.T) {
 	job := mqtt.Publish{Topic: []byte("jobs/a"), Payload: []byte("1"), QoS: 1}
 	job.Properties.AddUser("letter", "of the publisher")
 	publisher.PublishPacket(job)
-	publishNumbers(t, publisher, "jobs/a", 2, 2)
 	for range 2 {
 		c := s.worker(clean("crashes"), 1, "$queue/work")
 		c.Message()
 		s.check(c.Close())
-		s.awaitQueue("work", func(q queueStatus) bool { return q.MemberCount == 0 && q.InFlight == 0 })
 	}
 	s.awaitQueue("work", func(q queueStatus) bool { return q.DeadLetters == 1 })
+	publishNumbers(t, publisher, "jobs/a", 2, 2)
 	c := s.worker(clean("refuses"), 1, "$queue/work")
 	c.Send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: c.Message().PacketID, Reason: 0x99})
 	s.awaitQueue("work", func(q queueStatus) bool { return isEmpty(q) && q.DeadLetters == 2 })

@@ -107,7 +107,7 @@ func (s *site) connect(p mqtt.Connect) (c *servertest.Client) {
 // addTenant creates a tenant with the user ann.
 func (s *site) addTenant(name string) {
 	s.t.Helper()
-	s.do("POST /tenants", object{"name": name}, nil)
+	s.do("POST /tenants", object{"name": name, "limits": "limit per=tenant stream_bytes=10M"}, nil)
 	s.do("PUT /tenants/"+name+"/users/ann", object{"password": password}, nil)
 }
 

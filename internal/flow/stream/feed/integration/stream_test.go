@@ -166,8 +166,7 @@ func TestAMountPointSeesItsPartOfAStream(t *testing.T) {
 
 func TestATenantReadsOnlyItsOwnStreamsAndQueues(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, "[stream.all]\nfilters = [\"$tenant/#\"]\n", "tenant_from user:@",
-		"limit per=tenant stream_bytes=10M")
+	s := startSite(t, "[stream.all]\nfilters = [\"$tenant/#\"]\n", "tenant_from user:@")
 	clients := make(map[string]*servertest.Client)
 	for i, name := range []string{"acme", "zeta"} {
 		s.addTenant(name)
