@@ -222,8 +222,8 @@ func (r *request) byCount(count string) error {
 
 // open is broker.Feed.Open.
 func (r *request) open(ctx context.Context, cursor []byte) (broker.FeedReader, error) {
-	if r.isWhole && len(r.filters) == 1 { // The owners then send only what the client can get.
-		r.selection.Filter = r.filters[0]
+	if r.isWhole && strings.HasSuffix(r.mount, "/") { // The owners leave out what is not below it.
+		r.selection.Filter = r.mount + "#"
 	}
 	var from *stream.Reader
 	var err error

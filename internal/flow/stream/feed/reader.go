@@ -59,7 +59,7 @@ func (r *reader) hasNewFilters() bool {
 // selects reports whether a topic matches one of the subscription's filters. A stream also has the
 // messages of filters that it had earlier.
 func (r *reader) selects(name string) bool {
-	return r.selection.Filter != "" || slices.ContainsFunc(r.filters, func(filter string) bool {
+	return !r.isWhole || slices.ContainsFunc(r.filters, func(filter string) bool {
 		return topic.Match(filter, name)
 	})
 }

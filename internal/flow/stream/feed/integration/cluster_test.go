@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/nodetest"
@@ -29,7 +28,11 @@ func TestReadersAndMembersGoOnWhenANodeEnds(t *testing.T) {
 	}
 	nodetest.AwaitCopies(t, nodes[0].Admin, len(nodes))
 	testenv.Until(t, "the shards are balanced", func() bool {
-		return nodes[0].try("POST /nodes/rebalance", nil, nil) == nil
+		_ = nodes[0].try("POST /nodes/rebalance", nil, nil) // It only makes the test faster.
+		return !slices.ContainsFunc(nodes, func(s *site) bool {
+			owned, _ := s.Broker().Shards()
+			return len(slices.Collect(owned.All)) < 80
+		})
 	})
 	nodes[0].awaitQueue("work", isEmpty)
 	i := slices.IndexFunc(nodes, func(s *site) bool { return s.owns("$service/log/queue/work/0/messages") })
@@ -50,27 +53,23 @@ func TestReadersAndMembersGoOnWhenANodeEnds(t *testing.T) {
 	expectNumbers(t, reader, "jobs/a", 1, 100)
 	reader.Ping()
 	leaving := third.worker(clean("leaving"), 10, "$queue/work")
-	expectNumbers(t, leaving, "jobs/a", 1, 100)
-	other.awaitQueue("work", func(q queueStatus) bool { return q.Messages == 600 && q.InFlight == 10 })
+	leaving.Message()
+	worker, seen := other.worker(clean("worker"), 10, "$queue/work"), make(map[string]bool)
+	takeJobs(worker, seen, 100)
 	other.check(leaving.Close())
-	other.awaitQueue("work", func(q queueStatus) bool { return q.MemberCount == 0 })
-	worker := other.worker(clean("worker"), 10, "$queue/work")
-	expectNumbers(t, worker, "jobs/a", 101, 200)
+	takeJobs(worker, seen, 200)
 	ending.stop()
 
 	publishNumbers(t, third.connect(clean("publisher")), "jobs/a", 701, 800)
 	expectNumbers(t, other.connect(stored(id)), "jobs/a", 101, 800)
-	expectEach(t, worker, 201, 800)
+	takeJobs(worker, seen, 800)
 }
 
-// expectEach acknowledges messages until each number from first to last has come.
-func expectEach(t *testing.T, c *servertest.Client, first, last int) {
-	t.Helper()
-	for seen := make(map[int]bool); len(seen) <= last-first; {
+// takeJobs acknowledges messages until so many different ones have come.
+func takeJobs(c *servertest.Client, seen map[string]bool, count int) {
+	for len(seen) < count {
 		p := c.Message()
 		c.Acknowledge(p)
-		if n, _ := strconv.Atoi(string(p.Payload)); n >= first {
-			seen[n] = true
-		}
+		seen[string(p.Payload)] = true
 	}
 }

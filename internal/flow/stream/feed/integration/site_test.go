@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"log/slog"
 	"net/url"
 	"path/filepath"
 	"strconv"
@@ -45,7 +46,8 @@ func startSite(t *testing.T, definitions string, lines ...string) *site {
 func (s *site) start() {
 	s.t.Helper()
 	s.check(s.config.WriteFile())
-	s.Node = uniotest.Start(s.t, s.config.Parse(s.t), nil)
+	warnings := slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})
+	s.Node = uniotest.Start(s.t, s.config.Parse(s.t), slog.New(warnings))
 }
 
 func (s *site) stop() {
