@@ -44,7 +44,7 @@ func (t *table) Decode(to any) bool {
 	}
 	if err := t.r.meta.PrimitiveDecode(t.options, to); err != nil {
 		m := syntaxMistake(t.r.name, err)
-		t.Wrong(m.Option, "%s", m.Msg)
+		t.Wrong(strings.TrimPrefix(m.Option, t.name+"."), "%s", m.Msg)
 		t.free = true
 		return false
 	}

@@ -117,7 +117,8 @@ func (s *scan) chunks(span store.Span, each func([]store.Delivery) bool) (whole 
 		for i := range chunk {
 			messages, bytes = messages+1, bytes+chunk[i].Message.Size()
 		}
-		if last := chunk[len(chunk)-1].Ordinal; span.Reverse {
+		last := chunk[len(chunk)-1].Ordinal
+		if span.Reverse {
 			span.To = last - 1
 		} else {
 			span.After = last

@@ -1,0 +1,55 @@
+package flowfile_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/internal/flow/flowfile"
+)
+
+func TestStreamsAndQueuesGetTheirDefaults(t *testing.T) {
+	t.Parallel()
+	const text = "\ufeff[stream.\"a.b\"]\r\nfilters = ['a/#']\r\nkeep = 5\r\nmax_bytes = 2000000\r\n" +
+		"[queue.q]\r\nfilter = 'jobs/#'\r\nmax_age = '2w'\r\n"
+	logs, err := flowfile.ParseLogs("f", []byte(text))
+	const want = "{map[a.b:{[a/#]  2000000 5 10000 1 refuse}] map[q:{jobs/# 2w 1000000 1G 10}]}"
+	if got := fmt.Sprint(logs); err != nil || got != want {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if _, err := flowfile.Parse("f", []byte(text), nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAMistakeInAStreamOrQueueHasItsLine(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"[stream.s]\nfilter = 'a'":                         "f:2: filter: this is not known here",
+		"[stream.s]\nfilters = 'a'":                        "f:2",
+		"[stream.s]\nfilters = ['a']\nmax_age = 7":         "f:3: max_age: expected at least a second",
+		"[stream.s]\nfilters = ['a']\nmax_bytes = 'a lot'": "f:3: max_bytes: expected a size",
+		"[stream.s]\nfilters = ['a']\nkeep = -1":           "f:3: keep: expected 1 to 10000",
+		"\n[stream.'a b']\nfilters = ['a']":                "f:2: expected a name",
+		"[queue.q]\nfilter = '$queue/q'":                   "f:2: filter: expected a filter without",
+		"[queue.q]":                                        "f:1: filter: expected a topic filter",
+	} {
+		_, alone := flowfile.ParseLogs("f", []byte(text))
+		_, whole := flowfile.Parse("f", []byte(text), nil)
+		if !strings.Contains(fmt.Sprint(alone), want) || fmt.Sprint(alone) != fmt.Sprint(whole) {
+			t.Errorf("%q: %v, and with flows %v; want %s", text, alone, whole, want)
+		}
+	}
+}
+
+func TestSizesAsPeopleWriteThem(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[flowfile.Size]int64{
+		"1024": 1024, "1M": 1 << 20, "1.5G": 3 << 29, "2 GB": 2 << 30, "3gib": 3 << 30, "1T": 1 << 40,
+		"": 0, "G": 0, "-1G": 0, "1,5G": 0, "1X": 0, "99999999999T": 0,
+	} {
+		if got, err := text.Bytes(); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
+		}
+	}
+}
