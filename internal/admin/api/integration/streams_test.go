@@ -164,7 +164,7 @@ func TestAStreamOfATenantHasOnlyItsOwnMessages(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	rules := testenv.WriteFile(t, filepath.Join(dir, "rules"),
-		"limit per=tenant streams=2 stream_bytes=10M\nallow connect\nallow read,write #\n")
+		"limit per=tenant streams=2 stream_bytes=10M\nallow connect\nallow read,write topic=#\n")
 	d := flowTenants(t, "[stream.s]\nfilters = ['#']", "persistence true",
 		"persistence_location "+dir, "rules_file "+rules)
 	const small = `{"filters": ["#"], "max_bytes": "4M"}`
