@@ -81,16 +81,16 @@ export async function flawsOf(page, name) {
 }
 
 /**
- * call posts to the admin API as the operator of a page.
- * @param {import('playwright-core').Page} page @param {string} path @param {object} body
+ * call sends a request to the admin API as the operator of a page.
+ * @param {import('playwright-core').Page} page @param {string} path @param {object} body @param {string} method
  */
-export function call(page, path, body) {
-  return page.evaluate(async ([path, body]) => {
-    const answer = await fetch('api/v1/' + path, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
+export function call(page, path, body, method = 'POST') {
+  return page.evaluate(async ([path, body, method]) => {
+    const answer = await fetch('api/v1/' + path, { method, headers: { 'content-type': 'application/json' }, body })
     const text = await answer.text()
     if (!answer.ok) {
       throw new Error(`${path}: ${text}`)
     }
     return text && JSON.parse(text)
-  }, [path, JSON.stringify(body)])
+  }, [path, JSON.stringify(body), method])
 }

@@ -18,6 +18,7 @@ const pages = {
   groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
   simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',
   operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', nodes: 'nodes',
+  streams: 'streams', queues: 'streams?part=queues', delayed: 'streams?part=delayed',
   things: 'things', tenants: 'tenants', settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
 }
 

@@ -68,11 +68,11 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
   await page.getByRole('heading', { name: 'Clients' }).waitFor()
   assert.deepEqual(
     await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts(),
-    ['Clients', 'Things', 'Topics', 'Retained', 'Subscriptions', 'Live trace', 'Tenant', 'Flows'],
+    ['Clients', 'Things', 'Topics', 'Retained', 'Streams', 'Subscriptions', 'Live trace', 'Tenant', 'Flows'],
   )
   for (const [address, text] of Object.entries({
     'clients?q=sensor': 'acme-user', 'clients/client?id=sensor': 'acme-filter', 'topics?topic=acme-topic': 'Retained since',
-    'retained': 'acme-topic', 'subscriptions': 'acme-filter', 'traces': 'No traces', 'flows': 'No flows',
+    'retained': 'acme-topic', 'subscriptions': 'acme-filter', 'streams': 'No streams', 'traces': 'No traces', 'flows': 'No flows',
     'flows/flow': 'New flow', 'tenant': 'acme-user', 'tenant?part=rules': 'As in a rules file',
     'tenant?part=usage': 'Messages in', 'tenant?part=operators': 'admin of acme', 'tenant?part=keys': 'No API keys',
     'things?tenant=other': 'acme-thing', 'things/thing?id=sensor': 'acme-shadow', 'things?part=jobs': 'No jobs',

@@ -1124,6 +1124,77 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/queues": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List queues, with their lengths and members */
+        get: operations["list-work-queues"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/queues/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get a queue, with its length and members */
+        get: operations["get-work-queue"];
+        /** Create a queue, or change one, which keeps its messages */
+        put: operations["set-work-queue"];
+        post?: never;
+        /** Delete a queue with its messages and dead letters */
+        delete: operations["delete-work-queue"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/queues/{name}/dead-letters": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List a queue's dead letters, oldest first */
+        get: operations["list-work-queue-dead-letters"];
+        put?: never;
+        post?: never;
+        /** Delete a queue's dead letters */
+        delete: operations["purge-work-queue-dead-letters"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/queues/{name}/dead-letters/retry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Put a queue's dead letters at its end */
+        post: operations["retry-work-queue-dead-letters"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/retained": {
         parameters: {
             query?: never;
@@ -1407,6 +1478,76 @@ export interface paths {
         };
         /** Get all metrics, as in /metrics. In a cluster they are summed across nodes */
         get: operations["get-stats"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List streams, with their sizes and readers */
+        get: operations["list-streams"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get a stream, with its size and readers */
+        get: operations["get-stream"];
+        /** Create a stream, or change one, which keeps its messages */
+        put: operations["set-stream"];
+        post?: never;
+        /** Delete a stream with its messages */
+        delete: operations["delete-stream"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams/{name}/messages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Read a page of a stream's messages */
+        get: operations["read-stream"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams/{name}/state": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Read the last message of each topic at a time. A later page has older messages, so keep the first of each topic */
+        get: operations["rewind-stream"];
         put?: never;
         post?: never;
         delete?: never;
@@ -2550,10 +2691,10 @@ export interface components {
             /** @description the original error, if summary does not contain it */
             detail?: string;
             /** @enum {string} */
-            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported";
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue";
             /** Format: date-time */
             last?: string;
-            /** @description of the bridge, the flow, the listener or the cluster node */
+            /** @description of the bridge, the flow, the stream or queue, the listener or the cluster node */
             name?: string;
             /** @description the cluster node that reports it */
             node?: string;
@@ -3282,6 +3423,23 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        QueueDefinition: {
+            filter: string;
+            /** @description such as 12h or 7d; none: no limit */
+            max_age?: string;
+            /**
+             * Format: int64
+             * @description deliveries before a message becomes a dead letter; 10 by default
+             */
+            max_attempts?: number;
+            /** @description at least 1M; 1G by default */
+            max_bytes?: string;
+            /**
+             * Format: int64
+             * @description 1,000,000 by default
+             */
+            max_messages?: number;
+        };
         QueuedMessage: {
             /** Format: int64 */
             ordinal: number;
@@ -3306,6 +3464,102 @@ export interface components {
             items: components["schemas"]["QueuedMessage"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
+        };
+        QueueLetter: {
+            /** Format: int64 */
+            attempts: number;
+            cause: string;
+            /** @description the client id of the publisher */
+            client?: string;
+            /**
+             * Format: date-time
+             * @description when it became a dead letter
+             */
+            failed: string;
+            /** Format: int64 */
+            id: number;
+            payload_base64: string;
+            /**
+             * Format: date-time
+             * @description when it was published
+             */
+            time: string;
+            topic: string;
+            user?: string;
+        };
+        QueueLetters: {
+            /** @description at most 20 */
+            items: components["schemas"]["QueueLetter"][];
+            /** Format: int64 */
+            last: number;
+        };
+        QueueList: {
+            items: components["schemas"]["QueueStatus"][];
+            /** @description why no queue can be created */
+            unavailable?: string;
+        };
+        QueueMember: {
+            client: string;
+            /** Format: int64 */
+            in_flight: number;
+            node?: string;
+            /**
+             * Format: int64
+             * @description waiting messages that it may not receive, or that are too large for it
+             */
+            undelivered?: number;
+        };
+        QueueStatus: {
+            /**
+             * Format: int64
+             * @description this and the next three count since the start of the node
+             */
+            acknowledged: number;
+            /** Format: int64 */
+            bytes: number;
+            /** Format: int64 */
+            dead_letters: number;
+            definition: components["schemas"]["QueueDefinition"];
+            /**
+             * Format: int64
+             * @description dropped to make room for newer ones
+             */
+            dropped_dead_letters: number;
+            /**
+             * Format: int64
+             * @description dropped because of max_age or their Message Expiry Interval
+             */
+            expired: number;
+            /** @description publishers are refused */
+            full: boolean;
+            /** @description flow_file defines it, so the API cannot change it */
+            in_file: boolean;
+            /**
+             * Format: int64
+             * @description messages that members have, and have not acknowledged
+             */
+            in_flight: number;
+            /** Format: int64 */
+            member_count: number;
+            /** @description the first 100 by client id */
+            members: components["schemas"]["QueueMember"][];
+            /**
+             * Format: int64
+             * @description including those in flight
+             */
+            messages: number;
+            name: string;
+            /** @description the cluster node that runs it */
+            node?: string;
+            /**
+             * Format: date-time
+             * @description when the oldest message was queued
+             */
+            oldest?: string;
+            /** @description why the queue does not work as it should */
+            problem?: string;
+            /** Format: int64 */
+            redelivered: number;
         };
         Refreshed: {
             /** Format: int64 */
@@ -3468,6 +3722,91 @@ export interface components {
             /** Format: double */
             value: number;
         };
+        Stream: {
+            /** Format: int64 */
+            all_readers: number;
+            /**
+             * Format: int64
+             * @description as they count for max_bytes
+             */
+            bytes: number;
+            definition: components["schemas"]["StreamDefinition"];
+            /**
+             * Format: int64
+             * @description messages that it has missed since the start, because the store was full
+             */
+            dropped: number;
+            /** @description flow_file defines it, so the API cannot change it */
+            in_file: boolean;
+            /**
+             * Format: int64
+             * @description a history counts those beyond keep for up to 20 seconds
+             */
+            messages: number;
+            name: string;
+            /** Format: date-time */
+            newest?: string;
+            /**
+             * Format: date-time
+             * @description the time of the oldest message
+             */
+            oldest?: string;
+            /** @description why it cannot be read */
+            problem?: string;
+            /** @description the 100 MQTT subscriptions with the most lag */
+            readers: components["schemas"]["StreamReader"][];
+            /**
+             * Format: int64
+             * @description of a history
+             */
+            topics?: number;
+        };
+        StreamDefinition: {
+            /** @description topic filters, at most 32 */
+            filters: string[];
+            /**
+             * Format: int64
+             * @description makes a history: how many messages of each topic stay, at most 10,000
+             */
+            keep?: number;
+            /** @description such as 12h or 7d; none: no limit */
+            max_age?: string;
+            /** @description at least 1M; 1G by default */
+            max_bytes?: string;
+            /**
+             * Format: int64
+             * @description of a history; 10,000 by default
+             */
+            max_topics?: number;
+            /**
+             * Format: int64
+             * @description 1 to 16; it cannot be changed
+             */
+            partitions?: number;
+            /** @description refuse (the default) or drop, which is the only choice of a tenant */
+            store_full?: string;
+        };
+        StreamList: {
+            items: components["schemas"]["Stream"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+            /** @description why no stream can be created */
+            unavailable?: string;
+        };
+        StreamReader: {
+            client: string;
+            filter?: string;
+            /**
+             * Format: int64
+             * @description how many messages of the stream it has not passed yet
+             */
+            lag: number;
+            /**
+             * Format: int64
+             * @description how many were trimmed before it had passed them
+             */
+            missed: number;
+        };
         StringList: {
             items: string[];
             /** @description cluster nodes that did not respond */
@@ -3525,6 +3864,10 @@ export interface components {
             retain_handling?: number;
         };
         TakenLetters: {
+            /** Format: int64 */
+            count: number;
+        };
+        TakenQueueLetters: {
             /** Format: int64 */
             count: number;
         };
@@ -8472,6 +8815,437 @@ export interface operations {
             };
         };
     };
+    "list-work-queues": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueueList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-work-queue": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueueStatus"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "set-work-queue": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QueueDefinition"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-work-queue": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-work-queue-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description last from the previous page */
+                after?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueueLetters"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "purge-work-queue-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description only the dead letter with this id */
+                id?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TakenQueueLetters"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "retry-work-queue-dead-letters": {
+        parameters: {
+            query?: {
+                /** @description only the dead letter with this id */
+                id?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TakenQueueLetters"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-retained": {
         parameters: {
             query?: {
@@ -9504,6 +10278,412 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["StatList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-streams": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-stream": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Stream"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "set-stream": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamDefinition"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-stream": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "read-stream": {
+        parameters: {
+            query?: {
+                /** @description the client id of the publisher */
+                client?: string;
+                /** @description the header Unio-Cursor of the previous page; the other parameters must stay the same */
+                cursor?: string;
+                /** @description a topic filter */
+                filter?: string;
+                /** @description only the first page of CSV has a header */
+                format?: "jsonl" | "csv";
+                /** @description a time in RFC 3339, or before now such as -15m */
+                from?: string;
+                /** @description only the newest messages that match, oldest first */
+                last?: number;
+                /** @description of the lines of a page; it may have fewer, or none, although more follow */
+                limit?: number;
+                /** @description which message comes first */
+                order?: "oldest" | "newest";
+                /** @description only the last messages of each topic of a history */
+                per_topic?: number;
+                /** @description of the statement */
+                profile?: "emqx" | "aws";
+                /** @description a statement as in a flow; each line then has one of its results */
+                sql?: string;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+                /** @description the same; by default the time of the first page */
+                to?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    "Content-Type"?: string;
+                    "Unio-Cursor"?: string;
+                    "Unio-Missed"?: number;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": unknown;
+                    "text/csv": unknown;
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "rewind-stream": {
+        parameters: {
+            query?: {
+                /** @description a time in RFC 3339, or before now such as -15m; by default now */
+                at?: string;
+                /** @description the header Unio-Cursor of the previous page; the other parameters must stay the same */
+                cursor?: string;
+                /** @description a topic filter */
+                filter?: string;
+                /** @description only the first page of CSV has a header */
+                format?: "jsonl" | "csv";
+                /** @description of the lines of a page; it may have fewer, or none, although more follow */
+                limit?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    "Content-Type"?: string;
+                    "Unio-Cursor"?: string;
+                    "Unio-Missed"?: number;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": unknown;
+                    "text/csv": unknown;
                 };
             };
             /** @description Unauthorized */

@@ -23,6 +23,7 @@ export const groups: readonly PageGroup[] = [
       { name: 'Things', to: '/things', manual: 'things.md', about: 'registered devices, their shadows and jobs' },
       { name: 'Topics', to: '/topics', manual: 'console.md', about: 'live messages by topic', quick: true },
       { name: 'Retained', to: '/retained', manual: 'console.md', about: 'the last retained message of each topic', count: 'retained_user_messages' },
+      { name: 'Streams', to: '/streams', manual: 'streams.md', about: 'message history, queues and delayed messages' },
       { name: 'Subscriptions', to: '/subscriptions', manual: 'console.md', about: 'topic filters and their subscribers', count: 'subscriptions' },
       { name: 'Problems', to: '/problems', manual: 'guides/refused.md', about: 'what needs attention', quick: true },
     ],
@@ -53,7 +54,7 @@ export const groups: readonly PageGroup[] = [
 
 export const pages = groups.flatMap((g) => g.pages)
 
-const forTenants = ['/clients', '/things', '/topics', '/retained', '/subscriptions', '/traces', '/flows', '/tenant']
+const forTenants = ['/clients', '/things', '/topics', '/retained', '/streams', '/subscriptions', '/traces', '/flows', '/tenant']
 
 // isFor reports whether a page works for an operator.
 export const isFor = (me: Schemas['Me'], p: PageInfo): boolean =>

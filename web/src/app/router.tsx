@@ -16,6 +16,8 @@ import { Overview } from '../pages/overview/overview'
 import { Problems } from '../pages/problems/problems'
 import { RetainedPage } from '../pages/retained/retained'
 import { Settings } from '../pages/settings/settings'
+import { StreamPage } from '../pages/streams/stream'
+import { Streams } from '../pages/streams/streams'
 import { Subscriptions } from '../pages/subscriptions/subscriptions'
 import { OwnTenant } from '../pages/tenants/tenant'
 import { Tenants } from '../pages/tenants/tenants'
@@ -62,6 +64,8 @@ const tree = root.addChildren([
     page('/things/job', JobPage),
     page('/topics', Topics),
     page('/retained', RetainedPage),
+    page('/streams', Streams),
+    page('/streams/stream', StreamPage),
     page('/subscriptions', Subscriptions),
     page('/problems', Problems),
     page('/traces', Traces),

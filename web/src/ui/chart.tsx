@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from 'react'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { useDark } from '../app/theme'
+import { recentTime } from '../format/time'
 import './chart.css'
 
 export type Line = {
@@ -17,6 +18,7 @@ type Props = {
   height?: number
   label: string
   free?: boolean // the scale need not begin at zero, as for temperatures
+  dated?: boolean // the newest value may be old, so the heading has its time
 }
 
 const colourOf = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name).trim()
@@ -127,9 +129,7 @@ export function Chart(p: Props) {
           )
         })}
         <span className="when">
-          {hovered === undefined || time === undefined
-            ? 'now'
-            : new Date(time * 1000).toLocaleTimeString('en-GB')}
+          {time === undefined || (hovered === undefined && !p.dated) ? 'now' : recentTime(new Date(time * 1000).toISOString())}
         </span>
       </figcaption>
       <div ref={place} className="plot" aria-hidden />

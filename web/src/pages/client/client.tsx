@@ -16,6 +16,7 @@ import { ClientState } from '../clients/columns'
 import { LastSeen } from '../clients/lastseen'
 import { tenantAt } from '../tenants/mount'
 import { ThingOfClient } from '../things/links'
+import { Published } from './published'
 import { Queue } from './queue'
 import { Left } from './left'
 import { Subscriptions } from './subscriptions'
@@ -52,6 +53,7 @@ export function ClientPage() {
         <Panel>
           <Empty title="No session">The client is not connected, and the broker keeps no subscriptions or messages for it.</Empty>
         </Panel>
+        <Published id={id} mount={mount} />
         {!own && <Panel title="Timeline"><Events filter={{ client: id, tenant }} /></Panel>}
       </Page>
     )
@@ -111,6 +113,7 @@ export function ClientPage() {
                     <Events filter={{ client: id, tenant }} short />
                   </Panel>
                 )}
+                <Published id={id} mount={mount} />
                 <Queue of={c} />
               </div>
             </div>

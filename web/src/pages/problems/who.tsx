@@ -3,7 +3,13 @@ import { mountOf } from '../tenants/mount'
 import type { Subject } from './query'
 import './problems.css'
 
-// Who names the client, bridge, flow, listener or node that a problem is about.
+// splitName returns the parts of a name such as acme+plant, which is the stream plant of the tenant acme.
+function splitName(qualified: string) {
+  const [first, second] = qualified.split('+')
+  return second ? { tenant: first, name: second } : { name: first }
+}
+
+// Who names the client, bridge, flow, stream, listener or node that a problem is about.
 export function Who({ of: p }: { of: Subject }) {
   const further = [!p.client && p.tenant && `tenant ${p.tenant}`, p.user && `user ${p.user}`, p.node && `on ${p.node}`].filter(Boolean)
   return (
@@ -11,6 +17,7 @@ export function Who({ of: p }: { of: Subject }) {
       {p.client && <Link className="mono" to="/clients/client" search={{ id: p.client, mount: mountOf(p.tenant) }}>{p.client}{p.tenant && `@${p.tenant}`}</Link>}
       {p.kind === 'bridge' && <Link to="/bridges">{p.name}</Link>}
       {p.kind === 'flow' && p.name && <Link to="/flows/flow" search={{ name: p.name }}>{p.name}</Link>}
+      {p.kind === 'stream' && p.name && <Link to="/streams/stream" search={splitName(p.name)}>{p.name}</Link>}
       {p.kind === 'certificate' && <Link to="/listeners">{p.name}</Link>}
       {p.kind === 'machine' && <Link to="/nodes">{p.name ?? 'the cluster'}</Link>}
       {p.address && <div className="mono muted">{p.address}</div>}

@@ -47,6 +47,7 @@ export function TenantPage({ name }: { name: string }) {
         <>
           <Link className="button" to="/clients" search={{ q: 'tenant:' + name }}>Clients</Link>
           <Link className="button" to="/things" search={{ tenant: name }}>Things</Link>
+          <Link className="button" to="/streams" search={{ tenant: name }}>Streams</Link>
         </>
       )}
     >

@@ -1,19 +1,26 @@
 import { useEffect, useRef, useState } from 'react'
 import { useLive, type TappedMessage } from '../../api/live'
+import { joinMessages } from '../streams/join'
 
-export type Came = TappedMessage & { number: number }
+// Came is a message on the page. Its key is its number if it came live, and else its place in a stream.
+export type Came = TappedMessage & { key: number | string }
 
 export type Flow = { all: readonly Came[]; count: number; lost: number }
 
-const kept = 300
+export const kept = 1000
 const pause = 300 // ms between two changes of the page, because nobody reads faster
 
 // added puts new messages in front.
 export function added(old: Flow, some: readonly TappedMessage[], lost: number): Flow {
-  const fresh = some.map((m, i) => ({ ...m, number: old.count + i + 1 })).reverse()
+  const fresh = some.map((m, i) => ({ ...m, key: old.count + i + 1 })).reverse()
   return {
     all: [...fresh, ...old.all].slice(0, kept), count: old.count + some.length, lost: old.lost + lost,
   }
+}
+
+// withPast returns the newest of the live and the stored messages.
+export function withPast(live: readonly Came[], stored: readonly Came[]): readonly Came[] {
+  return live.length === kept || stored.length === 0 ? live : joinMessages(live, stored).slice(0, kept)
 }
 
 // useMessages collects the messages to the topics that a filter matches, while the page is open.

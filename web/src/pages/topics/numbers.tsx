@@ -23,7 +23,7 @@ export function Numbers({ all }: { all: readonly Came[] }) {
     <Panel>
       <Chart
         label={`Values of ${name || 'the payload'}`} times={used.map((p) => p.time)} height={110}
-        free format={(n) => String(Math.round(n * 1000) / 1000)}
+        free dated format={(n) => String(Math.round(n * 1000) / 1000)}
         lines={[{ name: name || 'value', colour: 'accent', values: used.map((p) => p.numbers.get(name) ?? null) }]} />
       {names.length > 1 && (
         <div className="panel-body tools">

@@ -1,5 +1,5 @@
 import { exact } from '../../format/number'
-import type { Node } from './tree'
+import type { Node } from './levels'
 
 export function TopicName({ of: n, toggle }: { of: Node; toggle: (prefix: string) => void }) {
   return (

@@ -10,23 +10,34 @@ import { Panel } from '../../ui/panel'
 import { Loading } from '../../ui/loading'
 import { Failed } from '../../ui/failed'
 import { Empty } from '../../ui/empty'
+import { useLastValues } from '../streams/past'
+import { HistoryActions } from './historyactions'
+import { Rewind } from './rewind'
 import { Watched } from './watched'
-import { useFound, useOpen, useTree, type Node } from './tree'
+import type { Node } from './levels'
+import { useFound, useOpen, useTree } from './tree'
 import './topics.css'
 import { TopicName } from './topicname'
 import { Silence } from './silence'
 
 const wild = /[+#]/ // a topic filter has them, and a topic does not
 
-// Topics is the tree of all topics with their rates and newest values. Beside it are the messages of
-// the chosen topic, as they come.
+// Topics shows the topics as they are, or as they were at the time that the address has.
 export function Topics() {
+  const [{ at }] = useAddress()
+  return at ? <Rewind at={at} /> : <LiveTopics />
+}
+
+// LiveTopics is the tree of all topics with their rates and newest values. Beside it are the messages
+// of the chosen topic, as they come.
+function LiveTopics() {
   const [search, setSearch] = useAddress()
   const chosen = search.topic ?? ''
   const [open, toggle] = useOpen(chosen)
-  const { nodes: tree, loading, error } = useTree(open)
+  const stored = useLastValues()
+  const { nodes: tree, loading, error } = useTree(open, stored)
   const text = search.q ?? ''
-  const found = useFound(wild.test(text) ? '' : text)
+  const found = useFound(wild.test(text) ? '' : text, stored)
   const nodes = found ?? tree
   const columns = useMemo<readonly Column<Node>[]>(() => [
     { id: 'topic', title: 'Topic', width: 'minmax(160px, 1.4fr)', phone: 'title', cell: (n) => <TopicName of={n} toggle={toggle} /> },
@@ -39,7 +50,7 @@ export function Topics() {
   ], [toggle])
   const choose = (topic: string) => setSearch({ topic, q: '' })
   return (
-    <Page title="Topics" note="live messages by topic" fill>
+    <Page title="Topics" note="live messages by topic" actions={<HistoryActions />} fill>
       <div className="tools">
         <input
           className="input search" type="search" value={text} aria-label="Topic or filter"
@@ -71,4 +82,4 @@ export function Topics() {
       </div>
     </Page>
   )
-} // a topic filter has them, and a topic does not
+}

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { joined, type Topic } from './tree'
+import type { Topic } from './levels'
+import { joined } from './tree'
 
 const topic = (name: string, messages: number) => ({ topic: name, messages }) as Topic
 

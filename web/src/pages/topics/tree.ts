@@ -1,16 +1,8 @@
 import { keepPreviousData, useQueries, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useEffect, useMemo, useState } from 'react'
 import { api, body, type Schemas } from '../../api/client'
-import { live } from '../../api/live'
-
-export type Topic = Schemas['Topic']
-export type Node = Topic & {
-  name: string
-  depth: number
-  open: boolean
-  below: number // topics, without itself
-  more?: boolean
-}
+import { live, type TappedMessage } from '../../api/live'
+import { byTopic, flatNode, nodesOf, searchStored, storedLevel, withStored, type Node, type Topic } from './levels'
 
 const page = 500 // topics of one level that are asked for
 const mostLive = 15 // levels that one stream can follow; others are asked for now and then
@@ -24,11 +16,12 @@ export function joined(old: readonly Topic[], add: readonly Topic[]): Topic[] {
     all.set(t.topic, t)
   }
   const joint = [...all.values()]
-  return fresh ? joint.sort((a, b) => (a.topic < b.topic ? -1 : 1)) : joint
+  return fresh ? joint.sort(byTopic) : joint
 }
 
-// useTree returns the levels that are open, one below the other, and follows them.
-export function useTree(open: ReadonlySet<string>): { nodes: Node[]; loading: boolean; error: unknown } {
+// useTree returns the levels that are open, one below the other, and follows them. stored has the
+// last message of each topic in the histories.
+export function useTree(open: ReadonlySet<string>, stored: readonly TappedMessage[]): { nodes: Node[]; loading: boolean; error: unknown } {
   const client = useQueryClient()
   const prefixes = useMemo(() => ['', ...[...open].sort()], [open])
   const levels = useQueries({
@@ -53,32 +46,18 @@ export function useTree(open: ReadonlySet<string>): { nodes: Node[]; loading: bo
   }, [prefixes, client])
 
   const byPrefix = new Map(prefixes.map((prefix, i) => [prefix, levels[i]?.data]))
-  const nodes: Node[] = []
-  const add = (prefix: string, depth: number) => {
+  const storedLevels = useMemo(() => new Map(prefixes.map((prefix) => [prefix, storedLevel(stored, prefix)])), [prefixes, stored])
+  const nodes = nodesOf((prefix) => {
     const level = byPrefix.get(prefix)
-    for (const t of level?.items ?? []) {
-      const isOpen = open.has(t.topic + '/')
-      const itself = t.last || t.retained ? 1 : 0
-      nodes.push({
-        ...t, name: t.topic.slice(prefix.length), depth, open: isOpen, below: t.topics - itself,
-      })
-      if (isOpen) {
-        add(t.topic + '/', depth + 1)
-      }
-    }
-    const last = nodes.at(-1)
-    if (level?.more && last) {
-      last.more = true
-    }
-  }
-  add('', 0)
+    return { items: withStored(level?.items ?? [], storedLevels.get(prefix) ?? []), more: level?.more }
+  }, open)
   return { nodes, loading: levels[0]?.isPending ?? true, error: levels[0]?.error }
 }
 
 const often = 2000 // ms between two searches for the same
 
 // useFound returns the topics whose names have a text, and undefined if there is no text.
-export function useFound(text: string): Node[] | undefined {
+export function useFound(text: string, stored: readonly TappedMessage[]): Node[] | undefined {
   const found = useQuery({
     queryKey: ['topics found', text],
     queryFn: () => body(api.GET('/api/v1/topics/find', { params: { query: { text, limit: page } } })),
@@ -86,9 +65,10 @@ export function useFound(text: string): Node[] | undefined {
     refetchInterval: often,
     placeholderData: keepPreviousData,
   })
-  return text === ''
-    ? undefined
-    : found.data?.items.map((t) => ({ ...t, name: t.topic, depth: 0, open: false, below: 0 }))
+  if (text === '' || !found.data) {
+    return undefined
+  }
+  return withStored(found.data.items, searchStored(stored, text)).map(flatNode)
 }
 
 // above returns the levels above a topic.

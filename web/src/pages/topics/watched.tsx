@@ -3,29 +3,28 @@ import { Link } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { api, body } from '../../api/client'
 import { useMay, useTenant } from '../../app/session'
-import { bytes, dateAndTime, exact, timeOfDay } from '../../format/number'
-import { fromBase64, pretty, preview, textOf } from '../../format/payload'
+import { bytes, dateAndTime, exact } from '../../format/number'
+import { fromBase64, pretty, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Payload } from '../../ui/payload'
+import { save } from '../../ui/save'
+import { usePast } from '../streams/past'
 import { mountOf, tenantAt } from '../tenants/mount'
 import { useBirth } from './births'
 import { CreateFlow } from './createflow'
 import { Decoded } from './decoded'
 import { Diff } from './diff'
-import { csvOf, useMessages, type Came } from './messages'
+import { HistoryNote } from './historynote'
+import { MessageList } from './messagelist'
+import { csvOf, useMessages, withPast, type Came } from './messages'
 import { Publish } from './publish'
 import { Numbers } from './numbers'
 
 export const textIn = (m: Came | undefined) => textOf(fromBase64(m?.payload))
 
-function save(name: string, text: string) {
-  const url = URL.createObjectURL(new Blob([text], { type: 'text/csv' }))
-  const link = document.createElement('a')
-  link.href = url
-  link.download = name
-  link.click()
-  setTimeout(() => URL.revokeObjectURL(url), 10_000)
+function saveCSV(all: readonly Came[]) {
+  save('messages.csv', new Blob([csvOf(all, (m) => textIn(m) ?? m.payload ?? '')], { type: 'text/csv' }))
 }
 
 // useRetained returns the retained message of a topic, which may be older than the page.
@@ -39,9 +38,11 @@ function useRetained(filter: string) {
   }).data
 }
 
-// Watched shows the messages of a topic or a filter as they come.
+// Watched shows the messages of a topic or a filter as they come, after those that streams have kept.
 export function Watched({ filter, close }: { filter: string; close: () => void }) {
-  const { all, count, lost } = useMessages(filter)
+  const { all: live, count, lost } = useMessages(filter)
+  const past = usePast(filter)
+  const all = useMemo(() => withPast(live, past.messages), [live, past.messages])
   const mayRead = useMay('payloads:read')
   const own = useTenant()
   const mayPublish = useMay('publish')
@@ -49,7 +50,8 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
   const retained = useRetained(filter)
   const wild = /[+#]/.test(filter)
   const shown = chosen ?? (wild ? undefined : all[0]) // those of many topics would only flicker
-  const before = shown && all.find((m) => m.topic === shown.topic && m.number < shown.number)
+  const position = all.findIndex((m) => m.key === shown?.key)
+  const before = position < 0 ? undefined : all.find((m, i) => i > position && m.topic === shown?.topic)
   const birth = useBirth(filter, all, mayRead ? shown?.topic ?? filter : '', shown?.time ?? retained?.published)
   const data = useMemo(
     () => fromBase64(shown ? shown.payload : retained?.payload), [shown, retained],
@@ -92,22 +94,12 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
         aside={(
           <span className="muted">
             {exact(count)} since this page was opened{lost > 0 && <span className="warn">, {exact(lost)} skipped</span>}
-            {all.length > 0 && <Button kind="quiet" onClick={() => save('messages.csv', csvOf(all, (m) => textIn(m) ?? m.payload ?? ''))}>CSV</Button>}
+            {all.length > 0 && <Button kind="quiet" onClick={() => saveCSV(all)}>CSV</Button>}
           </span>
         )}
       >
-        <div className="came-list">
-          {all.map((m) => (
-            <button key={m.number} type="button" className="came" aria-pressed={m === chosen} onClick={() => setChosen(m)}>
-              <span className="faint">{timeOfDay(m.time)}</span>
-              <span className="mono">
-                {wild && <span className="muted">{m.topic} </span>}
-                {m.payload ? preview(fromBase64(m.payload)) : ''}
-              </span>
-              <span className="faint">{m.messages > 1 ? `× ${m.messages}` : bytes(m.size)}</span>
-            </button>
-          ))}
-        </div>
+        <HistoryNote filter={filter} past={past} />
+        <MessageList all={all} chosen={chosen} withTopics={wild} choose={setChosen} />
       </Panel>
       {mayPublish && <Publish topic={wild ? (shown?.topic ?? '') : filter} />}
     </div>

@@ -1,0 +1,54 @@
+import { Link } from '@tanstack/react-router'
+import { useState } from 'react'
+import { useMay } from '../../app/session'
+import { Button } from '../../ui/button'
+import { Loaded } from '../../ui/loaded'
+import { Panel } from '../../ui/panel'
+import { KeepHistory } from '../streams/keephistory'
+import { usePublished } from '../streams/past'
+import { overlapping, useStreams } from '../streams/queries'
+import { StoredMessage } from '../streams/storedmessage'
+import { MessageList } from '../topics/messagelist'
+import type { Came } from '../topics/messages'
+
+// Published lists the newest messages of a client that streams have kept.
+export function Published({ id, mount }: { id: string; mount?: string }) {
+  const mayRead = useMay('payloads:read')
+  const all = useStreams().data?.items
+  if (!mayRead || !all || id === '') {
+    return null
+  }
+  const filter = mount?.endsWith('/') ? mount + '#' : '#'
+  const streams = overlapping(all, filter).map((s) => s.name)
+  if (streams.length === 0) {
+    return (
+      <Panel title="Published">
+        <div className="panel-body tools muted">
+          With a history, the messages of this client are listed here.
+          <KeepHistory filter={filter}>Keep history of all topics</KeepHistory>
+        </div>
+      </Panel>
+    )
+  }
+  return <PublishedMessages key={id} streams={streams} client={id} filter={filter} />
+}
+
+function PublishedMessages({ streams, client, filter }: { streams: string[]; client: string; filter: string }) {
+  const found = usePublished(streams, client, filter)
+  const [chosen, setChosen] = useState<Came>()
+  return (
+    <Panel title="Published" aside={<Button kind="quiet" busy={found.isFetching} onClick={() => void found.refetch()}>Refresh</Button>}>
+      <p className="panel-body history-note muted break">
+        {found.data?.length === 0 ? 'No recent message of this client was found.' : 'The newest messages in the history.'} Search and export:
+        {streams.map((name) => <span key={name}> <Link to="/streams/stream" search={{ name, client, filter }}>{name}</Link></span>)}
+      </p>
+      <Loaded of={found}>{(messages) => <MessageList all={messages} chosen={chosen} withTopics choose={setChosen} />}</Loaded>
+      {chosen && (
+        <div className="panel-body">
+          <Link className="mono break" to="/topics" search={{ topic: chosen.topic }}>{chosen.topic}</Link>
+          <StoredMessage of={chosen} />
+        </div>
+      )}
+    </Panel>
+  )
+}

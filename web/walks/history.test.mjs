@@ -1,0 +1,277 @@
+// Follows docs/guides/history.md, and visits the page Streams. With SHOTS, it also takes the guide's
+// pictures, history-topic.png and history-rewind.png. The tests build on each other.
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { Broker, freePort, until } from './broker.mjs'
+import { call, flawsOf, launch, login, openPage, shoot } from './browser.mjs'
+
+const rooms = ['attic', 'cellar', 'kitchen']
+const markup = '<img src=x onerror=alert(1)>'
+let broker, browser, page, tenantPort
+let halfway // the second in which each room had sent 100 messages, since 1970
+
+const button = (name, within = page) => within.getByRole('button', { name, exact: true })
+const field = (label, within = page) => within.getByLabel(label, { exact: true })
+const listed = () => page.locator('.came .mono').allInnerTexts()
+const reading = (n) => JSON.stringify({ n, temp: Math.round(200 + 30 * Math.sin(n / 15)) / 10 })
+const open = (address) => page.goto(broker.url + '#/' + address)
+const localTime = (second) => new Date(second * 1000).toISOString().slice(0, 19).replace(/:00$/, '') // The browser has UTC.
+
+async function publishReadings(client, first, last) {
+  for (let n = first; n <= last; n++) {
+    await Promise.all(rooms.map((room) => client.publishAsync(`home/${room}`, reading(n), { qos: 1 })))
+    if (process.env.SHOTS) {
+      await page.waitForTimeout(150) // so that the chart in the picture has a time axis
+    }
+  }
+}
+
+// inspect checks the page at both widths, and takes its pictures.
+async function inspect(name) {
+  for (const width of [390, 1360]) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))))
+    assert.deepEqual(await flawsOf(page, `${name} at ${width} px`), [])
+  }
+  await shoot(page, `history-${name}`)
+  assert.deepEqual(page.troubles, [])
+}
+
+async function guidePicture(name) {
+  if (process.env.SHOTS) {
+    await page.setViewportSize({ width: 1240, height: name === 'topic' ? 800 : 600 })
+    await page.waitForTimeout(500)
+    await page.getByRole('main').screenshot({ path: join(process.env.SHOTS, `history-${name}.png`) })
+    await page.setViewportSize({ width: 1360, height: 800 })
+  }
+}
+
+async function submit(fields, action = 'Save') {
+  const dialog = page.getByRole('dialog')
+  for (const [label, value] of Object.entries(fields)) {
+    await field(label, dialog).fill(value)
+  }
+  await button(action, dialog).click()
+}
+
+async function confirm(label, action = 'Delete') {
+  await button(label).click()
+  await button(action, page.getByRole('alertdialog')).click()
+}
+
+async function download(label) {
+  const started = page.waitForEvent('download')
+  await button(label).click()
+  return (await readFile(await (await started).path(), 'utf8')).trimEnd().split(/\r?\n/)
+}
+
+before(async () => {
+  tenantPort = await freePort()
+  broker = await Broker.start(
+    `persistence true\npersistence_location FOLDER/\nlistener ${tenantPort} 127.0.0.1\ntenant_from user:@`,
+  )
+  broker.addOperator()
+  browser = await launch()
+  page = await openPage(browser, { bypassCSP: true, timezoneId: 'UTC', locale: 'en-GB' })
+  page.on('dialog', () => page.troubles.push('a script has run'))
+  await login(page, broker)
+})
+after(async () => {
+  await browser.close()
+  await broker.stop()
+})
+
+test('one button turns on a history, whose messages are charted after a restart', async () => {
+  await open('topics?topic=home/kitchen')
+  await button('Keep history of home/#').waitFor()
+  await inspect('off')
+  await button('Keep history of home/#').click()
+  await page.getByText('0 from the history').waitFor()
+
+  const sensor = await broker.connect('sensor', { reconnectPeriod: 0 })
+  await publishReadings(sensor, 1, 100)
+  await (await broker.connect('visitor')).endAsync()
+  halfway = Math.floor(Date.now() / 1000)
+  await until('a later second', () => Date.now() >= (halfway + 1) * 1000 + 100)
+  await publishReadings(sensor, 101, 150)
+  await sensor.endAsync()
+  await page.goto('about:blank')
+  await broker.halt()
+  await broker.run()
+
+  await page.context().clearCookies()
+  await login(page, broker)
+  await open('topics')
+  await button('Open home').click()
+  await page.getByRole('row', { name: /kitchen.*"n":150/ }).click()
+  await page.getByText('150 from the history').waitFor()
+  assert.deepEqual(await listed(), Array.from({ length: 150 }, (_, i) => reading(150 - i)))
+  const chart = page.getByRole('figure', { name: 'Values of n' })
+  assert.match(await chart.innerText(), /n 150/)
+  await chart.locator('.u-over').hover({ position: { x: 1, y: 20 } })
+  await until('an early value in the chart', async () => Number(/n (\d+)/.exec(await chart.innerText())[1]) < 50)
+  await button('temp').click()
+  await guidePicture('topic')
+  await page.getByText('Changes since the previous message').click()
+  assert.match(await page.locator('.diff del').first().innerText(), /"n": 149/)
+  await inspect('topic')
+})
+
+test('live messages join the stored ones without a gap or a repeat', async () => {
+  const sensor = await broker.connect('sensor')
+  await sensor.publishAsync(`home/${markup}`, markup, { qos: 1 })
+  let sent = 150
+  await open('clients')
+  await open('topics?topic=home/attic')
+  await until('live messages', async () => {
+    await sensor.publishAsync('home/attic', reading(++sent), { qos: 1 })
+    return parseInt(await page.getByText(/since this page was opened/).innerText()) >= 20
+  })
+  // The page's second read has all of them, so the last ones are both live and stored.
+  await page.getByRole('button', { name: 'Live', exact: true }).click()
+  await page.getByRole('button', { name: 'Paused', exact: true }).click()
+  await page.getByText(`${sent} from the history`).waitFor()
+  assert.deepEqual(await listed(), Array.from({ length: sent }, (_, i) => reading(sent - i)))
+})
+
+test('rewind shows the tree as it was, beside the connects and disconnects', async () => {
+  await open('topics?topic=home/kitchen')
+  await button('Rewind').click()
+  const row = (text) => page.getByRole('row', { name: text })
+  await row(/kitchen.*"n":150/).waitFor()
+  await row(markup).waitFor()
+  await field('Time').fill(localTime(halfway))
+  for (const room of rooms) {
+    await row(new RegExp(`${room}.*"n":100,`)).waitFor()
+  }
+  assert.equal(await row(markup).count(), 0)
+  await page.getByRole('listitem').filter({ hasText: 'visitor' }).first().waitFor()
+  await field('Time').blur()
+  await guidePicture('rewind')
+  await inspect('rewind')
+
+  const slider = page.getByRole('slider')
+  await slider.press('End')
+  await row(/kitchen.*"n":150/).waitFor()
+  const latest = Number(await slider.inputValue())
+  await slider.press('ArrowLeft')
+  await until('the address', () => page.url().includes(encodeURIComponent(new Date((latest - 1) * 1000).toISOString())))
+  await field('Time').fill('2020-01-01T03:12')
+  await page.getByText('No messages up to this time').waitFor()
+  await button('Back to live').click()
+  await page.getByText('150 from the history').waitFor()
+})
+
+test('the page of a client lists what it has published', async () => {
+  await (await broker.connect('door')).publishAsync('home/door', markup, { qos: 1 })
+  await open('clients/client?id=door')
+  await page.locator('.came').click()
+  await page.locator('.payload').getByText(markup).waitFor()
+  assert.deepEqual(await listed(), [`home/door ${markup}`])
+  await inspect('client')
+  await open('clients/client?id=visitor')
+  await page.getByText('No recent message of this client was found').waitFor()
+})
+
+test('a stream is created, searched, exported in full and changed', async () => {
+  await page.getByRole('link', { name: 'Streams', exact: true }).click()
+  await button('New stream').click()
+  await submit({ 'Name': 'plant', 'Topic filters': 'plant/#\n', 'Maximum size': '5' })
+  await page.getByRole('dialog').getByRole('alert').getByText(/max_bytes/).waitFor()
+  await inspect('dialog')
+  await submit({ 'Maximum size': '50M' })
+  await page.getByRole('link', { name: 'plant' }).waitFor()
+
+  const press = await broker.connect('press')
+  const total = 12_000 // more than a page of the export
+  for (let n = 0; n < total; n += 500) {
+    await Promise.all(Array.from({ length: 500 }, (_, i) => press.publishAsync(`plant/${i % 2}`, `{"n":${n + i}}`, { qos: 1 })))
+  }
+  await press.publishAsync('plant/note', '=1+1', { qos: 1 })
+  await page.getByRole('row', { name: /plant.*12,001/ }).waitFor()
+  await inspect('streams')
+
+  await page.getByRole('link', { name: 'plant' }).click()
+  await page.getByText('100 messages shown').waitFor()
+  await button('Show more').click()
+  await page.getByText('200 messages shown').waitFor()
+  const lines = await download('Export JSON lines')
+  assert.deepEqual(lines.slice(0, total).map((line) => JSON.parse(JSON.parse(line).payload).n), [...Array(total).keys()])
+  const rows = await download('Export CSV')
+  assert.equal(rows.length, total + 2)
+  assert.match(rows[0], /topic/)
+  assert.match(rows.at(-1), /'=1\+1/)
+
+  await field('Topic filter').fill('plant/1')
+  await field('SQL').fill('SELECT nonsense(')
+  await button('Search').click()
+  await page.getByRole('alert').getByText(/line 1/).waitFor()
+  await field('SQL').fill('SELECT payload.n * 2 AS twice FROM "plant/#" WHERE payload.n > 11994')
+  await button('Search').click()
+  await page.getByText('3 results shown').waitFor()
+  await page.getByText('{"twice":23998}').waitFor()
+  await inspect('stream')
+  assert.equal((await download('Export CSV')).length, 4)
+  await field('To').fill(localTime(halfway))
+  await button('Search').click()
+  await page.getByText('No matching messages').waitFor()
+
+  await button('Change').click()
+  await submit({ 'Maximum age': '2d' })
+  await page.getByText('2d, 50M').waitFor()
+})
+
+test('a deleted stream is gone', async () => {
+  await open('streams/stream?name=plant')
+  await confirm('Delete stream')
+  await page.getByRole('link', { name: 'history-home' }).waitFor()
+  await page.getByRole('link', { name: 'plant' }).waitFor({ state: 'detached' })
+  assert.deepEqual(page.troubles, [])
+})
+
+test('a tenant learns why it has no history, and then sees only its own', async () => {
+  await call(page, 'tenants', { name: 'acme' })
+  await call(page, 'tenants/acme/users/dev', { password: 'secret' }, 'PUT')
+  broker.command(['admin', 'user', 'add', 'ann', '--role', 'admin', '--tenant', 'acme'], broker.password + '\n')
+  const ann = await openPage(browser)
+  await ann.goto(broker.url + '#/topics')
+  await ann.getByLabel('Name').fill('ann')
+  await ann.getByLabel('Password').fill(broker.password)
+  await button('Log in', ann).click()
+  await button('Keep history of all topics', ann).click()
+  await ann.getByRole('dialog').getByText(/stream_bytes/).waitFor()
+  await button('Close', ann).click()
+
+  await call(page, 'tenants/acme', { limits: 'limit per=tenant stream_bytes=1G' }, 'PATCH')
+  ann.on('response', (a) => a.status() >= 400 && ann.troubles.push(`${a.status()} ${a.url()}`))
+  await button('Keep history of all topics', ann).click()
+  await button('Rewind', ann).waitFor()
+  const device = await broker.connect('sensor', { port: tenantPort, username: 'dev@acme', password: 'secret' })
+  await device.publishAsync('home/kitchen', 'of acme', { qos: 1 })
+  for (const [address, text] of Object.entries({
+    'topics?topic=home/kitchen': '1 from the history', 'topics?topic=home/kitchen&at=2100-01-01T00:00:00Z': '1 topic with a stored message',
+    'clients/client?id=sensor': 'of acme', 'streams': 'Oldest', 'streams/stream?name=history': 'of acme',
+  })) {
+    await ann.goto(broker.url + '#/' + address)
+    await ann.getByRole('main').getByText(text).first().waitFor()
+    await ann.locator('[aria-busy]').first().waitFor({ state: 'detached' })
+    assert.doesNotMatch(await ann.content(), /history-home|attic|\$tenant/, address)
+  }
+  assert.deepEqual(ann.troubles, [])
+  await ann.context().close()
+})
+
+test('without persistence, the button says what is missing', async (t) => {
+  const volatile = await Broker.start('')
+  t.after(() => volatile.stop())
+  volatile.addOperator()
+  const other = await openPage(browser)
+  await login(other, volatile)
+  await other.goto(volatile.url + '#/topics')
+  await button('Keep history of all topics', other).click()
+  await other.getByRole('dialog').getByText(/persistence/).waitFor()
+  assert.deepEqual(other.troubles, [])
+  await other.context().close()
+})
