@@ -223,6 +223,50 @@ test('a stream is created, searched, exported in full and changed', async () => 
   await page.getByText('2d, 50M').waitFor()
 })
 
+test('a stream lists its readers', async () => {
+  const reader = await broker.connect('archiver')
+  await reader.subscribeAsync('$stream/plant/plant/note', { qos: 1 })
+  await open('streams/stream?name=plant')
+  await page.getByRole('row', { name: /archiver.*plant\/note.*0 messages/ }).waitFor()
+  await reader.unsubscribeAsync('$stream/plant/plant/note')
+})
+
+test('a queue shows its length, its members and its dead letters', async () => {
+  await open('streams?part=queues')
+  await button('New queue').click()
+  await inspect('queue-dialog')
+  await submit({ 'Name': 'work', 'Topic filter': 'jobs/#' })
+  await page.getByRole('link', { name: 'work' }).waitFor()
+  const boss = await broker.connect('boss')
+  for (const job of ['good', markup, 'fine']) {
+    await boss.publishAsync('jobs/print', job, { qos: 1 })
+  }
+  await page.getByRole('row', { name: /work jobs\/# 3 .* ago 0 0/ }).waitFor()
+  await inspect('queues')
+
+  let refusing = true
+  const done = []
+  const customHandleAcks = (topic, payload, packet, acknowledge) => {
+    const refused = refusing && String(payload) === markup
+    if (!refused) {
+      done.push(String(payload))
+    }
+    acknowledge(refused ? 0x80 : 0)
+  }
+  await (await broker.connect('worker', { customHandleAcks })).subscribeAsync('$queue/work', { qos: 1 })
+  await page.getByRole('link', { name: 'work' }).click()
+  await page.getByRole('link', { name: 'worker' }).waitFor()
+  await page.getByRole('row', { name: markup }).waitFor()
+  await inspect('queue')
+  refusing = false
+  await button('Retry').click()
+  await page.getByRole('heading', { name: 'Dead letters' }).waitFor({ state: 'detached' })
+  await until('the retried job', () => done.length === 3)
+  assert.deepEqual(done, ['good', 'fine', markup])
+  await confirm('Delete queue')
+  await page.getByText('No queues').waitFor()
+})
+
 test('a deleted stream is gone', async () => {
   await open('streams/stream?name=plant')
   await confirm('Delete stream')

@@ -16,6 +16,7 @@ import { Overview } from '../pages/overview/overview'
 import { Problems } from '../pages/problems/problems'
 import { RetainedPage } from '../pages/retained/retained'
 import { Settings } from '../pages/settings/settings'
+import { QueuePage } from '../pages/streams/queue'
 import { StreamPage } from '../pages/streams/stream'
 import { Streams } from '../pages/streams/streams'
 import { Subscriptions } from '../pages/subscriptions/subscriptions'
@@ -66,6 +67,7 @@ const tree = root.addChildren([
     page('/retained', RetainedPage),
     page('/streams', Streams),
     page('/streams/stream', StreamPage),
+    page('/streams/queue', QueuePage),
     page('/subscriptions', Subscriptions),
     page('/problems', Problems),
     page('/traces', Traces),

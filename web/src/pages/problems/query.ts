@@ -10,7 +10,7 @@ export type Subject = Pick<Finding, 'kind' | 'name' | 'client' | 'tenant' | 'use
 export const kinds: Record<Finding['kind'], string> = {
   machine: 'Cluster', store: 'Disk', broker: 'Broker', bridge: 'Bridge', flow: 'Flow', certificate: 'Certificate expiry',
   settings: 'Settings', slow: 'Slow consumer', flapping: 'Flapping client', denied: 'Denied', dropped: 'Dropped messages',
-  refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic', stream: 'Stream',
+  refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic', stream: 'Stream', queue: 'Queue',
 }
 
 export const titleOf = (p: Subject): string => (p.cause === 'taken_over' ? 'Duplicate client id' : kinds[p.kind])

@@ -10,7 +10,7 @@ const pages: Record<Subject['kind'], string> = {
   bridge: 'guides/bridge.md#when-the-bridge-breaks', flow: 'flows.md#retries-and-dead-letters',
   certificate: 'listeners.md#certificate-reload', settings: 'unio.conf.md', slow: 'unio.conf.md#max_queued_messages',
   flapping: 'guides/clients.md', denied: 'reasons.md#denied', dropped: 'reasons.md#dropped', refused: 'reasons.md#refused',
-  limited: 'reasons.md#limited', unsupported: 'console.md#problems', stream: 'streams.md',
+  limited: 'reasons.md#limited', unsupported: 'console.md#problems', stream: 'streams.md', queue: 'queues.md',
 }
 
 // remedyPage returns the place in the manual that says what to do about a problem.

@@ -9,7 +9,7 @@ function splitName(qualified: string) {
   return second ? { tenant: first, name: second } : { name: first }
 }
 
-// Who names the client, bridge, flow, stream, listener or node that a problem is about.
+// Who names the client, bridge, flow, stream, queue, listener or node that a problem is about.
 export function Who({ of: p }: { of: Subject }) {
   const further = [!p.client && p.tenant && `tenant ${p.tenant}`, p.user && `user ${p.user}`, p.node && `on ${p.node}`].filter(Boolean)
   return (
@@ -18,6 +18,7 @@ export function Who({ of: p }: { of: Subject }) {
       {p.kind === 'bridge' && <Link to="/bridges">{p.name}</Link>}
       {p.kind === 'flow' && p.name && <Link to="/flows/flow" search={{ name: p.name }}>{p.name}</Link>}
       {p.kind === 'stream' && p.name && <Link to="/streams/stream" search={splitName(p.name)}>{p.name}</Link>}
+      {p.kind === 'queue' && p.name && <Link to="/streams/queue" search={splitName(p.name)}>{p.name}</Link>}
       {p.kind === 'certificate' && <Link to="/listeners">{p.name}</Link>}
       {p.kind === 'machine' && <Link to="/nodes">{p.name ?? 'the cluster'}</Link>}
       {p.address && <div className="mono muted">{p.address}</div>}

@@ -5,8 +5,10 @@ import { useTenant } from '../../app/session'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
 import { say } from '../../ui/toast'
+import { CountField } from './countfield'
 import { NameField } from './namefield'
 import { named, useRefresh, type Stream } from './queries'
+import { RetentionFields } from './retention'
 
 type Definition = Stream['definition']
 type Props = { tenant?: string; old?: Stream; taken?: readonly string[]; close: () => void }
@@ -30,15 +32,6 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
       close()
     },
   })
-  const text = (key: 'max_age' | 'max_bytes', placeholder: string) => (
-    <input value={definition[key] ?? ''} placeholder={placeholder} onChange={(e) => change({ [key]: e.target.value.trim() || undefined })} />
-  )
-  const number = (key: 'keep' | 'max_topics' | 'partitions', placeholder: string, disabled = false) => (
-    <input
-      type="number" min={1} value={definition[key] ?? ''} placeholder={placeholder} disabled={disabled}
-      onChange={(e) => change({ [key]: e.target.valueAsNumber || undefined })}
-    />
-  )
   return (
     <Modal
       title={old ? `Change ${old.name}` : 'New stream'} action="Save" wide busy={save.isPending} error={save.error}
@@ -49,11 +42,19 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
         <textarea required rows={2} value={definition.filters.join('\n')} onChange={(e) => change({ filters: e.target.value.split('\n') })} />
       </Field>
       <div className="form">
-        <Field label="Maximum age" help="Such as 12h or 7d">{text('max_age', 'no limit')}</Field>
-        <Field label="Maximum size" help="Such as 100M or 2G">{text('max_bytes', '1G')}</Field>
-        <Field label="Messages per topic" help="With a number, the stream is a history">{number('keep', 'no limit')}</Field>
-        <Field label="Maximum topics" help="Only for a history">{number('max_topics', '10000', !definition.keep)}</Field>
-        <Field label="Partitions" help="Cannot be changed later">{number('partitions', '1', old !== undefined)}</Field>
+        <RetentionFields of={definition} change={change} />
+        <CountField
+          label="Messages per topic" help="This makes it a history" placeholder="no limit"
+          value={definition.keep} onChange={(keep) => change({ keep })}
+        />
+        <CountField
+          label="Maximum topics" help="Only for a history" placeholder="10000" disabled={!definition.keep}
+          value={definition.max_topics} onChange={(max_topics) => change({ max_topics })}
+        />
+        <CountField
+          label="Partitions" help="Cannot be changed later" placeholder="1" disabled={old !== undefined}
+          value={definition.partitions} onChange={(partitions) => change({ partitions })}
+        />
         {!own && !tenant && (
           <Field label="When the disk is full">
             <select value={definition.store_full ?? 'refuse'} onChange={(e) => change({ store_full: e.target.value })}>
