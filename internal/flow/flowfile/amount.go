@@ -2,13 +2,15 @@ package flowfile
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// Size is a number of bytes as people write it, such as "500M". The units are powers of 1024.
+// Size is a number of bytes as people write it, such as "500M". As in the limits of a rules file,
+// M is a million. Mi and the like are powers of 1024.
 type Size string
 
 // UnmarshalTOML accepts a bare number, too.
@@ -17,15 +19,19 @@ func (s *Size) UnmarshalTOML(v any) error {
 	return nil
 }
 
-var sizeText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$`)
+var sizeText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])(I?))?B?$`)
 
 // Bytes returns the number of bytes.
 func (s Size) Bytes() (int64, error) {
 	parts := sizeText.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(string(s))))
 	if parts != nil {
 		n, _ := strconv.ParseFloat(parts[1], 64) // The pattern allows only a number.
+		base := 1000.0
+		if parts[3] != "" {
+			base = 1024
+		}
 		if parts[2] != "" {
-			n *= float64(int64(1) << (10 * (strings.Index("KMGT", parts[2]) + 1)))
+			n *= math.Pow(base, float64(strings.Index("KMGT", parts[2])+1))
 		}
 		if n <= 1<<60 {
 			return int64(n), nil

@@ -40,7 +40,7 @@ const Refuse = "refuse"
 // The defaults and limits of streams and queues.
 const (
 	defaultLogSize = Size("1G")
-	minLogBytes    = 1 << 20
+	minLogBytes    = 1_000_000
 	maxFilters     = 32
 	maxFilterBytes = 1024
 	maxKeep        = 10_000

@@ -36,10 +36,10 @@ func TestAStreamStaysWithinMaxBytesAndCountsWhatAReaderMisses(t *testing.T) {
 	}
 	p := h.partition()
 	testenv.Until(t, "the stream is trimmed", func() bool {
-		return p.storedBytes(p.log.Size()) <= 1<<20*21/20
+		return p.storedBytes(p.log.Size()) <= 1_050_000
 	})
 	got, missed := h.rest(slow, 100)
-	if len(got) < 1000 || int64(len(got))+missed != total ||
+	if len(got) < 960 || int64(len(got))+missed != total ||
 		strings.TrimSpace(got[0]) != strconv.Itoa(int(missed)) {
 		t.Errorf("got %d messages from %s on, and missed %d", len(got), got[0][990:], missed)
 	}
@@ -128,7 +128,7 @@ func TestLongClientIDsCountForMaxBytes(t *testing.T) {
 		}
 	}
 	trimmer.period(t)
-	if n := trimmer.p.log.Size().Messages; n < 200 || n > 210 {
+	if n := trimmer.p.log.Size().Messages; n < 195 || n > 200 {
 		t.Errorf("the stream has %d messages of 5000 bytes", n)
 	}
 }

@@ -317,7 +317,7 @@ func (c *Catalog) Warnings() (all []string) {
 	if now.volume > 0 && sum > float64(now.volume)/2 {
 		all = append(all, fmt.Sprintf("streams and queues may grow to more than half of the "+
 			"store's volume: their max_bytes add up to %.0f MB of %d MB",
-			sum/(1<<20), now.volume>>20))
+			sum/1e6, now.volume/1e6))
 	}
 	return all
 }

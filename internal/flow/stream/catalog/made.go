@@ -232,7 +232,7 @@ func (c *Catalog) checkUsage(t *broker.Tenant, before, after usage) error {
 			"each partition counts as one", ErrLimit, streams)
 	case after.bytes > max(before.bytes, bytes):
 		return fmt.Errorf("%w: max_bytes of the tenant's streams and queues would add up to %d MB, "+
-			"but stream_bytes allows %d MB", ErrLimit, after.bytes>>20, bytes>>20)
+			"but stream_bytes allows %d MB", ErrLimit, after.bytes/1e6, bytes/1e6)
 	case after.logs > max(before.logs, maxTenantLogs):
 		return fmt.Errorf("%w: the broker has no room for more streams and queues of tenants",
 			ErrLimit)
