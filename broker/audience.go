@@ -7,8 +7,19 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// audience returns Options.Audience for bt.message.
+// audience returns Options.Audience for bt.message. A delayed message that waits is only for its
+// log, whatever the options of this node are.
 func (bt *batch) audience() string {
+	if bt.message.topic[0] != '$' && bt.o.Audience == nil {
+		return ""
+	}
+	return bt.findAudience()
+}
+
+func (bt *batch) findAudience() string {
+	if isWaiting(bt.message.topic) {
+		return DelayedLog
+	}
 	if bt.o.Audience == nil {
 		return ""
 	}

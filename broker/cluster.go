@@ -159,6 +159,9 @@ func (b *Broker) routeParcels(bt *batch) int {
 	}
 	n := b.spread(bt, "")
 	all := b.cluster.Route(m.topic, m.qos, others)
+	if len(all) > 0 && bt.audience() != "" {
+		all = nil // No shared subscription belongs to an audience.
+	}
 	for i, group := range all {
 		all[i] = bt.placeByKey(group)
 	}

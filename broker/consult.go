@@ -58,7 +58,8 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 
 func (c *conn) toPublish(p *mqtt.Publish) Access {
 	return Access{
-		Client: c.client, Action: ActionPublish, Topic: p.Topic, QoS: p.QoS, Retain: p.Retain,
+		Client: c.client, Action: ActionPublish, Topic: c.b.undelayed(c.b.options.Load(), p.Topic),
+		QoS: p.QoS, Retain: p.Retain,
 	}
 }
 

@@ -145,6 +145,14 @@ var errNoRoomForMessage = fmt.Errorf("no room for the message: %w", mqtt.QuotaEx
 // the broker accepts the message, it becomes bt.message. taken says that an Interceptor has taken
 // it, so the broker must not route it.
 func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
+	if bt.o.Delay != nil && from.Origin != store.OriginNode {
+		return bt.acceptDelayed(from, m)
+	}
+	return bt.acceptNow(from, m)
+}
+
+// acceptNow is accept for a topic in which $delayed/ has no meaning.
+func (bt *batch) acceptNow(from Source, m store.Message) (taken bool, err error) {
 	m.Origin, m.Hops = from.Origin, from.Hops
 	if m.Accepted == 0 {
 		m.Accepted = bt.date

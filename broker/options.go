@@ -73,6 +73,8 @@ type Options struct {
 	// with the result get messages to the topic, once each, and no shared subscription does. It
 	// must not wait, and may be nil.
 	Audience func(topic []byte) string
+	// Delay turns delayed messages on. If it is nil, topics with $delayed/ are ordinary ones.
+	Delay *DelayOptions
 	// TenantResponseTopics adds the prefix of a tenant to the Response Topics that its clients
 	// send, and removes it from those that they get. One below TenantRoot is refused in any case.
 	TenantResponseTopics bool

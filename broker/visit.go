@@ -32,6 +32,13 @@ func (v Visit) MaxPayload() int64 {
 // retain flag of m.
 func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	c, name := v.client, []byte(m.Topic)
+	_, target, err := v.b.splitDelayed(v.b.options.Load(), name)
+	if err != nil {
+		return err
+	}
+	if target != nil {
+		name = target
+	}
 	a := v.b.allowance(c, "")
 	if a != nil {
 		defer a.End()

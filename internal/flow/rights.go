@@ -59,8 +59,12 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 	if !u.reaches(m.Topic) || action == broker.ActionPublish && u.forges(m.Topic) {
 		return false
 	}
+	name := m.Topic
+	if action == broker.ActionPublish {
+		name = f.s.o.Broker.Undelayed(name)
+	}
 	return f.s.o.Authorizer.Authorize(broker.Access{
-		Client: u.client, Action: action, Topic: []byte(m.Topic), QoS: m.QoS, Retain: m.Retain,
+		Client: u.client, Action: action, Topic: []byte(name), QoS: m.QoS, Retain: m.Retain,
 		Size: len(m.Payload),
 	})
 }
