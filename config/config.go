@@ -134,6 +134,8 @@ type Config struct {
 	TenantResponseTopics bool
 	// FlowKeyFile has the keys that encrypt the connectors from the API: see FlowKey.
 	FlowKeyFile string
+	// Delayed has the options of delayed messages.
+	Delayed Delayed
 	// SparkplugAware keeps the birth messages of Sparkplug below $sparkplug/certificates.
 	SparkplugAware bool
 	// AuditLog is the file for security events; empty for none.

@@ -66,6 +66,7 @@ var globalOptions = []Option{
 	},
 	brokerBool("connection_messages", "true", "Logs each connect and disconnect.",
 		func(c *Config) *bool { return &c.ConnectionMessages }),
+	delayedMessages,
 	brokerBool("enable_control_api", "false", "Answers requests about listeners and plugins that "+
 		"clients publish to $CONTROL/broker/v1. acl_file or rules_file decide who may publish "+
 		"there; without them all clients may.",
@@ -167,6 +168,8 @@ var globalOptions = []Option{
 		"The number of connections that one address may open per second; further ones are closed "+
 			"immediately. IPv6 addresses in the same /64 count as one address. 0 for no limit.",
 		func(c *Config) *int { return &c.MaxConnectionRate }),
+	maxDelayedBytes,
+	maxDelayedMessages,
 	brokerNumber("max_inflight_bytes", 0, 1<<31-1, "bytes", "0",
 		"The maximum payload bytes of QoS 1 and 2 messages in flight to a client; 0 for no limit.",
 		func(c *Config) *int64 { return &c.MaxInflightBytes }).lowest(),

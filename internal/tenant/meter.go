@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -85,7 +86,14 @@ func (ts *Tenants) sampleStoredBytes(name string, date time.Time) {
 	for _, held := range ts.loadedTenants() {
 		ids[held.Name] = held.current.Load().ID
 	}
-	for tenant, bytes := range ts.opts.Broker.StoredByTenant() {
+	stored := make(map[string]int64)
+	maps.Copy(stored, ts.opts.Broker.StoredByTenant())
+	for _, count := range ts.storedElsewhere {
+		for tenant, bytes := range count() {
+			stored[tenant] += bytes
+		}
+	}
+	for tenant, bytes := range stored {
 		if name == "" || name == tenant {
 			ts.usage.Add(usage.Tenant{Name: tenant, ID: ids[tenant]}, date,
 				usage.Figures{StoredBytes: bytes})

@@ -67,6 +67,8 @@ type Tenants struct {
 	decoy auth.Decoy
 	// usage records what each tenant uses, by the hour.
 	usage *usage.Log
+	// storedElsewhere has the arguments of CountStored.
+	storedElsewhere []func() map[string]int64
 	// changeRequest tells the nodes that the state, limits, rules or users of the named tenant have
 	// changed.
 	changeRequest *fanout.Question[string, struct{}]
@@ -131,6 +133,12 @@ func New(o Options) *Tenants {
 // several times. Call OnDelete before Start.
 func (ts *Tenants) OnDelete(step func(ctx context.Context, name string) error) {
 	ts.deletionSteps = append(ts.deletionSteps, step)
+}
+
+// CountStored adds to the stored bytes in the usage of tenants. bytes returns what this node has of
+// each tenant, by its name. Call CountStored before Start.
+func (ts *Tenants) CountStored(bytes func() map[string]int64) {
+	ts.storedElsewhere = append(ts.storedElsewhere, bytes)
 }
 
 // Prepare implements part.Part.

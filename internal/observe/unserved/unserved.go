@@ -1,5 +1,6 @@
-// Package unserved notices clients that use topic prefixes which other brokers give a meaning. To
-// Unio these are ordinary topics, so such clients get no error, and no messages.
+// Package unserved notices clients that use topic prefixes which have a meaning in other brokers,
+// or only in another configuration. These are ordinary topics, so such clients get no error, and no
+// messages.
 package unserved
 
 import (
@@ -19,10 +20,12 @@ import (
 const delayed = "$delayed/"
 
 var remedies = map[string]string{
-	"$queue/":     "for a shared subscription, use $share/GROUP/",
-	"$stream/":    "to get missed messages, use a persistent session",
+	"$queue/":     "define a queue, or use $share/GROUP/ for a shared subscription",
+	"$stream/":    "define a stream, or use a persistent session to get missed messages",
+	"$s/":         "define a stream, or use a persistent session to get missed messages",
+	"$history/":   "define a stream with keep",
 	"$exclusive/": "to deliver each message to one client, use $share/GROUP/",
-	delayed:       "the message does not reach the topic after the delay",
+	delayed:       "set delayed_messages true, or the message never reaches its topic",
 }
 
 // maxUses is how many uses are kept. A further one replaces the oldest of the tenant with the most.
@@ -44,6 +47,10 @@ func (u Use) Advice() string {
 
 // Uses has the latest uses. The zero value is empty.
 type Uses struct {
+	// Served reports whether a prefix has its meaning now. It may be nil, must not wait, and must be
+	// set before any method is called.
+	Served func(prefix string) bool
+
 	mountPoints atomic.Pointer[[]string] // nil: no listener has one
 
 	mu  sync.Mutex
@@ -85,14 +92,20 @@ func hasPrefix[S string | []byte](s S, prefix string) bool {
 	return len(s) >= len(prefix) && string(s[:len(prefix)]) == prefix
 }
 
-// List returns a copy of them.
+// List returns the uses of the prefixes that are not served.
 func (s *Uses) List() []Use {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.all)
+	all := slices.Clone(s.all)
+	s.mu.Unlock()
+	return slices.DeleteFunc(all, func(u Use) bool { return s.isServed(u.Prefix) })
 }
 
+func (s *Uses) isServed(prefix string) bool { return s.Served != nil && s.Served(prefix) }
+
 func (s *Uses) note(c *broker.Client, mountPoint, prefix string) {
+	if s.isServed(prefix) {
+		return
+	}
 	u := Use{
 		Client: clip.End(c.ID, clip.Name), Prefix: prefix, Tenant: c.TenantName(),
 		MountPoint: clip.End(strings.Clone(mountPoint), clip.Name), Count: 1, Last: time.Now(),

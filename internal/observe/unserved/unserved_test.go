@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 )
 
 func TestATenantReplacesOnlyItsOwnUses(t *testing.T) {
@@ -20,5 +21,25 @@ func TestATenantReplacesOnlyItsOwnUses(t *testing.T) {
 	}
 	if all := uses.List(); len(all) != maxUses || all[maxUses-1].Tenant != "quiet" {
 		t.Errorf("the uses are %+v", all)
+	}
+}
+
+func TestOnlyPrefixesThatAreNotServedAreListed(t *testing.T) {
+	t.Parallel()
+	served := "$queue/"
+	uses := Uses{Served: func(prefix string) bool { return prefix == served }}
+	uses.SetListeners([]config.Listener{{MountPoint: "site/"}})
+	for _, filter := range []string{
+		"$queue/jobs", "site/$history/5/#", "$tenant/acme/$s/earliest/#", "$stream/a", "a/$s/b",
+	} {
+		uses.Subscribed(&broker.Client{ID: "c"}, filter, 0)
+	}
+	served = "$stream/"
+	var got []string
+	for _, u := range uses.List() {
+		got = append(got, u.MountPoint+u.Prefix)
+	}
+	if want := "[$tenant/acme/$s/ site/$history/]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }
