@@ -9,10 +9,13 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/auth/guard"
 	"github.com/uniomq/unio/internal/aclrefresh"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/bridge"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
@@ -22,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream"
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/delayed"
 	"github.com/uniomq/unio/internal/flow/stream/feed"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/flow/stream/queue"
@@ -58,6 +62,8 @@ type services struct {
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
 	machines     *fanout.Machines
+	values       *sharded.Values
+	bans         *guard.List
 	flows        *flow.Flows      // set by its feature, like the next two
 	catalog      *catalog.Catalog // has the definitions of streams and queues
 	streams      *stream.Streams
@@ -109,6 +115,14 @@ var features = []func(*services) part.Part{
 	},
 	func(v *services) part.Part { return feed.Feature{Streams: v.streams} },
 	func(v *services) part.Part { return queue.New(v.catalog, v.cluster.Home) },
+	func(v *services) part.Part {
+		return delayed.New(delayed.Options{
+			Host: v.logHost(), Values: v.values, Tenants: v.tenants, Limit: v.limiter.DelayedLimit,
+			Banned: func(tenant, id, user string) bool {
+				return v.bans.Find(auth.Login{Tenant: tenant, Client: id, User: user}) != nil
+			},
+		})
+	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }
@@ -157,6 +171,8 @@ type (
 	}
 	// Reserves reports whether operators must not publish to a topic.
 	withTopics interface{ Reserves(topic string) bool }
+	// Serves reports whether a topic prefix such as $delayed/ has its meaning now.
+	withPrefixes interface{ Serves(prefix string) bool }
 	// Redact removes from a line of the log what may quote a payload.
 	withPayloadsInLog interface{ Redact(line string) string }
 )
@@ -196,6 +212,11 @@ func (s *Server) takeKeys(keys []string) (answer []string) {
 func (s *Server) reserved(topic string) bool {
 	return slices.ContainsFunc(having[withTopics](s.features),
 		func(f withTopics) bool { return f.Reserves(topic) })
+}
+
+func (s *Server) serves(prefix string) bool {
+	return slices.ContainsFunc(having[withPrefixes](s.features),
+		func(f withPrefixes) bool { return f.Serves(prefix) })
 }
 
 func (s *Server) redact(line string) string {

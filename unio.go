@@ -254,7 +254,9 @@ func (s *Server) make() {
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
+		values: values, bans: s.access.Imposed,
 	})
+	s.unserved.Served = s.serves
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
 		Cluster: s.openCluster, Opened: s.cluster.Use,
