@@ -1,0 +1,122 @@
+package integration_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// dial connects a client to a node that may not serve it yet.
+func dial(t *testing.T, n *clitest.Node, p mqtt.Connect) (c *servertest.Client) {
+	t.Helper()
+	testenv.Eventually(t, func() error {
+		c = clitest.Dial(t, n.Port, mqtt.V5)
+		ack, err := c.TryConnect(p)
+		if err == nil && ack.Reason.Failed() {
+			return ack.Reason
+		}
+		return err
+	})
+	return c
+}
+
+// leaveSubscribed makes a persistent session, whose client is then offline.
+func leaveSubscribed(t *testing.T, n *clitest.Node) {
+	t.Helper()
+	c := dial(t, n, hello("subscriber"))
+	c.Subscribe("#", 1)
+	c.Send(new(mqtt.Disconnect))
+}
+
+func TestADelaySurvivesAKillAndAJumpOfTheClock(t *testing.T) {
+	t.Parallel()
+	c := nodetest.OnPort(t, open("delayed_messages true")...)
+	c.DataDir = c.Dir
+	n, shift := clitest.NewNode(t, c), filepath.Join(c.Dir, "clock")
+	n.Prepare = func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), clock.Variable+"="+shift) }
+	n.Start()
+	leaveSubscribed(t, n)
+	pub, began := dial(t, n, hello("pub")), time.Now()
+	send(t, pub, "$delayed/3/a", "soon", "")
+	send(t, pub, "$delayed/3600/a", "relative", "")
+	send(t, pub, fmt.Sprintf("$delayed/%d/a", began.Unix()+7200), "date", "")
+	testenv.WriteFile(t, shift, "24h")
+	waiting(t, n.Admin(), "a=soon", "a=relative")
+	n.Kill()
+	n.Start()
+	sub := dial(t, n, hello("subscriber"))
+	gets(t, sub, "a=date", "a=soon")
+	if time.Since(began) < 3*time.Second {
+		t.Error("the message has come early")
+	}
+	waiting(t, n.Admin(), "a=relative")
+}
+
+// ownerOfLog returns the index of the node that has the delayed messages.
+func ownerOfLog(t *testing.T, nodes []*clitest.Node) (owner int) {
+	t.Helper()
+	testenv.Until(t, "a node has the messages", func() bool {
+		owner = slices.IndexFunc(nodes, func(n *clitest.Node) bool { return metric(t, n) > 0 })
+		return owner >= 0
+	})
+	return owner
+}
+
+func TestAClusterPublishesEachMessageOnceWhenItsOwnerIsKilled(t *testing.T) {
+	t.Parallel()
+	nodes := clitest.StartCluster(t, 3, open("delayed_messages true")...)
+	leaveSubscribed(t, nodes[0])
+	first := dial(t, nodes[0], mqtt.Connect{ClientID: "first"})
+	testenv.Until(t, "the log is open", func() bool {
+		return !first.PublishPacket(message("$delayed/1000/kept", "old", "k")).Failed()
+	})
+	owner := ownerOfLog(t, nodes)
+	other := nodes[(owner+1)%len(nodes)]
+	pub := dial(t, other, mqtt.Connect{ClientID: "pub"})
+	send(t, pub, "$delayed/1000/kept", "new", "k")
+	waiting(t, other.Admin(), "kept=new")
+	var want []string
+	due := time.Now().Unix() + 3
+	for i := range 200 {
+		send(t, pub, fmt.Sprintf("$delayed/%d/a", due+int64(i/100)), fmt.Sprint(i), "")
+		want = append(want, fmt.Sprint("a=", i))
+	}
+	testenv.Until(t, "the first are published", func() bool {
+		return listOf(t, other.Admin(), nil).Total < len(want)
+	})
+	nodes[owner].Kill()
+	waiting(t, other.Admin(), "kept=new")
+	gets(t, dial(t, other, hello("subscriber")), want...)
+}
+
+func TestANodeWithoutTheLogKeepsToTheLimit(t *testing.T) {
+	t.Parallel()
+	nodes := clitest.StartCluster(t, 3, open("delayed_messages true", "max_delayed_messages 1")...)
+	first := dial(t, nodes[0], mqtt.Connect{ClientID: "first"})
+	testenv.Until(t, "the log is open", func() bool {
+		return !first.PublishPacket(message("$delayed/1000/a", "old", "k")).Failed()
+	})
+	other := nodes[(ownerOfLog(t, nodes)+1)%len(nodes)]
+	pub := dial(t, other, mqtt.Connect{ClientID: "pub"})
+	pub.Subscribe("$share/g/$CONTROL/#", 1)
+	testenv.Until(t, "it is refused", func() bool {
+		return pub.Publish("$delayed/0/b", "x", 1) == mqtt.QuotaExceeded
+	})
+	waiting(t, other.Admin(), "a=old")
+	send(t, pub, "$delayed/1000/a", "new", "k")
+	waiting(t, other.Admin(), "a=new")
+	gets(t, pub)
+	send(t, pub, "$delayed/0/a", "", "k")
+	waiting(t, other.Admin())
+}

@@ -1,0 +1,2 @@
+// Package integration has the tests of delayed messages, which need whole nodes.
+package integration
