@@ -104,6 +104,7 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 				netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128"),
 			},
 		},
+		Delayed:         config.Delayed{MaxMessages: 100_000, MaxBytes: 256_000_000},
 		PersistenceFile: "mosquitto.db", User: "mosquitto", SysInterval: 10 * time.Second,
 		OTLP: config.OTLP{SampleRatio: 1}, ACLRefresh: 300,
 		Cluster: config.Cluster{

@@ -1,11 +1,16 @@
 package integration_test
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,11 +68,27 @@ func TestADelaySurvivesAKillAndAJumpOfTheClock(t *testing.T) {
 	waiting(t, n.Admin(), "a=relative")
 }
 
-// ownerOfLog returns the index of the node that has the delayed messages.
+// ownerOfLog returns the index of the node that has the one delayed message that waits.
 func ownerOfLog(t *testing.T, nodes []*clitest.Node) (owner int) {
 	t.Helper()
+	hasMessages := func(n *clitest.Node) bool {
+		var socket net.Dialer
+		web := http.Client{Transport: &http.Transport{
+			DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return socket.DialContext(ctx, "unix", n.AdminSocket)
+			},
+		}}
+		answer, err := web.Get("http://localhost/metrics")
+		if err != nil {
+			return false
+		}
+		defer answer.Body.Close()
+		text, _ := io.ReadAll(answer.Body)
+		return strings.Contains(string(text), "\nunio_delayed_messages 1\n")
+	}
 	testenv.Until(t, "a node has the messages", func() bool {
-		owner = slices.IndexFunc(nodes, func(n *clitest.Node) bool { return metric(t, n) > 0 })
+		owner = slices.IndexFunc(nodes, hasMessages)
 		return owner >= 0
 	})
 	return owner

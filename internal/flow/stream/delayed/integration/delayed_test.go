@@ -90,7 +90,7 @@ func TestWrongRequestsGetAReason(t *testing.T) {
 	refused(t, c, message("$CONTROL/delayed/1/0///a", "x", ""), mqtt.NotAuthorized, "")
 	c.Publish("$delayed/soon/a", "x", 0)
 	send(t, c, "$delayed/42949669/a", "longest", "")
-	if n := s.Broker().Stats().DroppedBy[broker.DropRefused]; n < 11 {
+	if n := s.Broker().Stats().Dropped[broker.DropRefused]; n < 11 {
 		t.Errorf("%d drops are counted", n)
 	}
 	p := hello("will")
@@ -172,7 +172,7 @@ func TestRulesAreAskedAboutTheTopicAtOnceAndWhenItIsDue(t *testing.T) {
 	s.file("rules", rules+"deny publish topic=revoked\n")
 	s.restart()
 	gets(t, s.connect(0, hello("subscriber")), "a=allowed")
-	if n := s.Broker().Stats().DroppedBy[broker.DropUnauthorized]; n != 2 {
+	if n := s.Broker().Stats().Dropped[broker.DropUnauthorized]; n != 2 {
 		t.Errorf("%d drops are counted", n)
 	}
 }
