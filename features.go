@@ -214,9 +214,11 @@ func (s *Server) reserved(topic string) bool {
 		func(f withTopics) bool { return f.Reserves(topic) })
 }
 
-func (s *Server) serves(prefix string) bool {
-	return slices.ContainsFunc(having[withPrefixes](s.features),
-		func(f withPrefixes) bool { return f.Serves(prefix) })
+func servedBy(features part.List) func(prefix string) bool {
+	all := having[withPrefixes](features)
+	return func(prefix string) bool {
+		return slices.ContainsFunc(all, func(f withPrefixes) bool { return f.Serves(prefix) })
+	}
 }
 
 func (s *Server) redact(line string) string {

@@ -256,7 +256,7 @@ func (s *Server) make() {
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
 		values: values, bans: s.access.Imposed,
 	})
-	s.unserved.Served = s.serves
+	s.unserved.Served = servedBy(s.features)
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
 		Cluster: s.openCluster, Opened: s.cluster.Use,

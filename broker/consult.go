@@ -58,8 +58,8 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 
 func (c *conn) toPublish(p *mqtt.Publish) Access {
 	return Access{
-		Client: c.client, Action: ActionPublish, Topic: c.b.undelayed(c.b.options.Load(), p.Topic),
-		QoS: p.QoS, Retain: p.Retain,
+		Client: c.client, Action: ActionPublish, QoS: p.QoS, Retain: p.Retain,
+		Topic: DelaysOf(c.b).target(c.b.options.Load(), p.Topic),
 	}
 }
 

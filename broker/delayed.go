@@ -89,9 +89,15 @@ const (
 	errWaiting     delayError = "only the broker publishes below " + waitingTopics
 )
 
+// Delays has what the program needs of a broker for its delayed messages.
+type Delays struct{ b *Broker }
+
+// DelaysOf returns the Delays of a broker.
+func DelaysOf(b *Broker) Delays { return Delays{b} }
+
 // delayedAt returns where $delayed/ is in a topic: at its beginning, or after the prefix of a
 // tenant or a mount point. Otherwise it returns -1.
-func (b *Broker) delayedAt(o *DelayOptions, name []byte) int {
+func (s Delays) delayedAt(o *DelayOptions, name []byte) int {
 	if bytes.IndexByte(name, '$') < 0 {
 		return -1
 	}
@@ -107,7 +113,7 @@ func (b *Broker) delayedAt(o *DelayOptions, name []byte) int {
 			return len(point)
 		}
 	}
-	for _, m := range b.mounts.load() {
+	for _, m := range s.b.mounts.load() {
 		if follows(m.point) {
 			return len(m.point)
 		}
@@ -115,13 +121,13 @@ func (b *Broker) delayedAt(o *DelayOptions, name []byte) int {
 	return -1
 }
 
-// splitDelayed returns the number and the topic that follow $delayed/. The topic keeps its mount
+// split returns the number and the topic that follow $delayed/. The topic keeps its mount
 // point. It is nil if name is not that of a delayed message.
-func (b *Broker) splitDelayed(o *Options, name []byte) (seconds int64, target []byte, _ error) {
+func (s Delays) split(o *Options, name []byte) (seconds int64, target []byte, _ error) {
 	if o.Delay == nil {
 		return 0, nil, nil
 	}
-	at := b.delayedAt(o.Delay, name)
+	at :=s.delayedAt(o.Delay, name)
 	if at < 0 {
 		return 0, nil, nil
 	}
@@ -141,48 +147,59 @@ func (b *Broker) splitDelayed(o *Options, name []byte) (seconds int64, target []
 		own = inTenant(rest)
 	}
 	// Topics that begin with $ are requests, answers and events, which are checked in many places.
-	if len(own) == 0 || own[0] == '$' || b.delayedAt(o.Delay, target) >= 0 {
+	if len(own) == 0 || own[0] == '$' || s.delayedAt(o.Delay, target) >= 0 {
 		return 0, nil, errDelayTarget
 	}
 	return max(seconds, 0), target, nil
 }
 
-// undelayed returns the topic about which hooks are asked: that without a valid $delayed/N/.
-func (b *Broker) undelayed(o *Options, name []byte) []byte {
+// target returns the topic about which hooks are asked: that without a valid $delayed/N/.
+func (s Delays) target(o *Options, name []byte) []byte {
 	if o.Delay == nil {
 		return name
 	}
-	return b.targetOrName(o, name)
+	return s.targetOrName(o, name)
 }
 
-func (b *Broker) targetOrName(o *Options, name []byte) []byte {
-	if _, target, _ := b.splitDelayed(o, name); target != nil {
+func (s Delays) targetOrName(o *Options, name []byte) []byte {
+	if _, target, _ := s.split(o, name); target != nil {
 		return target
 	}
 	return name
 }
 
-// Undelayed returns the topic to which a message will be published, and for which its publisher
+// Target returns the topic to which a message will be published, and for which its publisher
 // needs the right. That is name, unless it has a valid $delayed/N/ and Options.Delay is set.
-func (b *Broker) Undelayed(name string) string {
-	o := b.options.Load()
+func (s Delays) Target(name string) string {
+	o := s.b.options.Load()
 	if o.Delay == nil {
 		return name
 	}
-	return string(b.targetOrName(o, []byte(name)))
+	return string(s.targetOrName(o, []byte(name)))
 }
 
-// admitDelayed is admit for a broker with delayed messages. It turns p into the waiting message.
-func (c *conn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	seconds, target, err := c.b.splitDelayed(bt.o, p.Topic)
+// admitFrom is conn.admit, and also knows delayed messages.
+func (bt *batch) admitFrom(c *conn, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
+	if bt.o.Delay != nil {
+		return delayingConn{c}.admitDelayed(bt, p)
+	}
+	return c.admit(bt, p)
+}
+
+// delayingConn is a connection of a broker with delayed messages.
+type delayingConn struct{ *conn }
+
+// admitDelayed is admit for a topic that may have the prefix. It turns p into the waiting message.
+func (c delayingConn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
+	seconds, target, err := DelaysOf(c.b).split(bt.o, p.Topic)
 	if err != nil {
 		return c.refuseDelayed(bt, p, err), false
 	}
 	if target == nil {
-		return c.admitNow(bt, p)
+		return c.admit(bt, p)
 	}
 	p.Topic = target
-	if code, taken := c.admitNow(bt, p); code.Failed() || taken {
+	if code, taken := c.admit(bt, p); code.Failed() || taken {
 		return code, taken
 	}
 	m := message{
@@ -198,7 +215,7 @@ func (c *conn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, t
 }
 
 // refuseDelayed counts a drop, and returns the reason code for the acknowledgement.
-func (c *conn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonCode {
+func (c delayingConn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonCode {
 	c.dismiss(DropRefused, p.Topic)
 	if p.QoS > 0 && c.version == mqtt.V5 && !c.terse {
 		bt.why = err.Error()
@@ -209,7 +226,7 @@ func (c *conn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonC
 // acceptDelayed is accept for a broker with delayed messages. It makes the waiting message
 // bt.message.
 func (bt *batch) acceptDelayed(from Source, m store.Message) (taken bool, _ error) {
-	seconds, target, err := bt.b.splitDelayed(bt.o, []byte(m.Topic))
+	seconds, target, err := DelaysOf(bt.b).split(bt.o, []byte(m.Topic))
 	if isWaiting(m.Topic) {
 		err = errWaiting
 	}
@@ -289,8 +306,8 @@ func keyOf(forwarded []byte) string {
 	return ""
 }
 
-// ReadDelayed returns what a message of DelayedLog stands for.
-func (b *Broker) ReadDelayed(m *store.Message) (*Delayed, error) {
+// Read returns what a message of DelayedLog stands for.
+func (s Delays) Read(m *store.Message) (*Delayed, error) {
 	header, target, err := parseWaiting(m.Topic)
 	if err != nil {
 		return nil, fmt.Errorf("broker: a delayed message: %w", err)
@@ -315,8 +332,8 @@ func (b *Broker) ReadDelayed(m *store.Message) (*Delayed, error) {
 		d.Due = time.Unix(header.seconds, 0)
 		return d, nil
 	}
-	_, now := b.now()
-	accepted := b.calendar.history.Load().Correct(m.Accepted, now)
+	_, now := s.b.now()
+	accepted := s.b.calendar.history.Load().Correct(m.Accepted, now)
 	// Accepted is rounded down, and the message must not be early.
 	d.Due = time.UnixMilli(accepted + 1 + 1000*header.seconds)
 	return d, nil
@@ -325,7 +342,8 @@ func (b *Broker) ReadDelayed(m *store.Message) (*Delayed, error) {
 // AcceptDue asks the Authorizer again about a message that is due. It returns the message for a
 // [Unit], or nil after it has counted a drop. tenant is that of the topic as it is now, or nil.
 // AcceptDue may wait for the Limiter.
-func (b *Broker) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
+func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
+	b := s.b
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	m := d.Message
@@ -347,7 +365,7 @@ func (b *Broker) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 		Size: len(m.Payload), Source: true,
 	}
 	if !bt.judged(a.Action, bt.o.may(&a)) {
-		b.DropDelayed(d, DropUnauthorized)
+		s.Drop(d, DropUnauthorized)
 		return nil
 	}
 	bt.use(&m)
@@ -355,11 +373,11 @@ func (b *Broker) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 	return &m
 }
 
-// DropDelayed counts and reports a delayed message that will not be published.
-func (b *Broker) DropDelayed(d *Delayed, cause DropCause) {
-	key := b.sessionOf(&d.Message)
+// Drop counts and reports a delayed message that will not be published.
+func (s Delays) Drop(d *Delayed, cause DropCause) {
+	key := s.b.sessionOf(&d.Message)
 	if tenant, _ := SplitTenant(d.Message.Topic); !d.fromClient && tenant != "" {
 		key = store.Key(d.Message.ClientID, TenantPrefix(tenant))
 	}
-	lose(b, key, cause, d.Message.Topic)
+	lose(s.b, key, cause, d.Message.Topic)
 }

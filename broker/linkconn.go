@@ -112,7 +112,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		code = mqtt.TopicNameInvalid
 	default:
 		p.Retain = p.Retain && !c.b.options.Load().RefuseRetained
-		code, taken = c.admit(bt, p)
+		code, taken = bt.admitFrom(c.conn, p)
 	}
 	if code.Failed() || taken {
 		c.addAck(bt, p, digest, code)

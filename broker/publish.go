@@ -83,7 +83,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
 		return nil
 	}
-	if code, taken := c.admit(bt, p); code.Failed() || taken {
+	if code, taken := bt.admitFrom(c, p); code.Failed() || taken {
 		if code == mqtt.ServerBusy && bt.undecided && p.QoS > 0 && c.version < mqtt.V5 {
 			return ErrUndecided
 		}
@@ -107,7 +107,7 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 	}
 	asks := c.client.Granted && c.mustConsult(c.toPublish(p))
 	if bt.round != nil &&
-		(asks || bt.o.mayBlock(c.b.undelayed(bt.o, c.mount(bt, p.Topic)), len(frame))) {
+		(asks || bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mount(bt, p.Topic)), len(frame))) {
 		return false, errMayWait
 	}
 	if c.Meter != nil && bt.round != nil && (chargedConn{c}).fansOut(bt, p.Topic) {
@@ -280,14 +280,6 @@ var errMayWait = errors.New("not in an event loop")
 // asks the Authorizer and the Interceptors. It returns Success, or the code that refuses the
 // message. taken says that an Interceptor has taken the message, so the broker must not route it.
 func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	if bt.o.Delay != nil {
-		return c.admitDelayed(bt, p)
-	}
-	return c.admitNow(bt, p)
-}
-
-// admitNow is admit for a topic in which $delayed/ has no meaning.
-func (c *conn) admitNow(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
 	o, from := c.b.options.Load(), Source{Client: c.client, Origin: c.ns.origin}
 	if len(p.Topic) > topic.MaxBytes { // the topic includes the mount point
 		c.dismiss(DropRefused, p.Topic)

@@ -32,7 +32,7 @@ func (v Visit) MaxPayload() int64 {
 // retain flag of m.
 func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	c, name := v.client, []byte(m.Topic)
-	_, target, err := v.b.splitDelayed(v.b.options.Load(), name)
+	_, target, err := DelaysOf(v.b).split(v.b.options.Load(), name)
 	if err != nil {
 		return err
 	}

@@ -41,12 +41,12 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	if tooLong(c, w.Topic) {
 		return nil, errMountedTooLong
 	}
-	if _, _, err := c.b.splitDelayed(l, []byte(c.ns.MountPoint+w.Topic)); err != nil {
+	if _, _, err := DelaysOf(c.b).split(l, []byte(c.ns.MountPoint+w.Topic)); err != nil {
 		return nil, WithReason(fmt.Errorf("will: %w", err), err.Error())
 	}
 	if err := c.consult(ctx, Access{
-		Client: c.client, Action: ActionWill, Topic: c.b.undelayed(l, []byte(w.Topic)), QoS: w.QoS,
-		Retain: w.Retain,
+		Client: c.client, Action: ActionWill, Topic: DelaysOf(c.b).target(l, []byte(w.Topic)),
+		QoS: w.QoS, Retain: w.Retain,
 	}); err != nil {
 		return nil, err
 	}
@@ -56,8 +56,8 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 		return nil, fmt.Errorf("will: %w", err)
 	}
 	a := Access{
-		Client: c.client, Action: ActionWill, Topic: c.b.undelayed(l, []byte(w.Topic)), QoS: w.QoS,
-		Retain: w.Retain, Size: len(w.Payload),
+		Client: c.client, Action: ActionWill, Topic: DelaysOf(c.b).target(l, []byte(w.Topic)),
+		QoS: w.QoS, Retain: w.Retain, Size: len(w.Payload),
 	}
 	var denial error
 	switch {
@@ -168,7 +168,7 @@ func (bt *batch) finishWillIn(t *term, m *store.Message) {
 // mayBlockOn reports whether a hook may wait when it is asked about a will.
 func (b *Broker) mayBlockOn(w *will) bool {
 	m, o := w.Message, b.options.Load()
-	return o.mayBlock(b.undelayed(o, []byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
+	return o.mayBlock(DelaysOf(b).target(o, []byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
 		b.quotaMayWait(w) || b.outlivesTenant(w)
 }
 
@@ -189,8 +189,8 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	defer b.containWill(w.client)
 	m := *w.Message
 	a := Access{
-		Client: w.client, Action: ActionWill, Topic: b.undelayed(bt.o, []byte(m.Topic)), QoS: m.QoS,
-		Retain: m.Retain, Size: len(m.Payload),
+		Client: w.client, Action: ActionWill, Topic: DelaysOf(b).target(bt.o, []byte(m.Topic)),
+		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
 	}
 	if b.outlivesTenant(w) {
 		if t, release := bt.o.HoldTenant(b.ctx, w.client.Tenant.Name); t != nil {

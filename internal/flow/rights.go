@@ -61,7 +61,7 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 	}
 	name := m.Topic
 	if action == broker.ActionPublish {
-		name = f.s.o.Broker.Undelayed(name)
+		name = broker.DelaysOf(f.s.o.Broker).Target(name)
 	}
 	return f.s.o.Authorizer.Authorize(broker.Access{
 		Client: u.client, Action: action, Topic: []byte(name), QoS: m.QoS, Retain: m.Retain,

@@ -51,7 +51,8 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		return nil, admin.Invalid("body.topic", err.Error())
 	}
 	v := viewOf(ctx)
-	if p := v.refusePublish(b.Topic, b.Retain && len(payload) > 0); p != nil {
+	target := strings.TrimPrefix(broker.DelaysOf(s.Broker).Target(v.mount(b.Topic)), v.mount(""))
+	if p := v.refusePublish(target, b.Retain && len(payload) > 0); p != nil {
 		return nil, p
 	}
 	if s.Reserved(b.Topic) || broker.Reserved([]byte(b.Topic)) {

@@ -51,7 +51,8 @@ func describe(d *broker.Delayed, ordinal uint64, r listRequest, accepted time.Ti
 		Client: clip.End(m.ClientID, shownBytes), User: clip.End(m.Username, shownBytes),
 		Tenant: tenant, Size: len(m.Payload),
 	}
-	switch part := m.Payload[:min(len(m.Payload), shownBytes)]; {
+	part := m.Payload[:min(len(m.Payload), shownBytes)]
+	switch {
 	case !r.Payloads:
 	case utf8.Valid(m.Payload):
 		out.Payload, out.Encoding = strings.ToValidUTF8(string(part), ""), "text"

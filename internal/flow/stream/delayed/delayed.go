@@ -43,6 +43,7 @@ type Options struct {
 // Messages is the part of a server that has the delayed messages.
 type Messages struct {
 	o        Options
+	delays   broker.Delays
 	settings atomic.Pointer[settings]
 	logs     *logset.Set
 	refresh  part.Periodic
@@ -72,7 +73,9 @@ type settings struct {
 
 // New returns the delayed messages of a server.
 func New(o Options) *Messages {
-	m := &Messages{o: o, logs: logset.New(o.Host, broker.DelayedLog)}
+	m := &Messages{
+		o: o, delays: broker.DelaysOf(o.Broker), logs: logset.New(o.Host, broker.DelayedLog),
+	}
 	m.settings.Store(new(settings))
 	if o.Values != nil { // A check of the configuration has no services.
 		m.addQuestions()

@@ -85,7 +85,7 @@ func (s *schedule) publish(w *writes, e *entry, owner heldTenant) error {
 		m.drop(d, broker.DropUnauthorized)
 		return w.commit(onlySettle)
 	}
-	accepted := m.o.Broker.AcceptDue(d, owner.tenant)
+	accepted := m.delays.AcceptDue(d, owner.tenant)
 	if accepted == nil { // The broker has counted the drop.
 		m.outcomes[dropped].Add(1)
 		return w.commit(onlySettle)
@@ -107,7 +107,7 @@ func (s *schedule) publish(w *writes, e *entry, owner heldTenant) error {
 
 func (m *Messages) drop(d *broker.Delayed, cause broker.DropCause) {
 	m.outcomes[dropped].Add(1)
-	m.o.Broker.DropDelayed(d, cause)
+	m.delays.Drop(d, cause)
 }
 
 // heldTenants holds the tenants that one round of publishing needs.

@@ -152,7 +152,7 @@ func (s *schedule) indexArrivals(w *writes) error {
 // index adds one message to the table, and removes the one that it replaces or cancels.
 func (s *schedule) index(w *writes, stored store.Delivery) error {
 	m := s.m
-	d, err := m.o.Broker.ReadDelayed(stored.Message)
+	d, err := m.delays.Read(stored.Message)
 	if err != nil {
 		m.o.Log.Warn("A message stays in the log of delayed messages, and is not published: " +
 			err.Error() + ".")
@@ -240,7 +240,7 @@ func (s *schedule) load(ordinal uint64) (store.Delivery, *broker.Delayed, error)
 	if err != nil {
 		return stored, nil, err
 	}
-	d, err := s.m.o.Broker.ReadDelayed(stored.Message)
+	d, err := s.m.delays.Read(stored.Message)
 	return stored, d, err
 }
 

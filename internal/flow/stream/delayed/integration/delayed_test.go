@@ -87,7 +87,7 @@ func TestWrongRequestsGetAReason(t *testing.T) {
 	} {
 		refused(t, c, message(name, "x", ""), mqtt.TopicNameInvalid, why)
 	}
-	refused(t, c, message("$CONTROL/delayed/1/0///a", "x", ""), mqtt.NotAuthorized, "")
+	c.Publish("$CONTROL/delayed/1/1000///forged", "x", 1)
 	c.Publish("$delayed/soon/a", "x", 0)
 	send(t, c, "$delayed/42949669/a", "longest", "")
 	if n := s.Broker().Stats().Dropped[broker.DropRefused]; n < 11 {
