@@ -124,7 +124,7 @@ func (f *fleet) assignAddress(m *member) (err error) {
 
 // ownLines returns the lines of the configuration that a single broker does not have.
 func (m *member) ownLines() string {
-	lines := []string{"admin_listener 0 " + m.socket()}
+	lines := []string{"admin_listener 0 " + m.socket(), "flow_file " + m.flowFile()}
 	if m.zone != "" {
 		lines = append(lines, "cluster_zone "+m.zone)
 	}
@@ -182,6 +182,9 @@ func (f *fleet) members() (all []*member) {
 func (f *fleet) boot(all ...*member) error {
 	errc := make(chan error, len(all))
 	for _, m := range all {
+		if err := m.writeFlowFile(); err != nil {
+			return err
+		}
 		m.membership.Seeds = nil
 		for _, other := range f.members() {
 			if other != m {
@@ -212,6 +215,7 @@ func (f *fleet) start(w *world) error {
 		f.w = w
 		w.apart = func() bool { return f.net.apart() || f.hanging.Load() }
 		w.join(3)
+		w.addFeedReaders()
 		for _, m := range f.all[:f.o.nodes] { // the first one begins the cluster
 			if err := f.boot(m); err != nil {
 				return err
@@ -223,6 +227,9 @@ func (f *fleet) start(w *world) error {
 			}
 		}
 		if err := f.whole(); err != nil {
+			return err
+		}
+		if err := f.awaitQueue(); err != nil {
 			return err
 		}
 		for i := range 5 {

@@ -17,6 +17,7 @@
 //   - One client changes its subscriptions.
 //   - One client starts a session and removes it again, in turns.
 //   - In a cluster, some connect by way of all machines at the same time.
+//   - In a cluster, some read a stream at QoS 2, and some are the workers of a queue.
 //   - With -full, some subscribe with clean sessions, and some have wills.
 //   - With -operations, some watch the presence of others, and one has an access key.
 //

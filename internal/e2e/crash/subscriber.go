@@ -14,9 +14,10 @@ import (
 type subscriber struct {
 	name    string
 	version mqtt.Version
-	leaves  bool  // closes its connection after 100 messages
-	rare    int   // connects only in every rare-th round; 0: in every round
-	team    *team // of a shared subscription; nil: the subscriber gets all messages itself
+	leaves  bool   // closes its connection after 100 messages
+	rare    int    // connects only in every rare-th round; 0: in every round
+	team    *team  // of a shared subscription; nil: the subscriber gets all messages itself
+	feed    string // This is the filter of a stream or a queue that it reads, or empty.
 
 	ready    chan struct{}   // closed when its subscription was acknowledged
 	had      bool            // the broker has acknowledged the session and the subscription
@@ -45,7 +46,9 @@ func (s *subscriber) play(w *world) error {
 	if !s.had {
 		s.last, s.received = make(map[string]int), make(map[uint16]bool)
 		filter := topicPrefix + "+"
-		if s.team != nil {
+		if s.feed != "" {
+			filter = s.feed
+		} else if s.team != nil {
 			filter = teamFilter
 		}
 		l.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
@@ -55,7 +58,7 @@ func (s *subscriber) play(w *world) error {
 		if err != nil {
 			return err
 		}
-		if _, ok := p.(*mqtt.Suback); !ok {
+		if ack, ok := p.(*mqtt.Suback); !ok || ack.Reasons[0].Failed() {
 			return fmt.Errorf("got %+v for SUBSCRIBE", p)
 		}
 		s.had = true
@@ -132,7 +135,7 @@ func (s *subscriber) deliver(w *world, l *link, p *mqtt.Publish) {
 		s.last[from]++
 		w.r.count(&w.r.received)
 	case n > want:
-		w.r.miss(n-want, "subscriber %s: %d of %s after %d: %s or %s",
+		s.miss(w, n-want, "subscriber %s: %d of %s after %d: %s or %s",
 			s.name, n, from, want-1, lost, reordered)
 		s.last[from] = n + 1
 	case p.QoS == 2:
@@ -155,7 +158,7 @@ func (s *subscriber) complete(w *world) bool {
 func (s *subscriber) missing(w *world, err error) {
 	for _, p := range w.publishers {
 		if n, first := s.lacks(p); n > 0 {
-			w.r.miss(n, "subscriber %s: %d messages of %s, from %d on, are %s (%v)",
+			s.miss(w, n, "subscriber %s: %d messages of %s, from %d on, are %s (%v)",
 				s.name, n, p.name, first, lost, err)
 		}
 	}
