@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/uniomq/unio/mqtt"
 )
@@ -59,6 +60,14 @@ func (f *fleet) awaitQueue() error {
 		return errors.New("the queue does not run: " + status.Problem)
 	}
 	return nil
+}
+
+// publishesOnce reports whether a publisher uses QoS 2. Otherwise a stream may have its message
+// twice, and sends both at the QoS of the subscription.
+func (w *world) publishesOnce(name string) bool {
+	return slices.ContainsFunc(w.publishers, func(p *publisher) bool {
+		return p.name == name && p.qos == 2
+	})
 }
 
 // miss notes that the subscriber has not got some messages.

@@ -138,7 +138,7 @@ func (s *subscriber) deliver(w *world, l *link, p *mqtt.Publish) {
 		s.miss(w, n-want, "subscriber %s: %d of %s after %d: %s or %s",
 			s.name, n, from, want-1, lost, reordered)
 		s.last[from] = n + 1
-	case p.QoS == 2:
+	case p.QoS == 2 && w.publishesOnce(from):
 		w.r.fault("subscriber %s: %d of %s after %d: %s", s.name, n, from, want-1, duplicated)
 	default:
 		w.r.count(&w.r.again)

@@ -43,11 +43,15 @@ func (r *request) resume(stored []byte) (*stream.Reader, error) {
 	if err != nil {
 		return nil, errLost
 	}
+	st, err := r.streamWithKey(cursor.Stream)
+	if err != nil {
+		return nil, err
+	}
+	if r.isMissing || r.stream != nil && r.stream.Key() != st.Key() {
+		return nil, errUnknownHere // It has come after the rights were checked.
+	}
 	if r.stream == nil {
-		r.stream, err = r.streamWithKey(cursor.Stream)
-		if err != nil {
-			return nil, err
-		}
+		r.stream = st
 	}
 	if r.stream.Definition.Keep == 0 { // The stream has been a history, and keeps all messages now.
 		r.selection.PerTopic = 0

@@ -74,8 +74,9 @@ type request struct {
 	mount   string
 	resumed bool
 
-	// stream is nil if a resumed subscription does not name it. Its cursor does.
+	// stream is nil until open if a resumed subscription does not name it. Its cursor does.
 	stream    *catalog.Stream
+	isMissing bool // A resumed subscription names a stream that this node does not have.
 	start     stream.Start
 	restarts  bool
 	selection stream.Selection
@@ -132,8 +133,10 @@ func (r *request) byName(name string, properties []mqtt.UserProperty) error {
 		visible = filtersBelow(r.mount, r.stream.Filters)
 	}
 	switch {
+	case r.stream == nil && r.resumed:
+		r.isMissing = true // Its cursor tells whether the stream was deleted.
 	case len(visible) == 0 && r.resumed:
-		return errDeleted
+		return refusal("the stream has no topics for this client any more")
 	case len(visible) == 0:
 		return refusal("there is no stream %.64q", name)
 	case r.filters == nil:

@@ -21,12 +21,12 @@ type object = map[string]any
 // site is a node with persistence.
 type site struct {
 	*uniotest.Node
-	t      *testing.T
+	t      testing.TB
 	config *nodetest.Config
 }
 
 // newSite returns a node that has not started. definitions is its flow_file.
-func newSite(t *testing.T, definitions string, lines ...string) *site {
+func newSite(t testing.TB, definitions string, lines ...string) *site {
 	t.Helper()
 	c := nodetest.OnSocket(t, append([]string{
 		"allow_anonymous true", "persistence_sync never", "flow_file DIR/flows.toml",
@@ -36,7 +36,7 @@ func newSite(t *testing.T, definitions string, lines ...string) *site {
 	return &site{t: t, config: c}
 }
 
-func startSite(t *testing.T, definitions string, lines ...string) *site {
+func startSite(t testing.TB, definitions string, lines ...string) *site {
 	t.Helper()
 	s := newSite(t, definitions, lines...)
 	s.start()
