@@ -7,6 +7,13 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
+// The dead letters of a queue move between its logs as messages below queueLetterTopics. They have
+// the payloads of other topics, so no other session gets them.
+var queueLetterTopics = []byte("$CONTROL/queue")
+
+// queueLogs is how the ids of the logs of queues begin.
+const queueLogs = LogIDs + "queue/"
+
 // audience returns Options.Audience for bt.message. A delayed message that waits is only for its
 // log, whatever the options of this node are.
 func (bt *batch) audience() string {
@@ -19,6 +26,9 @@ func (bt *batch) audience() string {
 func (bt *batch) findAudience() string {
 	if isWaiting(bt.message.topic) {
 		return DelayedLog
+	}
+	if isBelow(queueLetterTopics, bt.message.topic) {
+		return queueLogs
 	}
 	if bt.o.Audience == nil {
 		return ""

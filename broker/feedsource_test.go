@@ -328,3 +328,59 @@ func TestAFeedSurvivesAFailureAndEndsWithItsSource(t *testing.T) {
 		}
 	})
 }
+
+// consulting is a Consultant that notes the filters that it is asked about.
+type consulting struct {
+	mu    sync.Mutex
+	known map[string]bool
+}
+
+func (c *consulting) Knows(a broker.Access) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.known[string(a.Topic)]
+}
+
+func (c *consulting) Consult(_ context.Context, a broker.Access) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.known[string(a.Topic)] = true
+	return nil
+}
+
+func (c *consulting) Forget(_, filter string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.known, filter)
+}
+
+func TestTheConsultantIsAskedAboutWhatAFeedStandsFor(t *testing.T) {
+	var newest *consulting
+	login := broker.AuthenticatorFunc(func(_ context.Context, c *broker.Client, _ []byte) error {
+		newest = &consulting{known: make(map[string]bool)}
+		c.Granted, c.Auth = true, newest
+		return nil
+	})
+	withFeedSite(t, broker.Options{Authenticator: login}, func(t *testing.T, s feedSite) {
+		expect := func(when string, want map[string]bool) {
+			t.Helper()
+			synctest.Wait()
+			if !maps.Equal(newest.known, want) {
+				t.Errorf("%s it knows %v", when, newest.known)
+			}
+		}
+		unsubscribe := func(c *servertest.Client, filter string) {
+			c.Send(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{filter}})
+			servertest.Expect[*mqtt.Unsuback](c)
+		}
+		s.connect(true).Subscribe("$count/0", 1)
+		expect("after SUBSCRIBE", map[string]bool{"n/#": true})
+		c := s.connect(true)
+		expect("in the resumed session", map[string]bool{"n/#": true})
+		c.Subscribe("n/#", 1)
+		unsubscribe(c, "n/#")
+		expect("after the end of an ordinary subscription", map[string]bool{"n/#": true})
+		unsubscribe(c, "$count/0")
+		expect("after the end of the feed", nil)
+	})
+}

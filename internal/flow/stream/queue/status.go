@@ -119,6 +119,23 @@ func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 	return status, true
 }
 
+// StoredByTenant returns the bytes of the tenants' queues that this node runs.
+func (s *Queues) StoredByTenant() map[string]int64 {
+	all := make(map[string]int64)
+	for _, q := range s.catalog.Queues() {
+		if q.Tenant == "" {
+			continue
+		}
+		if d := lookUp(s, s.dispatchers, q.Key()); d != nil {
+			all[q.Tenant] += d.log.Size().Bytes
+		}
+		if letters := lookUp(s, s.deadLetters, q.Key()); letters != nil {
+			all[q.Tenant] += letters.log.Size().Bytes
+		}
+	}
+	return all
+}
+
 // ownedStatus is the status of a queue of any tenant.
 type ownedStatus struct {
 	QueueStatus
