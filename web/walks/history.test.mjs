@@ -67,10 +67,21 @@ async function download(label) {
   return (await readFile(await (await started).path(), 'utf8')).trimEnd().split(/\r?\n/)
 }
 
+// openTopicsAs logs in another operator, whose pages must ask for nothing that is forbidden.
+async function openTopicsAs(name) {
+  const other = await openPage(browser)
+  other.on('response', (answer) => answer.status() === 403 && other.troubles.push(`forbidden: ${answer.url()}`))
+  await other.goto(broker.url + '#/topics')
+  await other.getByLabel('Name').fill(name)
+  await other.getByLabel('Password').fill(broker.password)
+  await button('Log in', other).click()
+  return other
+}
+
 before(async () => {
   tenantPort = await freePort()
   broker = await Broker.start(
-    `persistence true\npersistence_location FOLDER/\nlistener ${tenantPort} 127.0.0.1\ntenant_from user:@`,
+    `persistence true\npersistence_location FOLDER/\ndelayed_messages true\nlistener ${tenantPort} 127.0.0.1\ntenant_from user:@`,
   )
   broker.addOperator()
   browser = await launch()
@@ -267,6 +278,21 @@ test('a queue shows its length, its members and its dead letters', async () => {
   await page.getByText('No queues').waitFor()
 })
 
+test('a delayed message is listed and cancelled', async () => {
+  await open('streams?part=delayed')
+  await page.getByText('No delayed messages').waitFor()
+  const timer = await broker.connect('timer')
+  await timer.publishAsync('$delayed/7200/light/hall', 'off', { qos: 1, properties: { userProperties: { 'delay-key': 'motion' } } })
+  await timer.publishAsync('$delayed/3600/light/porch', markup, { qos: 1 })
+  await page.getByText(/^2 messages/).waitFor()
+  assert.deepEqual(await page.locator('td.mono').allInnerTexts(), [`light/porch\n${markup}`, 'light/hall\noff'])
+  await inspect('delayed')
+  await button('Cancel', page.getByRole('row', { name: 'light/porch' })).click()
+  await button('Delete', page.getByRole('alertdialog')).click()
+  await page.getByText(/^1 message,/).waitFor()
+  assert.deepEqual(await page.locator('td.mono').allInnerTexts(), ['light/hall\noff'])
+})
+
 test('a deleted stream is gone', async () => {
   await open('streams/stream?name=plant')
   await confirm('Delete stream')
@@ -279,24 +305,20 @@ test('a tenant learns why it has no history, and then sees only its own', async 
   await call(page, 'tenants', { name: 'acme' })
   await call(page, 'tenants/acme/users/dev', { password: 'secret' }, 'PUT')
   broker.command(['admin', 'user', 'add', 'ann', '--role', 'admin', '--tenant', 'acme'], broker.password + '\n')
-  const ann = await openPage(browser)
-  await ann.goto(broker.url + '#/topics')
-  await ann.getByLabel('Name').fill('ann')
-  await ann.getByLabel('Password').fill(broker.password)
-  await button('Log in', ann).click()
+  const ann = await openTopicsAs('ann')
   await button('Keep history of all topics', ann).click()
   await ann.getByRole('dialog').getByText(/stream_bytes/).waitFor()
   await button('Close', ann).click()
 
   await call(page, 'tenants/acme', { limits: 'limit per=tenant stream_bytes=1G' }, 'PATCH')
-  ann.on('response', (a) => a.status() >= 400 && ann.troubles.push(`${a.status()} ${a.url()}`))
   await button('Keep history of all topics', ann).click()
   await button('Rewind', ann).waitFor()
   const device = await broker.connect('sensor', { port: tenantPort, username: 'dev@acme', password: 'secret' })
   await device.publishAsync('home/kitchen', 'of acme', { qos: 1 })
   for (const [address, text] of Object.entries({
     'topics?topic=home/kitchen': '1 from the history', 'topics?topic=home/kitchen&at=2100-01-01T00:00:00Z': '1 topic with a stored message',
-    'clients/client?id=sensor': 'of acme', 'streams': 'Oldest', 'streams/stream?name=history': 'of acme',
+    'clients/client?id=sensor': 'of acme', 'streams': 'Oldest', 'streams?part=queues': 'No queues',
+    'streams?part=delayed': 'No delayed messages', 'streams/stream?name=history': 'of acme',
   })) {
     await ann.goto(broker.url + '#/' + address)
     await ann.getByRole('main').getByText(text).first().waitFor()
@@ -305,6 +327,27 @@ test('a tenant learns why it has no history, and then sees only its own', async 
   }
   assert.deepEqual(ann.troubles, [])
   await ann.context().close()
+
+  await open('tenants')
+  await page.getByRole('link', { name: 'acme' }).click()
+  await page.getByRole('main').getByRole('link', { name: 'Streams' }).click()
+  await page.getByRole('link', { name: 'history', exact: true }).click()
+  await page.getByRole('cell', { name: 'of acme' }).waitFor()
+})
+
+test('a viewer sees the streams, but not their messages', async () => {
+  broker.addOperator('vic', 'viewer')
+  const vic = await openTopicsAs('vic')
+  await button('Keep history of all topics', vic).click()
+  await vic.getByRole('dialog').getByText(/flows:write/).waitFor()
+  await button('Close', vic).click()
+  for (const address of ['topics?topic=home/kitchen', 'topics?at=2100-01-01T00:00:00Z', 'streams/stream?name=history-home']) {
+    await vic.goto(broker.url + '#/' + address)
+    await vic.getByText(/requires the operator role/).first().waitFor()
+  }
+  await vic.getByText('Oldest message').waitFor()
+  assert.deepEqual(vic.troubles, [])
+  await vic.context().close()
 })
 
 test('without persistence, the button says what is missing', async (t) => {

@@ -524,6 +524,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/delayed": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the delayed messages that wait */
+        get: operations["list-delayed"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/delayed/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Cancel a delayed message */
+        delete: operations["cancel-delayed"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/dynamic-security": {
         parameters: {
             query?: never;
@@ -2575,6 +2609,57 @@ export interface components {
         DecodedPayload: {
             /** @description indented; a text, so that 64-bit numbers stay exact */
             json: string;
+        };
+        DelayedList: {
+            /**
+             * Format: int64
+             * @description of all that wait
+             */
+            bytes: number;
+            /** @description the option delayed_messages */
+            enabled: boolean;
+            /** @description the one that is due first comes first */
+            items: components["schemas"]["DelayedMessage"][];
+            /** @description the cursor of the next page, if there is one */
+            next?: string;
+            /**
+             * Format: int64
+             * @description how many wait
+             */
+            total: number;
+        };
+        DelayedMessage: {
+            /**
+             * Format: date-time
+             * @description when the broker got it
+             */
+            accepted: string;
+            /** @description the client id of the publisher */
+            client?: string;
+            /** Format: date-time */
+            due: string;
+            /**
+             * @description of payload
+             * @enum {string}
+             */
+            encoding?: "text" | "base64";
+            id: string;
+            /** @description its user property delay-key */
+            key?: string;
+            /** @description its first 1024 bytes; only with the scope payloads:read */
+            payload?: string;
+            /** Format: int32 */
+            qos: number;
+            retain: boolean;
+            /**
+             * Format: int64
+             * @description bytes of the payload
+             */
+            size: number;
+            tenant?: string;
+            /** @description to which it will be published */
+            topic: string;
+            user?: string;
         };
         Deletion: {
             /** Format: date-time */
@@ -6517,6 +6602,124 @@ export interface operations {
                 "application/json": components["schemas"]["NewTable"];
             };
         };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-delayed": {
+        parameters: {
+            query?: {
+                /** @description next from the previous page */
+                cursor?: string;
+                limit?: number;
+                /** @description only those of this tenant, with the topics that it sees */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DelayedList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "cancel-delayed": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
         responses: {
             /** @description No Content */
             204: {

@@ -58,8 +58,8 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
         {!own && !tenant && (
           <Field label="When the disk is full">
             <select value={definition.store_full ?? 'refuse'} onChange={(e) => change({ store_full: e.target.value })}>
-              <option value="drop">Miss messages, and count them</option>
-              <option value="refuse">Refuse the publishers</option>
+              <option value="drop">Drop messages</option>
+              <option value="refuse">Refuse publishers</option>
             </select>
           </Field>
         )}

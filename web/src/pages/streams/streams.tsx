@@ -2,12 +2,14 @@ import { useAddress } from '../../app/where'
 import { Page } from '../../ui/page'
 import { Tabs } from '../../ui/tabs'
 import { useChosenTenant } from '../things/queries'
+import { DelayedList } from './delayedlist'
 import { QueueList } from './queuelist'
 import { StreamList } from './streamlist'
 
 const parts = [
   { name: 'Streams', part: '', Content: StreamList },
   { name: 'Queues', part: 'queues', Content: QueueList },
+  { name: 'Delayed messages', part: 'delayed', Content: DelayedList },
 ] as const
 
 // Streams has everything that keeps messages for later: streams, queues and delayed messages.
