@@ -88,7 +88,7 @@ var globalOptions = []Option{
 	brokerText(
 		"flow_file",
 		"A file with flows, which process messages and send the results to databases and other "+
-			"systems; see docs/flows.md.",
+			"systems; see docs/flows.md. It also defines streams and queues; see docs/streams.md.",
 		func(c *Config) *string { return &c.FlowFile },
 	),
 	brokerText(

@@ -137,7 +137,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
 			Partition: number, Partitions: len(st.Logs),
 			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
 		},
-		Version: fmt.Sprintf("%#v", st.Definition),
+		Version: fmt.Sprintf("%#v", st.Definition), Shared: !st.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			p, err := openPartition(st, number, l, s.skew())
 			if err != nil {

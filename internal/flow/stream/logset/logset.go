@@ -28,8 +28,9 @@ const (
 	// openPatience is how long Update waits for a log. A log has its filters long before a large
 	// one is open.
 	openPatience = time.Second
-	// sweepPeriod is how often a node of a cluster looks for logs that it has gained and must remove.
-	sweepPeriod = 30 * time.Second
+	// checkPeriod is how often a node of a cluster looks for logs that it has gained and must remove,
+	// and for logs that their owners do not know.
+	checkPeriod = 10 * time.Second
 )
 
 // Cluster is what logs need of a cluster.Part.
@@ -37,6 +38,7 @@ type Cluster interface {
 	Level() int
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	Runs(ctx context.Context, id string) (bool, error)
 }
 
 // Host is the server that has the logs.
@@ -67,6 +69,8 @@ type Spec struct {
 	// Version must change with everything that Options and Run depend on. Then the log is opened
 	// again. It keeps its messages, and misses none meanwhile.
 	Version string
+	// Shared says that the cluster replicates the definition, so the owner of the log has it, too.
+	Shared bool
 	// Run is called when this node has opened the log, and must return when ctx ends. After any
 	// other return the log is closed, and opened again a second later.
 	Run func(ctx context.Context, l *broker.Log) error
@@ -95,6 +99,8 @@ type member struct {
 	tried chan struct{} // It is closed after the first attempt to open the log.
 	open  atomic.Pointer[broker.Log]
 	err   atomic.Pointer[error]
+	// unopened counts the checks in a row at which the owner had not opened the log.
+	unopened atomic.Int64
 }
 
 // New returns an empty Set. prefix begins with broker.LogIDs.
@@ -146,7 +152,10 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 		awaitFirstAttempts(added)
 	} else if !s.sweeping {
 		s.sweeping = true
-		s.sweeper.Start(sweepPeriod, s.sweepAgain)
+		s.sweeper.Start(checkPeriod, func() {
+			s.sweepAgain()
+			s.checkOwners()
+		})
 	}
 }
 
@@ -172,15 +181,42 @@ func (s *Set) Close() {
 	s.sweeper.Stop()
 }
 
-// Err returns why this node cannot keep a log open. It is nil while the log is open, or belongs to
-// another node.
+// Err returns why this node cannot keep a log open, or that its owner does not open it.
 func (s *Set) Err(id string) error {
-	if m := (*s.members.Load())[id]; m != nil {
-		if err := m.err.Load(); err != nil {
-			return *err
+	m := (*s.members.Load())[id]
+	if m == nil {
+		return nil
+	}
+	if err := m.err.Load(); err != nil {
+		return *err
+	}
+	if m.unopened.Load() > 1 { // One check may fall into a failover.
+		if err := s.Upgraded(); err != nil {
+			return err
 		}
+		return errUnknownToOwner
 	}
 	return nil
+}
+
+var errUnknownToOwner = errors.New("the node that owns it does not have its definition: give all " +
+	"nodes the same configuration and flow_file")
+
+// checkOwners asks the owners of the logs that only files define whether they have opened them.
+func (s *Set) checkOwners() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	for id, m := range *s.members.Load() {
+		if m.Shared {
+			continue
+		}
+		// Without an answer nothing is known, and the status of the cluster says why.
+		if runs, err := s.Cluster.Runs(ctx, id); runs {
+			m.unopened.Store(0)
+		} else if err == nil {
+			m.unopened.Add(1)
+		}
+	}
 }
 
 // Orphans returns the ids of the logs that this node owns, has no Spec for, and may not remove.

@@ -1,0 +1,83 @@
+package logset
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/store"
+)
+
+const prefix = broker.LogIDs + "test/"
+
+func newSet(t *testing.T) *Set {
+	t.Helper()
+	b := brokertest.Start(t, broker.Options{}, memnet.Listen())
+	s := New(Host{Log: slog.New(slog.DiscardHandler), Broker: b}, prefix)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// The store of a cluster lacks the definitions of the API, so its backup must keep their logs.
+func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
+	t.Parallel()
+	s := newSet(t)
+	const ofCluster, own = prefix + "cluster", prefix + "own"
+	err := state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
+		return tx.Put(format.LogTable, ofCluster, testenv.ReadFile(t, "testdata/log-1.json"))
+	})
+	if err := errors.Join(err, s.remember(own)); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{ofCluster, own} {
+		l, err := s.Broker.OpenLog(t.Context(), broker.LogOptions{ID: id})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Close(false)
+	}
+	s.Update(nil, nil)
+	_, hasOwn := s.Broker.Session(own, "")
+	if hasOwn || !slices.Equal(s.Orphans(), []string{ofCluster}) {
+		t.Errorf("its own log exists: %v; the orphans are %v", hasOwn, s.Orphans())
+	}
+	s.Update(nil, func(id string) bool { return id == ofCluster })
+	if ids, err := s.Stored(); len(ids)+len(s.Orphans()) > 0 || err != nil {
+		t.Errorf("an obsolete log stays: %v, %v", ids, err)
+	}
+}
+
+func TestALogIsOpenedAgainAfterAnError(t *testing.T) {
+	t.Parallel()
+	s, broken := newSet(t), errors.New("broken")
+	const id = prefix + "a"
+	sizes, failures := make(chan int64, 1), make(chan error, 1)
+	s.Update([]Spec{{
+		Options: broker.LogOptions{ID: id, Filters: []string{"#"}},
+		Run: func(ctx context.Context, l *broker.Log) error {
+			sizes <- l.Size().Messages
+			select {
+			case err := <-failures:
+				return err
+			case <-ctx.Done():
+				return nil
+			}
+		},
+	}}, nil)
+	testenv.Receive(t, sizes)
+	if err := s.Broker.Publish(&store.Message{Topic: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	failures <- broken
+	if n := testenv.Receive(t, sizes); n != 1 || s.Err(id) != nil {
+		t.Errorf("the log has %d messages, and the error %v", n, s.Err(id))
+	}
+}
