@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream/feed"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/flow/stream/queue"
+	"github.com/uniomq/unio/internal/flow/stream/replay"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/limit"
@@ -89,6 +90,7 @@ var features = []func(*services) part.Part{
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
+			Streams: func() *stream.Streams { return v.streams },
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)
 			},
@@ -120,6 +122,14 @@ var features = []func(*services) part.Part{
 			Host: v.logHost(), Values: v.values, Tenants: v.tenants, Limit: v.limiter.DelayedLimit,
 			Banned: func(tenant, id, user string) bool {
 				return v.bans.Find(auth.Login{Tenant: tenant, Client: id, User: user}) != nil
+			},
+		})
+	},
+	func(v *services) part.Part {
+		return replay.New(replay.Options{
+			Log: v.log, Broker: v.broker, Streams: v.streams, Tenants: v.tenants,
+			Allowance: func(t *broker.Tenant, id string) broker.Allowance {
+				return v.limiter.Allowance(v.tenantClient(t, id, ""), broker.TenantPrefix(t.Name))
 			},
 		})
 	},
@@ -173,6 +183,8 @@ type (
 	withTopics interface{ Reserves(topic string) bool }
 	// Serves reports whether a topic prefix such as $delayed/ has its meaning now.
 	withPrefixes interface{ Serves(prefix string) bool }
+	// StoredByTenant returns the bytes that this node keeps for each tenant outside of its sessions.
+	withStored interface{ StoredByTenant() map[string]int64 }
 	// Redact removes from a line of the log what may quote a payload.
 	withPayloadsInLog interface{ Redact(line string) string }
 )
@@ -214,10 +226,14 @@ func (s *Server) reserved(topic string) bool {
 		func(f withTopics) bool { return f.Reserves(topic) })
 }
 
-func servedBy(features part.List) func(prefix string) bool {
-	all := having[withPrefixes](features)
-	return func(prefix string) bool {
-		return slices.ContainsFunc(all, func(f withPrefixes) bool { return f.Serves(prefix) })
+// servedBy returns a function that reports whether a topic prefix has its meaning for a tenant, or
+// for "". A prefix that is for reading is reserved as soon as it has one.
+func servedBy(features part.List) func(tenant, prefix string) bool {
+	serving, reserving := having[withPrefixes](features), having[withTopics](features)
+	return func(tenant, prefix string) bool {
+		reserves := func(f withTopics) bool { return f.Reserves(broker.TenantPrefix(tenant) + prefix) }
+		return slices.ContainsFunc(reserving, reserves) ||
+			slices.ContainsFunc(serving, func(f withPrefixes) bool { return f.Serves(prefix) })
 	}
 }
 

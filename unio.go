@@ -257,6 +257,9 @@ func (s *Server) make() {
 		values: values, bans: s.access.Imposed,
 	})
 	s.unserved.Served = servedBy(s.features)
+	for _, f := range having[withStored](s.features) {
+		s.tenants.CountStored(f.StoredByTenant)
+	}
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
 		Cluster: s.openCluster, Opened: s.cluster.Use,

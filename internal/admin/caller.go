@@ -44,6 +44,15 @@ type Caller struct {
 // then, too, so only a handler that has taken the connection needs this.
 func (c *Caller) Ended() <-chan struct{} { return c.ended }
 
+// KeepsRights reports whether the caller still has the rights of its request, for work that outlasts
+// the request. A logout does not end them if the caller has an account.
+func (c *Caller) KeepsRights() bool {
+	if c.stands != nil {
+		return c.stands()
+	}
+	return !c.lost()
+}
+
 // lost reports whether the caller has lost rights since the request came.
 func (c *Caller) lost() bool { return c.still != nil && !c.still() }
 

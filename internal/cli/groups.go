@@ -14,7 +14,8 @@ var groups = []struct {
 	{"Get started:", []string{"init", "console", "home-assistant"}},
 	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
-		"tenant", "thing", "cluster", "signal", "health", "status", "reload",
+		"tenant", "thing", "cluster", "signal", "health", "status", "reload", "stream", "queue",
+		"delayed",
 	}},
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Test a device:", []string{"advise"}},

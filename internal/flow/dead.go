@@ -43,7 +43,7 @@ func (l *letters) start() {
 			}
 			return m.ClientID == ""
 		},
-	}, func(err error) {
+	}, false, func(err error) {
 		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
 	}, func(ctx context.Context, r *remains, _ string) error {
 		l.c.Store(r.c)

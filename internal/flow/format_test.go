@@ -113,3 +113,13 @@ func TestEditsKeepTheirFormat(t *testing.T) {
 		return format.FlowEdit.Marshal(e)
 	})
 }
+
+func TestBackfillsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "backfill", format.FlowBackfill, func(text []byte) ([]byte, error) {
+		var s backfillState
+		if err := format.FlowBackfill.Unmarshal(text, &s); err != nil {
+			return nil, err
+		}
+		return format.FlowBackfill.Marshal(s)
+	})
+}

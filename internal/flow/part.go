@@ -34,6 +34,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -66,6 +67,8 @@ type Options struct {
 	// Shadow returns the document of a thing's shadow, or nil if there is none. tenant and name
 	// may be empty. It may wait. After an error it is called again. nil: flows cannot read shadows.
 	Shadow func(ctx context.Context, tenant, thing, name string) (document []byte, _ error)
+	// Streams returns the streams of the server, which are made after the flows.
+	Streams func() *stream.Streams
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error
 	// Changed is called when AddHooks would add other hooks than before.

@@ -20,16 +20,17 @@ const openRetry = time.Second
 // host has a mailbox open on one machine of the cluster, and calls use there with its name. After
 // an error it calls failed, and begins again. If the broker is alone, messages wait in the mailbox
 // from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
-// open for the next host, until closeMailbox is called: see unsent.
+// open for the next host, until closeMailbox is called: see unsent. backfills says that a new
+// mailbox is to be filled from a stream.
 func (s *Flows) host(
-	o broker.MailboxOptions, failed func(error),
+	o broker.MailboxOptions, backfills bool, failed func(error),
 	use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
 	hasTried := sync.OnceFunc(func() { close(tried) })
 	once := func(ctx context.Context) error {
 		defer hasTried()
-		name, err := s.nameOf(o.ID)
+		name, err := s.nameOf(o.ID, backfills)
 		if err != nil {
 			return err
 		}
@@ -85,7 +86,7 @@ const table = format.FlowMailboxTable
 const nameVersion = format.FlowMailbox
 
 // nameOf returns the name of a mailbox, and makes one if the mailbox is new.
-func (s *Flows) nameOf(id string) (string, error) {
+func (s *Flows) nameOf(id string, backfills bool) (string, error) {
 	b := s.o.Broker
 	name, found, err := b.Store().Get(table, id)
 	if err == nil {
@@ -98,7 +99,7 @@ func (s *Flows) nameOf(id string) (string, error) {
 		name[0] = clusterMark
 	}
 	return string(name), state.Commit(b.Store(), func(tx *store.Tx) error {
-		return tx.Put(table, id, name)
+		return errors.Join(tx.Put(table, id, name), stageBackfill(tx, id, backfills))
 	})
 }
 
@@ -112,6 +113,7 @@ func forget(s store.Store, id string) error {
 	return state.Commit(s, func(tx *store.Tx) error {
 		tx.Delete(table, id)
 		tx.Delete(format.FlowEditTable, id)
+		tx.Delete(format.FlowBackfillTable, id)
 		return nil
 	})
 }

@@ -57,7 +57,7 @@ func (r *runner) start() {
 	})
 	o.Filled = filled
 	standDown := r.standBy()
-	stop := r.f.s.host(o, func(err error) { r.fail("is not running", err) }, r.run)
+	stop := r.f.s.host(o, r.a.FromEarliest, func(err error) { r.fail("is not running", err) }, r.run)
 	r.stop = func() {
 		stop()
 		standDown()
@@ -100,7 +100,13 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 		in.workers = append(in.workers, w)
 		workers.Go(w.run)
 	}
-	unread := in.read(ctx, left.jobs)
+	unread := left.jobs
+	in.backfill, err = in.fillFromStream(ctx)
+	if err != nil {
+		fail(err)
+	} else {
+		unread = in.read(ctx, left.jobs)
+	}
 	defer time.AfterFunc(grace, end).Stop()
 	for _, w := range in.workers {
 		w.jobs.Close()
@@ -222,6 +228,8 @@ type reader struct {
 	unkept  uint64 // numbers the messages that are only in memory
 	newest  uint64 // the ordinal of the last stored message that was read
 	earlier []*job // of an earlier run, and not given out yet
+
+	backfill *backfill // It is nil unless this run has worked off a stream.
 }
 
 // read gives out the jobs of the mailbox, and those of an earlier run at their places among them.
@@ -241,6 +249,10 @@ func (in *reader) read(ctx context.Context, earlier []*job) []*job {
 		for _, d := range all {
 			if err := in.r.recoverBirth(d); err != nil {
 				in.fail(err)
+			}
+			if in.backfill.hasSent(d.Message) {
+				in.skip(d)
+				continue
 			}
 			jobs = in.add(jobs, in.job(d))
 		}

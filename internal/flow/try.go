@@ -28,6 +28,8 @@ type Step struct {
 	Results  []string `json:"results" doc:"the first 20, as JSON; each is cut like the payload"`
 	Error    string   `json:"error,omitempty"`
 
+	Time time.Time `json:"time,omitzero" doc:"of a message from a stream"`
+
 	MissingBirth string `json:"missing_birth,omitempty" doc:"the topic of a Sparkplug birth that the message needs, and that is not known"`
 }
 

@@ -34,7 +34,7 @@ func unstored(all []*job, newest uint64) (jobs []*job) {
 	}
 	slices.Sort(stored)
 	for _, j := range all {
-		if !j.done && j.delivery.Ordinal == 0 {
+		if !j.done && j.delivery.Ordinal == 0 && !j.fromStream {
 			after := j.after
 			if after <= newest { // or the run has ended before it came to this job
 				i, _ := slices.BinarySearch(stored, after+1)

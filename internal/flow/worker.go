@@ -34,6 +34,8 @@ type job struct {
 	err      error         // of the last attempt
 	done     bool          // the message is settled
 
+	fromStream bool // The next run reads the message from the stream again.
+
 	doubts int    // attempts with a doubtful error
 	seen   uint64 // the successes of the action when the target refused the message
 	waited bool   // it has waited, because the target seemed to be at fault

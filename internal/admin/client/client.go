@@ -211,6 +211,17 @@ func (e StartingError) Error() string { return string(e) }
 func (c *Client) Open(
 	ctx context.Context, method, path string, query url.Values, in any,
 ) (io.ReadCloser, error) {
+	answer, err := c.Send(ctx, method, path, query, in)
+	if err != nil {
+		return nil, err
+	}
+	return answer.Body, nil
+}
+
+// Send is like Open, for a caller that also needs the headers of the answer.
+func (c *Client) Send(
+	ctx context.Context, method, path string, query url.Values, in any,
+) (*http.Response, error) {
 	var body io.Reader
 	if in != nil {
 		text, err := json.Marshal(in)
@@ -244,7 +255,7 @@ func (c *Client) Open(
 		return nil, fmt.Errorf("the broker is not responding: %w", err)
 	}
 	if answer.StatusCode < 300 {
-		return answer.Body, nil
+		return answer, nil
 	}
 	defer answer.Body.Close()
 	p := &Problem{Status: answer.StatusCode}

@@ -14,10 +14,10 @@ import (
 	"github.com/uniomq/unio/internal/cli/cert"
 )
 
-// features are the answers about what the console cannot switch on by itself.
+// features are the answers about the history, and about what the console cannot switch on.
 type features struct {
-	tenants, things        bool
-	flowHosts, tenantHosts []string
+	tenants, things, history bool
+	flowHosts, tenantHosts   []string
 }
 
 func (f *features) addFlags(fs *pflag.FlagSet) {
@@ -27,6 +27,7 @@ func (f *features) addFlags(fs *pflag.FlagSet) {
 	fs.StringSliceVar(&f.tenantHosts, "tenant-allow-hosts", nil,
 		"a private `HOST` or network that the flows of tenants may reach")
 	fs.BoolVar(&f.things, "things", false, "enable AWS IoT's registry, shadows and jobs")
+	fs.BoolVar(&f.history, "history", false, "keep the last 100 messages of each topic")
 }
 
 // check returns what is wrong with the flags, if the first MQTT user has this name.
@@ -77,6 +78,8 @@ func (f *features) interview(
 		hosts("tenant-allow-hosts", "Which private hosts may the flows of tenants connect to?",
 			&f.tenantHosts)
 	}
+	yesNo("history", "Keep a history of the last 100 messages of each topic, in at most 256 MB?",
+		&f.history)
 	return err
 }
 

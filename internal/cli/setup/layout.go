@@ -24,6 +24,8 @@ const packageConfig = "/etc/unio/unio.conf"
 type layout struct {
 	conf, certs, data string
 	service           bool // conf adds to packageConfig
+	// packageFlows is the flow_file that another file of the service names, or empty.
+	packageFlows string
 }
 
 // passwords is with the data, because the service cannot write anywhere else.
@@ -55,19 +57,25 @@ func serviceLayout() (*layout, error) {
 		return nil, errors.New("this host has Unio's package: 'sudo unio init' sets up the " +
 			"service, and 'unio init --dir FOLDER' a broker of your own")
 	}
-	l := &layout{"/etc/unio/conf.d/init.conf", "/etc/unio/certs", "/var/lib/unio", true}
+	l := &layout{"/etc/unio/conf.d/init.conf", "/etc/unio/certs", "/var/lib/unio", true, ""}
 	cfg, err := config.Load(packageConfig)
 	if err == nil && !cfg.LocalOnly && cfg.Origin("listener", 0).File != l.conf {
 		err = fmt.Errorf("%s has listeners already: edit it, or use --dir for a separate broker",
 			packageConfig)
 	}
+	if err == nil && cfg.FlowFile != "" && cfg.Origin("flow_file", -1).File != l.conf {
+		l.packageFlows = cfg.FlowFile
+	}
 	return l, err
 }
 
 // existing returns the files that write may change.
-func (l *layout) existing() []string {
-	return slices.DeleteFunc([]string{l.conf, l.passwords(), l.cert("server.crt")},
-		func(path string) bool { return !exists(path) })
+func (l *layout) existing(a *answers) []string {
+	all := []string{l.conf, l.passwords(), l.cert("server.crt")}
+	if a.history {
+		all = append(all, l.flowFile())
+	}
+	return slices.DeleteFunc(all, func(path string) bool { return !exists(path) })
 }
 
 // write keeps other users, the CA and the server's key.
@@ -96,6 +104,11 @@ func (l *layout) write(a *answers, warnings io.Writer) error {
 }
 
 func (l *layout) writeConfiguration(a *answers, warnings io.Writer) error {
+	if a.history {
+		if err := l.writeHistory(warnings); err != nil {
+			return err
+		}
+	}
 	if err := files.Replace(l.conf, []byte(l.configuration(a))); err != nil || !l.service {
 		return err
 	}

@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 		Long: `Init asks a few questions, and writes a configuration, a password file and a TLS
 certificate for this host's names and addresses. With --user it asks only for the password. If
 standard input is not a terminal, its first line is the password. The last questions are about
-tenants, things, and the private hosts that flows may reach: the console cannot change these.
+tenants, things, the private hosts that flows may reach, and a history of messages.
 
 If Unio is installed as a package, it sets up the service, and needs root. Otherwise the files go
 into the current directory. It asks before it changes a file.`,
@@ -77,7 +77,7 @@ func (a *answers) run(cmd *cobra.Command) error {
 	if err := a.check(); err != nil {
 		return exit.Usage(exit.Invalid, err)
 	}
-	if there := l.existing(); len(there) > 0 && !a.force {
+	if there := l.existing(a); len(there) > 0 && !a.force {
 		list := strings.Join(there, ", ")
 		if yes, _ := ask.Confirm(in, prompts, "Change "+list+"?"); !yes {
 			return fmt.Errorf("nothing was written, because of %s: use --force to change "+

@@ -90,6 +90,28 @@ func TestFlagsSwitchOnWhatTheConsoleCannot(t *testing.T) {
 	}
 }
 
+func TestAHistoryIsAddedToTheFlowFileOnce(t *testing.T) {
+	t.Parallel()
+	const own = "[stream.own]\nfilters = ['a']"
+	dir := t.TempDir()
+	path := testenv.WriteFile(t, filepath.Join(dir, "flows.toml"), own)
+	if err := runInit(dir, "--user", "ann", "--history"); err == nil {
+		t.Error("it changes the file without asking")
+	}
+	for range 2 {
+		if err := runInit(dir, "--user", "ann", "--history", "--force"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg, err := config.Load(dir + "/unio.conf")
+	if err != nil || cfg.FlowFile != path {
+		t.Fatalf("got %+v, %v", cfg, err)
+	}
+	if text := string(testenv.ReadFile(t, path)); text != own+"\n"+historyText {
+		t.Errorf("the file is\n%s", text)
+	}
+}
+
 // keyboard gives one line for each read, as a terminal does. An empty text is Ctrl-D. After the
 // last line it waits until the test ends.
 type keyboard struct {
@@ -117,8 +139,10 @@ func TestTheLastQuestionsNeedNoAnswer(t *testing.T) {
 		want  features
 	}{
 		"a person": {
-			[]string{"y\n", "y\n", "db:5432\n", "db, 10.0.0.0/8\n", "none\n"},
-			features{tenants: true, things: true, flowHosts: []string{"db", "10.0.0.0/8"}},
+			[]string{"y\n", "y\n", "db:5432\n", "db, 10.0.0.0/8\n", "none\n", "y\n"},
+			features{
+				tenants: true, things: true, history: true, flowHosts: []string{"db", "10.0.0.0/8"},
+			},
 		},
 		"a script that ends its input": {[]string{""}, features{flowHosts: []string{}}},
 		"a script that only waits":     {nil, features{flowHosts: []string{}}},

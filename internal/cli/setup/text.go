@@ -36,6 +36,9 @@ func (l *layout) configuration(a *answers) string {
 	if a.things {
 		line("\n# AWS IoT's device registry, shadows and jobs\nthings true")
 	}
+	if a.history && l.packageFlows == "" {
+		line("\n# Flows and streams, such as the history\nflow_file %s", l.flowFile())
+	}
 	if len(a.flowHosts) > 0 {
 		line("\n# The private hosts that the console's flows and bridges may connect to")
 		line("flow_allow_hosts %s", strings.Join(a.flowHosts, " "))

@@ -93,6 +93,8 @@ type dryRun struct {
 		Binary   []byte `json:"payload_base64,omitempty" doc:"a binary payload, instead of payload"`
 		ClientID string `json:"clientid,omitempty"`
 		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"use this many live messages instead, for at most 4 seconds"`
+
+		Range *DryRunRange `json:"range,omitempty" doc:"use the messages of a stream instead"`
 	}
 }
 
@@ -114,7 +116,7 @@ type profileQuery struct {
 
 func (s *routes) mountTrials(a *admin.API) {
 	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodPost, "/flow-sql/try", "try-flow",
-		flowsTag, "Dry-run a statement on a sample or on live messages"), s.tryFlow)
+		flowsTag, "Dry-run a statement on a sample, live messages or a stream"), s.tryFlow)
 	admin.Add(a, accounts.ReadClients, admin.ForTenants(admin.Describe(http.MethodGet,
 		"/flow-sql/functions", "list-flow-functions", flowsTag,
 		"List the functions that statements can call")), flowFunctions)
@@ -136,10 +138,13 @@ func (s *routes) mountTrials(a *admin.API) {
 		})
 }
 
-func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Step], error) {
+func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*dryRunAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, flowTime)
 	defer cancel()
 	b := &in.Body
+	if b.Range != nil {
+		return s.tryRange(ctx, in)
+	}
 	if b.Payload != "" && len(b.Binary) > 0 {
 		return nil, admin.Invalid("body.payload_base64", "expected either this or payload")
 	}
@@ -154,7 +159,7 @@ func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*admin.Items[flow.Ste
 		}
 	}
 	all, err := s.Flows.Try(ctx, in.Tenant, b.SQL, b.Profile, m, b.Live)
-	return admin.ItemsOf(all), flowProblem(err)
+	return dryRunAnswerOf(all), flowProblem(err)
 }
 
 func flowFunctions(_ context.Context, in *profileQuery) (*admin.Items[FlowFunction], error) {

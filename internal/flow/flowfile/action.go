@@ -31,6 +31,8 @@ type Action struct {
 	StoreQoS0 bool
 	MaxAge    time.Duration // after which a message has failed; 0: never
 	Timeout   time.Duration // for one attempt
+	// FromEarliest says that a new action first gets the messages of a stream.
+	FromEarliest bool
 	// NeedsBirths says that the statement or a template decodes Sparkplug B.
 	NeedsBirths bool
 	shadows     bool // a template reads a shadow
@@ -48,6 +50,7 @@ type actionOptions struct {
 	QueueFull string        `toml:"queue_full"`
 	MaxAge    time.Duration `toml:"max_age"`
 	Timeout   time.Duration `toml:"timeout"`
+	Start     string        `toml:"start"`
 }
 
 // AllActionsHave reports whether a key of an action does not depend on its connector.
@@ -104,7 +107,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	*a = Action{
 		Name: o.Name, Connector: o.Connector, Workers: o.Workers, MaxQueued: o.MaxQueued,
 		Refuse: o.QueueFull == "refuse", MaxAge: o.MaxAge, Timeout: o.Timeout,
-		MaxBytes: o.MaxBytes, StoreQoS0: o.StoreQoS0,
+		MaxBytes: o.MaxBytes, StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
 	}
 	t.checkName("name", o.Name)
 	if o.Workers < 1 || o.Workers > maxWorkers {
@@ -118,6 +121,12 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	if o.QueueFull != "drop" && o.QueueFull != "refuse" {
 		t.Wrong("queue_full", "expected drop or refuse, not %q", o.QueueFull)
+	}
+	if o.Start != "" && o.Start != "earliest" && o.Start != "latest" {
+		t.Wrong("start", "expected earliest or latest, not %q", o.Start)
+	}
+	if o.Start != "" && f.Statement == Letter {
+		t.Wrong("start", "expected it only in an action: no stream has the failures of the past")
 	}
 	if o.MaxAge != 0 && o.MaxAge < time.Millisecond { // a number would be nanoseconds
 		t.Wrong("max_age", "expected a time such as '24h'")

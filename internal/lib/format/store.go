@@ -21,6 +21,9 @@ const (
 	FlowBirthTable = "flow/births"
 	FlowBirth      = Version(1)
 
+	FlowBackfillTable = "flow/backfills"
+	FlowBackfill      = Version(1)
+
 	FlowEditTable = "flow/edits"
 	FlowEdit      = Version(1)
 
@@ -58,7 +61,8 @@ func Tables() map[string]func(data []byte) error {
 		BanTable: Ban.checkJSON, ClockTable: Clock.checkJSON, FlowTable: Flows.checkJSON,
 		FlowMailboxTable: FlowMailbox.Check, BridgeMailboxTable: BridgeMailbox.Check,
 		BridgeTopicsTable: BridgeTopics.checkJSON, FlowEditTable: FlowEdit.checkJSON,
-		FlowBirthTable: FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
+		FlowBackfillTable: FlowBackfill.checkJSON,
+		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 		LogTable: Log.checkJSON,
 	}
 }

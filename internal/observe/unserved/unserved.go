@@ -47,9 +47,9 @@ func (u Use) Advice() string {
 
 // Uses has the latest uses. The zero value is empty.
 type Uses struct {
-	// Served reports whether a prefix has its meaning now. It may be nil, must not wait, and must be
-	// set before any method is called.
-	Served func(prefix string) bool
+	// Served reports whether a prefix has its meaning for a tenant, or for "". It may be nil, must
+	// not wait, and must be set before any method is called.
+	Served func(tenant, prefix string) bool
 
 	mountPoints atomic.Pointer[[]string] // nil: no listener has one
 
@@ -97,13 +97,15 @@ func (s *Uses) List() []Use {
 	s.mu.Lock()
 	all := slices.Clone(s.all)
 	s.mu.Unlock()
-	return slices.DeleteFunc(all, func(u Use) bool { return s.isServed(u.Prefix) })
+	return slices.DeleteFunc(all, func(u Use) bool { return s.isServed(u.Tenant, u.Prefix) })
 }
 
-func (s *Uses) isServed(prefix string) bool { return s.Served != nil && s.Served(prefix) }
+func (s *Uses) isServed(tenant, prefix string) bool {
+	return s.Served != nil && s.Served(tenant, prefix)
+}
 
 func (s *Uses) note(c *broker.Client, mountPoint, prefix string) {
-	if s.isServed(prefix) {
+	if s.isServed(c.TenantName(), prefix) {
 		return
 	}
 	u := Use{

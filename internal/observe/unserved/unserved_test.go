@@ -27,7 +27,7 @@ func TestATenantReplacesOnlyItsOwnUses(t *testing.T) {
 func TestOnlyPrefixesThatAreNotServedAreListed(t *testing.T) {
 	t.Parallel()
 	served := "$queue/"
-	uses := Uses{Served: func(prefix string) bool { return prefix == served }}
+	uses := Uses{Served: func(_, prefix string) bool { return prefix == served }}
 	uses.SetListeners([]config.Listener{{MountPoint: "site/"}})
 	for _, filter := range []string{
 		"$queue/jobs", "site/$history/5/#", "$tenant/acme/$s/earliest/#", "$stream/a", "a/$s/b",

@@ -134,7 +134,8 @@ func (m *Messages) usageHere() usages {
 	return usages{t.All, maps.Clone(t.Tenants)}
 }
 
-func (m *Messages) bytesByTenant() map[string]int64 {
+// StoredByTenant returns the bytes of each tenant that wait on this node.
+func (m *Messages) StoredByTenant() map[string]int64 {
 	all := make(map[string]int64)
 	for name, u := range m.usageHere().Tenants {
 		all[name] = u.Bytes

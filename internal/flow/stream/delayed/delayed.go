@@ -25,8 +25,6 @@ type Tenants interface {
 	Hold(ctx context.Context, name string) (_ *broker.Tenant, release func(), _ error)
 	// OnDelete adds a step to the deletion of a tenant.
 	OnDelete(step func(ctx context.Context, name string) error)
-	// CountStored adds bytes, by the name of the tenant, to what this node reports as stored.
-	CountStored(func() map[string]int64)
 }
 
 // Options are what delayed messages need of their server.
@@ -80,7 +78,6 @@ func New(o Options) *Messages {
 	if o.Values != nil { // A check of the configuration has no services.
 		m.addQuestions()
 		o.Tenants.OnDelete(m.removeTenant)
-		o.Tenants.CountStored(m.bytesByTenant)
 	}
 	return m
 }

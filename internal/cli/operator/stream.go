@@ -1,0 +1,163 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/exit"
+	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	"github.com/uniomq/unio/internal/flow/stream/queue"
+)
+
+// streamTarget is a broker, and the tenant whose streams, queues or delayed messages a command is
+// about.
+type streamTarget struct {
+	*target
+	of string
+}
+
+// forTenant returns a command with subcommands and the flag --tenant.
+func (t *streamTarget) forTenant(name, short, long string, subs ...*cobra.Command) *cobra.Command {
+	cmd := group(name, short, long, subs...)
+	cmd.PersistentFlags().StringVar(&t.of, "tenant", "", "only those of the tenant with this `NAME`")
+	return cmd
+}
+
+// query returns the tenant and some pairs of a name and a value, without the empty values.
+func (t *streamTarget) query(pairs ...string) url.Values {
+	query := make(url.Values)
+	pairs = append(pairs, "tenant", t.of)
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return query
+}
+
+// stream returns the command "unio stream".
+func (t *target) stream() *cobra.Command {
+	x := &streamTarget{target: t}
+	return x.forTenant("stream", "List streams, and read or replay their messages",
+		`Stream works with the streams and histories that flow_file or the console defines. A TIME
+is in RFC 3339, such as 2026-01-31T03:12:00Z, or before now, such as -15m or -7d.`,
+		x.listStreams(), x.read(), x.replay(), x.listReplays(), x.cancelReplays())
+}
+
+func (t *streamTarget) listStreams() *cobra.Command {
+	names := []string{"NAME", "FILTERS", "KEEP", "MESSAGES", "SIZE", "OLDEST", "READERS", "PROBLEM"}
+	row := func(s *streams.Stream) []cell {
+		return []cell{
+			text(s.Name), text(strings.Join(s.Definition.Filters, " ")),
+			number(count(s.Definition.Keep)), number(count(s.Messages)), number(size(s.Bytes)),
+			age(s.Oldest), number(count(s.AllReaders)), text(s.Problem),
+		}
+	}
+	return &cobra.Command{
+		Use: "list", Short: "List the streams with their sizes", Args: exit.NoArguments,
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			return listPages(t.target, cmd, c, "/streams", t.query(), names, row)
+		}),
+	}
+}
+
+// readFlags are those of "unio stream read".
+type readFlags struct {
+	filter, client, from, to, sql string
+	last, perTopic                uint
+	csv                           bool
+}
+
+func (t *streamTarget) read() *cobra.Command {
+	var f readFlags
+	cmd := &cobra.Command{
+		Use:   "read NAME [OPTION...]",
+		Short: "Print the messages of a stream, oldest first, as JSON lines or CSV",
+		Example: `  unio stream read plant --filter 'plant/+/temp' --from -8h --csv
+  unio stream read plant --sql "SELECT topic FROM 'plant/#' WHERE payload.temp > 30"`,
+		Args: exit.Arguments("NAME"),
+		PreRunE: func(*cobra.Command, []string) error {
+			if f.csv && t.asJSON {
+				return exit.Usage(exit.Invalid, errors.New("expected only one of --csv and --json"))
+			}
+			return nil
+		},
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			query := t.query("filter", f.filter, "client", f.client, "from", f.from, "to", f.to,
+				"sql", f.sql, "last", unlessZero("%d", int(f.last)),
+				"per_topic", unlessZero("%d", int(f.perTopic)), "limit", "10000")
+			if f.csv {
+				query.Set("format", "csv")
+			}
+			return copyPages(cmd, c, "/streams/"+url.PathEscape(args[0])+"/messages", query)
+		}),
+	}
+	fs := cmd.Flags()
+	fs.SortFlags = false
+	fs.StringVar(&f.filter, "filter", "", "only topics that match this `FILTER`")
+	fs.StringVar(&f.client, "client", "", "only what the client with this `ID` has published")
+	fs.StringVar(&f.from, "from", "", "begin at this `TIME`")
+	fs.StringVar(&f.to, "to", "", "end at this `TIME`")
+	fs.UintVar(&f.last, "last", 0, "only the newest `N` messages")
+	fs.UintVar(&f.perTopic, "per-topic", 0, "only the last `N` messages of each topic of a history")
+	fs.StringVar(&f.sql, "sql", "", "print the results of this `STATEMENT`, as in a flow")
+	fs.BoolVar(&f.csv, "csv", false, "print CSV")
+	return cmd
+}
+
+// copyPages prints all pages of a stream's messages. It fails at the end if some were missed.
+func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Values) error {
+	missed := 0
+	for {
+		answer, err := c.Send(cmd.Context(), http.MethodGet, path, query, nil)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(cmd.OutOrStdout(), answer.Body)
+		if err := errors.Join(err, answer.Body.Close()); err != nil {
+			return err
+		}
+		n, _ := strconv.Atoi(answer.Header.Get("Unio-Missed")) // It may be absent.
+		missed += n
+		cursor := answer.Header.Get("Unio-Cursor")
+		if cursor == "" {
+			break
+		}
+		query.Set("cursor", cursor)
+	}
+	if missed > 0 {
+		return fmt.Errorf("the output has gaps: the stream dropped %s before they were read",
+			messages(missed))
+	}
+	return nil
+}
+
+// queue returns the command "unio queue".
+func (t *target) queue() *cobra.Command {
+	x := &streamTarget{target: t}
+	names := []string{
+		"NAME", "FILTER", "MESSAGES", "IN FLIGHT", "OLDEST", "MEMBERS", "DEAD LETTERS", "PROBLEM",
+	}
+	row := func(q *queue.QueueStatus) []cell {
+		return []cell{
+			text(q.Name), text(q.Definition.Filter), number(count(q.Messages)),
+			number(count(q.InFlight)), age(q.Oldest), number(count(q.MemberCount)),
+			number(count(q.DeadLetters)), text(q.Problem),
+		}
+	}
+	return x.forTenant("queue", "List the queues that keep work for their members",
+		"Queue shows the queues that flow_file or the console defines.", &cobra.Command{
+			Use: "list", Short: "List the queues with their lengths", Args: exit.NoArguments,
+			RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+				return listPages(t, cmd, c, "/queues", x.query(), names, row)
+			}),
+		})
+}

@@ -1,0 +1,2 @@
+// Package integration has the tests of replays, dry runs and backfills, which need whole nodes.
+package integration
