@@ -127,7 +127,7 @@ func (s Delays) split(o *Options, name []byte) (seconds int64, target []byte, _ 
 	if o.Delay == nil {
 		return 0, nil, nil
 	}
-	at :=s.delayedAt(o.Delay, name)
+	at := s.delayedAt(o.Delay, name)
 	if at < 0 {
 		return 0, nil, nil
 	}

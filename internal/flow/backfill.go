@@ -38,7 +38,7 @@ const (
 type backfillState struct {
 	// Until is the time of the last message that the stream supplies. It is 0 until the mailbox has
 	// been opened.
-	Until int64 `json:"until,omitempty"`
+	Until int64 `json:"until"`
 	// Cursor is nil before the first page.
 	Cursor *stream.Cursor `json:"cursor,omitempty"`
 }
