@@ -81,14 +81,14 @@ type FeedPage struct {
 	// as dropped, with DropExpired.
 	Missed int64
 	// Done gets the outcome of each message of an acknowledged feed, by its index: nil, the
-	// mqtt.ReasonCode with which the client has refused it, or ErrNotDelivered. There is no outcome
-	// if the connection ends first. Done must not wait, and must not call the broker.
+	// mqtt.ReasonCode with which the client has refused it, or ErrNotDelivered. There may be no
+	// outcome if the connection ends first. Done must not wait, and must not call the broker.
 	Done func(index int, outcome error)
 }
 
-// ErrNotDelivered is the outcome of a message of a feed that the broker has dropped, for example
-// because the client may not receive it.
-var ErrNotDelivered = errors.New("the client may not receive the message, or it is too large")
+// ErrNotDelivered is the outcome of a message of a feed that the broker has not sent: the client
+// may not receive it, it is too large, or the subscription has ended.
+var ErrNotDelivered = errors.New("the message was not sent to the client")
 
 // feedMark marks the options of a feed's subscription, in the index and in the store. It is a
 // Retain Handling of 3, which no client can send. Routing skips such subscriptions.

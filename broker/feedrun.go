@@ -354,10 +354,20 @@ func (p *heldPage) done(index int, outcome error) {
 	}
 }
 
+// giveBack reports the messages that were not sent as not delivered.
+func (p *heldPage) giveBack() {
+	for ; p.sent < len(p.Messages); p.sent++ {
+		if p.Messages[p.sent] != nil {
+			p.done(p.sent, ErrNotDelivered)
+		}
+	}
+}
+
 // send makes a page wait in memory, and sends as much of it as there is room for.
 func (f *runningFeed) send(page heldPage) error {
 	s, c := f.set, f.set.c
 	if !f.accept(page, f.reader.Cursor()) {
+		page.giveBack()
 		return net.ErrClosed
 	}
 	if c.sub.ref() != 0 && time.Since(f.lastSaved) >= cursorInterval && s.takeTurn(f.ctx) {
@@ -394,6 +404,7 @@ func (f *runningFeed) unsent() int { return len(f.page.Messages) - f.page.sent }
 
 // dropPage gives up the page in memory. The caller holds the lock.
 func (f *runningFeed) dropPage() {
+	f.page.giveBack()
 	if meter := f.set.c.Meter; meter != nil {
 		meter.Add(charge.Buffered, -f.page.cost)
 	}
@@ -459,6 +470,7 @@ func (f *runningFeed) enqueue(page heldPage) error {
 		defer c.Meter.Add(charge.Buffered, -page.cost)
 	}
 	if !s.takeTurn(f.ctx) {
+		page.giveBack()
 		return net.ErrClosed
 	}
 	defer s.endTurn()

@@ -75,8 +75,9 @@ type borrower struct {
 
 type waitingPull struct {
 	pull
-	since  time.Time
-	answer chan []lentMessage
+	since     time.Time
+	abandoned atomic.Bool // Nobody waits for the answer any more.
+	answer    chan []lentMessage
 }
 
 func newDispatcher(s *Queues, q *catalog.Queue, l *broker.Log, n *counts) *dispatcher {
@@ -102,6 +103,7 @@ func (d *dispatcher) pull(ctx context.Context, p pull) (loans, error) {
 	case <-d.ended:
 		return loans{}, errNotOpen
 	case <-ctx.Done():
+		w.abandoned.Store(true)
 		return loans{}, ctx.Err()
 	}
 }

@@ -24,6 +24,9 @@ func (d *dispatcher) answerPulls() error {
 			d.waiting = append(left, d.waiting[i:]...)
 			return nil
 		}
+		if w.abandoned.Load() {
+			continue
+		}
 		m := d.members[w.Member]
 		share := max(available/(len(d.waiting)-i), 1)
 		p := page{to: m, limit: min(w.Limit, share, maxLoans-len(m.loans)-len(m.declined))}
