@@ -33,6 +33,7 @@ type commit struct {
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
 	books     bool             // the ledger may count some of their messages
+	forLogs   int              // This many of the commands append to a Log.
 	trims     []*subscriber    // those that get a message with slack: see addSlack
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver
@@ -105,6 +106,7 @@ func (bt *batch) settleUp(c *conn) {
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
 	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlySent()
+	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
 	if len(bt.acks) > 0 {
 		cm.c, cm.owed = c, bt.owed
 		cm.acks = append(cm.acks, bt.acks...)
@@ -317,7 +319,7 @@ func (cm *commit) free() {
 	cm.staged, cm.arrival, cm.trims, cm.books = nil, nil, nil, false
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
-	cm.term = nil
+	cm.term, cm.forLogs = nil, 0
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }

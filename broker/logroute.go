@@ -64,6 +64,7 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 	}
 	bt.enqueueWithin(sub, store.Delivery{Message: bt.kept(), QoS: 1}, store.Limit{})
 	bt.commit.mailboxes = true // The log may be opened before the commit has finished.
+	bt.commit.forLogs++
 	return delivered
 }
 

@@ -103,6 +103,9 @@ type Tx struct {
 	// client waits for an acknowledgement, or if no client would send the messages again. Without
 	// Wait the store may call Done earlier, for example for messages at QoS 0.
 	Wait bool
+	// Patient lets a store sync a transaction without Wait some seconds later than others, so that
+	// a trickle of them does not wear out a flash disk.
+	Patient bool
 	// Done is called once for each Commit, without locks held.
 	Done func(error)
 	// Applied may be nil. A replicated store calls it before Done with the commands of each shard
@@ -113,10 +116,11 @@ type Tx struct {
 	Owners []any
 }
 
-// Reset removes the commands and all references in them, and clears Wait and Applied.
+// Reset removes the commands and all references in them, and clears Wait, Patient and Applied.
 func (tx *Tx) Reset() {
 	clear(tx.Commands)
 	tx.Commands, tx.Wait, tx.Applied = tx.Commands[:0], false, nil
+	tx.Patient = false
 	clear(tx.Owners)
 	tx.Owners = tx.Owners[:0]
 }

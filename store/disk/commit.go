@@ -180,10 +180,24 @@ func (s *Store) write(g *group) error {
 		return nil
 	case g.sync:
 		return s.db.ApplyNoSyncWait(g.batch, pebble.Sync)
-	default:
-		s.lazy.Store(true)
-		return s.db.Apply(g.batch, pebble.NoSync)
 	}
+	err := s.db.Apply(g.batch, pebble.NoSync)
+	if g.isPatient() { // These marks follow the write, so that the sync that clears them has it.
+		s.patient.CompareAndSwap(0, 1)
+	} else {
+		s.lazy.Store(true)
+	}
+	return err
+}
+
+// isPatient reports whether the group has only transactions with store.Tx.Patient.
+func (g *group) isPatient() bool {
+	for i := range g.works {
+		if tx := g.works[i].tx; tx == nil || !tx.Patient {
+			return false
+		}
+	}
+	return len(g.works) > 0
 }
 
 // onCommitter calls fn on the committer, and waits for it. See between.

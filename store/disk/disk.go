@@ -13,7 +13,8 @@
 //
 // SetSent, Settle and ClearWill do not ask for a sync. If they are lost, a message is sent once
 // more, with DUP. The log is sequential, so only commands at its end can be lost. A transaction
-// that need not survive (store.Tx.Wait) does not ask for a sync either.
+// that need not survive (store.Tx.Wait) does not ask for a sync either. All of these are synced
+// within a second, or within patientSeconds if they are store.Tx.Patient.
 //
 // # What is in memory
 //
@@ -163,8 +164,10 @@ type Store struct {
 	// held for reading by every call that reads the disk for its caller, and for good after Close
 	inUse sync.RWMutex
 
-	spool   *spool.FS   // below fs
-	lazy    atomic.Bool // something was written without a sync
+	spool *spool.FS   // below fs
+	lazy  atomic.Bool // something was written without a sync
+	// patient is 1 plus the seconds for which a store.Tx.Patient has waited for a sync, or 0.
+	patient atomic.Int32
 	full    atomic.Bool
 	free    atomic.Uint64 // bytes on the volume, at the last look
 	failure atomic.Pointer[error]

@@ -133,6 +133,20 @@ func (s *Store) Sync() error {
 	return err
 }
 
+// patientSeconds is how long a transaction with store.Tx.Patient may wait for a sync.
+const patientSeconds = 10
+
+// takeDueSync reports whether unsynced writes must be synced now. It is called once a second.
+func (s *Store) takeDueSync() bool {
+	isDue := s.lazy.Swap(false) || s.patient.Load() >= patientSeconds
+	if isDue {
+		s.patient.Store(0)
+	} else if s.patient.Load() > 0 {
+		s.patient.Add(1)
+	}
+	return isDue
+}
+
 // watch checks the free space on the disk and does the delayed syncs, at regular times.
 func (s *Store) watch() {
 	space := time.NewTimer(clock.UntilSecond())
@@ -146,7 +160,7 @@ func (s *Store) watch() {
 			space.Reset(clock.UntilSecond())
 			s.checkSpace()
 			flushed = s.reclaim(flushed)
-			if !s.spool.Behind() && s.lazy.Swap(false) && s.failed() == nil {
+			if !s.spool.Behind() && s.takeDueSync() && s.failed() == nil {
 				// so that unsynced data also reaches the disk soon
 				s.fail(s.db.LogData(nil, pebble.Sync))
 			}
