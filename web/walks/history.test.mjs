@@ -234,6 +234,51 @@ test('a stream is created, searched, exported in full and changed', async () => 
   await page.getByText('2d, 50M').waitFor()
 })
 
+test('a replay publishes a range again, and another one is cancelled', async () => {
+  const listener = await broker.connect('listener')
+  const came = []
+  listener.on('message', (topic, payload) => came.push(`${topic} ${payload}`))
+  await listener.subscribeAsync('again/#', { qos: 1 })
+  await open('streams/stream?name=history-home&filter=home/cellar')
+  await button('Replay').click()
+  await submit({ Prefix: 'home/again' }, 'Start')
+  await page.getByRole('dialog').getByText(/lead back into the stream/).waitFor()
+  await inspect('replay-dialog')
+  await field('Speed').selectOption('As fast as possible')
+  await submit({ Prefix: 'again' }, 'Start')
+  await page.getByRole('row', { name: /finished again\/home\/cellar 150 / }).waitFor()
+  await until('the replayed messages', () => came.length >= 150)
+  assert.deepEqual(came, Array.from({ length: 150 }, (_, i) => `again/home/cellar ${reading(i + 1)}`))
+
+  await call(page, 'streams/history-home/replay', { prefix: 'slowly', speed: 0.0001 }) // This would take days.
+  await button('Cancel').waitFor()
+  await inspect('replays')
+  await button('Cancel').click()
+  await page.getByRole('row', { name: /cancelled slowly/ }).waitFor()
+})
+
+test('a dry run tells how often a flow would have fired', async () => {
+  await open('flows/flow')
+  const statement = page.getByRole('textbox', { name: 'Statement' })
+  await statement.fill('SELECT payload.n AS n FROM "home/kitchen" WHERE payload.n > 147')
+  await button('Test with earlier messages').click()
+  await page.getByText('This flow would have fired 3 times in the last week.').waitFor()
+  await page.getByText('It has read 150 messages of the stream history-home').waitFor()
+  await page.getByText('{"n":148}').waitFor()
+  await inspect('dry-run')
+  await field('Period').selectOption('a range of your choice')
+  await field('To').fill(localTime(halfway + 1))
+  await button('Test with earlier messages').click()
+  await page.getByText('This flow would not have fired in this range.').waitFor()
+  await statement.fill('SELECT * FROM "elsewhere/#"')
+  await button('Test with earlier messages').click()
+  await page.getByRole('alert').getByText(/no stream has/).waitFor()
+  await field('Name').fill('hot')
+  await field('Topic').fill('alarms')
+  await button('Save').click() // Otherwise the page would ask before it is left.
+  await page.getByRole('heading', { name: 'hot', exact: true }).waitFor()
+})
+
 test('a stream lists its readers', async () => {
   const reader = await broker.connect('archiver')
   await reader.subscribeAsync('$stream/plant/plant/note', { qos: 1 })

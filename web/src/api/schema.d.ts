@@ -635,7 +635,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Dry-run a statement on a sample or on live messages */
+        /** Dry-run a statement on a sample, live messages or a stream */
         post: operations["try-flow"];
         delete?: never;
         options?: never;
@@ -1229,6 +1229,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/replays": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the running and the recent replays */
+        get: operations["list-replays"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/replays/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Cancel a replay */
+        delete: operations["cancel-replay"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/retained": {
         parameters: {
             query?: never;
@@ -1567,6 +1601,23 @@ export interface paths {
         get: operations["read-stream"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams/{name}/replay": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begin to publish a range of a stream again, below a prefix. It also needs the scope payloads:read */
+        post: operations["start-replay"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2698,8 +2749,27 @@ export interface components {
             payload_base64?: string;
             /** @enum {string} */
             profile?: "emqx" | "aws";
+            /** @description use the messages of a stream instead */
+            range?: components["schemas"]["DryRunRange"];
             sql: string;
             topic?: string;
+        };
+        DryRunAnswer: {
+            /** @description for a range, the first 20 messages with results or an error */
+            items: components["schemas"]["FlowStep"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+            range?: components["schemas"]["FlowRangeResult"];
+        };
+        DryRunRange: {
+            /** @description range.next of the previous answer */
+            cursor?: string;
+            /** @description a time in RFC 3339, or before now such as -7d; by default the oldest message */
+            from?: string;
+            /** @description by default the first one by name that covers FROM */
+            stream?: string;
+            /** @description the same; by default now */
+            to?: string;
         };
         EncodedPayload: {
             /** @description in Base64 */
@@ -2964,6 +3034,39 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        FlowRangeResult: {
+            /**
+             * Format: int64
+             * @description messages for which the statement gave an error
+             */
+            failed: number;
+            /**
+             * Format: date-time
+             * @description the time of the first message that was read
+             */
+            first?: string;
+            /** Format: date-time */
+            last?: string;
+            /** @description is set if the time was over before the end of the range: repeat the request with it as cursor, and add up the numbers */
+            next?: string;
+            /**
+             * Format: int64
+             * @description how many of them gave results
+             */
+            passed: number;
+            /**
+             * Format: int64
+             * @description messages whose topic matches FROM
+             */
+            read: number;
+            /**
+             * Format: int64
+             * @description of all those
+             */
+            results: number;
+            /** @description the one that was read */
+            stream: string;
+        };
         FlowSchemaDefinition: {
             /** @description the default type of a protobuf schema */
             message?: string;
@@ -3004,6 +3107,11 @@ export interface components {
             payload: string;
             /** @description the first 20, as JSON; each is cut like the payload */
             results: string[];
+            /**
+             * Format: date-time
+             * @description of a message from a stream
+             */
+            time?: string;
             topic: string;
         };
         FlowStepList: {
@@ -3343,6 +3451,21 @@ export interface components {
             /** @description confines the key to this tenant; by default the caller's */
             tenant?: string;
         };
+        NewReplay: {
+            /** @description a filter for the original topics */
+            filter?: string;
+            /** @description a time in RFC 3339, or before now such as -15m; by default the oldest message */
+            from?: string;
+            /** @description is put in front of each topic; a / is added if it has none at its end */
+            prefix: string;
+            /**
+             * Format: double
+             * @description a factor of the original pace; 0 is as fast as possible
+             */
+            speed?: number;
+            /** @description the same; by default now */
+            to?: string;
+        };
         NewTable: {
             /** @description one CREATE TABLE statement */
             statement: string;
@@ -3666,6 +3789,48 @@ export interface components {
         RemovedMessages: {
             /** Format: int64 */
             removed: number;
+        };
+        Replay: {
+            /** Format: date-time */
+            began: string;
+            /** @description the operator who has started it */
+            by: string;
+            /** Format: date-time */
+            ended?: string;
+            /** @description why it has failed, why it waits, or the last refusal */
+            error?: string;
+            filter?: string;
+            id: string;
+            /**
+             * Format: int64
+             * @description messages that were trimmed before it reached them
+             */
+            missed: number;
+            /** @description the cluster node that runs it */
+            node?: string;
+            /**
+             * Format: date-time
+             * @description the original time of the last message that it has passed
+             */
+            position?: string;
+            prefix: string;
+            /** Format: int64 */
+            published: number;
+            /**
+             * Format: int64
+             * @description messages that a validation or a limit has refused
+             */
+            refused: number;
+            /** Format: double */
+            speed?: number;
+            /** @enum {string} */
+            state: "running" | "finished" | "cancelled" | "failed";
+            stream: string;
+        };
+        ReplayList: {
+            items: components["schemas"]["Replay"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
         };
         RetainedApproval: {
             /** @description a topic filter */
@@ -7056,7 +7221,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["FlowStepList"];
+                    "application/json": components["schemas"]["DryRunAnswer"];
                 };
             };
             /** @description Unauthorized */
@@ -9449,6 +9614,126 @@ export interface operations {
             };
         };
     };
+    "list-replays": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ReplayList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "cancel-replay": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Replay"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-retained": {
         parameters: {
             query?: {
@@ -10812,6 +11097,71 @@ export interface operations {
                 content: {
                     "application/x-ndjson": unknown;
                     "text/csv": unknown;
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "start-replay": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewReplay"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Replay"];
                 };
             };
             /** @description Unauthorized */

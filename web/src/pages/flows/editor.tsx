@@ -14,6 +14,7 @@ import { ActionFields } from './actionfields'
 import { isSparkplug, type Draft } from './draft'
 import { DryRun } from './dryrun'
 import { named, useFlows } from './queries'
+import { RangeRun } from './rangerun'
 import { requestRebirth } from './rebirth'
 import { Statement } from './statement'
 import { newAction, tableOf } from './targets'
@@ -103,7 +104,10 @@ export function Editor({ old, saved, fixed, draft }: Props) {
           )}
         </form>
       </Panel>
-      <DryRun sql={flow.sql} profile={profile} draft={draft} />
+      <div className="stack">
+        <DryRun sql={flow.sql} profile={profile} draft={draft} />
+        <RangeRun sql={flow.sql} profile={profile} />
+      </div>
       {asking && (
         <Confirm title="Delete queued messages?" action="Save and delete" busy={save.isPending} onConfirm={() => save.mutate()} onClose={() => setAsking(false)}>
           {lost.map((a) => <p key={a.name}>The action {a.name} is removed, along with its queue of {a.queue}.</p>)}

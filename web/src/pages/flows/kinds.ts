@@ -21,6 +21,7 @@ export const queueing: Key[] = [
   { key: 'max_queued_messages', label: 'Queue limit', example: 1000000 },
   { key: 'queue_full', label: 'When the queue is full', example: 'drop' },
   { key: 'store_qos0', label: 'Store QoS 0', example: false },
+  { key: 'start', label: 'Start (earliest: first the messages of a stream)', example: '' },
 ]
 
 // mistakeOf finds the part of the broker's error that is about a key.

@@ -1,4 +1,5 @@
 import { told, type Schemas } from '../../api/client'
+import { dateAndTime } from '../../format/number'
 import { Table } from '../../ui/table'
 import { MissingBirth } from './missingbirth'
 
@@ -26,7 +27,7 @@ export function Steps({ label, all, error }: { label: string; all?: Schemas['Flo
         {all.map((s, i) => (
           <tr key={i}>
             <td className="mono break">
-              <div className="faint">{s.topic}</div>
+              <div className="faint">{s.time && `${dateAndTime(s.time)} `}{s.topic}</div>
               {isBinary(s.payload) ? <span className="muted">binary payload</span> : s.payload}
             </td>
             <td className="break">

@@ -16,6 +16,8 @@ import { mountOf } from '../tenants/mount'
 import { useChosenTenant, useInterval } from '../things/queries'
 import { Browse } from './browse'
 import { named, useRefresh, useStreams, type Stream } from './queries'
+import { ReplayDialog } from './replaydialog'
+import { Replays } from './replays'
 import { StreamDialog } from './streamdialog'
 
 // StreamPage shows one stream: its size, its readers and its messages.
@@ -26,10 +28,17 @@ export function StreamPage() {
   const stream = found.data?.items.find((s) => s.name === name)
   const mayWrite = useMay('flows:write')
   const mayRead = useMay('payloads:read')
+  const mayPublish = useMay('publish')
+  const [replaying, setReplaying] = useState(false)
   return (
     <Page
       title={name || 'Stream'} note={tenant ? `of the tenant ${tenant}` : stream?.in_file && 'defined in flow_file'}
-      actions={stream && mayWrite && !stream.in_file && <StreamActions of={stream} tenant={tenant} />}
+      actions={stream && (
+        <>
+          {mayRead && mayPublish && <Button onClick={() => setReplaying(true)}>Replay</Button>}
+          {mayWrite && !stream.in_file && <StreamActions of={stream} tenant={tenant} />}
+        </>
+      )}
     >
       <Loaded of={found}>
         {() => stream
@@ -37,6 +46,7 @@ export function StreamPage() {
               <>
                 <Status of={stream} />
                 {stream.readers.length > 0 && <Readers of={stream} tenant={tenant} />}
+                <Replays name={name} tenant={tenant} />
                 {mayRead
                   ? <Browse key={name} name={name} tenant={tenant} />
                   : <Panel><Empty title="Viewing messages requires the operator role" /></Panel>}
@@ -44,6 +54,7 @@ export function StreamPage() {
             )
           : <Panel><Empty title="No such stream"><Link to="/streams" search={{ tenant }}>All streams</Link></Empty></Panel>}
       </Loaded>
+      {replaying && <ReplayDialog name={name} tenant={tenant} close={() => setReplaying(false)} />}
     </Page>
   )
 }
