@@ -24,7 +24,7 @@ func (c *conn) autoSubscribe(bt *batch) error {
 			continue
 		}
 		if found := lookUpFeed(c, s.Filter, nil); !found.isOrdinary() {
-			found.subscribe(c, bt, s, 0)
+			_ = found.subscribe(c, bt, s, 0) // There is no SUBACK for it.
 			bt.why = ""
 			continue
 		}

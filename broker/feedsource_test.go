@@ -115,7 +115,7 @@ func (s feedSite) connect(stored bool) *servertest.Client {
 	if stored {
 		p.Properties.SetSessionExpiry(3600)
 	}
-	near, far := net.Pipe() // It has no buffer, so what the client does not read waits in the broker.
+	near, far := net.Pipe() // It has no buffer, so unread messages wait in the broker.
 	s.b.ServeConn(s.l, far)
 	c := servertest.NewClient(s.t, near, mqtt.V5)
 	c.Connect(p)
@@ -223,7 +223,9 @@ func TestWrongRequestsForFeedsAreRefused(t *testing.T) {
 			"$share/g/$count/1": mqtt.SharedSubscriptionsNotSupported,
 			"$count/1":          mqtt.QuotaExceeded,
 		} {
-			c.Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+			c.Send(&mqtt.Subscribe{
+				PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}},
+			})
 			ack := servertest.Expect[*mqtt.Suback](c)
 			if ack.Reasons[0] != want || len(ack.Properties.ReasonString) == 0 {
 				t.Errorf("%s: %v %q", filter, ack.Reasons, ack.Properties.ReasonString)

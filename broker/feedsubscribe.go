@@ -37,7 +37,7 @@ type foundFeed struct {
 	refusal error
 }
 
-func (f foundFeed) isOrdinary() bool { return f.feed == nil && f.refusal == nil }
+func (found foundFeed) isOrdinary() bool { return found.feed == nil && found.refusal == nil }
 
 // foundFeeds has the filters of a SUBSCRIBE that are not ordinary, as the client has sent them.
 type foundFeeds map[string]foundFeed

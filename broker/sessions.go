@@ -392,7 +392,8 @@ func (s Session) Subscribe(o store.Subscription) error {
 		return err
 	}
 	defer s.b.registry.release(s.sub)
-	if _, rest, _ := topic.SplitShare(o.Filter); s.b.options.Load().reservedByFeed(s.Tenant(), rest) {
+	_, unshared, _ := topic.SplitShare(o.Filter)
+	if s.b.options.Load().reservedByFeed(s.Tenant(), unshared) {
 		return fmt.Errorf("only the client itself can subscribe to %q: %w", o.Filter,
 			mqtt.TopicFilterInvalid)
 	}

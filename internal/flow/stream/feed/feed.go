@@ -122,7 +122,9 @@ func (s source) Find(from broker.FeedRequest) (*broker.Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &broker.Feed{Filter: from.Filter, Filters: r.filters, Restart: r.restarts, Open: r.open}, nil
+	return &broker.Feed{
+		Filter: from.Filter, Filters: r.filters, Restart: r.restarts, Open: r.open,
+	}, nil
 }
 
 // byName completes a request for $stream/NAME.
@@ -153,7 +155,9 @@ func (r *request) byName(name string, properties []mqtt.UserProperty) error {
 	return nil
 }
 
-func (r *request) overlaps(filter string) bool { return filters.Overlaps(filter, r.selection.Filter) }
+func (r *request) overlaps(filter string) bool {
+	return filters.Overlaps(filter, r.selection.Filter)
+}
 
 // filtersBelow returns the parts of some filters that the clients of a mount point can see.
 func filtersBelow(mount string, all []string) (below []string) {
@@ -210,7 +214,8 @@ func (r *request) byOffset(offset string) error {
 func (r *request) byCount(count string) error {
 	n, err := strconv.ParseUint(count, 10, 16)
 	if err != nil || n < 1 || n > maxPerTopic {
-		return refusal("expected $history/N/FILTER with N from 1 to %d, not %.20q", maxPerTopic, count)
+		return refusal("expected $history/N/FILTER with N from 1 to %d, not %.20q",
+			maxPerTopic, count)
 	}
 	r.selection.PerTopic, r.start = int(n), stream.Start{}
 	if r.resumed {

@@ -22,21 +22,21 @@ import (
 // takeTime is how long one request retries or deletes dead letters.
 const takeTime = fanout.Patience - time.Second
 
-// QueueOwner says whose queues a request is about.
-type QueueOwner struct {
+// Whose says whose queues a request is about.
+type Whose struct {
 	Tenant string `query:"tenant" pattern:"^[a-z0-9-]{1,63}$" doc:"those of this tenant; none: the caller's own"`
 }
 
-func (o *QueueOwner) owner() *QueueOwner { return o }
+func (o *Whose) owner() *Whose { return o }
 
-// QueueName is the name of a queue in a path, and whose it is.
-type QueueName struct {
-	QueueOwner
+// Named is the name of a queue in a path, and whose it is.
+type Named struct {
+	Whose
 	Name string `path:"name" maxLength:"64"`
 }
 
 type newQueue struct {
-	QueueName
+	Named
 	Body flowfile.QueueDefinition
 }
 
@@ -50,7 +50,7 @@ type queueList struct {
 }
 
 type queueLettersQuery struct {
-	QueueName
+	Named
 	After uint64 `query:"after" doc:"last from the previous page"`
 }
 
@@ -62,7 +62,7 @@ type queueLetters struct {
 }
 
 type someQueueLetters struct {
-	QueueName
+	Named
 	ID uint64 `query:"id" doc:"only the dead letter with this id"`
 }
 
@@ -110,14 +110,14 @@ func (s *Queues) Routes(a *admin.API, m *fanout.Machines) {
 		"List a queue's dead letters, oldest first"), r.letters)
 	addOwned(a, accounts.ActOnClients, op(http.MethodPost, letters+"/retry",
 		"retry-work-queue-dead-letters", "Put a queue's dead letters at its end"), r.taker(true))
-	addOwned(a, accounts.ActOnClients, op(http.MethodDelete, letters, "purge-work-queue-dead-letters",
-		"Delete a queue's dead letters"), r.taker(false))
+	addOwned(a, accounts.ActOnClients, op(http.MethodDelete, letters,
+		"purge-work-queue-dead-letters", "Delete a queue's dead letters"), r.taker(false))
 }
 
 // addOwned adds an operation that tenants may use. Its handler gets the tenant in the input.
 func addOwned[I, O any, P interface {
 	*I
-	owner() *QueueOwner
+	owner() *Whose
 }](
 	a *admin.API, scope accounts.Scope, op huma.Operation, h func(context.Context, *I) (*O, error),
 ) {
@@ -135,7 +135,7 @@ func addOwned[I, O any, P interface {
 	})
 }
 
-func (r *routes) find(in *QueueName) (*catalog.Queue, error) {
+func (r *routes) find(in *Named) (*catalog.Queue, error) {
 	q := r.catalog.Queue(in.Tenant, in.Name)
 	if q == nil {
 		return nil, catalog.Problem(catalog.ErrUnknown)
@@ -180,7 +180,7 @@ func (r *routes) statusOf(
 	return all, nil
 }
 
-func (r *routes) list(ctx context.Context, in *QueueOwner) (*queueList, error) {
+func (r *routes) list(ctx context.Context, in *Whose) (*queueList, error) {
 	var tenant *broker.Tenant
 	if in.Tenant != "" {
 		held, release, err := r.catalog.Tenants.Hold(ctx, in.Tenant)
@@ -199,7 +199,7 @@ func (r *routes) list(ctx context.Context, in *QueueOwner) (*queueList, error) {
 	return out, err
 }
 
-func (r *routes) get(ctx context.Context, in *QueueName) (*oneQueue, error) {
+func (r *routes) get(ctx context.Context, in *Named) (*oneQueue, error) {
 	q, err := r.find(in)
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (r *routes) set(ctx context.Context, in *newQueue) (*struct{}, error) {
 	return nil, catalog.Problem(r.catalog.SetQueue(ctx, in.Tenant, in.Name, in.Body))
 }
 
-func (r *routes) remove(ctx context.Context, in *QueueName) (*struct{}, error) {
+func (r *routes) remove(ctx context.Context, in *Named) (*struct{}, error) {
 	admin.Note(ctx, slog.String("name", in.Name))
 	return nil, catalog.Problem(r.catalog.DeleteQueue(ctx, in.Tenant, in.Name))
 }
@@ -235,11 +235,12 @@ func (r *routes) listLettersHere(_ context.Context, in lettersRequest) ([]QueueL
 }
 
 func (r *routes) letters(ctx context.Context, in *queueLettersQuery) (*queueLetters, error) {
-	q, err := r.find(&in.QueueName)
+	q, err := r.find(&in.Named)
 	if err != nil {
 		return nil, err
 	}
-	all, err := askOwner(ctx, r.Queues, q, r.listLetters, lettersRequest{Queue: q.Key(), ID: in.After})
+	request := lettersRequest{Queue: q.Key(), ID: in.After}
+	all, err := askOwner(ctx, r.Queues, q, r.listLetters, request)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +272,7 @@ func (r *routes) taker(
 	retry bool,
 ) func(context.Context, *someQueueLetters) (*takenQueueLetters, error) {
 	return func(ctx context.Context, in *someQueueLetters) (*takenQueueLetters, error) {
-		q, err := r.find(&in.QueueName)
+		q, err := r.find(&in.Named)
 		if err != nil {
 			return nil, err
 		}

@@ -76,6 +76,8 @@ func (d *deadLetters) trim(ctx context.Context) error {
 }
 
 // QueueLetter is a dead letter as the API shows it.
+//
+//nolint:revive // The name is that of its schema in the API.
 type QueueLetter struct {
 	ID       uint64    `json:"id"`
 	Topic    string    `json:"topic"`

@@ -213,7 +213,7 @@ func (d *dispatcher) applyOutcome(o outcome, e *entry, from *borrower) {
 	switch {
 	case o.Undelivered && (from == nil || e.holder != from):
 	case o.Undelivered:
-		// This is no attempt, or a client without rights could turn each message into a dead letter.
+		// This is no attempt, or a client without rights could make dead letters of all.
 		e.attempts--
 		if len(from.declined) == 0 {
 			from.declinedAt = time.Now()

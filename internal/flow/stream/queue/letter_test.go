@@ -33,7 +33,8 @@ func TestADeadLetterKeepsItsFormat(t *testing.T) {
 		t.Errorf("got %s, want %s", now, was)
 	}
 	opened, head, err := openLetter(letter)
-	if err != nil || !reflect.DeepEqual(opened, m) || head.Attempts != 3 || head.Cause != "a cause" {
+	if err != nil || !reflect.DeepEqual(opened, m) || head.Attempts != 3 ||
+		head.Cause != "a cause" {
 		t.Errorf("got %+v, %+v, %v", opened, head, err)
 	}
 	if _, _, err := openLetter(m); err == nil {

@@ -67,7 +67,8 @@ func lend(ordinal uint64, m *store.Message) lentMessage {
 func (l *lentMessage) message() *store.Message {
 	return &store.Message{
 		Topic: l.Topic, Payload: l.Payload, Properties: l.Properties, Accepted: l.Accepted,
-		Expires: l.Expires, ClientID: l.ClientID, Username: l.Username, Listener: l.Listener, QoS: 1,
+		Expires: l.Expires, ClientID: l.ClientID, Username: l.Username, Listener: l.Listener,
+		QoS: 1,
 	}
 }
 

@@ -18,6 +18,8 @@ type counts struct {
 }
 
 // QueueStatus is a queue as the API shows it.
+//
+//nolint:revive // The name is that of its schema in the API.
 type QueueStatus struct {
 	Name       string                   `json:"name"`
 	InFile     bool                     `json:"in_file" doc:"flow_file defines it, so the API cannot change it"`
@@ -42,6 +44,8 @@ type QueueStatus struct {
 }
 
 // QueueMember is a subscription to a queue.
+//
+//nolint:revive // The name is that of its schema in the API.
 type QueueMember struct {
 	Client      string `json:"client"`
 	Node        string `json:"node,omitempty"`
@@ -106,7 +110,8 @@ func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 	if letters := lookUp(s, s.deadLetters, q.Key()); letters != nil {
 		status.DeadLetters = letters.log.Size().Messages
 	}
-	status.Acknowledged, status.Redelivered = d.counts.acknowledged.Load(), d.counts.redelivered.Load()
+	status.Acknowledged = d.counts.acknowledged.Load()
+	status.Redelivered = d.counts.redelivered.Load()
 	status.Expired, status.DroppedLetters = d.counts.expired.Load(), d.counts.droppedLetters.Load()
 	switch {
 	case now.buryError != nil:

@@ -35,7 +35,8 @@ func TestReadersAndMembersGoOnWhenANodeEnds(t *testing.T) {
 		})
 	})
 	nodes[0].awaitQueue("work", isEmpty)
-	i := slices.IndexFunc(nodes, func(s *site) bool { return s.owns("$service/log/queue/work/0/messages") })
+	const queueLog = "$service/log/queue/work/0/messages"
+	i := slices.IndexFunc(nodes, func(s *site) bool { return s.owns(queueLog) })
 	ending, other, third := nodes[i], nodes[(i+1)%3], nodes[(i+2)%3]
 	id := "reader"
 	for n := 0; !ending.owns(id); n++ {

@@ -60,7 +60,9 @@ func TestAQueueKeepsMessagesUntilAMemberAcknowledgesThem(t *testing.T) {
 	publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 1, 500)
 	first := s.worker(stored("first"), 5, "$queue/work")
 	expectNumbers(t, first, "jobs/a", 1, 100)
-	q := s.awaitQueue("work", func(q queueStatus) bool { return q.Messages == 400 && q.InFlight == 5 })
+	q := s.awaitQueue("work", func(q queueStatus) bool {
+		return q.Messages == 400 && q.InFlight == 5
+	})
 	if len(q.Members) != 1 || q.Members[0].Client != "first" || q.Acknowledged != 100 {
 		t.Errorf("got %+v", q)
 	}
@@ -68,7 +70,9 @@ func TestAQueueKeepsMessagesUntilAMemberAcknowledgesThem(t *testing.T) {
 	s.awaitQueue("work", func(q queueStatus) bool { return q.MemberCount == 0 })
 	second := s.worker(clean("second"), 5, "$share/work/jobs/#")
 	expectNumbers(t, second, "jobs/a", 101, 200)
-	s.awaitQueue("work", func(q queueStatus) bool { return q.Messages == 300 && q.Redelivered == 5 })
+	s.awaitQueue("work", func(q queueStatus) bool {
+		return q.Messages == 300 && q.Redelivered == 5
+	})
 
 	s.stop()
 	s.start()
@@ -106,7 +110,9 @@ func TestMessagesThatFailBecomeDeadLetters(t *testing.T) {
 	spy.Subscribe("$CONTROL/#", 1)
 	job := mqtt.Publish{Topic: []byte("jobs/a"), Payload: []byte("1"), QoS: 1}
 	job.Properties.AddUser("letter", "of the publisher")
-	publisher.PublishPacket(job)
+	if code := publisher.PublishPacket(job); code.Failed() {
+		t.Fatal(code)
+	}
 	for range 2 {
 		c := s.worker(clean("crashes"), 1, "$queue/work")
 		c.Message()
@@ -146,7 +152,9 @@ func TestDeadLettersAreBounded(t *testing.T) {
 		publisher.Publish("jobs/a", strings.Repeat("x", 40_000), 1)
 		c.Send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: c.Message().PacketID, Reason: 0x80})
 	}
-	s.awaitQueue("work", func(q queueStatus) bool { return q.DeadLetters == 2 && q.DroppedLetters == 3 })
+	s.awaitQueue("work", func(q queueStatus) bool {
+		return q.DeadLetters == 2 && q.DroppedLetters == 3
+	})
 	s.expectProblem("dead letters were dropped")
 }
 
@@ -181,7 +189,8 @@ func TestAMemberWithoutRightsCannotSpoilAQueue(t *testing.T) {
 	expectNumbers(t, s.worker(as("ann", clean("ann")), 20, "$queue/work"), "jobs/a", 1, 50)
 	q := s.awaitQueue("work", isEmpty)
 	if got := stranger.Ping(); len(got) > 0 || q.DeadLetters > 0 {
-		t.Errorf("the stranger has got %d messages, and made %d dead letters", len(got), q.DeadLetters)
+		t.Errorf("the stranger has got %d messages, and made %d dead letters",
+			len(got), q.DeadLetters)
 	}
 }
 

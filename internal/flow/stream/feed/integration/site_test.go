@@ -153,7 +153,9 @@ func expectNumbers(
 
 // subscribeFrom subscribes at QoS 1 with a stream-offset, unless that is "", and returns SUBACK.
 func subscribeFrom(c *servertest.Client, filter, offset string) *mqtt.Suback {
-	p := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}}}
+	p := &mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
+	}
 	if offset != "" {
 		p.Properties.AddUser("stream-offset", offset)
 	}

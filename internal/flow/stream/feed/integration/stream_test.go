@@ -46,7 +46,9 @@ func TestAReaderBeginsAtItsOffset(t *testing.T) {
 	forged.Properties.AddUser("offset", "forged")
 	forged.Properties.AddUser("unit", "bar")
 	began := time.Now().Add(-time.Second)
-	publisher.PublishPacket(forged)
+	if code := publisher.PublishPacket(forged); code.Failed() {
+		t.Fatal(code)
+	}
 	p := expectNumbers(t, first, "plant/a", 3, 3)
 	micros, _ := strconv.ParseInt(userProperty(p, "ts"), 10, 64)
 	offset := fmt.Sprint("0:3:", micros/1000)
@@ -54,7 +56,9 @@ func TestAReaderBeginsAtItsOffset(t *testing.T) {
 		userProperty(p, "unit") != "bar" || time.UnixMicro(micros).Before(began) {
 		t.Errorf("got the properties %q", p.Properties.User)
 	}
-	testenv.Until(t, "the next millisecond", func() bool { return time.Now().UnixMicro() > micros+2000 })
+	testenv.Until(t, "the next millisecond", func() bool {
+		return time.Now().UnixMicro() > micros+2000
+	})
 	publishNumbers(t, publisher, "plant/b", 1, 1)
 	publishNumbers(t, publisher, "plant/a", 4, 5)
 	for from, want := range map[string]int{
@@ -125,7 +129,8 @@ func TestWrongSubscriptionsGetAReason(t *testing.T) {
 		{"$history/0/plant/#", "", "N from 1 to 10000"},
 		{"$history/5/plant/#", "", "no stream with keep"},
 	} {
-		expectRefusal(t, subscribeFrom(c, wrong.filter, wrong.offset), mqtt.TopicFilterInvalid, wrong.text)
+		ack := subscribeFrom(c, wrong.filter, wrong.offset)
+		expectRefusal(t, ack, mqtt.TopicFilterInvalid, wrong.text)
 	}
 	expectRefusal(t, subscribeFrom(c, "$share/g/$stream/plant", ""),
 		mqtt.SharedSubscriptionsNotSupported, "cannot be shared")
@@ -170,7 +175,8 @@ func TestATenantReadsOnlyItsOwnStreamsAndQueues(t *testing.T) {
 	clients := make(map[string]*servertest.Client)
 	for i, name := range []string{"acme", "zeta"} {
 		s.addTenant(name)
-		s.do("PUT /streams/own?tenant="+name, object{"filters": []string{"#"}, "max_bytes": "1M"}, nil)
+		s.do("PUT /streams/own?tenant="+name,
+			object{"filters": []string{"#"}, "max_bytes": "1M"}, nil)
 		s.do("PUT /queues/work?tenant="+name, object{"filter": "#", "max_bytes": "1M"}, nil)
 		clients[name] = s.connect(as("ann@"+name, stored("device")))
 		publishNumbers(t, clients[name], "a", i, i)
