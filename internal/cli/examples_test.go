@@ -21,6 +21,7 @@ import (
 var onlyParsed = map[string]string{
 	"unio advise":  "waits for a device",
 	"unio bench":   "loads the default port for a long time",
+	"unio stream":  "needs a stream",
 	"unio trace":   "runs until it is interrupted",
 	"unio init\n":  "asks on a terminal",
 	"/etc/unio":    "needs the package",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strconv"
 	"time"
 
@@ -54,6 +55,15 @@ func stageBackfill(tx *store.Tx, id string, wanted bool) error {
 		return err
 	}
 	return tx.Put(format.FlowBackfillTable, id, data)
+}
+
+// checkStart refuses the key start while a node of the cluster does not know it.
+func (s *Flows) checkStart(d *Definition) error {
+	hasStart := func(action Keys) bool { return action["start"] != nil }
+	if s.clustered && slices.ContainsFunc(d.Actions, hasStart) {
+		return s.o.Streams().Catalog.Upgraded()
+	}
+	return nil
 }
 
 // A backfill gives the messages of a stream to the workers of a reader.

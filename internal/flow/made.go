@@ -127,6 +127,9 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 
 // SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
 func (s *Flows) SetFlow(name string, d Definition) error {
+	if err := s.checkStart(&d); err != nil {
+		return err
+	}
 	return s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
 		m.Flows[name] = d
 		if err := m.checkKeys(name); err != nil { // nobody could check its actions

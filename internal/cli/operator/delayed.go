@@ -12,8 +12,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream/delayed"
 )
 
-// delayed returns the command "unio delayed".
-func (t *target) delayed() *cobra.Command {
+// delayedCommand returns the command "unio delayed".
+func delayedCommand(t *target) *cobra.Command {
 	x := &streamTarget{target: t}
 	list := &cobra.Command{
 		Use: "list", Short: "List the messages that wait, the next one first",

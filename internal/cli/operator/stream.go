@@ -43,8 +43,8 @@ func (t *streamTarget) query(pairs ...string) url.Values {
 	return query
 }
 
-// stream returns the command "unio stream".
-func (t *target) stream() *cobra.Command {
+// streamCommand returns the command "unio stream".
+func streamCommand(t *target) *cobra.Command {
 	x := &streamTarget{target: t}
 	return x.forTenant("stream", "List streams, and read or replay their messages",
 		`Stream works with the streams and histories that flow_file or the console defines. A TIME
@@ -140,8 +140,8 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 	return nil
 }
 
-// queue returns the command "unio queue".
-func (t *target) queue() *cobra.Command {
+// queueCommand returns the command "unio queue".
+func queueCommand(t *target) *cobra.Command {
 	x := &streamTarget{target: t}
 	names := []string{
 		"NAME", "FILTER", "MESSAGES", "IN FLIGHT", "OLDEST", "MEMBERS", "DEAD LETTERS", "PROBLEM",

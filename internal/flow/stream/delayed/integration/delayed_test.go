@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 func TestMessagesComeWhenTheyAreDueAndInOrder(t *testing.T) {
@@ -261,4 +263,22 @@ func TestTurningTheOptionOffDeletesTheMessages(t *testing.T) {
 	s.config.Lines = on
 	s.restart()
 	testenv.Until(t, "nothing waits", func() bool { return listOf(t, s.Admin, nil).Total == 0 })
+}
+
+func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {
+	s := start(t, open("rules_file DIR/rules"), "rules", "default allow\ndeny publish topic=secret\n")
+	visit := s.Broker().Visit(&broker.Client{ID: "web"})
+	for name, want := range map[string]error{
+		"$delayed/1000/a": nil, "$delayed/5/secret": mqtt.NotAuthorized,
+		"$delayed/soon/a": mqtt.TopicNameInvalid,
+	} {
+		err := visit.Publish(t.Context(), store.Message{Topic: name, Payload: []byte("x"), QoS: 1})
+		if !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	if err := s.Broker().Publish(&store.Message{Topic: "$CONTROL/delayed/1/1000///b"}); err == nil {
+		t.Error("the program can forge a waiting message")
+	}
+	waiting(t, s.Admin, "a=x")
 }
