@@ -250,7 +250,7 @@ test('a replay publishes a range again, and another one is cancelled', async () 
   await until('the replayed messages', () => came.length >= 150)
   assert.deepEqual(came, Array.from({ length: 150 }, (_, i) => `again/home/cellar ${reading(i + 1)}`))
 
-  await call(page, 'streams/history-home/replay', { prefix: 'slowly', speed: 0.0001 }) // This would take days.
+  await call(page, 'streams/history-home/replay', { prefix: 'slowly', speed: 0.0001 }) // This would take over 15 minutes.
   await button('Cancel').waitFor()
   await inspect('replays')
   await button('Cancel').click()

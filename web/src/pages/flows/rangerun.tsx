@@ -19,6 +19,7 @@ const periods = {
   '-1h': 'the last hour', '-1d': 'the last day', '-7d': 'the last week', '-30d': 'the last 30 days', 'chosen': 'a range of your choice',
 }
 type Period = keyof typeof periods
+type Request = { statement: Statement; range: Range; period: Period }
 
 // useRangeRun runs a statement on a range, part by part, until the end or until it is stopped.
 function useRangeRun() {
@@ -33,7 +34,7 @@ function useRangeRun() {
       stopped.current = false
       setTally(undefined)
     },
-    mutationFn: async ({ statement, range }: { statement: Statement; range: Range; period: Period }) => {
+    mutationFn: async ({ statement, range }: Request) => {
       let sum: Tally | undefined
       do {
         const rest = { ...range, stream: sum?.stream ?? range.stream, cursor: sum?.next }

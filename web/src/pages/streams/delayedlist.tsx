@@ -44,7 +44,7 @@ export function DelayedList({ tenant }: { tenant?: string }) {
             ? <NoneWaiting enabled={page.enabled} />
             : (
                 <Table label="Delayed messages" head={['Due', 'Message', 'Size', 'Key', 'Publisher', '']}>
-                  {page.items?.map((m) => <DelayedRow key={m.id} of={m} cancel={() => setCancelling(m)} />)}
+                  {page.items.map((m) => <DelayedRow key={m.id} of={m} cancel={() => setCancelling(m)} />)}
                 </Table>
               )}
           {cancelling && <CancelDialog of={cancelling} close={() => setCancelling(undefined)} />}
