@@ -145,23 +145,27 @@ func (l *Log) countUpTo(ctx context.Context, to uint64) error {
 		if err != nil || len(part) == 0 {
 			return err
 		}
-		l.addToSize(part, 1)
+		l.addToSize(int64(len(part)), sizeOf(part), 0)
 		after = part[len(part)-1].Ordinal
 	}
 	return ctx.Err()
 }
 
-// addToSize adds some messages to the size if sign is 1, and subtracts them if it is -1.
-func (l *Log) addToSize(all []store.Delivery, sign int64) {
+// sizeOf returns the sum of the sizes of some messages.
+func sizeOf(all []store.Delivery) (bytes int64) {
+	for i := range all {
+		bytes += all[i].Message.Size()
+	}
+	return bytes
+}
+
+// addToSize changes the size. The tail must not have a gap, so it loses all up to a settled ordinal.
+func (l *Log) addToSize(messages, bytes int64, settled uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := range all {
-		l.size.Messages += sign
-		l.size.Bytes += sign * all[i].Message.Size()
-		if sign < 0 {
-			l.tail.dropUpTo(all[i].Ordinal)
-		}
-	}
+	l.size.Messages += messages
+	l.size.Bytes += bytes
+	l.tail.dropUpTo(settled)
 }
 
 // arrived records a message that the store has committed.
@@ -267,11 +271,28 @@ func (l *Log) Await(ctx context.Context, after uint64) error {
 }
 
 // Commit is like [Consumer.Commit]. The deliveries of u.Settle are results of Read. Each may be
-// settled only once, and the slice must not be changed until done is called.
-func (l *Log) Commit(u Unit, done func(error)) error {
+// settled only once.
+func (l *Log) Commit(u Unit, done func(error)) error { return l.commit(u, sizeOf(u.Settle), done) }
+
+// Trim is Commit for a Unit that only settles, and needs only the ordinals of its messages and the
+// sum of their sizes. So the caller need not keep many messages in memory.
+func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
+	settle := make([]store.Delivery, len(ordinals))
+	for i, ordinal := range ordinals {
+		settle[i].Ordinal = ordinal
+	}
+	return l.commit(Unit{Settle: settle}, bytes, done)
+}
+
+// commit commits a Unit whose settled messages have so many bytes.
+func (l *Log) commit(u Unit, bytes int64, done func(error)) error {
+	messages, newest := int64(len(u.Settle)), uint64(0)
+	for i := range u.Settle {
+		newest = max(newest, u.Settle[i].Ordinal)
+	}
 	return l.consumer.Commit(u, func(err error) {
 		if err == nil {
-			l.addToSize(u.Settle, -1)
+			l.addToSize(-messages, -bytes, newest)
 			l.consumer.mailbox.noteRoom()
 		}
 		done(err)

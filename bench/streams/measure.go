@@ -130,8 +130,8 @@ func (u *unio) seeks(ctx context.Context) (all []time.Duration, _ error) {
 func underEndlessLoad(ctx context.Context, s *settings) error {
 	var u unio
 	defer u.remove()
-	const maxBytes = 1_000_000_000
-	if err := u.start(ctx, s, ""); err != nil {
+	const maxBytes = 500_000_000
+	if err := u.start(ctx, s, fmt.Sprint("max_bytes = ", maxBytes)); err != nil {
 		return err
 	}
 	if err := u.appendMany(ctx, maxBytes/(payloadBytes+50), 1); err != nil {

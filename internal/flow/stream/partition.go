@@ -78,7 +78,7 @@ func (p *partition) first(span store.Span) (d store.Delivery, found bool, _ erro
 
 // maintain indexes and trims the partition, until ctx ends or the log fails.
 func (p *partition) maintain(ctx context.Context) error {
-	t := trimmer{p: p}
+	t := trimmer{p: p, settledAt: p.log.Size().Newest}
 	for ctx.Err() == nil {
 		newest := p.log.Size().Newest
 		upToDate, err := p.index(newest)

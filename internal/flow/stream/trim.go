@@ -9,7 +9,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/store"
 )
 
@@ -52,8 +51,9 @@ const (
 	// maxEvicted is how many evicted messages of a history make it trim early. It then spares the
 	// last graceEvicted, for live readers.
 	maxEvicted, graceEvicted = 1 << 16, 1 << 14
-	// One transaction settles at most so many messages, or so many bytes of them.
-	settleMessages, settleBytes = 2048, 4 << 20
+	// One transaction settles twice as many messages as have arrived since the last one, within
+	// these bounds. So trimming gains on any publishers, and otherwise delays no commit for long.
+	minBatch, maxBatch = 2048, 1 << 15
 
 	// leastOverhead is what the store needs for a message besides its texts, in bytes.
 	leastOverhead   = 32
@@ -69,8 +69,10 @@ type trimmer struct {
 	ripe    int
 	sampled uint64 // This was the newest ordinal when the overhead was last estimated.
 
-	batch      []store.Delivery
+	batch      []uint64 // These ordinals are settled next.
 	batchBytes int64
+	batchLimit int
+	settledAt  uint64 // This was the newest ordinal when the last batch was settled.
 }
 
 // trim trims the partition if its period is over, or if it is far beyond a limit.
@@ -156,21 +158,21 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		isFull := false
-		for _, d := range chunk {
-			if !mustGo(d.Message) {
-				done = true
-				break
-			}
-			size.Messages, size.Bytes = size.Messages-1, size.Bytes-d.Message.Size()
-			span.After, isFull = d.Ordinal, t.add(d)
+		n, isFull := 0, false
+		for ; n < len(chunk) && mustGo(chunk[n].Message); n++ {
+			size.Messages, size.Bytes = size.Messages-1, size.Bytes-chunk[n].Message.Size()
+			span.After, isFull = chunk[n].Ordinal, t.add(chunk[n])
 		}
-		done = done || len(chunk) == 0
+		if p.history != nil {
+			p.history.forget(chunk[:n])
+		}
+		done = n == 0 || n < len(chunk)
 		if !done && cap(buffer) < readChunk {
 			buffer = make([]store.Delivery, 0, readChunk)
 		}
 		if done || isFull {
-			if err := t.settleOldest(span.After); err != nil {
+			p.floor.Store(span.After) // A reader that finds a gap must know that it was trimmed.
+			if err := t.settle(); err != nil {
 				return err
 			}
 		}
@@ -178,30 +180,28 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 	return p.raiseFloor()
 }
 
-// settleOldest settles the batch, which has all messages up to an ordinal.
-func (t *trimmer) settleOldest(upTo uint64) error {
-	t.p.floor.Store(upTo) // A reader that finds a gap must already know that it was trimmed.
-	if t.p.history != nil {
-		t.p.history.forget(t.batch)
-	}
-	return t.settle()
-}
-
 // add adds a message to the batch, and reports whether that is full.
 func (t *trimmer) add(d store.Delivery) (isFull bool) {
-	t.batch = append(t.batch, d)
+	t.batch = append(t.batch, d.Ordinal)
 	t.batchBytes += d.Message.Size()
-	return len(t.batch) >= settleMessages || t.batchBytes >= settleBytes
+	return len(t.batch) >= max(t.batchLimit, minBatch)
 }
 
 // settle settles the batch, and waits until that is durable.
 func (t *trimmer) settle() error {
-	batch := t.batch
+	batch, bytes := t.batch, t.batchBytes
 	t.batch, t.batchBytes = nil, 0
 	if len(batch) == 0 {
 		return nil
 	}
-	return logset.Commit(t.p.log, broker.Unit{Settle: batch})
+	done := make(chan error, 1)
+	if err := t.p.log.Trim(batch, bytes, func(err error) { done <- err }); err != nil {
+		return err
+	}
+	err := <-done
+	newest := t.p.log.Size().Newest
+	t.batchLimit, t.settledAt = int(min(2*(newest-t.settledAt), maxBatch)), newest
+	return err
 }
 
 // estimateOverhead samples the log for the names of publishers and listeners. The store keeps them
