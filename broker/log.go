@@ -88,11 +88,11 @@ type LogSize struct {
 	Newest   uint64 // This is the ordinal of the last message that has arrived, or 0.
 }
 
-// OpenLog opens a log, and creates it if it is new. The Store must be a [store.SpanReader]. OpenLog
-// reads the messages that are older than the newest settled one, to count them.
+// OpenLog opens a log of a broker, whose Store must be a [store.SpanReader], and creates it if it is
+// new. It reads the messages that are older than the newest settled one, to count them.
 //
 // If another broker of a cluster has the log, the error wraps mqtt.UseAnotherServer.
-func (b *Broker) OpenLog(ctx context.Context, o LogOptions) (*Log, error) {
+func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
 	reader, ok := b.store.(store.SpanReader)
 	switch {
 	case !ok:

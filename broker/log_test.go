@@ -21,7 +21,7 @@ var logPublisher = mqtt.Connect{Version: mqtt.V5, ClientID: "p", CleanStart: tru
 func openLog(t *testing.T, b *broker.Broker, o broker.LogOptions) *broker.Log {
 	t.Helper()
 	o.ID = broker.LogIDs + o.ID
-	l, err := b.OpenLog(t.Context(), o)
+	l, err := broker.OpenLog(t.Context(), b, o)
 	if err != nil {
 		t.Fatal(err)
 	}

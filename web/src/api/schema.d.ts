@@ -3200,7 +3200,7 @@ export interface components {
             /** @description is the same whenever this problem occurs */
             key: string;
             /** @enum {string} */
-            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported";
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue";
             /** @description of the bridge, the flow, the listener or the cluster node */
             name?: string;
             /** @description the cluster node that recorded it */

@@ -278,7 +278,7 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 	if err := s.remember(m.Options.ID); err != nil {
 		return err
 	}
-	l, err := s.Broker.OpenLog(ctx, m.Options)
+	l, err := broker.OpenLog(ctx, s.Broker, m.Options)
 	if err != nil {
 		return err
 	}

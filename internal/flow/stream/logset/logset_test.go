@@ -38,7 +38,7 @@ func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []string{ofCluster, own} {
-		l, err := s.Broker.OpenLog(t.Context(), broker.LogOptions{ID: id})
+		l, err := broker.OpenLog(t.Context(), s.Broker, broker.LogOptions{ID: id})
 		if err != nil {
 			t.Fatal(err)
 		}

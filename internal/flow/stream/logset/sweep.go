@@ -103,7 +103,7 @@ func (s *Set) sweep() {
 // remove removes a closed log and its record.
 func (s *Set) remove(id string) error {
 	if _, exists := s.Broker.Session(id, ""); exists {
-		l, err := s.Broker.OpenLog(context.Background(), broker.LogOptions{ID: id})
+		l, err := broker.OpenLog(context.Background(), s.Broker, broker.LogOptions{ID: id})
 		if err != nil {
 			return err
 		}

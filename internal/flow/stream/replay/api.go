@@ -108,14 +108,18 @@ func (r *routes) start(ctx context.Context, in *startRequest) (*oneReplay, error
 	return &oneReplay{status}, nil
 }
 
+// dollarPrefix is the only prefix with $ that a replay may have. No wildcard matches it, so even a
+// stream of # can be replayed there.
+const dollarPrefix = "$replay/"
+
 // checkPrefix returns why the messages of a stream that match a filter, which may be empty, cannot
 // be published below a prefix.
 func checkPrefix(st *catalog.Stream, prefix, filter string) error {
 	if err := topic.ValidName(prefix); err != nil {
 		return errors.New("expected the beginning of a topic, such as replay/: " + err.Error())
 	}
-	if prefix[0] == '$' {
-		return errors.New("expected a prefix that does not begin with $")
+	if prefix[0] == '$' && !strings.HasPrefix(prefix, dollarPrefix) {
+		return errors.New("expected a prefix that does not begin with $, except for " + dollarPrefix)
 	}
 	own := st.Definition.Filters
 	leadsBack := func(source string) bool {
@@ -124,7 +128,7 @@ func checkPrefix(st *catalog.Stream, prefix, filter string) error {
 	}
 	if slices.ContainsFunc(own, leadsBack) && (filter == "" || leadsBack(filter)) {
 		return errors.New("expected a prefix that does not lead back into the stream, which takes " +
-			strings.Join(own, " and "))
+			strings.Join(own, " and ") + ": use " + dollarPrefix)
 	}
 	return nil
 }
