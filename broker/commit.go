@@ -33,7 +33,7 @@ type commit struct {
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
 	books     bool             // the ledger may count some of their messages
-	forLogs   int              // This many of the commands append to a Log.
+	forLogs   int              // This many of the commands append to a Log, or trim one.
 	trims     []*subscriber    // those that get a message with slack: see addSlack
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver

@@ -272,31 +272,42 @@ func (l *Log) Await(ctx context.Context, after uint64) error {
 
 // Commit is like [Consumer.Commit]. The deliveries of u.Settle are results of Read. Each may be
 // settled only once.
-func (l *Log) Commit(u Unit, done func(error)) error { return l.commit(u, sizeOf(u.Settle), done) }
-
-// Trim is Commit for a Unit that only settles, and needs only the ordinals of its messages and the
-// sum of their sizes. So the caller need not keep many messages in memory.
-func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
-	settle := make([]store.Delivery, len(ordinals))
-	for i, ordinal := range ordinals {
-		settle[i].Ordinal = ordinal
-	}
-	return l.commit(Unit{Settle: settle}, bytes, done)
-}
-
-// commit commits a Unit whose settled messages have so many bytes.
-func (l *Log) commit(u Unit, bytes int64, done func(error)) error {
-	messages, newest := int64(len(u.Settle)), uint64(0)
+func (l *Log) Commit(u Unit, done func(error)) error {
+	newest := uint64(0)
 	for i := range u.Settle {
 		newest = max(newest, u.Settle[i].Ordinal)
 	}
-	return l.consumer.Commit(u, func(err error) {
+	return l.consumer.Commit(u, l.afterSettling(len(u.Settle), sizeOf(u.Settle), newest, done))
+}
+
+// Trim settles messages by their ordinals and the sum of their sizes, so the caller need not keep
+// them in memory. Unlike with Commit, a crash in the next seconds may bring them back.
+func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
+	box := &l.consumer.mailbox
+	if !box.isOpen() {
+		return ErrMailboxClosed
+	}
+	bt := box.b.newBatch()
+	defer bt.finish(nil)
+	tx, newest := bt.stage(), uint64(0)
+	for _, ordinal := range ordinals {
+		tx.Settle(box.sub.ref(), ordinal)
+		newest = max(newest, ordinal)
+	}
+	bt.commit.forLogs, bt.commit.term = len(ordinals), box.term
+	bt.commit.then = l.afterSettling(len(ordinals), bytes, newest, done)
+	return nil
+}
+
+// afterSettling returns the end of a commit that settles some messages, up to the ordinal newest.
+func (l *Log) afterSettling(messages int, bytes int64, newest uint64, done func(error)) func(error) {
+	return func(err error) {
 		if err == nil {
-			l.addToSize(-messages, -bytes, newest)
+			l.addToSize(-int64(messages), -bytes, newest)
 			l.consumer.mailbox.noteRoom()
 		}
 		done(err)
-	})
+	}
 }
 
 // Close ends the use of the log, which goes on to get messages. If remove is true, the log and its

@@ -134,7 +134,7 @@ func (s *Store) Sync() error {
 }
 
 // patientSeconds is how long a transaction with store.Tx.Patient may wait for a sync.
-const patientSeconds = 10
+const patientSeconds = 15
 
 // takeDueSync reports whether unsynced writes must be synced now. It is called once a second.
 func (s *Store) takeDueSync() bool {

@@ -6,7 +6,7 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-func TestPatientWritesAreSyncedAfterTenSeconds(t *testing.T) {
+func TestPatientWritesAreSyncedLater(t *testing.T) {
 	t.Parallel()
 	patient, other := work{tx: &store.Tx{Patient: true}}, work{tx: new(store.Tx)}
 	if !(&group{works: []work{patient}}).isPatient() ||

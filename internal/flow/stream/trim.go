@@ -43,8 +43,8 @@ func limitsOf(st *catalog.Stream) limits {
 }
 
 const (
-	// trimPeriod is how often a partition is trimmed, unless it is far beyond a limit. Each trim
-	// forces a sync, which wears SD cards.
+	// trimPeriod is how often a partition is trimmed, unless it is far beyond a limit. Fewer trims
+	// write less, which spares SD cards.
 	trimPeriod = 10 * time.Second
 	// slackDivisor gives the excess at which a partition is trimmed early: 5 % of a limit.
 	slackDivisor = 20
@@ -187,7 +187,7 @@ func (t *trimmer) add(d store.Delivery) (isFull bool) {
 	return len(t.batch) >= max(t.batchLimit, minBatch)
 }
 
-// settle settles the batch, and waits until that is durable.
+// settle settles the batch, and waits for the store.
 func (t *trimmer) settle() error {
 	batch, bytes := t.batch, t.batchBytes
 	t.batch, t.batchBytes = nil, 0
