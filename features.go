@@ -138,7 +138,7 @@ var features = []func(*services) part.Part{
 }
 
 func (v *services) logHost() logset.Host {
-	return logset.Host{Log: v.log, Broker: v.broker, Cluster: v.cluster}
+	return logset.Host{Log: v.log, Broker: v.broker, Cluster: v.cluster, Machines: v.machines}
 }
 
 func newFeatures(v *services) (all part.List) {
@@ -183,7 +183,8 @@ type (
 	withTopics interface{ Reserves(topic string) bool }
 	// Serves reports whether a topic prefix such as $delayed/ has its meaning now.
 	withPrefixes interface{ Serves(prefix string) bool }
-	// StoredByTenant returns the bytes that this node keeps for each tenant outside of its sessions.
+	// StoredByTenant returns the bytes that this node keeps for each tenant outside of its
+	// sessions.
 	withStored interface{ StoredByTenant() map[string]int64 }
 	// Redact removes from a line of the log what may quote a payload.
 	withPayloadsInLog interface{ Redact(line string) string }
@@ -231,7 +232,8 @@ func (s *Server) reserved(topic string) bool {
 func servedBy(features part.List) func(tenant, prefix string) bool {
 	serving, reserving := having[withPrefixes](features), having[withTopics](features)
 	return func(tenant, prefix string) bool {
-		reserves := func(f withTopics) bool { return f.Reserves(broker.TenantPrefix(tenant) + prefix) }
+		name := broker.TenantPrefix(tenant) + prefix
+		reserves := func(f withTopics) bool { return f.Reserves(name) }
 		return slices.ContainsFunc(reserving, reserves) ||
 			slices.ContainsFunc(serving, func(f withPrefixes) bool { return f.Serves(prefix) })
 	}

@@ -35,7 +35,8 @@ const (
 // DelayOptions give the prefix $delayed/N/ its meaning.
 type DelayOptions struct {
 	// Admit decides whether a message may wait. Its error should wrap a mqtt.ReasonCode, and an
-	// MQTT 5.0 client gets the text. onlyReplaces becomes Delayed.OnlyReplaces. Admit must not wait.
+	// MQTT 5.0 client gets the text. onlyReplaces becomes Delayed.OnlyReplaces. Admit must not
+	// wait.
 	Admit func(DelayRequest) (onlyReplaces bool, err error)
 	// MountPoints are those of the listeners. Stored wills need them before any listener is served.
 	MountPoints []string

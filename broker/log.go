@@ -33,6 +33,9 @@ type LogOptions struct {
 	// [MailboxOptions.Refuse], and counts a drop for those at QoS 0. Zero means no limit.
 	MaxMessages int
 	MaxBytes    int64
+	// MaxMessageSize makes the open log miss a larger message, as a counted drop. Zero means no
+	// limit.
+	MaxMessageSize int64
 	// Exempt, if it is set, reports whether a full log still takes a message.
 	Exempt func(m *store.Message) bool
 	// Filled, if it is set, is called when the log is opened or gets a message, and is full then.
@@ -88,8 +91,8 @@ type LogSize struct {
 	Newest   uint64 // This is the ordinal of the last message that has arrived, or 0.
 }
 
-// OpenLog opens a log of a broker, whose Store must be a [store.SpanReader], and creates it if it is
-// new. It reads the messages that are older than the newest settled one, to count them.
+// OpenLog opens a log of a broker, whose Store must be a [store.SpanReader], and creates it if it
+// is new. It reads the messages that are older than the newest settled one, to count them.
 //
 // If another broker of a cluster has the log, the error wraps mqtt.UseAnotherServer.
 func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
@@ -159,7 +162,8 @@ func sizeOf(all []store.Delivery) (bytes int64) {
 	return bytes
 }
 
-// addToSize changes the size. The tail must not have a gap, so it loses all up to a settled ordinal.
+// addToSize changes the size. The tail must not have a gap, so it loses all up to a settled
+// ordinal.
 func (l *Log) addToSize(messages, bytes int64, settled uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -195,8 +199,8 @@ func (l *Log) Size() LogSize {
 	return l.size
 }
 
-// Dates converts the dates of stored messages to the clock as it is set at one moment. All dates are
-// milliseconds since 1970.
+// Dates converts the dates of stored messages to the clock as it is set at one moment. All dates
+// are milliseconds since 1970.
 type Dates struct {
 	Now   int64 // This is the date of that moment.
 	jumps *clock.History
@@ -215,6 +219,10 @@ func (d Dates) Of(accepted int64) int64 {
 		return 0
 	}
 	return d.jumps.Correct(accepted, d.Now)
+}
+
+func (l *Log) isTooLarge(size int64) bool {
+	return l.o.MaxMessageSize > 0 && size > l.o.MaxMessageSize
 }
 
 // Full reports whether the log has MaxMessages or MaxBytes.
@@ -300,7 +308,9 @@ func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
 }
 
 // afterSettling returns the end of a commit that settles some messages, up to the ordinal newest.
-func (l *Log) afterSettling(messages int, bytes int64, newest uint64, done func(error)) func(error) {
+func (l *Log) afterSettling(
+	messages int, bytes int64, newest uint64, done func(error),
+) func(error) {
 	return func(err error) {
 		if err == nil {
 			l.addToSize(-int64(messages), -bytes, newest)

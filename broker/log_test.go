@@ -88,9 +88,13 @@ func TestALogHasWhatWasNotSettled(t *testing.T) {
 			var size broker.LogSize
 			publish := func() {
 				m := &store.Message{Topic: "in/x", Payload: make([]byte, random.IntN(4)<<15)}
-				client.send(&mqtt.Publish{Topic: []byte(m.Topic), Payload: m.Payload, QoS: 1, PacketID: 1})
+				client.send(&mqtt.Publish{
+					Topic: []byte(m.Topic), Payload: m.Payload, QoS: 1, PacketID: 1,
+				})
 				client.read()
-				size.Newest, size.Messages, size.Bytes = size.Newest+1, size.Messages+1, size.Bytes+m.Size()
+				size.Newest++
+				size.Messages++
+				size.Bytes += m.Size()
 				want = append(want, store.Delivery{Ordinal: size.Newest, Message: m})
 			}
 			for range 150 {
@@ -137,7 +141,9 @@ func checkSpan(t *testing.T, l *broker.Log, all []store.Delivery, span store.Spa
 
 func TestClosedPartitionsDivideTheTopics(t *testing.T) {
 	t.Parallel()
-	b, _ := serve(t, broker.Options{Limits: broker.Limits{AllowDuplicates: true, MaxQueuedMessages: 2}})
+	b, _ := serve(t, broker.Options{
+		Limits: broker.Limits{AllowDuplicates: true, MaxQueuedMessages: 2},
+	})
 	partition := func(n int) *broker.Log {
 		return openLog(t, b, broker.LogOptions{
 			ID: fmt.Sprint(n), Filters: []string{"#", "+"}, Partition: n, Partitions: 2,
@@ -145,7 +151,7 @@ func TestClosedPartitionsDivideTheTopics(t *testing.T) {
 	}
 	partition(0).Close(false)
 	partition(1).Close(false)
-	for _, name := range strings.Fields("a b c d e f g") {
+	for name := range strings.FieldsSeq("a b c d e f g") {
 		if err := b.Publish(&store.Message{Topic: name}); err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +178,8 @@ func TestAFullStoreRefusesOrDropsForALog(t *testing.T) {
 	}})
 	c, _ := connect(t, listener, logPublisher)
 	refuses := openLog(t, b, broker.LogOptions{ID: "r", Filters: []string{"r"}})
-	drops := openLog(t, b, broker.LogOptions{ID: "d", Filters: []string{"d"}, DropOnFullStore: true})
+	drops := openLog(t, b,
+		broker.LogOptions{ID: "d", Filters: []string{"d"}, DropOnFullStore: true})
 	b.SetShort(true)
 	c.send(&mqtt.Publish{Topic: []byte("r")})
 	if got := publishTo(c, "d"); got != mqtt.Success {

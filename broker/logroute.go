@@ -57,6 +57,8 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 	switch {
 	case !logRoute(s.ID).has(m.topic) || bt.isStagedFor(sub):
 		return skipped
+	case box != nil && box.log != nil && box.log.isTooLarge(m.size()):
+		return DropOversize
 	case m.unstored || !bt.logNeedsRoom(s) && !bt.b.HasRoom():
 		return DropStoreFull
 	case m.qos == 0 && box != nil && box.full.Load() && box.refuses(bt):

@@ -157,6 +157,9 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 			c.unanswered = true
 			return nil // no reason code exists before v5: the message is not acknowledged
 		}
+		if !c.terse && c.b.HasRoom() {
+			bt.why = "a queue that takes this topic is full"
+		}
 	case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
 		return errSendAgain
 	case c.overQuota(bt):

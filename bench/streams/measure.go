@@ -47,7 +47,8 @@ func besideNATS(ctx context.Context, s *settings) error {
 	if err != nil {
 		return err
 	}
-	repeat := func(replay func(context.Context, byte, int64) error, qos byte) func() (int64, error) {
+	type replayer func(ctx context.Context, qos byte, n int64) error
+	repeat := func(replay replayer, qos byte) func() (int64, error) {
 		return func() (sum int64, err error) {
 			for more := during(length / 2); err == nil && more(); sum += n {
 				err = replay(ctx, qos, n)
@@ -55,12 +56,9 @@ func besideNATS(ctx context.Context, s *settings) error {
 			return sum, err
 		}
 	}
-	for qos, what := range []string{"Replay without acknowledgements", "Replay, each acknowledged"} {
-		if _, err := compare(what, repeat(u.replay, byte(qos)), repeat(j.replay, byte(qos))); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, errPlain := compare("Replay", repeat(u.replay, 0), repeat(j.replay, 0))
+	_, errAcknowledged := compare("Replay, acknowledged", repeat(u.replay, 1), repeat(j.replay, 1))
+	return errors.Join(errPlain, errAcknowledged)
 }
 
 // bySize measures seeks and the heap in a stream as it grows tenfold, and the heap of a history.
@@ -93,8 +91,8 @@ func sizeRows(ctx context.Context, s *settings, kind, keys string, sizes ...int)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %s | %d | %.1f | %.1f | %.1f |\n", kind, size, seeks[len(seeks)/2].Seconds()*1e3,
-			seeks[len(seeks)-1].Seconds()*1e3, heap/1e6)
+		fmt.Printf("| %s | %d | %.1f | %.1f | %.1f |\n", kind, size,
+			seeks[len(seeks)/2].Seconds()*1e3, seeks[len(seeks)-1].Seconds()*1e3, heap/1e6)
 	}
 	return nil
 }
@@ -180,7 +178,8 @@ func atHome(ctx context.Context, s *settings) error {
 	length := cmp.Or(s.time, 10*time.Minute)
 	for more := during(length); more(); clock.Sleep(ctx, clock.UntilBeat(time.Now(), period)) {
 		topic := fmt.Appendf(nil, "plant/%d", rand.N(topics))
-		if _, err := c.Publish(ctx, &mqtt.Publish{Topic: topic, Payload: newPayload()}); err != nil {
+		p := mqtt.Publish{Topic: topic, Payload: newPayload()}
+		if _, err := c.Publish(ctx, &p); err != nil {
 			return err
 		}
 	}

@@ -55,7 +55,9 @@ func (u *unio) start(ctx context.Context, s *settings, keys string) error {
 	})
 }
 
-func (u *unio) connect(ctx context.Context, id string, on func(*mqtt.Publish)) (*client.Client, error) {
+func (u *unio) connect(
+	ctx context.Context, id string, on func(*mqtt.Publish),
+) (*client.Client, error) {
 	conn, err := (&client.Dialer{Address: u.address()}).Dial(ctx)
 	if err != nil {
 		return nil, err
@@ -94,7 +96,8 @@ func (u *unio) append(ctx context.Context, window, topics int, more func() bool)
 			var last *client.Delivery
 			for range window {
 				topic := fmt.Appendf(nil, "plant/%d", int(n)%topics*publishers+number)
-				last, err = c.Publish(ctx, &mqtt.Publish{Topic: topic, Payload: newPayload(), QoS: 1})
+				p := mqtt.Publish{Topic: topic, Payload: newPayload(), QoS: 1}
+				last, err = c.Publish(ctx, &p)
 				if err != nil {
 					return n, err
 				}

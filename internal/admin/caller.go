@@ -44,8 +44,8 @@ type Caller struct {
 // then, too, so only a handler that has taken the connection needs this.
 func (c *Caller) Ended() <-chan struct{} { return c.ended }
 
-// KeepsRights reports whether the caller still has the rights of its request, for work that outlasts
-// the request. A logout does not end them if the caller has an account.
+// KeepsRights reports whether the caller still has the rights of its request, for work that
+// outlasts the request. A logout does not end them if the caller has an account.
 func (c *Caller) KeepsRights() bool {
 	if c.stands != nil {
 		return c.stands()

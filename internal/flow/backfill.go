@@ -23,8 +23,8 @@ import (
 // each page the position is stored, in the shard of the mailbox, so a crash repeats at most a page.
 
 const (
-	// backfillPause is how long after backfillState.Until the stream is read. By then the stream has
-	// committed the messages that the mailbox came too late for.
+	// backfillPause is how long after backfillState.Until the stream is read. By then the stream
+	// has committed the messages that the mailbox came too late for.
 	backfillPause = time.Second
 	// streamPatience is how long an action waits for its stream before it reports an error. The
 	// streams start after the flows.
@@ -119,21 +119,38 @@ func (b *backfill) run(ctx context.Context) error {
 // open returns a reader at the stored position.
 func (b *backfill) open(ctx context.Context) (*stream.Reader, error) {
 	f := b.in.r.f
-	st, err := b.findStream()
-	for began := time.Now(); err != nil && time.Since(began) < streamPatience; {
-		if !clock.Sleep(ctx, streamPatience/30) {
-			return nil, ctx.Err()
-		}
-		st, err = b.findStream()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: create one, or remove the key start", err)
+	st := b.awaitStream(ctx)
+	if st == nil {
+		return nil, ctx.Err()
 	}
 	selection := f.selection(0, b.state.Until)
 	if c := b.state.Cursor; c != nil {
 		return f.s.o.Streams().Resume(st, selection, *c)
 	}
 	return f.s.o.Streams().NewReader(ctx, st, selection, stream.Start{})
+}
+
+// awaitStream waits until there is a stream for the action, which counts as failing meanwhile. It
+// returns nil if ctx ends first.
+func (b *backfill) awaitStream(ctx context.Context) *catalog.Stream {
+	r, began, hasFailed := b.in.r, time.Now(), false
+	for {
+		st, err := b.findStream()
+		if err == nil {
+			if hasFailed {
+				r.status.enter(Running)
+			}
+			return st
+		}
+		if !hasFailed && time.Since(began) > streamPatience {
+			hasFailed = true
+			r.fail("is not running",
+				fmt.Errorf("start = 'earliest': %w: create one, or remove the key start", err))
+		}
+		if !clock.Sleep(ctx, streamPatience/10) {
+			return nil
+		}
+	}
 }
 
 // findStream returns the stream of the cursor, or else one that covers the flow.
@@ -189,10 +206,10 @@ func (b *backfill) jobOf(e *stream.Entry) *job {
 		b.overlap[b.fingerprint(m)]++
 	}
 	number := e.Offset.Ordinal*broker.MaxPartitions + uint64(e.Offset.Partition)
+	id := b.in.name + strconv.FormatInt(m.Accepted, 36) + "s_" + strconv.FormatUint(number, 36)
 	return &job{
 		delivery: store.Delivery{Message: m}, m: m, size: min(m.Size()+overhead, r.inWorkers()),
-		id:         b.in.name + strconv.FormatInt(m.Accepted, 36) + "s_" + strconv.FormatUint(number, 36),
-		fromStream: true,
+		id: id, fromStream: true,
 	}
 }
 

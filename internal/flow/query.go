@@ -7,8 +7,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A Query applies a statement to stored messages, with the budget that a flow has for each. Only one
-// goroutine may use it.
+// A Query applies a statement to stored messages, with the budget that a flow has for each. Only
+// one goroutine may use it.
 type Query struct {
 	f       *running
 	decoded lang.Message

@@ -57,7 +57,8 @@ func (r *runner) start() {
 	})
 	o.Filled = filled
 	standDown := r.standBy()
-	stop := r.f.s.host(o, r.a.FromEarliest, func(err error) { r.fail("is not running", err) }, r.run)
+	failed := func(err error) { r.fail("is not running", err) }
+	stop := r.f.s.host(o, r.a.FromEarliest, failed, r.run)
 	r.stop = func() {
 		stop()
 		standDown()

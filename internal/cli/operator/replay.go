@@ -67,10 +67,12 @@ func (t *streamTarget) awaitReplay(
 ) (replay.Replay, error) {
 	for r.State == replay.Running && clock.Sleep(cmd.Context(), replayPoll) {
 		var list struct{ Items []replay.Replay }
-		if err := c.Do(cmd.Context(), http.MethodGet, "/replays", t.query(), nil, &list); err != nil {
+		err := c.Do(cmd.Context(), http.MethodGet, "/replays", t.query(), nil, &list)
+		if err != nil {
 			return r, err
 		}
-		i := slices.IndexFunc(list.Items, func(other replay.Replay) bool { return other.ID == r.ID })
+		i := slices.IndexFunc(list.Items,
+			func(other replay.Replay) bool { return other.ID == r.ID })
 		if i < 0 {
 			return r, fmt.Errorf("the replay is no longer listed, after at least %s: its node may "+
 				"have stopped", messages(r.Published))

@@ -27,7 +27,8 @@ type streamTarget struct {
 // forTenant returns a command with subcommands and the flag --tenant.
 func (t *streamTarget) forTenant(name, short, long string, subs ...*cobra.Command) *cobra.Command {
 	cmd := group(name, short, long, subs...)
-	cmd.PersistentFlags().StringVar(&t.of, "tenant", "", "only those of the tenant with this `NAME`")
+	cmd.PersistentFlags().StringVar(&t.of, "tenant", "",
+		"only those of the tenant with this `NAME`")
 	return cmd
 }
 

@@ -31,7 +31,8 @@ func (l *layout) flowFile() string {
 	return filepath.Join(filepath.Dir(l.certs), "flows.toml")
 }
 
-// writeHistory adds the history to the flow file, unless that has one. It keeps the rest of the file.
+// writeHistory adds the history to the flow file, unless that has one. It keeps the rest of the
+// file.
 func (l *layout) writeHistory(warnings io.Writer) error {
 	path := l.flowFile()
 	text, err := os.ReadFile(path)

@@ -4,10 +4,14 @@ package integration_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -50,7 +54,8 @@ func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 		for _, m := range all {
 			client := m.guest(fmt.Sprint("p", n))
 			for range 16 {
-				if got := client.Publish(fmt.Sprint("t/", n%8), fmt.Sprint(n), qos); got != mqtt.Success {
+				got := client.Publish(fmt.Sprint("t/", n%8), fmt.Sprint(n), qos)
+				if got != mqtt.Success {
 					t.Fatalf("message %d: %v", n, got)
 				}
 				n++
@@ -63,7 +68,9 @@ func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 	publish(2, a, b, c)
 	c.stop()
 	publish(1, a, b)
-	for _, query := range []url.Values{{"per_topic": {"50"}}, {"from": {"-1h"}}, {"last": {"1000"}}} {
+	for _, query := range []url.Values{
+		{"per_topic": {"50"}}, {"from": {"-1h"}}, {"last": {"1000"}},
+	} {
 		if err := b.checkStream(n, query); err != nil {
 			t.Errorf("%v: %v", query, err)
 		}
@@ -83,4 +90,44 @@ func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 		}
 		return fmt.Errorf("the node that was away still has %s", list.Items)
 	})
+}
+
+func TestAStreamOfAFileIsDeletedOnlyWhenNoNodeDefinesIt(t *testing.T) {
+	t.Parallel()
+	a := newMachine(t, "", "")
+	all := []*machine{a, newMachine(t, a.address(), ""), newMachine(t, a.address(), "")}
+	const table = "[stream.s]\nfilters = ['t/#']\n"
+	for _, m := range all {
+		m.lines = []string{"flow_file " + testenv.WriteFile(t, filepath.Join(m.dir, "flows"), table)}
+		m.start()
+	}
+	define := func(m *machine, text string) {
+		testenv.WriteFile(t, filepath.Join(m.dir, "flows"), text)
+		if _, err := m.Reload(m.config()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	balance(all[0], all[1], all[2])
+	testenv.Eventually(t, func() error { return a.checkStream(0, nil) })
+	a.guest("p").Publish("t/0", "0", 1)
+	for _, m := range all {
+		define(m, "")
+		define(m, table)
+	}
+	testenv.Eventually(t, func() error { return a.checkStream(1, nil) })
+
+	for _, m := range all {
+		define(m, "")
+	}
+	err := testenv.Poll(time.Minute, func() error {
+		for _, m := range all {
+			if strings.Contains(m.log.String(), "is removed, along with its 1 messages") {
+				return nil
+			}
+		}
+		return errors.New("no node has removed the stream")
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }

@@ -128,8 +128,11 @@ func (d *QueueDefinition) Complete() []*KeyError {
 	return wrong
 }
 
-// servedPrefixes begin filters and topics that are requests to the broker.
-var servedPrefixes = []string{"$share/", "$stream/", "$s/", "$history/", "$queue/", "$delayed/"}
+// servedPrefixes begin filters and topics that are requests to the broker. Delayed messages and
+// dead letters travel below $CONTROL.
+var servedPrefixes = []string{
+	"$share/", "$stream/", "$s/", "$history/", "$queue/", "$delayed/", "$CONTROL/",
+}
 
 func checkLogFilter(filter string) error {
 	if filter == "" || len(filter) > maxFilterBytes {

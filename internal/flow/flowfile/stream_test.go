@@ -27,11 +27,12 @@ func TestAMistakeInAStreamOrQueueHasItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"[stream.s]\nfilter = 'a'":                         "f:2: filter: this is not known here",
 		"[stream.s]\nfilters = 'a'":                        "f:2",
-		"[stream.s]\nfilters = ['a']\nmax_age = 7":         "f:3: max_age: expected at least a second",
+		"[stream.s]\nfilters = ['a']\nmax_age = 7":         "f:3: max_age: expected at least",
 		"[stream.s]\nfilters = ['a']\nmax_bytes = 'a lot'": "f:3: max_bytes: expected a size",
 		"[stream.s]\nfilters = ['a']\nkeep = -1":           "f:3: keep: expected 1 to 10000",
 		"\n[stream.'a b']\nfilters = ['a']":                "f:2: expected a name",
-		"[queue.q]\nfilter = '$queue/q'":                   "f:2: filter: expected a filter without",
+		"[queue.q]\nfilter = '$queue/q'":                   "f:2: filter: expected a filter",
+		"[queue.q]\nfilter = '$CONTROL/#'":                 "f:2: filter: expected a filter",
 		"[queue.q]":                                        "f:1: filter: expected a topic filter",
 	} {
 		_, alone := flowfile.ParseLogs("f", []byte(text))

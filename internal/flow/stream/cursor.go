@@ -64,8 +64,8 @@ type Start struct {
 	After  []Offset `json:"after,omitempty"`  // It begins after these, one for each partition.
 }
 
-// ParseStart reads "earliest", "latest", microseconds since 1970, a time as for ParseTime, or a list
-// of offsets with commas.
+// ParseStart reads "earliest", "latest", microseconds since 1970, a time as for ParseTime, or a
+// list of offsets with commas.
 func ParseStart(text string) (Start, error) {
 	switch text {
 	case "earliest":

@@ -22,18 +22,25 @@ type history struct {
 	nameBytes int       // This is the length of all topic names.
 	indexed   uint64    // Messages up to this ordinal were added.
 
-	// evicted has the ordinals that have left the index, but not the log yet, oldest eviction first.
-	// Only partition.maintain uses it.
+	// inherited is the newest ordinal at the opening. Nothing is known about what was evicted
+	// before.
+	inherited uint64
+	// lostUpTo is the newest ordinal that has left the index for another limit than keep.
+	lostUpTo uint64
+
+	// evicted has the ordinals that have left the index, but not the log yet, oldest eviction
+	// first. Only partition.maintain uses it.
 	evicted []uint64
 }
 
 type topicIndex struct {
-	name     string
-	ordinals []uint64 // They ascend, and there is at least one.
+	name        string
+	ordinals    []uint64 // They ascend, and there is at least one.
+	evictedUpTo uint64   // This is the newest ordinal that keep has evicted.
 }
 
-// topicBytes is the average length that topic names may have. A history with longer ones keeps fewer
-// topics, so that its memory stays bounded.
+// topicBytes is the average length that topic names may have. A history with longer ones keeps
+// fewer topics, so that its memory stays bounded.
 const topicBytes = 256
 
 func newHistory(keep, maxTopics int) *history {
@@ -59,17 +66,53 @@ func (h *history) add(all []store.Delivery, upTo uint64) {
 	for i := range all {
 		t := h.touch(all[i].Message.Topic)
 		if len(t.ordinals) == h.keep {
+			t.evictedUpTo = t.ordinals[0]
 			h.evicted, t.ordinals = append(h.evicted, t.ordinals[0]), t.ordinals[1:]
 		}
 		if n := len(t.ordinals); n == cap(t.ordinals) { // append would double the memory.
 			t.ordinals = append(make([]uint64, 0, n+n/4+1), t.ordinals...)
 		}
 		t.ordinals = append(t.ordinals, all[i].Ordinal)
-		for len(h.topics) > h.maxTopics || len(h.topics) > 1 && h.nameBytes > h.maxTopics*topicBytes {
-			h.evicted = append(h.evicted, h.removeTopic(h.byAge.Front()).ordinals...)
+		for h.hasTooManyTopics() {
+			gone := h.removeTopic(h.byAge.Front()).ordinals
+			h.evicted, h.lostUpTo = append(h.evicted, gone...), max(h.lostUpTo, gone[len(gone)-1])
 		}
 	}
 	h.indexed = upTo
+}
+
+func (h *history) hasTooManyTopics() bool {
+	return len(h.topics) > h.maxTopics || len(h.topics) > 1 && h.nameBytes > h.maxTopics*topicBytes
+}
+
+// mayHaveLost reports whether a message after an ordinal that matches a filter may have been
+// trimmed.
+func (h *history) mayHaveLost(filter string, after uint64) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	hasLost := func(t *topicIndex) bool {
+		oldest := t.ordinals[0]
+		wasFullBefore := len(t.ordinals) == h.keep && after < oldest && oldest <= h.inherited
+		return t.evictedUpTo > after || wasFullBefore
+	}
+	if filter == "" || h.lostUpTo > after || h.indexed < h.inherited {
+		return true
+	}
+	if !strings.ContainsAny(filter, "+#") {
+		element := h.topics[filter]
+		return element != nil && hasLost(element.Value.(*topicIndex))
+	}
+	// The topics with messages after the ordinal are the most recent ones.
+	for element := h.byAge.Back(); element != nil; element = element.Prev() {
+		t := element.Value.(*topicIndex)
+		if t.ordinals[len(t.ordinals)-1] <= after {
+			break
+		}
+		if hasLost(t) && topic.Match(filter, t.name) {
+			return true
+		}
+	}
+	return false
 }
 
 // touch returns the index of a topic, and makes it the most recent one. The caller holds mu.
@@ -104,7 +147,7 @@ func (h *history) forget(all []store.Delivery) {
 		}
 		t := element.Value.(*topicIndex)
 		if t.ordinals[0] == all[i].Ordinal {
-			t.ordinals = t.ordinals[1:]
+			t.ordinals, h.lostUpTo = t.ordinals[1:], max(h.lostUpTo, all[i].Ordinal)
 		}
 		if len(t.ordinals) == 0 {
 			h.removeTopic(element)

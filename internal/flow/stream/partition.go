@@ -47,11 +47,13 @@ func openPartition(st *catalog.Stream, number int, l *broker.Log, skew int64) (*
 		id: st.Logs[number], number: number, log: l, limits: limitsOf(st), skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1),
 	}
+	p.overhead.Store(leastOverhead)
+	err := p.raiseFloor()
 	if keep := st.Definition.Keep; keep > 0 {
 		p.history = newHistory(keep, p.limits.topics)
+		p.history.inherited, p.history.lostUpTo = l.Size().Newest, p.floor.Load()
 	}
-	p.overhead.Store(leastOverhead)
-	return p, p.raiseFloor()
+	return p, err
 }
 
 // raiseFloor moves the floor to just before the oldest message.

@@ -26,7 +26,8 @@ func selected(all []published, sel Selection) (payloads []string) {
 	for _, m := range slices.Backward(all) {
 		counts[m.topic]++
 		if (sel.Filter == "" || topic.Match(sel.Filter, m.topic)) && m.at >= sel.From &&
-			(sel.To == 0 || m.at <= sel.To) && (sel.PerTopic == 0 || counts[m.topic] <= sel.PerTopic) {
+			(sel.To == 0 || m.at <= sel.To) &&
+			(sel.PerTopic == 0 || counts[m.topic] <= sel.PerTopic) {
 			payloads = append(payloads, m.payload)
 		}
 	}
@@ -209,7 +210,8 @@ func TestParseStart(t *testing.T) {
 		}
 	}
 	start, err := ParseStart("-7d")
-	if ago := time.Since(time.UnixMilli(start.Time)); err != nil || ago.Round(time.Hour) != 168*time.Hour {
+	ago := time.Since(time.UnixMilli(start.Time))
+	if err != nil || ago.Round(time.Hour) != 168*time.Hour {
 		t.Errorf("-7d was %v ago, %v", ago, err)
 	}
 }

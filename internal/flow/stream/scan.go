@@ -28,8 +28,9 @@ type scan struct {
 	dates broker.Dates
 	a     answer
 
-	bytes int64           // This is the size of the entries.
-	seen  map[string]bool // With Selection.Distinct it has their topics.
+	bytes   int64           // This is the size of the entries.
+	seen    map[string]bool // With Selection.Distinct it has their topics.
+	hasLost *bool           // This is the result of mayHaveLost, or nil.
 }
 
 // answer answers a request.
@@ -42,7 +43,8 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 		return s.a, err
 	}
 	if q.Turn {
-		s.a.Position, err = p.positionAt(max(q.Position.Ordinal, 1)-1, Position{Began: q.Position.Began})
+		before := max(q.Position.Ordinal, 1) - 1
+		s.a.Position, err = p.positionAt(before, Position{Began: q.Position.Began})
 		return s.a, err
 	}
 	if q.Selection.Distinct {
@@ -201,9 +203,19 @@ func (s *scan) countGap(upTo uint64) {
 	} else {
 		upTo = min(upTo, s.p.floor.Load()) // Other gaps are from a time with keep.
 	}
-	if upTo > after {
+	if upTo > after && s.mayHaveLost(after) {
 		s.a.Missed += int64(upTo - after)
 	}
+}
+
+// mayHaveLost reports whether the gaps after an ordinal may have had messages for the reader. Only
+// a history can tell that they had none. It is asked at the first gap of a request.
+func (s *scan) mayHaveLost(after uint64) bool {
+	if s.hasLost == nil {
+		h := s.p.history
+		s.hasLost = new(h == nil || h.mayHaveLost(s.q.Selection.Filter, after))
+	}
+	return *s.hasLost
 }
 
 // lastOfTopics fills the page with the last messages of each topic, up to Position.Began.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -153,3 +154,6 @@ func (s *Streams) StoredByTenant() map[string]int64 {
 
 // Orphans returns the ids of the logs of this node that belong to no stream that it knows.
 func (s *Streams) Orphans() []string { return s.logs.Orphans() }
+
+// Removals returns the logs that were removed lately, because flow_file lacks their streams.
+func (s *Streams) Removals() []logset.Removal { return s.logs.Removals() }

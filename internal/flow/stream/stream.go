@@ -2,11 +2,11 @@
 // age and size, and can be read from any position. A history is a stream that keeps only the last
 // messages of each topic. See ADR 122.
 //
-// Each partition of a stream is a [broker.Log] on the node that owns it. There one goroutine indexes
-// and trims it (partition.go, history.go, trim.go), and any goroutine answers requests (seek.go,
-// scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at a time,
-// and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses no
-// position.
+// Each partition of a stream is a [broker.Log] on the node that owns it. There one goroutine
+// indexes and trims it (partition.go, history.go, trim.go), and any goroutine answers requests
+// (seek.go, scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at
+// a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
+// no position.
 //
 // All topics and filters are as inside the broker, with their mount point. Times are milliseconds
 // since 1970.
@@ -136,6 +136,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
 			ID: st.Logs[number], Filters: st.Filters, Match: st.Match(),
 			Partition: number, Partitions: len(st.Logs),
 			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
+			MaxMessageSize:  limitsOf(st).bytes / 2, // A larger one would displace all others.
 		},
 		Version: fmt.Sprintf("%#v", st.Definition), Shared: !st.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
@@ -182,7 +183,9 @@ func (s *Streams) skew() int64 {
 }
 
 // Find returns a stream of a tenant or of the broker, or nil if there is none with the name.
-func (s *Streams) Find(tenant, name string) *catalog.Stream { return s.Catalog.Stream(tenant, name) }
+func (s *Streams) Find(tenant, name string) *catalog.Stream {
+	return s.Catalog.Stream(tenant, name)
+}
 
 // Covering returns the first stream by name that has all messages of a filter, or nil. With
 // needsKeep it looks only at histories.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
@@ -123,7 +124,8 @@ func TestLongClientIDsCountForMaxBytes(t *testing.T) {
 	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nmax_bytes = '1M'")
 	trimmer := trimmerOf(h)
 	for range 1000 {
-		if err := h.b.Publish(&store.Message{Topic: "t", ClientID: strings.Repeat("i", 5000)}); err != nil {
+		m := store.Message{Topic: "t", ClientID: strings.Repeat("i", 5000)}
+		if err := h.b.Publish(&m); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -173,9 +175,12 @@ func TestRemovingAStreamDeletesItsMessages(t *testing.T) {
 	if _, err := r.Next(t.Context(), 1, true); !errors.Is(err, ErrDeleted) {
 		t.Errorf("a reader gets %v", err)
 	}
+	if got := h.Removals(); len(got) != 1 || !strings.Contains(h.log.String(), "its 1 messages") {
+		t.Errorf("the removals are %v; the log has %s", got, h.log.String())
+	}
 	h.reload(file)
-	if got := h.all(Selection{}); got != "[]" || !strings.Contains(h.log.String(), "its 1 messages") {
-		t.Errorf("the new stream has %s; the log has %s", got, h.log.String())
+	if got := h.all(Selection{}); got != "[]" {
+		t.Errorf("the new stream has %s", got)
 	}
 }
 
@@ -203,5 +208,43 @@ func TestAStreamOfTheAPIIsNewAfterItsDeletion(t *testing.T) {
 	}
 	if ids, err := h.logs.Stored(); len(ids) != 1 || h.all(Selection{}) != "[]" {
 		t.Errorf("the store has %v, %v", ids, err)
+	}
+}
+
+func TestAMessageBeyondMaxBytesDisplacesNothing(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nmax_bytes = '1M'")
+	var hooks broker.Options
+	h.AddHooks(&hooks)
+	h.b.Reconfigure(hooks)
+	h.publish("t", "small", 0)
+	h.publish("t", strings.Repeat("x", 1_500_000), 0)
+	trimmerOf(h).period(t)
+	if got, dropped := h.all(Selection{}), h.Status(h.Find("", "s")).Dropped.N; got != "[small]" ||
+		dropped != 1 {
+		t.Errorf("the stream has %.20s, and has dropped %d", got, dropped)
+	}
+}
+
+func TestAReaderOfAHistoryMissesOnlyItsOwnTopics(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nkeep = 1")
+	trimmer := trimmerOf(h)
+	missed := map[string]int64{"quiet/1": 0, "quiet/#": 0, "none": 0, "busy": 9, "+": 9}
+	readers := make(map[string]*Reader)
+	for filter := range missed {
+		readers[filter] = h.reader(Selection{Filter: filter}, Start{Latest: true})
+	}
+	for range 10 {
+		h.publish("busy", "x", 0)
+	}
+	h.publish("quiet/1", "x", 0)
+	trimmer.period(t)
+	h.all(Selection{PerTopic: 1}) // This waits for the index of the readers.
+	trimmer.period(t)
+	for filter, want := range missed {
+		if _, got := h.rest(readers[filter], 10); got != want {
+			t.Errorf("%s has missed %d, want %d", filter, got, want)
+		}
 	}
 }

@@ -159,7 +159,7 @@ var drops = [broker.DropCauses]struct {
 	},
 	broker.DropRefused: {
 		text: "a validation, a limit, a hook or a service has refused the message, or its topic " +
-			"is too long",
+			"is too long, or is a wrong request such as to $delayed/",
 		code: mqtt.NotAuthorized,
 	},
 	broker.DropOversize: {
@@ -167,8 +167,8 @@ var drops = [broker.DropCauses]struct {
 		code: mqtt.QuotaExceeded,
 	},
 	broker.DropStoreFull: {
-		text: "no room to store the message: the disk is full, memory is short, or the " +
-			"queue of a flow or of shadows is full",
+		text: "no room to store the message: the disk is full, memory is short, or a work " +
+			"queue, or the queue of a flow or of shadows is full",
 		code: mqtt.QuotaExceeded,
 	},
 }

@@ -103,7 +103,8 @@ func TestAHistoryIsReadInPagesAfterARestart(t *testing.T) {
 	d.expectLines("/streams/h/state?", "8 7 6")
 	d.expectLines("/streams/h/state?at=-1h", "")
 	d.shows("/streams", `"messages":9,`)
-	if got := d.export()["streams.toml"]; !strings.Contains(got, "[stream.h]\nfilters = [\"p/#\"]") {
+	got := d.export()["streams.toml"]
+	if !strings.Contains(got, "[stream.h]\nfilters = [\"p/#\"]") {
 		t.Errorf("the export has %s", got)
 	}
 }
@@ -117,7 +118,8 @@ func TestPayloadsOfAStreamStayTextInCSV(t *testing.T) {
 	}
 	text := d.pages("/streams/s/messages?format=csv&limit=2")
 	for _, want := range []string{
-		",'-t,-1.5,text,1,false,'@ann,,0:1:", ",'=1+1,", ",' +cmd,", ",\"a,\"\"b\"\"\nc\",", ",/w==,base64,",
+		",'-t,-1.5,text,1,false,'@ann,,0:1:", ",'=1+1,", ",' +cmd,",
+		",\"a,\"\"b\"\"\nc\",", ",/w==,base64,",
 	} {
 		if !strings.Contains(text, want) || strings.Count(text, "time,topic,payload") != 1 {
 			t.Errorf("%q is not in\n%s", want, text)
@@ -180,7 +182,8 @@ func TestAStreamOfATenantHasOnlyItsOwnMessages(t *testing.T) {
 	d.outsider("o").Publish("t", "broker", 1)
 
 	d.asks("GET", "/streams", "", http.StatusOK, `"messages":1,`)
-	d.asks("GET", "/streams/s/messages?filter=t", "", http.StatusOK, `"topic":"t"`, `"payload":"own"`)
+	d.asks("GET", "/streams/s/messages?filter=t", "", http.StatusOK,
+		`"topic":"t"`, `"payload":"own"`)
 	d.asks("GET", "/streams/zebra+s/messages", "", http.StatusNotFound)
 	d.asks("DELETE", "/streams/zebra+s", "", http.StatusNotFound)
 	d.expectLines("/streams/s/messages?", "broker")
@@ -188,7 +191,8 @@ func TestAStreamOfATenantHasOnlyItsOwnMessages(t *testing.T) {
 
 	d.do("DELETE", "/tenants/zebra", nil, nil)
 	testenv.Eventually(t, func() error {
-		return d.operator.Do(t.Context(), "POST", "/tenants", nil, map[string]any{"name": "zebra"}, nil)
+		again := map[string]any{"name": "zebra"}
+		return d.operator.Do(t.Context(), "POST", "/tenants", nil, again, nil)
 	})
 	d.refused(d.operator, "GET", "/streams/s", "unknown_name", "tenant", "zebra")
 	d.do("PUT", "/streams/s", json.RawMessage(small), nil, "tenant", "zebra")

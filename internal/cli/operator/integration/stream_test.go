@@ -19,7 +19,11 @@ func TestStreamsQueuesAndDelayedMessages(t *testing.T) {
 	s := start(t, "persistence true", "persistence_location "+dir, "flow_file "+flows,
 		"delayed_messages true")
 	for _, m := range [][2]string{
-		{"plant/a", "1"}, {"plant/a", "2"}, {"plant/b", "3"}, {"jobs/a", "4"}, {"$delayed/900/c", "5"},
+		{"plant/a", "1"},
+		{"plant/a", "2"},
+		{"plant/b", "3"},
+		{"jobs/a", "4"},
+		{"$delayed/900/c", "5"},
 	} {
 		s.run("pub", "-q", "1", "-i", "pump"+m[1], "-t", m[0], "-m", m[1])
 	}

@@ -109,8 +109,10 @@ func (s *routes) set(ctx context.Context, in *newStream) (*struct{}, error) {
 		return nil, catalog.Problem(err)
 	}
 	if st := s.Find(owner, in.Name); st != nil {
-		// This waits until each partition is open, so that the stream has the caller's next message.
-		if _, err := s.NewReader(ctx, st, stream.Selection{}, stream.Start{Latest: true}); err != nil {
+		// This waits until each partition is open, so that the stream has the caller's next
+		// message.
+		_, err := s.NewReader(ctx, st, stream.Selection{}, stream.Start{Latest: true})
+		if err != nil {
 			return nil, admin.NewProblem(http.StatusServiceUnavailable, "stream_unavailable",
 				"the stream is saved, but does not take messages yet: "+err.Error())
 		}

@@ -26,7 +26,7 @@ type Stream struct {
 	Topics     int                       `json:"topics,omitempty" doc:"of a history"`
 	Oldest     time.Time                 `json:"oldest,omitzero" doc:"the time of the oldest message"`
 	Newest     time.Time                 `json:"newest,omitzero"`
-	Dropped    int64                     `json:"dropped" doc:"messages that it has missed since the start, because the store was full"`
+	Dropped    int64                     `json:"dropped" doc:"messages that it has missed since the start: there was no room, or they were too large"`
 	Problem    string                    `json:"problem,omitempty" doc:"why it cannot be read"`
 	Readers    []StreamReader            `json:"readers" nullable:"false" doc:"the 100 MQTT subscriptions with the most lag"`
 	AllReaders int                       `json:"all_readers"`

@@ -241,7 +241,8 @@ func (q *query) open(ctx context.Context) (err error) {
 	return err
 }
 
-// current returns the selection of the reader, which goes back until it has found the last messages.
+// current returns the selection of the reader, which goes back until it has found the last
+// messages.
 func (q *query) current() stream.Selection {
 	sel := q.selection
 	sel.Reverse = sel.Reverse || q.wanted > 0
@@ -285,7 +286,8 @@ func (q *query) fill(
 	ctx context.Context, text *lines, cursor *stream.Cursor, missed *int64,
 ) (end bool, _ error) {
 	isFull := func() bool {
-		return text.count >= q.paging.Limit || text.size() >= pageBytes || time.Now().After(q.deadline)
+		return text.count >= q.paging.Limit || text.size() >= pageBytes ||
+			time.Now().After(q.deadline)
 	}
 	for {
 		limit := min(q.paging.Limit-text.count, readLimit)

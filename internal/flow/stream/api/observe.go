@@ -6,6 +6,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics"
 )
@@ -46,13 +47,15 @@ func problemsOf(s stream.Status) (all []adminapi.Finding) {
 			})
 		}
 	}
-	addLoss(s.Dropped, "the stream has missed messages, because the store or the memory was full")
-	addLoss(s.Missed, "messages were trimmed before a slow reader had them: raise the stream's "+
-		"limits, or make the reader faster")
+	addLoss(s.Dropped, "the stream has missed messages, because the store or the memory was full, "+
+		"or because they were larger than half of max_bytes")
+	addLoss(s.Missed, "messages were trimmed before a slow reader had passed them, and some may "+
+		"have been for it: raise the stream's limits, or make the reader faster")
 	return all
 }
 
-func (f Feature) problemsOfBroker() (all []adminapi.Finding) {
+func (f Feature) problemsOfBroker() []adminapi.Finding {
+	all := catalog.Findings("stream", f.Removals())
 	for _, text := range f.Catalog.Warnings() {
 		all = append(all, adminapi.Finding{
 			Kind: "settings", Severity: adminapi.SeverityWarning, Count: 1, Text: text,
@@ -61,8 +64,8 @@ func (f Feature) problemsOfBroker() (all []adminapi.Finding) {
 	for _, id := range f.Orphans() {
 		all = append(all, adminapi.Finding{
 			Kind: "stream", Severity: adminapi.SeverityWarning, Count: 1, Subject: id,
-			Text: "this node has no definition for the log " + id + ", so nothing trims it: " +
-				"define the stream here too, or remove the session with this id",
+			Text: "this node has no definition for the log " + id + ", so nothing trims or " +
+				"serves it: give each node the same flow_file",
 		})
 	}
 	return all
@@ -117,7 +120,7 @@ func (f Feature) Metrics() []metrics.Metric {
 		}, func(s *stream.Status) float64 { return float64(s.AllReaders) }),
 		metric(metrics.Metric{
 			Name: "unio_stream_dropped_total", Kind: metrics.Counter,
-			Help: "Messages that the stream has missed, because the store or the memory was full.",
+			Help: "Messages that the stream has missed: there was no room, or they were too large.",
 		}, func(s *stream.Status) float64 { return float64(s.Dropped.N) }),
 		metric(metrics.Metric{
 			Name: "unio_stream_missed_total", Kind: metrics.Counter,

@@ -77,8 +77,8 @@ func (e *Entry) InFile() bool { return e.Generation == 0 }
 // Key identifies the messages of the definition. It stays the same when the definition is changed.
 func (e *Entry) Key() string { return e.Qualified() + "/" + strconv.FormatUint(e.Generation, 10) }
 
-// Takes reports whether a filter matches a topic name, as the tenant sees both. So a tenant's # does
-// not match its topics that begin with $. name has the Mount.
+// Takes reports whether a filter matches a topic name, as the tenant sees both. So a tenant's #
+// does not match its topics that begin with $. name has the Mount.
 func (e *Entry) Takes(name string) bool {
 	name, ok := strings.CutPrefix(name, e.Mount)
 	return ok && name != "" && slices.ContainsFunc(e.Filters, func(filter string) bool {

@@ -23,7 +23,7 @@ import (
 const shownBytes = 1024
 
 // DelayedMessage describes, for the admin API, a message that waits.
-type DelayedMessage struct {
+type DelayedMessage struct { //nolint:revive // This is its name in the description of the API.
 	ID       string    `json:"id"`
 	Topic    string    `json:"topic" doc:"to which it will be published"`
 	Due      time.Time `json:"due"`
@@ -100,7 +100,8 @@ func (m *Messages) Routes(a *admin.API, _ *fanout.Machines) {
 	admin.Add(a, accounts.ReadClients, admin.ForTenants(admin.Describe(http.MethodGet, "/delayed",
 		"list-delayed", "Messages", "List the delayed messages that wait")), m.listDelayed)
 	admin.Add(a, accounts.Publish, admin.ForTenants(admin.Describe(http.MethodDelete,
-		"/delayed/{id}", "cancel-delayed", "Messages", "Cancel a delayed message")), m.cancelDelayed)
+		"/delayed/{id}", "cancel-delayed", "Messages", "Cancel a delayed message")),
+		m.cancelDelayed)
 }
 
 func (m *Messages) listDelayed(ctx context.Context, in *delayedQuery) (*delayedList, error) {

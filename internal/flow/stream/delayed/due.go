@@ -98,7 +98,7 @@ func (s *schedule) publish(w *writes, e *entry, owner heldTenant) error {
 	case errors.Is(err, broker.ErrMailboxClosed):
 		return err
 	case errors.Is(err, mqtt.QuotaExceeded):
-		m.drop(d, broker.DropQueueFull)
+		m.drop(d, broker.DropStoreFull)
 	default:
 		m.drop(d, broker.DropRefused)
 	}

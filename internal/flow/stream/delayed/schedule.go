@@ -27,13 +27,13 @@ var errClockSet = errors.New("the clock was set")
 type schedule struct {
 	m   *Messages
 	log *broker.Log
-	// fail ends the schedule. It is needed after any error, because the table may then lack messages
-	// that are still in the log.
+	// fail ends the schedule. It is needed after any error, because the table may then lack
+	// messages that are still in the log.
 	fail context.CancelCauseFunc
 	// skew is clock.Skew when the schedule began.
 	skew time.Duration
-	// inherited is the newest ordinal when the schedule began. The predecessor of a message up to it
-	// may have been removed already.
+	// inherited is the newest ordinal when the schedule began. The predecessor of a message up to
+	// it may have been removed already.
 	inherited uint64
 	// table is guarded by m.mu. It is only changed with working held.
 	table *table

@@ -2,19 +2,22 @@
 // delayed messages each have a Set. It opens a log again after a failover or an error, and removes
 // the logs that have left the set.
 //
-// Each node of a cluster has the same Specs. A node may lack one for a while, for example until its
-// flow_file is updated, so a Set removes a log only if it knows that the log is not needed.
+// Each node of a cluster should have the same Specs. But one may have another flow_file, so a Set
+// removes a log only if it knows that no node needs it.
 package logset
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
@@ -28,8 +31,8 @@ const (
 	// openPatience is how long Update waits for a log. A log has its filters long before a large
 	// one is open.
 	openPatience = time.Second
-	// checkPeriod is how often a node of a cluster looks for logs that it has gained and must remove,
-	// and for logs that their owners do not know.
+	// checkPeriod is how often a node of a cluster looks for logs that it has gained and must
+	// remove, and for logs that their owners do not know.
 	checkPeriod = 10 * time.Second
 )
 
@@ -38,6 +41,7 @@ type Cluster interface {
 	Level() int
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	Home(id string) string
 	Runs(ctx context.Context, id string) (bool, error)
 }
 
@@ -46,6 +50,8 @@ type Host struct {
 	Log     *slog.Logger
 	Broker  *broker.Broker
 	Cluster Cluster
+	// Machines is nil for a caller that only prepares parts.
+	Machines *fanout.Machines
 }
 
 // Clustered reports whether the broker is in a cluster. The broker must have started.
@@ -79,41 +85,51 @@ type Spec struct {
 // A Set has all logs whose ids begin with one prefix. Call Update only after the broker's start.
 type Set struct {
 	Host
-	prefix  string
-	sweeper part.Periodic
+	prefix   string
+	sweeper  part.Periodic
+	wantedBy *fanout.Question[[]string, []string]
+	updated  atomic.Bool
 
-	changing sync.Mutex // It is held during Update, Close and each sweep, and guards the next four.
+	// changing is held during Update, Close and each sweep, and guards the next three fields.
+	changing sync.Mutex
 	sweeping bool
 	closed   bool
 	obsolete func(id string) bool
-	retired  map[string]bool // These ids were in the Set, and their logs may still exist.
 
-	members atomic.Pointer[map[string]*member] // The map is replaced, and never changed.
-	orphans atomic.Pointer[[]string]
+	members  atomic.Pointer[map[string]*member] // The map is replaced, and never changed.
+	orphans  atomic.Pointer[[]string]
+	removals atomic.Pointer[[]Removal]
 }
 
 // member is a Spec that is in force.
 type member struct {
 	Spec
-	stop  func()
-	tried chan struct{} // It is closed after the first attempt to open the log.
-	open  atomic.Pointer[broker.Log]
-	err   atomic.Pointer[error]
+	stop    func()
+	tried   chan struct{} // It is closed after the first attempt to open the log.
+	open    atomic.Pointer[broker.Log]
+	err     atomic.Pointer[error]
+	opening atomic.Bool
 	// unopened counts the checks in a row at which the owner had not opened the log.
 	unopened atomic.Int64
 }
 
 // New returns an empty Set. prefix begins with broker.LogIDs.
 func New(h Host, prefix string) *Set {
-	s := &Set{Host: h, prefix: prefix, retired: make(map[string]bool)}
+	s := &Set{Host: h, prefix: prefix}
+	if h.Machines != nil {
+		kind := strings.Trim(strings.TrimPrefix(prefix, broker.LogIDs), "/")
+		s.wantedBy = fanout.Add(h.Machines, kind+"-logs-wanted", s.wanted)
+	}
 	s.members.Store(new(map[string]*member))
 	s.orphans.Store(new([]string))
+	s.removals.Store(new([]Removal))
 	return s
 }
 
-// Update puts some Specs in force, and removes the logs of all earlier ones, with their messages.
-// A single broker also removes the logs that it has created in an earlier run. Other logs without a
-// Spec are removed only if obsolete, which may be nil, reports true for their ids.
+// Update puts some Specs in force, and removes other logs with their messages. A single broker
+// removes those that no cluster has created. A cluster removes a log within checkPeriod after no
+// node has its Spec. Both remove a log at once if obsolete, which may be nil, reports true for its
+// id.
 //
 // Without a cluster, the logs get their messages from the time that Update returns.
 func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
@@ -132,14 +148,10 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 			added = append(added, m)
 		}
 		next[id] = m
-		delete(s.retired, id)
 	}
 	for id, m := range before {
 		if next[id] != m {
 			m.stop()
-		}
-		if next[id] == nil {
-			s.retired[id] = true
 		}
 	}
 	for _, m := range added {
@@ -147,15 +159,13 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 	}
 	s.members.Store(&next)
 	s.obsolete = obsolete
-	s.sweep()
+	s.updated.Store(true)
+	s.sweep(nil)
 	if !s.Clustered() {
 		awaitFirstAttempts(added)
 	} else if !s.sweeping {
 		s.sweeping = true
-		s.sweeper.Start(checkPeriod, func() {
-			s.sweepAgain()
-			s.checkOwners()
-		})
+		s.sweeper.Start(checkPeriod, s.check)
 	}
 }
 
@@ -174,6 +184,7 @@ func awaitFirstAttempts(all []*member) {
 func (s *Set) Close() {
 	s.changing.Lock()
 	s.closed = true
+	s.updated.Store(false) // A node that stops has not given up its logs.
 	for _, m := range *s.members.Swap(new(map[string]*member)) {
 		m.stop()
 	}
@@ -190,33 +201,13 @@ func (s *Set) Err(id string) error {
 	if err := m.err.Load(); err != nil {
 		return *err
 	}
+	if err := s.Broker.Stalled(); err != nil && m.opening.Load() {
+		return fmt.Errorf("it is opened once the store can write again: %w", err)
+	}
 	if m.unopened.Load() > 1 { // One check may fall into a failover.
-		if err := s.Upgraded(); err != nil {
-			return err
-		}
-		return errUnknownToOwner
+		return s.whyUnopened(id)
 	}
 	return nil
-}
-
-var errUnknownToOwner = errors.New("the node that owns it does not have its definition: give all " +
-	"nodes the same configuration and flow_file")
-
-// checkOwners asks the owners of the logs that only files define whether they have opened them.
-func (s *Set) checkOwners() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	for id, m := range *s.members.Load() {
-		if m.Shared {
-			continue
-		}
-		// Without an answer nothing is known, and the status of the cluster says why.
-		if runs, err := s.Cluster.Runs(ctx, id); runs {
-			m.unopened.Store(0)
-		} else if err == nil {
-			m.unopened.Add(1)
-		}
-	}
 }
 
 // Orphans returns the ids of the logs that this node owns, has no Spec for, and may not remove.
@@ -275,10 +266,7 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 	if err := s.Upgraded(); err != nil {
 		return err
 	}
-	if err := s.remember(m.Options.ID); err != nil {
-		return err
-	}
-	l, err := broker.OpenLog(ctx, s.Broker, m.Options)
+	l, err := s.openLog(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -288,6 +276,16 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 	defer m.open.Store(nil)
 	tried()
 	return m.Run(ctx, l)
+}
+
+// openLog opens the log of a member. That needs a write, so it waits while the store is stalled.
+func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
+	m.opening.Store(true)
+	defer m.opening.Store(false)
+	if err := s.remember(m.Options.ID); err != nil {
+		return nil, err
+	}
+	return broker.OpenLog(ctx, s.Broker, m.Options)
 }
 
 // Commit commits a Unit of a log, and waits until it is durable.

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
@@ -61,16 +63,17 @@ func (s *Set) Stored() (ids []string, _ error) {
 	return ids, err
 }
 
-func (s *Set) sweepAgain() {
+func (s *Set) sweepAgain(unwanted []string) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if !s.closed {
-		s.sweep()
+		s.sweep(unwanted)
 	}
 }
 
-// sweep removes the logs of this node that are not needed. The caller holds changing.
-func (s *Set) sweep() {
+// sweep removes the logs of this node that are not needed. No other node needs those of unwanted.
+// The caller holds changing.
+func (s *Set) sweep(unwanted []string) {
 	all, err := s.records()
 	if err != nil {
 		s.Log.Error("The list of logs cannot be read: " + err.Error() + ".")
@@ -81,10 +84,11 @@ func (s *Set) sweep() {
 	var orphans []string
 	for id, r := range all {
 		isLocal := !s.Clustered() && !r.Cluster
+		isObsolete := s.obsolete != nil && s.obsolete(id)
 		switch {
 		case members[id] != nil || s.Clustered() && !owned.Has(store.ShardOf(id)):
-		case isLocal || s.retired[id] || s.obsolete != nil && s.obsolete(id):
-			if err := s.remove(id); err != nil {
+		case isLocal || slices.Contains(unwanted, id) || isObsolete:
+			if err := s.remove(id, isObsolete); err != nil {
 				s.Log.Warn("The log " + id + " cannot be removed yet: " + err.Error() + ".")
 			}
 		default:
@@ -94,21 +98,34 @@ func (s *Set) sweep() {
 		}
 	}
 	s.orphans.Store(&orphans)
-	maps.DeleteFunc(s.retired, func(id string, _ bool) bool {
-		_, stored := all[id]
-		return !stored
-	})
+}
+
+// A Removal says that a log has lost its messages, because no file defines it any more.
+type Removal struct {
+	ID       string
+	Messages int64
+	At       time.Time
+}
+
+// Removals returns those of the last hour.
+func (s *Set) Removals() []Removal {
+	return slices.DeleteFunc(slices.Clone(*s.removals.Load()),
+		func(r Removal) bool { return clock.Now().Sub(r.At) > time.Hour })
 }
 
 // remove removes a closed log and its record.
-func (s *Set) remove(id string) error {
+func (s *Set) remove(id string, isObsolete bool) error {
 	if _, exists := s.Broker.Session(id, ""); exists {
 		l, err := broker.OpenLog(context.Background(), s.Broker, broker.LogOptions{ID: id})
 		if err != nil {
 			return err
 		}
-		if n := l.Size().Messages; n > 0 {
+		n := l.Size().Messages
+		if n > 0 {
 			s.Log.Warn(fmt.Sprintf("The log %s is removed, along with its %d messages.", id, n))
+		}
+		if n > 0 && !isObsolete {
+			s.removals.Store(new(append(s.Removals(), Removal{id, n, clock.Now().UTC()})))
 		}
 		l.Close(true)
 	}

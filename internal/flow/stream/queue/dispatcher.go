@@ -221,7 +221,8 @@ func (d *dispatcher) applyOutcome(o outcome, e *entry, from *borrower) {
 		from.declined[o.Ordinal] = true
 		d.takeBack(o.Ordinal, e)
 	case o.Code != 0:
-		d.giveUp(o.Ordinal, e, fmt.Sprintf("a member has answered with %v", mqtt.ReasonCode(o.Code)))
+		d.giveUp(o.Ordinal, e,
+			fmt.Sprintf("a member has answered with %v", mqtt.ReasonCode(o.Code)))
 	default:
 		d.counts.acknowledged.Add(1)
 		d.finish(o.Ordinal, e)

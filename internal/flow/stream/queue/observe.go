@@ -5,6 +5,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/metrics"
 )
 
@@ -78,6 +79,7 @@ func (s *Queues) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	if c.Tenant != "" {
 		return all
 	}
+	all = append(all, catalog.Findings("queue", s.logs.Removals())...)
 	for _, id := range s.logs.Orphans() {
 		all = append(all, adminapi.Finding{
 			Kind: "queue", Severity: adminapi.SeverityWarning, Name: id, Count: 1,

@@ -106,7 +106,7 @@ func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 		o.Match = func(m *store.Message) bool { return takes(m) || isLetter(m) }
 	}
 	return logset.Spec{
-		Options: o, Version: fmt.Sprintf("%+v", q.Definition),
+		Options: o, Version: fmt.Sprintf("%+v", q.Definition), Shared: !q.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			d := newDispatcher(s, q, l, n)
 			defer register(s, s.dispatchers, q.Key(), d)()
@@ -118,7 +118,7 @@ func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 func (s *Queues) deadLog(q *catalog.Queue, n *counts) logset.Spec {
 	return logset.Spec{
 		Options: broker.LogOptions{ID: q.DeadLog, Filters: []string{deadTopic(q)}},
-		Version: string(q.Definition.MaxBytes),
+		Version: string(q.Definition.MaxBytes), Shared: !q.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			letters := newDeadLetters(q, l, n)
 			defer register(s, s.deadLetters, q.Key(), letters)()

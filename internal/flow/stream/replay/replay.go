@@ -1,5 +1,5 @@
-// Package replay publishes a range of a stream again, below a topic prefix. A replay is a job of the
-// node that got the request. It is only in memory, and ends with that node.
+// Package replay publishes a range of a stream again, below a topic prefix. A replay is a job of
+// the node that got the request. It is only in memory, and ends with that node.
 package replay
 
 import (

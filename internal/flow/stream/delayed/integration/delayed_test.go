@@ -56,7 +56,7 @@ func TestRetainAndExpiryBeginWhenTheMessageIsDue(t *testing.T) {
 		p.Retain = true
 		p.Properties.SetMessageExpiry(100)
 		p.Properties.SetContentType("text/plain")
-		pub.PublishPacket(p)
+		_ = pub.PublishPacket(p) // The test fails if a message does not arrive.
 	}
 	p := sub.Message()
 	m := s.Broker().Retained().Get("soon")
@@ -266,7 +266,8 @@ func TestTurningTheOptionOffDeletesTheMessages(t *testing.T) {
 }
 
 func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {
-	s := start(t, open("rules_file DIR/rules"), "rules", "default allow\ndeny publish topic=secret\n")
+	s := start(t, open("rules_file DIR/rules"),
+		"rules", "default allow\ndeny publish topic=secret\n")
 	visit := s.Broker().Visit(&broker.Client{ID: "web"})
 	for name, want := range map[string]error{
 		"$delayed/1000/a": nil, "$delayed/5/secret": mqtt.NotAuthorized,

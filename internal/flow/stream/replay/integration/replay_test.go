@@ -98,7 +98,8 @@ func TestATenantHasOneReplayAtItsRates(t *testing.T) {
 	}, nil)
 	s.do("PUT", "/streams/plant"+tenant, object{"filters": []string{"plant/#"}}, nil)
 	for range 5 {
-		s.do("POST", "/publish", object{"topic": "$tenant/acme/plant/a", "text": "x", "qos": 1}, nil)
+		s.do("POST", "/publish",
+			object{"topic": "$tenant/acme/plant/a", "text": "x", "qos": 1}, nil)
 	}
 	testenv.Until(t, "its usage has the stream", func() bool {
 		var streams struct{ Items []struct{ Messages int } }

@@ -1,0 +1,79 @@
+package logset
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin/sharded"
+)
+
+// The files of a cluster's nodes may differ, so the nodes ask each other about their logs.
+
+// check is the periodic work of a Set in a cluster.
+func (s *Set) check() {
+	s.sweepAgain(s.unwantedOrphans())
+	s.checkOwners()
+}
+
+// wanted answers another node with those of some logs that this node has a Spec for. Before the
+// first Update it does not know, so it wants all of them.
+func (s *Set) wanted(_ context.Context, ids []string) ([]string, error) {
+	// The members are loaded between two loads of updated, so they are those of an Update.
+	wasUpdated, members := s.updated.Load(), *s.members.Load()
+	if !wasUpdated || !s.updated.Load() {
+		return ids, nil
+	}
+	isUnknown := func(id string) bool { return members[id] == nil }
+	return slices.DeleteFunc(slices.Clone(ids), isUnknown), nil
+}
+
+// unwantedOrphans returns the orphans for which no node has a Spec. It returns none unless all
+// nodes respond.
+func (s *Set) unwantedOrphans() []string {
+	orphans := slices.Clone(s.Orphans())
+	if len(orphans) == 0 || s.Upgraded() != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), askPatience)
+	defer cancel()
+	found, err := s.wantedBy.Ask(sharded.AsNode(ctx), orphans, "")
+	if err != nil || len(found.Missing) > 0 {
+		return nil
+	}
+	for _, node := range found.All {
+		orphans = slices.DeleteFunc(orphans,
+			func(id string) bool { return slices.Contains(node.Value, id) })
+	}
+	return orphans
+}
+
+// askPatience is how long one check waits for other nodes.
+const askPatience = time.Second
+
+// checkOwners asks the owners of the logs that only files define whether they have opened them.
+func (s *Set) checkOwners() {
+	ctx, cancel := context.WithTimeout(context.Background(), askPatience)
+	defer cancel()
+	for id, m := range *s.members.Load() {
+		if m.Shared {
+			continue
+		}
+		// Without an answer nothing is known, and the status of the cluster says why.
+		if runs, err := s.Cluster.Runs(ctx, id); runs {
+			m.unopened.Store(0)
+		} else if err == nil {
+			m.unopened.Add(1)
+		}
+	}
+}
+
+// whyUnopened returns why the owner of a log does not open it.
+func (s *Set) whyUnopened(id string) error {
+	if err := s.Upgraded(); err != nil {
+		return err
+	}
+	return fmt.Errorf("node %s owns it, but does not have its definition: give all nodes the same "+
+		"configuration and flow_file", s.Cluster.Home(id))
+}
