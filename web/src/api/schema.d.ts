@@ -3983,7 +3983,7 @@ export interface components {
             definition: components["schemas"]["StreamDefinition"];
             /**
              * Format: int64
-             * @description messages that it has missed since the start, because the store was full
+             * @description messages that it has missed since the start: there was no room, or they were too large
              */
             dropped: number;
             /** @description flow_file defines it, so the API cannot change it */
