@@ -307,9 +307,16 @@ func (cm *commit) reportDrops() {
 	}
 }
 
+// maxPooledCommands bounds the memory that a commit keeps for reuse. Otherwise each commit of the
+// pool would sooner or later have that of the largest transaction.
+const maxPooledCommands = 1024
+
 // free makes the commit ready for reuse.
 func (cm *commit) free() {
 	cm.tx.Reset()
+	if cap(cm.tx.Commands) > maxPooledCommands {
+		cm.tx.Commands = nil
+	}
 	clear(cm.acks)
 	cm.acks = cm.acks[:0]
 	clear(cm.queued)

@@ -120,7 +120,18 @@ func (f *runningFeed) step() error {
 	if err != nil {
 		return err
 	}
+	meter := f.set.c.Meter
+	if meter != nil && len(page.Messages) > 0 {
+		// Many feeds of a tenant may have found room at once. The feed reads the page again later.
+		if err := meter.CheckBuffered(); err != nil {
+			return err
+		}
+	}
 	held := f.hold(page)
+	if meter != nil {
+		meter.Add(charge.Buffered, held.cost)
+		defer meter.Add(charge.Buffered, -held.cost)
+	}
 	if f.set.c.sub.ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
 		return f.enqueue(held)
 	}
@@ -465,10 +476,6 @@ func (f *runningFeed) maySend(bt *batch, d *store.Delivery) bool {
 // enqueue puts a page into the queue of a stored session, together with the cursor after it.
 func (f *runningFeed) enqueue(page heldPage) error {
 	s, c := f.set, f.set.c
-	if c.Meter != nil {
-		c.Meter.Add(charge.Buffered, page.cost)
-		defer c.Meter.Add(charge.Buffered, -page.cost)
-	}
 	if !s.takeTurn(f.ctx) {
 		page.giveBack()
 		return net.ErrClosed

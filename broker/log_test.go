@@ -225,6 +225,18 @@ func TestAFullLogRefusesUntilAnyMessageIsSettled(t *testing.T) {
 	}
 }
 
+func TestAFullLogDoesNotStopSys(t *testing.T) {
+	t.Parallel()
+	b, _ := serve(t, broker.Options{})
+	l := openLog(t, b, broker.LogOptions{ID: "a", Filters: []string{"$SYS/#"}, MaxMessages: 1})
+	for _, name := range []string{"$SYS/a", "$SYS/b"} {
+		inject(t, b, &store.Message{Topic: name, QoS: 1})
+	}
+	if got := topicsInLog(t, l); got != "$SYS/a" {
+		t.Errorf("the log has %q", got)
+	}
+}
+
 func TestAwaitEndsWithAMessageOrTheLog(t *testing.T) {
 	t.Parallel()
 	b, _ := serve(t, broker.Options{})

@@ -47,8 +47,12 @@ func isLog(s *topic.Subscription[*subscriber]) bool {
 // logNeedsRoom reports whether bt.message must be refused for a log if the store has no room.
 func (bt *batch) logNeedsRoom(s *topic.Subscription[*subscriber]) bool {
 	route := logRoute(s.ID)
-	return bt.message.qos > 0 && route&dropsOnFullStore == 0 && route.has(bt.message.topic)
+	return bt.isRefusable() && route&dropsOnFullStore == 0 && route.has(bt.message.topic)
 }
+
+// isRefusable reports whether a log without room may make the broker refuse bt.message. Nobody
+// would send a message at QoS 0 again, and a log must not keep $SYS from its subscribers.
+func (bt *batch) isRefusable() bool { return bt.message.qos > 0 && !isSys(bt.message.topic) }
 
 // appendToLog is the end of Broker.offer for the subscription of a Log.
 func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
@@ -61,8 +65,8 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 		return DropOversize
 	case m.unstored || !bt.logNeedsRoom(s) && !bt.b.HasRoom():
 		return DropStoreFull
-	case m.qos == 0 && box != nil && box.full.Load() && box.refuses(bt):
-		return DropQueueFull // Such a message cannot be refused.
+	case box != nil && box.full.Load() && !bt.isRefusable() && !box.exempts(bt):
+		return DropQueueFull
 	}
 	bt.enqueueWithin(sub, store.Delivery{Message: bt.kept(), QoS: 1}, store.Limit{})
 	bt.commit.mailboxes = true // The log may be opened before the commit has finished.

@@ -325,8 +325,14 @@ func (m *mailbox) wants(bt *batch) bool {
 
 // refuses reports whether bt.message must be refused if the mailbox is full.
 func (m *mailbox) refuses(bt *batch) bool {
-	exempts := m.o.Exempt != nil && strings.HasPrefix(m.o.ID, LogIDs)
-	return m.wants(bt) && (!exempts || !m.o.Exempt(bt.lentMessage()))
+	if !strings.HasPrefix(m.o.ID, LogIDs) {
+		return m.wants(bt)
+	}
+	return m.wants(bt) && bt.isRefusable() && !m.exempts(bt)
+}
+
+func (m *mailbox) exempts(bt *batch) bool {
+	return m.o.Exempt != nil && m.o.Exempt(bt.lentMessage())
 }
 
 // lentMessage returns bt.message without a copy of its payload. It is valid until the next message.

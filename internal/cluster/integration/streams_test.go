@@ -103,7 +103,7 @@ func TestAStreamOfAFileIsDeletedOnlyWhenNoNodeDefinesIt(t *testing.T) {
 	}
 	define := func(m *machine, text string) {
 		testenv.WriteFile(t, filepath.Join(m.dir, "flows"), text)
-		if _, err := m.Reload(m.config()); err != nil {
+		if err := m.Reload(m.config()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -42,9 +42,11 @@ type partition struct {
 	hurry   chan struct{} // It asks maintain to bring the history up to date now.
 }
 
-func openPartition(st *catalog.Stream, number int, l *broker.Log, skew int64) (*partition, error) {
+func openPartition(
+	st *catalog.Stream, number int, l *broker.Log, limits limits, skew int64,
+) (*partition, error) {
 	p := &partition{
-		id: st.Logs[number], number: number, log: l, limits: limitsOf(st), skew: skew,
+		id: st.Logs[number], number: number, log: l, limits: limits, skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1),
 	}
 	p.overhead.Store(leastOverhead)

@@ -131,16 +131,17 @@ func (s *Streams) update() {
 
 // specOf describes the log of one partition.
 func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
+	limits := limitsOf(st, s.Catalog.MemoryLimit())
 	return logset.Spec{
 		Options: broker.LogOptions{
 			ID: st.Logs[number], Filters: st.Filters, Match: st.Match(),
 			Partition: number, Partitions: len(st.Logs),
 			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
-			MaxMessageSize:  limitsOf(st).bytes / 2, // A larger one would displace all others.
+			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
 		},
-		Version: fmt.Sprintf("%#v", st.Definition), Shared: !st.InFile(),
+		Version: fmt.Sprintf("%#v %v", st.Definition, limits), Shared: !st.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
-			p, err := openPartition(st, number, l, s.skew())
+			p, err := openPartition(st, number, l, limits, s.skew())
 			if err != nil {
 				return err
 			}

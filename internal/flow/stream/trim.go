@@ -26,7 +26,15 @@ const (
 	maxTenantHistory = 500_000
 )
 
-func limitsOf(st *catalog.Stream) limits {
+// With a memory_limit, the index of a tenant's partition has one share of it for its messages, and
+// one for its topics. Each of these takes at most so many bytes.
+const (
+	tenantIndexShares          = 256
+	messageMemory, topicMemory = 10, 200 + topicBytes
+)
+
+// limitsOf returns the limits of each partition. memoryLimit is 0 if there is none.
+func limitsOf(st *catalog.Stream, memoryLimit int64) limits {
 	n := len(st.Logs)
 	l := limits{
 		age: st.MaxAge, bytes: st.MaxBytes / int64(n), messages: math.MaxInt64 / 2,
@@ -38,6 +46,10 @@ func limitsOf(st *catalog.Stream) limits {
 		l.messages = maxHistory / int64(n)
 	default:
 		l.messages = maxTenantHistory / int64(n)
+		if share := memoryLimit / tenantIndexShares; share > 0 {
+			l.messages = min(l.messages, share/messageMemory)
+			l.topics = min(l.topics, int(max(share/topicMemory, 1)))
+		}
 	}
 	return l
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -74,7 +75,7 @@ func TestOldMessagesAreTrimmed(t *testing.T) {
 func trimmerOf(h *site) *trimmer {
 	h.t.Helper()
 	open := h.partition()
-	p, err := openPartition(h.Find("", "s"), 0, open.log, 0)
+	p, err := openPartition(h.Find("", "s"), 0, open.log, open.limits, 0)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -246,5 +247,19 @@ func TestAReaderOfAHistoryMissesOnlyItsOwnTopics(t *testing.T) {
 		if _, got := h.rest(readers[filter], 10); got != want {
 			t.Errorf("%s has missed %d, want %d", filter, got, want)
 		}
+	}
+}
+
+func TestTheIndexOfATenantHasAShareOfTheMemory(t *testing.T) {
+	t.Parallel()
+	st := &catalog.Stream{
+		Definition: flowfile.StreamDefinition{Keep: 100, MaxTopics: 10_000}, Logs: []string{"a"},
+	}
+	if l := limitsOf(st, 64e6); l.topics != 10_000 || l.messages != maxHistory {
+		t.Errorf("the broker's history: %+v", l)
+	}
+	st.Tenant = "acme"
+	if l := limitsOf(st, 64e6); l.topics != 548 || l.messages != 25_000 {
+		t.Errorf("a tenant's history: %+v", l)
 	}
 }

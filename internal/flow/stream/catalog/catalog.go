@@ -64,6 +64,7 @@ type inForce struct {
 	made        *made
 	started     bool
 	persistence bool
+	memoryLimit int64
 	volume      int64 // This is the size of the store's file system, or 0 if it is not known.
 
 	streams  []*Stream
@@ -102,6 +103,7 @@ func (c *Catalog) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 	p.Use = func() {
 		c.change(func(next *inForce) {
 			next.file, next.persistence, next.volume = file, persistence, volume
+			next.memoryLimit = cfg.MemoryLimit
 		})
 	}
 	return p, nil
@@ -234,6 +236,9 @@ func (c *Catalog) Watch(changed func()) {
 	c.watchers = append(c.watchers, changed)
 	changed()
 }
+
+// MemoryLimit returns the option memory_limit, which is 0 if there is none.
+func (c *Catalog) MemoryLimit() int64 { return c.current.Load().memoryLimit }
 
 // Streams returns the streams of all tenants, sorted by tenant and name. The caller must not change
 // the slice.

@@ -60,16 +60,23 @@ func (m *Messages) Metrics() []metrics.Metric {
 // Problems returns why delayed messages are refused or late. Only the owner of the log has any.
 func (m *Messages) Problems(c *admin.Caller) (all []api.Finding) {
 	settings := m.settings.Load()
+	if c != nil && c.Tenant != "" {
+		return nil // A tenant sees its refusals as drops of its clients.
+	}
+	for _, r := range m.logs.Removals() {
+		all = append(all, api.Finding{
+			Kind: "settings", Severity: api.SeverityWarning, Since: r.At, Last: r.At,
+			Count: int(r.Messages), Unit: api.UnitMessages,
+			Text: "The delayed messages were deleted, because delayed_messages is off",
+		})
+	}
 	if !settings.On {
-		return nil
+		return all
 	}
 	add := func(severity, subject, text string) {
 		all = append(all, api.Finding{
 			Kind: "broker", Severity: severity, Count: 1, Subject: subject, Text: text,
 		})
-	}
-	if c != nil && c.Tenant != "" {
-		return nil // A tenant sees its refusals as drops of its clients.
 	}
 	if err := m.logs.Err(broker.DelayedLog); err != nil {
 		add(api.SeverityError, "delayed-closed", "Delayed messages are not published: "+err.Error())
