@@ -206,13 +206,18 @@ func forgetFilters(c *conn, feed *Feed) {
 func (s *feedSet) mayAdd(bt *batch, filter string) error {
 	c := s.c
 	c.Lock()
-	isNew, count := s.find(filter) == nil, len(s.running)
+	isNew, count, cost := s.find(filter) == nil, len(s.running), int64(feedCost)
+	for _, f := range s.running {
+		if !f.started { // The Meter is not charged for it yet.
+			cost += feedCost
+		}
+	}
 	c.Unlock()
 	if isNew && count >= maxFeeds {
 		return errMaxFeeds
 	}
 	if isNew && c.Meter != nil {
-		if err := c.Meter.CheckMemory(charge.ForCleanSubscription, feedCost); err != nil {
+		if err := c.Meter.CheckMemory(charge.ForCleanSubscription, cost); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 
@@ -298,6 +299,7 @@ func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
 	bt := box.b.newBatch()
 	defer bt.finish(nil)
 	tx, newest := bt.stage(), uint64(0)
+	tx.Commands = slices.Grow(tx.Commands, len(ordinals))
 	for _, ordinal := range ordinals {
 		tx.Settle(box.sub.ref(), ordinal)
 		newest = max(newest, ordinal)

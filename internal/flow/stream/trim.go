@@ -18,6 +18,7 @@ type limits struct {
 	bytes    int64
 	messages int64
 	topics   int
+	batch    int // One transaction settles at most so many messages.
 }
 
 // A history keeps at most so many messages, because its index is in memory.
@@ -39,6 +40,10 @@ func limitsOf(st *catalog.Stream, memoryLimit int64) limits {
 	l := limits{
 		age: st.MaxAge, bytes: st.MaxBytes / int64(n), messages: math.MaxInt64 / 2,
 		topics: (st.Definition.MaxTopics + n - 1) / n,
+	}
+	l.batch = maxBatch
+	if memoryLimit > 0 {
+		l.batch = int(min(max(memoryLimit/batchShares/settleMemory, readChunk), maxBatch))
 	}
 	switch {
 	case st.Definition.Keep == 0:
@@ -66,6 +71,9 @@ const (
 	// One transaction settles twice as many messages as have arrived since the last one, within
 	// these bounds. So trimming gains on any publishers, and otherwise delays no commit for long.
 	minBatch, maxBatch = 2048, 1 << 15
+	// With a memory_limit, the transaction takes one share of it, and settleMemory for each
+	// message.
+	batchShares, settleMemory = 256, 512
 
 	// leastOverhead is what the store needs for a message besides its texts, in bytes.
 	leastOverhead   = 32
@@ -196,7 +204,7 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 func (t *trimmer) add(d store.Delivery) (isFull bool) {
 	t.batch = append(t.batch, d.Ordinal)
 	t.batchBytes += d.Message.Size()
-	return len(t.batch) >= max(t.batchLimit, minBatch)
+	return len(t.batch) >= min(max(t.batchLimit, minBatch), t.p.limits.batch)
 }
 
 // settle settles the batch, and waits for the store.
