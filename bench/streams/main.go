@@ -1,6 +1,6 @@
 // Command streams measures streams and histories for docs/benchmarks/streams.md. It needs Linux.
 //
-//	make build && go run ./bench/streams peer size endless home
+//	make build && go run ./bench/streams peer size history endless home
 package main
 
 import (
@@ -20,7 +20,8 @@ type settings struct {
 }
 
 var measurements = map[string]func(context.Context, *settings) error{
-	"peer": besideNATS, "size": bySize, "endless": underEndlessLoad, "home": atHome,
+	"peer": besideNATS, "size": bySize, "history": ofHistory, "endless": underEndlessLoad,
+	"home": atHome,
 }
 
 func main() {
@@ -45,7 +46,7 @@ func run(s *settings, names []string) error {
 	for _, name := range names {
 		measure := measurements[name]
 		if measure == nil {
-			return fmt.Errorf("expected peer, size, endless or home, not %q", name)
+			return fmt.Errorf("expected peer, size, history, endless or home, not %q", name)
 		}
 		if err := measure(ctx, s); err != nil {
 			return fmt.Errorf("%s: %w", name, err)

@@ -61,18 +61,19 @@ func besideNATS(ctx context.Context, s *settings) error {
 	return errors.Join(errPlain, errAcknowledged)
 }
 
-// bySize measures seeks and the heap in a stream as it grows tenfold, and the heap of a history.
+// bySize measures seeks and the heap in a stream as it grows tenfold.
 func bySize(ctx context.Context, s *settings) error {
-	fmt.Println("| | Messages | Seek, median ms | Seek, slowest ms | Heap, MB |\n|---|--:|--:|--:|--:|")
-	if err := sizeRows(ctx, s, "Stream", "", 0, s.large/10, s.large); err != nil {
-		return err
-	}
-	return sizeRows(ctx, s, "History", "keep = 400", 0, s.large*4/10)
+	return sizeRows(ctx, s, new(unio), "", 0, s.large/10, s.large)
+}
+
+// ofHistory is like bySize. The broker collects garbage eagerly, so that its heap is the live one.
+func ofHistory(ctx context.Context, s *settings) error {
+	return sizeRows(ctx, s, &unio{env: []string{"GOGC=10"}}, "keep = 400", 0, s.large/5)
 }
 
 // sizeRows prints a row for each size of one stream, which has 10,000 topics.
-func sizeRows(ctx context.Context, s *settings, kind, keys string, sizes ...int) error {
-	var u unio
+func sizeRows(ctx context.Context, s *settings, u *unio, keys string, sizes ...int) error {
+	fmt.Println("| Messages | Seek, median ms | Seek, slowest ms | Heap, MB |\n|--:|--:|--:|--:|")
 	defer u.remove()
 	if err := u.start(ctx, s, "max_bytes = '100G'\n"+keys); err != nil {
 		return err
@@ -91,7 +92,7 @@ func sizeRows(ctx context.Context, s *settings, kind, keys string, sizes ...int)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %s | %d | %.1f | %.1f | %.1f |\n", kind, size,
+		fmt.Printf("| %d | %.1f | %.1f | %.1f |\n", size,
 			seeks[len(seeks)/2].Seconds()*1e3, seeks[len(seeks)-1].Seconds()*1e3, heap/1e6)
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 // unio is a broker with default settings and the stream s, of the filter plant/#.
 type unio struct {
 	server
+	env   []string // These are further variables of its environment.
 	admin *admin.Client
 }
 
@@ -43,7 +44,9 @@ func (u *unio) start(ctx context.Context, s *settings, keys string) error {
 	if err != nil {
 		return err
 	}
-	if err := u.launch(exec.Command(s.unio, "-c", conf.File())); err != nil {
+	cmd := exec.Command(s.unio, "-c", conf.File())
+	cmd.Env = append(os.Environ(), u.env...)
+	if err := u.launch(cmd); err != nil {
 		return err
 	}
 	return testenv.Poll(patience, func() error {
