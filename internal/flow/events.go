@@ -28,6 +28,8 @@ const (
 	connack
 	subscribed
 	unsubscribed
+	problemRaised
+	problemResolved
 	denied
 	delivered
 	acked
@@ -38,7 +40,8 @@ const (
 	ofAWS = kinds // all those in the form of AWS IoT
 )
 
-// eventNames has the topic and the name of each kind of event, as in EMQX.
+// eventNames has the topic and the name of each kind of event. EMQX has the same, but for those
+// about problems.
 var eventNames = [kinds]struct{ topic, name string }{
 	connected:    {"$events/client/connected", "client.connected"},
 	disconnected: {"$events/client/disconnected", "client.disconnected"},
@@ -51,6 +54,9 @@ var eventNames = [kinds]struct{ topic, name string }{
 	dropped:      {"$events/message/dropped", "message.dropped"},
 	undelivered:  {"$events/message/delivery_dropped", "delivery.dropped"},
 	invalid:      {"$events/schema_validation/failed", "schema.validation_failed"},
+
+	problemRaised:   {"$events/problem/raised", "problem.raised"},
+	problemResolved: {"$events/problem/resolved", "problem.resolved"},
 }
 
 // event is what will be published.
@@ -110,10 +116,11 @@ type events struct {
 	lost        atomic.Int64
 	lostByOwner sync.Map // *atomic.Int64
 	done        sync.WaitGroup
+	unstored    *unstoredProblems
 }
 
 func newEvents(s *Flows) *events {
-	e := &events{s: s}
+	e := &events{s: s, unstored: newUnstoredProblems(s)}
 	e.queue.Init()
 	e.queued.ofTenants.SetSize(tenantBounds{}.events())
 	return e
@@ -152,6 +159,7 @@ func (e *events) start() {
 }
 
 func (e *events) end() {
+	e.unstored.end()
 	e.queue.Close()
 	e.done.Wait()
 }

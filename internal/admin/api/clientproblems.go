@@ -55,6 +55,9 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	}
 	var all []Finding
 	for _, c := range page.Body.Items {
+		if isLog(c.ID) {
+			continue
+		}
 		all = append(all, Finding{
 			Kind: "slow", Client: clip.End(c.ID, clip.Name), Tenant: c.Tenant, Count: c.Queued,
 			Unit: UnitQueued, User: clip.End(c.User, clip.Name), Address: hostOf(c.Address),
@@ -63,6 +66,10 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 	}
 	return worst(all), nil
 }
+
+// isLog reports whether an id is that of a stream's or a queue's log. It is no client, and its
+// feature reports what it loses.
+func isLog(id string) bool { return strings.HasPrefix(id, broker.LogIDs) }
 
 // unrest returns what the timeline has too much of, for each client and cause.
 func (o *Operations) unrest() []Finding {
@@ -90,7 +97,7 @@ func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups 
 	}
 	filter := timeline.Filter{Events: events, PerTenant: eventsOfTenant}
 	for _, e := range o.Timeline.Events(filter, eventsToSee) {
-		if time.Since(e.Time) < lately && e.Cause != deniedDrop {
+		if time.Since(e.Time) < lately && e.Cause != deniedDrop && !isLog(e.Client) {
 			key := [4]string{e.Tenant, e.Client, e.Cause, anonymousOrigin(&e)}
 			all[e.Event][key] = append(all[e.Event][key], e)
 		}

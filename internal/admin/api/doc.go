@@ -107,6 +107,8 @@ type Sources struct {
 	Pending func() []string
 	// Problems returns those of the features, as far as the caller may see them.
 	Problems func(*admin.Caller) []Finding
+	// ProblemsWatched reports whether flows select events about problems. It may be nil.
+	ProblemsWatched func() bool
 
 	// Ready returns why the broker does not serve clients now, or nil.
 	Ready func() error

@@ -42,7 +42,13 @@ type Finding struct {
 	// expected is set for a state that a cluster passes through when it starts. The history records
 	// it as information.
 	expected bool
+	// implied is set for what follows from another problem, as too few replicas do from a lost node.
+	implied bool
 }
+
+// IsSecondary reports whether a finding deserves no notification of its own, because it is expected
+// or follows from another problem.
+func (f *Finding) IsSecondary() bool { return f.expected || f.implied }
 
 // The severities of findings.
 const (

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -18,6 +19,8 @@ const (
 	restFactor = 1000
 	// maxRest bounds that time, because a run may be slow for a reason that passes.
 	maxRest = 10 * time.Minute
+	// watchedPeriod is how often an urgent check runs while flows select problems.
+	watchedPeriod = 10 * time.Second
 )
 
 // A check finds one group of this node's problems, and records them in the history. It runs when an
@@ -29,7 +32,10 @@ type check struct {
 	find   func(context.Context) ([]Finding, error)
 	// asksNodes says that a slow run has waited for the network, and is no reason to rest.
 	asksNodes bool
+	// isUrgent reports whether the check runs every watchedPeriod, without a rest. It may be nil.
+	isUrgent func() bool
 
+	latest  atomic.Pointer[[]Finding] // the result of the last recorded run
 	history *incident.Log
 	turn    chan struct{} // holds a value during a run, so that results are recorded in order
 }
@@ -66,6 +72,7 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
 	}
 	checks.cluster.asksNodes = true
+	checks.node.isUrgent, checks.cluster.isUrgent = o.ProblemsWatched, o.ProblemsWatched
 	checks.created = time.Now()
 	return checks
 }
@@ -99,16 +106,47 @@ func (p *problemChecks) ofThisNode(ctx context.Context) (all []Finding, _ error)
 	return all, nil
 }
 
-// repeat runs the check on the beats of its period, until ctx ends.
-func (c *check) repeat(ctx context.Context) {
-	var rest time.Duration
-	for clock.Sleep(ctx, rest+clock.UntilBeat(time.Now().Add(rest), c.period)) {
-		began := time.Now()
-		_, _ = c.run(ctx) // a failed run records nothing, and the next one tries again
-		if !c.asksNodes {
-			rest = min(time.Since(began)*restFactor, maxRest)
+// LatestProblems returns what the checks of this node have found in their last runs. It does not
+// wait, also if a check does.
+func (o *Operations) LatestProblems() (all []Finding) {
+	for _, c := range []*check{o.checks.cluster, o.checks.node, o.checks.queues, o.checks.events} {
+		if found := c.latest.Load(); found != nil {
+			all = append(all, *found...)
 		}
 	}
+	return all
+}
+
+// repeat runs the check on the beats of its period, until ctx ends.
+func (c *check) repeat(ctx context.Context) {
+	due := time.Now().Add(clock.UntilBeat(time.Now(), c.period))
+	for c.await(ctx, due) {
+		began := time.Now()
+		_, _ = c.run(ctx) // a failed run records nothing, and the next one tries again
+		rested := time.Now()
+		if !c.asksNodes {
+			rested = rested.Add(min(time.Since(began)*restFactor, maxRest))
+		}
+		due = rested.Add(clock.UntilBeat(rested, c.period))
+	}
+}
+
+// await waits until a run is due, or until the next beat at which the check is urgent. It returns
+// false when ctx ends.
+func (c *check) await(ctx context.Context, due time.Time) bool {
+	for c.isUrgent != nil {
+		untilBeat := clock.UntilBeat(time.Now(), watchedPeriod)
+		if untilBeat >= time.Until(due) {
+			break
+		}
+		if !clock.Sleep(ctx, untilBeat) {
+			return false
+		}
+		if c.isUrgent() {
+			return true
+		}
+	}
+	return clock.Sleep(ctx, time.Until(due))
 }
 
 // run returns the problems that the caller may see, each with the time at which it began.
@@ -136,6 +174,9 @@ func (c *check) run(ctx context.Context) ([]Finding, error) {
 	}
 	for i := range found {
 		setSince(&found[i], c.history)
+	}
+	if hasTurn && seesAll {
+		c.latest.Store(new(slices.Clone(found)))
 	}
 	return found, nil
 }

@@ -36,7 +36,7 @@ func (o *Operations) mountProblems(a *admin.API) {
 				return nil, err
 			}
 			for _, name := range found.Missing {
-				lost := lostNode(name)
+				lost := LostNode(name)
 				setSince(&lost, o.Incidents)
 				all.Body.Items = append(all.Body.Items, lost)
 			}
@@ -72,10 +72,11 @@ func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 // lostSubject is the Subject of a node that does not respond.
 const lostSubject = "lost"
 
-func lostNode(name string) Finding {
+// LostNode returns the finding about a node that does not respond.
+func LostNode(name string) Finding {
 	return Finding{
 		Kind: "machine", Name: name, Subject: lostSubject, Text: name + " is not responding",
-		Count: 1,
+		Severity: SeverityError, Count: 1,
 	}
 }
 
@@ -91,16 +92,22 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	var running []cluster.Machine
 	for _, m := range o.Cluster.Machines(ctx) {
 		if m.About == nil {
-			all = append(all, lostNode(m.Name))
+			lost := LostNode(m.Name)
+			lost.implied = true // The alerts notice it sooner, because they ask all nodes themselves.
+			all = append(all, lost)
 		} else {
 			running = append(running, m)
 		}
 	}
 	isForming := len(all) == 0 && h.WithoutQuorum == 0 && time.Since(o.checks.created) < formingTime
+	hasLostNode, withAllReplicas := len(all) > 0, h
+	withAllReplicas.Underreplicated = 0
+	independent := withAllReplicas.Problems(running)
 	for _, text := range h.Problems(running) {
 		subject, _, _ := strings.Cut(text, ", ") // what follows depends on the circumstances
 		all = append(all, Finding{
 			Kind: "machine", Text: text, Subject: subjectOf(subject), Count: 1, expected: isForming,
+			implied: hasLostNode && !slices.Contains(independent, text),
 		})
 	}
 	return all, nil
@@ -117,7 +124,9 @@ func (o *Operations) endings() (all []Finding) {
 		all = append(all, Finding{Kind: "store", Text: err.Error()})
 	}
 	if err := o.Fault(); err != nil && len(all) == 0 {
-		all = append(all, Finding{Kind: "broker", Text: err.Error(), Count: 1})
+		h, clustered := o.Cluster.Health()
+		all = append(all,
+			Finding{Kind: "broker", Text: err.Error(), Count: 1, implied: clustered && !h.Quorum})
 	}
 	o.CertificateEnds(func(listener string, end time.Time) {
 		if left := time.Until(end); left < certificateEnd {

@@ -307,6 +307,8 @@ func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	case get != nil:
 		c.checkField(name)
 		return members(func(e *env) value.Value { return get(e.m) }, keys)
+	case c.isProblemField(name.Name):
+		return members(func(e *env) value.Value { return e.m.Fields }, path)
 	case name.Quoted:
 		return c.fail(
 			name.Pos(),

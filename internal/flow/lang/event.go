@@ -16,6 +16,9 @@ import (
 // attributes, as JSON.
 const EventTopics = "$events/"
 
+// ProblemTopics is how the topics of the events about problems begin.
+const ProblemTopics = EventTopics + "problem/"
+
 // earlierTopics are the names that events have in EMQX before 5.10.
 var earlierTopics = map[string]string{
 	"$events/client_connected":            "$events/client/connected",
@@ -41,8 +44,22 @@ var (
 		"client/connected", "client/connack", "client/disconnected", "auth/check_authz_complete",
 		"schema_validation/failed",
 	})
-	allEvents = slices.Concat(clientEvents, dropEvents)
+	problemEvents = []string{"problem/raised", "problem/resolved"}
+	allEvents     = slices.Concat(clientEvents, dropEvents, problemEvents)
 )
+
+// problemFields are the attributes of the events about problems. Payloads often have fields with
+// such names, so they are attributes only in a statement that selects these events.
+var problemFields = []string{
+	"problem", "kind", "severity", "name", "client", "tenant", "user", "address", "cause", "text",
+	"summary", "detail", "count", "unit", "since", "last",
+}
+
+// isProblemField reports whether a name is an attribute of problems that the statement selects.
+func (c *compiler) isProblemField(name string) bool {
+	takesProblems := func(filter string) bool { return takesOne(filter, problemEvents) }
+	return slices.Contains(problemFields, name) && slices.ContainsFunc(c.topics, takesProblems)
+}
 
 // eventFields are the attributes of EMQX that messages do not have, with the events that do.
 var eventFields = map[string][]string{
@@ -114,6 +131,7 @@ func (m *Message) ReadEvent() {
 		return
 	}
 	m.Fields, m.Event = v, v.Get("event").Text()
+	m.Node = cmp.Or(v.Get("node").Text(), m.Node)
 	m.Topic, m.QoS = v.Get("topic").Text(), byte(v.Get("qos").Int())
 	m.ClientID, m.Username = v.Get("clientid").Text(), v.Get("username").Text()
 	m.Peer, _ = netip.ParseAddr(v.Get("peerhost").Text()) // some clients have no address

@@ -1,0 +1,130 @@
+package alert
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/observe/reason"
+)
+
+// maxText is how many bytes of each text of a problem an event has.
+const maxText = 1000
+
+// A problem is a finding as the flows of one owner get it.
+type problem struct {
+	// ID is the same on all nodes, and for as long as the problem lasts.
+	ID      string      `json:"id"`
+	Owner   string      `json:"owner,omitempty"` // a tenant, or "" for the broker
+	Finding api.Finding `json:"finding"`
+
+	// isOutranked is set for a warning about something that also has an error.
+	isOutranked bool
+}
+
+// newProblem gives a finding its identity. Its text is no part of that, because texts have numbers
+// and errors that change. subject tells apart problems that have no other difference.
+func newProblem(owner string, f api.Finding, subject string) problem {
+	node := ""
+	if isBoundToNode(&f) {
+		node = f.Node
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
+		owner, f.Kind, f.Severity, f.Name, f.Client, f.Tenant, f.Cause, node, subject,
+	}))
+	f.Text, f.Summary = clip.Middle(f.Text, maxText), clip.End(f.Summary, maxText)
+	f.Detail = clip.Middle(f.Detail, maxText)
+	return problem{ID: hex.EncodeToString(sum[:8]), Owner: owner, Finding: f}
+}
+
+// isBoundToNode reports whether each node has a problem for itself. Any other problem is the same
+// wherever it is found: bridges, flows and clients move, and all nodes have the same settings.
+func isBoundToNode(f *api.Finding) bool { return f.Kind == "store" || f.Kind == "broker" }
+
+// problemsOf returns the findings of a node that are worth a notification, for the broker and for
+// the tenants that select them.
+func problemsOf(found []api.Finding, node string, selects func(tenant string) bool) (all []problem) {
+	for _, f := range found {
+		if f.Severity == api.SeverityInfo || f.IsSecondary() {
+			continue
+		}
+		if tenant, own := asTenantSees(f); tenant != "" && selects(tenant) {
+			all = append(all, newProblem(tenant, own, ""))
+		}
+		subject := ""
+		if f.Kind == "machine" {
+			subject = f.Subject
+		} else {
+			f.Node = node
+		}
+		all = append(all, newProblem("", f, subject))
+	}
+	return all
+}
+
+// asTenantSees returns the tenant that a finding is about, if there is one. Its copy of the finding
+// has nothing about the broker, such as the names of files and listeners.
+func asTenantSees(f api.Finding) (tenant string, _ api.Finding) {
+	if tenant, name := ownerAndName(&f); tenant != "" {
+		f.Name = name
+		if f.Outage.Action != "" { // For the broker a tenant's failing action is only a warning.
+			f.Severity = api.SeverityError
+		}
+		return tenant, f
+	}
+	tenant, f.Tenant = f.Tenant, ""
+	switch f.Kind {
+	case "slow", "flapping", "unsupported":
+	case "denied", "dropped", "refused", "limited":
+		f.Text = cmp.Or(reason.Plain(reason.Event(f.Kind), f.Cause), f.Kind+": "+f.Cause)
+		f.Summary, f.Detail = "", ""
+	default:
+		return "", f
+	}
+	return tenant, f
+}
+
+// ownerAndName splits the name of a tenant's flow, stream or queue. For anything else the tenant is
+// empty.
+func ownerAndName(f *api.Finding) (tenant, name string) {
+	if !slices.Contains([]string{"flow", "stream", "queue"}, f.Kind) {
+		return "", f.Name
+	}
+	tenant, name, ok := strings.Cut(f.Name, "+")
+	if !ok || !broker.ValidTenant(tenant) {
+		return "", f.Name
+	}
+	return tenant, name
+}
+
+// event returns what flows get for an entry that has just changed.
+func (e *entry) event() flow.ProblemEvent {
+	f := &e.Finding
+	fields := flow.Keys{"problem": e.ID, "count": f.Count}
+	for name, text := range map[string]string{
+		"kind": f.Kind, "severity": f.Severity, "name": f.Name, "client": f.Client,
+		"tenant": f.Tenant, "user": f.User, "address": f.Address, "cause": f.Cause, "text": f.Text,
+		"summary": cmp.Or(f.Summary, f.Text), "detail": f.Detail, "unit": f.Unit, "node": f.Node,
+		"since": dateOf(f.Since), "last": dateOf(f.Last),
+	} {
+		if text != "" {
+			fields[name] = text
+		}
+	}
+	return flow.ProblemEvent{Tenant: e.Owner, Resolved: e.Resolved, Fields: fields}
+}
+
+func dateOf(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}

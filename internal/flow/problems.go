@@ -1,0 +1,108 @@
+package flow
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
+)
+
+// A ProblemEvent says that a problem was raised or resolved. Package alert decides when.
+type ProblemEvent struct {
+	Tenant   string // whose flows get it; "": those of the broker
+	Resolved bool
+	Fields   Keys
+}
+
+const aboutProblems eventSet = 1<<problemRaised | 1<<problemResolved
+
+// SelectsAnyProblems reports whether some flow selects events about problems.
+func (s *Flows) SelectsAnyProblems() bool { return s.events.wanted().some&aboutProblems != 0 }
+
+// SelectsProblemsOf reports whether a flow selects those of a tenant, or of "".
+func (s *Flows) SelectsProblemsOf(tenant string) bool {
+	w := s.events.wanted()
+	return w.asks(problemRaised, tenant) || w.asks(problemResolved, tenant)
+}
+
+// TellProblems gives events to the flows that select them. It publishes them if canStore is set,
+// and waits a moment until they are durable. Otherwise this node sends them from memory.
+func (s *Flows) TellProblems(ctx context.Context, all []ProblemEvent, canStore bool) {
+	for _, e := range all {
+		m, err := e.message()
+		if err != nil {
+			s.events.countLost(e.Tenant)
+			continue
+		}
+		runners := s.runnersFor(m)
+		if canStore && !s.events.unstored.isBehind(runners) && s.o.Broker.Publish(m) == nil {
+			continue
+		}
+		for _, r := range runners {
+			s.events.unstored.add(r, m)
+		}
+	}
+	if canStore {
+		s.awaitStore(ctx)
+	}
+}
+
+func (e *ProblemEvent) message() (*store.Message, error) {
+	name, now := eventNames[problemRaised], clock.Now().UnixMilli()
+	if e.Resolved {
+		name = eventNames[problemResolved]
+	}
+	e.Fields["event"], e.Fields["timestamp"] = name.name, now
+	payload, err := json.Marshal(e.Fields)
+	return &store.Message{
+		Topic: broker.TenantPrefix(e.Tenant) + name.topic, Payload: payload, QoS: 1,
+		Origin: store.OriginFlow, Accepted: now,
+	}, err
+}
+
+// runnersFor returns the actions of the flows whose FROM has the topic of a message.
+func (s *Flows) runnersFor(m *store.Message) (all []*runner) {
+	for _, f := range s.current.Load().flows {
+		if f.problem == nil && f.takes(m.Topic) {
+			all = slices.Concat(all, f.runners)
+		}
+	}
+	return all
+}
+
+// awaitStore waits until the store has what was published. It gives up on a disk that hangs, which
+// the next events must be able to report.
+func (s *Flows) awaitStore(ctx context.Context) {
+	const patience = 2 * time.Second
+	done := make(chan struct{})
+	s.o.Broker.Store().Commit(&store.Tx{Wait: true, Done: func(error) { close(done) }})
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-time.After(patience):
+	}
+}
+
+// isOwnProblem reports whether a message is an event about a problem of this flow. The flow ignores
+// it: a notification about its failure could only arrive when that is over, or would fail in turn.
+func (f *running) isOwnProblem(m *store.Message) bool {
+	if m.ClientID != "" {
+		return false
+	}
+	name, ok := strings.CutPrefix(m.Topic, f.mount)
+	if !ok || !strings.HasPrefix(name, lang.ProblemTopics) {
+		return false
+	}
+	var about struct{ Kind, Name, Client string }
+	if json.Unmarshal(m.Payload, &about) != nil {
+		return false
+	}
+	return about.Kind == "flow" && about.Name == shortName(f.name) ||
+		strings.HasPrefix(about.Client, mailboxIDs+f.name+"/")
+}
