@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/flow/sink/http"
 )
 
 func textOf(keys Keys, key string) string {
@@ -77,35 +78,59 @@ func hasPlainQuery(address string) bool {
 func (s *Flows) TestConnector(
 	ctx context.Context, tenant string, keys Keys, connect bool,
 ) (loggedIn bool, _ error) {
+	err := s.tryConnector(ctx, tenant, keys, func(ctx context.Context, c sink.Connector) (err error) {
+		if p, ok := c.(sink.Pinger); ok && connect {
+			loggedIn, err = p.Ping(ctx)
+		}
+		return err
+	})
+	return loggedIn && err == nil, err
+}
+
+// SendTestMessage is TestConnector for a target that notifies people. It sends a real message.
+func (s *Flows) SendTestMessage(ctx context.Context, tenant string, keys Keys) error {
+	return s.tryConnector(ctx, tenant, keys, func(ctx context.Context, c sink.Connector) error {
+		sender, ok := c.(sink.TestSender)
+		if !ok {
+			return sink.ErrNoTestMessage
+		}
+		return sender.SendTest(ctx)
+	})
+}
+
+// tryConnector makes a connector of its keys, and calls try with it.
+func (s *Flows) tryConnector(
+	ctx context.Context, tenant string, keys Keys, try func(context.Context, sink.Connector) error,
+) error {
 	const name = "test"
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	if err := checkDefinition(tenant, keys); err != nil {
-		return false, err
+		return err
 	}
 	release, err := s.beginTrial(ctx, tenant)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer release()
 	allowed := s.current.Load().hosts.of(tenant)
 	empty := &source{File: new(flowfile.File), tenant: tenant}
 	from, err := empty.extend(Keys{"connector": Keys{name: flattened(keys)}}, allowed, nil)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer from.Close()
 	if err := checkHosts(ctx, keys, allowed); err != nil {
-		return false, Mistake{err}
+		return Mistake{err}
 	}
-	if p, ok := from.Connectors[name].(sink.Pinger); ok && connect {
-		if loggedIn, err = p.Ping(ctx); err != nil && ctx.Err() != nil {
-			return false, Mistake{fmt.Errorf("the server did not respond within %v", testTimeout)}
-		} else if err != nil {
-			return false, Mistake{TargetError{from.tell(err)}}
-		}
+	switch err := try(ctx, from.Connectors[name]); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return Mistake{fmt.Errorf("the server did not respond within %v", testTimeout)}
+	default:
+		return Mistake{TargetError{from.tell(err)}}
 	}
-	return loggedIn, nil
 }
 
 // testTimeout ends a test before the admin listener gives up on its answer.
@@ -114,6 +139,9 @@ const testTimeout = 8 * time.Second
 // checkHosts tells early what the dialer would refuse.
 func checkHosts(ctx context.Context, keys Keys, reach sink.Reach) error {
 	keyOf := map[string]string{textOf(keys, "url"): "url", textOf(keys, "proxy"): "proxy"}
+	if textOf(keys, "format") == "telegram" && textOf(keys, "url") == "" {
+		keyOf[http.TelegramURL] = "url"
+	}
 	servers, _ := keys["servers"].([]any)
 	for _, server := range servers {
 		keyOf[fmt.Sprint("//", server)] = "servers"

@@ -193,6 +193,7 @@ func (o *Operations) Start() error {
 // Close implements part.Part. It cancels all jobs.
 func (o *Operations) Close(context.Context) error {
 	o.checks.close()
+	o.endOutages()
 	o.Machines.Close()
 	o.traces.close()
 	o.runner.Close()

@@ -35,6 +35,22 @@ func (o *Operations) mountProblemHistory(a *admin.API) {
 		})
 }
 
+// endOutages records the outages that have ended since the last check. In a cluster the bridges and
+// flows of a node that stops have left it already, so the last check stands.
+func (o *Operations) endOutages() {
+	if _, clustered := o.Cluster.Health(); clustered || !o.Incidents.HasOutages() {
+		return
+	}
+	if o.Broker.Stalled() != nil { // Some features read the store for their problems.
+		return
+	}
+	var found []incident.Problem
+	for _, f := range o.Problems(&admin.Caller{Scopes: []accounts.Scope{accounts.ReadPayloads}}) {
+		found = append(found, f.problem())
+	}
+	o.Incidents.EndOutages(found)
+}
+
 // ofHistoryFile returns what is wrong with the file that keeps the history of problems.
 func (o *Operations) ofHistoryFile() (all []Finding) {
 	loading, saving := o.Incidents.Faults()

@@ -1,6 +1,9 @@
 package sink
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // Product describes the connectors and actions for one kind of server, for forms.
 type Product struct {
@@ -64,6 +67,14 @@ type Pinger interface {
 	// Ping reports whether it has also tried the credentials.
 	Ping(ctx context.Context) (loggedIn bool, err error)
 }
+
+// A TestSender is a Connector that can send a message which says that it is a test.
+type TestSender interface {
+	SendTest(ctx context.Context) error
+}
+
+// ErrNoTestMessage is the error for a target that would take a test message for data.
+var ErrNoTestMessage = errors.New("only a webhook, ntfy, Slack and Telegram take a test message")
 
 // A TableCreator is a Connector to a database in which it can create tables.
 type TableCreator interface {

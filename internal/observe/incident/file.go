@@ -22,6 +22,8 @@ const (
 	version      format.Version = 1
 	maxFileBytes                = 2 << 20
 	saveEvery                   = time.Minute
+	// saveOutageEvery is how soon the end of an outage is saved.
+	saveOutageEvery = 10 * time.Second
 )
 
 // Prepare implements part.Part. The first configuration decides, as for the store.
@@ -51,7 +53,8 @@ func (l *Log) Start() error {
 	}
 	l.journal = j
 	l.restore(stored)
-	l.saving.Start(saveEvery, l.save)
+	l.savedAt = time.Now()
+	l.saving.Start(saveOutageEvery, l.saveIfDue)
 	return nil
 }
 
@@ -100,6 +103,16 @@ func (l *Log) restore(stored []record) {
 	}
 }
 
+func (l *Log) saveIfDue() {
+	l.mu.Lock()
+	isUrgent := l.hasEndedOutage
+	l.mu.Unlock()
+	if isUrgent || time.Since(l.savedAt) > saveEvery-saveOutageEvery/2 {
+		l.savedAt = time.Now()
+		l.save()
+	}
+}
+
 // save appends the records that have changed. After an error it tries again the next time, unless
 // there are more than the history keeps.
 func (l *Log) save() {
@@ -107,6 +120,7 @@ func (l *Log) save() {
 	changed := slices.SortedFunc(maps.Keys(l.unsaved),
 		func(a, b *record) int { return cmp.Compare(a.ID, b.ID) })
 	clear(l.unsaved)
+	l.hasEndedOutage = false
 	batch := make([]record, len(changed))
 	for i, r := range changed {
 		batch[i] = r.dated()

@@ -4,8 +4,6 @@
 // The package finds no problems itself. Each of the node's checks calls [Log.Update] with all that
 // it finds at the moment, and the Log compares that with the check's previous result. A problem
 // that returns within [FlapWindow] continues its incident, so one that comes and goes is one entry.
-//
-// [Log.Subscribe] is the one source of the events "raised" and "resolved".
 package incident
 
 import (
@@ -91,13 +89,15 @@ type Log struct {
 	started bool
 	journal *journal.Journal[record] // nil without persistence
 	saving  part.Periodic
+	savedAt time.Time // used only by saving
 
-	mu          sync.Mutex
-	records     []*record          // in the order in which they were raised
-	unclosed    map[string]*record // by Problem.Key
-	unsaved     map[*record]bool   // nil without persistence
-	lastID      int64
-	subscribers []func(Incident)
+	mu       sync.Mutex
+	records  []*record          // in the order in which they were raised
+	unclosed map[string]*record // by Problem.Key
+	unsaved  map[*record]bool   // nil without persistence
+	lastID   int64
+	// hasEndedOutage is set while the end of an outage is not saved. A crash would revive it.
+	hasEndedOutage bool
 	// loadFault and saveFault describe what went wrong with the file: see Faults.
 	loadFault, saveFault string
 }
@@ -107,21 +107,13 @@ func New(log *slog.Logger) *Log {
 	return &Log{log: log, unclosed: make(map[string]*record)}
 }
 
-// Subscribe makes the Log call notify twice for each incident. The first call comes when the
-// problem is raised, and has a zero Resolved. The second comes when the problem has stayed away
-// for FlapWindow. notify runs on the goroutine of a check, and must not wait.
-func (l *Log) Subscribe(notify func(Incident)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.subscribers = append(l.subscribers, notify)
-}
-
 // Update takes all problems that a check finds now. A problem whose Since is zero begins now, if it
 // is new. Calls for the same check must not overlap.
 func (l *Log) Update(check string, found []Problem) {
 	now := time.Now()
 	l.mu.Lock()
-	events := l.closeRecovered(check, now)
+	defer l.mu.Unlock()
+	l.closeRecovered(check, now)
 	present := make(map[string]bool, len(found))
 	for _, p := range found {
 		if present[p.Key] {
@@ -134,22 +126,15 @@ func (l *Log) Update(check string, found []Problem) {
 		if r := l.unclosed[p.Key]; r != nil {
 			l.continueWith(r, p)
 		} else {
-			events = append(events, l.raise(check, p))
+			l.raise(check, p)
 		}
 	}
 	l.resolveAbsent(check, present, now)
-	events = append(events, l.trim(now)...)
-	subscribers := l.subscribers
-	l.mu.Unlock()
-	for _, event := range events {
-		for _, notify := range subscribers {
-			notify(event)
-		}
-	}
+	l.trim(now)
 }
 
 // raise begins an incident. The caller holds mu, as for the methods below.
-func (l *Log) raise(check string, p Problem) Incident {
+func (l *Log) raise(check string, p Problem) {
 	l.lastID++
 	r := &record{
 		Incident: Incident{Problem: p, Times: 1}, ID: l.lastID, Check: check, LastBegan: p.Since,
@@ -157,7 +142,6 @@ func (l *Log) raise(check string, p Problem) Incident {
 	l.records = append(l.records, r)
 	l.unclosed[p.Key] = r
 	l.markUnsaved(r)
-	return r.dated().Incident
 }
 
 // continueWith updates an incident whose problem is still there, or has returned.
@@ -185,25 +169,24 @@ func (l *Log) resolveAbsent(check string, present map[string]bool, now time.Time
 		if r.Check == check && r.Resolved.IsZero() && !present[key] {
 			r.Resolved = now
 			l.markUnsaved(r)
+			l.hasEndedOutage = l.hasEndedOutage || r.Outage != (Outage{})
 		}
 	}
 }
 
 // closeRecovered closes the incidents of a check whose problems have stayed away for FlapWindow.
-func (l *Log) closeRecovered(check string, now time.Time) (closed []Incident) {
+func (l *Log) closeRecovered(check string, now time.Time) {
 	for _, r := range l.unclosed {
 		if r.Check == check && !r.Resolved.IsZero() && now.Sub(r.Resolved) >= FlapWindow {
-			closed = append(closed, l.close(r))
+			l.close(r)
 		}
 	}
-	return closed
 }
 
-func (l *Log) close(r *record) Incident {
+func (l *Log) close(r *record) {
 	r.Closed = true
 	delete(l.unclosed, r.Key)
 	l.markUnsaved(r)
-	return r.dated().Incident
 }
 
 func (l *Log) markUnsaved(r *record) {
@@ -212,14 +195,14 @@ func (l *Log) markUnsaved(r *record) {
 	}
 }
 
-// trim removes the resolved incidents that are too old or too many, and returns those that it has
-// closed early for that. The kind and tenant with the most incidents loses its oldest, so that a
-// flood of refused strangers does not displace the outage of a bridge.
-func (l *Log) trim(now time.Time) (closed []Incident) {
+// trim removes the resolved incidents that are too old or too many. The kind and tenant with the
+// most incidents loses its oldest, so that a flood of refused strangers does not displace the
+// outage of a bridge.
+func (l *Log) trim(now time.Time) {
 	isExpired := func(r *record) bool { return r.Closed && now.Sub(r.Resolved) > maxAge }
 	l.records = slices.DeleteFunc(l.records, isExpired)
 	if len(l.records) <= maxResolved {
-		return nil
+		return
 	}
 	var resolved []*record // the newest first
 	for _, r := range slices.Backward(l.records) {
@@ -234,12 +217,11 @@ func (l *Log) trim(now time.Time) (closed []Incident) {
 	}
 	for _, r := range resolved {
 		if !kept[r] && !r.Closed {
-			closed = append(closed, l.close(r))
+			l.close(r)
 		}
 	}
 	l.records = slices.DeleteFunc(l.records,
 		func(r *record) bool { return !r.Resolved.IsZero() && !kept[r] })
-	return closed
 }
 
 // Began returns when a problem that lasts has last begun. It returns zero for any other.
@@ -265,6 +247,26 @@ func (l *Log) OpenOutages(kind string) (all []Problem) {
 		}
 	}
 	return all
+}
+
+// EndOutages resolves the outages that are not among the problems of now. The node calls it when it
+// stops, or the next start would continue an outage that has ended since the last check.
+func (l *Log) EndOutages(found []Problem) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, r := range l.unclosed {
+		lasts := slices.ContainsFunc(found, func(p Problem) bool { return p.Key == key })
+		if r.Outage != (Outage{}) && r.Resolved.IsZero() && !r.interrupted && !lasts {
+			r.Resolved = time.Now()
+			l.markUnsaved(r)
+		}
+	}
+}
+
+// HasOutages reports whether a bridge or an action was failing at the last check.
+func (l *Log) HasOutages() bool {
+	return slices.ContainsFunc(l.List(),
+		func(i Incident) bool { return i.Outage != (Outage{}) && i.Resolved.IsZero() })
 }
 
 // List returns all incidents, the one that was raised last first.

@@ -20,22 +20,15 @@ var outage = Problem{
 	Key: "a", Kind: "bridge", Severity: "error", Name: "cloud", Summary: "not connected",
 }
 
-// open starts a Log whose store is in dir, and returns it with the events that it sends.
-func open(t *testing.T, dir string) (*Log, *[]string) {
+// open starts a Log whose store is in dir.
+func open(t *testing.T, dir string) *Log {
 	t.Helper()
 	cfg := config.Default()
 	cfg.Persistence, cfg.PersistenceLocation = true, dir
 	if err := os.MkdirAll(cfg.StorePath(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	l, events := New(slog.New(slog.DiscardHandler)), new([]string)
-	l.Subscribe(func(i Incident) {
-		if i.Resolved.IsZero() {
-			*events = append(*events, "raised "+i.Key)
-		} else {
-			*events = append(*events, "resolved "+i.Key)
-		}
-	})
+	l := New(slog.New(slog.DiscardHandler))
 	prepared, err := l.Prepare(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +38,7 @@ func open(t *testing.T, dir string) (*Log, *[]string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(l.saving.Stop)
-	return l, events
+	return l
 }
 
 func stop(t *testing.T, l *Log) {
@@ -58,7 +51,7 @@ func stop(t *testing.T, l *Log) {
 func TestAProblemThatFlapsIsOneIncident(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, events := open(t, t.TempDir())
+		l := open(t, t.TempDir())
 		began := time.Now()
 		for range 100 {
 			time.Sleep(10 * time.Second)
@@ -72,14 +65,13 @@ func TestAProblemThatFlapsIsOneIncident(t *testing.T) {
 		}
 		all := l.List()
 		if len(all) != 1 || all[0].Times != 100 || all[0].Since.Sub(began) != 10*time.Second ||
-			!all[0].Resolved.Equal(time.Now()) || len(*events) != 1 {
-			t.Fatalf("the history is %+v, after the events %q", all, *events)
+			!all[0].Resolved.Equal(time.Now()) {
+			t.Fatalf("the history is %+v", all)
 		}
 		time.Sleep(FlapWindow)
 		l.Update("node", []Problem{outage})
-		want := []string{"raised a", "resolved a", "raised a"}
-		if !slices.Equal(*events, want) || len(l.List()) != 2 {
-			t.Errorf("the history is %+v, after the events %q", l.List(), *events)
+		if len(l.List()) != 2 {
+			t.Errorf("the history is %+v", l.List())
 		}
 	})
 }
@@ -88,20 +80,20 @@ func TestAnIncidentContinuesAfterARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir, began := t.TempDir(), time.Now()
-		l, _ := open(t, dir)
+		l := open(t, dir)
 		l.Update("node", []Problem{outage, {Key: "needs a restart"}})
 		time.Sleep(2 * saveEvery)
 		l.saving.Stop() // as in a crash, Close is not called
 		time.Sleep(2 * maxAge)
-		l, events := open(t, dir)
+		l = open(t, dir)
 		l.Update("node", nil) // the bridge has not tried to connect yet
 		l.Update("node", []Problem{outage})
 		time.Sleep(FlapWindow)
 		l.Update("node", []Problem{outage})
 		all := l.List()
 		if len(all) != 2 || all[1].Times != 1 || !l.Began("a").Equal(began) ||
-			!slices.Equal(*events, []string{"resolved needs a restart"}) {
-			t.Errorf("the history is %+v, after the events %q", all, *events)
+			!l.records[1].Closed || l.records[0].Closed {
+			t.Errorf("the history is %+v", all)
 		}
 	})
 }
@@ -109,7 +101,7 @@ func TestAnIncidentContinuesAfterARestart(t *testing.T) {
 func TestOnlyChangesAreWrittenAndInBatches(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, _ := open(t, t.TempDir())
+		l := open(t, t.TempDir())
 		lines := func() int {
 			synctest.Wait()
 			text, _ := os.ReadFile(l.path) // a missing file has no lines
@@ -138,7 +130,7 @@ func TestTheHistoryIsBoundedAndAFloodDisplacesOnlyItsKind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		l, events := open(t, dir)
+		l := open(t, dir)
 		l.Update("node", []Problem{outage})
 		l.Update("node", nil)
 		const rounds, strangers = 30, 100
@@ -157,10 +149,7 @@ func TestTheHistoryIsBoundedAndAFloodDisplacesOnlyItsKind(t *testing.T) {
 		time.Sleep(maxAge + time.Second)
 		l.Update("node", nil)
 		l.Update("events", nil)
-		if want := 2 * (rounds*strangers + 1); len(*events) != want {
-			t.Errorf("%d events were sent, want %d", len(*events), want)
-		}
-		restarted, _ := open(t, dir)
+		restarted := open(t, dir)
 		if kept, read := len(l.List()), len(restarted.List()); kept+read > 0 {
 			t.Errorf("%d expired incidents are kept, and %d are read", kept, read)
 		}
@@ -170,7 +159,7 @@ func TestTheHistoryIsBoundedAndAFloodDisplacesOnlyItsKind(t *testing.T) {
 func TestTheFileKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // its clock begins at a fixed date
-		l, _ := open(t, t.TempDir())
+		l := open(t, t.TempDir())
 		refused := Problem{
 			Key: "b", Kind: "refused", Severity: "warning", Client: "boiler", Tenant: "acme",
 			User: "ann", Address: "192.0.2.7", Cause: "credentials", Summary: "wrong password",
@@ -192,7 +181,7 @@ func TestTheFileKeepsItsFormat(t *testing.T) {
 		if err := os.WriteFile(l.path, stored, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		restarted, _ := open(t, filepath.Dir(filepath.Dir(l.path)))
+		restarted := open(t, filepath.Dir(filepath.Dir(l.path)))
 		if !slices.Equal(restarted.List(), l.List()) {
 			t.Errorf("it is read as %+v, want %+v", restarted.List(), l.List())
 		}
@@ -201,7 +190,7 @@ func TestTheFileKeepsItsFormat(t *testing.T) {
 
 func TestAnOutageThatReturnsBetweenTwoChecksBeginsAnew(t *testing.T) {
 	t.Parallel()
-	l, _ := open(t, t.TempDir())
+	l := open(t, t.TempDir())
 	p := outage
 	p.Outage, p.Since = Outage{Error: "EOF"}, time.Now().Add(-time.Minute)
 	l.Update("node", []Problem{p})
@@ -215,7 +204,7 @@ func TestAnOutageThatReturnsBetweenTwoChecksBeginsAnew(t *testing.T) {
 
 func TestAFailedWriteIsReportedUntilOneSucceeds(t *testing.T) {
 	t.Parallel()
-	l, _ := open(t, t.TempDir())
+	l := open(t, t.TempDir())
 	l.saving.Stop()
 	if err := os.MkdirAll(filepath.Join(l.path, "obstacle"), 0o700); err != nil {
 		t.Fatal(err)
@@ -231,5 +220,40 @@ func TestAFailedWriteIsReportedUntilOneSucceeds(t *testing.T) {
 	l.save()
 	if _, saving := l.Faults(); saving != "" {
 		t.Errorf("after a successful write, it reports %q", saving)
+	}
+}
+
+func TestAnOutageThatHasEndedIsNotResumed(t *testing.T) {
+	t.Parallel()
+	failing := outage
+	failing.Outage = Outage{Error: "EOF"}
+	for name, c := range map[string]struct {
+		end  func(*testing.T, *Log)
+		want int
+	}{
+		"it lasts": {want: 1, end: func(t *testing.T, l *Log) {
+			l.EndOutages([]Problem{failing})
+			stop(t, l)
+		}},
+		"a stop before the next check": {end: func(t *testing.T, l *Log) {
+			l.EndOutages(nil)
+			stop(t, l)
+		}},
+		"a crash soon after the check": {end: func(_ *testing.T, l *Log) {
+			l.Update("node", nil)
+			time.Sleep(saveOutageEvery + time.Second)
+			l.saving.Stop()
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			l := open(t, dir)
+			l.Update("node", []Problem{failing})
+			time.Sleep(saveEvery + time.Second)
+			c.end(t, l)
+			if got := open(t, dir).OpenOutages("bridge"); len(got) != c.want {
+				t.Errorf("%s: the start resumes %+v", name, got)
+			}
+		})
 	}
 }

@@ -2,7 +2,7 @@
 //
 // A connector has the URL of the server, and may have a format, such as influxdb. The format says
 // how many results make the body of one request, and how the server tells which of them it has not
-// taken.
+// taken. The formats ntfy, slack and telegram send a text to people instead: see notifier.go.
 package http
 
 import (
@@ -49,12 +49,29 @@ func New(t sink.Table) sink.Connector {
 	if !t.Decode(&o) {
 		return nil
 	}
-	c := &connector{format: formats[o.Format], header: make(http.Header)}
-	if c.format == nil {
-		t.Wrong("format", "expected one of %s, or no format",
-			strings.Join(slices.Sorted(maps.Keys(formats))[1:], ", "))
+	if newNotifier := services[o.Format]; newNotifier != nil {
+		if c := newNotifier(t, &o); c != nil {
+			return c
+		}
 		return nil
 	}
+	if formats[o.Format] == nil {
+		names := slices.AppendSeq(slices.Collect(maps.Keys(formats)), maps.Keys(services))
+		slices.Sort(names)
+		t.Wrong("format", "expected one of %s, or no format", strings.Join(names[1:], ", "))
+		return nil
+	}
+	c := newConnector(t, &o, formats[o.Format])
+	if c == nil {
+		return nil
+	}
+	c.authorize(t, &o)
+	return c
+}
+
+// newConnector returns a connector without credentials, or nil after a mistake.
+func newConnector(t sink.Table, o *options, f *format) *connector {
+	c := &connector{format: f, header: make(http.Header)}
 	var err error
 	c.url, err = url.Parse(o.URL)
 	if err != nil || c.url.Scheme != "http" && c.url.Scheme != "https" || c.url.Host == "" {
@@ -75,7 +92,6 @@ func New(t sink.Table) sink.Connector {
 		c.header.Set(name, v)
 		t.Hide(v)
 	}
-	c.authorize(t, &o)
 	c.Client = sink.NewClient(t, &o.TLS)
 	return c
 }

@@ -3,7 +3,9 @@ package http
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/uniomq/unio/internal/flow/sink"
 )
@@ -23,6 +25,7 @@ func Products() []sink.Product {
 		}
 	}
 	body := sink.BodyKey("body")
+	text := sink.Optional("text", "Text (default: a sentence for a problem or for silence)", "")
 	return []sink.Product{
 		product("Webhook", "", "https://example.com/hook", body, headers,
 			sink.Optional("method", "Method", "POST"), sink.Optional("path", "Path", "")),
@@ -34,7 +37,49 @@ func Products() []sink.Product {
 		product("Loki", "loki", "http://host:3100/loki/api/v1/push", body,
 			sink.Optional("labels", "Labels", map[string]string{"job": "mqtt"})),
 		product("Splunk", "splunk", "https://host:8088/services/collector/event", body),
+		{
+			Name: "ntfy", Type: "http", Format: "ntfy",
+			Connector: []sink.ProductKey{
+				sink.Required("url", "URL of the topic", "https://ntfy.sh/my-secret-topic").Hidden(),
+				sink.TokenKey, sink.UsernameKey, sink.PasswordKey,
+			},
+			Action: []sink.ProductKey{
+				text, sink.Optional("title", "Title", ""),
+				sink.Optional("priority", "Priority (1 to 5)", 3),
+			},
+		},
+		{
+			Name: "Slack", Type: "http", Format: "slack", Action: []sink.ProductKey{text},
+			Connector: []sink.ProductKey{sink.Required("url", "URL of the incoming webhook",
+				"https://hooks.slack.com/services/T0/B0/XXXX").Hidden()},
+		},
+		{
+			Name: "Telegram", Type: "http", Format: "telegram", Action: []sink.ProductKey{text},
+			Connector: []sink.ProductKey{
+				sink.Required("token", "Token of the bot", "123456:ABC-DEF").Hidden(),
+				sink.Required("chat_id", "Chat ID", "-1001234567890"),
+				sink.Optional("url", "Server, if it is your own", TelegramURL),
+			},
+		},
 	}
+}
+
+// SendTest implements sink.TestSender. A webhook gets an object like that of a problem.
+func (c *connector) SendTest(ctx context.Context) error {
+	if c.format != formats[""] {
+		return sink.ErrNoTestMessage
+	}
+	body, err := json.Marshal(map[string]any{
+		"event": "test", "text": testText, "summary": testText, "timestamp": time.Now().UnixMilli(),
+	})
+	if err != nil {
+		return err
+	}
+	a, err := c.Call(ctx, body)
+	if err != nil {
+		return err
+	}
+	return a.Err()
 }
 
 // Ping implements sink.Pinger.
