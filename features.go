@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
 	"github.com/uniomq/unio/internal/flow/stream"
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
@@ -58,6 +59,8 @@ type services struct {
 	refresh    func()                   // asks for the hooks again
 	// ownsProcess returns Server.OwnsProcess, which is set after the features are made.
 	ownsProcess func() bool
+	// latestProblems is api.Operations.LatestProblems, which is made after the features.
+	latestProblems func() []api.Finding
 
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
@@ -133,6 +136,12 @@ var features = []func(*services) part.Part{
 			},
 		})
 	},
+	func(v *services) part.Part {
+		return alert.New(alert.Options{
+			Log: v.log, Broker: v.broker, Cluster: v.cluster, Flows: v.flows,
+			Latest: v.latestProblems,
+		})
+	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
 }
@@ -156,6 +165,8 @@ type (
 	withProblems interface {
 		Problems(*admin.Caller) []api.Finding
 	}
+	// WatchesProblems reports whether the checks for problems must run often.
+	withProblemWatch interface{ WatchesProblems() bool }
 	// ResumeOutages is called once, when the features and the history of problems have started.
 	withOutages interface{ ResumeOutages(*incident.Log) }
 	// Pending describes the changes of a reload that are not in force yet.
@@ -266,6 +277,11 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 			api.Finding{Kind: "broker", Severity: api.SeverityError, Count: 1, Text: text})
 	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
+}
+
+func (s *Server) problemsWatched() bool {
+	return slices.ContainsFunc(having[withProblemWatch](s.features),
+		withProblemWatch.WatchesProblems)
 }
 
 func (s *Server) export() (map[string]string, error) {

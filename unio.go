@@ -248,6 +248,7 @@ func (s *Server) make() {
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
 		TenantClient: s.tenantClientOf,
 	})
+	var operations *api.Operations
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
@@ -255,6 +256,7 @@ func (s *Server) make() {
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
 		values: values, bans: s.access.Imposed,
+		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
 	s.unserved.Served = servedBy(s.features)
 	for _, f := range having[withStored](s.features) {
@@ -291,7 +293,7 @@ func (s *Server) make() {
 	})
 	s.sys.Routes(s.admin.API, s.machines)
 	s.tenants.Routes(s.admin.API)
-	operations := api.Mount(s.admin.API, s.sources())
+	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)
 	for _, f := range having[withRoutes](s.features) {

@@ -166,6 +166,9 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.f.source.hides(r.f.Statement, m.Topic) && !r.f.ingests(m.Topic) {
 		return false
 	}
+	if r.f.isOwnProblem(m) {
+		return false
+	}
 	r.status.matched.Add(1)
 	if !r.f.mayRead(m) {
 		r.status.dropped[broker.DropUnauthorized].Add(1)

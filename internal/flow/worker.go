@@ -213,7 +213,7 @@ var errUnread = errors.New("the user of the flow may not get this message")
 // now: the message may have come before the flow was changed, or while its mailbox was closed.
 func (w *worker) apply(j *job) error {
 	f := w.r.f
-	if isMadeUp(j.m) {
+	if isMadeUp(j.m) || f.isOwnProblem(j.m) {
 		return nil
 	}
 	if !f.takes(j.m.Topic) {
