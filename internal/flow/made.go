@@ -42,6 +42,7 @@ type Definition struct {
 	User        string `json:"user,omitempty" doc:"the MQTT user whose rights the flow has; none: those of an anonymous client"`
 	Actions     []Keys `json:"actions" minItems:"1" maxItems:"16" nullable:"false" doc:"each with the keys of an action in flow_file"`
 	ErrorAction Keys   `json:"error_action,omitempty"`
+	flowfile.ModeKeys
 }
 
 // made is the content of the Document. In memory Connectors also has the sealed ones that a key has
@@ -128,6 +129,9 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 // SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
 func (s *Flows) SetFlow(name string, d Definition) error {
 	if err := s.checkStart(&d); err != nil {
+		return err
+	}
+	if err := s.checkModeLevel(); err != nil && d.HasMode() {
 		return err
 	}
 	return s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
@@ -245,6 +249,7 @@ func (d Definition) table() Keys {
 		actions[i] = flattened(a)
 	}
 	f := Keys{"sql": d.SQL, "profile": d.Profile, "action": actions}
+	maps.Copy(f, d.Table())
 	if len(d.ErrorAction) > 0 {
 		f["error_action"] = flattened(d.ErrorAction)
 	}
@@ -422,7 +427,7 @@ func emptied(v any) any {
 func withIntegers(v any) any {
 	switch v := v.(type) {
 	case float64:
-		if v == math.Trunc(v) {
+		if v == math.Trunc(v) && math.Abs(v) < 1<<63 {
 			return int64(v)
 		}
 	case []Keys:

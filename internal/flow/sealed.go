@@ -22,6 +22,9 @@ type sealed struct {
 // plainVersion is that of a Document in which nothing is sealed.
 const plainVersion format.Version = 1
 
+// statelessVersion is that of a Document in which no flow has a mode.
+const statelessVersion format.Version = 2
+
 // lockedError says that no key opens a connector.
 func lockedError(name string) error {
 	if ownerOf(name) != "" {
@@ -82,13 +85,17 @@ func (m *made) opened(keys []string) *made {
 
 // encode returns the Document, in the earliest version that can hold it.
 func (m *made) encode() ([]byte, error) {
-	if len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
+	hasMode := slices.ContainsFunc(slices.Collect(maps.Values(m.Flows)), Definition.HasMode)
+	if !hasMode && len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
 		return plainVersion.Marshal(m)
 	}
 	stored := *m
 	stored.Connectors = make(map[string]Keys)
 	for _, name := range m.plain() {
 		stored.Connectors[name] = m.Connectors[name]
+	}
+	if !hasMode {
+		return statelessVersion.Marshal(stored)
 	}
 	return madeVersion.Marshal(stored)
 }

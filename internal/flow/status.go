@@ -34,7 +34,14 @@ type Status struct {
 	Topics  []string       `json:"topics"`
 	Problem string         `json:"problem,omitempty" doc:"why it is not running, the permission that its user lacks, or that its dead letters are full"`
 	Letters int            `json:"dead_letters"`
-	Actions []ActionStatus `json:"actions"`
+	Actions []ActionStatus `json:"actions" doc:"if the flow has a mode, the last one is the stage $state, in which messages wait for the mode"`
+	Keys    *KeyCounts     `json:"keys,omitempty" doc:"only if the flow has a mode"`
+}
+
+// KeyCounts says how many keys a flow with a mode remembers.
+type KeyCounts struct {
+	Count  int `json:"count"`
+	Silent int `json:"silent"`
 }
 
 // ActionStatus describes an action of a flow. Its counters begin anew when the flow is changed.
@@ -352,6 +359,9 @@ func (s *Flows) Definition(name string, whole bool) (Definition, error) {
 	}
 	d := Definition{SQL: f.Statement.Text(), Actions: []Keys{}}
 	d.Profile = f.Statement.Profile().String()
+	if f.Mode != nil {
+		d.ModeKeys = f.Mode.Keys
+	}
 	for _, a := range f.Actions {
 		d.Actions = append(d.Actions, Keys{"name": a.Name, "connector": a.Connector})
 	}

@@ -35,6 +35,7 @@ type Action struct {
 	FromEarliest bool
 	// NeedsBirths says that the statement or a template decodes Sparkplug B.
 	NeedsBirths bool
+	births      bool // a template does
 	shadows     bool // a template reads a shadow
 }
 
@@ -156,7 +157,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		return a
 	}
 	a.Action = c.Action(t)
-	a.shadows = t.shadows
+	a.births, a.shadows = t.births, t.shadows
 	a.NeedsBirths = t.births || f.Statement != nil && f.Statement.NeedsBirths()
 	return a
 }

@@ -53,6 +53,7 @@ type File struct {
 type Flow struct {
 	SQL       string
 	Statement *lang.Statement
+	Mode      *Mode // nil: the flow has no state
 	Actions   []*Action
 	// Failed gets the messages that a target does not take. nil: the dead letters of the flow
 	Failed *Action
@@ -81,6 +82,7 @@ type document struct {
 		Profile string           `toml:"profile"`
 		Actions []toml.Primitive `toml:"action"`
 		Failed  toml.Primitive   `toml:"error_action"`
+		ModeKeys
 	} `toml:"flow"`
 	Cases       []*Case                   `toml:"case"`
 	Schemas     map[string]toml.Primitive `toml:"schema"`
@@ -158,6 +160,7 @@ func (r *reader) read(text []byte) (*File, error) {
 			r.wrong(r.lines.of(table), "", "expected a name without the characters / + #")
 		}
 		next := &Flow{SQL: fl.SQL, Statement: r.statement(table, fl.SQL, fl.Profile).Named(id)}
+		next.Mode = r.mode(id, fl.ModeKeys, next.Statement)
 		f.Flows[id] = next
 		for i, options := range fl.Actions {
 			next.Actions = append(next.Actions,
@@ -167,6 +170,9 @@ func (r *reader) read(text []byte) (*File, error) {
 			next.Failed = r.action(&Flow{Statement: Letter}, table+".error_action", fl.Failed)
 		}
 		r.distinct(table, next.Actions)
+		if next.Mode != nil {
+			r.fitActions(table, next)
+		}
 	}
 	r.logs(d.logTables) // ParseLogs returns them.
 	r.findLoops()

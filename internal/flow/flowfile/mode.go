@@ -1,0 +1,221 @@
+package flowfile
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/mode"
+)
+
+// ModeKeys are the keys that give a flow state, in a file and in the API.
+type ModeKeys struct {
+	Key      string  `toml:"key" json:"key,omitempty" maxLength:"4096" doc:"an expression, or the name of a selected field; each value has its own state. By default the topic"`
+	Changes  bool    `toml:"changes" json:"changes,omitempty" doc:"pass a result only if it differs from the last one that has passed"`
+	Deadband float64 `toml:"deadband" json:"deadband,omitempty" doc:"with changes, numbers must differ by more than this"`
+	Throttle Age     `toml:"throttle" json:"throttle,omitempty" doc:"pass at most one result in this period, such as 10s"`
+	Window   Age     `toml:"window" json:"window,omitempty" doc:"aggregate the results in tumbling windows of this length, such as 1m"`
+	Silence  Age     `toml:"silence" json:"silence,omitempty" doc:"report a key that has had no message for this period, such as 15m"`
+	Forget   Age     `toml:"forget" json:"forget,omitempty" doc:"with silence, how long a silent key is remembered; by default 30d"`
+	MaxKeys  int     `toml:"max_keys" json:"max_keys,omitempty" doc:"by default 100,000, and 10,000 for a tenant"`
+}
+
+// HasMode reports whether one of the four modes is set.
+func (k ModeKeys) HasMode() bool {
+	return k.Changes || k.Throttle != "" || k.Window != "" || k.Silence != ""
+}
+
+// Table returns the keys that are set, as a file has them.
+func (k ModeKeys) Table() map[string]any {
+	all := map[string]any{
+		"key": k.Key, "changes": k.Changes, "deadband": k.Deadband, "throttle": string(k.Throttle),
+		"window": string(k.Window), "silence": string(k.Silence), "forget": string(k.Forget),
+		"max_keys": k.MaxKeys,
+	}
+	for name, v := range all {
+		if v == "" || v == false || v == 0.0 || v == 0 {
+			delete(all, name)
+		}
+	}
+	return all
+}
+
+// Mode is what a flow with state does with the results of its statement.
+type Mode struct {
+	mode.Settings
+	Keys ModeKeys // as they were written
+
+	key *lang.Expression // nil: the key is the topic
+	// keyField is the key if that is a bare name. A selected field with this name comes first.
+	keyField string
+	// needsPayload says that the actions read more of a message than its result.
+	needsPayload bool
+}
+
+// StageName is the name under which the stage of a mode is listed among the actions of its flow.
+const StageName = "$state"
+
+const (
+	defaultMaxKeys = 100_000
+	mostKeys       = 10_000_000
+	defaultForget  = 30 * 24 * time.Hour
+)
+
+var bareName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+// KeysByTopic reports whether the key is the topic of the message.
+func (m *Mode) KeysByTopic() bool { return m.key == nil }
+
+// NeedsClientAttrs reports whether the key reads client_attrs. m may be nil.
+func (m *Mode) NeedsClientAttrs() bool { return m != nil && m.key != nil && m.key.NeedsClientAttrs() }
+
+// ExpectedKeys returns the keys that the flow watches before their first message: the topics of FROM,
+// if they are the keys of silence and none has a wildcard.
+func (f *Flow) ExpectedKeys() []string {
+	isPattern := func(filter string) bool {
+		return strings.ContainsAny(filter, "+#") || strings.HasPrefix(filter, lang.EventTopics)
+	}
+	topics := f.Statement.Topics()
+	if f.Mode.Silence == 0 || !f.Mode.KeysByTopic() || slices.ContainsFunc(topics, isPattern) {
+		return nil
+	}
+	return topics
+}
+
+// modeReader reads the ModeKeys of one flow.
+type modeReader struct {
+	*reader
+	id, table string
+}
+
+func (r modeReader) has(key string) bool { return r.meta.IsDefined("flow", r.id, key) }
+
+func (r modeReader) wrongKey(key, format string, args ...any) {
+	r.wrong(r.lines.of(r.table+"."+key), key, format, args...)
+}
+
+// mode reads the mode of a flow. It returns nil if the flow has none.
+func (r *reader) mode(id string, keys ModeKeys, statement *lang.Statement) *Mode {
+	in := modeReader{reader: r, id: id, table: "flow." + id}
+	m := &Mode{Keys: keys, Settings: mode.Settings{
+		Changes: keys.Changes, Deadband: keys.Deadband, MaxKeys: keys.MaxKeys,
+		Throttle: in.period("throttle", keys.Throttle), Window: in.period("window", keys.Window),
+		Silence: in.period("silence", keys.Silence), Forget: in.period("forget", keys.Forget),
+	}}
+	in.checkCombination(keys)
+	if !keys.HasMode() {
+		return nil
+	}
+	if m.Forget == 0 {
+		m.Forget = defaultForget
+	}
+	if !in.has("max_keys") {
+		m.MaxKeys = defaultMaxKeys
+	}
+	if m.MaxKeys < 1 || m.MaxKeys > mostKeys {
+		in.wrongKey("max_keys", "expected a number from 1 to %d", mostKeys)
+	}
+	if !(m.Deadband >= 0) || math.IsInf(m.Deadband, 0) {
+		in.wrongKey("deadband", "expected a number from 0")
+	}
+	if statement != nil {
+		m.needsPayload = statement.Profile() == lang.AWS
+		in.readKey(m, statement.Profile())
+	}
+	return m
+}
+
+func (r modeReader) period(key string, text Age) time.Duration {
+	if !r.has(key) {
+		return 0
+	}
+	period, err := ParseDuration(string(text))
+	if err != nil || period < mode.MinPeriod || period > mode.MaxPeriod {
+		r.wrongKey(key, `expected a period from 1 second to 31 days, such as "10s", "15m" or `+
+			`"7d", not %.40q`, text)
+		return 0
+	}
+	return period.Truncate(time.Millisecond)
+}
+
+// checkCombination reports modes that exclude each other, and keys that would have no effect.
+func (r modeReader) checkCombination(keys ModeKeys) {
+	var modes []string
+	for _, key := range []string{"changes", "throttle", "window", "silence"} {
+		if _, isSet := keys.Table()[key]; isSet {
+			modes = append(modes, key)
+		}
+	}
+	if len(modes) > 1 && !slices.Equal(modes, []string{"changes", "throttle"}) {
+		r.wrongKey(modes[len(modes)-1], "expected one mode, not %s: only changes and throttle can "+
+			"be combined, so use a second flow", strings.Join(modes, " and "))
+	}
+	if r.has("deadband") && !keys.Changes {
+		r.wrongKey("deadband", "expected it only together with changes = true")
+	}
+	if r.has("forget") && keys.Silence == "" {
+		r.wrongKey("forget", "expected it only together with silence")
+	}
+	for _, key := range []string{"key", "max_keys"} {
+		if r.has(key) && len(modes) == 0 {
+			r.wrongKey(key, "expected it only together with changes, throttle, window or silence")
+		}
+	}
+}
+
+func (r modeReader) readKey(m *Mode, profile lang.Profile) {
+	text := strings.TrimSpace(m.Keys.Key)
+	if text == "" || text == "topic" || text == "topic()" {
+		return
+	}
+	key, err := r.quota.ParseExpression(m.Keys.Key, profile)
+	if err != nil {
+		r.wrongText(r.table+".key", err)
+		return
+	}
+	if key.NeedsShadows() {
+		r.wrongKey("key", "expected an expression without get_thing_shadow: select the value, "+
+			"and give its name as the key")
+	}
+	m.key = key
+	if bareName.MatchString(text) {
+		m.keyField = text
+	}
+}
+
+// fitActions reports what the actions of a flow with a mode cannot do, and notes what they need.
+func (r *reader) fitActions(table string, f *Flow) {
+	for i, a := range f.Actions {
+		at := fmt.Sprintf("%s.action#%d", table, i+1)
+		switch {
+		case a.Name == StageName:
+			r.wrong(r.lines.of(at+".name"), "name", "expected another name: the mode has this one")
+		case a.FromEarliest:
+			r.wrong(r.lines.of(at+".start"), "start", "expected latest: a flow with %s cannot "+
+				"begin with the messages of a stream", f.Mode.Name())
+		case a.births:
+			r.wrong(r.lines.of(at), "", "expected templates that do not decode Sparkplug: with "+
+				"%s, decode it in the statement", f.Mode.Name())
+		}
+		f.Mode.needsPayload = f.Mode.needsPayload || a.OrderBy != nil
+	}
+}
+
+// Stage returns the settings of the queue in which messages wait for the mode. It holds as much as
+// that of any action, and refuses messages if one of them does.
+func (f *Flow) Stage() *Action {
+	stage := &Action{
+		Name: StageName, Workers: 1, MaxQueued: 1, MaxBytes: 1, Timeout: defaultTimeout,
+		Connector: f.Mode.Name(), NeedsBirths: f.Statement.NeedsBirths(),
+	}
+	for _, a := range f.Actions {
+		stage.MaxQueued = max(stage.MaxQueued, a.MaxQueued)
+		stage.MaxBytes = max(stage.MaxBytes, a.MaxBytes)
+		stage.Refuse, stage.StoreQoS0 = stage.Refuse || a.Refuse, stage.StoreQoS0 || a.StoreQoS0
+	}
+	return stage
+}
