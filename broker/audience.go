@@ -14,6 +14,13 @@ var queueLetterTopics = []byte("$CONTROL/queue")
 // queueLogs is how the ids of the logs of queues begin.
 const queueLogs = LogIDs + "queue/"
 
+// The results of a flow with state reach its actions as messages below flowResultTopics. Only flows
+// get them, and no client may publish there.
+var flowResultTopics = []byte("$flow/results")
+
+// flowMailboxes is how the ids of the mailboxes of flows begin.
+const flowMailboxes = "$flow/"
+
 // audience returns Options.Audience for bt.message. A delayed message that waits is only for its
 // log, whatever the options of this node are.
 func (bt *batch) audience() string {
@@ -29,6 +36,9 @@ func (bt *batch) findAudience() string {
 	}
 	if isBelow(queueLetterTopics, bt.message.topic) {
 		return queueLogs
+	}
+	if isBelow(flowResultTopics, bt.message.topic) {
+		return flowMailboxes
 	}
 	if bt.o.Audience == nil {
 		return ""

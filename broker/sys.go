@@ -38,15 +38,17 @@ func isBridgeState(topic []byte) bool {
 	return ok && len(id) > 0 && bytes.IndexByte(id, '/') < 0
 }
 
-// Reserved reports whether no client may publish to a topic. This is so for two trees:
+// Reserved reports whether no client may publish to a topic. This is so for three trees:
 //
 //   - $SYS and all topics below it: only the broker publishes there. The exception is the state
 //     that bridges of other brokers publish there, as in Mosquitto. See [WithoutRules] about that.
 //   - $share and all names below it: they are not topics, but mark shared subscriptions. No client
 //     could subscribe to them.
+//   - $flow/results and all topics below it: flows with state pass on their results there.
 func Reserved(topic []byte) bool {
 	return len(topic) > 0 && topic[0] == '$' &&
-		(isSys(topic) && !isBridgeState(topic) || isBelow(shareTopic, topic))
+		(isSys(topic) && !isBridgeState(topic) || isBelow(shareTopic, topic) ||
+			isBelow(flowResultTopics, topic))
 }
 
 // IsControl reports whether messages to a topic are requests to the broker. This is so for $CONTROL

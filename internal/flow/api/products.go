@@ -17,6 +17,11 @@ type connectorTest struct {
 	Body    flow.Keys
 }
 
+type connectorKeys struct {
+	Owner
+	Body flow.Keys
+}
+
 type testedConnector struct {
 	Body struct {
 		LoggedIn bool `json:"logged_in" doc:"false: the credentials were not tried"`
@@ -57,5 +62,11 @@ func (s *routes) mountProducts(a *admin.API) {
 			out = new(testedConnector)
 			out.Body.LoggedIn, err = s.Flows.TestConnector(ctx, in.Tenant, in.Body, !in.Offline)
 			return out, flowProblem(err)
+		})
+	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPost, "/connector-test/message",
+		"send-test-message", flowsTag,
+		"Send a test message to a webhook, ntfy, Slack or Telegram, without saving the connector"),
+		func(ctx context.Context, in *connectorKeys) (*struct{}, error) {
+			return nil, flowProblem(s.Flows.SendTestMessage(ctx, in.Tenant, in.Body))
 		})
 }

@@ -13,7 +13,7 @@ const (
 	Console      = Version(1)
 
 	FlowTable = "flow/made"
-	Flows     = Version(2)
+	Flows     = Version(3)
 
 	FlowMailboxTable = "flow/mailboxes"
 	FlowMailbox      = Version(1)
@@ -49,6 +49,10 @@ const (
 
 	UsageTable = "tenant/usage"
 	Usage      = Version(1)
+
+	// The values are binary, and begin with their version.
+	FlowStateTable = "flow/states"
+	FlowState      = Version(1)
 
 	ThingTables = "things/" // begins their names
 	Things      = Version(1)
