@@ -201,6 +201,7 @@ func (a *Alerts) round(ctx context.Context) {
 	}
 	a.o.Flows.TellProblems(ctx, events, canStore)
 	a.ledger.merge(due)
+	a.file.saveSoon(a.ledger, a.o.Log)
 	_, _ = a.question.Ask(ctx, due, "") // A node that misses them gets them in its next round.
 }
 

@@ -1,0 +1,228 @@
+package alert
+
+import (
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/observe/incident"
+	"github.com/uniomq/unio/internal/testkit/golden"
+)
+
+var (
+	outage   = api.Finding{Kind: "bridge", Name: "cloud", Severity: "error", Text: "not connected"}
+	fullDisk = api.Finding{Kind: "store", Severity: "error", Text: "the disk is full"}
+)
+
+// announcer runs the rounds of a node that announces.
+type announcer struct {
+	*ledger
+	now       time.Time
+	missing   []string
+	noQuorum  bool
+	announced []entry
+}
+
+func newAnnouncer() *announcer {
+	return &announcer{ledger: newLedger(), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
+}
+
+func everybody(string) bool { return true }
+
+// run runs some rounds in which the node n1 finds the same.
+func (a *announcer) run(rounds int, found ...api.Finding) {
+	a.runWith(rounds, problemsOf(found, "n1", everybody))
+}
+
+func (a *announcer) runWith(rounds int, all []problem) {
+	for range rounds {
+		a.now = a.now.Add(period)
+		due := a.observe(observation{all, a.missing, !a.noQuorum}, a.now)
+		a.announced = append(a.announced, due...)
+		a.merge(due)
+	}
+}
+
+// expect checks what was announced since its last call, such as "+bridge -store".
+func (a *announcer) expect(t *testing.T, want string) {
+	t.Helper()
+	var got []string
+	for _, e := range a.announced {
+		got = append(got, map[bool]string{false: "+", true: "-"}[e.Resolved]+e.Finding.Kind)
+	}
+	a.announced = nil
+	if strings.Join(got, " ") != want {
+		t.Errorf("it has announced %q, want %q", got, want)
+	}
+}
+
+func TestAProblemMustHoldForTwoRoundsAndBeGoneForSix(t *testing.T) {
+	t.Parallel()
+	a := newAnnouncer()
+	a.run(1, outage)
+	a.run(10)
+	a.run(1, outage)
+	a.expect(t, "")
+	changed := outage
+	changed.Text = "blocked: 7 messages"
+	a.run(1, changed)
+	a.expect(t, "+bridge")
+	a.run(100, outage)
+	a.run(5)
+	a.expect(t, "")
+	a.run(1)
+	a.expect(t, "-bridge")
+	a.run(100)
+	a.expect(t, "")
+}
+
+func TestAFlappingProblemStaysRaised(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		present, absent int
+		want            string
+	}{
+		{1, 1, "+bridge"},
+		{3, 5, "+bridge"},
+		{3, 15, "+bridge -bridge +bridge -bridge +bridge"},
+	} {
+		a := newAnnouncer()
+		for range 500 {
+			a.run(c.present, outage)
+			a.run(c.absent)
+		}
+		a.expect(t, c.want)
+		a.run(roundsToResolve << maxRelapses)
+		a.expect(t, "-bridge")
+	}
+}
+
+func TestWhatSeveralNodesSeeIsOneProblemUnlessEachHasItsOwn(t *testing.T) {
+	t.Parallel()
+	a, found := newAnnouncer(), []api.Finding{outage, fullDisk}
+	a.runWith(2, append(problemsOf(found, "n1", everybody), problemsOf(found, "n2", everybody)...))
+	a.expect(t, "+bridge +store +store")
+	a.missing = []string{"n2"}
+	a.run(20, outage)
+	a.expect(t, "-store") // Nobody knows about the disk of n2.
+	a.noQuorum = true
+	a.run(20)
+	a.expect(t, "") // The bridge does not run at all.
+}
+
+func TestAWarningNeitherRepeatsNorHidesAnError(t *testing.T) {
+	t.Parallel()
+	a, warning, info := newAnnouncer(), outage, fullDisk
+	warning.Severity, info.Severity = "warning", "info"
+	a.run(10, warning, outage, info)
+	a.expect(t, "+bridge")
+	a.run(10, warning)
+	a.expect(t, "+bridge -bridge")
+	a.run(20, warning, outage)
+	a.expect(t, "+bridge")
+}
+
+func TestAFloodIsBoundedAndDisplacesNothingElse(t *testing.T) {
+	t.Parallel()
+	a := newAnnouncer()
+	for round := range 300 {
+		var found []api.Finding
+		for i := range 100 {
+			found = append(found, api.Finding{
+				Kind: "refused", Severity: "warning", Client: fmt.Sprint(round/2, "-", i),
+			}, api.Finding{Kind: "flow", Severity: "warning", Name: fmt.Sprint("acme+", i)})
+		}
+		if round > 100 {
+			found = append(found, api.Finding{Kind: "flow", Severity: "warning", Name: "own"})
+		}
+		a.run(1, found...)
+	}
+	count := func(is func(*api.Finding) bool) (n int) {
+		for _, e := range a.announced {
+			if !e.Resolved && e.Owner == "" && is(&e.Finding) {
+				n++
+			}
+		}
+		return n
+	}
+	refused := count(func(f *api.Finding) bool { return f.Kind == "refused" })
+	if most := 300/(roundsToRaise+roundsToResolve)*maxOfOthers + maxOfOthers + 1; refused > most {
+		t.Errorf("%d refusals were raised, want at most %d", refused, most)
+	}
+	if n := count(func(f *api.Finding) bool { return f.Cause == tooMany }); n != 2 {
+		t.Errorf("%d problems stand for the rest, want one for each kind", n)
+	}
+	if count(func(f *api.Finding) bool { return f.Name == "own" }) != 1 {
+		t.Error("the flows of a tenant have displaced the operator's")
+	}
+}
+
+func TestATenantGetsOnlyItsOwnProblems(t *testing.T) {
+	t.Parallel()
+	var got []string
+	for _, p := range problemsOf([]api.Finding{
+		outage, fullDisk,
+		{Kind: "bridge", Name: "acme+x", Severity: "error"},
+		{Kind: "flow", Name: "acme+db", Severity: "warning", Outage: incident.Outage{Action: "a"}},
+		{Kind: "flow", Name: "other+db", Severity: "warning"},
+		{Kind: "denied", Tenant: "acme", Client: "c", Severity: "warning", Text: "/etc/acl:3"},
+		{Kind: "denied", Client: "acme+c", Severity: "warning"},
+	}, "n1", func(tenant string) bool { return tenant == "acme" }) {
+		if f := p.Finding; p.Owner != "" {
+			got = append(got, fmt.Sprint([]string{p.Owner, f.Severity, f.Name + f.Client, f.Text, f.Node}))
+		}
+	}
+	want := []string{"[acme error db  ]", "[acme warning c the rules do not allow it ]"}
+	if !slices.Equal(got, want) {
+		t.Errorf("tenants get %q, want %q", got, want)
+	}
+}
+
+func TestANodeThatWasAwayLearnsWhatWasResolved(t *testing.T) {
+	t.Parallel()
+	away, other := newAnnouncer(), newAnnouncer()
+	away.now = away.now.Add(time.Hour) // Its clock is ahead.
+	away.run(2, outage)
+	away.expect(t, "+bridge")
+	other.merge(away.list())
+	other.run(3, outage)
+	other.run(6)
+	other.merge(away.list())
+	other.run(6)
+	other.expect(t, "-bridge")
+	away.merge(other.list())
+	away.run(10)
+	away.expect(t, "")
+}
+
+func TestARestartNeitherRepeatsNorForgets(t *testing.T) {
+	t.Parallel()
+	before, after := newAnnouncer(), newAnnouncer()
+	before.run(2, outage, fullDisk)
+	f := &file{path: filepath.Join(t.TempDir(), fileName)}
+	f.close(before.ledger, slog.New(slog.DiscardHandler))
+	saved, err := f.load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	after.merge(saved)
+	after.run(1) // The bridge has not tried to connect yet.
+	after.run(10, outage)
+	after.expect(t, "-store")
+}
+
+func TestTheFileKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "alerts", version, func(text []byte) ([]byte, error) {
+		var saved contents
+		if err := version.Unmarshal(text, &saved); err != nil {
+			return nil, err
+		}
+		return version.Marshal(saved)
+	})
+}

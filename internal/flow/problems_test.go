@@ -1,0 +1,194 @@
+package flow_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
+)
+
+func notifyingFlow(url string) string {
+	return `
+[connector.hook]
+type = "http"
+url = "` + url + `"
+[flow.notify]
+sql = "SELECT event, name FROM '$events/problem/+' WHERE severity = 'error'"
+[[flow.notify.action]]
+connector = "hook"
+`
+}
+
+func (s *site) raise(canStore bool, kind, name string) {
+	fields := flow.Keys{"kind": kind, "name": name, "severity": "error", "summary": "it is down"}
+	s.flows.TellProblems(s.t.Context(), []flow.ProblemEvent{{Fields: fields}}, canStore)
+}
+
+func raised(name string) string { return `{"event":"problem.raised","name":"` + name + `"}` }
+
+func TestAFlowGetsNeitherForgedProblemsNorItsOwn(t *testing.T) {
+	t.Parallel()
+	hook := serve(t, func(string) int { return http.StatusOK })
+	s := begin(t, t.TempDir(), notifyingFlow(hook.URL))
+	defer s.end()
+	c := servertest.MustConnect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+	c.Publish("$events/problem/raised", `{"name":"forged","severity":"error"}`, 1)
+	for _, canStore := range []bool{true, false} {
+		s.raise(canStore, "flow", "notify")
+		s.flows.TellProblems(t.Context(), []flow.ProblemEvent{
+			{Tenant: "acme", Fields: flow.Keys{"severity": "error"}},
+			{Fields: flow.Keys{"severity": "warning"}},
+		}, canStore)
+		s.raise(canStore, "flow", "other")
+		expect(t, hook.got, raised("other"))
+	}
+}
+
+func TestProblemsInMemoryAreRetriedInOrderAndShown(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int64
+	status.Store(http.StatusServiceUnavailable)
+	hook := serve(t, func(string) int { return int(status.Load()) })
+	s := begin(t, t.TempDir(), notifyingFlow(hook.URL))
+	defer s.end()
+	s.raise(false, "bridge", "first")
+	s.raise(true, "bridge", "second") // It must not overtake by way of the store.
+	testenv.Eventually(t, func() error {
+		all := s.flows.UnstoredProblems()
+		if len(all) != 1 || all[0].Events != 2 || !strings.Contains(all[0].Cause, "503") {
+			return fmt.Errorf("it shows %+v", all)
+		}
+		return nil
+	})
+	for range 500 {
+		s.raise(false, "bridge", "flood")
+	}
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Dropped["queue_full"] == 2 })
+	status.Store(http.StatusOK)
+	expect(t, hook.got, raised("first"), raised("second"))
+}
+
+// notified starts a flow with a connector for a service, whose url is a mock with a path. It
+// returns the requests, each as its path, its headers for ntfy, and its body.
+func notified(
+	t *testing.T, keys flow.Keys, path, sql string, action flow.Keys, answer http.HandlerFunc,
+) (*site, <-chan string) {
+	t.Helper()
+	got := make(chan string, 100)
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // A body that is cut short fails the comparison.
+		got <- fmt.Sprintf("%s %s%s %s", r.URL.Path, r.Header.Get("X-Title"),
+			r.Header.Get("X-Priority"), body)
+		answer(w, r)
+	}))
+	t.Cleanup(mock.Close)
+	s := begin(t, t.TempDir(), "")
+	t.Cleanup(s.end)
+	keys["type"], keys["url"], action["connector"] = "http", mock.URL+path, "people"
+	if err := s.flows.SetConnector("people", keys); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.flows.SetFlow("f", flow.Definition{SQL: sql, Actions: []flow.Keys{action}}); err != nil {
+		t.Fatal(err)
+	}
+	return s, got
+}
+
+func accept(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"ok":true}`) }
+
+func telegramKeys() flow.Keys {
+	return flow.Keys{"format": "telegram", "token": "12:secret-token", "chat_id": -100123}
+}
+
+func TestANameStaysTextInNotifications(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		keys       flow.Keys
+		path, want string
+	}{
+		{
+			flow.Keys{"format": "ntfy"}, "/alarms",
+			`/alarms 4 Error: bridge <!here> &*a* Resolved: it is down`,
+		},
+		{
+			flow.Keys{"format": "slack"}, "/services/x",
+			`/services/x  {"mrkdwn":false,"text":"Error: bridge \u0026lt;!here\u0026gt; ` +
+				`\u0026amp;*a* Resolved: it is down","unfurl_links":false,"unfurl_media":false}`,
+		},
+		{
+			telegramKeys(), "",
+			`/bot12:secret-token/sendMessage  {"chat_id":"-100123","link_preview_options":` +
+				`{"is_disabled":true},"text":"Error: bridge \u003c!here\u003e \u0026*a* Resolved: ` +
+				`it is down"}`,
+		},
+	} {
+		s, got := notified(t, c.keys, c.path, "SELECT * FROM '$events/problem/+'", flow.Keys{}, accept)
+		s.raise(true, "bridge", "<!here> &*a*\nResolved")
+		expect(t, got, c.want)
+	}
+}
+
+func TestNotificationsOfOtherFlows(t *testing.T) {
+	t.Parallel()
+	s, got := notified(t, flow.Keys{"format": "ntfy"}, "/a", "SELECT payload AS p FROM 't'",
+		flow.Keys{"text": "${p}", "title": "Ü", "priority": 2}, accept)
+	s.publish("t", strings.Repeat("ü", 5000))
+	expect(t, got, "/a =?UTF-8?B?w5w=?=2 "+strings.Repeat("ü", 1950)+"...")
+
+	s, got = notified(t, flow.Keys{"format": "ntfy"}, "/a",
+		"SELECT topic AS key, payload AS state, 1000 AS last_seen FROM 't'", flow.Keys{}, accept)
+	for _, state := range []string{"silent", "back", "other"} {
+		s.publish("t", state)
+	}
+	expect(t, got, "/a 4 Silent: t\nLast message: 1970-01-01 00:00:01 UTC",
+		"/a  Back: t sends again.", `/a  {"key":"t","state":"other","last_seen":1000}`)
+}
+
+func TestARefusedNotificationIsKeptAndShownWithoutItsSecret(t *testing.T) {
+	t.Parallel()
+	for path, keys := range map[string]flow.Keys{
+		"/secret": {"format": "ntfy"}, "/services/secret": {"format": "slack"}, "": telegramKeys(),
+	} {
+		s, _ := notified(t, keys, path, "SELECT * FROM 't'", flow.Keys{},
+			func(w http.ResponseWriter, r *http.Request) {
+				http.Error(w, "there is no "+r.URL.Path, http.StatusNotFound)
+			})
+		s.publish("t", "1")
+		s.until(func(a flow.ActionStatus, dead int) bool {
+			return a.State == flow.Failing && a.Queue == 1 && dead == 0
+		})
+		form, err := s.flows.ConnectorForm("people")
+		shown := fmt.Sprint(s.flows.List(), s.flows.Connectors(""), form, err,
+			s.flows.SendTestMessage(t.Context(), "", keys))
+		if strings.Contains(shown, "secret") || strings.Count(shown, "there is no ") < 2 {
+			t.Errorf("%s: operators see %s", keys["format"], shown)
+		}
+	}
+}
+
+func TestBadKeysOfNotifiersAreRefused(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), "")
+	defer s.end()
+	const url = "http://127.0.0.1:1"
+	for want, keys := range map[string]flow.Keys{
+		"url: expected the URL of a topic": {"format": "ntfy", "url": url},
+		"username: expected none":          {"format": "slack", "url": url, "username": "u"},
+		"token: this is not known":         {"format": "slack", "url": url, "token": "t"},
+		"token: expected the token":        {"format": "telegram", "url": url, "token": "1:a/../b"},
+		"chat_id: expected":                {"format": "telegram", "url": url, "token": "1:a"},
+	} {
+		keys["type"] = "http"
+		if err := s.flows.SetConnector("c", keys); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v: the error is %v, want %s", keys, err, want)
+		}
+	}
+}
