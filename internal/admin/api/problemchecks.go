@@ -109,6 +109,10 @@ func (p *problemChecks) ofThisNode(ctx context.Context) (all []Finding, _ error)
 // LatestProblems returns what the checks of this node have found in their last runs. It does not
 // wait, also if a check does.
 func (o *Operations) LatestProblems() (all []Finding) {
+	if o.Broker.Stalled() != nil { // The check of the node may be waiting for that disk.
+		all = o.endings()
+		rank(all)
+	}
 	for _, c := range []*check{o.checks.cluster, o.checks.node, o.checks.queues, o.checks.events} {
 		if found := c.latest.Load(); found != nil {
 			all = append(all, *found...)
