@@ -42,5 +42,6 @@ func (f *running) needsAttributes() bool {
 		return a.OrderBy != nil && a.OrderBy.NeedsClientAttrs()
 	}
 	return f.problem == nil &&
-		(f.Statement.NeedsClientAttrs() || slices.ContainsFunc(f.Actions, orders))
+		(f.Statement.NeedsClientAttrs() || f.Mode.NeedsClientAttrs() ||
+			slices.ContainsFunc(f.Actions, orders))
 }

@@ -15,12 +15,20 @@ const (
 	backlogPoll  = 5 * time.Millisecond
 	// backlogPatience is how long a subscriber may take to make room, before the pacing ends.
 	backlogPatience = 5 * time.Second
+	// burstPatience is how long the results of windows that close together are paced at most.
+	burstPatience = time.Minute
 )
 
 // inBacklog reports whether a message is to be republished, and came while the worker stood still.
+// So do the results that the clock causes, which may come for all keys of a flow at once.
 func (w *worker) inBacklog(j *job) bool {
-	_, publishes := w.r.a.Action.(*publisher)
-	return publishes && w.accepted(j).Before(w.resumed)
+	if _, publishes := w.r.a.Action.(*publisher); !publishes {
+		return false
+	}
+	accepted := w.accepted(j)
+	isBurst := j.result != nil && j.result.IsTimed
+	return accepted.Before(w.resumed) ||
+		isBurst && accepted.After(w.gaveUpPace) && time.Since(accepted) < burstPatience
 }
 
 // due returns how many messages the next attempt may have.
@@ -44,7 +52,8 @@ func (w *worker) awaitSubscribers(all []*job) {
 		for _, r := range j.records {
 			for w.inBacklog(j) && w.r.f.s.o.Broker.Congested(r.(*store.Message)) {
 				if !clock.Sleep(w.ctx, backlogPoll) || time.Since(began) > backlogPatience {
-					w.resumed = time.Time{}
+					w.resumed, w.gaveUpPace = time.Time{}, time.Now()
+					return
 				}
 			}
 		}

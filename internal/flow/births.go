@@ -221,6 +221,9 @@ func (r *runner) noteBirth(m *store.Message, budget *value.Budget) (isBirth, loa
 // matchWithBirths is match for an action that keeps births. Until they are loaded, a worker
 // decides. A birth that can be stored also waits in the queue, in case of a crash.
 func (r *runner) matchWithBirths(m *store.Message, memo *broker.Memo) bool {
+	if isResultTopic(m.Topic) {
+		return r.matchResult(m)
+	}
 	isBirth, loaded := r.noteBirth(m, &r.decode(m, memo).Budget)
 	if !r.isRetry(m) && r.isTooLarge(m) {
 		return false
@@ -363,10 +366,15 @@ func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(),
 	if b == nil { // it may have had some before a change
 		return func() {}, r.f.s.forgetBirths(r.id)
 	}
+	if r.readsResults() { // Its births are only for messages from before the flow had a mode.
+		r.f.s.missBirths(r.id)
+	}
 	if err := b.load(s, r.filters(), r.standby); err != nil {
 		return nil, err
 	}
-	r.adoptBirths(ctx)
+	if !r.readsResults() {
+		r.adoptBirths(ctx)
+	}
 	var done sync.WaitGroup
 	done.Go(func() {
 		for ended := false; !ended; {

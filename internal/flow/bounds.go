@@ -98,10 +98,27 @@ func (b tenantBounds) births(actions int64) int64 {
 	return b.share(4*max(actions, 1), 128<<10, maxBirthBytes)
 }
 
+// stateBytes returns how much memory the keys of each flow of a tenant, or of "", may take. 0 means
+// that only max_keys limits them.
+func (now *inForce) stateBytes(tenant string) int64 {
+	if tenant == "" {
+		return 0
+	}
+	return now.bounds.share(4*max(now.tenantActions[tenant], 1), 128<<10, tenantStateBytes)
+}
+
+// queues returns how many actions a flow has. Its stage counts as one.
+func (d Definition) queues() int64 {
+	if d.HasMode() {
+		return int64(len(d.Actions)) + 1
+	}
+	return int64(len(d.Actions))
+}
+
 // actionsOf returns how many actions the flows of a tenant have together.
 func (m *made) actionsOf(tenant string) (n int64) {
 	for _, name := range namesOf(tenant, m.Flows) {
-		n += int64(len(m.Flows[name].Actions))
+		n += m.Flows[name].queues()
 	}
 	return n
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 )
@@ -43,7 +45,7 @@ func (l *letters) start() {
 			}
 			return m.ClientID == ""
 		},
-	}, false, func(err error) {
+	}, false, nil, func(err error) {
 		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
 	}, func(ctx context.Context, r *remains, _ string) error {
 		l.c.Store(r.c)
@@ -167,8 +169,12 @@ func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 		if err != nil && !errors.Is(err, format.ErrNewer) {
 			return nil
 		}
+		if err == nil && f.stage == nil && letter.Action == flowfile.StageName &&
+			!f.hasAction(letter.Action) {
+			return []*store.Message{f.unprocessed(letter.message(f.mount))}
+		}
 		to := m.Topic
-		if err == nil && f.keeps(f.dead.id+"/"+letter.Action) {
+		if err == nil && f.hasAction(letter.Action) {
 			to = f.retryTopic(letter.Action)
 		} else if err == nil {
 			stay, gone = stay+1, letter.Action
@@ -180,6 +186,11 @@ func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 			"an action this name, or delete them", gone)}
 	}
 	return max(n-stay, 0), err
+}
+
+// hasAction reports whether the flow has an action or a stage with a name.
+func (f *running) hasAction(name string) bool {
+	return slices.ContainsFunc(f.runners, func(r *runner) bool { return r.a.Name == name })
 }
 
 // Purge removes all dead letters of a flow, and returns their number.

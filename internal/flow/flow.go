@@ -34,13 +34,16 @@ type running struct {
 	inputs         digest       // see made.inputsOf; only for the flow of a tenant
 	problem        error        // why it cannot run; its messages wait meanwhile
 	// whose rights the flow has; nil: it may do everything, or its tenant is not known yet
-	user    atomic.Pointer[user]
-	known   chan struct{} // closed when the flow of a tenant has a user
-	logOut  context.CancelFunc
-	logins  sync.WaitGroup
-	runners []*runner
-	dead    *letters
-	trace   atomic.Pointer[chan Step] // nil: nobody watches
+	user     atomic.Pointer[user]
+	known    chan struct{} // closed when the flow of a tenant has a user
+	logOut   context.CancelFunc
+	logins   sync.WaitGroup
+	runners  []*runner // of the actions, and last that of the stage
+	stage    *stage    // nil: the flow has no mode
+	results  string    // the topic on which the stage gives its results to the actions
+	endDrain func()    // nil with a stage; see startDrain
+	dead     *letters
+	trace    atomic.Pointer[chan Step] // nil: nobody watches
 }
 
 // newWithoutActions returns a flow whose rights can be checked, and that cannot be started.
@@ -48,6 +51,7 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 	f := &running{
 		Flow: from.Flows[shortName(name)], s: s, name: name, source: from, definition: d,
 		tenant: from.tenant, mount: from.mount, known: make(chan struct{}),
+		results: resultTopic(name),
 		dead: &letters{
 			s: s, flow: name, id: mailboxIDs + name,
 			topic: from.mount + deadTopics + shortName(name),
@@ -65,19 +69,30 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 	f := s.newWithoutActions(name, from, d)
 	for _, a := range f.Actions {
-		r := &runner{f: f, a: a, id: mailboxIDs + name + "/" + a.Name}
-		r.crashKeys = f.crashKeysOf(a)
-		r.retries = f.retryTopic(a.Name)
-		r.status.oldest = make([]atomic.Int64, a.Workers)
-		r.status.enter(Elsewhere)
-		if a.NeedsBirths {
-			if r.births = s.birthsFor(r.id); s.clustered {
-				r.standby = &standby{seen: births{limit: r.births.limit}}
-			}
-		}
-		f.runners = append(f.runners, r)
+		f.addRunner(a, f.Mode == nil)
+	}
+	if f.Mode != nil {
+		f.stage = &stage{r: f.addRunner(f.Stage(), true)}
 	}
 	return f
+}
+
+// addRunner adds the runner of an action or of the stage. getsMessages is false for one that gets
+// only the results of the stage.
+func (f *running) addRunner(a *flowfile.Action, getsMessages bool) *runner {
+	r := &runner{f: f, a: a, id: mailboxIDs + f.name + "/" + a.Name}
+	r.crashKeys = f.crashKeysOf(a)
+	r.retries = f.retryTopic(a.Name)
+	r.status.oldest = make([]atomic.Int64, a.Workers)
+	r.status.enter(Elsewhere)
+	if a.NeedsBirths {
+		r.births = f.s.birthsFor(r.id)
+	}
+	if a.NeedsBirths && getsMessages && f.s.clustered {
+		r.standby = &standby{seen: births{limit: r.births.limit}}
+	}
+	f.runners = append(f.runners, r)
+	return r
 }
 
 func (f *running) start() {
@@ -90,8 +105,14 @@ func (f *running) start() {
 		f.logins.Go(func() { f.stayLoggedIn(ctx) })
 	}
 	f.dead.start()
-	for _, r := range f.runners {
+	if f.stage != nil {
+		f.stage.r.start()
+	}
+	for _, r := range f.actionRunners() {
 		r.start()
+	}
+	if f.stage == nil {
+		f.endDrain = f.startDrain()
 	}
 }
 
@@ -120,6 +141,12 @@ func (f *running) end(after *running) {
 		all.Go(func() { end(r.id, r.stop) })
 	}
 	all.Wait()
+	if f.stage == nil {
+		f.endDrain()
+		if found, _ := f.hasHadStage(); found { // After an error the next start removes it.
+			end(f.stageID(), func() {})
+		}
+	}
 	end(f.dead.id, f.dead.stop)
 	f.s.closeMailbox(f.dead.id)
 	if f.definition != nil {
@@ -131,7 +158,7 @@ func (f *running) end(after *running) {
 
 // keeps reports whether the flow needs a mailbox that it once had. f may be nil.
 func (f *running) keeps(id string) bool {
-	return f != nil && (f.problem != nil || id == f.dead.id ||
+	return f != nil && (f.problem != nil || id == f.dead.id || id == f.stageID() ||
 		slices.ContainsFunc(f.runners, func(r *runner) bool { return r.id == id }))
 }
 

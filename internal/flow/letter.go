@@ -54,6 +54,8 @@ type keptLetter struct {
 	Letter
 	// ClientAttrs is an object in JSON, for a retry. It is there only if the flow reads it.
 	ClientAttrs string `json:"clientAttrs,omitempty"`
+	// Result is what the action has got from the stage of its flow, for a retry.
+	Result []byte `json:"result,omitempty"`
 }
 
 // letterVersion is that of a stored Letter.
@@ -91,6 +93,9 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 		Payload: append([]byte{}, j.m.Payload...), Properties: j.m.Properties, Address: j.m.Address,
 		Failures: []Failure{{Action: r.a.Connector, Time: time.Now(), Message: cause.Error()}},
 	}
+	if j.result != nil && j.result.err == nil && !j.result.isWhole {
+		letter.Payload = j.result.text()
+	}
 	plain, err := json.Marshal(letter) // an error action may have a column for each field
 	if err != nil {
 		w.fail(err)
@@ -103,8 +108,15 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	if r.f.Failed != nil && toErrorAction {
 		w.tellErrorAction(j, dead)
 	}
-	if j.m.Attributes() != "" && r.f.needsAttributes() {
-		plain, _ = json.Marshal(keptLetter{letter, j.m.Attributes()}) // it has worked above
+	kept := keptLetter{Letter: letter}
+	if r.f.needsAttributes() {
+		kept.ClientAttrs = j.m.Attributes()
+	}
+	if j.result != nil {
+		kept.Result = j.result.encoded
+	}
+	if kept.ClientAttrs != "" || kept.Result != nil {
+		plain, _ = json.Marshal(kept) // it has worked above
 	}
 	stored := *dead
 	stored.Payload = letterVersion.Add(plain)
@@ -146,11 +158,19 @@ func (j *job) again(mount string) {
 	if err != nil {
 		return // the statement does not take the topic, so nothing happens
 	}
-	j.id = l.ID
-	j.m = &store.Message{
+	j.id, j.m = l.ID, l.message(mount)
+	if l.Result != nil {
+		j.result = &result{encoded: l.Result}
+	}
+}
+
+// message returns the message that a letter is about.
+func (l *keptLetter) message(mount string) *store.Message {
+	m := &store.Message{
 		Topic: mount + l.Topic, Payload: l.Payload, Properties: l.Properties, ClientID: l.ClientID,
 		Username: l.Username, QoS: l.QoS, Retain: l.Retain, Accepted: l.Accepted,
 		Address: l.Address,
 	}
-	j.m.SetAttributes(l.ClientAttrs)
+	m.SetAttributes(l.ClientAttrs)
+	return m
 }

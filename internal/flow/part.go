@@ -15,6 +15,8 @@
 // cause long work (slots.go). Tenants have flows of their own (tenant.go, tenancy.go), which get a
 // share of the memory (bounds.go). An action that crashes the process is paused (crash.go).
 //
+// A flow with a mode has a stage before its actions, which keeps its state (stage.go, result.go).
+//
 // With the option things, all subscribers get the events of AWS IoT (lifecycle.go), devices can
 // address one flow (ingest.go), and flows can read shadows (shadows.go).
 package flow
@@ -341,7 +343,7 @@ func (s *Flows) plan(next *inForce) {
 	}
 	next.tenantActions = make(map[string]int64)
 	for name, d := range next.made.Flows {
-		next.tenantActions[ownerOf(name)] += int64(len(d.Actions))
+		next.tenantActions[ownerOf(name)] += d.queues()
 		if next.flows[name] != nil {
 			s.o.Log.Warn("Flow " + name + " from the console is not running: flow_file has this " +
 				"name.")
@@ -452,6 +454,7 @@ func (s *Flows) forget(id string) {
 		name, action, _ := strings.Cut(id[len(mailboxIDs):], "/")
 		s.discards.add(Discarded{name, action, n, time.Now().UTC()})
 	}
+	_, _ = s.deleteState(id)           // the store fails, or another node has it
 	_ = s.forgetBirths(id)             // the store fails, or another node has them
 	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
 }

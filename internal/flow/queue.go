@@ -21,15 +21,21 @@ const openRetry = time.Second
 // an error it calls failed, and begins again. If the broker is alone, messages wait in the mailbox
 // from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
 // open for the next host, until closeMailbox is called: see unsent. backfills says that a new
-// mailbox is to be filled from a stream.
+// mailbox is to be filled from a stream. prepare is called before the mailbox is opened, and may be
+// nil.
 func (s *Flows) host(
-	o broker.MailboxOptions, backfills bool, failed func(error),
+	o broker.MailboxOptions, backfills bool, prepare func(context.Context) error, failed func(error),
 	use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
 	hasTried := sync.OnceFunc(func() { close(tried) })
 	once := func(ctx context.Context) error {
 		defer hasTried()
+		if prepare != nil {
+			if err := prepare(ctx); err != nil {
+				return err
+			}
+		}
 		name, err := s.nameOf(o.ID, backfills)
 		if err != nil {
 			return err

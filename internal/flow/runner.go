@@ -58,7 +58,7 @@ func (r *runner) start() {
 	o.Filled = filled
 	standDown := r.standBy()
 	failed := func(err error) { r.fail("is not running", err) }
-	stop := r.f.s.host(o, r.a.FromEarliest, failed, r.run)
+	stop := r.f.s.host(o, r.a.FromEarliest, r.awaitStage, failed, r.run)
 	r.stop = func() {
 		stop()
 		standDown()
@@ -73,6 +73,11 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	if err := r.recallEdit(); err != nil {
 		return err
 	}
+	closeMarker, err := r.openMarker(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeMarker()
 	defer r.status.unstored.Store(0)
 	r.status.enter(Running)
 	r.status.consumer.Store(c)
@@ -99,7 +104,11 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 		}
 		w.jobs.Init()
 		in.workers = append(in.workers, w)
-		workers.Go(w.run)
+		if r.isStage() {
+			workers.Go(func() { r.f.stage.run(w) })
+		} else {
+			workers.Go(w.run)
+		}
 	}
 	unread := left.jobs
 	in.backfill, err = in.fillFromStream(ctx)
@@ -132,7 +141,13 @@ func (r *runner) inWorkers() int64 {
 // mailbox describes the mailbox of the action.
 func (r *runner) mailbox() broker.MailboxOptions {
 	filters, match := r.filters(), r.match
-	if r.births != nil {
+	own := []string{r.retries}
+	if !r.isStage() {
+		own = append(own, r.f.results)
+	}
+	if r.readsResults() {
+		filters = nil
+	} else if r.births != nil {
 		match = r.matchWithBirths
 	}
 	memory, queued := int64(maxBytes), r.a.MaxBytes
@@ -143,7 +158,7 @@ func (r *runner) mailbox() broker.MailboxOptions {
 		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
 		Once: len(filters) > 1, Exempt: r.isRetry,
 		MaxMessages: r.a.MaxQueued, MaxBytes: queued, MaxMemory: memory, Refuse: r.a.Refuse,
-		Filters: append(subscriptions(filters...), subscriptions(r.retries)...),
+		Filters: append(subscriptions(filters...), subscriptions(own...)...),
 	}
 }
 
@@ -162,6 +177,9 @@ func subscriptions(filters ...string) (all []store.Subscription) {
 func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.isRetry(m) {
 		return true
+	}
+	if isResultTopic(m.Topic) || r.readsResults() {
+		return r.matchResult(m)
 	}
 	if r.f.source.hides(r.f.Statement, m.Topic) && !r.f.ingests(m.Topic) {
 		return false
@@ -245,6 +263,7 @@ func (in *reader) read(ctx context.Context, earlier []*job) []*job {
 	}
 	for _, j := range earlier { // The bound may be lower than in their run.
 		j.size = min(j.size, in.r.inWorkers())
+		in.r.unwrap(j)
 	}
 	in.earlier = earlier
 	in.r.status.unstored.Add(int64(len(earlier)))
@@ -318,9 +337,7 @@ func (in *reader) job(d store.Delivery) *job {
 		mark, number = "_", in.unkept
 	}
 	j.id = in.name + strconv.FormatInt(j.m.Accepted, 36) + mark + strconv.FormatUint(number, 36)
-	if in.r.isRetry(j.m) {
-		j.again(in.r.f.mount)
-	}
+	in.r.unwrap(j)
 	return j
 }
 
@@ -330,6 +347,9 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 		return in.workers[0]
 	}
 	key := j.m.ClientID
+	if j.result != nil {
+		key = j.result.Key
+	}
 	if in.r.a.OrderBy != nil {
 		// after an error the key is the client id
 		_ = in.r.f.s.slots.evaluate(ctx, in.r.f.tenant, &in.message, func() error {

@@ -202,7 +202,7 @@ func (now *inForce) breaks(m *made, file *source) error {
 
 // checkReplacement returns an error if the queue of an action would be lost.
 func (f *running) checkReplacement(by *flowfile.Flow) error {
-	for _, r := range f.runners {
+	for _, r := range f.actionRunners() {
 		same := func(a *flowfile.Action) bool { return a.Name == r.a.Name }
 		if !slices.ContainsFunc(by.Actions, same) {
 			return fmt.Errorf("%w, but without the action %s to take over its queue",

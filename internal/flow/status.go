@@ -319,6 +319,7 @@ func (now *inForce) list(names []string) (all []Status) {
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
+			one.Keys = f.stage.keyCounts()
 			if problem = f.checkUser(); problem == nil && !one.InFile {
 				problem = now.made.checkKeys(name)
 			}

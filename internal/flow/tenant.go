@@ -78,6 +78,8 @@ const (
 	tenantMemory     = 1 << 20 // for the messages of an action at QoS 0
 	tenantLetters    = 1000
 	tenantLetterSize = 16 << 20 // of all together
+	tenantKeys       = 10_000
+	tenantStateBytes = 16 << 20 // of all keys of a flow
 )
 
 // ErrInactive is the error of a change for a tenant that was suspended or deleted meanwhile.
@@ -229,6 +231,9 @@ func (s *Flows) ForgetTenant(tenant string) error {
 
 // ofTenant returns a copy whose actions have the defaults of tenants.
 func (d Definition) ofTenant() Definition {
+	if d.HasMode() && d.MaxKeys == 0 {
+		d.MaxKeys = tenantKeys
+	}
 	d.Actions = slices.Clone(d.Actions)
 	for i, own := range d.Actions {
 		d.Actions[i] = Keys{
@@ -247,6 +252,9 @@ var actionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 func checkForTenant(f *flowfile.Flow) error {
 	if len(f.Actions) > tenantActions {
 		return fmt.Errorf("actions: expected at most %d", tenantActions)
+	}
+	if f.Mode != nil && f.Mode.MaxKeys > tenantKeys {
+		return fmt.Errorf("max_keys: expected at most %d", tenantKeys)
 	}
 	for _, filter := range f.Statement.Topics() {
 		if asked := eventsOf(filter); asked.has(delivered) || asked.has(acked) {

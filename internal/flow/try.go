@@ -28,7 +28,7 @@ type Step struct {
 	Results  []string `json:"results" doc:"the first 20, as JSON; each is cut like the payload"`
 	Error    string   `json:"error,omitempty"`
 
-	Time time.Time `json:"time,omitzero" doc:"of a message from a stream"`
+	Time time.Time `json:"time,omitzero" doc:"of a message from a stream or a list"`
 
 	MissingBirth string `json:"missing_birth,omitempty" doc:"the topic of a Sparkplug birth that the message needs, and that is not known"`
 }
@@ -234,7 +234,12 @@ func (w *worker) traced(outcome string, cause error, all ...*job) {
 		return
 	}
 	for _, j := range all {
-		step := r.f.explain(w.ctx, j.m, j.id, r.births)
+		var step Step
+		if j.result != nil {
+			step = r.f.explainResult(j)
+		} else {
+			step = r.f.explain(w.ctx, j.m, j.id, r.births)
+		}
 		if step.Action, step.Outcome = r.a.Name, outcome; cause != nil {
 			step.Error = r.f.tell(cause).Error()
 		}

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/mode"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/pipe"
@@ -26,6 +26,7 @@ type job struct {
 	delivery store.Delivery
 	m        *store.Message // the message that the flow is about
 	id       string         // the same each time that the message is sent
+	result   *result        // nil: it is not from the stage of the flow
 	size     int64
 	after    uint64        // of a message in memory: the ordinal of the stored one before it
 	records  []sink.Record // nil: they are not made yet
@@ -53,6 +54,7 @@ type worker struct {
 	refused    refused
 	failures   int          // attempts in a row
 	resumed    time.Time    // when it last stood still
+	gaveUpPace time.Time    // when it last stopped waiting for subscribers
 	committing atomic.Int32 // units that are not durable yet
 
 	hasLargeSlot   bool            // it has a slot of Flows.largeResults
@@ -209,28 +211,48 @@ func (w *worker) evaluate(j *job, work func() error) error {
 
 var errUnread = errors.New("the user of the flow may not get this message")
 
-// apply applies the statement to the message of a job. The condition and the rights are those of
-// now: the message may have come before the flow was changed, or while its mailbox was closed.
+// apply makes the records of a job.
 func (w *worker) apply(j *job) error {
-	f := w.r.f
-	if isMadeUp(j.m) || f.isOwnProblem(j.m) {
+	j.records = nil
+	switch {
+	case w.r.isStage(): // It needs the store, so an event from memory goes straight to the actions.
 		return nil
+	case j.result != nil:
+		return w.applyResult(j)
 	}
-	if !f.takes(j.m.Topic) {
-		return w.r.excluded(j.m)
+	if passes, err := w.check(j); !passes {
+		return err
 	}
-	if !f.mayRead(j.m) {
-		return errUnread
+	if err := w.r.f.checkShape(mode.Selected); err != nil {
+		return err
 	}
-	f.fill(&w.message, j.m, j.id)
-	w.r.births.use(&w.message)
-	if passes, err := f.Statement.Check(&w.message); !passes {
-		return cmp.Or(err, w.r.excluded(j.m))
-	}
-	if err := w.make(j, f.Statement, w.r.a); err != nil || len(j.records) > 0 {
+	if err := w.make(j, w.r.f.Statement, w.r.a); err != nil || len(j.records) > 0 {
 		return err
 	}
 	return w.r.excluded(j.m)
+}
+
+// check fills w.message, and reports whether the statement is about the message of a job. The
+// condition and the rights are those of now: the message may have come before the flow was changed,
+// or while its mailbox was closed.
+func (w *worker) check(j *job) (passes bool, _ error) {
+	f := w.r.f
+	if isMadeUp(j.m) || f.isOwnProblem(j.m) || isResultTopic(j.m.Topic) {
+		return false, nil
+	}
+	if !f.takes(j.m.Topic) {
+		return false, w.r.excluded(j.m)
+	}
+	if !f.mayRead(j.m) {
+		return false, errUnread
+	}
+	f.fill(&w.message, j.m, j.id)
+	w.r.births.use(&w.message)
+	passes, err := f.Statement.Check(&w.message)
+	if passes || err != nil {
+		return passes, err
+	}
+	return false, w.r.excluded(j.m)
 }
 
 // maxResults is how many results a message may have.
@@ -242,25 +264,27 @@ var errResults = errors.New("the message has more than 10,000 results, or more t
 // leave out what has the id of an earlier one.
 func (w *worker) make(j *job, s *lang.Statement, a *flowfile.Action) error {
 	j.records = nil
-	return s.Run(&w.message, func(o lang.Output) error {
-		r, err := a.Make(&w.message, o)
-		if m, ok := r.(*store.Message); ok {
-			name := m.Topic
-			if m.Topic = w.r.f.mount + name; !w.r.f.may(broker.ActionPublish, m) {
-				return w.r.f.denied("publish to", name)
-			}
+	return s.Run(&w.message, func(o lang.Output) error { return w.addRecord(j, a, o) })
+}
+
+func (w *worker) addRecord(j *job, a *flowfile.Action, o lang.Output) error {
+	r, err := a.Make(&w.message, o)
+	if m, ok := r.(*store.Message); ok {
+		name := m.Topic
+		if m.Topic = w.r.f.mount + name; !w.r.f.may(broker.ActionPublish, m) {
+			return w.r.f.denied("publish to", name)
 		}
-		if len(j.records) == maxResults || w.message.Written() > maxBytes {
-			return errResults
-		}
-		j.records, j.written = append(j.records, r), w.message.Written()
-		if w.r.f.bounded() && j.recordBytes() > w.r.f.bounds.results() {
-			return fmt.Errorf("the results of the message take more than the %d KiB that "+
-				"memory_limit leaves a tenant", w.r.f.bounds.results()>>10)
-		}
-		w.message.ID = j.id + "." + strconv.Itoa(len(j.records))
-		return err
-	})
+	}
+	if len(j.records) == maxResults || w.message.Written() > maxBytes {
+		return errResults
+	}
+	j.records, j.written = append(j.records, r), w.message.Written()
+	if w.r.f.bounded() && j.recordBytes() > w.r.f.bounds.results() {
+		return fmt.Errorf("the results of the message take more than the %d KiB that "+
+			"memory_limit leaves a tenant", w.r.f.bounds.results()>>10)
+	}
+	w.message.ID = j.id + "." + strconv.Itoa(len(j.records))
+	return err
 }
 
 var errTooOld = errors.New("max_age has passed")

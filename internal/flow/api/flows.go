@@ -88,6 +88,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		fanout.ListOfAll(s.Machines, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
+	s.mountKeys(a)
 	s.mountSchemas(a)
 	s.mountProducts(a)
 	for verb, about := range map[string]string{
@@ -178,6 +179,9 @@ func (Feature) Redact(line string) string {
 
 func joinFlow(to, other *flow.Status) {
 	to.Letters, to.Problem = to.Letters+other.Letters, max(to.Problem, other.Problem)
+	if to.Keys == nil || other.Keys != nil && other.Keys.Count > to.Keys.Count {
+		to.Keys = other.Keys // Only the node that runs the stage has any.
+	}
 	for _, a := range other.Actions {
 		same := func(o flow.ActionStatus) bool { return o.Name == a.Name }
 		if i := slices.IndexFunc(to.Actions, same); i < 0 {
@@ -188,7 +192,11 @@ func joinFlow(to, other *flow.Status) {
 	}
 }
 
-const lettersElsewhere = "letters_elsewhere"
+// The codes of problems that make a request go to the other nodes.
+const (
+	lettersElsewhere = "letters_elsewhere"
+	keysElsewhere    = "keys_elsewhere"
+)
 
 // flowProblem returns an error of package flow for an operator.
 func flowProblem(err error) error {
@@ -213,6 +221,12 @@ func flowProblem(err error) error {
 		return admin.NewProblem(http.StatusConflict, "in_file", err.Error())
 	case errors.Is(err, flow.ErrElsewhere):
 		return admin.NewProblem(http.StatusConflict, lettersElsewhere, err.Error())
+	case errors.Is(err, flow.ErrKeysElsewhere):
+		return admin.NewProblem(http.StatusConflict, keysElsewhere, err.Error())
+	case errors.Is(err, flow.ErrUnknownKey):
+		return admin.NotFound("unknown_key", err.Error())
+	case errors.Is(err, flow.ErrDeletionPending):
+		return admin.NewProblem(http.StatusConflict, "not_stored", err.Error())
 	case errors.Is(err, mqtt.QuotaExceeded):
 		return admin.NewProblem(http.StatusConflict, "queue_full", err.Error())
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -41,6 +42,13 @@ const flowTime = fanout.Patience - time.Second
 func atLetters[I, O any](
 	s *routes, name string, here func(context.Context, *I, *O) error,
 ) func(context.Context, *I) (*O, error) {
+	return atOwner(s, name, lettersElsewhere, here)
+}
+
+// atOwner returns a handler that runs on the machine whose problem does not have the code elsewhere.
+func atOwner[I, O any](
+	s *routes, name, elsewhere string, here func(context.Context, *I, *O) error,
+) func(context.Context, *I) (*O, error) {
 	q := fanout.Add(s.Machines, name, func(ctx context.Context, in *I) (*O, error) {
 		ctx, cancel := context.WithTimeout(ctx, flowTime)
 		defer cancel()
@@ -48,7 +56,7 @@ func atLetters[I, O any](
 		return out, flowProblem(here(ctx, in, out))
 	})
 	return func(ctx context.Context, in *I) (*O, error) {
-		out, _, err := q.Find(ctx, in, lettersElsewhere)
+		out, _, err := q.Find(ctx, in, elsewhere)
 		return out, err
 	}
 }
@@ -95,6 +103,10 @@ type dryRun struct {
 		Live     int    `json:"live,omitempty" minimum:"0" maximum:"100" doc:"use this many live messages instead, for at most 4 seconds"`
 
 		Range *DryRunRange `json:"range,omitempty" doc:"use the messages of a stream instead"`
+
+		flowfile.ModeKeys
+		Messages []flowfile.TimedMessage `json:"messages,omitempty" maxItems:"1000" doc:"with a mode, use these instead of one sample. They start on 2024-01-01 at 00:00 UTC"`
+		Until    flowfile.Age            `json:"until,omitempty" doc:"how long after the start the clock stops; by default when the last message has had its effect"`
 	}
 }
 
@@ -142,11 +154,14 @@ func (s *routes) tryFlow(ctx context.Context, in *dryRun) (*dryRunAnswer, error)
 	ctx, cancel := context.WithTimeout(ctx, flowTime)
 	defer cancel()
 	b := &in.Body
-	if b.Range != nil {
-		return s.tryRange(ctx, in)
-	}
 	if b.Payload != "" && len(b.Binary) > 0 {
 		return nil, admin.Invalid("body.payload_base64", "expected either this or payload")
+	}
+	if len(b.Table()) > 0 || len(b.Messages) > 0 || b.Until != "" {
+		return s.tryMode(ctx, in)
+	}
+	if b.Range != nil {
+		return s.tryRange(ctx, in)
 	}
 	var m *store.Message
 	if b.Live == 0 {

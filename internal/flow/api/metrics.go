@@ -40,7 +40,22 @@ func (f Feature) Metrics() []metrics.Metric {
 			})
 		})
 	}
+	keys := func(name, help string, read func(*flow.KeyCounts) int) metrics.Metric {
+		return from.Metric(metrics.Metric{
+			Name: name, Kind: metrics.Gauge, Help: help, Labels: []string{"flow"},
+		}, func(all []flow.Status, add metrics.Adder) {
+			for _, f := range all {
+				if f.Keys != nil {
+					add(float64(read(f.Keys)), f.Name)
+				}
+			}
+		})
+	}
 	return []metrics.Metric{
+		keys("unio_flow_keys", "Keys that a flow with a mode remembers on this node.",
+			func(k *flow.KeyCounts) int { return k.Count }),
+		keys("unio_flow_silent_keys", "Those of them that are silent.",
+			func(k *flow.KeyCounts) int { return k.Silent }),
 		number("unio_flow_matched_total", metrics.Counter, "", "Messages whose topic matches FROM.",
 			func(a action) float64 { return float64(a.Matched) }),
 		number("unio_flow_passed_total", metrics.Counter, "", "Messages that pass WHERE.",

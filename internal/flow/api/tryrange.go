@@ -24,6 +24,7 @@ type dryRunAnswer struct {
 		Items   []flow.Step       `json:"items" doc:"for a range, the first 20 messages with results or an error"`
 		Missing []string          `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 		Range   *flow.RangeResult `json:"range,omitempty"`
+		Results []string          `json:"results,omitzero" doc:"with a mode, what the actions would get, as JSON"`
 	}
 }
 

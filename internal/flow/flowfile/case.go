@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -37,10 +38,16 @@ type Case struct {
 	Properties map[string]string `toml:"properties"` // of MQTT 5
 	User       map[string]string `toml:"user_properties"`
 
+	// Messages take the place of the payload. Their times count from Time, and so does Until.
+	Messages []TimedMessage `toml:"messages"`
+	Until    Age            `toml:"until"`
+
 	Want  *Results `toml:"want"`
 	Fails string   `toml:"fails"` // a part of the message that tells why there is no result
 
-	Line      int `toml:"-"`
+	Line      int   `toml:"-"`
+	flow      *Flow // nil: the case has its own statement
+	timeline  Timeline
 	statement *lang.Statement
 	template  *lang.Template
 	schemas   map[string]*schema.Schema
@@ -70,9 +77,14 @@ func (r *Results) UnmarshalTOML(v any) error {
 // same, so that results are.
 var defaultTime = time.Date(2024, 2, 23, 15, 56, 30, 870e6, time.UTC)
 
+// caseID is the id of each message of a case.
+const caseID = "0005E27C1D24E44F"
+
 func (r *reader) readCase(f *File, c *Case, table string) {
 	c.Line, c.schemas = r.lines.of(table), f.Schemas
-	if c.Time.IsZero() {
+	if c.Time.IsZero() && c.Messages != nil {
+		c.Time = SimulationStart
+	} else if c.Time.IsZero() {
 		c.Time = defaultTime
 	}
 	if (c.Want == nil) == (c.Fails == "") {
@@ -85,10 +97,11 @@ func (r *reader) readCase(f *File, c *Case, table string) {
 	if c.SQL != "" {
 		c.statement = r.statement(table, c.SQL, c.Profile)
 	} else if fl := f.flowOf(c); fl != nil {
-		c.statement = fl.Statement
+		c.flow, c.statement = fl, fl.Statement
 	} else {
 		r.wrong(c.Line, "flow", "expected the name of a flow in this file, or sql")
 	}
+	r.readMessages(c, table)
 	if c.Template != "" && c.statement != nil {
 		t, err := c.statement.ParseTemplate(c.Template)
 		if err != nil {
@@ -146,7 +159,7 @@ func (c *Case) message() *lang.Message {
 		payload, _ = hex.DecodeString(c.PayloadHex)
 	}
 	return &lang.Message{
-		ID: "0005E27C1D24E44F", Topic: c.Topic, Payload: payload, QoS: c.QoS,
+		ID: caseID, Topic: c.Topic, Payload: payload, QoS: c.QoS,
 		Retain: c.Retain, ClientID: c.ClientID, Username: c.Username, Peer: c.Peer,
 		Properties: properties, Timestamp: c.Time, Schemas: c.schemas,
 	}
@@ -154,7 +167,7 @@ func (c *Case) message() *lang.Message {
 
 // Run runs the case. The error says what is different from what was expected.
 func (c *Case) Run() error {
-	got, err := c.results()
+	got, err := c.allResults()
 	switch {
 	case err != nil && c.Fails == "":
 		return fmt.Errorf("expected a result, but: %w", err)
@@ -188,17 +201,17 @@ func (c *Case) results() (all []string, err error) {
 		return nil, err
 	}
 	err = c.statement.Run(m, func(o lang.Output) error {
-		var s []byte
-		var err error
-		if c.template != nil {
-			s, err = c.template.Append(nil, o)
-		} else {
-			s, err = o.AppendJSON(nil)
-		}
-		all = append(all, string(s))
+		text, err := c.textOf(o)
+		all = append(all, text)
 		return err
 	})
 	return all, err
+}
+
+// textOf returns a result as JSON, or the text of the template for it.
+func (c *Case) textOf(o lang.Output) (string, error) {
+	text, err := sink.Body(c.template, o)
+	return string(text), err
 }
 
 // same compares results by their values, unless they are texts of a template or no JSON.

@@ -3,6 +3,7 @@ package flowfile
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
@@ -83,11 +84,13 @@ func (in *Inputs) complete(
 
 // keyOf returns the key of a message, regardless of its results.
 func (m *Mode) keyOf(decoded *lang.Message) (value.Value, error) {
-	if m.key == nil && decoded.Event != "" && decoded.Topic == "" {
+	switch {
+	case m.KeysByTopic() && decoded.Event != "" && decoded.Topic == "":
 		return value.OfText(decoded.Event), nil
-	}
-	if m.key == nil {
+	case m.KeysByTopic():
 		return value.OfText(decoded.Topic), nil
+	case m.key == nil:
+		return value.Value{}, errNoKey
 	}
 	key, err := m.key.Eval(decoded)
 	switch {
@@ -97,6 +100,20 @@ func (m *Mode) keyOf(decoded *lang.Message) (value.Value, error) {
 		return key, errNoKey
 	}
 	return key, nil
+}
+
+// MessageOf is [mode.Result.Message]. A summary or a report gets its key as its topic, after mount, if
+// the keys are topics. One that begins with $ is left out, or it could pass for an event or a letter.
+func (f *Flow) MessageOf(r *mode.Result, mount string) (m *store.Message, isWhole bool) {
+	m, isWhole = r.Message()
+	if len(r.Origin) > 0 {
+		return m, isWhole
+	}
+	m.Topic = mount
+	if f.Mode != nil && f.Mode.KeysByTopic() && !strings.HasPrefix(r.Key, "$") {
+		m.Topic += r.Key
+	}
+	return m, isWhole
 }
 
 // Emit calls emit with a result of a mode, for the templates of a statement. decoded is its message

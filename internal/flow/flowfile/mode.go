@@ -49,7 +49,7 @@ type Mode struct {
 	mode.Settings
 	Keys ModeKeys // as they were written
 
-	key *lang.Expression // nil: the key is the topic
+	key *lang.Expression // nil: the key is the topic, or only a selected field
 	// keyField is the key if that is a bare name. A selected field with this name comes first.
 	keyField string
 	// needsPayload says that the actions read more of a message than its result.
@@ -68,7 +68,7 @@ const (
 var bareName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 
 // KeysByTopic reports whether the key is the topic of the message.
-func (m *Mode) KeysByTopic() bool { return m.key == nil }
+func (m *Mode) KeysByTopic() bool { return m.key == nil && m.keyField == "" }
 
 // NeedsClientAttrs reports whether the key reads client_attrs. m may be nil.
 func (m *Mode) NeedsClientAttrs() bool { return m != nil && m.key != nil && m.key.NeedsClientAttrs() }
@@ -124,7 +124,7 @@ func (r *reader) mode(id string, keys ModeKeys, statement *lang.Statement) *Mode
 	}
 	if statement != nil {
 		m.needsPayload = statement.Profile() == lang.AWS
-		in.readKey(m, statement.Profile())
+		in.readKey(m, statement)
 	}
 	return m
 }
@@ -167,12 +167,18 @@ func (r modeReader) checkCombination(keys ModeKeys) {
 	}
 }
 
-func (r modeReader) readKey(m *Mode, profile lang.Profile) {
+func (r modeReader) readKey(m *Mode, statement *lang.Statement) {
 	text := strings.TrimSpace(m.Keys.Key)
 	if text == "" || text == "topic" || text == "topic()" {
 		return
 	}
-	key, err := r.quota.ParseExpression(m.Keys.Key, profile)
+	if bareName.MatchString(text) {
+		m.keyField = text
+		if regexp.MustCompile(`\b(?i:as)\s+` + text + `\b`).MatchString(statement.Text()) {
+			return
+		}
+	}
+	key, err := r.quota.ParseExpression(m.Keys.Key, statement.Profile())
 	if err != nil {
 		r.wrongText(r.table+".key", err)
 		return
@@ -182,9 +188,6 @@ func (r modeReader) readKey(m *Mode, profile lang.Profile) {
 			"and give its name as the key")
 	}
 	m.key = key
-	if bareName.MatchString(text) {
-		m.keyField = text
-	}
 }
 
 // fitActions reports what the actions of a flow with a mode cannot do, and notes what they need.

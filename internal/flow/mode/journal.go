@@ -16,7 +16,7 @@ import (
 // these segments.
 
 // Version is that of segments and of results.
-const Version format.Version = 1
+const Version = format.FlowState
 
 // A Segment is a value in a store.
 type Segment struct {
