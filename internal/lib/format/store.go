@@ -36,6 +36,11 @@ const (
 	// The document of streams and queues is in ConsoleTable, under the key "streams".
 	Streams = Version(1)
 
+	// The document that says who learns and tries rules is in ConsoleTable, under the key
+	// "learning". What a node has recorded is in a file beside the store.
+	Learning       = Version(1)
+	LearningRecord = Version(1)
+
 	LogTable = "stream/logs"
 	Log      = Version(1)
 )

@@ -38,7 +38,7 @@ const checkEvery = 2 * time.Second
 // savedEvents are the kinds of events that are saved.
 var savedEvents = []reason.Event{
 	reason.Connected, reason.Disconnected, reason.Refused, reason.Denied, reason.Limited,
-	reason.Dropped, reason.Fault,
+	reason.Dropped, reason.Fault, reason.WouldDeny,
 }
 
 // Options are the dependencies of a Log.

@@ -26,12 +26,14 @@ const (
 	Limited      Event = "limited" // a limit forbids a subscription, or acts on messages
 	Dropped      Event = "dropped" // a message was not delivered, or not accepted
 	Fault        Event = "fault"   // an error in the broker itself
+	// WouldDeny is a request that was allowed, but that the rules on trial would deny.
+	WouldDeny Event = "would_deny"
 )
 
 // Events are all events.
 var Events = [...]Event{
 	Opened, Connected, Refused, Disconnected, Subscribed, Unsubscribed, Denied, Limited, Dropped,
-	Fault,
+	Fault, WouldDeny,
 }
 
 // A Reason says why an event has happened. It is not changed after it was made. docs/reasons.md has
@@ -94,6 +96,9 @@ func Word(cause fmt.Stringer) string { return strings.ReplaceAll(cause.String(),
 func Plain(e Event, cause string) string {
 	if e == Denied {
 		return "the rules do not allow it"
+	}
+	if e == WouldDeny {
+		return "the rules on trial would not allow it"
 	}
 	if e == Disconnected && cause == Crash.Cause {
 		return Crash.Text

@@ -40,7 +40,7 @@ func (t *Timeline) Observe(
 			tenant, why := find.Dropped(clientID, cause, topic)
 			t.note(&broker.Client{ID: clientID, Tenant: tenant}, why, topic)
 		},
-		Denied: func(a broker.Access) { t.denied(a, why) },
+		Denied: func(a broker.Access) { t.denied(a, &denials[a.Action], why) },
 		Panicked: func(c *broker.Client, _ any, _, _ []byte) {
 			t.note(c, &fault, "")
 		},
@@ -72,6 +72,24 @@ var denials = func() (all [broker.Actions]reason.Reason) {
 	}
 	return all
 }()
+
+// trialDenials is like denials, for the rules on trial.
+var trialDenials = func() (all [broker.Actions]reason.Reason) {
+	for i := range all {
+		all[i] = reason.Reason{Event: reason.WouldDeny, Cause: broker.Action(i).String()}
+	}
+	return all
+}()
+
+// WouldDeny adds an event for a request that the rules on trial would deny. rule returns the
+// deciding line. It is not called for what only repeats.
+func (t *Timeline) WouldDeny(a broker.Access, rule func() string) {
+	t.denied(a, &trialDenials[a.Action], func(broker.Access) *reason.Reason {
+		why := trialDenials[a.Action]
+		why.Text = rule()
+		return &why
+	})
+}
 
 // who identifies the client of an event. Events of one connection share it.
 type who struct {
@@ -167,10 +185,10 @@ func (t *Timeline) note(c *broker.Client, why *reason.Reason, topic string) {
 
 // denied is like note, for a denial. To find the reason takes some microseconds, so it does that
 // only for a new event, and without the lock.
-func (t *Timeline) denied(a broker.Access, why func(broker.Access) *reason.Reason) {
-	h := happening{
-		why: &denials[a.Action], key: t.keyOf(a.Client), now: time.Now().UnixNano(),
-	}
+func (t *Timeline) denied(
+	a broker.Access, general *reason.Reason, why func(broker.Access) *reason.Reason,
+) {
+	h := happening{why: general, key: t.keyOf(a.Client), now: time.Now().UnixNano()}
 	if a.Action != broker.ActionReceive { // there may be as many topics as messages
 		h.detail = maphash.Bytes(t.seed, a.Topic)
 	}

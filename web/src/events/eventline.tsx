@@ -18,6 +18,8 @@ function said(e: Event): string {
       return `refused: ${e.reason ?? e.cause ?? ''}`
     case 'denied':
       return `not authorized to ${ask[e.cause ?? ''] ?? e.cause ?? ''}`
+    case 'would_deny':
+      return `the rules on trial would not let it ${ask[e.cause ?? ''] ?? e.cause ?? ''}${e.reason ? ` (${e.reason})` : ''}`
     case 'dropped':
       return `dropped ${e.count === 1 ? 'a message' : `${exact(e.count)} messages`}: ${e.reason ?? e.cause ?? ''}`
     default:

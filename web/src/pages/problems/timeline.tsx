@@ -3,7 +3,7 @@ import { Events } from '../../events/events'
 import { Chip } from '../../ui/chip'
 import { Panel } from '../../ui/panel'
 
-const events = ['connected', 'disconnected', 'refused', 'denied', 'limited', 'dropped'] as const
+const events = ['connected', 'disconnected', 'refused', 'denied', 'would_deny', 'limited', 'dropped'] as const
 
 // Timeline is the timeline of the broker.
 export function Timeline() {
