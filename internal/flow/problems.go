@@ -70,7 +70,7 @@ func (e *ProblemEvent) message() (*store.Message, error) {
 func (s *Flows) runnersFor(m *store.Message) (all []*runner) {
 	for _, f := range s.current.Load().flows {
 		if f.problem == nil && f.takes(m.Topic) {
-			all = slices.Concat(all, f.runners)
+			all = slices.Concat(all, f.actionRunners())
 		}
 	}
 	return all

@@ -126,7 +126,7 @@ func (l *ledger) observe(o observation, now time.Time) (due []entry) {
 	defer l.mu.Unlock()
 	l.trim(now)
 	present := make(map[string]bool)
-	for _, p := range l.bounded(distinct(o.problems)) {
+	for _, p := range l.bounded(l.withoutRepeats(o.problems)) {
 		present[p.ID] = true
 		s := l.streakOf(p.ID)
 		s.seen, s.seenInRow, s.absent = s.seen+1, s.seenInRow+1, 0
@@ -211,20 +211,23 @@ func (l *ledger) trim(now time.Time) {
 	l.removeIf(func(e *entry) bool { return e.Resolved && !kept[e.ID] })
 }
 
-// distinct returns each problem once. It marks a warning about something that has an error, which
-// is not raised: a full disk, for example, also fails the writing of several files.
-func distinct(all []problem) (kept []problem) {
+// withoutRepeats returns each problem once. It leaves out a new warning about something that has an
+// error, or whose error is not resolved yet: a full disk also fails the writing of several files,
+// which are tried again only after a while.
+func (l *ledger) withoutRepeats(all []problem) (kept []problem) {
 	found := make(map[string]bool, len(all))
 	for i := range all {
 		found[all[i].ID] = true
 	}
-	taken := make(map[string]bool, len(all))
-	for _, p := range all {
+	isOutranked := func(p *problem) bool {
 		asError := p.Finding
 		asError.Severity = api.SeverityError
-		p.isOutranked = p.Finding.Severity != api.SeverityError &&
-			found[newProblem(p.Owner, asError, "").ID]
-		if !taken[p.ID] {
+		id := newProblem(p.Owner, asError, "").ID
+		return p.Finding.Severity != api.SeverityError && (found[id] || l.isRaised(id))
+	}
+	taken := make(map[string]bool, len(all))
+	for _, p := range all {
+		if !taken[p.ID] && (l.isRaised(p.ID) || !isOutranked(&p)) {
 			kept = append(kept, p)
 		}
 		taken[p.ID] = true
@@ -269,7 +272,6 @@ func (l *ledger) bounded(all []problem) (kept []problem) {
 		switch g := groupOf(&p); {
 		case l.isRaised(p.ID):
 			kept = append(kept, p)
-		case p.isOutranked:
 		case used[g] < g.limit():
 			used[g]++
 			kept = append(kept, p)

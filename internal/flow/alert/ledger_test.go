@@ -121,8 +121,10 @@ func TestAWarningNeitherRepeatsNorHidesAnError(t *testing.T) {
 	warning.Severity, info.Severity = "warning", "info"
 	a.run(10, warning, outage, info)
 	a.expect(t, "+bridge")
-	a.run(10, warning)
-	a.expect(t, "+bridge -bridge")
+	a.run(7, warning)
+	a.expect(t, "-bridge")
+	a.run(1, warning)
+	a.expect(t, "+bridge")
 	a.run(20, warning, outage)
 	a.expect(t, "+bridge")
 }

@@ -25,9 +25,6 @@ type problem struct {
 	ID      string      `json:"id"`
 	Owner   string      `json:"owner,omitempty"` // a tenant, or "" for the broker
 	Finding api.Finding `json:"finding"`
-
-	// isOutranked is set for a warning about something that also has an error.
-	isOutranked bool
 }
 
 // newProblem gives a finding its identity. Its text is no part of that, because texts have numbers
