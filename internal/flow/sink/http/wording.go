@@ -69,12 +69,15 @@ func subjectOfProblem(field func(name string) string) string {
 // aboutSilence describes the result of a flow with the key silence. ok is false for any other.
 func aboutSilence(result value.Value) (_ notification, ok bool) {
 	key, lastSeen := oneLine(result.Get("key").Text()), result.Get("last_seen")
-	if key == "" || !lastSeen.IsNumber() {
+	if key == "" || !lastSeen.Defined() {
 		return notification{}, false
 	}
 	switch result.Get("state").Text() {
 	case "silent":
-		last := readableTime(time.UnixMilli(lastSeen.Int()))
+		last := "none since the flow watches it"
+		if lastSeen.IsNumber() {
+			last = readableTime(time.UnixMilli(lastSeen.Int()))
+		}
 		return notification{
 			text: "Silent: " + key + "\nLast message: " + last, priority: highPriority,
 		}, true
