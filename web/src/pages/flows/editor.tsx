@@ -13,9 +13,11 @@ import { Unsaved } from '../../ui/unsaved'
 import { ActionFields } from './actionfields'
 import { isSparkplug, type Draft } from './draft'
 import { DryRun } from './dryrun'
+import { modeOf } from './modes'
 import { named, useFlows } from './queries'
 import { RangeRun } from './rangerun'
 import { requestRebirth } from './rebirth'
+import { StateFields } from './statefields'
 import { Statement } from './statement'
 import { newAction, tableOf } from './targets'
 
@@ -37,7 +39,8 @@ export function Editor({ old, saved, fixed, draft }: Props) {
   const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
   const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name)) ?? []
   const [asking, setAsking] = useState(false)
-  const table = profile === 'emqx' ? tableOf(flow.sql, draft) : undefined
+  const passesResults = !['window', 'silence'].includes(modeOf(flow)) // The other modes make results of their own.
+  const table = profile === 'emqx' && passesResults ? tableOf(flow.sql, draft) : undefined
   const offersRebirth = useMay('publish') && !old && isSparkplug(draft.topic)
   const [rebirth, setRebirth] = useState(true)
   const save = useMutation({
@@ -83,6 +86,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
           </div>
           <Statement text={flow.sql} profile={profile} onChange={(sql) => change({ sql })} />
           {!old && draft.omitted > 0 && <p className="warn">The payload has {draft.omitted} more fields, which the statement leaves out.</p>}
+          {(!fixed || modeOf(flow) !== 'each') && <StateFields keys={flow} error={save.error} onChange={change} />}
           {!fixed && (
             <>
               {actions.map((keys, i) => (

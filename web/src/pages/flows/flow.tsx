@@ -12,6 +12,7 @@ import { Health } from './health'
 import { Letters } from './letters'
 import { named, useFlows } from './queries'
 import { Remove } from './remove'
+import { SilentKeys } from './silentkeys'
 import { newAction } from './targets'
 import { Trace } from './trace'
 
@@ -23,6 +24,7 @@ export function FlowPage() {
   const navigate = useNavigate()
   const flow = useFlows().data?.items.find((f) => f.name === name)
   const fixed = !useMay('flows:write') || flow?.in_file === true
+  const mayReadKeys = useMay('payloads:read')
   const found = useQuery({
     queryKey: ['flow', name], gcTime: 0,
     queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { sql: draft.sql, actions: [newAction] }),
@@ -40,6 +42,7 @@ export function FlowPage() {
       )}
     >
       {flow && <Health flow={flow} title="Status" />}
+      {mayReadKeys && flow?.keys && flow.keys.silent > 0 && <SilentKeys name={name} count={flow.keys.silent} />}
       {flow && flow.dead_letters > 0 && <Letters name={name} />}
       <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} draft={draft} />}</Loaded>
       {flow && <Trace name={name} />}

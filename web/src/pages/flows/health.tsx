@@ -27,6 +27,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
       aside={(
         <span className="tools">
           {flow.dead_letters > 0 && <span className="bad">Dead letters: {exact(flow.dead_letters)}</span>}
+          {flow.keys && <span className="muted">Keys: {exact(flow.keys.count)}{flow.keys.silent > 0 && <span className="warn">, silent: {exact(flow.keys.silent)}</span>}</span>}
           <span className="mono muted break">{flow.topics.join(', ')}</span>
           <Pause flow={flow} />
         </span>

@@ -1,14 +1,17 @@
+import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { Page } from '../../ui/page'
 import { Tabs } from '../../ui/tabs'
 import { Findings } from './findings'
 import { History } from './history'
+import { NotifyMe } from './notifyme'
 import { Timeline } from './timeline'
 
 export function Problems() {
   const [{ part }] = useAddress()
+  const mayWriteFlows = useMay('flows:write')
   return (
-    <Page title="Problems" note="what needs attention">
+    <Page title="Problems" note="what needs attention" actions={mayWriteFlows && <NotifyMe />}>
       <Tabs
         label="Parts of this page"
         of={[

@@ -20,6 +20,7 @@ import { MessageList } from './messagelist'
 import { csvOf, useMessages, withPast, type Came } from './messages'
 import { Publish } from './publish'
 import { Numbers } from './numbers'
+import { TellSilence } from './tellsilence'
 
 export const textIn = (m: Came | undefined) => textOf(fromBase64(m?.payload))
 
@@ -45,6 +46,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
   const all = useMemo(() => withPast(live, past.messages), [live, past.messages])
   const mayRead = useMay('payloads:read')
   const own = useTenant()
+  const mayWriteFlows = useMay('flows:write')
   const mayPublish = useMay('publish')
   const [chosen, setChosen] = useState<Came>()
   const retained = useRetained(filter)
@@ -63,6 +65,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
         aside={(
           <span>
             <CreateFlow topic={shown?.topic ?? filter} data={data} />
+            {mayWriteFlows && <TellSilence filter={filter} messages={all} />}
             <Link className="button quiet" to="/retained" search={{ filter: wild ? filter : filter + '/#' }}>Retained</Link>
             <Button kind="quiet" onClick={close}>Close</Button>
           </span>
