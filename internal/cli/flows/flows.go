@@ -52,6 +52,10 @@ result:
   payload = '{"temp": 31.5}'
   want = '{"temp": 31.5}'
 
+For a flow with state, a case has a list of messages with their times instead:
+
+  messages = [{at = "0s", payload = '{"temp": 20}'}, {at = "30s", payload = '{"temp": 22}'}]
+
 The exit status is 0 if all cases passed, 1 if one failed, and 3 if a file is invalid.`,
 		Args: exit.AtLeastOne("FILE"),
 		RunE: func(cmd *cobra.Command, names []string) error {
