@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -369,4 +371,68 @@ func TestADryRunAppliesTheMode(t *testing.T) {
 	if got := strings.Join(results, ""); got != `{"n":1}{"n":3}` || steps[3].Outcome != "failed" {
 		t.Errorf("got %s from %+v", got, steps)
 	}
+}
+
+func TestTheStateOfATenantIsItsOwnAndWithinItsShare(t *testing.T) {
+	t.Parallel()
+	s := beginFleet(t, t.TempDir(), false, nil, "")
+	defer s.end()
+	s.limitMemory(32<<20, true)
+	d := flow.Definition{
+		SQL: "SELECT payload FROM 'in/+'", Actions: []flow.Keys{{"topic": "out"}},
+		ModeKeys: flowfile.ModeKeys{Changes: true, MaxKeys: 10_001},
+	}
+	s.refused(s.flows.SetFlow("a+f", d), "max_keys: expected at most 10000")
+	d.MaxKeys = 0
+	for _, name := range []string{"a+f", "a+g", "b+f"} {
+		s.must(s.flows.SetFlow(name, d))
+	}
+	s.refused(s.flows.SetFlow("a+h", d), "4 actions") // A stage counts as one.
+	const keys, share = 100, 128 << 10
+	for i := range keys {
+		s.publish(fmt.Sprint("$tenant/a/in/", i), strings.Repeat("x", 3000))
+	}
+	s.untilStage(func(f flow.Status, _ flow.ActionStatus) bool {
+		return f.Keys.Count+f.Letters == keys && f.Actions[0].Sent == int64(f.Keys.Count)
+	})
+	all := s.flows.List()
+	if kept := all[0].Keys.Count; kept*3000 > share || kept*3500 < share || all[2].Keys.Count != 0 {
+		t.Errorf("the tenants have %d and %d keys", kept, all[2].Keys.Count)
+	}
+	first, err := s.flows.ListKeys("a+f", flow.KeyQuery{Limit: 1})
+	if err != nil || first[0].Key != "in/0" {
+		t.Errorf("the first key is %v, %v", first, err)
+	}
+	s.must(s.flows.RemoveTenant("a"))
+	s.must(s.store.Scan(store.Range{Table: format.FlowStateTable, Prefix: "$flow/a+"},
+		func(key string, _ []byte) bool {
+			t.Errorf("the store still has %s", key)
+			return true
+		}))
+}
+
+func TestAStageWaitsForAnActionThatRefusesMessages(t *testing.T) {
+	t.Parallel()
+	var isDown atomic.Bool
+	isDown.Store(true)
+	to := serve(t, func(string) int {
+		if isDown.Load() {
+			return http.StatusServiceUnavailable
+		}
+		return http.StatusOK
+	})
+	file := strings.Replace(fmt.Sprintf(toServer, to.URL), "[flow.hot]", "[flow.hot]\nchanges = true", 1)
+	s := begin(t, t.TempDir(), file+"max_queued_messages = 2\nqueue_full = 'refuse'")
+	defer s.end()
+	for n := 1; n <= 2; n++ {
+		s.publishNumbers("a/b", n)
+		s.until(func(a flow.ActionStatus, _ int) bool { return a.Queue == n })
+	}
+	s.publishNumbers("a/b", 3)
+	s.untilStage(func(_ flow.Status, a flow.ActionStatus) bool {
+		return a.State == flow.Failing && a.Queue == 1
+	})
+	isDown.Store(false)
+	expect(t, to.got, `{"n":1}`, `{"n":2}`, `{"n":3}`)
+	s.untilStage(func(_ flow.Status, a flow.ActionStatus) bool { return a.State == flow.Running })
 }

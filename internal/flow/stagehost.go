@@ -112,14 +112,19 @@ func (f *running) awaitSwitch(ctx context.Context) {
 }
 
 // startDrain removes the stage that a flow without a mode may have had, in the background. The
-// messages that wait in it go to the actions.
+// messages that wait in it go to the actions. If the broker is alone, the stage gets no further ones
+// from the time that startDrain returns.
 func (f *running) startDrain() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
+	tried := make(chan struct{})
+	hasTried := sync.OnceFunc(func() { close(tried) })
 	done.Go(func() {
+		defer hasTried()
 		f.s.o.Broker.RunOnOne(ctx, f.stageID(), func(here context.Context) {
 			for failures := 0; here.Err() == nil; failures++ {
-				err := f.drain(here)
+				err := f.drain(here, hasTried)
+				hasTried()
 				if err == nil {
 					cancel()
 				} else if here.Err() == nil {
@@ -130,6 +135,9 @@ func (f *running) startDrain() (stop func()) {
 			}
 		})
 	})
+	if !f.s.clustered {
+		<-tried
+	}
 	return func() {
 		cancel()
 		done.Wait()
@@ -145,13 +153,17 @@ func (f *running) hasHadStage() (bool, error) {
 	return found, err
 }
 
-func (f *running) drain(ctx context.Context) error {
+// drain calls unsubscribed when the stage has no filters any more.
+func (f *running) drain(ctx context.Context, unsubscribed func()) error {
 	s, id := f.s, f.stageID()
 	if found, err := f.hasHadStage(); !found {
 		return err
 	}
 	if s.clustered {
 		f.awaitSwitch(ctx)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 	discarded, err := s.deleteState(id)
 	if err != nil {
@@ -165,6 +177,7 @@ func (f *running) drain(ctx context.Context) error {
 	c, err := s.o.Broker.ConsumeAfter(ctx, left.c, o)
 	if err == nil {
 		left.c = c
+		unsubscribed()
 		err = f.forwardAll(ctx, &left)
 	}
 	s.unsent.put(id, left)
