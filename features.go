@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/bridge"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
@@ -65,6 +66,7 @@ type services struct {
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
+	learning     *learnapi.Feature
 	machines     *fanout.Machines
 	values       *sharded.Values
 	bans         *guard.List
@@ -75,6 +77,12 @@ type services struct {
 
 // features lists the features, in the order in which they start. Tests add one.
 var features = []func(*services) part.Part{
+	func(v *services) part.Part {
+		if v.learning == nil {
+			return part.List{}
+		}
+		return v.learning // before the flows and bridges whose requests it records
+	},
 	func(v *services) part.Part {
 		if v.things == nil {
 			return part.List{}

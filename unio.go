@@ -62,10 +62,12 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/control"
+	"github.com/uniomq/unio/internal/access/learn"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/engine"
@@ -148,6 +150,7 @@ type Server struct {
 	access    *access.Access
 	review    *access.Review
 	console   *access.Console
+	learning  *learnapi.Feature
 	engine    *engine.Engine
 	cluster   *cluster.Part
 	memory    *memlimit.Watch
@@ -248,14 +251,15 @@ func (s *Server) make() {
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
 		TenantClient: s.tenantClientOf,
 	})
+	s.makeLearning()
 	var operations *api.Operations
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
-		authorizer: s.access.Judge(), client: s.clientOf, alone: s.alone,
+		authorizer: s.learning.Observing(s.access.Judge()), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
-		values: values, bans: s.access.Imposed,
+		values: values, bans: s.access.Imposed, learning: s.learning,
 		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
 	s.unserved.Served = servedBy(s.features)
@@ -286,8 +290,8 @@ func (s *Server) make() {
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
 		AWS: devices.Server,
 		API: httpapi.Options{
-			Authenticator: s.access.Authenticator, Authorizer: s.access.Authorizer,
-			Vouched: auth.Vouched, Log: log, Broker: b,
+			Authenticator: s.access.Authenticator, Vouched: auth.Vouched,
+			Authorizer: s.learning.Observing(s.access.Authorizer), Log: log, Broker: b,
 			Denied: func(a broker.Access) { s.observer.Events(false).Denied(a) },
 		},
 	})
@@ -306,6 +310,17 @@ func (s *Server) make() {
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
 		s.features, s.incidents, part.Starter(s.resumeOutages), operations,
 	}
+}
+
+// makeLearning makes the feature that learns and tries rules.
+func (s *Server) makeLearning() {
+	learner := learn.New(learn.Options{
+		Log: s.log, Broker: s.broker, Shared: s.cluster.Files, Level: s.cluster.Level,
+		WouldDeny: s.timeline.WouldDeny, Refresh: func() { s.engine.Refresh() }, Alone: s.alone,
+	})
+	s.learning = learnapi.New(
+		learnapi.Options{Learner: learner, Rules: s.access.Authorizer, Console: s.console})
+	s.tenants.OnDelete(s.learning.ForgetTenant)
 }
 
 // version lets the parts read Version late: a program sets it after New has made them.

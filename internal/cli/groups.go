@@ -20,7 +20,7 @@ var groups = []struct {
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Test a device:", []string{"advise"}},
 	{"Passwords, certificates, rules and stored data:", []string{
-		"passwd", "cert", "explain", "flow", "migrate", "db",
+		"passwd", "cert", "explain", "rules", "flow", "migrate", "db",
 	}},
 }
 

@@ -2,7 +2,10 @@ package acl
 
 import (
 	"errors"
+	"fmt"
+	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -21,7 +24,7 @@ var (
 // splitWords splits a line into words. A word that begins with # begins a comment.
 func splitWords(line string) ([]word, error) {
 	if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool {
-		return r < ' ' && r != '\t' || r == 0x7f
+		return isControl(r) && r != '\t'
 	}) {
 		return nil, errText
 	}
@@ -73,6 +76,11 @@ func quoted(s string) (text string, n int, err error) {
 			return b.String(), n + 1, nil
 		case '\\':
 			n++
+			if control, ok := escapedControl(s[n:]); ok {
+				b.WriteByte(control)
+				n += len("x00") - 1
+				continue
+			}
 			if n == len(s) || s[n] != '"' && s[n] != '\\' {
 				return "", 0, errEscape
 			}
@@ -80,6 +88,41 @@ func quoted(s string) (text string, n int, err error) {
 		b.WriteByte(s[n])
 	}
 	return "", 0, errQuote
+}
+
+// escapedControl parses the xHH after a backslash, which stands for a control character other than
+// NUL. A line cannot contain such a character itself.
+func escapedControl(s string) (control byte, ok bool) {
+	if len(s) < len("x00") || s[0] != 'x' {
+		return 0, false
+	}
+	code, err := strconv.ParseUint(s[1:3], 16, 8)
+	return byte(code), err == nil && code != 0 && isControl(rune(code))
+}
+
+func isControl(r rune) bool { return r < ' ' || r == 0x7f }
+
+// Quote returns a value of a condition that matches exactly this text, which must be UTF-8 without
+// NUL. In a topic filter, percent signs must also be doubled.
+func Quote(text string) string {
+	needsQuotes := func(r rune) bool {
+		return !unicode.IsGraphic(r) || unicode.IsSpace(r) || strings.ContainsRune(`"\,*%=`, r)
+	}
+	if text != "" && text[0] != '#' && !strings.ContainsFunc(text, needsQuotes) {
+		return text
+	}
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case isControl(r):
+			fmt.Fprintf(&b, `\x%02x`, r)
+		case r == '"' || r == '\\':
+			b.WriteString(`\` + string(r))
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return `"` + b.String() + `"`
 }
 
 // unquoted returns the text of the word. It returns false if any part of the word is quoted.

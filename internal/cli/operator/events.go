@@ -29,7 +29,7 @@ func eventName(e *timeline.Event) cell {
 	case reason.Refused, reason.Denied, reason.Limited, reason.Dropped, reason.Fault:
 		c.style = trouble
 	case reason.Opened, reason.Connected, reason.Disconnected, reason.Subscribed,
-		reason.Unsubscribed:
+		reason.Unsubscribed, reason.WouldDeny:
 	}
 	return c
 }

@@ -1,0 +1,184 @@
+package learn
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/access/auth"
+)
+
+// successorKey is what stays the same when a device gets a login: its client id. If the id is
+// generated, its prefix and the device's address stand in.
+type successorKey struct {
+	tenant, id string
+	address    netip.Addr
+}
+
+func (c *Client) successorKey() successorKey {
+	if c.Pooled {
+		return successorKey{c.Tenant, c.IDPrefix, c.Address}
+	}
+	return successorKey{tenant: c.Tenant, id: c.ID}
+}
+
+// successors returns for each anonymous Client the one that it has become, if its last connection
+// had a user name.
+func (r Record) successors() map[*Client]*Client {
+	latest := map[successorKey]*Client{}
+	for i := range r.Clients {
+		c := &r.Clients[i]
+		key := c.successorKey()
+		if !c.Internal && (latest[key] == nil || c.Began > latest[key].Began) {
+			latest[key] = c
+		}
+	}
+	found := map[*Client]*Client{}
+	for i := range r.Clients {
+		c := &r.Clients[i]
+		next := latest[c.successorKey()]
+		if c.Anonymous && !c.Internal && !next.Anonymous && next.Began > c.Began {
+			found[c] = next
+		}
+	}
+	return found
+}
+
+// withSuccessors returns a record in which the requests of anonymous clients are those of their
+// successors.
+func (r Record) withSuccessors() Record {
+	successors := r.successors()
+	next := Record{Clients: slices.Clone(r.Clients), Missed: r.Missed}
+	for i := range r.Clients {
+		if successor := successors[&r.Clients[i]]; successor != nil {
+			next.Clients[i] = *successor
+			next.Clients[i].Requests = r.Clients[i].Requests
+		}
+	}
+	return next
+}
+
+// A MissingLogin is a user name that nobody has checked, or an anonymous client.
+type MissingLogin struct {
+	Name      string    `json:"name" doc:"the username, or the client id; an id that ends with * is generated anew for each connection"`
+	Anonymous bool      `json:"anonymous" doc:"false: the client sends a username that was never checked"`
+	Clients   int       `json:"clients" doc:"how many client ids use the name"`
+	Address   string    `json:"address,omitempty" doc:"of the last connection"`
+	Last      time.Time `json:"last"`
+}
+
+// MissingLogins returns who has not logged in with a checked password, the users first. It leaves
+// out the anonymous clients that have a successor, and the clients of tenants.
+func (r Record) MissingLogins() []MissingLogin {
+	r = r.withSuccessors()
+	loggedIn, clients := map[Identity]bool{}, map[Identity][]*Client{}
+	for i := range r.Clients {
+		if c := &r.Clients[i]; c.Tenant == "" && !c.Internal {
+			loggedIn[c.Identity] = loggedIn[c.Identity] || c.LoggedIn
+			clients[c.Identity] = append(clients[c.Identity], c)
+		}
+	}
+	all := []MissingLogin{}
+	for _, who := range slices.SortedFunc(maps.Keys(clients), compareIdentities) {
+		if !loggedIn[who] || who.Anonymous { // Rules take a certificate without a user for anonymous.
+			all = append(all, missingLoginOf(who, clients[who]))
+		}
+	}
+	return all
+}
+
+func missingLoginOf(who Identity, clients []*Client) MissingLogin {
+	latest := slices.MaxFunc(clients,
+		func(a, b *Client) int { return cmp.Compare(a.lastActive(), b.lastActive()) })
+	distinct, _ := Record{Clients: copies(clients)}.Count()
+	m := MissingLogin{
+		Name: who.Name, Anonymous: who.Anonymous, Clients: distinct,
+		Last: time.Unix(latest.lastActive(), 0).UTC(),
+	}
+	if who.Prefix {
+		m.Name += "*"
+	}
+	if latest.Address.IsValid() {
+		m.Address = latest.Address.String()
+	}
+	return m
+}
+
+func copies(clients []*Client) (all []Client) {
+	for _, c := range clients {
+		all = append(all, *c)
+	}
+	return all
+}
+
+// A fingerprint lets a password be compared with the one that a client has sent. It is keyed with a
+// secret that only this process has.
+type fingerprint [16]byte
+
+func (l *Learner) fingerprintOf(password []byte) fingerprint {
+	mac := hmac.New(sha256.New, l.secret)
+	mac.Write(password)
+	return fingerprint(mac.Sum(nil))
+}
+
+// passwordWatcher is the broker's Authenticator while the broker learns. It notes the fingerprints
+// of the passwords that are accepted without a check.
+type passwordWatcher struct {
+	*auth.Authenticator
+	learner  *Learner
+	recorder *recorder
+}
+
+// Authenticate implements broker.Authenticator.
+func (w passwordWatcher) Authenticate(ctx context.Context, c *broker.Client, pw []byte) error {
+	err := w.Authenticator.Authenticate(ctx, c, pw)
+	if err != nil || !c.HasUsername || c.LoggedIn {
+		return err
+	}
+	sent := w.learner.fingerprintOf(pw)
+	w.recorder.change(c, func(_ *subject, owner *client) bool {
+		owner.password, owner.hasPassword = sent, true
+		return true
+	})
+	return nil
+}
+
+// A PasswordMatch says how a password compares with what the clients of a user have last sent.
+type PasswordMatch struct {
+	Same      int `json:"same" doc:"how many clients sent this password when they last connected"`
+	Different int `json:"different" doc:"how many sent another one, or none"`
+	Unknown   int `json:"unknown" doc:"how many have not connected since learning began, or since the last restart"`
+}
+
+// ComparePassword compares a password with those that a user's clients have sent to this node.
+func (l *Learner) ComparePassword(user, password string) (m PasswordMatch) {
+	r := l.scopeOf("").recorder
+	if r == nil {
+		return m
+	}
+	typed := l.fingerprintOf([]byte(password))
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	s := r.subjects[Identity{Name: user}]
+	if s == nil {
+		return m
+	}
+	for _, c := range s.clients {
+		switch {
+		case c.facts.LoggedIn || c.connects == 0:
+		case !c.hasPassword:
+			m.Unknown++
+		case hmac.Equal(c.password[:], typed[:]):
+			m.Same++
+		default:
+			m.Different++
+		}
+	}
+	return m
+}

@@ -1,0 +1,289 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/access/learn"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/admin/learnapi"
+	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// maxRulesText is the size in bytes of the longest text that the broker tries.
+const maxRulesText = 256 << 10
+
+// rulesTarget has the flags of "unio rules".
+type rulesTarget struct {
+	*target
+	length                   string
+	status, stop, forget     bool
+	inherit, refuseAnonymous bool
+}
+
+// rulesCommand returns the command "unio rules".
+func rulesCommand(t *target) *cobra.Command {
+	x := &rulesTarget{target: t}
+	learning := &cobra.Command{
+		Use: "learn", Short: "Record what clients do",
+		Long: `Learn makes the broker record the requests that it allows, on all nodes of a
+cluster. It returns at once, and the recording ends by itself. An existing record is continued.`,
+		Args: exit.NoArguments, RunE: t.asks(x.learn),
+	}
+	x.addPeriodFlags(learning, "7d", "the record")
+	suggest := &cobra.Command{
+		Use: "suggest", Short: "Print the least rules that allow what was recorded",
+		Args: exit.NoArguments, RunE: t.asks(x.suggest),
+	}
+	suggest.Flags().BoolVar(&x.inherit, "inherit", false,
+		"give the requests of an anonymous client to the user that it has logged in as since")
+	suggest.Flags().BoolVar(&x.refuseAnonymous, "refuse-anonymous", false,
+		"like --inherit, and refuse all clients without a username")
+	try := &cobra.Command{
+		Use: "try [FILE]", Short: "Try rules without enforcing them, or show what they would deny",
+		Long: `Try makes the broker evaluate a rules file beside the active rules, and enforces
+nothing. The FILE - is the standard input. Without a FILE, it shows what the rules on trial would
+have denied so far.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return exit.Usage(exit.Invalid, errors.New("expected at most one FILE"))
+			}
+			return nil
+		},
+		RunE: t.asks(x.try),
+	}
+	x.addPeriodFlags(try, "1d", "the result")
+	unused := &cobra.Command{
+		Use: "unused", Short: "List the active lines that no recorded request needs",
+		Args: exit.NoArguments, RunE: t.asks(x.unused),
+	}
+	return group("rules", "Learn access rules from traffic, and try them",
+		"Rules records what clients do, suggests rules for it, and tries rules. It applies nothing.",
+		learning, suggest, try, unused)
+}
+
+func (t *rulesTarget) addPeriodFlags(cmd *cobra.Command, byDefault, results string) {
+	fs := cmd.Flags()
+	fs.StringVar(&t.length, "for", "",
+		"end after this `TIME`, such as 30m, 12h or 7d; "+byDefault+" by default")
+	fs.BoolVar(&t.status, "status", false, "only show the state")
+	fs.BoolVar(&t.stop, "stop", false, "stop now, and keep "+results)
+	fs.BoolVar(&t.forget, "forget", false, "stop now, and discard "+results)
+}
+
+// control starts, stops or shows learning or a trial, and decodes the state into status. start is
+// the body that starts it, or nil if the arguments do not ask for that.
+func (t *rulesTarget) control(
+	cmd *cobra.Command, c *client.Client, path string, start map[string]any, status any,
+) error {
+	length, err := period(t.length)
+	switch {
+	case err != nil:
+		return exit.Usage(exit.Invalid, fmt.Errorf("--for: %w", err))
+	case start == nil && length > 0:
+		return exit.Usage(exit.Invalid, errors.New("expected --for only with a start"))
+	case t.status && (t.stop || t.forget):
+		return exit.Usage(exit.Invalid, errors.New("expected --status without --stop or --forget"))
+	case length > 90*24*time.Hour:
+		return exit.Usage(exit.Invalid, errors.New("--for: expected at most 90d"))
+	case start != nil:
+		if length > 0 {
+			start["seconds"] = int64((length + time.Second - 1) / time.Second)
+		}
+		return c.Do(cmd.Context(), http.MethodPost, path, nil, start, status)
+	case t.stop || t.forget:
+		query := url.Values{"forget": {strconv.FormatBool(t.forget)}}
+		if err := c.Do(cmd.Context(), http.MethodDelete, path, query, nil, nil); err != nil {
+			return err
+		}
+	}
+	return c.Do(cmd.Context(), http.MethodGet, path, nil, nil, status)
+}
+
+func (t *rulesTarget) mayStart() bool { return !t.status && !t.stop && !t.forget }
+
+func (t *rulesTarget) learn(cmd *cobra.Command, c *client.Client, _ []string) error {
+	var start map[string]any
+	if t.mayStart() {
+		start = map[string]any{}
+	}
+	var s learnapi.LearningStatus
+	if err := t.control(cmd, c, "/rules/learning", start, &s); err != nil {
+		return err
+	}
+	warnOfGaps(cmd, s.Missing, s.Missed)
+	if s.State == "running" && !s.Persistent {
+		warn(cmd, "persistence is off, so a restart ends the learning and loses the record.")
+	}
+	out := cmd.OutOrStdout()
+	if t.asJSON {
+		return writeJSON(out, s)
+	}
+	if s.State == "off" {
+		_, err := fmt.Fprintln(out, "Nothing is recorded. 'unio rules learn' starts.")
+		return err
+	}
+	fmt.Fprintf(out, "%s Recorded: %s. 'unio rules suggest' prints rules for them.\n",
+		describePeriod("Learning", s.PeriodStatus),
+		&learn.Impact{Requests: s.Requests, Clients: s.Clients})
+	if !t.status || s.WithoutLogin == 0 {
+		return nil
+	}
+	tab := table{names: []string{"WITHOUT A LOGIN", "SENDS", "ADDRESS", "LAST SEEN"}}
+	for _, m := range s.MissingLogins {
+		sends := "a username that nobody checks"
+		if m.Anonymous {
+			sends = "no username"
+		}
+		tab.add(text(m.Name), text(sends), text(m.Address), age(m.Last))
+	}
+	return tab.print(cmd)
+}
+
+func describePeriod(what string, p learnapi.PeriodStatus) string {
+	until := p.Until.Local().Format(time.DateTime)
+	if p.State == "running" {
+		return what + " runs until " + until + "."
+	}
+	return what + " ended at " + until + "."
+}
+
+func warn(cmd *cobra.Command, sentence string) {
+	fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", sentence)
+}
+
+// warnOfGaps says what a record lacks.
+func warnOfGaps(cmd *cobra.Command, missingNodes []string, missed int64) {
+	if len(missingNodes) > 0 {
+		warn(cmd, "the clients of these nodes are left out, because they have not answered: "+
+			strings.Join(missingNodes, ", "))
+	}
+	if missed > 0 {
+		warn(cmd, fmt.Sprintf("%d requests did not fit into the record.", missed))
+	}
+}
+
+func (t *rulesTarget) suggest(cmd *cobra.Command, c *client.Client, _ []string) error {
+	query := url.Values{
+		"inherit":          {strconv.FormatBool(t.inherit)},
+		"refuse_anonymous": {strconv.FormatBool(t.refuseAnonymous)},
+	}
+	var s learnapi.RulesSuggestion
+	if err := c.Do(cmd.Context(), http.MethodGet, "/rules/suggestion", query, nil, &s); err != nil {
+		return err
+	}
+	warnOfGaps(cmd, s.Missing, 0)
+	if t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), s)
+	}
+	_, err := io.WriteString(cmd.OutOrStdout(), s.Text)
+	return err
+}
+
+func readRules(cmd *cobra.Command, file string) (string, error) {
+	if file != "-" {
+		content, err := files.Read(file, maxRulesText)
+		return string(content), err
+	}
+	content, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxRulesText+1))
+	if len(content) > maxRulesText {
+		return "", errors.New("expected at most 256 KiB of rules")
+	}
+	return string(content), err
+}
+
+func (t *rulesTarget) try(cmd *cobra.Command, c *client.Client, args []string) error {
+	var start map[string]any
+	if len(args) > 0 {
+		if !t.mayStart() {
+			return exit.Usage(exit.Invalid,
+				errors.New("expected no FILE with --status, --stop or --forget"))
+		}
+		rules, err := readRules(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		start = map[string]any{"text": rules}
+	}
+	var s learnapi.TrialStatus
+	if err := t.control(cmd, c, "/rules/trial", start, &s); err != nil {
+		return err
+	}
+	warnOfGaps(cmd, s.Missing, 0)
+	for _, w := range s.Warnings {
+		warn(cmd, w)
+	}
+	out := cmd.OutOrStdout()
+	switch {
+	case t.asJSON:
+		return writeJSON(out, s)
+	case s.State == "off":
+		_, err := fmt.Fprintln(out, "No rules are on trial. 'unio rules try FILE' starts.")
+		return err
+	case start != nil:
+		fmt.Fprintln(out, describePeriod("The trial", s.PeriodStatus),
+			"Nothing is enforced. 'unio rules try' shows what the rules would deny.")
+		return printImpact(cmd, c, s.Text)
+	}
+	fmt.Fprintf(out, "%s The rules would have denied %s.\n",
+		describePeriod("The trial", s.PeriodStatus), &s.Impact)
+	if s.Unlisted > 0 {
+		warn(cmd, fmt.Sprintf("%d further denials did not fit into the list.", s.Unlisted))
+	}
+	return printDenials(cmd, s.Denials)
+}
+
+// printImpact prints the recorded requests that rules deny, if there is a record.
+func printImpact(cmd *cobra.Command, c *client.Client, rules string) error {
+	var impact api.RulesImpact
+	body := map[string]string{"text": rules}
+	err := c.Do(cmd.Context(), http.MethodPost, "/rules/impact", nil, body, &impact)
+	if err != nil || !impact.Recorded {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "They deny %s seen since %s.\n", &impact.Impact,
+		impact.Since.Local().Format(time.DateTime))
+	return printDenials(cmd, impact.Denials)
+}
+
+func printDenials(cmd *cobra.Command, denials []learn.Denial) error {
+	if len(denials) == 0 {
+		return nil
+	}
+	tab := table{names: []string{"CLIENT", "USER", "ACTION", "TOPIC", "TIMES", "LAST", "RULE"}}
+	for _, d := range denials {
+		name := d.Client
+		if d.Tenant != "" {
+			name += " in " + d.Tenant
+		}
+		tab.add(text(name), text(d.User), text(d.Action), text(d.Topic), number(count(d.Count)),
+			age(d.Last), text(d.Rule))
+	}
+	return tab.print(cmd)
+}
+
+func (t *rulesTarget) unused(cmd *cobra.Command, c *client.Client, _ []string) error {
+	var found learnapi.UnusedRules
+	if err := c.Do(cmd.Context(), http.MethodGet, "/rules/unused", nil, nil, &found); err != nil {
+		return err
+	}
+	warnOfGaps(cmd, found.Missing, found.Missed)
+	if t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), found.Items...)
+	}
+	tab := table{names: []string{"FILE", "LINE", "RULE"}}
+	for _, r := range found.Items {
+		tab.add(text(r.File), number(strconv.Itoa(r.Line)), text(r.Text))
+	}
+	return tab.print(cmd)
+}
