@@ -6,14 +6,16 @@ import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
+import { Learn } from './learn'
 import { Limits } from './limits'
 import { RulesEditor } from './ruleseditor'
 import { RulesText } from './rulestext'
+import { UnusedLines } from './unused'
 
 // Rules shows the console's own access rules, and those of the files.
 export function Rules() {
   const may = useMay('access:write')
-  const [editing, setEditing] = useState(false)
+  const [editing, setEditing] = useState<{ proposed?: string }>()
   const found = useQuery({
     queryKey: ['rules'], queryFn: () => Promise.all([body(api.GET('/api/v1/rules')), body(api.GET('/api/v1/rules/console'))]),
   })
@@ -22,9 +24,9 @@ export function Rules() {
       {([{ items }, { text }]) => (
         <>
           {editing
-            ? <RulesEditor saved={text} close={() => setEditing(false)} />
+            ? <RulesEditor saved={text} proposed={editing.proposed} close={() => setEditing(undefined)} />
             : (
-                <Panel title="Console rules" aside={may && <Button onClick={() => setEditing(true)}>Edit rules</Button>}>
+                <Panel title="Console rules" aside={may && <Button onClick={() => setEditing({})}>Edit rules</Button>}>
                   {text.trim()
                     ? <RulesText file="(console)" text={text} />
                     : (
@@ -34,6 +36,8 @@ export function Rules() {
                       )}
                 </Panel>
               )}
+          {!editing && <Learn edit={(proposed) => setEditing({ proposed })} />}
+          <UnusedLines />
           <Limits />
           {items.map((f) => (
             <Panel key={f.file} title={<span className="mono">{f.file}</span>} aside={<span className="faint">{f.option}</span>}>

@@ -1,8 +1,10 @@
 import { useQueryClient, useMutation } from '@tanstack/react-query'
 import { useState } from 'react'
 import { api, Problem, type Schemas } from '../../api/client'
+import { plural } from '../../format/number'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
+import { useLearning } from './learning'
 import { placesOf } from './places'
 import type { User } from './users'
 
@@ -29,6 +31,8 @@ export function UserDialog({ of: old, suggested = '', all, close }: Props) {
   })
   const wrongName = !old && save.error instanceof Problem && save.error.field === 'body.name' ? save.error.message : undefined
   const exists = all?.items.some((u) => u.name === name && u.file === file)
+  const isFirst = all?.files.length === 0 && all.items.length === 0
+  const lockedOut = useLearning().data?.missing_logins.filter((m) => !m.anonymous && m.name !== name) ?? []
   return (
     <Modal
       title={old ? `New password for ${old.name}` : 'New user'} action={old ? 'Save' : 'Create'} busy={save.isPending}
@@ -47,10 +51,16 @@ export function UserDialog({ of: old, suggested = '', all, close }: Props) {
       <Field label="Password">
         <input type="password" autoComplete="new-password" required value={password} onChange={(e) => setPassword(e.target.value)} />
       </Field>
-      {all?.files.length === 0 && all.items.length === 0 && (
+      {isFirst && (
         <p className="warn">
           With the first user, the broker checks all user names, and disconnects clients with other ones. Clients without a
           name can connect as long as <code>allow_anonymous</code> is true.
+        </p>
+      )}
+      {isFirst && lockedOut.length > 0 && (
+        <p className="bad">
+          Devices use {plural(lockedOut.length, 'other username')}, such as {lockedOut[0]?.name}, and would be locked out. Under
+          Rules, Logins, you can create all of these users at once.
         </p>
       )}
     </Modal>
