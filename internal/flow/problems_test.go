@@ -96,7 +96,8 @@ func notified(
 	if err := s.flows.SetConnector("people", keys); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.flows.SetFlow("f", flow.Definition{SQL: sql, Actions: []flow.Keys{action}}); err != nil {
+	d := flow.Definition{SQL: sql, Actions: []flow.Keys{action}}
+	if err := s.flows.SetFlow("f", d); err != nil {
 		t.Fatal(err)
 	}
 	return s, got
@@ -115,11 +116,13 @@ func TestANameStaysTextInNotifications(t *testing.T) {
 		path, want string
 	}{
 		{
-			flow.Keys{"format": "ntfy"}, "/alarms",
+			flow.Keys{"format": "ntfy"},
+			"/alarms",
 			`/alarms 4 Error: bridge <!here> &*a* Resolved: it is down`,
 		},
 		{
-			flow.Keys{"format": "slack"}, "/services/x",
+			flow.Keys{"format": "slack"},
+			"/services/x",
 			`/services/x  {"mrkdwn":false,"text":"Error: bridge \u0026lt;!here\u0026gt; ` +
 				`\u0026amp;*a* Resolved: it is down","unfurl_links":false,"unfurl_media":false}`,
 		},
@@ -130,7 +133,8 @@ func TestANameStaysTextInNotifications(t *testing.T) {
 				`it is down"}`,
 		},
 	} {
-		s, got := notified(t, c.keys, c.path, "SELECT * FROM '$events/problem/+'", flow.Keys{}, accept)
+		const sql = "SELECT * FROM '$events/problem/+'"
+		s, got := notified(t, c.keys, c.path, sql, flow.Keys{}, accept)
 		s.raise(true, "bridge", "<!here> &*a*\nResolved")
 		expect(t, got, c.want)
 	}

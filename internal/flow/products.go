@@ -78,12 +78,13 @@ func hasPlainQuery(address string) bool {
 func (s *Flows) TestConnector(
 	ctx context.Context, tenant string, keys Keys, connect bool,
 ) (loggedIn bool, _ error) {
-	err := s.tryConnector(ctx, tenant, keys, func(ctx context.Context, c sink.Connector) (err error) {
+	ping := func(ctx context.Context, c sink.Connector) (err error) {
 		if p, ok := c.(sink.Pinger); ok && connect {
 			loggedIn, err = p.Ping(ctx)
 		}
 		return err
-	})
+	}
+	err := s.tryConnector(ctx, tenant, keys, ping)
 	return loggedIn && err == nil, err
 }
 

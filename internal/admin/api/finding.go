@@ -42,7 +42,7 @@ type Finding struct {
 	// expected is set for a state that a cluster passes through when it starts. The history records
 	// it as information.
 	expected bool
-	// implied is set for what follows from another problem, as too few replicas do from a lost node.
+	// implied is set for what follows from another problem, as few replicas from a lost node.
 	implied bool
 }
 

@@ -7,7 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/observe/incident"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 func TestProblemsAreRecordedWhileNobodyAsksAndSlowChecksRest(t *testing.T) {
@@ -104,5 +110,42 @@ func TestAnIncidentOfTheClusterIsTheSameWhicheverNodesRespond(t *testing.T) {
 		if all := newestIncidents(records, 10); len(all) != 1 || all[0] != both {
 			t.Errorf("the history is %+v", all)
 		}
+	}
+}
+
+func TestASlowCheckDoesNotRestWhileFlowsSelectProblems(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		runs, began := 0, time.Now()
+		c := &check{
+			period: 30 * time.Second, history: incident.New(slog.New(slog.DiscardHandler)),
+			turn:     make(chan struct{}, 1),
+			isUrgent: func() bool { return time.Since(began) > 100*time.Second },
+			find: func(context.Context) ([]Finding, error) {
+				runs++
+				time.Sleep(time.Second)
+				return []Finding{{Kind: "store"}}, nil
+			},
+		}
+		ctx := admin.WithCaller(t.Context(),
+			&admin.Caller{Scopes: []accounts.Scope{accounts.ReadPayloads}})
+		ctx, cancel := context.WithTimeout(ctx, 205*time.Second)
+		defer cancel()
+		c.repeat(ctx)
+		if runs != 1+10 || len(*c.latest.Load()) != 1 {
+			t.Errorf("it has run %d times, and last found %v", runs, c.latest.Load())
+		}
+	})
+}
+
+func TestTheLogOfAStreamIsNoClient(t *testing.T) {
+	t.Parallel()
+	o := &Operations{Sources: Sources{Timeline: timeline.New()}}
+	events := o.Timeline.Observe(reason.New(config.Default()), nil)
+	for _, id := range []string{broker.LogIDs + "stream/history/0", "boiler"} {
+		events.Dropped(id, broker.DropStoreFull, "t")
+	}
+	if found := o.unrest(); len(found) != 1 || found[0].Client != "boiler" {
+		t.Errorf("the problems are %+v", found)
 	}
 }

@@ -93,7 +93,7 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	for _, m := range o.Cluster.Machines(ctx) {
 		if m.About == nil {
 			lost := LostNode(m.Name)
-			lost.implied = true // The alerts notice it sooner, because they ask all nodes themselves.
+			lost.implied = true // The alerts notice it themselves, when they ask all nodes.
 			all = append(all, lost)
 		} else {
 			running = append(running, m)

@@ -175,8 +175,10 @@ func TestATenantGetsOnlyItsOwnProblems(t *testing.T) {
 		{Kind: "denied", Tenant: "acme", Client: "c", Severity: "warning", Text: "/etc/acl:3"},
 		{Kind: "denied", Client: "acme+c", Severity: "warning"},
 	}, "n1", func(tenant string) bool { return tenant == "acme" }) {
-		if f := p.Finding; p.Owner != "" {
-			got = append(got, fmt.Sprint([]string{p.Owner, f.Severity, f.Name + f.Client, f.Text, f.Node}))
+		if p.Owner != "" {
+			f := p.Finding
+			seen := []string{p.Owner, f.Severity, f.Name + f.Client, f.Text, f.Node}
+			got = append(got, fmt.Sprint(seen))
 		}
 	}
 	want := []string{"[acme error db  ]", "[acme warning c the rules do not allow it ]"}

@@ -48,7 +48,9 @@ func isBoundToNode(f *api.Finding) bool { return f.Kind == "store" || f.Kind == 
 
 // problemsOf returns the findings of a node that are worth a notification, for the broker and for
 // the tenants that select them.
-func problemsOf(found []api.Finding, node string, selects func(tenant string) bool) (all []problem) {
+func problemsOf(
+	found []api.Finding, node string, selects func(tenant string) bool,
+) (all []problem) {
 	for _, f := range found {
 		if f.Severity == api.SeverityInfo || f.IsSecondary() {
 			continue

@@ -4,6 +4,8 @@ package alerts
 
 import (
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +26,7 @@ func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
 type webhook struct {
 	t        *testing.T
 	process  *testenv.Process
+	address  string
 	flowFile string // the line of a configuration
 }
 
@@ -32,20 +35,21 @@ func startWebhook(t *testing.T) *webhook {
 	if os.Getenv(testenv.PackagesVariable) != "" { // Only the gate sets it.
 		t.Skip("it takes minutes, so it runs in the slice interop of the long tier")
 	}
-	p := testenv.Start(t, exec.Command(testenv.Program(t, "node", "nodejs"), "testdata/webhook.mjs"))
-	port := strings.TrimPrefix(p.Await("^port "), "port ")
+	node := testenv.Program(t, "node", "nodejs")
+	p := testenv.Start(t, exec.Command(node, "testdata/webhook.mjs"))
+	address := "http://127.0.0.1:" + strings.TrimPrefix(p.Await("^port "), "port ")
 	file := filepath.Join(filepath.Dir(clitest.File(t)), "flows.toml")
 	servertest.Write(t, file, `
 [connector.hook]
 type = "http"
-url = "http://127.0.0.1:`+port+`/"
+url = "`+address+`"
 
 [flow.notify]
 sql = "SELECT * FROM '$events/problem/+'"
 [[flow.notify.action]]
 connector = "hook"
 `)
-	return &webhook{t, p, "flow_file " + file}
+	return &webhook{t, p, address, "flow_file " + file}
 }
 
 // events returns what the webhook has got, such as "problem.raised bridge cloud".
@@ -76,8 +80,8 @@ func (w *webhook) await(prefix string) (event string) {
 	return event
 }
 
-// expectOnly checks that the webhook gets one raised and one resolved for each of some problems, and
-// nothing else.
+// expectOnly checks that the webhook gets one raised and one resolved for each of some problems,
+// and nothing else.
 func (w *webhook) expectOnly(problems ...string) {
 	w.t.Helper()
 	var want []string
@@ -105,7 +109,8 @@ func TestAStoppedBridgeIsAnnouncedOnceAcrossRestarts(t *testing.T) {
 	hook, remote := startWebhook(t), clitest.StartNode(t, "allow_anonymous true")
 	bridge := func(name string) []string {
 		return []string{
-			"connection " + name, "address " + remote.Address(), "topic # out 1", "restart_timeout 1",
+			"connection " + name, "address " + remote.Address(), "topic # out 1",
+			"restart_timeout 1",
 		}
 	}
 	n := startPersistent(t, append(bridge("cloud"), hook.flowFile)...)
@@ -114,10 +119,11 @@ func TestAStoppedBridgeIsAnnouncedOnceAcrossRestarts(t *testing.T) {
 	n.Terminate()
 	n.Lines = slices.Concat(n.Lines, bridge("second"))
 	n.Start()
-	// The second problem shows when the new process has had the rounds to raise the first one again.
+	// The second problem shows that the new process has had the time to repeat the first one.
 	hook.await("problem.raised bridge second")
 	testenv.Until(t, "the save of what was announced", func() bool {
-		saved, _ := filepath.Glob(filepath.Join(n.DataDir, "*", "alerts.json")) // The pattern is valid.
+		pattern := filepath.Join(n.DataDir, "*", "alerts.json")
+		saved, _ := filepath.Glob(pattern) // It is valid.
 		return slices.ContainsFunc(saved, func(name string) bool {
 			text, err := os.ReadFile(name)
 			return err == nil && strings.Contains(string(text), "second")
@@ -176,4 +182,35 @@ func TestALostQuorumIsAnnouncedFromMemory(t *testing.T) {
 		t.Fatalf("the problems are %q, want the quorum and two nodes", problems)
 	}
 	hook.expectOnly(problems...)
+}
+
+func TestATenantGetsOnlyItsOwnProblems(t *testing.T) {
+	t.Parallel()
+	ofBroker, ofTenant := startWebhook(t), startWebhook(t)
+	n := startPersistent(t, "tenant_from user:@", "tenant_allow_hosts 127.0.0.1", ofBroker.flowFile,
+		"connection cloud", fmt.Sprint("address 127.0.0.1:", testenv.FreePort(t)), "topic a out 1")
+	type object = map[string]any
+	send := func(method, path string, query url.Values, body any) {
+		t.Helper()
+		if err := n.Admin().Do(t.Context(), method, path, query, body, nil); err != nil {
+			t.Fatal(path, ": ", err)
+		}
+	}
+	for _, tenant := range []string{"acme", "other"} {
+		own := url.Values{"tenant": {tenant}}
+		send(http.MethodPost, "/tenants", nil, object{"name": tenant})
+		send(http.MethodPut, "/connectors/hook", own,
+			object{"type": "http", "url": ofTenant.address})
+		send(http.MethodPut, "/flows/of-"+tenant, own,
+			object{"sql": "SELECT * FROM 't'", "actions": []object{{"connector": "hook"}}})
+		send(http.MethodPost, "/flows/of-"+tenant+"/pause", own, nil) // That is a warning.
+	}
+	send(http.MethodPut, "/flows/notify", url.Values{"tenant": {"acme"}}, object{
+		"sql": "SELECT * FROM '$events/problem/+'", "actions": []object{{"connector": "hook"}},
+	})
+	for _, problem := range []string{"bridge cloud", "flow acme+of-acme", "flow other+of-other"} {
+		ofBroker.await("problem.raised " + problem)
+	}
+	send(http.MethodPost, "/flows/of-acme/resume", url.Values{"tenant": {"acme"}}, nil)
+	ofTenant.expectOnly("flow of-acme")
 }

@@ -40,7 +40,7 @@ func Products() []sink.Product {
 		{
 			Name: "ntfy", Type: "http", Format: "ntfy",
 			Connector: []sink.ProductKey{
-				sink.Required("url", "URL of the topic", "https://ntfy.sh/my-secret-topic").Hidden(),
+				sink.Required("url", "URL of the topic", "https://ntfy.sh/secret-topic").Hidden(),
 				sink.TokenKey, sink.UsernameKey, sink.PasswordKey,
 			},
 			Action: []sink.ProductKey{
