@@ -61,9 +61,11 @@ type Sources struct {
 	Traces   *trace.Traces
 	Access   *access.Access
 	Console  *access.Console
-	Cluster  Cluster
-	Files    *documents.Keeper // the files that the nodes of a cluster share
-	Machines *fanout.Machines  // nil: there is only this one
+	// ImpactOfReload returns the recorded requests that a configuration would deny, or nil.
+	ImpactOfReload func(context.Context, *config.Config) (*RulesImpact, error)
+	Cluster        Cluster
+	Files          *documents.Keeper // the files that the nodes of a cluster share
+	Machines       *fanout.Machines  // nil: there is only this one
 	// Incidents is the history of this node's problems.
 	Incidents *incident.Log
 	// Recent returns the numbers of the last seconds, as GET /history does.

@@ -92,8 +92,9 @@ func mistakesOf(err error) []configMistake {
 // configDiff is what differs between two configurations, line by line.
 type configDiff struct {
 	Body struct {
-		Removed []string `json:"removed"`
-		Added   []string `json:"added"`
+		Removed []string     `json:"removed"`
+		Added   []string     `json:"added"`
+		Impact  *RulesImpact `json:"impact,omitempty" doc:"the learned requests that the new files would deny; absent without a record, or without the scope access:read"`
 	}
 }
 
@@ -105,7 +106,7 @@ func fixed() error {
 	return admin.NewProblem(http.StatusConflict, "no_reload", ErrFixed.Error())
 }
 
-func (s settings) diff(context.Context, *struct{}) (*configDiff, error) {
+func (s settings) diff(ctx context.Context, _ *struct{}) (*configDiff, error) {
 	next, err := s.Read()
 	if errors.Is(err, ErrFixed) {
 		return nil, fixed()
@@ -116,7 +117,10 @@ func (s settings) diff(context.Context, *struct{}) (*configDiff, error) {
 	old, fresh := linesOf(s.Config()), linesOf(next)
 	out := &configDiff{}
 	out.Body.Removed, out.Body.Added = without(old, fresh), without(fresh, old)
-	return out, nil
+	if s.ImpactOfReload != nil {
+		out.Body.Impact, err = s.ImpactOfReload(ctx, next)
+	}
+	return out, err
 }
 
 // configLine is a line as Config.WriteTo has it. Its key lacks the origin: a line that has only

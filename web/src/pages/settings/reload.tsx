@@ -4,6 +4,7 @@ import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
 import { Modal } from '../../ui/modal'
 import { say } from '../../ui/toast'
+import { Impact } from '../access/denials'
 import { Mistakes } from './mistakes'
 import './settings.css'
 
@@ -49,6 +50,7 @@ export function Reload({ close }: { close: () => void }) {
               </pre>
             )}
       </Loaded>
+      {diff.data?.impact && <Impact of={diff.data.impact} />}
       {reload.data && <Mistakes of={reload.data} />}
     </Confirm>
   )
