@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -307,4 +308,43 @@ func TestEachNodeAnswersForTheKeysAlsoAfterAFailover(t *testing.T) {
 	s.must(other.Admin().Do(t.Context(), http.MethodDelete, path, nil, nil, nil))
 	victim.Kill()
 	awaitSilent(other, "b", "c")
+}
+
+func TestNoMessageIsLostWhileAModeIsAddedAndRemoved(t *testing.T) {
+	s := start(t, 3, "max_queued_messages 0")
+	define := func(keys flowfile.ModeKeys) error {
+		return s.nodes[1].Admin().Do(t.Context(), http.MethodPut, "/flows/f", nil, flow.Definition{
+			SQL: "SELECT payload.n AS n FROM 'rooms/+'", ModeKeys: keys,
+			Actions: []flow.Keys{{"topic": "out", "payload": "${n}"}},
+		}, nil)
+	}
+	s.must(define(flowfile.ModeKeys{}))
+	var mu sync.Mutex
+	got := make(map[string]bool)
+	c := s.connect()
+	token := c.Subscribe("out", 1, func(_ paho.Client, m paho.Message) {
+		mu.Lock()
+		defer mu.Unlock()
+		got[string(m.Payload())] = true
+	})
+	token.Wait()
+	s.must(token.Error())
+	sent := 0
+	for round := range 6 {
+		changed := make(chan error, 1)
+		go func() { changed <- define(flowfile.ModeKeys{Changes: round%2 == 0}) }()
+		for after := 0; after < 100; after += len(changed) {
+			c = s.publish(c, []int{sent}, func() {})
+			sent++
+		}
+		s.must(<-changed)
+	}
+	testenv.Eventually(t, func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(got) != sent {
+			return fmt.Errorf("%d of %d numbers have arrived", len(got), sent)
+		}
+		return nil
+	})
 }
