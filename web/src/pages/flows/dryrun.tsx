@@ -1,19 +1,22 @@
 import { useMutation } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
-import { api, body } from '../../api/client'
+import { api, body, type Schemas } from '../../api/client'
 import { Button } from '../../ui/button'
 import { Field } from '../../ui/field'
 import { Panel } from '../../ui/panel'
 import { isSparkplug, type Draft } from './draft'
 import { Steps } from './steps'
 
-export function DryRun({ sql, profile, draft }: { sql: string; profile: 'emqx' | 'aws'; draft: Draft }) {
+type Props = { sql: string; profile: 'emqx' | 'aws'; draft: Draft; summarize?: Pick<Schemas['FlowDefinition'], 'key' | 'window' | 'silence'> }
+
+// With summarize, the test of a sample also shows the results that a window or silence makes of it.
+export function DryRun({ sql, profile, draft, summarize }: Props) {
   const [topic, setTopic] = useState(draft.topic)
   const [payload, setPayload] = useState(draft.payload)
   const sample = draft.binary ? { payload_base64: payload.trim() } : { payload }
   const run = useMutation({
     mutationFn: (live: number) =>
-      body(api.POST('/api/v1/flow-sql/try', { body: { sql, profile, topic, ...sample, clientid: 'example', live } })),
+      body(api.POST('/api/v1/flow-sql/try', { body: { sql, profile, topic, ...sample, clientid: 'example', live, ...(live === 0 && summarize) } })),
   })
   const { mutate } = run
   useEffect(() => {
@@ -34,6 +37,12 @@ export function DryRun({ sql, profile, draft }: { sql: string; profile: 'emqx' |
         </div>
       </div>
       <Steps label="Dry run results" all={run.data?.items} error={run.error} />
+      {run.data?.results && (
+        <div className="panel-body">
+          <p className="muted">The actions get:</p>
+          {run.data.results.map((result, i) => <p key={i} className="mono break">{result}</p>)}
+        </div>
+      )}
     </Panel>
   )
 }

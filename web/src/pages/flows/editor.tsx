@@ -109,7 +109,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
         </form>
       </Panel>
       <div className="stack">
-        <DryRun sql={flow.sql} profile={profile} draft={draft} />
+        <DryRun sql={flow.sql} profile={profile} draft={draft} summarize={passesResults ? undefined : { key: flow.key, window: flow.window, silence: flow.silence }} />
         <RangeRun sql={flow.sql} profile={profile} />
       </div>
       {asking && (
