@@ -36,6 +36,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/limit"
 	"github.com/uniomq/unio/internal/metrics"
+	"github.com/uniomq/unio/internal/metrics/topiccount"
 	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -152,6 +153,7 @@ var features = []func(*services) part.Part{
 	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
 	func(v *services) part.Part { return presence.New(v.broker, v.reasons) },
+	func(*services) part.Part { return new(topiccount.Part) },
 }
 
 func (v *services) logHost() logset.Host {

@@ -318,7 +318,7 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		fromClient: header.fromClient,
 	}
 	d.Message.Topic, d.Message.Retain = target, header.retain
-	d.Message.Listener, _, _ = listenerOf(m)
+	d.Message.Listener, _, _ = withoutRights(m)
 	if header.ofTenant {
 		d.Message.Listener += tenantMark
 	}

@@ -24,7 +24,7 @@ import (
 type DeliveryFunc func(to *Client, p *mqtt.Publish) bool
 
 func (o *Options) intercepts() bool {
-	return len(o.Deliveries) > 0 || o.Delivering != nil || o.Timestamp
+	return len(o.Deliveries) > 0 || o.Delivering != nil || o.Timestamp || o.Sender != nil
 }
 
 // intercepted asks Options.Deliveries about bt.out, which is about to be sent to c. If it returns
@@ -48,6 +48,9 @@ func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	}
 	if bt.o.Timestamp && c.version == mqtt.V5 {
 		bt.stamp(cmp.Or(m, bt.message.stored))
+	}
+	if bt.o.Sender != nil && c.version == mqtt.V5 {
+		bt.nameSender(m)
 	}
 	was := *p
 	for _, f := range bt.o.Deliveries {

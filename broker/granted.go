@@ -9,6 +9,7 @@ import (
 // Marks follow the listener's name in retained messages and wills, which are checked again when the
 // connection may have ended, and in the messages of tenants in a cluster.
 const (
+	loginMark   = " +login"  // Client.LoggedIn; any message has it, but only with SenderOptions
 	tenantMark  = " +tenant" // the client belongs to the tenant of the topic
 	grantedMark = " +acl"    // Client.Granted
 	freeMark    = " +free"   // no Quota has accepted the message (wasCharged)
@@ -28,12 +29,18 @@ func (c *Client) StoredListener() string {
 
 // listenerOf is the reverse of StoredListener.
 func listenerOf(m *store.Message) (name, tenant string, granted bool) {
-	name, granted = strings.CutSuffix(strings.TrimSuffix(m.ListenerName(), freeMark), grantedMark)
-	name, marked := strings.CutSuffix(name, tenantMark)
-	if marked {
+	name, ofTenant, granted := withoutRights(m)
+	if ofTenant {
 		tenant, _ = SplitTenant(m.Topic)
 	}
-	return name, tenant, granted
+	return strings.TrimSuffix(name, loginMark), tenant, granted
+}
+
+// withoutRights returns the listener of a message without the marks that follow loginMark.
+func withoutRights(m *store.Message) (name string, ofTenant, granted bool) {
+	name, granted = strings.CutSuffix(strings.TrimSuffix(m.ListenerName(), freeMark), grantedMark)
+	name, ofTenant = strings.CutSuffix(name, tenantMark)
+	return name, ofTenant, granted
 }
 
 // partialClient returns what a message says about its publisher.

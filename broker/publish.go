@@ -185,6 +185,9 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	} else if c.client.Tenant != nil && c.b.mode.sharesStore() {
 		bt.message.listener = c.listenerInCluster()
 	}
+	if bt.o.Sender != nil {
+		bt.message.listener = bt.o.withLogin(bt.message.listener, c.client)
+	}
 	bt.load(p)
 	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)
 	bt.message.origin = c.ns.origin

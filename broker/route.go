@@ -132,6 +132,9 @@ func (bt *batch) remaining(m *store.Message) uint32 {
 
 // publish routes bt.message, and returns how many subscriptions matched.
 func (b *Broker) publish(bt *batch) int {
+	if bt.o.Routing != nil {
+		bt.o.Routing(bt.message.topic, len(bt.message.payload), bt.date)
+	}
 	if bt.o.Follower != nil {
 		return b.follow(bt)
 	}

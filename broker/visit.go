@@ -70,7 +70,8 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	}); err != nil {
 		return err
 	}
-	m.ClientID, m.Username, m.Listener = c.ID, c.Username, c.StoredListener()
+	m.ClientID, m.Username = c.ID, c.Username
+	m.Listener = v.b.options.Load().withLogin(c.StoredListener(), c)
 	select {
 	case err := <-v.route(a, m):
 		return err

@@ -111,6 +111,10 @@ type Config struct {
 	Things bool
 	// MessageTimestamp tells subscribers when the broker has accepted a message.
 	MessageTimestamp bool
+	// MessageSender tells subscribers who has published a message.
+	MessageSender bool
+	// TopicMetrics are the topic filters whose messages are counted for Prometheus.
+	TopicMetrics []string
 	// DropOldest makes a full queue drop its oldest message, not the new one.
 	DropOldest bool
 	// SharedStrategies has round_robin, topic or client by share name, or by * for all others.

@@ -329,6 +329,11 @@ var globalOptions = []Option{
 	securityText("psk_file", "A file with the identities and keys for listeners with psk_hint. "+
 		"Each line is IDENTITY:KEY, with the key in hexadecimal.",
 		func(s *security) *string { return &s.pskFile }),
+	brokerBool("message_sender", "false", "Adds the user properties sender-clientid and, after a "+
+		"verified login, sender-username to the messages that MQTT 5.0 clients receive. A "+
+		"publisher cannot forge them. See docs/messaging.md.",
+		func(c *Config) *bool { return &c.MessageSender }),
+	topicMetrics,
 	brokerBool("message_timestamp", "false", "Adds the user property timestamp, with the time of "+
 		"arrival, to the messages that MQTT 5.0 clients receive.",
 		func(c *Config) *bool { return &c.MessageTimestamp }),

@@ -41,6 +41,7 @@ var newOptions = map[string]string{
 	"bridge_max_payload_size": "Unio", "bridge_max_topic_length": "Unio",
 	"bridge_max_topic_levels": "Unio", "auth_acl_refresh": "Unio", "http_topics": "Unio",
 	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio",
+	"message_sender": "Unio", "topic_metrics": "Unio",
 	"shared_strategy": "Unio", "cluster_failure_timeout": "Unio", "cluster_zone": "Unio",
 }
 

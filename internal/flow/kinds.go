@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/sink/http"
 	"github.com/uniomq/unio/internal/flow/sink/kafka"
 	"github.com/uniomq/unio/internal/flow/sink/nats"
+	"github.com/uniomq/unio/internal/flow/sink/prometheus"
 	"github.com/uniomq/unio/internal/flow/sink/redis"
 	"github.com/uniomq/unio/internal/flow/sink/sql"
 )
@@ -27,6 +28,7 @@ var Kinds = map[string]sink.Kind{
 	"http":           http.New,
 	"kafka":          kafka.New,
 	"nats":           nats.New,
+	prometheus.Type:  prometheus.New,
 	"redis":          redis.New,
 	"sql":            sql.New,
 }
@@ -39,5 +41,5 @@ func Products() []sink.Product {
 		all[i].Connector = append(all[i].Connector, sink.ProxyKey,
 			sink.Optional("proxy_password", "Proxy password", "").Hidden())
 	}
-	return all
+	return append(all, prometheus.Products()...) // It connects to nobody, so it has no proxy.
 }

@@ -151,6 +151,9 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		if err := f.checkUser(); err != nil {
 			return Mistake{err}
 		}
+		if err := f.checkMetrics(); err != nil {
+			return Mistake{err}
+		}
 		return nil
 	})
 }

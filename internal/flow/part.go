@@ -323,6 +323,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 	for name, f := range next.flows {
 		if old.flows[name] != f {
 			f.inherit(old.flows[name])
+			f.prepareSeries(old.flows[name])
 			all.Go(f.start)
 		}
 	}

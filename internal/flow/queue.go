@@ -62,6 +62,7 @@ func (s *Flows) host(
 			}
 			if ctx.Err() == nil { // another node goes on
 				s.closeMailbox(o.ID)
+				s.clearSeries(o.ID)
 			}
 		})
 	})

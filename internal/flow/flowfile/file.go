@@ -176,6 +176,7 @@ func (r *reader) read(text []byte) (*File, error) {
 	}
 	r.logs(d.logTables) // ParseLogs returns them.
 	r.findLoops()
+	r.checkMetrics()
 	r.reportUnknown(meta.Undecoded())
 	for i, c := range f.Cases {
 		r.readCase(f, c, fmt.Sprintf("case#%d", i+1))

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow/sink/prometheus"
+	"github.com/uniomq/unio/internal/lib/turns"
+)
+
+// seriesPage serves the values that flows keep for Prometheus, from all nodes.
+type seriesPage struct {
+	question *fanout.Question[string, []prometheus.Family]
+	// slots lets each owner have one page at a time. So a slow reader holds up only its own.
+	slots turns.Slots
+}
+
+func (s *routes) addSeriesPage(a *admin.API) {
+	page := &seriesPage{question: fanout.Add(s.Machines, "flow-series",
+		func(_ context.Context, tenant string) ([]prometheus.Family, error) {
+			return s.Flows.Series(tenant), nil
+		})}
+	page.slots.SetLimits(0, 1)
+	a.HandleForTenants("GET /metrics/flows", accounts.ReadPayloads, page)
+}
+
+func (p *seriesPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	err := p.serve(w, r)
+	if problem, ok := errors.AsType[*admin.Problem](err); ok {
+		problem.Write(w)
+	} else if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
+}
+
+func (p *seriesPage) serve(w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	tenant, err := admin.Within(ctx, r.URL.Query().Get("tenant"), "query.tenant")
+	if err != nil {
+		return err
+	}
+	if err := p.slots.Acquire(ctx, tenant); err != nil {
+		return err
+	}
+	defer p.slots.Release(tenant)
+	found, err := p.question.Ask(ctx, tenant, "")
+	if err != nil {
+		return err
+	}
+	var families []prometheus.Family
+	for _, node := range found.All {
+		families = append(families, node.Value...)
+	}
+	prometheus.Serve(w, r, families, len(found.Missing))
+	return nil
+}
