@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -145,16 +146,24 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 		if c := s.Key.conn.Load(); c != nil {
 			return bt.now.Sub(c.seenAt()) < time.Second && exceeds(c.waiting(), limit, 2)
 		}
-		if s.Key.ref() == 0 || !b.expects(s.Key, bt.now) {
-			return false
-		}
-		w, _ := b.store.Waiting(s.Key.ref()) // an error holds up nothing
-		return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
+		return s.Key.fillsWhileAway(bt)
 	})
 }
 
-// Congested reports whether a connected client that would get a message has half of its queue yet
-// to take. A program with a backlog can then wait before it publishes more.
+// fillsWhileAway reports whether the queue of a stored session is half full but not full, and its
+// client may be about to connect again.
+func (s *subscriber) fillsWhileAway(bt *batch) bool {
+	if s.ref() == 0 || !bt.b.expects(s, bt.now) {
+		return false
+	}
+	limit := s.queueLimit(bt.o)
+	w, _ := bt.b.store.Waiting(s.ref()) // an error holds up nothing
+	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
+}
+
+// Congested reports whether a client that would get a message has half of its queue yet to take,
+// and is connected or has left only seconds ago. A program with a backlog can then wait before it
+// publishes more.
 func (b *Broker) Congested(m *store.Message) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)
@@ -163,7 +172,10 @@ func (b *Broker) Congested(m *store.Message) bool {
 	b.match(bt)
 	congested := func(s topic.Subscription[*subscriber]) bool {
 		c := s.Key.conn.Load()
-		return c != nil && c.ns.hasClients() && exceeds(c.waiting(), s.Key.queueLimit(bt.o), 2)
+		if c == nil {
+			return s.Key.mailbox.Load() == nil && s.Key.fillsWhileAway(bt)
+		}
+		return c.ns.hasClients() && exceeds(c.waiting(), s.Key.queueLimit(bt.o), 2)
 	}
 	return slices.ContainsFunc(bt.matches.Subs, congested) ||
 		slices.ContainsFunc(bt.matches.Groups, func(g *topic.Group[*subscriber]) bool {
@@ -176,7 +188,7 @@ const reconnectTime = 3 * time.Second
 
 // expects reports whether the client of a session may be about to connect again.
 func (b *Broker) expects(sub *subscriber, now time.Time) bool {
-	left := b.cluster.gained.Load()
+	left := cmp.Or(b.cluster.gained.Load(), b.restoredAt.Load())
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
 	}

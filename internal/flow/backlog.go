@@ -17,13 +17,19 @@ const (
 	backlogPatience = 5 * time.Second
 	// burstPatience is how long the results of windows that close together are paced at most.
 	burstPatience = time.Minute
+	// sourceUnpacedTime is how long a source does not wait again, after its patience has ended.
+	sourceUnpacedTime = time.Minute
 )
 
 // inBacklog reports whether a message is to be republished, and came while the worker stood still.
-// So do the results that the clock causes, which may come for all keys of a flow at once.
+// So do the results that the clock causes, which may come for all keys of a flow at once, and
+// the records of a source, which can wait in Kafka.
 func (w *worker) inBacklog(j *job) bool {
 	if _, publishes := w.r.a.Action.(*publisher); !publishes {
 		return false
+	}
+	if w.r.f.reader != nil {
+		return time.Since(w.gaveUpPace) > sourceUnpacedTime
 	}
 	accepted := w.accepted(j)
 	isBurst := j.result != nil && j.result.IsTimed

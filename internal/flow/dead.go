@@ -108,14 +108,11 @@ func (l *letters) take(
 				return n, ctx.Err()
 			}
 		}
-		u, done := broker.Unit{Settle: l.read}, make(chan error, 1)
+		u := broker.Unit{Settle: l.read}
 		for i := range l.read {
 			u.Publish = append(u.Publish, next(l.read[i].Message)...)
 		}
-		if err = c.Commit(u, func(err error) { done <- err }); err == nil {
-			err = <-done
-		}
-		if err != nil {
+		if err := commitAndWait(c, u); err != nil {
 			return n, err
 		}
 		n, l.read = n+len(l.read), nil

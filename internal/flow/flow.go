@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	kafkasource "github.com/uniomq/unio/internal/flow/source"
 	"github.com/uniomq/unio/store"
 )
 
@@ -43,6 +44,7 @@ type running struct {
 	results  string    // the topic on which the stage gives its results to the actions
 	endDrain func()    // nil with a stage; see startDrain
 	dead     *letters
+	reader   *kafkasource.Reader       // nil: the flow has no source
 	trace    atomic.Pointer[chan Step] // nil: nobody watches
 }
 
@@ -57,10 +59,11 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 			topic: from.mount + deadTopics + shortName(name),
 		},
 	}
-	if f.shadows = f.NeedsShadows(); s.current.Load().things && !f.readsEvents() {
+	if f.shadows = f.NeedsShadows(); s.current.Load().things && !f.readsEvents() &&
+		f.Source == nil {
 		f.ingest = f.mount + lang.IngestTopics + shortName(name) + "/#"
 	}
-	if d != nil && f.tenant == "" {
+	if f.hasUser() && f.tenant == "" {
 		f.login()
 	}
 	return f
@@ -68,6 +71,7 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 
 func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
 	f := s.newWithoutActions(name, from, d)
+	f.reader = f.newReader()
 	for _, a := range f.Actions {
 		f.addRunner(a, f.Mode == nil)
 	}
@@ -99,7 +103,7 @@ func (f *running) start() {
 	if f.problem != nil {
 		return
 	}
-	if f.definition != nil {
+	if f.hasUser() {
 		var ctx context.Context
 		ctx, f.logOut = context.WithCancel(context.Background())
 		f.logins.Go(func() { f.stayLoggedIn(ctx) })
@@ -149,9 +153,11 @@ func (f *running) end(after *running) {
 	}
 	end(f.dead.id, f.dead.stop)
 	f.s.closeMailbox(f.dead.id)
-	if f.definition != nil {
+	if f.hasUser() {
 		f.logOut()
 		f.logins.Wait()
+	}
+	if f.definition != nil {
 		f.source.Close()
 	}
 }

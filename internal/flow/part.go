@@ -125,6 +125,7 @@ type inForce struct {
 	things     bool // the option; it cannot change after the start
 
 	sparkplugAware bool // The plugin keeps the certificates of births up to date.
+	maxPayload     int  // This is the limit for what a source publishes, in bytes.
 
 	bounds        tenantBounds
 	tenantActions map[string]int64 // how many actions the flows of each tenant have
@@ -211,7 +212,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 			}
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
 			next.things, next.bounds = things, bounds
-			next.sparkplugAware = cfg.SparkplugAware
+			next.sparkplugAware, next.maxPayload = cfg.SparkplugAware, maxPayloadOf(cfg)
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {

@@ -29,6 +29,7 @@ type publisher struct {
 	qosOf, retainOf *lang.Template
 	users           map[string]*lang.Template
 	names           []string // of the user properties, in their order
+	ofSource        bool     // The messages are records of a source.
 }
 
 type publishing struct{}
@@ -126,6 +127,11 @@ func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	name, err := p.topic.Append(nil, o)
 	if err != nil {
 		return nil, err
+	}
+	if p.ofSource {
+		if err := p.checkRecordTopic(name, o); err != nil {
+			return nil, err
+		}
 	}
 	if err := topic.ValidName(name); err != nil {
 		return nil, fmt.Errorf("the topic %q: %w", name, err)

@@ -121,6 +121,7 @@ func forget(s store.Store, id string) error {
 		tx.Delete(table, id)
 		tx.Delete(format.FlowEditTable, id)
 		tx.Delete(format.FlowBackfillTable, id)
+		tx.Delete(format.FlowSourceTable, id)
 		return nil
 	})
 }

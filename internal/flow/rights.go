@@ -32,8 +32,30 @@ func (u *user) forges(name string) bool {
 	return IsEventOrLetter(name) || broker.Reserved([]byte(strings.TrimPrefix(name, u.mount)))
 }
 
+// hasUser reports whether the flow has only the rights of a user. A flow of flow_file may do
+// everything, unless it is a source that names one.
+func (f *running) hasUser() bool {
+	return f.definition != nil || f.Source != nil && f.Source.User != nil
+}
+
+// userName returns the name of that user. It is "" for an anonymous client.
+func (f *running) userName() string {
+	if f.definition != nil {
+		return f.definition.User
+	}
+	return *f.Source.User
+}
+
+// subscribedFilters returns the filters for which the user needs the right to subscribe.
+func (f *running) subscribedFilters() []string {
+	if f.Source != nil {
+		return nil
+	}
+	return f.Statement.Topics()
+}
+
 func (f *running) login() {
-	c, mount := f.s.o.Client(mailboxIDs+f.name, f.definition.User)
+	c, mount := f.s.o.Client(mailboxIDs+f.name, f.userName())
 	f.user.Store(&user{c, mount})
 }
 
@@ -114,10 +136,10 @@ func isOwn(name string) bool {
 
 // checkRights returns the first right that the flow lacks, as far as no message is needed to tell.
 func (f *running) checkRights() error {
-	if f.definition == nil {
+	if !f.hasUser() {
 		return nil
 	}
-	for _, filter := range f.Statement.Topics() {
+	for _, filter := range f.subscribedFilters() {
 		if !f.may(broker.ActionSubscribe, &store.Message{Topic: f.mount + filter}) {
 			return f.denied("subscribe to", filter)
 		}
@@ -150,7 +172,7 @@ func (f *running) checkUser() error {
 
 func (f *running) denied(action, name string) error {
 	err := fmt.Errorf("the user %s may not %s %s",
-		cmp.Or(f.definition.User, "without a name"), action, name)
+		cmp.Or(f.userName(), "without a name"), action, name)
 	if u := f.user.Load(); !u.reaches(f.mount + name) {
 		return fmt.Errorf("%w: expected a topic that begins with its mount_point, %s", err, u.mount)
 	}

@@ -110,6 +110,9 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 			workers.Go(w.run)
 		}
 	}
+	if r.f.reader != nil {
+		workers.Go(func() { fail(r.readSource(ctx, c)) })
+	}
 	unread := left.jobs
 	in.backfill, err = in.fillFromStream(ctx)
 	if err != nil {
@@ -178,7 +181,7 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.isRetry(m) {
 		return true
 	}
-	if isResultTopic(m.Topic) || r.readsResults() {
+	if isResultTopic(m.Topic) && !r.f.isOwnRecord(m) || r.readsResults() {
 		return r.matchResult(m)
 	}
 	if r.f.source.hides(r.f.Statement, m.Topic) && !r.f.ingests(m.Topic) {

@@ -36,6 +36,7 @@ type Status struct {
 	Letters int            `json:"dead_letters"`
 	Actions []ActionStatus `json:"actions" doc:"if the flow has a mode, the last one is the stage $state, in which messages wait for the mode"`
 	Keys    *KeyCounts     `json:"keys,omitempty" doc:"only if the flow has a mode"`
+	Source  *SourceStatus  `json:"source,omitempty" doc:"only for a flow that reads from Kafka"`
 }
 
 // KeyCounts says how many keys a flow with a mode remembers.
@@ -342,6 +343,7 @@ func (now *inForce) list(names []string) (all []Status) {
 			}
 			one.Actions = append(one.Actions, a)
 		}
+		f.describeSource(&one)
 		one.Paused = one.Paused || crashed > 0 && crashed == len(f.runners)
 		all = append(all, one)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -237,6 +238,10 @@ func (w *worker) apply(j *job) error {
 // or while its mailbox was closed.
 func (w *worker) check(j *job) (passes bool, _ error) {
 	f := w.r.f
+	if strings.HasPrefix(j.m.Topic, flowfile.SourceTopics) {
+		err := f.fillRecord(&w.message, j)
+		return err == nil, err
+	}
 	if isMadeUp(j.m) || f.isOwnProblem(j.m) || isResultTopic(j.m.Topic) {
 		return false, nil
 	}
@@ -273,6 +278,9 @@ func (w *worker) addRecord(j *job, a *flowfile.Action, o lang.Output) error {
 		name := m.Topic
 		if m.Topic = w.r.f.mount + name; !w.r.f.may(broker.ActionPublish, m) {
 			return w.r.f.denied("publish to", name)
+		}
+		if err := w.r.f.checkRecordSize(m); err != nil {
+			return err
 		}
 	}
 	if len(j.records) == maxResults || w.message.Written() > maxBytes {

@@ -183,6 +183,9 @@ func joinFlow(to, other *flow.Status) {
 	if to.Keys == nil || other.Keys != nil && other.Keys.Count > to.Keys.Count {
 		to.Keys = other.Keys // Only the node that runs the stage has any.
 	}
+	if to.Source != nil && other.Source != nil { // Only the node that reads has a lag.
+		to.Source.Lag += other.Source.Lag
+	}
 	for _, a := range other.Actions {
 		same := func(o flow.ActionStatus) bool { return o.Name == a.Name }
 		if i := slices.IndexFunc(to.Actions, same); i < 0 {

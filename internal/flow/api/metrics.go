@@ -96,6 +96,10 @@ func (f Feature) Metrics() []metrics.Metric {
 			}
 		}),
 		from.Metric(metrics.Metric{
+			Name: "unio_flow_source_lag", Kind: metrics.Gauge, Labels: []string{"flow"},
+			Help: "Offsets in Kafka that a source had yet to read at its last check.",
+		}, listSourceLags),
+		from.Metric(metrics.Metric{
 			Name: "unio_flow_events_lost_total", Kind: metrics.Counter,
 			Help: "Events dropped for flows because there was no room for them.",
 		}, func(all []flow.Status, add metrics.Adder) {
@@ -117,6 +121,14 @@ func (f Feature) listValidations(_ []flow.Status, add metrics.Adder) {
 		add(float64(v.Invalid), v.Name, "invalid")
 		if v.HookErrors > 0 {
 			add(float64(v.HookErrors), v.Name, "error")
+		}
+	}
+}
+
+func listSourceLags(all []flow.Status, add metrics.Adder) {
+	for _, f := range all {
+		if f.Source != nil {
+			add(float64(f.Source.Lag), f.Name)
 		}
 	}
 }

@@ -53,7 +53,8 @@ type File struct {
 type Flow struct {
 	SQL       string
 	Statement *lang.Statement
-	Mode      *Mode // nil: the flow has no state
+	Mode      *Mode   // nil: the flow has no state
+	Source    *Source // nil: the flow gets messages of the broker
 	Actions   []*Action
 	// Failed gets the messages that a target does not take. nil: the dead letters of the flow
 	Failed *Action
@@ -84,6 +85,7 @@ type document struct {
 		Failed  toml.Primitive   `toml:"error_action"`
 		ModeKeys
 	} `toml:"flow"`
+	Sources     map[string]toml.Primitive `toml:"source"`
 	Cases       []*Case                   `toml:"case"`
 	Schemas     map[string]toml.Primitive `toml:"schema"`
 	Validations map[string]toml.Primitive `toml:"validation"`
@@ -174,8 +176,12 @@ func (r *reader) read(text []byte) (*File, error) {
 			r.fitActions(table, next)
 		}
 	}
+	for id, options := range d.Sources {
+		r.source(id, options)
+	}
 	r.logs(d.logTables) // ParseLogs returns them.
 	r.findLoops()
+	r.findSourceLoops()
 	r.checkMetrics()
 	r.reportUnknown(meta.Undecoded())
 	for i, c := range f.Cases {

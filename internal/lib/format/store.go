@@ -27,6 +27,11 @@ const (
 	FlowEditTable = "flow/edits"
 	FlowEdit      = Version(1)
 
+	// The values are the offsets of a source. FlowRecord is the version of its queued records.
+	FlowSourceTable = "flow/sources"
+	FlowSource      = Version(1)
+	FlowRecord      = Version(1)
+
 	BridgeMailboxTable = "bridge/mailboxes"
 	BridgeMailbox      = Version(1)
 
@@ -72,7 +77,7 @@ func Tables() map[string]func(data []byte) error {
 		BridgeTopicsTable: BridgeTopics.checkJSON, FlowEditTable: FlowEdit.checkJSON,
 		FlowBackfillTable: FlowBackfill.checkJSON,
 		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
-		LogTable: Log.checkJSON,
+		LogTable: Log.checkJSON, FlowSourceTable: FlowSource.checkJSON,
 	}
 }
 

@@ -87,7 +87,7 @@ func New(t sink.Table) sink.Connector {
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(o.MaxBytes),
 		kgo.MetadataMinAge(100 * time.Millisecond), // so a missing topic is known soon
-		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"), kgo.AllowAutoTopicCreation(),
+		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
 	}
 	c := &connector{
@@ -113,7 +113,7 @@ func New(t sink.Table) sink.Connector {
 }
 
 func (c *connector) newClient() error {
-	next, err := c.clientWith(c.options)
+	next, err := c.clientWith(append(slices.Clip(c.options), kgo.AllowAutoTopicCreation()))
 	if err == nil {
 		c.client.Store(next)
 	}
