@@ -10,7 +10,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
@@ -79,7 +78,7 @@ func (q sourceQueue) Store(ctx context.Context, records [][]byte, checkpoint []b
 	u := broker.Unit{
 		Put: []store.Value{{Table: format.FlowSourceTable, Key: q.r.id, Data: checkpoint}},
 	}
-	topic := flowfile.SourceTopics + q.r.f.name
+	topic := lang.RecordTopics + q.r.f.name
 	for _, record := range records {
 		u.Publish = append(u.Publish,
 			&store.Message{Topic: topic, Payload: record, QoS: 1, Origin: store.OriginFlow})
@@ -116,7 +115,7 @@ func commitAndWait(c *broker.Consumer, u broker.Unit) error {
 
 // isOwnRecord reports whether a message has a record that the flow's reader has queued.
 func (f *running) isOwnRecord(m *store.Message) bool {
-	name, isRecord := strings.CutPrefix(m.Topic, flowfile.SourceTopics)
+	name, isRecord := strings.CutPrefix(m.Topic, lang.RecordTopics)
 	return isRecord && f.reader != nil && name == f.name
 }
 

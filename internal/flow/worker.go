@@ -238,7 +238,7 @@ func (w *worker) apply(j *job) error {
 // or while its mailbox was closed.
 func (w *worker) check(j *job) (passes bool, _ error) {
 	f := w.r.f
-	if strings.HasPrefix(j.m.Topic, flowfile.SourceTopics) {
+	if strings.HasPrefix(j.m.Topic, lang.RecordTopics) {
 		err := f.fillRecord(&w.message, j)
 		return err == nil, err
 	}

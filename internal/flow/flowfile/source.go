@@ -27,10 +27,6 @@ type Source struct {
 	User *string
 }
 
-// SourceTopics is how the topics begin under which records are queued. The flow's name follows.
-// The broker lets no client publish or receive there.
-const SourceTopics = "$flow/results/$source/"
-
 // recordFields selects what templates may use of a record: see source.Unpack.
 const recordFields = "SELECT key, payload AS value, headers, topic, partition, offset, timestamp "
 
@@ -78,7 +74,7 @@ func (r *reader) source(id string, options toml.Primitive) {
 		return
 	}
 	r.checkSource(t, o)
-	sql := recordFields + "FROM '" + SourceTopics + id + "'"
+	sql := recordFields + "FROM '" + lang.RecordTopics + id + "'"
 	t.statement = r.statement(table, sql, "").Named(id)
 	publisher, ok := r.kinds[Publish](t).Action(t).(RecordPublisher)
 	if !ok {

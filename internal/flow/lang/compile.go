@@ -304,6 +304,8 @@ func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	}
 	get := findAttribute(name.Name)
 	switch {
+	case c.isRecordField(name.Name):
+		return members(func(e *env) value.Value { return e.m.Fields }, path)
 	case get != nil:
 		c.checkField(name)
 		return members(func(e *env) value.Value { return get(e.m) }, keys)

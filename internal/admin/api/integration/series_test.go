@@ -1,0 +1,103 @@
+package integration_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+const seriesFlows = `
+[connector.prom]
+type = "prometheus"
+
+[flow.rooms]
+sql = "SELECT payload.room AS room, payload.temp AS temp FROM 'rooms/#'"
+
+[[flow.rooms.action]]
+connector = "prom"
+metric = "room_celsius"
+value = "${temp}"
+labels = {room = "${room}"}
+max_series = 3
+
+[flow.doors]
+sql = "SELECT payload FROM 'doors/#'"
+
+[[flow.doors.action]]
+connector = "prom"
+metric = "door_openings_total"
+kind = "counter"
+value = "${payload}"
+stale_after = "2s"
+`
+
+// awaitPage waits until a page for Prometheus has some lines, and returns it.
+func (d *desk) awaitPage(path string, lines ...string) (page string) {
+	d.t.Helper()
+	testenv.Eventually(d.t, func() error {
+		page = d.page(path)
+		for _, line := range lines {
+			if !strings.Contains(page, "\n"+line+"\n") {
+				return fmt.Errorf("%s lacks %s:\n%s", path, line, page)
+			}
+		}
+		return nil
+	})
+	return page
+}
+
+func TestTopicCountersCountEachMatchingFilter(t *testing.T) {
+	t.Parallel()
+	d := flowTenants(t, "", "topic_metrics rooms/+", "topic_metrics #", "topic_metrics never")
+	c := d.outsider("c")
+	c.Publish("rooms/1", "12345", 1)
+	c.Publish("rooms/1/x", "1", 1)
+	page := d.awaitPage("/metrics",
+		`unio_topic_messages_total{filter="rooms/+"} 1`, `unio_topic_bytes_total{filter="#"} 6`,
+		`unio_topic_messages_total{filter="#"} 2`, `unio_topic_messages_total{filter="never"} 0`)
+	if n := strings.Count(page, "\nunio_topic_last_timestamp_seconds{"); n != 2 {
+		t.Errorf("%d filters have a time", n)
+	}
+}
+
+func TestValuesBecomeSeriesAndBadOnesDeadLetters(t *testing.T) {
+	t.Parallel()
+	d := flowTenants(t, seriesFlows)
+	c := d.outsider("c")
+	for _, payload := range []string{
+		`{"room": "a", "temp": 20}`, `{"room": "b", "temp": true}`, `{"room": "a", "temp": "warm"}`,
+		`{"room": "c\"\n\\} 1", "temp": "-1.5e1"}`, `{"room": "a"}`,
+	} {
+		c.Publish("rooms/1", payload, 1)
+	}
+	d.awaitPage("/metrics/flows", `room_celsius{room="c\"\n\\} 1"} -15`)
+	c.Publish("rooms/1", `{"room": "one too many", "temp": 1}`, 1)
+	c.Publish("rooms/1", `{"room": "a", "temp": 21.5}`, 1)
+	d.awaitPage("/metrics/flows", `room_celsius{room="a"} 21.5`, `room_celsius{room="b"} 1`)
+	d.awaitPage("/metrics", `unio_flow_dead_letters{flow="rooms"} 3`)
+}
+
+func TestACounterAddsAndEndsWhenItIsStale(t *testing.T) {
+	t.Parallel()
+	d := flowTenants(t, seriesFlows)
+	c := d.outsider("c")
+	c.Publish("doors/1", "-1", 1)
+	d.awaitPage("/metrics", `unio_flow_dead_letters{flow="doors"} 1`)
+	testenv.Eventually(t, func() error { // On a slow machine the series may end between two steps.
+		c.Publish("doors/1", "0.25", 1)
+		if !strings.Contains(d.page("/metrics/flows"), "\ndoor_openings_total 0.75\n") {
+			return fmt.Errorf("the page is %s", d.page("/metrics/flows"))
+		}
+		return nil
+	})
+	testenv.Eventually(t, func() error {
+		if page := d.page("/metrics/flows"); strings.Contains(page, "door_openings_total") {
+			return fmt.Errorf("the page is %s", page)
+		}
+		return nil
+	})
+}
