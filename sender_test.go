@@ -2,9 +2,11 @@ package unio
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -18,12 +20,13 @@ func forged() (p mqtt.Properties) {
 }
 
 // senderPlant has a listener that does not check user names, and then one with the user ann.
-func senderPlant(t *testing.T, lines ...string) plant {
+func senderPlant(t *testing.T) plant {
 	t.Helper()
-	lines = append(lines, "message_sender true", "delayed_messages true",
-		"per_listener_settings true", "allow_anonymous true", "listener 0 127.0.0.1",
-		fileOption(t, "password_file", "ann:"+hashOf(t, "secret")+"\n"))
-	return plant{t, start(t, servertest.Configure(t, lines...), nil)}
+	cfg := servertest.Configure(t, "per_listener_settings true", "message_sender true",
+		"persistence true", "persistence_location "+t.TempDir(), "delayed_messages true",
+		"allow_anonymous true", "listener 0 "+filepath.Join(testenv.ShortDir(t), "second"),
+		fileOption(t, "password_file", "ann:"+servertest.SecretHash))
+	return plant{t, start(t, cfg, nil)}
 }
 
 func (p plant) loginAnn(will *mqtt.Will) *servertest.Client {

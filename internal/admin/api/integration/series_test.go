@@ -1,7 +1,10 @@
 package integration_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -34,6 +37,20 @@ kind = "counter"
 value = "${payload}"
 stale_after = "2s"
 `
+
+// page returns a page for Prometheus, as an operator of the broker gets it.
+func (d *desk) page(path string) string {
+	d.t.Helper()
+	c, r := d.begin("", "GET", path)
+	defer c.Close()
+	response := d.response(r)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		d.t.Fatalf("%s: %s %s, %v", path, response.Status, text, err)
+	}
+	return string(text)
+}
 
 // awaitPage waits until a page for Prometheus has some lines, and returns it.
 func (d *desk) awaitPage(path string, lines ...string) (page string) {
@@ -100,4 +117,38 @@ func TestACounterAddsAndEndsWhenItIsStale(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestATenantGetsOnlyItsOwnSeries(t *testing.T) {
+	t.Parallel()
+	d := flowTenants(t, seriesFlows)
+	gauge := func(more flow.Keys) flow.Keys {
+		keys := flow.Keys{"connector": "prom", "metric": "room_celsius", "value": "${payload}"}
+		maps.Copy(keys, more)
+		return keys
+	}
+	for tenant, value := range map[string]string{"acme": "1", "zebra": "2"} {
+		d.do("PUT", "/connectors/prom", flow.Keys{"type": "prometheus"}, nil, "tenant", tenant)
+		d.flowOf(tenant, "f", "SELECT * FROM 't'", gauge(nil))
+		d.enter("c", "ann@"+tenant).Publish("t", value, 1)
+		d.awaitPage("/metrics/flows?tenant="+tenant, "room_celsius "+value)
+	}
+	d.asks("GET", "/metrics/flows", "", http.StatusOK, "\nroom_celsius 1\n")
+	d.asks("GET", "/metrics/flows?tenant=other", "", http.StatusNotFound)
+	if page := d.page("/metrics/flows"); strings.Contains(page, "room_celsius") {
+		t.Errorf("the broker's own page has %s", page)
+	}
+	d.flowOf("acme", "f", "SELECT * FROM 't', 'u'", gauge(nil))
+	d.asks("GET", "/metrics/flows", "", http.StatusOK, "\nroom_celsius 1\n")
+	for want, keys := range map[string]flow.Keys{
+		"but a gauge with the labels {} in the flow f": {"labels": flow.Keys{"a": "b"}},
+		"max_series: expected at most 10000":           {"max_series": 10_001},
+		"does not begin with unio_":                    {"metric": "unio_up"},
+		"metric: expected a name":                      {"metric": "a b"},
+		"labels: expected names":                       {"labels": flow.Keys{"__name__": "x"}},
+	} {
+		body, _ := json.Marshal(
+			flow.Definition{SQL: "SELECT * FROM 't'", Actions: []flow.Keys{gauge(keys)}})
+		d.asks("PUT", "/flows/g", string(body), http.StatusUnprocessableEntity, want)
+	}
 }
