@@ -289,9 +289,10 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	return append(all, new(s.sources()).ConsoleProblems()...)
 }
 
-func (s *Server) problemsWatched() bool {
-	return slices.ContainsFunc(having[withProblemWatch](s.features),
-		withProblemWatch.WatchesProblems)
+// problemsWatchedBy returns a function that reports whether a feature watches the problems.
+func problemsWatchedBy(features part.List) func() bool {
+	watching := having[withProblemWatch](features)
+	return func() bool { return slices.ContainsFunc(watching, withProblemWatch.WatchesProblems) }
 }
 
 func (s *Server) export() (map[string]string, error) {

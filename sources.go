@@ -38,7 +38,7 @@ func (s *Server) sources() api.Sources {
 		Read: s.readConfig, Reload: s.reloadConfig,
 		Pending: s.notInForce, Incidents: s.incidents,
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
-		Console: s.console, Export: s.export, ProblemsWatched: s.problemsWatched,
+		Console: s.console, Export: s.export, ProblemsWatched: problemsWatchedBy(s.features),
 		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 	}
 }

@@ -37,7 +37,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
   const flows = useFlows().data?.items
   const taken = flows?.some((f) => !old && f.name === name)
   const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
-  const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name)) ?? []
+  const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name) && a.name !== '$state') ?? []
   const [asking, setAsking] = useState(false)
   const passesResults = !['window', 'silence'].includes(modeOf(flow)) // The other modes make results of their own.
   const table = profile === 'emqx' && passesResults ? tableOf(flow.sql, draft) : undefined
