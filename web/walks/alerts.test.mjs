@@ -122,7 +122,7 @@ test('the editor makes a series for Prometheus', async (t) => {
   await page.getByRole('link', { name: 'New flow' }).click()
   await field('Name').fill('heat')
   await field('Target').selectOption('prom')
-  await field('Metric').fill('oven_celsius')
+  await field('Metric name').fill('oven_celsius')
   await field('Value').fill('${temp}')
   await field('Labels').fill('{"client": "${clientid}"}')
   await click('Save')
