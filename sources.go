@@ -40,6 +40,7 @@ func (s *Server) sources() api.Sources {
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
 		Console: s.console, Export: s.export, ProblemsWatched: problemsWatchedBy(s.features),
 		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
+		ImpactOfReload: s.learning.ImpactOfReload,
 	}
 }
 

@@ -115,7 +115,7 @@ func isPattern(topic string) bool { return strings.ContainsAny(topic, "+"+ownID)
 
 // standsFor reports whether a recorded topic stands for a topic or a filter of a client.
 func standsFor(pattern string, topic []byte, clientID string) bool {
-	if pattern[0] == '+' && len(topic) > 0 && topic[0] == '$' { // [MQTT-4.7.2-1]
+	if pattern[0] == '+' && len(topic) > 0 && topic[0] == '$' { // No wildcard matches it.
 		return false
 	}
 	for {

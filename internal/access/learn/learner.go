@@ -242,8 +242,21 @@ func (l *Learner) run(ctx context.Context) {
 				continue
 			}
 		}
+		l.clearCaches()
 		l.save()
 		lastSave = time.Now()
+	}
+}
+
+// clearCaches keeps the caches from holding the clients that have left.
+func (l *Learner) clearCaches() {
+	for _, s := range *l.scopes.Load() {
+		if s.recorder != nil {
+			s.recorder.clearCache()
+		}
+		if s.trial != nil {
+			s.trial.clearCache()
+		}
 	}
 }
 

@@ -63,8 +63,6 @@ func (l *Learner) observeRunning(now time.Time) {
 		}
 		if runs(s.plan.Trial) {
 			running.trial = s.trial
-		} else if s.trial != nil {
-			defer s.trial.forgetClients()
 		}
 		next.set(tenant, running)
 		fresh := running.without(before.of(tenant))
@@ -122,7 +120,15 @@ func (a *observingAuthorizer) Authorize(q broker.Access) bool {
 	if !a.active.Authorize(q) {
 		return false
 	}
-	a.observe(&q, false)
+	// Messages on a broker that only learns take the shortest way.
+	onlyLearns := a.all.trial == nil && a.all.recorder != nil && q.Client.Tenant == nil
+	switch {
+	case onlyLearns && q.Action == broker.ActionReceive && !q.Client.Bridge:
+	case onlyLearns && q.Action == broker.ActionPublish && !q.Source:
+		a.all.recorder.record(&q)
+	default:
+		a.observe(&q, false)
+	}
 	return true
 }
 

@@ -1,9 +1,10 @@
 package learn
 
 import (
+	"encoding/binary"
 	"errors"
-	"hash/maphash"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 	"sync"
@@ -38,7 +39,6 @@ const evictionSample = 8
 // If the recorder is full, the party that holds the most loses a subject that is used little.
 type recorder struct {
 	limits limits
-	seed   maphash.Seed
 	cache  []atomic.Pointer[request]
 	// now is the time in Unix seconds. The Learner advances it, so that a request reads no clock.
 	now atomic.Int64
@@ -58,7 +58,7 @@ type recorder struct {
 
 func newRecorder(l limits, mountPoint func(listener string) string) *recorder {
 	r := &recorder{
-		limits: l, seed: maphash.MakeSeed(), mountPoint: mountPoint,
+		limits: l, mountPoint: mountPoint,
 		cache:    make([]atomic.Pointer[request], l.cacheSlots),
 		subjects: map[Identity]*subject{}, parties: map[string]map[*subject]bool{},
 		missedOfTenant: map[string]int64{},
@@ -70,22 +70,43 @@ func newRecorder(l limits, mountPoint func(listener string) string) *recorder {
 // record records an allowed publish, will or subscription.
 func (r *recorder) record(q *broker.Access) {
 	name := ownTopic(q)
-	hash := maphash.Bytes(r.seed, name) + uint64(q.Client.Serial())
-	slot := &r.cache[hash&uint64(len(r.cache)-1)]
+	slot := &r.cache[slotHash(uint64(q.Client.Serial()), name)&uint64(len(r.cache)-1)]
 	known := slot.Load()
 	if known != nil && known.Action == q.Action && known.QoS == q.QoS && known.Retain == q.Retain &&
 		known.Spelled == q.Spelled && known.Share == q.Share && !known.retired.Load() &&
-		known.standsFor(name, q.Client.ID) && known.client.includes(q.Client) {
+		(known.client.connection.Load() == q.Client || known.client.includes(q.Client)) &&
+		(string(name) == known.topic || known.isPattern && standsFor(known.topic, name, q.Client.ID)) {
 		known.touch(r.now.Load())
 		return
 	}
 	op := Operation{q.Action, q.QoS, q.Retain, q.Spelled, q.Share}
-	if known = r.find(q.Client, op, name); known != nil {
-		known.touch(r.now.Load())
-		slot.Store(known)
+	known = r.find(q.Client, op, name)
+	if known == nil {
+		r.add(q.Client, op, string(name))
 		return
 	}
-	r.add(q.Client, op, string(name))
+	known.touch(r.now.Load())
+	known.client.connection.Store(q.Client)
+	slot.Store(known)
+}
+
+// slotHash hashes a connection and a topic, in a third of the instructions of package maphash. It
+// needs no secret seed, because a collision costs only the lookup that the cache would save.
+func slotHash(serial uint64, name []byte) uint64 {
+	const multiplier = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
+	hash := serial * multiplier
+	if len(name) < 8 {
+		for _, b := range name {
+			hash = (hash ^ uint64(b)) * multiplier
+		}
+		return hash >> 40
+	}
+	last := binary.LittleEndian.Uint64(name[len(name)-8:])
+	for ; len(name) > 8; name = name[8:] {
+		hash = bits.ReverseBytes64((hash ^ binary.LittleEndian.Uint64(name)) * multiplier)
+	}
+	hash = bits.ReverseBytes64((hash ^ last) * multiplier)
+	return hash * multiplier >> 40
 }
 
 func (r *recorder) find(c *broker.Client, op Operation, name []byte) *request {
@@ -268,6 +289,15 @@ func (r *recorder) export(tenant string) Record {
 		}
 	}
 	return all
+}
+
+// clearCache lets go of the connections and the retired requests that the cache refers to.
+func (r *recorder) clearCache() {
+	for i := range r.cache {
+		if known := r.cache[i].Swap(nil); known != nil {
+			known.client.connection.Store(nil)
+		}
+	}
 }
 
 // restore adds a saved record to an empty recorder. tenant is that of the recorder's scope.

@@ -45,6 +45,8 @@ type clientKey struct {
 type client struct {
 	clientKey
 	subject *subject
+	// connection is one for which includes is known to be true. It may be nil.
+	connection atomic.Pointer[broker.Client]
 
 	lastID   string
 	facts    Connection
@@ -97,10 +99,6 @@ func (r *request) touch(now int64) {
 	if r.last.Load() != now {
 		r.last.Store(now)
 	}
-}
-
-func (r *request) standsFor(topic []byte, clientID string) bool {
-	return string(topic) == r.topic || r.isPattern && standsFor(r.topic, topic, clientID)
 }
 
 func newSubject(who Identity, party string, serial int) *subject {

@@ -132,8 +132,8 @@ func (t *trial) restore(saved TrialResult) {
 	}
 }
 
-// forgetClients lets go of the clients, once the trial has ended.
-func (t *trial) forgetClients() {
+// clearCache lets go of the clients.
+func (t *trial) clearCache() {
 	for i := range t.deciders {
 		t.deciders[i].Store(nil)
 	}

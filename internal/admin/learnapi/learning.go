@@ -81,7 +81,11 @@ func (f *Feature) learn(ctx context.Context, in *learningRequest) (*learningAnsw
 
 func (f *Feature) stopLearning(ctx context.Context, in *stopRequest) (*struct{}, error) {
 	admin.Note(ctx, slog.Bool("forget", in.Forget))
-	return nil, problemOf(f.StopLearning(noteTenant(ctx), in.Forget))
+	tenant := noteTenant(ctx)
+	if f.RecordScope(tenant) != tenant && f.Plan("").Learning.Exists() {
+		return nil, admin.NotForTenants("stopping what the broker's operators have started")
+	}
+	return nil, problemOf(f.StopLearning(tenant, in.Forget))
 }
 
 // RulesSuggestion is a rules file that allows the recorded requests.
