@@ -46,6 +46,8 @@ type running struct {
 	dead     *letters
 	reader   *kafkasource.Reader       // nil: the flow has no source
 	trace    atomic.Pointer[chan Step] // nil: nobody watches
+
+	inheritedBirths latestBirths // It does not change after the start.
 }
 
 // newWithoutActions returns a flow whose rights can be checked, and that cannot be started.

@@ -74,6 +74,9 @@ func (s *Flows) knownBirths(tenant string, filters ...string) latestBirths {
 // adoptBirths gives the action the births that it has missed, as far as its user may read them.
 func (r *runner) adoptBirths(ctx context.Context) {
 	b, known := r.births, r.f.s.knownBirths(r.f.tenant, r.filters()...)
+	for name, d := range r.f.inheritedBirths {
+		known.add(name, d)
+	}
 	for name, d := range known {
 		if b.hasLatest(name) {
 			continue
@@ -87,6 +90,23 @@ func (r *runner) adoptBirths(ctx context.Context) {
 		}
 		if r.f.may(broker.ActionReceive, &store.Message{Topic: name}) {
 			b.adopt(name, d)
+		}
+	}
+}
+
+// inheritBirths notes the births that a flow has known before it got or lost its mode, because
+// other runners need them now. old has ended, and may be nil.
+func (f *running) inheritBirths(old *running) {
+	if old == nil || f.problem != nil || (old.stage == nil) == (f.stage == nil) {
+		return
+	}
+	f.inheritedBirths = make(latestBirths)
+	for _, filter := range sparkplug.BirthFilters(f.source.mounted(f.Statement.Topics())) {
+		for _, r := range old.runners {
+			f.inheritedBirths.addFrom(r.births, filter)
+			if r.standby != nil {
+				f.inheritedBirths.addFrom(&r.standby.seen, filter)
+			}
 		}
 	}
 }

@@ -325,6 +325,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 		if old.flows[name] != f {
 			f.inherit(old.flows[name])
 			f.prepareSeries(old.flows[name])
+			f.inheritBirths(old.flows[name])
 			all.Go(f.start)
 		}
 	}

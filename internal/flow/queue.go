@@ -24,8 +24,8 @@ const openRetry = time.Second
 // mailbox is to be filled from a stream. prepare is called before the mailbox is opened, and may be
 // nil.
 func (s *Flows) host(
-	o broker.MailboxOptions, backfills bool, prepare func(context.Context) error, failed func(error),
-	use func(ctx context.Context, r *remains, name string) error,
+	o broker.MailboxOptions, backfills bool, prepare func(context.Context) error,
+	failed func(error), use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
 	hasTried := sync.OnceFunc(func() { close(tried) })

@@ -15,8 +15,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A stage gives a flow its state: see ADR 125. It has a mailbox and a runner as an action does, with
-// one worker. That applies the statement, and gives the results to a mode.Table. One Unit then
+// A stage gives a flow its state: see ADR 125. It has a mailbox and a runner as an action does,
+// with one worker. That applies the statement, and gives the results to a mode.Table. One Unit then
 // settles the messages, stores the state, and publishes what the Table yields to the actions.
 type stage struct {
 	r *runner
@@ -119,6 +119,9 @@ func (s *stageRun) step() error {
 func (s *stageRun) mayWork() bool {
 	f := s.r.f
 	now := f.s.current.Load()
+	if f.standsStill() { // The clients of a suspended tenant cannot send.
+		s.resume()
+	}
 	if now.made.Paused[f.name] || now.hasCrashed(s.r) || f.standsStill() {
 		s.noteLag(s.w.jobsWithoutWaiting())
 		return false
@@ -181,8 +184,8 @@ func (s *stageRun) idleTime() time.Duration {
 	return max(time.Duration(wait)*time.Millisecond, least)
 }
 
-// isCaughtUp reports whether the worker has had all messages that the mailbox has got. Messages that
-// do not come for long have expired in the store.
+// isCaughtUp reports whether the worker has had all messages that the mailbox has got. Messages
+// that do not come for long have expired in the store.
 func (s *stageRun) isCaughtUp() bool {
 	if s.r.status.unstored.Load() == 0 && s.w.c.Waiting() <= 0 {
 		s.lastArrival = time.Now()

@@ -140,7 +140,9 @@ func TestThrottleKeepsTheLastValueAcrossARestart(t *testing.T) {
 	out := s.outlet()
 	s.publishNumbers("in/a", 1, 2, 3)
 	out.expect(`{"n":1}`)
-	s.untilStage(func(_ flow.Status, a flow.ActionStatus) bool { return a.Sent == 3 && a.Queue == 0 })
+	s.untilStage(func(_ flow.Status, a flow.ActionStatus) bool {
+		return a.Sent == 3 && a.Queue == 0
+	})
 	s.must(s.flows.SetPaused("f", true))
 	s.end()
 	s = begin(t, dir, withMode("throttle = '1s'"))
@@ -421,7 +423,7 @@ func TestAStageWaitsForAnActionThatRefusesMessages(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	file := strings.Replace(fmt.Sprintf(toServer, to.URL), "[flow.hot]", "[flow.hot]\nchanges = true", 1)
+	file := strings.Replace(fmt.Sprintf(toServer, to.URL), "sql =", "changes = true\nsql =", 1)
 	s := begin(t, t.TempDir(), file+"max_queued_messages = 2\nqueue_full = 'refuse'")
 	defer s.end()
 	for n := 1; n <= 2; n++ {
@@ -435,4 +437,60 @@ func TestAStageWaitsForAnActionThatRefusesMessages(t *testing.T) {
 	isDown.Store(false)
 	expect(t, to.got, `{"n":1}`, `{"n":2}`, `{"n":3}`)
 	s.untilStage(func(_ flow.Status, a flow.ActionStatus) bool { return a.State == flow.Running })
+}
+
+func TestTheErrorActionAndTheTraceSeeTheStage(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), withMode("changes = true\nkey = 'payload.device'")+
+		"error_action = {topic = 'out', qos = 1, payload = '${actionName} ${topic}'}")
+	defer s.end()
+	out := s.outlet()
+	s.publishNumbers("in/keyless", 1)
+	out.expect("$state in/keyless")
+	traced := make(chan []flow.Step, 1)
+	go func() {
+		steps, _ := s.flows.Trace(t.Context(), "f", 20) // Without steps the test fails below.
+		traced <- steps
+	}()
+	for n := 0; len(traced) == 0; n++ {
+		s.publish("in/a", fmt.Sprintf(`{"device":"d","n":%d}`, n))
+		out.expect(fmt.Sprintf(`{"n":%d}`, n))
+	}
+	seen := make(map[string]bool)
+	for _, step := range <-traced {
+		text := fmt.Sprintf("%s %s %s %.4s", step.Action, step.Outcome, step.Topic, step.Results)
+		seen[text] = true
+	}
+	if !seen[`$state passed in/a [{"n"]`] || !seen[`publish sent in/a [{"n"]`] {
+		t.Errorf("the trace has %v", seen)
+	}
+}
+
+func TestSparkplugKeepsItsNamesWhileAModeIsAdded(t *testing.T) {
+	t.Parallel()
+	const file = `
+		[flow.f]
+		sql = """FOREACH spb_decode(payload).metrics AS m DO m.name AS name, m.int_value AS v
+			FROM 'spBv1.0/+/NDATA/#'"""
+		action = [{topic = "out", payload = "${name}=${v}", workers = 1}]
+		`
+	s := begin(t, t.TempDir(), file)
+	defer s.end()
+	out := s.outlet()
+	s.must(s.flows.SetPaused("f", true))
+	s.sparkplug("NBIRTH", `{"alias": 1, "datatype": 3, "name": "a"}`, 1)
+	s.sparkplug("NDATA", `{"alias": 1, "int_value": 1}`, 1)
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.Queue == 2 })
+	queued := time.Now().UnixMilli() // Births cannot order what happens within a millisecond.
+	testenv.Until(t, "it is later", func() bool { return time.Now().UnixMilli() > queued })
+	s.load(file + "changes = true\nkey = 'name'")
+	s.must(s.flows.SetPaused("f", false))
+	out.expect("a=1")
+	for _, v := range []int{2, 2, 3} {
+		s.sparkplug("NDATA", fmt.Sprintf(`{"alias": 1, "int_value": %d}`, v), 1)
+	}
+	out.expect("a=2", "a=3")
+	s.load(file)
+	s.sparkplug("NDATA", `{"alias": 1, "int_value": 4}`, 1)
+	out.expect("a=4")
 }

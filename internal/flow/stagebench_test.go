@@ -10,8 +10,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// BenchmarkModes measures the processor time of a message at QoS 1, from the publish to the end of a
-// flow that republishes it. With changes, the name says how many of the messages pass.
+// BenchmarkModes measures the processor time of a message at QoS 1, from the publish to the end of
+// a flow that republishes it. With changes, the name says how many of the messages pass.
 func BenchmarkModes(b *testing.B) {
 	for _, c := range []struct {
 		name, keys string

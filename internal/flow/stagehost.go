@@ -14,8 +14,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// When a flow gets or loses its mode, its messages change from the actions' mailboxes to that of the
-// stage, or back. In a cluster these mailboxes are on different nodes, which get the change at
+// When a flow gets or loses its mode, its messages change from the actions' mailboxes to that of
+// the stage, or back. In a cluster these mailboxes are on different nodes, which get the change at
 // different times. So a mailbox gives up its filters only when the other side has them. A message
 // that arrives in between takes both ways.
 
@@ -82,8 +82,8 @@ func (r *runner) awaitStage(ctx context.Context) error {
 	return awaitOpen(ctx, r.f.stage.r)
 }
 
-// markerID returns the id of an empty mailbox that is open while an action takes only results. It is
-// in the action's shard, where other nodes can ask about it.
+// markerID returns the id of an empty mailbox that is open while an action takes only results. It
+// is in the action's shard, where other nodes can ask about it.
 func (r *runner) markerID() string { return store.KeyIn(store.ShardOf(r.id), r.id+"#results-") }
 
 // openMarker opens that mailbox, if the action needs one.
@@ -112,8 +112,8 @@ func (f *running) awaitSwitch(ctx context.Context) {
 }
 
 // startDrain removes the stage that a flow without a mode may have had, in the background. The
-// messages that wait in it go to the actions. If the broker is alone, the stage gets no further ones
-// from the time that startDrain returns.
+// messages that wait in it go to the actions. If the broker is alone, the stage gets no further
+// ones from the time that startDrain returns.
 func (f *running) startDrain() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup

@@ -61,8 +61,8 @@ func (f *running) fingerprint() string {
 
 func (f *running) logDiscard(keys int) {
 	if keys > 0 {
-		f.s.o.Log.Warn(fmt.Sprintf("Flow %s discards the state of %d keys, because its sql, key or "+
-			"mode has changed.", f.name, keys))
+		f.s.o.Log.Warn(fmt.Sprintf("Flow %s discards the state of %d keys, because its sql, key "+
+			"or mode has changed.", f.name, keys))
 	}
 }
 

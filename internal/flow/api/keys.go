@@ -65,7 +65,8 @@ func (s *routes) listKeys(_ context.Context, in *keysQuery, out *keyPage) error 
 	all, err := s.Flows.ListKeys(in.Name, q)
 	if len(all) > in.Limit {
 		all = all[:in.Limit]
-		out.Body.Next = cursorMark + base64.RawURLEncoding.EncodeToString([]byte(all[in.Limit-1].Key))
+		last := all[in.Limit-1].Key
+		out.Body.Next = cursorMark + base64.RawURLEncoding.EncodeToString([]byte(last))
 	}
 	out.Body.Items = all
 	return err

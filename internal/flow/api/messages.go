@@ -45,7 +45,8 @@ func atLetters[I, O any](
 	return atOwner(s, name, lettersElsewhere, here)
 }
 
-// atOwner returns a handler that runs on the machine whose problem does not have the code elsewhere.
+// atOwner returns a handler that runs on the machine whose problem does not have the code
+// elsewhere.
 func atOwner[I, O any](
 	s *routes, name, elsewhere string, here func(context.Context, *I, *O) error,
 ) func(context.Context, *I) (*O, error) {

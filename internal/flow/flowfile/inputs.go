@@ -102,8 +102,9 @@ func (m *Mode) keyOf(decoded *lang.Message) (value.Value, error) {
 	return key, nil
 }
 
-// MessageOf is [mode.Result.Message]. A summary or a report gets its key as its topic, after mount, if
-// the keys are topics. One that begins with $ is left out, or it could pass for an event or a letter.
+// MessageOf is [mode.Result.Message]. A summary or a report gets its key as its topic, after mount,
+// if the keys are topics. One that begins with $ is left out, or it could pass for an event or a
+// letter.
 func (f *Flow) MessageOf(r *mode.Result, mount string) (m *store.Message, isWhole bool) {
 	m, isWhole = r.Message()
 	if len(r.Origin) > 0 {

@@ -71,10 +71,12 @@ var bareName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 func (m *Mode) KeysByTopic() bool { return m.key == nil && m.keyField == "" }
 
 // NeedsClientAttrs reports whether the key reads client_attrs. m may be nil.
-func (m *Mode) NeedsClientAttrs() bool { return m != nil && m.key != nil && m.key.NeedsClientAttrs() }
+func (m *Mode) NeedsClientAttrs() bool {
+	return m != nil && m.key != nil && m.key.NeedsClientAttrs()
+}
 
-// ExpectedKeys returns the keys that the flow watches before their first message: the topics of FROM,
-// if they are the keys of silence and none has a wildcard.
+// ExpectedKeys returns the keys that the flow watches before their first message: the topics of
+// FROM, if they are the keys of silence and none has a wildcard.
 func (f *Flow) ExpectedKeys() []string {
 	isPattern := func(filter string) bool {
 		return strings.ContainsAny(filter, "+#") || strings.HasPrefix(filter, lang.EventTopics)

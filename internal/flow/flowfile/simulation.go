@@ -27,8 +27,8 @@ type Timeline struct {
 	End      time.Duration
 }
 
-// NewTimeline reads the times of some messages. Without until, the clock runs until the last message
-// has had its effect. m may be nil.
+// NewTimeline reads the times of some messages. Without until, the clock runs until the last
+// message has had its effect. m may be nil.
 func NewTimeline(all []TimedMessage, until Age, m *Mode) (t Timeline, err error) {
 	for i, one := range all {
 		t.End, err = notBefore(t.End, one.At)

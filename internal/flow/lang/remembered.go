@@ -3,8 +3,8 @@ package lang
 import "github.com/uniomq/unio/internal/flow/lang/value"
 
 // EmitValue calls emit with a result that was computed earlier, as Run would have for the message.
-// hasPayload says that m still has its payload, so a statement that selects the payload as it is can
-// pass on its bytes.
+// hasPayload says that m still has its payload, so a statement that selects the payload as it is
+// can pass on its bytes.
 func (s *Statement) EmitValue(
 	m *Message, result value.Value, hasPayload bool, emit func(Output) error,
 ) (err error) {

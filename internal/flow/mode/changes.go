@@ -8,8 +8,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/value"
 )
 
-// For changes, entry.state is the last value that has passed. For throttle, entry.since is the start
-// of the interval, and entry.held has the value and the origin that pass at its end.
+// For changes, entry.state is the last value that has passed. For throttle, entry.since is the
+// start of the interval, and entry.held has the value and the origin that pass at its end.
 
 // addSelected handles an input for changes, throttle, or both.
 func (t *Table) addSelected(e *entry, in Input, at int64) {

@@ -23,17 +23,19 @@ var goldenMessage = store.Message{
 	QoS: 2, Retain: true, Hops: 3, Accepted: firstTime,
 }
 
+var goldenOrigin = AppendOrigin(nil, &goldenMessage, true)
+
 // goldenTable returns a Table with all kinds of values and records, and its two segments.
 func goldenTable(t *testing.T, s Settings) (*Table, disk) {
 	d := make(disk)
 	table := d.load(t, s)
 	for n := range int64(2) {
-		packed, err := Pack(nil, value.OfObject(strings.Split("i d 0 s b l t [", " "), []value.Value{
-			value.OfInt(-n), value.OfFloat(0.5), value.OfDigits("1.50", false), value.OfText("\xff"),
-			value.OfBase64("AA=="), value.OfLookedUp("x"), value.OfBool(n == 0),
-			value.OfArray([]value.Value{value.OfNull(), {}}),
+		packed, err := Pack(nil, value.OfObject(strings.Fields("i d 0 s b l t ["), []value.Value{
+			value.OfInt(-n), value.OfFloat(0.5), value.OfDigits("1.50", false),
+			value.OfText("\xff"), value.OfBase64("AA=="), value.OfLookedUp("x"),
+			value.OfBool(n == 0), value.OfArray([]value.Value{value.OfNull(), {}}),
 		}))
-		in := Input{Key: []byte("a"), Value: packed, Origin: AppendOrigin(nil, &goldenMessage, true)}
+		in := Input{Key: []byte("a"), Value: packed, Origin: goldenOrigin}
 		if err := errors.Join(err, table.Add(firstTime, []Input{in})); err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +81,7 @@ func TestStateAndResultsKeepTheirFormat(t *testing.T) {
 
 func TestAResultHasItsMessage(t *testing.T) {
 	t.Parallel()
-	sent := Result{Shape: Selected, Time: firstTime, Origin: AppendOrigin(nil, &goldenMessage, true)}
+	sent := Result{Shape: Selected, Time: firstTime, Origin: goldenOrigin}
 	r, err := ParseResult(sent.Encode())
 	if m, isWhole := r.Message(); err != nil || !isWhole || !reflect.DeepEqual(*m, goldenMessage) {
 		t.Errorf("got %+v, %v", m, err)

@@ -147,8 +147,8 @@ func (s *segment) add(e *entry) {
 // Stored is what a store has of a Table.
 type Stored struct {
 	Segments []Segment
-	// Fingerprint stands for all that the state depends on. The state from segments with another one
-	// is discarded.
+	// Fingerprint stands for all that the state depends on. The state from segments with another
+	// one is discarded.
 	Fingerprint string
 	// NewName returns a different name of a segment for each number.
 	NewName func(number uint64) string

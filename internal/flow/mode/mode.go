@@ -20,7 +20,8 @@ const (
 	// MaxKeyBytes and MaxStateBytes limit one key, and what is remembered for it.
 	MaxKeyBytes   = 1 << 10
 	MaxStateBytes = 4 << 10
-	// Grace is how long a window stays open after its end, for messages that are still on their way.
+	// Grace is how long a window stays open after its end, for messages that are still on their
+	// way.
 	Grace = 2 * time.Second
 )
 

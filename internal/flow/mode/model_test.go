@@ -156,7 +156,8 @@ type disk map[string][]byte
 
 func (d disk) stored(fingerprint string) Stored {
 	stored := Stored{
-		Fingerprint: fingerprint, NewName: func(n uint64) string { return strconv.FormatUint(n, 10) },
+		Fingerprint: fingerprint,
+		NewName:     func(n uint64) string { return strconv.FormatUint(n, 10) },
 	}
 	for name, data := range d {
 		stored.Segments = append(stored.Segments, Segment{name, data})
@@ -213,7 +214,9 @@ func takeResults(t testing.TB, table *Table, into map[string][]string) {
 
 // runWithCrashes gives events to a Table as a stage does. It commits and crashes at random, also
 // while windows close. A crash loses all that was not committed.
-func runWithCrashes(t *testing.T, s Settings, events []event, random *rand.Rand) map[string][]string {
+func runWithCrashes(
+	t *testing.T, s Settings, events []event, random *rand.Rand,
+) map[string][]string {
 	d, results := make(disk), make(map[string][]string)
 	table, settled := d.load(t, s), 0
 	for next := 0; settled < len(events); {

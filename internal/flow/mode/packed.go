@@ -10,8 +10,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/value"
 )
 
-// Packed is a value in a binary form: a tag, and then its content. Unlike JSON it keeps strings that
-// are not UTF-8, and it can be compared and aggregated without being parsed.
+// Packed is a value in a binary form: a tag, and then its content. Unlike JSON it keeps strings
+// that are not UTF-8, and it can be compared and aggregated without being parsed.
 type Packed []byte
 
 // The tags of Packed. They are stored, so they must keep their values.

@@ -106,6 +106,7 @@ func (r *Result) Message() (m *store.Message, isWhole bool) {
 	if flags&flagWhole == 0 {
 		return m, false
 	}
-	m.Listener, m.Expires, m.Properties, m.Payload = string(s.bytes()), s.time(), s.bytes(), s.bytes()
+	m.Listener, m.Expires = string(s.bytes()), s.time()
+	m.Properties, m.Payload = s.bytes(), s.bytes()
 	return m, true
 }

@@ -68,8 +68,8 @@ func assign(dst, src []byte) []byte {
 // New returns an empty Table.
 func New(s Settings) *Table { return &Table{settings: s, entries: make(map[string]*entry)} }
 
-// AppendKey appends a value as a key: a string as it is, and anything else as JSON. A long one is cut
-// off after MaxKeyBytes, where Add still refuses it.
+// AppendKey appends a value as a key: a string as it is, and anything else as JSON. A long one is
+// cut off after MaxKeyBytes, where Add still refuses it.
 func AppendKey(dst []byte, v value.Value) []byte {
 	if v.Kind() == value.Text {
 		return append(dst, v.Text()[:min(len(v.Text()), MaxKeyBytes+1)]...)

@@ -179,7 +179,8 @@ func TestTheStoreHoldsLittleMoreThanTheLiveKeys(t *testing.T) {
 	if stored > 3*table.bytes {
 		t.Errorf("the store has %d bytes for %d", stored, table.bytes)
 	}
-	if loaded := d.load(t, s); loaded.bytes != table.bytes || len(loaded.entries) != len(table.entries) {
+	loaded := d.load(t, s)
+	if loaded.bytes != table.bytes || len(loaded.entries) != len(table.entries) {
 		t.Errorf("loaded %d bytes, want %d", loaded.bytes, table.bytes)
 	}
 	other, discarded, isNew, err := Load(s, d.stored("other"))

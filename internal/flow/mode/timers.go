@@ -8,8 +8,8 @@ import (
 // Never is the due time of a Table in which nothing waits for the clock.
 const Never = math.MaxInt64
 
-// timers is a heap of the entries that wait for the clock. Those with the same time are in the order
-// of their keys, so that the order of results does not depend on restarts.
+// timers is a heap of the entries that wait for the clock. Those with the same time are in the
+// order of their keys, so that the order of results does not depend on restarts.
 type timers []*entry
 
 func (h timers) Len() int { return len(h) }

@@ -10,8 +10,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/value"
 )
 
-// entry.state has the open windows of a key, oldest first: the start of each, and its aggregate as a
-// byte string. There are several during the Grace.
+// entry.state has the open windows of a key, oldest first: the start of each, and its aggregate as
+// a byte string. There are several during the Grace.
 
 // An aggregate is what a window remembers. Its slices point into the bytes that it was read from.
 type aggregate struct {
@@ -169,8 +169,8 @@ func (f *field) summary() value.Value {
 	})
 }
 
-// numberOf returns a whole number as an integer, so that it fits a column of either type. A sum that
-// has overflowed is null.
+// numberOf returns a whole number as an integer, so that it fits a column of either type. A sum
+// that has overflowed is null.
 func numberOf(f float64) value.Value {
 	if f == math.Trunc(f) && math.Abs(f) <= 1<<53 {
 		return value.OfInt(int64(f))

@@ -57,7 +57,8 @@ window = "1s"
 
 [[flow.totals.action]]
 connector = "db"
-statement = "INSERT INTO windows VALUES (${key}, ${start}, ${count}, ${n.sum}) ON CONFLICT DO NOTHING"
+statement = """INSERT INTO windows VALUES (${key}, ${start}, ${count}, ${n.sum})
+  ON CONFLICT DO NOTHING"""
 `
 )
 
@@ -119,12 +120,14 @@ func (s *site) stageNode() (found *clitest.Node) {
 }
 
 func (s *site) readStream(query url.Values) (*http.Response, error) {
-	return s.nodes[0].Admin().Send(s.t.Context(), http.MethodGet, "/streams/all/messages", query, nil)
+	const path = "/streams/all/messages"
+	return s.nodes[0].Admin().Send(s.t.Context(), http.MethodGet, path, query, nil)
 }
 
 // connect returns a client with a stored session.
 func (s *site) connect() (c paho.Client) {
-	o := paho.NewClientOptions().SetClientID("sensor").SetCleanSession(false).SetAutoReconnect(false)
+	o := paho.NewClientOptions().SetClientID("sensor").SetCleanSession(false)
+	o.SetAutoReconnect(false)
 	for _, n := range s.nodes {
 		o.AddBroker("tcp://" + n.Address())
 	}
@@ -147,7 +150,8 @@ func (s *site) publish(c paho.Client, all []int, meanwhile func()) paho.Client {
 		}
 		tokens := make(map[int]paho.Token)
 		for _, n := range all {
-			tokens[n] = c.Publish(fmt.Sprint("rooms/", n%rooms), 1, false, fmt.Sprintf(`{"n":%d}`, n))
+			topic := fmt.Sprint("rooms/", n%rooms)
+			tokens[n] = c.Publish(topic, 1, false, fmt.Sprintf(`{"n":%d}`, n))
 		}
 		meanwhile()
 		meanwhile = func() {}
@@ -243,10 +247,11 @@ func addUp(t *testing.T, size int) {
 	testenv.Eventually(t, func() error {
 		var got totals
 		var twice int
-		err := db.QueryRowContext(t.Context(), `SELECT coalesce(sum(count), 0), coalesce(sum(sum), 0),
-			count(*) - count(DISTINCT (key, start)) FROM windows`).Scan(&got.count, &got.sum, &twice)
+		const query = `SELECT coalesce(sum(count), 0), coalesce(sum(sum), 0),
+			count(*) - count(DISTINCT (key, start)) FROM windows`
+		err := db.QueryRowContext(t.Context(), query).Scan(&got.count, &got.sum, &twice)
 		if err == nil && (got != want || twice > 0) {
-			err = fmt.Errorf("the windows have %+v, the stream %+v; %d came twice", got, want, twice)
+			err = fmt.Errorf("got %+v, want %+v; %d windows came twice", got, want, twice)
 		}
 		return err
 	})
@@ -272,7 +277,7 @@ type keyPage struct {
 
 func TestEachNodeAnswersForTheKeysAlsoAfterAFailover(t *testing.T) {
 	s := start(t, 3)
-	const odd = "a b/%2F?#é"
+	const keys, odd = "/flows/quiet/keys", "a b/%2F?#é"
 	s.must(s.nodes[0].Admin().Do(t.Context(), http.MethodPut, "/flows/quiet", nil, flow.Definition{
 		SQL: "SELECT * FROM 'rooms/+'", Actions: []flow.Keys{{"topic": "alarm"}},
 		ModeKeys: flowfile.ModeKeys{Key: "payload", Silence: "1s"},
@@ -286,7 +291,7 @@ func TestEachNodeAnswersForTheKeysAlsoAfterAFailover(t *testing.T) {
 			var got []string
 			for query := (url.Values{"state": {"silent"}, "limit": {"2"}}); ; {
 				var page keyPage
-				err := n.Admin().Do(t.Context(), http.MethodGet, "/flows/quiet/keys", query, nil, &page)
+				err := n.Admin().Do(t.Context(), http.MethodGet, keys, query, nil, &page)
 				for _, k := range page.Items {
 					got = append(got, k.Key)
 				}
@@ -304,7 +309,7 @@ func TestEachNodeAnswersForTheKeysAlsoAfterAFailover(t *testing.T) {
 	}
 	victim := s.stageNode()
 	other := s.nodes[(slices.Index(s.nodes, victim)+1)%len(s.nodes)]
-	path := "/flows/quiet/keys/" + url.PathEscape(odd)
+	path := keys + "/" + url.PathEscape(odd)
 	s.must(other.Admin().Do(t.Context(), http.MethodDelete, path, nil, nil, nil))
 	victim.Kill()
 	awaitSilent(other, "b", "c")
