@@ -233,11 +233,7 @@ func (f *running) forward(c *broker.Consumer, all []store.Delivery) error {
 		}
 		u.Publish = append(u.Publish, f.unprocessed(j.m))
 	}
-	done := make(chan error, 1)
-	if err := c.Commit(u, func(err error) { done <- err }); err != nil {
-		return err
-	}
-	return <-done
+	return commitAndWait(c, u)
 }
 
 // unprocessed returns a message that gives another one to all actions of the flow, as it is.
