@@ -2,11 +2,9 @@ package unio
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -19,18 +17,17 @@ func forged() (p mqtt.Properties) {
 	return p
 }
 
-// senderPlant has a listener that does not check user names, and then one with the user ann.
-func senderPlant(t *testing.T) plant {
-	t.Helper()
-	cfg := servertest.Configure(t, "per_listener_settings true", "message_sender true",
-		"persistence true", "persistence_location "+t.TempDir(), "delayed_messages true",
-		"allow_anonymous true", "listener 0 "+filepath.Join(testenv.ShortDir(t), "second"),
-		fileOption(t, "password_file", "ann:"+servertest.SecretHash))
-	return plant{t, start(t, cfg, nil)}
+// subscriber connects an anonymous client with a persistent session, and subscribes.
+func (p plant) subscriber(id, filter string, qos mqtt.SubscribeOptions) *servertest.Client {
+	login := mqtt.Connect{Version: mqtt.V5, ClientID: id}
+	login.Properties.SetSessionExpiry(3600)
+	c := servertest.MustConnect(p.T, p.Addrs()[0], login)
+	c.Subscribe(filter, qos)
+	return c
 }
 
 func (p plant) loginAnn(will *mqtt.Will) *servertest.Client {
-	return servertest.MustConnect(p.T, p.Addrs()[1], mqtt.Connect{
+	return servertest.MustConnect(p.T, p.Addrs()[0], mqtt.Connect{
 		Version: mqtt.V5, ClientID: "phone", Username: "ann", HasUsername: true,
 		Password: []byte("secret"), HasPassword: true, Will: will,
 	})
@@ -43,10 +40,10 @@ func (p plant) getsFrom(c *servertest.Client, topic, want string) {
 
 func TestSubscribersGetTheTrueSenderOnEveryPath(t *testing.T) {
 	t.Parallel()
-	p := senderPlant(t)
-	live, queued := p.join("live"), p.join("stored")
-	live.Subscribe("#", 0)
-	queued.Subscribe("#", 1)
+	p := newPlant(t, "message_sender true", "delayed_messages true", "persistence true",
+		"persistence_location "+t.TempDir(),
+		fileOption(t, "password_file", "ann:"+servertest.SecretHash))
+	live, queued := p.subscriber("live", "#", 0), p.subscriber("queued", "#", 1)
 	const fromAnn = "[{own kept} {sender-clientid phone} {sender-username ann}]"
 	ann := p.loginAnn(&mqtt.Will{Topic: "will", QoS: 1, Properties: forged()})
 	for _, name := range []string{"plain", "retained", "$delayed/1/later"} {
@@ -61,16 +58,13 @@ func TestSubscribersGetTheTrueSenderOnEveryPath(t *testing.T) {
 	}
 	ann.Send(&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill})
 	p.getsFrom(live, "will", fromAnn)
-	late := p.join("late")
-	late.Subscribe("retained", 1)
-	p.getsFrom(late, "retained", fromAnn)
+	p.getsFrom(p.subscriber("late", "retained", 1), "retained", fromAnn)
 }
 
 func TestAUserNameThatNobodyHasVerifiedIsNotToldAsTheSender(t *testing.T) {
 	t.Parallel()
-	p := senderPlant(t)
-	c := p.join("reader")
-	c.Subscribe("#", 1)
+	p := newPlant(t, "message_sender true")
+	c := p.subscriber("reader", "#", 1)
 	p.join("ann").PublishPacket(mqtt.Publish{Topic: []byte("claim"), QoS: 1, Properties: forged()})
 	p.getsFrom(c, "claim", "[{own kept} {sender-clientid ann}]")
 	p.equal("error", p.Broker().Publish(&store.Message{

@@ -35,11 +35,11 @@ type prometheus struct {
 }
 
 // startPrometheus starts Debian's Prometheus with the configuration of contrib/monitoring. It reads
-// the numbers each second.
-func startPrometheus(t *testing.T, n *node) *prometheus {
+// the numbers each second. changes are pairs of a text in that configuration and its replacement.
+func startPrometheus(t *testing.T, n *node, changes ...string) *prometheus {
 	t.Helper()
 	dir, address := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))
-	conf := strings.NewReplacer("15s", "1s", "localhost:9883", n.admin).
+	conf := strings.NewReplacer(append(changes, "15s", "1s", "localhost:9883", n.admin)...).
 		Replace(read(t, "prometheus.yml"))
 	servertest.Write(t, filepath.Join(dir, "prometheus.yml"), conf)
 	servertest.Write(t, filepath.Join(dir, "alerts.yml"), read(t, "alerts.yml"))
