@@ -73,7 +73,7 @@ func readAll(t *testing.T, size int) {
 	for _, n := range nodes {
 		args = append(args, n.Address())
 	}
-	subscriber := testenv.Start(t, exec.Command("node", args...))
+	subscriber := testenv.Talk(t, exec.Command("node", args...))
 	subscriber.Await("subscribed")
 
 	var input strings.Builder
