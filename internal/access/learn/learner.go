@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// clusterLevel is the level from which all nodes know the plans, and answer about their records.
+	// clusterLevel is the level from which all nodes know the plans and the questions.
 	clusterLevel = 5
 	// saveEvery is how often a node saves its results while something runs.
 	saveEvery = 5 * time.Minute

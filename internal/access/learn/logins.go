@@ -86,7 +86,8 @@ func (r Record) MissingLogins() []MissingLogin {
 	}
 	all := []MissingLogin{}
 	for _, who := range slices.SortedFunc(maps.Keys(clients), compareIdentities) {
-		if !loggedIn[who] || who.Anonymous { // Rules take a certificate without a user for anonymous.
+		// For rules, a client with a certificate but without a user name is anonymous, too.
+		if !loggedIn[who] || who.Anonymous {
 			all = append(all, missingLoginOf(who, clients[who]))
 		}
 	}

@@ -75,7 +75,8 @@ func (r *recorder) record(q *broker.Access) {
 	if known != nil && known.Action == q.Action && known.QoS == q.QoS && known.Retain == q.Retain &&
 		known.Spelled == q.Spelled && known.Share == q.Share && !known.retired.Load() &&
 		(known.client.connection.Load() == q.Client || known.client.includes(q.Client)) &&
-		(string(name) == known.topic || known.isPattern && standsFor(known.topic, name, q.Client.ID)) {
+		(string(name) == known.topic ||
+			known.isPattern && standsFor(known.topic, name, q.Client.ID)) {
 		known.touch(r.now.Load())
 		return
 	}

@@ -101,7 +101,8 @@ func TestSuggestions(t *testing.T) {
 		},
 		"generated ids": {
 			[]broker.Access{
-				publish(anonymous("mqttjs_3fa85f64"), "a"), publish(anonymous("mqttjs_00000001"), "a"),
+				publish(anonymous("mqttjs_3fa85f64"), "a"),
+				publish(anonymous("mqttjs_00000001"), "a"),
 				publish(anonymous("paho-kitchen-2"), "b"),
 			},
 			"allow write anonymous=yes client=paho-kitchen-2 topic=b retain=no|" +
@@ -189,7 +190,8 @@ func checkSuggestion(t *testing.T, requests []broker.Access, words []string) {
 	used := map[Identity][]string{}
 	for _, q := range requests {
 		if record.Missed == 0 && !judge.Authorize(q) {
-			t.Fatalf("%q %q may not %v %q:\n%s", q.Client.Username, q.Client.ID, q.Action, q.Topic, text)
+			t.Fatalf("%q %q may not %v %q:\n%s",
+				q.Client.Username, q.Client.ID, q.Action, q.Topic, text)
 		}
 		first, _, _ := strings.Cut(string(ownTopic(&q)), "/")
 		who := identityOf(q.Client)
@@ -213,9 +215,11 @@ func checkSuggestion(t *testing.T, requests []broker.Access, words []string) {
 			}
 			sameUser := user(q.Client.Username, w)
 			sameUser.Tenant = q.Client.Tenant
-			for _, c := range []*broker.Client{q.Client, sameUser, user(other, w), anonymous(other)} {
+			probing := []*broker.Client{q.Client, sameUser, user(other, w), anonymous(other)}
+			for _, c := range probing {
 				levels := used[identityOf(c)]
-				if !c.HasUsername && strings.HasPrefix(c.ID, "mqttjs_") { // The prefix is the identity.
+				// All anonymous clients with the prefix of a generated id are one identity.
+				if !c.HasUsername && strings.HasPrefix(c.ID, "mqttjs_") {
 					generated := identityOf(c)
 					generated.Name, generated.Prefix = "mqttjs_", true
 					levels = slices.Concat(levels, used[generated])
@@ -244,7 +248,8 @@ func checkProbe(t *testing.T, d *acl.Decider, usedLevels []string, name, text st
 	}
 	for _, action := range actions {
 		c := d.Client()
-		if allow, _ := d.Decide(&broker.Access{Client: c, Action: action, Topic: []byte(name)}); allow {
+		q := broker.Access{Client: c, Action: action, Topic: []byte(name)}
+		if allow, _ := d.Decide(&q); allow {
 			t.Fatalf("%q %q may %v %q:\n%s", c.Username, c.ID, action, name, text)
 		}
 	}

@@ -50,7 +50,9 @@ func (v *view) impactOf(next, present *learn.Policy) *api.RulesImpact {
 
 // ImpactOfReload returns the recorded requests that the files of a configuration would newly deny.
 // It returns nil if nothing was recorded, or if the caller may not see it.
-func (f *Feature) ImpactOfReload(ctx context.Context, cfg *config.Config) (*api.RulesImpact, error) {
+func (f *Feature) ImpactOfReload(
+	ctx context.Context, cfg *config.Config,
+) (*api.RulesImpact, error) {
 	if !admin.CallerOf(ctx).May(accounts.ReadAccess) || !f.Plan("").Learning.Exists() {
 		return nil, nil
 	}

@@ -23,7 +23,8 @@ func BenchmarkPublish(b *testing.B) {
 				case "trial":
 					s.do("POST /rules/trial", object{"text": "allow read,write topic=home/#"}, nil)
 				}
-				from, to := s.connect(login("sensor", "ann", "x")), s.connect(login("panel", "", ""))
+				from := s.connect(login("sensor", "ann", "x"))
+				to := s.connect(login("panel", "", ""))
 				to.Subscribe("home/#", 0)
 				var messages []byte
 				for i := range burst {

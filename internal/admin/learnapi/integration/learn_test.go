@@ -121,7 +121,8 @@ func TestMountPointsAndHTTPRequestsAreLearned(t *testing.T) {
 func TestAFlowOfTheConsoleAndABridgeOfAnotherBrokerKeepWorking(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).run()
-	s.do("PUT /flows/copy", object{"sql": "SELECT * FROM 'in/+'", "actions": []object{{"topic": "out"}}}, nil)
+	s.do("PUT /flows/copy",
+		object{"sql": "SELECT * FROM 'in/+'", "actions": []object{{"topic": "out"}}}, nil)
 	s.learn()
 	exercise := func() {
 		const state = "$SYS/broker/connection/edge/state"
@@ -247,7 +248,8 @@ func (s *site) operatorOf(tenant string) *site {
 	s.do("POST /tenants", object{"name": tenant}, nil)
 	s.do("PUT /tenants/"+tenant+"/users/ann", object{"password": "x"}, nil)
 	var key struct{ Secret string }
-	s.do("POST /keys", object{"name": tenant, "tenant": tenant, "scopes": []string{"access:*"}}, &key)
+	s.do("POST /keys",
+		object{"name": tenant, "tenant": tenant, "scopes": []string{"access:*"}}, &key)
 	admin, err := client.New(client.Options{Socket: s.config.AdminSocket, Key: key.Secret})
 	s.check(err)
 	return &site{TB: s.TB, Node: &uniotest.Node{Server: s.Server, Admin: admin}, config: s.config}
@@ -264,7 +266,8 @@ func TestTheOperatorsOfATenantGetOnlyItsClients(t *testing.T) {
 	s.publish(ofA, "of/a")
 	s.publish(ofB, "of/b")
 	a.suggests("allow write user=ann topic=of/a retain=no")
-	b.suggests("allow write user=ann topic=of/b retain=no") // It has its part of the broker's record.
+	// This tenant has no record of its own, and sees its part of the broker's.
+	b.suggests("allow write user=ann topic=of/b retain=no")
 	s.publish(ofA, "more")
 	if own, other := a.trial(), b.trial(); own.Requests != 1 || other.State != "off" {
 		t.Errorf("%+v\n%+v", own, other)
@@ -292,7 +295,8 @@ func TestAClusterLearnsAsOneAndNamesAMissingNode(t *testing.T) {
 	nodes[1].learn()
 	nodes[2].do("POST /rules/trial", object{"text": "default deny"}, nil)
 	for i, s := range nodes {
-		testenv.Until(t, "the node has the plans", func() bool { return s.trial().State == "running" })
+		testenv.Until(t, "the node has the plans",
+			func() bool { return s.trial().State == "running" })
 		p := login(fmt.Sprint("d", i), "", "")
 		p.CleanStart = true
 		s.publish(s.connect(p), "dev/"+p.ClientID)

@@ -25,7 +25,8 @@ type object = map[string]any
 // newSite returns an open broker with persistence that does not run yet.
 func newSite(t testing.TB, lines ...string) *site {
 	t.Helper()
-	c := nodetest.OnSocket(t, append([]string{"allow_anonymous true", "auth_ban_delay 0"}, lines...)...)
+	c := nodetest.OnSocket(t, "allow_anonymous true", "auth_ban_delay 0")
+	c.Lines = append(c.Lines, lines...)
 	c.DataDir = c.Dir
 	return &site{TB: t, config: c}
 }

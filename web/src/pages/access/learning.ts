@@ -4,9 +4,10 @@ import { api, body, type Schemas } from '../../api/client'
 export type Learning = Schemas['LearningStatus']
 export type Trial = Schemas['TrialStatus']
 
-const pollMilliseconds = 3000
-const whileRunning = (query: { state: { data?: { state: string } } }) =>
-  query.state.data?.state === 'running' ? pollMilliseconds : false
+// whileRunning returns the milliseconds between requests. Each one merges the whole record, so a large one is fetched less often.
+function whileRunning({ state: { data } }: { state: { data?: { state: string; requests: number } } }) {
+  return data?.state === 'running' && Math.max(3000, data.requests)
+}
 
 // All keys begin with 'learned', so that one change refreshes everything that depends on the record.
 export const useLearning = () => useQuery({
