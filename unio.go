@@ -251,7 +251,8 @@ func (s *Server) make() {
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
 		TenantClient: s.tenantClientOf,
 	})
-	s.makeLearning()
+	s.learning = newLearning(s)
+	s.tenants.OnDelete(s.learning.ForgetTenant)
 	var operations *api.Operations
 	s.features = newFeatures(&services{
 		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
@@ -312,15 +313,14 @@ func (s *Server) make() {
 	}
 }
 
-// makeLearning makes the feature that learns and tries rules.
-func (s *Server) makeLearning() {
+// newLearning returns the feature that learns and tries rules.
+func newLearning(s *Server) *learnapi.Feature {
 	learner := learn.New(learn.Options{
 		Log: s.log, Broker: s.broker, Shared: s.cluster.Files, Level: s.cluster.Level,
 		WouldDeny: s.timeline.WouldDeny, Refresh: func() { s.engine.Refresh() }, Alone: s.alone,
 	})
-	s.learning = learnapi.New(
+	return learnapi.New(
 		learnapi.Options{Learner: learner, Rules: s.access.Authorizer, Console: s.console})
-	s.tenants.OnDelete(s.learning.ForgetTenant)
 }
 
 // version lets the parts read Version late: a program sets it after New has made them.
