@@ -471,6 +471,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/connector-test/message": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Send a test message to a webhook, ntfy, Slack or Telegram, without saving the connector */
+        post: operations["send-test-message"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/connectors": {
         parameters: {
             query?: never;
@@ -726,6 +743,40 @@ export interface paths {
         /** Retry all dead letters of a flow */
         post: operations["retry-dead-letters"];
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/flows/{id}/keys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the keys that a flow with a mode remembers */
+        get: operations["list-flow-keys"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/flows/{id}/keys/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Make a flow forget a key and its state */
+        delete: operations["delete-flow-key"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1445,6 +1496,129 @@ export interface paths {
         put?: never;
         /** Explain a request as if these rules were saved */
         post: operations["explain-console-rules"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/impact": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** List the recorded requests that a text would deny */
+        post: operations["check-rules-impact"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/learning": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get the state of learning, and who has no login yet */
+        get: operations["get-learning"];
+        put?: never;
+        /** Record the requests of clients for a time. An existing record is continued */
+        post: operations["start-learning"];
+        /** Stop recording */
+        delete: operations["stop-learning"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/logins": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Create several console users in one change, so that none of them is locked out */
+        post: operations["create-learned-logins"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/logins/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Compare passwords with those that clients send unchecked */
+        post: operations["check-learned-logins"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/suggestion": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get the least rules that allow the recorded requests */
+        get: operations["suggest-rules"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/trial": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get the rules on trial, and what they would have denied */
+        get: operations["get-trial"];
+        put?: never;
+        /** Evaluate rules beside the active ones for a time, without enforcing them */
+        post: operations["start-trial"];
+        /** Stop the trial */
+        delete: operations["stop-trial"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/rules/unused": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the active lines that no recorded request needs */
+        get: operations["list-unused-rules"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2326,6 +2500,9 @@ export interface components {
              */
             step: number;
         };
+        CheckRequest: {
+            users: components["schemas"]["Login"][];
+        };
         Client: {
             address?: string;
             /**
@@ -2600,6 +2777,8 @@ export interface components {
         };
         ConfigDiff: {
             added: string[];
+            /** @description the learned requests that the new files would deny; absent without a record, or without the scope access:read */
+            impact?: components["schemas"]["RulesImpact"];
             removed: string[];
         };
         ConfigMistake: {
@@ -2646,6 +2825,11 @@ export interface components {
             previous?: string;
             /** @description as in a rules_file; empty: none */
             text: string;
+        };
+        CreateRequest: {
+            /** @description create them even if that locks out a recorded client */
+            force?: boolean;
+            users: components["schemas"]["Login"][];
         };
         Credentials: {
             name: string;
@@ -2730,6 +2914,23 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        Denial: {
+            /** @enum {string} */
+            action: "connect" | "publish" | "will" | "subscribe" | "receive" | "unsubscribe";
+            client: string;
+            /**
+             * Format: int64
+             * @description how often the client made the request
+             */
+            count: number;
+            /** Format: date-time */
+            last: string;
+            /** @description the deciding line, or that none matched */
+            rule: string;
+            tenant?: string;
+            topic?: string;
+            user?: string;
+        };
         DrainNode: {
             /**
              * Format: int64
@@ -2738,12 +2939,30 @@ export interface components {
             seconds: number;
         };
         DryRun: {
+            /** @description pass a result only if it differs from the last one that has passed */
+            changes?: boolean;
             clientid?: string;
+            /**
+             * Format: double
+             * @description with changes, numbers must differ by more than this
+             */
+            deadband?: number;
+            /** @description with silence, how long a silent key is remembered; by default 30d */
+            forget?: string;
+            /** @description an expression, or the name of a selected field; each value has its own state. By default the topic */
+            key?: string;
             /**
              * Format: int64
              * @description use this many live messages instead, for at most 4 seconds
              */
             live?: number;
+            /**
+             * Format: int64
+             * @description by default 100,000, and 10,000 for a tenant
+             */
+            max_keys?: number;
+            /** @description with a mode, use these instead of one sample. They start on 2024-01-01 at 00:00 UTC */
+            messages?: components["schemas"]["TimedMessage"][];
             payload?: string;
             /** @description a binary payload, instead of payload */
             payload_base64?: string;
@@ -2751,8 +2970,16 @@ export interface components {
             profile?: "emqx" | "aws";
             /** @description use the messages of a stream instead */
             range?: components["schemas"]["DryRunRange"];
+            /** @description report a key that has had no message for this period, such as 15m */
+            silence?: string;
             sql: string;
+            /** @description pass at most one result in this period, such as 10s */
+            throttle?: string;
             topic?: string;
+            /** @description how long after the start the clock stops; by default when the last message has had its effect */
+            until?: string;
+            /** @description aggregate the results in tumbling windows of this length, such as 1m */
+            window?: string;
         };
         DryRunAnswer: {
             /** @description for a range, the first 20 messages with results or an error */
@@ -2760,6 +2987,8 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
             range?: components["schemas"]["FlowRangeResult"];
+            /** @description with a mode, what the actions would get, as JSON */
+            results?: string[];
         };
         DryRunRange: {
             /** @description range.next of the previous answer */
@@ -2971,14 +3200,36 @@ export interface components {
             actions: {
                 [key: string]: unknown;
             }[];
+            /** @description pass a result only if it differs from the last one that has passed */
+            changes?: boolean;
+            /**
+             * Format: double
+             * @description with changes, numbers must differ by more than this
+             */
+            deadband?: number;
             error_action?: {
                 [key: string]: unknown;
             };
+            /** @description with silence, how long a silent key is remembered; by default 30d */
+            forget?: string;
+            /** @description an expression, or the name of a selected field; each value has its own state. By default the topic */
+            key?: string;
+            /**
+             * Format: int64
+             * @description by default 100,000, and 10,000 for a tenant
+             */
+            max_keys?: number;
             /** @enum {string} */
             profile?: "emqx" | "aws";
+            /** @description report a key that has had no message for this period, such as 15m */
+            silence?: string;
             sql: string;
+            /** @description pass at most one result in this period, such as 10s */
+            throttle?: string;
             /** @description the MQTT user whose rights the flow has; none: those of an anonymous client */
             user?: string;
+            /** @description aggregate the results in tumbling windows of this length, such as 1m */
+            window?: string;
         };
         FlowDefinitions: {
             schemas: {
@@ -3003,6 +3254,22 @@ export interface components {
             items: components["schemas"]["FlowFunction"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
+        };
+        FlowKeyCounts: {
+            /** Format: int64 */
+            count: number;
+            /** Format: int64 */
+            silent: number;
+        };
+        FlowKeyStatus: {
+            key: string;
+            /**
+             * Format: date-time
+             * @description missing for a watched topic that has had no message
+             */
+            last_seen?: string;
+            /** @enum {string} */
+            state: "active" | "silent";
         };
         FlowLetter: {
             actionName: string;
@@ -3074,17 +3341,31 @@ export interface components {
             /** @enum {string} */
             type: "json" | "protobuf" | "avro";
         };
+        FlowSourceStatus: {
+            /**
+             * Format: int64
+             * @description the offsets that were left to read at the last check
+             */
+            lag: number;
+            /** @description the topics of Kafka */
+            topics: string[];
+        };
         FlowStatus: {
+            /** @description if the flow has a mode, the last one is the stage $state, in which messages wait for the mode */
             actions: components["schemas"]["FlowActionStatus"][];
             /** Format: int64 */
             dead_letters: number;
             /** @description defined in flow_file, so the API cannot change it */
             in_file: boolean;
+            /** @description only if the flow has a mode */
+            keys?: components["schemas"]["FlowKeyCounts"];
             name: string;
             /** @description it queues messages, and sends none */
             paused?: boolean;
             /** @description why it is not running, the permission that its user lacks, or that its dead letters are full */
             problem?: string;
+            /** @description only for a flow that reads from Kafka */
+            source?: components["schemas"]["FlowSourceStatus"];
             topics: string[];
         };
         FlowStatusList: {
@@ -3109,7 +3390,7 @@ export interface components {
             results: string[];
             /**
              * Format: date-time
-             * @description of a message from a stream
+             * @description of a message from a stream or a list
              */
             time?: string;
             topic: string;
@@ -3157,6 +3438,10 @@ export interface components {
             items: components["schemas"]["FlowValidation"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
+        };
+        ImpactRequest: {
+            /** @description as in a rules_file; empty: no rules */
+            text: string;
         };
         ImposedBan: {
             /** @description an IP address or a network */
@@ -3316,6 +3601,11 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        KeyPage: {
+            items: components["schemas"]["FlowKeyStatus"][];
+            /** @description the cursor of the next page, if there is one */
+            next?: string;
+        };
         LastSeen: {
             address?: string;
             /** @description what to do about a refusal */
@@ -3351,6 +3641,48 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        LearningRequest: {
+            /**
+             * Format: int64
+             * @description how long to record from now on
+             * @default 604800
+             */
+            seconds: number;
+        };
+        LearningStatus: {
+            /** Format: date-time */
+            began?: string;
+            /** Format: int64 */
+            clients: number;
+            /**
+             * Format: int64
+             * @description requests that did not fit into the record
+             */
+            missed: number;
+            /** @description the cluster nodes that have not answered, and whose clients are left out */
+            missing: string[];
+            /** @description the first 1,000 of them */
+            missing_logins: components["schemas"]["MissingLogin"][];
+            /** @description false: a restart ends learning and loses the record, because persistence is off */
+            persistent: boolean;
+            /**
+             * Format: int64
+             * @description distinct ones
+             */
+            requests: number;
+            /**
+             * @description ended: the results are still there
+             * @enum {string}
+             */
+            state: "off" | "running" | "ended";
+            /** Format: date-time */
+            until?: string;
+            /**
+             * Format: int64
+             * @description how many usernames were never checked, plus how many clients are still anonymous
+             */
+            without_login: number;
+        };
         LinkToken: {
             token: string;
         };
@@ -3369,6 +3701,33 @@ export interface components {
         };
         ListenerList: {
             items: components["schemas"]["Listener"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+        };
+        Login: {
+            name: string;
+            password: string;
+        };
+        LoginCheck: {
+            /**
+             * Format: int64
+             * @description how many sent another one, or none
+             */
+            different: number;
+            name: string;
+            /**
+             * Format: int64
+             * @description how many clients sent this password when they last connected
+             */
+            same: number;
+            /**
+             * Format: int64
+             * @description how many have not connected since learning began, or since the last restart
+             */
+            unknown: number;
+        };
+        LoginCheckList: {
+            items: components["schemas"]["LoginCheck"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
@@ -3404,6 +3763,21 @@ export interface components {
             tenant?: string;
             /** @enum {string} */
             via: "session" | "key" | "socket" | "proxy";
+        };
+        MissingLogin: {
+            /** @description of the last connection */
+            address?: string;
+            /** @description false: the client sends a username that was never checked */
+            anonymous: boolean;
+            /**
+             * Format: int64
+             * @description how many client ids use the name
+             */
+            clients: number;
+            /** Format: date-time */
+            last: string;
+            /** @description the username, or the client id; an id that ends with * is generated anew for each connection */
+            name: string;
         };
         NewAccessKey: {
             admin?: boolean;
@@ -3912,6 +4286,43 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        RulesImpact: {
+            /**
+             * Format: int64
+             * @description how many clients have made them
+             */
+            clients: number;
+            /** @description the latest 100 of these requests */
+            denials: components["schemas"]["Denial"][];
+            /**
+             * Format: int64
+             * @description requests that did not fit into the record, and were not checked
+             */
+            missed: number;
+            /** @description the cluster nodes that have not answered, and whose clients were not checked */
+            missing: string[];
+            /** @description false: nothing was learned, so nothing is known */
+            recorded: boolean;
+            /**
+             * Format: int64
+             * @description how many distinct requests are denied
+             */
+            requests: number;
+            /**
+             * Format: date-time
+             * @description when learning began
+             */
+            since?: string;
+        };
+        RulesSuggestion: {
+            /** @description the cluster nodes that have not answered */
+            missing: string[];
+            /** @description users of password files and of the console */
+            never_connected: string[];
+            text: string;
+            /** @description the text has them as comments, too */
+            warnings: string[];
+        };
         RuleWarnings: {
             warnings: string[];
         };
@@ -4262,6 +4673,14 @@ export interface components {
             status: "ACTIVE" | "INACTIVE" | "REVOKED" | "PENDING_ACTIVATION";
             subject?: string;
         };
+        TimedMessage: {
+            /** @description how long after the start it arrives, such as 90s; by default with the message before it */
+            at?: string;
+            clientid?: string;
+            payload?: string;
+            /** @description by default the topic beside the list */
+            topic?: string;
+        };
         TimelineEvent: {
             address?: string;
             by?: string;
@@ -4467,6 +4886,68 @@ export interface components {
             tls?: string;
             /** @description the username from the certificate or the key */
             username?: string;
+        };
+        TrialRequest: {
+            /**
+             * Format: int64
+             * @description how long to try them
+             * @default 86400
+             */
+            seconds: number;
+            /** @description as in a rules_file */
+            text: string;
+        };
+        TrialStatus: {
+            /** Format: date-time */
+            began?: string;
+            /**
+             * Format: int64
+             * @description how many clients have made them
+             */
+            clients: number;
+            /** @description the latest 100 of these requests */
+            denials: components["schemas"]["Denial"][];
+            /** @description the cluster nodes that have not answered, and whose clients are left out */
+            missing: string[];
+            /**
+             * Format: int64
+             * @description how many distinct requests are denied
+             */
+            requests: number;
+            /**
+             * @description ended: the results are still there
+             * @enum {string}
+             */
+            state: "off" | "running" | "ended";
+            text: string;
+            /**
+             * Format: int64
+             * @description further denials, which requests and clients do not count
+             */
+            unlisted: number;
+            /** Format: date-time */
+            until?: string;
+            /** @description about the text, when the trial is started */
+            warnings?: string[];
+        };
+        UnusedRules: {
+            /** Format: date-time */
+            began?: string;
+            items: components["schemas"]["RuleReference"][];
+            /**
+             * Format: int64
+             * @description requests that did not fit into the record, and may need some of the lines
+             */
+            missed: number;
+            /** @description the cluster nodes that have not answered, and whose clients are left out */
+            missing: string[];
+            /**
+             * @description ended: the results are still there
+             * @enum {string}
+             */
+            state: "off" | "running" | "ended";
+            /** Format: date-time */
+            until?: string;
         };
         UserOfTenant: {
             name: string;
@@ -6506,6 +6987,69 @@ export interface operations {
             };
         };
     };
+    "send-test-message": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    [key: string]: unknown;
+                };
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-connectors": {
         parameters: {
             query?: {
@@ -7713,6 +8257,133 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["TakenLetters"];
                 };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-flow-keys": {
+        parameters: {
+            query?: {
+                /** @description next from the previous page */
+                cursor?: string;
+                limit?: number;
+                /** @description only the keys in this state */
+                state?: "active" | "silent";
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeyPage"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-flow-key": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+                /** @description escaped for a path, so / is %2F */
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description Unauthorized */
             401: {
@@ -10425,6 +11096,620 @@ export interface operations {
             };
             /** @description Unprocessable Entity */
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "check-rules-impact": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ImpactRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RulesImpact"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-learning": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LearningStatus"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "start-learning": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LearningRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LearningStatus"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "stop-learning": {
+        parameters: {
+            query?: {
+                /** @description also discard the results */
+                forget?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "create-learned-logins": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateRequest"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "check-learned-logins": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CheckRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LoginCheckList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "suggest-rules": {
+        parameters: {
+            query?: {
+                /** @description give the requests of an anonymous client to the user that it has logged in as since */
+                inherit?: boolean;
+                /** @description like inherit, and refuse all clients without a username */
+                refuse_anonymous?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RulesSuggestion"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "get-trial": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrialStatus"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "start-trial": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TrialRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrialStatus"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "stop-trial": {
+        parameters: {
+            query?: {
+                /** @description also discard the results */
+                forget?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-unused-rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UnusedRules"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
                 headers: {
                     [name: string]: unknown;
                 };
