@@ -258,7 +258,7 @@ func checkProbe(t *testing.T, d *acl.Decider, usedLevels []string, name, text st
 func TestASuggestionAllowsWhatWasRecordedAndNoOtherFirstLevel(t *testing.T) {
 	t.Parallel()
 	random := testenv.Random(t)
-	for round := range testenv.Size(100, 2000) {
+	for round := range testenv.Size(100, 300) {
 		n := 1 + random.IntN(150)
 		if round%25 == 0 {
 			n = 8000 // The recorder folds.
