@@ -10,12 +10,12 @@ import (
 const senderLevel = 5
 
 // senderOptions returns the engine's options for message_sender, or nil if that is off.
-func (s *Server) senderOptions(cfg *config.Config) *broker.SenderOptions {
+func senderOptions(cfg *config.Config, clusterLevel func() int) *broker.SenderOptions {
 	if !cfg.MessageSender {
 		return nil
 	}
 	if cfg.Cluster.Name == "" {
 		return new(broker.SenderOptions)
 	}
-	return &broker.SenderOptions{MayStore: func() bool { return s.cluster.Level() >= senderLevel }}
+	return &broker.SenderOptions{MayStore: func() bool { return clusterLevel() >= senderLevel }}
 }

@@ -357,7 +357,8 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		Follower:     s.spans.Follower(),
 		HoldTenant:   s.tenants.HoldForWill, Restored: s.console.Load,
 		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
-		TenantResponseTopics: cfg.TenantResponseTopics, Sender: s.senderOptions(cfg),
+		TenantResponseTopics: cfg.TenantResponseTopics,
+		Sender:               senderOptions(cfg, s.cluster.Level),
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
 			broker.Events{
 				Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet,

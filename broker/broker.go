@@ -31,8 +31,6 @@ type Broker struct {
 
 	mode    mode
 	cluster member // empty unless it is the mode
-	// restoredAt is when Start had read the stored sessions.
-	restoredAt atomic.Pointer[time.Time]
 
 	index    *topic.Index[*subscriber]
 	retained any           // see retainedNames
@@ -155,7 +153,7 @@ func (b *Broker) Start(o Options) error {
 			}
 		}
 	}
-	b.restoredAt.Store(new(time.Now()))
+	b.registry.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
 	b.wg.Add(4)
 	go b.runOrphans()

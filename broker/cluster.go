@@ -287,7 +287,7 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 func (b *Broker) gainShard(shard byte, epoch uint64) {
 	b.cluster.shards.gain(shard)
 	b.bookShard(shard, true)
-	b.cluster.gained.Store(new(time.Now()))
+	b.registry.restoredAt.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
 	b.cluster.loading.end(shard)
 	if left := b.cluster.obsolete.take(); len(left) > 0 {

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"sync/atomic"
-	"time"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/mqtt"
@@ -116,9 +115,8 @@ type member struct {
 	names    namesByShard
 	loading  loading
 	remote   remoteShards
-	obsolete refs                      // sessions in a shard that is being gained, which must end
-	gained   atomic.Pointer[time.Time] // when a shard has come for the last time
-	stopping atomic.Bool               // see HandOver
+	obsolete refs        // sessions in a shard that is being gained, which must end
+	stopping atomic.Bool // see HandOver
 
 	admission admission
 	moves     moveRecords

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -188,7 +187,7 @@ const reconnectTime = 3 * time.Second
 
 // expects reports whether the client of a session may be about to connect again.
 func (b *Broker) expects(sub *subscriber, now time.Time) bool {
-	left := cmp.Or(b.cluster.gained.Load(), b.restoredAt.Load())
+	left := b.registry.restoredAt.Load()
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
 	}

@@ -82,6 +82,8 @@ const registryShards = store.Shards
 // end.
 type registry struct {
 	shards [registryShards]registryShard
+	// restoredAt is when sessions last came from the store: at the start, or with a shard.
+	restoredAt atomic.Pointer[time.Time]
 }
 
 type registryShard struct {

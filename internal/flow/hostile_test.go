@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/flow/sink/prometheus"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 )
@@ -58,6 +59,7 @@ type bench struct {
 	t        *testing.T
 	dir, url string
 	got      chan request
+	last     sink.Action // This is the action that was made last.
 }
 
 // stamped finds the time that a line for InfluxDB gets.
@@ -89,6 +91,7 @@ func (b *bench) action(connector, action string) (string, func(v string) any) {
 	}
 	b.t.Cleanup(f.Close)
 	a := f.Flows["f"].Actions[0]
+	b.last = a.Action
 	return f.Types["c"], func(v string) (got any) {
 		m := &lang.Message{ID: "1", Topic: "a/b c", Payload: payloadOf(v)}
 		m.Timestamp = time.Unix(1_700_000_000, 0)
@@ -406,12 +409,36 @@ func (b *bench) filePlaces() []place {
 	}
 }
 
+// labelPlace is a label of a series for Prometheus. The page has it as a quoted text.
+func (b *bench) labelPlace() place {
+	return place{
+		"type = 'prometheus'", "metric = 'm'\nvalue = '1'\nlabels = {v = '${v}'}",
+		func(record any) []string {
+			a := b.last.(*prometheus.Action)
+			a.Clear()
+			if err := a.Send(b.t.Context(), []sink.Record{record}); err != nil {
+				b.t.Fatal(err)
+			}
+			page := httptest.NewRecorder()
+			prometheus.Serve(page, httptest.NewRequest("GET", "/", nil),
+				[]prometheus.Family{a.Family()}, 0)
+			found := regexp.MustCompile(`(?m)^m\{v="((?:[^"\\\n]|\\.)*)"\} 1$`).
+				FindStringSubmatch(page.Body.String())
+			if found == nil {
+				return nil
+			}
+			return []string{strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n").Replace(found[1])}
+		}, "V", "",
+	}
+}
+
 // Each value comes back from its place, with nothing added. Or the place is known to refuse it.
 func TestHostileValuesStayValuesInAllSinks(t *testing.T) {
 	t.Parallel()
 	b, tried := newBench(t), map[string]bool{}
 	servertest.Write(t, filepath.Join(b.dir, "key"), "secret")
-	for _, p := range slices.Concat(webPlaces(), rowPlaces(), queuePlaces(), b.filePlaces()) {
+	places := slices.Concat(webPlaces(), rowPlaces(), queuePlaces(), b.filePlaces())
+	for _, p := range append(places, b.labelPlace()) {
 		kind, put := b.action(p.connector, p.action)
 		tried[cmp.Or(kind, flowfile.Publish)] = true
 		for _, v := range hostile {

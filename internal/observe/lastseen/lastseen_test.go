@@ -27,7 +27,8 @@ func TestStrangersDoNotDisplaceADeviceThatHasLeft(t *testing.T) {
 	if found := l.Find("door", 5, nil); len(found) != 1 || found[0].Cause != "keep_alive" {
 		t.Errorf("found %+v", found)
 	}
-	if events.Connected(door); len(l.Find("door", 5, nil)) > 0 {
+	events.Connected(door)
+	if len(l.Find("door", 5, nil)) > 0 {
 		t.Error("it is found although it is back")
 	}
 }

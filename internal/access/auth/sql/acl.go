@@ -89,7 +89,8 @@ func (b *Backend) FetchACL(ctx context.Context, c *broker.Client, f *acl.Fetched
 func (b *Backend) Topics(ctx context.Context, c *broker.Client) (_ map[int][]string, err error) {
 	topics := make(map[int][]string)
 	for access, s := range b.topics {
-		if topics[access], err = s.column(ctx, c); err != nil {
+		topics[access], err = s.column(ctx, c)
+		if err != nil {
 			return nil, err
 		}
 	}

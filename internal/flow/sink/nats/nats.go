@@ -108,7 +108,8 @@ func (c *connector) take(ctx context.Context) (l *link, err error) {
 // splitURLs returns the URLs of a list in a random order, which spreads brokers over the servers.
 func splitURLs(list string) (urls []string) {
 	for one := range strings.SplitSeq(list, ",") {
-		if one = strings.TrimSpace(one); one != "" { // the library takes no URL for its default
+		one = strings.TrimSpace(one)
+		if one != "" { // the library takes no URL for its default
 			urls = append(urls, one)
 		}
 	}

@@ -164,7 +164,8 @@ func (o *options) check(t sink.Table) {
 
 // parseNumber returns the finite number that a text stands for. True and false are 1 and 0.
 func parseNumber(text string) (float64, error) {
-	switch text = strings.TrimSpace(text); text {
+	text = strings.TrimSpace(text)
+	switch text {
 	case "true":
 		return 1, nil
 	case "false":
