@@ -412,7 +412,8 @@ func (b *bench) filePlaces() []place {
 // labelPlace is a label of a series for Prometheus. The page has it as a quoted text.
 func (b *bench) labelPlace() place {
 	return place{
-		"type = 'prometheus'", "metric = 'm'\nvalue = '1'\nlabels = {v = '${v}'}",
+		"type = 'prometheus'",
+		"metric = 'm'\nvalue = '1'\nstale_after = '0s'\nlabels = {v = '${v}'}",
 		func(record any) []string {
 			a := b.last.(*prometheus.Action)
 			a.Clear()
