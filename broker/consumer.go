@@ -193,9 +193,11 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	if !c.mailbox.isOpen() { // another Consumer may have done the same work already
 		return ErrMailboxClosed
 	}
+	tx := bt.stage()
+	tx.Commands = slices.Grow(tx.Commands, len(accepted)+len(u.Settle)+len(u.Put)+len(u.Delete))
 	for _, v := range u.Put {
-		if err := bt.stage().Put(v.Table, v.Key, v.Data); err != nil {
-			bt.commit.tx.Reset()
+		if err := tx.Put(v.Table, v.Key, v.Data); err != nil {
+			tx.Reset()
 			return err
 		}
 	}
@@ -204,7 +206,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		bt.message.outbox = c.mailbox.sub.ref()
 		b.publish(bt)
 	}
-	tx := bt.stage()
+	tx = bt.stage()
 	for _, v := range u.Delete {
 		tx.Delete(v.Table, v.Key)
 	}

@@ -371,7 +371,7 @@ func (s *stageRun) commit() error {
 }
 
 func (s *stageRun) nextUnit() (u broker.Unit, waiters []chan<- error) {
-	u.Publish = s.results
+	u.Publish, u.Settle = s.results, make([]store.Delivery, 0, len(s.applied))
 	for _, j := range s.applied {
 		if j.delivery.Ordinal != 0 {
 			u.Settle = append(u.Settle, j.delivery)

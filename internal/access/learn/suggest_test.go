@@ -55,7 +55,8 @@ func parse(t testing.TB, text string) *acl.Rules {
 // statements returns the lines of a suggestion without their comments.
 func statements(text string) (all []string) {
 	for line := range strings.Lines(text) {
-		if statement, _, _ := strings.Cut(line, "  # "); line[0] != '#' {
+		statement, _, _ := strings.Cut(line, "  # ")
+		if line[0] != '#' {
 			all = append(all, strings.TrimSpace(statement))
 		}
 	}

@@ -176,7 +176,8 @@ func TestATrialReportsAndEnforcesNothing(t *testing.T) {
 	}
 	s.do("DELETE /rules/trial", nil, nil)
 	s.publish(s.connect(login("b", "", "")), "safe")
-	if status = s.trial(); status.State != "ended" || status.Requests != 2 {
+	status = s.trial()
+	if status.State != "ended" || status.Requests != 2 {
 		t.Errorf("%+v", status)
 	}
 }
