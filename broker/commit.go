@@ -37,6 +37,7 @@ type commit struct {
 	trims     []*subscriber    // those that get a message with slack: see addSlack
 	then      func(error)      // called with err at the end; may be nil
 	arrival   func(error)      // the same for Broker.Deliver
+	paced     bool             // then waits until other brokers have room: see Unit.Backlog
 	applied   bool             // the store has called tx.Applied
 	queued    []*subscriber    // the session of each Enqueue in tx, in the same order
 	retained  []retaining      // the retained messages that tx sets or clears
@@ -185,6 +186,8 @@ func (cm *commit) durable(err error) {
 	}
 	if err == nil && cm.c != nil {
 		cm.b.mode.committed(cm)
+	} else if err == nil && cm.paced { // The outbox has the messages, so a timeout is no failure.
+		cm.awaitOutbox(&cm.events, func(error) { cm.event() })
 	}
 	cm.event()
 }
@@ -326,7 +329,7 @@ func (cm *commit) free() {
 	cm.staged, cm.arrival, cm.trims, cm.books = nil, nil, nil, false
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
-	cm.term, cm.forLogs = nil, 0
+	cm.term, cm.forLogs, cm.paced = nil, 0, false
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }

@@ -150,6 +150,10 @@ type Unit struct {
 	Publish []*store.Message // as with [Broker.Publish]
 	Put     []store.Value    // replaces what the tables have under these keys
 	Delete  []store.Value    // removes these keys from their tables; Data counts for nothing
+	// Backlog says that the messages can wait. In a cluster, Commit then calls done only when the
+	// other brokers have them, and their subscribers have room for more, or after a timeout.
+	// [Broker.Congested] tells of the subscribers of this broker.
+	Backlog bool
 }
 
 // Commit does the work of a Unit. It calls done with nil when all of it is durable, or with the
@@ -200,6 +204,9 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			tx.Reset()
 			return err
 		}
+	}
+	if u.Backlog {
+		bt.commit.paceOutbox(c.mailbox.sub.ref().Shard())
 	}
 	for _, m := range accepted {
 		bt.use(m)

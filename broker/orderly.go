@@ -25,6 +25,21 @@ type orderly interface {
 	AnnouncedToMost(done func(error))
 }
 
+// outboxPacer is a Cluster that can slow down a program with a backlog.
+type outboxPacer interface {
+	// PaceOutbox says that the program is about to put a part of a backlog into the outbox of a
+	// shard. Relayed then also waits while the subscribers of those messages have much to take.
+	PaceOutbox(shard byte)
+}
+
+// paceOutbox makes a commit wait for the subscribers on other brokers, if there is a cluster.
+func (cm *commit) paceOutbox(shard byte) {
+	if pacer, ok := cm.b.cluster.orderly.(outboxPacer); ok {
+		pacer.PaceOutbox(shard)
+		cm.paced = true
+	}
+}
+
 func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 	if p.QoS == 0 {
 		c.marks.Or(markRetains)

@@ -50,18 +50,30 @@ func (w *worker) awaitSubscribers(all []*job) {
 	if len(all) == 0 || !w.inBacklog(all[0]) {
 		return
 	}
-	for w.committing.Load() > 0 && w.ctx.Err() == nil { // until then no stored queue counts them
-		clock.Sleep(w.ctx, time.Millisecond)
-	}
 	began := time.Now()
+	// Until the commit no stored queue counts them. Other nodes delay it for their subscribers.
+	for w.committing.Load() > 0 {
+		if !w.pause(time.Millisecond, began) {
+			return
+		}
+	}
 	for _, j := range all {
 		for _, r := range j.records {
 			for w.inBacklog(j) && w.r.f.s.o.Broker.Congested(r.(*store.Message)) {
-				if !clock.Sleep(w.ctx, backlogPoll) || time.Since(began) > backlogPatience {
-					w.resumed, w.gaveUpPace = time.Time{}, time.Now()
+				if !w.pause(backlogPoll, began) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// pause waits for subscribers. It reports false, and ends the pacing, if they have made no room for
+// too long or the action ends.
+func (w *worker) pause(d time.Duration, began time.Time) bool {
+	if clock.Sleep(w.ctx, d) && time.Since(began) <= backlogPatience {
+		return true
+	}
+	w.resumed, w.gaveUpPace = time.Time{}, time.Now()
+	return false
 }

@@ -134,10 +134,10 @@ func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 		}
 	}
 	if err := topic.ValidName(name); err != nil {
-		return nil, fmt.Errorf("the topic %q: %w", name, err)
+		return nil, fmt.Errorf("the topic %.200q: %w", name, err)
 	}
 	if isOwn(string(name)) || isBrokers(name) || !isText(name) {
-		return nil, fmt.Errorf("a flow cannot publish to %q", name)
+		return nil, fmt.Errorf("a flow cannot publish to %.200q", name)
 	}
 	next := &store.Message{
 		Topic:  string(name),

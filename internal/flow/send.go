@@ -202,6 +202,7 @@ func (w *worker) settle(j *job) {
 // commit settles some messages, and publishes others in the same unit.
 func (w *worker) commit(all []*job, publish []*store.Message) error {
 	u := broker.Unit{Settle: make([]store.Delivery, len(all)), Publish: publish}
+	u.Backlog = len(publish) > 0 && w.inBacklog(all[0])
 	var size int64
 	for i, j := range all {
 		u.Settle[i] = j.delivery

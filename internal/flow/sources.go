@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -28,7 +27,6 @@ const (
 	// The reader waits while this many records, or bytes of them, are queued. Kafka keeps the rest.
 	sourceQueueRecords = 2000
 	sourceQueueBytes   = 8 << 20
-	sourceLongestPoll  = 250 * time.Millisecond
 
 	// sourceLevel is the cluster level from which all nodes know the tables of sources.
 	sourceLevel = 5
@@ -83,19 +81,21 @@ func (q sourceQueue) Store(ctx context.Context, records [][]byte, checkpoint []b
 		u.Publish = append(u.Publish,
 			&store.Message{Topic: topic, Payload: record, QoS: 1, Origin: store.OriginFlow})
 	}
-	for pause := time.Millisecond; ; pause = min(2*pause, sourceLongestPoll) {
-		if len(records) == 0 || q.hasRoom() {
-			if err := commitAndWait(q.c, u); !errors.Is(err, mqtt.QuotaExceeded) {
-				return err
-			}
+	for {
+		if err := commitAndWait(q.c, u); !errors.Is(err, mqtt.QuotaExceeded) {
+			return err
 		}
-		if !clock.Sleep(ctx, pause) {
+		if !clock.Sleep(ctx, openRetry) { // The disk has become full.
 			return ctx.Err()
 		}
 	}
 }
 
-func (q sourceQueue) hasRoom() bool {
+// HasRoom implements source.Queue.
+func (q sourceQueue) HasRoom() bool {
+	if s := q.r.f.s; s.current.Load().made.Paused[q.r.f.name] || !s.o.Broker.HasRoom() {
+		return false
+	}
 	session, ok := q.r.f.s.o.Broker.Session(q.r.id, "")
 	if !ok {
 		return true // The commit fails, and says why.

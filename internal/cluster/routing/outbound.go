@@ -32,6 +32,8 @@ type outbound struct {
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
 	lastRelayed [store.Shards]uint64 // These are the last numbers that Relay has got.
+	// Until these times, what the program puts into the outbox of a shard is a backlog.
+	pacedOutbox [store.Shards]time.Time
 
 	retaining map[*transfer]struct{} // The messages of these are not retained everywhere yet.
 	questions []question             // These wait for some of retaining.
@@ -206,7 +208,7 @@ func (o *outbound) enqueue(t *transfer) {
 		i := slices.IndexFunc(frames, func(f *inflightFrame) bool { return f.to == node })
 		if i < 0 {
 			i, frames = len(frames), append(frames, &inflightFrame{to: node, transfer: t})
-			frames[i].streams = frames[i].first[:0]
+			frames[i].streams, frames[i].paced = frames[i].first[:0], o.isProgramBacklog(t)
 		}
 		frames[i].streams = append(frames[i].streams, s)
 	}

@@ -48,6 +48,22 @@ func (o *outbound) resume(s *stream) {
 	}
 }
 
+// outboxPaceTime is how long PaceOutbox applies. It covers the commit that follows the call.
+const outboxPaceTime = 2 * time.Second
+
+// PaceOutbox implements an optional method of broker.Cluster. Only the replies to the program's
+// messages are delayed, so the other messages for their destinations do not wait.
+func (n *Node) PaceOutbox(shard byte) {
+	o := n.outbound
+	o.do(func() { o.pacedOutbox[shard] = time.Now().Add(outboxPaceTime) })
+}
+
+// isProgramBacklog reports whether PaceOutbox applies to a transfer.
+func (o *outbound) isProgramBacklog(t *transfer) bool {
+	return t.inOutbox && t.parcel.Message.ClientID == "" && o.view.level >= paceLevel &&
+		time.Now().Before(o.pacedOutbox[t.outboxShard])
+}
+
 // releaseHeld sends the replies that need not wait any more. The caller holds no lock.
 func (in *inbound) releaseHeld() {
 	var held []*arrival

@@ -76,13 +76,17 @@ func (r *reader) source(id string, options toml.Primitive) {
 	r.checkSource(t, o)
 	sql := recordFields + "FROM '" + lang.RecordTopics + id + "'"
 	t.statement = r.statement(table, sql, "").Named(id)
+	t.fields = []string{"key", "value", "headers", "topic", "partition", "offset", "timestamp"}
 	publisher, ok := r.kinds[Publish](t).Action(t).(RecordPublisher)
 	if !ok {
 		return // The action has reported its mistake.
 	}
 	publisher.ForSource(t.Template("payload", "${value}"))
-	if topic := publisher.Topic(); topic != nil && strings.HasPrefix(topic.Texts()[0], "$") {
-		t.Wrong("topic", "expected a topic that does not begin with $")
+	if topic := publisher.Topic(); topic != nil {
+		fixed := strings.Join(topic.Texts(), "x")
+		if strings.HasPrefix(fixed, "$") || strings.ContainsAny(fixed, "+#") {
+			t.Wrong("topic", "expected a topic that does not begin with $, and has no + or #")
+		}
 	}
 	r.file.Flows[id] = &Flow{
 		SQL: sql, Statement: t.statement,

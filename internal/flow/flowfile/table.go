@@ -24,6 +24,7 @@ type table struct {
 	known     map[string]bool // keys that somebody has decoded
 	births    bool            // a template decodes Sparkplug
 	shadows   bool            // a template reads a shadow
+	fields    []string        // all fields that a result has; nil: not known
 	free      bool            // all keys are allowed, because nobody knows them
 }
 
@@ -94,6 +95,12 @@ func (t *table) Template(key, text string) *lang.Template {
 	if err != nil {
 		t.r.wrongText(t.name+"."+key, err)
 		return nil
+	}
+	for _, name := range template.ResultNames() {
+		if t.fields != nil && !slices.Contains(t.fields, name) {
+			t.Wrong(key, "there is no field %.60s: expected one of %s", name,
+				strings.Join(t.fields, ", "))
+		}
 	}
 	t.births, t.shadows = t.births || template.NeedsBirths(), t.shadows || template.NeedsShadows()
 	return template

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +22,7 @@ import (
 // kafkaSite is a broker whose source "commands" reads the topic t of a Kafka server.
 type kafkaSite struct {
 	*testing.T
+	address  string
 	producer *kgo.Client
 	config   *nodetest.Config
 	node     *uniotest.Node
@@ -30,28 +32,47 @@ func fileLine(t *testing.T, option, text string) string {
 	return option + " " + testenv.WriteFile(t, filepath.Join(t.TempDir(), option), text)
 }
 
-// newKafkaSite starts both. keys are further keys of the source, and lines are options.
-func newKafkaSite(t *testing.T, keys string, lines ...string) *kafkaSite {
+// startKafka starts only the server.
+func startKafka(t *testing.T) *kafkaSite {
 	t.Helper()
 	server, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(server.Close)
-	s := &kafkaSite{T: t}
-	s.producer, err = kgo.NewClient(kgo.SeedBrokers(server.ListenAddrs()...),
+	s := &kafkaSite{T: t, address: server.ListenAddrs()[0]}
+	s.producer, err = kgo.NewClient(kgo.SeedBrokers(s.address),
 		kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(8<<20))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.producer.Close)
-	file := fmt.Sprintf("[connector.k]\ntype = 'kafka'\nservers = [%q]\n[source.commands]\n"+
-		"connector = 'k'\ntopics = ['t']\nstart = 'earliest'\n%s", server.ListenAddrs()[0], keys)
-	lines = append(lines, "allow_anonymous true", "persistence true",
-		"persistence_location "+t.TempDir(), fileLine(t, "flow_file", file))
-	s.config = nodetest.OnSocket(t, lines...)
+	return s
+}
+
+// flowFile returns the option for a file with the source, which has some further keys.
+func (s *kafkaSite) flowFile(keys string) string {
+	return fileLine(s.T, "flow_file", fmt.Sprintf("[connector.k]\ntype = 'kafka'\nservers = [%q]\n"+
+		"[source.commands]\nconnector = 'k'\ntopics = ['t']\nstart = 'earliest'\n%s",
+		s.address, keys))
+}
+
+// newKafkaSite starts the server and the broker, which has some further options.
+func newKafkaSite(t *testing.T, keys string, lines ...string) *kafkaSite {
+	t.Helper()
+	s := startKafka(t)
+	s.config = nodetest.OnSocket(t, append(lines, "allow_anonymous true", "persistence true",
+		"persistence_location "+t.TempDir(), s.flowFile(keys))...)
 	s.start()
 	return s
+}
+
+// numbered returns records whose values count from 0.
+func numbered(n int) (records []*kgo.Record) {
+	for i := range n {
+		records = append(records, kgo.StringRecord(fmt.Sprint(i)))
+	}
+	return records
 }
 
 func (s *kafkaSite) start() { s.node = uniotest.Start(s.T, s.config.Parse(s.T), nil) }
@@ -171,11 +192,7 @@ func TestASourceContinuesAfterARestartAtThePaceOfItsSubscriber(t *testing.T) {
 		t.Fatal(err)
 	}
 	const backlog = 1000
-	var records []*kgo.Record
-	for i := range backlog {
-		records = append(records, kgo.StringRecord(fmt.Sprint(i)))
-	}
-	s.produce(records...)
+	s.produce(numbered(backlog)...)
 	s.start()
 	c = s.connect()
 	for i := range backlog {
@@ -192,16 +209,19 @@ func TestMistakesInASourceAreReportedWithTheirLines(t *testing.T) {
 			"[[flow.back.action]]\nconnector = 'k'\ntopic = 't'\n"
 	}
 	for keys, want := range map[string]string{
-		valid:                                 "",
-		valid + back(" WHERE clientid = 'a'"): "",
-		valid + back(""):                      "f:8: the flow back writes the records of the source s",
-		valid + "start = 'now'":               "f:8: start: expected earliest or latest",
-		valid + "workers = 2":                 "f:8: workers: this is not known here",
-		valid + "[flow.s]\nsql = \"SELECT * FROM 'a'\"": "f:4: expected a name",
-		"connector = 'x'\ntopics = ['t']\ntopic = 'a'":  "f:5: connector: expected the name",
-		"connector = 'k'\ntopics = ['t*']\ntopic = 'a'": "f:6: topics: expected names",
-		"connector = 'k'\ntopics = ['t']\ntopic = '$a'": "f:7: topic: expected a topic that does",
-		"connector = 'k'\ntopics = ['t']":               "f:4: topic: expected the topic",
+		valid:                                            "",
+		valid + back(" WHERE clientid = 'a'"):            "",
+		valid + back(""):                                 "f:8: the flow back writes the records of the source s",
+		valid + "start = 'now'":                          "f:8: start: expected earliest or latest",
+		valid + "payload = '${upper(valu)}'":             "f:8: payload: there is no field valu",
+		valid + "retain = '${headerz.keep}'":             "f:8: retain: there is no field headerz",
+		"connector = 'k'\ntopics = ['t']\ntopic = 'a/#'": "f:7: topic: expected a topic that does",
+		valid + "workers = 2":                            "f:8: workers: this is not known here",
+		valid + "[flow.s]\nsql = \"SELECT * FROM 'a'\"":  "f:4: expected a name",
+		"connector = 'x'\ntopics = ['t']\ntopic = 'a'":   "f:5: connector: expected the name",
+		"connector = 'k'\ntopics = ['t*']\ntopic = 'a'":  "f:6: topics: expected names",
+		"connector = 'k'\ntopics = ['t']\ntopic = '$a'":  "f:7: topic: expected a topic that does",
+		"connector = 'k'\ntopics = ['t']":                "f:4: topic: expected the topic",
 	} {
 		f, err := flowfile.Parse("f", []byte(start+keys), flow.Kinds)
 		if err == nil {
@@ -210,5 +230,32 @@ func TestMistakesInASourceAreReportedWithTheirLines(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %q", keys, err, want)
 		}
+	}
+}
+
+func TestASourceWaitsForSubscribersOnAllNodes(t *testing.T) {
+	t.Parallel()
+	s := startKafka(t)
+	members := nodetest.NewCluster(t)
+	var nodes []*uniotest.Node
+	for range 3 {
+		c := nodetest.OnSocket(t, "allow_anonymous true", "max_queued_messages 200",
+			s.flowFile("topic = 'out'"))
+		members.Add(t, c)
+		nodes = append(nodes, uniotest.Start(t, c.Parse(t), nil))
+	}
+	nodetest.AwaitCopies(t, nodes[0].Admin, len(nodes))
+	for _, n := range nodes { // A clean session stays on the node that has accepted it.
+		c := servertest.MustConnect(t, n.Addrs()[0],
+			mqtt.Connect{Version: mqtt.V5, ClientID: "device", CleanStart: true})
+		c.Subscribe("out", 1)
+		const backlog = 1000
+		s.produce(numbered(backlog)...)
+		slowly := time.NewTicker(time.Millisecond)
+		for i := range backlog {
+			<-slowly.C
+			s.expect(c, "out", fmt.Sprint(i))
+		}
+		c.Send(new(mqtt.Disconnect))
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 // compiler turns the tree of a statement into functions, and decides what its names mean.
 type compiler struct {
+	resultNames []string // These are the names that were looked up in element.
+
 	needs
 	text      string
 	profile   Profile
@@ -291,6 +293,7 @@ func pathOf(x syntax.Expr) (name *syntax.Name, keys []string) {
 func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	path := append([]string{name.Name}, keys...)
 	if c.element != nil {
+		c.resultNames = append(c.resultNames, name.Name)
 		return members(c.element, path)
 	}
 	if x := c.named(name.Pos(), path, len(c.names)); x != nil {

@@ -25,6 +25,7 @@ type Template struct {
 	births  bool
 	shadows bool
 	lone    bool
+	names   []string       // of the fields of the result that it reads
 	syntax  *escape.Syntax // nil: values are inserted as they are
 }
 
@@ -79,6 +80,7 @@ func parseTemplate(
 		t.parts, at = append(t.parts, p), end
 	}
 	t.needs, t.births, t.shadows = c.needs, c.sparkplug, c.shadows
+	t.names = c.resultNames
 	t.outline()
 	return t, nil
 }
@@ -113,6 +115,9 @@ func (t *Template) NeedsBirths() bool { return t.births }
 // NeedsShadows is like [Statement.NeedsShadows].
 func (t *Template) NeedsShadows() bool { return t.shadows }
 
+// ResultNames returns the fields of the result that the placeholders name, in the profile emqx.
+func (t *Template) ResultNames() []string { return t.names }
+
 // Lone reports whether the template is one placeholder and nothing else. t may be nil.
 func (t *Template) Lone() bool { return t != nil && t.lone }
 
@@ -135,7 +140,8 @@ func (c *compiler) placeholder(at int, meant separators) (p part, end int, err e
 		name := match[1] + match[2]
 		p.read, p.raw, p.slot.Separators = c.element, strings.Contains(match[0], "("), meant[name]
 		if name != "" {
-			p.read = members(c.element, strings.Split(name, "."))
+			path := strings.Split(name, ".")
+			p.read, c.resultNames = members(c.element, path), append(c.resultNames, path[0])
 		}
 		return p, at + len(match[0]), nil
 	}

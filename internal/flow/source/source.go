@@ -31,6 +31,7 @@ const (
 	checkPeriod    = 5 * time.Second
 	requestTimeout = 10 * time.Second
 	retryDelay     = time.Second
+	longestPause   = 250 * time.Millisecond // This is how often a full Queue is asked again.
 
 	batchRecords = 500
 	batchBytes   = 1 << 20
@@ -42,8 +43,9 @@ const (
 
 // Queue is the mailbox into which a Reader puts its records.
 type Queue interface {
-	// Store waits for room, and stores the records and the checkpoint in one transaction. An error
-	// ends the Reader.
+	// HasRoom reports whether the Reader should fetch more records.
+	HasRoom() bool
+	// Store stores the records and the checkpoint in one transaction. An error ends the Reader.
 	Store(ctx context.Context, records [][]byte, checkpoint []byte) error
 }
 
@@ -205,7 +207,7 @@ func (s *session) readFor(ctx context.Context, period time.Duration) error {
 	polling, cancel := context.WithTimeout(ctx, period)
 	defer cancel()
 	s.fetchProblem = nil
-	for polling.Err() == nil {
+	for s.awaitRoom(polling) {
 		fetches := s.client.PollRecords(polling, batchRecords)
 		if err := s.storeRecords(ctx, fetches.Records()); err != nil {
 			return err
@@ -222,6 +224,16 @@ func (s *session) readFor(ctx context.Context, period time.Duration) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// awaitRoom waits until the Queue has room. It reports false if ctx ends first.
+func (s *session) awaitRoom(ctx context.Context) bool {
+	for pause := time.Millisecond; !s.queue.HasRoom(); pause = min(2*pause, longestPause) {
+		if !clock.Sleep(ctx, pause) {
+			return false
+		}
+	}
+	return ctx.Err() == nil
 }
 
 // storeRecords stores records in batches of a limited size.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,7 @@ type site struct {
 	server    *kfake.Cluster
 	client    *kgo.Client
 	connector sink.Connector
+	full      atomic.Bool
 
 	mu         sync.Mutex
 	values     []string
@@ -89,6 +91,8 @@ func (s *site) createTopic(name string) {
 	request.Topics = append(request.Topics, t)
 	s.request(request)
 }
+
+func (s *site) HasRoom() bool { return !s.full.Load() }
 
 func (s *site) Store(_ context.Context, records [][]byte, checkpoint []byte) error {
 	s.mu.Lock()
@@ -230,6 +234,17 @@ func TestOnlyCommittedRecordsAreReadAndTheGroupIsToldTheOffset(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestTheLagGrowsWhileTheQueueIsFull(t *testing.T) {
+	s := newSite(t)
+	s.full.Store(true)
+	r, _ := s.start(Options{Topics: topicT})
+	s.produce("t", 0, "a", "b")
+	s.await("a lag of 2", func() bool { return r.Status().Lag == 2 })
+	s.full.Store(false)
+	s.awaitValues("a", "b")
+	s.await("no lag", func() bool { return r.Status().Lag == 0 })
 }
 
 func TestAServerThatIsGoneIsAProblem(t *testing.T) {
