@@ -34,6 +34,13 @@ const (
 	maxLetterBytes = 256 << 20
 )
 
+func (l *letters) failedHere(err error) {
+	l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
+}
+
+// leftHere has nothing to reset, because failedHere only logs.
+func (*letters) leftHere() {}
+
 func (l *letters) start() {
 	filled, unshare := l.s.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
 	stop := l.s.host(broker.MailboxOptions{
@@ -45,9 +52,7 @@ func (l *letters) start() {
 			}
 			return m.ClientID == ""
 		},
-	}, false, nil, func(err error) {
-		l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
-	}, func(ctx context.Context, r *remains, _ string) error {
+	}, false, nil, l, func(ctx context.Context, r *remains, _ string) error {
 		l.c.Store(r.c)
 		filled()
 		<-ctx.Done()

@@ -214,8 +214,8 @@ func tenantOf(c *broker.Client) string {
 	return c.TenantName()
 }
 
-// unmounted returns a topic or a filter as the clients of a tenant see it.
-func unmounted(tenant, name string) string {
+// Unmounted returns a topic or a filter as the clients of a tenant see it.
+func Unmounted(tenant, name string) string {
 	_, rest, _ := topic.SplitShare(name)
 	return strings.TrimSuffix(name, rest) + strings.TrimPrefix(rest, broker.TenantPrefix(tenant))
 }
@@ -229,7 +229,7 @@ func (e *events) tellIn(tenant string, k kind, c *broker.Client, fields Keys) {
 		return
 	}
 	if name, ok := fields["topic"].(string); ok {
-		fields["topic"] = unmounted(tenant, name)
+		fields["topic"] = Unmounted(tenant, name)
 	}
 	if fields["event"] = eventNames[k].name; c != nil {
 		fields["clientid"], fields["username"] = c.ID, c.Username

@@ -63,13 +63,13 @@ func (e *events) disconnected(c *broker.Client, cause error) {
 func (e *events) subscribed(c *broker.Client, filter string, qos byte) {
 	e.tell(subscribed, c, Keys{"topic": filter, "qos": qos})
 	e.tellAWS("subscriptions", "subscribed", c,
-		Keys{"topics": []string{unmounted(c.TenantName(), filter)}})
+		Keys{"topics": []string{Unmounted(c.TenantName(), filter)}})
 }
 
 func (e *events) unsubscribed(c *broker.Client, filter string) {
 	e.tell(unsubscribed, c, Keys{"topic": filter})
 	e.tellAWS("subscriptions", "unsubscribed", c,
-		Keys{"topics": []string{unmounted(c.TenantName(), filter)}})
+		Keys{"topics": []string{Unmounted(c.TenantName(), filter)}})
 }
 
 func (e *events) denied(a broker.Access) {

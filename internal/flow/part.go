@@ -412,6 +412,9 @@ func (s *Flows) AddHooks(o *broker.Options) {
 	if now.wanted.some.has(ofAWS) {
 		o.Interceptors = append(o.Interceptors, lifecycleGuard{s.events})
 	}
+	if now.wanted.some&aboutProblems != 0 {
+		o.Interceptors = append(o.Interceptors, problemGuard{s})
+	}
 	if now.things { // after the validations, which may change a topic
 		o.Interceptors, o.Audience = append(o.Interceptors, ingestGuard{s}), ingestAudience
 	}

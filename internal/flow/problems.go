@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -105,4 +107,21 @@ func (f *running) isOwnProblem(m *store.Message) bool {
 	}
 	return about.Kind == "flow" && about.Name == shortName(f.name) ||
 		strings.HasPrefix(about.Client, mailboxIDs+f.name+"/")
+}
+
+// problemGuard keeps clients and bridges from making up problems where the broker announces them.
+type problemGuard struct{ s *Flows }
+
+// Concerns implements broker.Selective.
+func (problemGuard) Concerns(name []byte) bool {
+	return bytes.HasPrefix(inTenant(name), []byte(lang.ProblemTopics))
+}
+
+// Intercept implements broker.Interceptor.
+func (g problemGuard) Intercept(from broker.Source, p *mqtt.Publish) error {
+	tenant, _ := broker.SplitTenant(p.Topic)
+	if from.Client != nil && g.s.SelectsProblemsOf(string(tenant)) {
+		return mqtt.NotAuthorized
+	}
+	return nil
 }

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -40,7 +42,14 @@ func TestAFlowGetsNeitherForgedProblemsNorItsOwn(t *testing.T) {
 	s := begin(t, t.TempDir(), notifyingFlow(hook.URL))
 	defer s.end()
 	c := servertest.MustConnect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, CleanStart: true})
-	c.Publish("$events/problem/raised", `{"name":"forged","severity":"error"}`, 1)
+	const forged = `{"name":"forged","severity":"error"}`
+	c.Publish("$events/problem/raised", forged, 1) // The broker does not have the guard yet.
+	o := broker.Options{Store: s.store}
+	s.flows.AddHooks(&o)
+	s.broker.Reconfigure(o)
+	if code := c.Publish("$events/problem/raised", forged, 1); code != mqtt.NotAuthorized {
+		t.Errorf("a forged problem gets %v", code)
+	}
 	for _, canStore := range []bool{true, false} {
 		s.raise(canStore, "flow", "notify")
 		s.flows.TellProblems(t.Context(), []flow.ProblemEvent{
@@ -194,5 +203,52 @@ func TestBadKeysOfNotifiersAreRefused(t *testing.T) {
 		if err := s.flows.SetConnector("c", keys); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v: the error is %v, want %s", keys, err, want)
 		}
+	}
+}
+
+func TestAMadeUpEventIsNoLostMessage(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), `[flow.f]
+sql = "SELECT * FROM '$events/session/subscribed', '$flow/dead/other'"
+action = [{topic = 'out'}]`)
+	defer s.end()
+	c := servertest.MustConnect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+	c.Publish("$events/session/subscribed", "{}", 1)
+	c.Publish("$flow/dead/other", "{}", 1)
+	if a := s.flows.List()[0].Actions[0]; a.Matched != 0 || len(a.Dropped) > 0 {
+		t.Errorf("the action is %+v", a)
+	}
+}
+
+func TestAnOutageIsNotResumedWithAnEmptyQueue(t *testing.T) {
+	t.Parallel()
+	hook := serve(t, func(string) int { return http.StatusOK })
+	s := begin(t, t.TempDir(), notifyingFlow(hook.URL))
+	defer s.end()
+	s.until(func(a flow.ActionStatus, _ int) bool { return a.State == flow.Running })
+	s.flows.ResumeOutage("notify", "hook", time.Now().Add(-time.Minute), "403 Forbidden")
+	if a := s.flows.List()[0].Actions[0]; a.State != flow.Running || a.Cause != "" {
+		t.Errorf("the action is %+v", a)
+	}
+}
+
+func TestATopicThatNeverHadAMessageIsSilentInASentence(t *testing.T) {
+	t.Parallel()
+	s, got := notified(t, flow.Keys{"format": "ntfy"}, "/a", "SELECT * FROM 'other'", flow.Keys{},
+		accept)
+	d := flow.Definition{SQL: "SELECT * FROM 't'", Actions: []flow.Keys{{"connector": "people"}}}
+	d.Silence = "1s"
+	s.must(s.flows.SetFlow("silence", d))
+	expect(t, got, "/a 4 Silent: t\nLast message: none since the flow watches it")
+}
+
+func TestAnUnknownConnectorIsReportedWithoutAFile(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), "")
+	defer s.end()
+	d := flow.Definition{SQL: "SELECT * FROM 't'", Actions: []flow.Keys{{"connector": "phone"}}}
+	err := s.flows.SetFlow("f", d)
+	if !strings.HasSuffix(fmt.Sprint(err), `there is no connector "phone": define it first`) {
+		t.Errorf("the error is %v", err)
 	}
 }

@@ -12,20 +12,21 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
 const openRetry = time.Second
 
 // host has a mailbox open on one machine of the cluster, and calls use there with its name. After
-// an error it calls failed, and begins again. If the broker is alone, messages wait in the mailbox
+// an error it tells w, and begins again. If the broker is alone, messages wait in the mailbox
 // from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
 // open for the next host, until closeMailbox is called: see unsent. backfills says that a new
 // mailbox is to be filled from a stream. prepare is called before the mailbox is opened, and may be
 // nil.
 func (s *Flows) host(
 	o broker.MailboxOptions, backfills bool, prepare func(context.Context) error,
-	failed func(error), use func(ctx context.Context, r *remains, name string) error,
+	w watcher, use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
 	hasTried := sync.OnceFunc(func() { close(tried) })
@@ -54,12 +55,7 @@ func (s *Flows) host(
 	var done sync.WaitGroup
 	done.Go(func() {
 		b.RunOnOne(ctx, o.ID, func(here context.Context) {
-			for here.Err() == nil {
-				if err := once(here); here.Err() == nil {
-					failed(err)
-					clock.Sleep(here, openRetry)
-				}
-			}
+			keepRunning(here, once, w)
 			if ctx.Err() == nil { // another node goes on
 				s.closeMailbox(o.ID)
 				s.clearSeries(o.ID)
@@ -72,6 +68,33 @@ func (s *Flows) host(
 	return func() {
 		cancel()
 		done.Wait()
+	}
+}
+
+// A watcher learns what happens to a mailbox that this node should have open.
+type watcher interface {
+	// failedHere is called when the mailbox could not be opened or used. The node tries again.
+	failedHere(error)
+	// leftHere is called when the mailbox is no longer this node's.
+	leftHere()
+}
+
+// keepRunning calls once again and again until here ends.
+func keepRunning(here context.Context, once func(context.Context) error, w watcher) {
+	defer w.leftHere()
+	for {
+		err := once(here)
+		if here.Err() != nil {
+			return
+		}
+		if errors.Is(err, mqtt.UseAnotherServer) { // The session has moved, and here ends soon.
+			w.leftHere()
+		} else {
+			w.failedHere(err)
+		}
+		if !clock.Sleep(here, openRetry) {
+			return
+		}
 	}
 }
 

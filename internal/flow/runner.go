@@ -57,14 +57,17 @@ func (r *runner) start() {
 	})
 	o.Filled = filled
 	standDown := r.standBy()
-	failed := func(err error) { r.fail("is not running", err) }
-	stop := r.f.s.host(o, r.a.FromEarliest, r.awaitStage, failed, r.run)
+	stop := r.f.s.host(o, r.a.FromEarliest, r.awaitStage, r, r.run)
 	r.stop = func() {
 		stop()
 		standDown()
 		unshare()
 	}
 }
+
+func (r *runner) failedHere(err error) { r.fail("is not running", err) }
+
+func (r *runner) leftHere() { r.status.enter(Elsewhere) }
 
 // run works until ctx ends or something fails. It begins with the jobs that are left, and leaves
 // those of its own that are only in memory.
@@ -79,8 +82,8 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	}
 	defer closeMarker()
 	defer r.status.unstored.Store(0)
+	r.status.consumer.Store(c) // first, because an earlier outage ends if the queue is empty
 	r.status.enter(Running)
-	r.status.consumer.Store(c)
 	defer r.status.enter(Elsewhere)
 	defer r.status.consumer.Store(nil)
 	ctx, fail := context.WithCancelCause(ctx)
@@ -190,8 +193,12 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.f.isOwnProblem(m) {
 		return false
 	}
+	mayRead := r.f.mayRead(m)
+	if !mayRead && isMadeUp(m) { // It was never meant for a flow, so the flow has lost nothing.
+		return false
+	}
 	r.status.matched.Add(1)
-	if !r.f.mayRead(m) {
+	if !mayRead {
 		r.status.dropped[broker.DropUnauthorized].Add(1)
 		return false
 	}

@@ -494,3 +494,15 @@ func TestSparkplugKeepsItsNamesWhileAModeIsAdded(t *testing.T) {
 	s.sparkplug("NDATA", `{"alias": 1, "int_value": 4}`, 1)
 	out.expect("a=4")
 }
+
+func TestAnEmptyKeyIsAMissingKey(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"n", "payload.n"} {
+		s := begin(t, t.TempDir(), withMode("silence = '1h'\nkey = '"+key+"'"))
+		s.publish("in/a", `{"n":""}`)
+		s.untilStage(func(f flow.Status, _ flow.ActionStatus) bool {
+			return f.Letters == 1 && f.Keys.Count == 0
+		})
+		s.end()
+	}
+}

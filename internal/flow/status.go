@@ -112,7 +112,7 @@ type outage struct {
 const maxElsewhereInOutage = time.Minute
 
 // ResumeOutage tells an action of a flow with a qualified name that it was failing when the broker
-// stopped. The action is Failing until its target responds.
+// stopped. The action is Failing until its target responds, or its queue is empty.
 func (s *Flows) ResumeOutage(flow, action string, since time.Time, cause string) {
 	f := s.current.Load().flows[flow]
 	if f == nil {
@@ -139,7 +139,7 @@ func (s *status) resumeOutage(o outage) {
 	}
 }
 
-// endEarlierOutage is called when the target has responded. mu is held.
+// endEarlierOutage is called when the target has responded, or no message waits. mu is held.
 func (s *status) endEarlierOutage() {
 	if s.earlier != nil {
 		s.state, s.since, s.cause, s.earlier = Running, time.Now(), "", nil
@@ -255,10 +255,14 @@ func (r *runner) report() ActionStatus {
 	s := &r.status
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	queued := waiting(&s.consumer) + int(s.unstored.Load())
+	if s.state == Failing && queued == 0 { // No attempt would ever end it.
+		s.endEarlierOutage()
+	}
 	a := ActionStatus{
 		Name: r.a.Name, Connector: r.a.Connector, State: s.state, Since: s.since, Cause: s.cause,
 		Summary: errortext.Sentence(s.cause), LastFailure: s.noted, Latency: s.latency.Seconds(),
-		Queue:   waiting(&s.consumer) + int(s.unstored.Load()),
+		Queue:   queued,
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
 		Without: s.without.Load(), Retries: s.retries.Load(), Filtered: s.filtered.Load(),
 		Failed: make(map[string]int64), Dropped: make(map[string]int64),

@@ -162,7 +162,7 @@ func TestMadeFlowsSurviveTheBroker(t *testing.T) {
 	s = begin(t, dir, "") // the connector is gone, and the message waits for it
 	defer s.end()
 	s.publish("a", "x")
-	if all := s.flows.List(); !strings.Contains(all[0].Problem, "connector.web") {
+	if all := s.flows.List(); !strings.Contains(all[0].Problem, `no connector "web"`) {
 		t.Errorf("%+v", all)
 	}
 	s.load(file)

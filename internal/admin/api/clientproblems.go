@@ -31,6 +31,8 @@ const (
 	eventsOfTenant = 5000
 	// slowToSee is how many of the longest queues are looked at.
 	slowToSee = 500
+	// roomAgain is how long after its last drop a full store counts as over.
+	roomAgain = 30 * time.Second
 )
 
 // closedInHandshake explains a handshake that has ended with EOF.
@@ -143,6 +145,10 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 		f.Severity = o.severityOf(e)
 		if e.Event == reason.Dropped {
 			f.Unit = UnitDropped
+			f.over = e.Cause == reason.Word(broker.DropStoreFull) && time.Since(e.Time) > roomAgain
+		}
+		if e.Event == reason.Denied {
+			f.Topic = e.Topic
 		}
 		for i := range events {
 			f.Count += int(events[i].Count)

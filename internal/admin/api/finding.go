@@ -39,16 +39,20 @@ type Finding struct {
 	Subject string `json:"-"`
 	// Outage lets a bridge or an action of a flow continue the problem after a restart.
 	Outage incident.Outage `json:"-"`
+	// Topic is that of the newest denial. Notifications name it, since they have no timeline.
+	Topic string `json:"-"`
 	// expected is set for a state that a cluster passes through when it starts. The history records
 	// it as information.
 	expected bool
 	// implied is set for what follows from another problem, as few replicas from a lost node.
 	implied bool
+	// over is set for what has ended, and is only listed for a while longer.
+	over bool
 }
 
-// IsSecondary reports whether a finding deserves no notification of its own, because it is expected
-// or follows from another problem.
-func (f *Finding) IsSecondary() bool { return f.expected || f.implied }
+// IsSecondary reports whether a finding deserves no notification of its own, because it is
+// expected, follows from another problem, or is over.
+func (f *Finding) IsSecondary() bool { return f.expected || f.implied || f.over }
 
 // The severities of findings.
 const (

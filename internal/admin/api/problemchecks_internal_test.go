@@ -149,3 +149,27 @@ func TestTheLogOfAStreamIsNoClient(t *testing.T) {
 		t.Errorf("the problems are %+v", found)
 	}
 }
+
+func TestDropsOfAFullStoreAreAnnouncedOnlyWhileTheyGoOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := &Operations{Sources: Sources{Timeline: timeline.New()}}
+		events := o.Timeline.Observe(reason.New(config.Default()), nil)
+		events.Dropped("boiler", broker.DropStoreFull, "t")
+		for _, isOver := range []bool{false, true} {
+			if found := o.unrest(); len(found) != 1 || found[0].IsSecondary() != isOver {
+				t.Errorf("the problems are %+v", found)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestADenialHasItsTopic(t *testing.T) {
+	t.Parallel()
+	denial := timeline.Event{Event: reason.Denied, Client: "boiler", Topic: "a/b"}
+	found := new(Operations).repeated(eventGroups{{}: {denial}})
+	if len(found) != 1 || found[0].Topic != "a/b" {
+		t.Errorf("the problems are %+v", found)
+	}
+}

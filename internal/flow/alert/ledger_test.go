@@ -230,3 +230,16 @@ func TestTheFileKeepsItsFormat(t *testing.T) {
 		return version.Marshal(saved)
 	})
 }
+
+func TestADenialNamesItsTopicAsItsOwnerSeesIt(t *testing.T) {
+	t.Parallel()
+	denial := api.Finding{Kind: "denied", Text: "no rule", Tenant: "acme", Topic: "$tenant/acme/a"}
+	var got []string
+	for _, p := range problemsOf([]api.Finding{denial}, "", func(string) bool { return true }) {
+		got = append(got, p.Finding.Text)
+	}
+	want := []string{"the rules do not allow it (topic a)", "no rule (topic $tenant/acme/a)"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the texts are %q", got)
+	}
+}

@@ -37,6 +37,9 @@ func newProblem(owner string, f api.Finding, subject string) problem {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
 		owner, f.Kind, f.Severity, f.Name, f.Client, f.Tenant, f.Cause, node, subject,
 	}))
+	if f.Topic != "" {
+		f.Text += " (topic " + flow.Unmounted(owner, f.Topic) + ")"
+	}
 	f.Text, f.Summary = clip.Middle(f.Text, maxText), clip.End(f.Summary, maxText)
 	f.Detail = clip.Middle(f.Detail, maxText)
 	return problem{ID: hex.EncodeToString(sum[:8]), Owner: owner, Finding: f}

@@ -152,7 +152,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	if c == nil {
 		t.free = true
 		if !r.meta.IsDefined("connector", o.Connector) { // otherwise that one has a mistake
-			t.Wrong("connector", "there is no [connector.%s] in this file", o.Connector)
+			t.Wrong("connector", "there is no connector %.80q: define it first", o.Connector)
 		}
 		return a
 	}

@@ -67,7 +67,7 @@ func (in *Inputs) complete(
 	m *Mode, next mode.Input, keyErr error, o lang.Output,
 ) (_ mode.Input, err error) {
 	if m.keyField != "" {
-		if key := o.Value().Get(m.keyField); key.Defined() {
+		if key := o.Value().Get(m.keyField); isKey(key) {
 			start := len(in.buffer)
 			in.buffer = mode.AppendKey(in.buffer, key)
 			next.Key, keyErr = in.buffer[start:], nil
@@ -80,6 +80,11 @@ func (in *Inputs) complete(
 	in.buffer, err = mode.Pack(in.buffer, o.Value())
 	next.Value = in.buffer[start:]
 	return next, err
+}
+
+// isKey reports whether a value can be a key. An empty one could not be deleted by its name.
+func isKey(v value.Value) bool {
+	return v.Defined() && (v.Kind() != value.Text || v.Text() != "")
 }
 
 // keyOf returns the key of a message, regardless of its results.
@@ -96,7 +101,7 @@ func (m *Mode) keyOf(decoded *lang.Message) (value.Value, error) {
 	switch {
 	case err != nil:
 		return key, fmt.Errorf("key: %w", err)
-	case !key.Defined():
+	case !isKey(key):
 		return key, errNoKey
 	}
 	return key, nil

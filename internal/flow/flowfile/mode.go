@@ -127,6 +127,7 @@ func (r *reader) mode(id string, keys ModeKeys, statement *lang.Statement) *Mode
 	if statement != nil {
 		m.needsPayload = statement.Profile() == lang.AWS
 		in.readKey(m, statement)
+		in.checkWindowFields(m, statement)
 	}
 	return m
 }
@@ -165,6 +166,18 @@ func (r modeReader) checkCombination(keys ModeKeys) {
 	for _, key := range []string{"key", "max_keys"} {
 		if r.has(key) && len(modes) == 0 {
 			r.wrongKey(key, "expected it only together with changes, throttle, window or silence")
+		}
+	}
+}
+
+// checkWindowFields reports selected fields that would make each message a dead letter.
+func (r modeReader) checkWindowFields(m *Mode, statement *lang.Statement) {
+	if m.Window == 0 {
+		return
+	}
+	for _, name := range statement.FieldNames() {
+		if err := mode.CheckWindowField(name); err != nil {
+			r.wrongKey("sql", "%v", err)
 		}
 	}
 }

@@ -40,3 +40,17 @@ func TestMistakesInAModeHaveTheirLines(t *testing.T) {
 		}
 	}
 }
+
+func TestAWindowRefusesItsOwnFieldNames(t *testing.T) {
+	t.Parallel()
+	for field, isRefused := range map[string]bool{
+		"count": true, "start": true, "count.inner": true, "key": false, "inner.count": false,
+	} {
+		text := "[flow.f]\nsql = \"SELECT payload.v AS " + field + " FROM 'a'\"\nwindow = '1m'"
+		_, err := Parse("f", []byte(text), nil)
+		got := err != nil && strings.Contains(err.Error(), "f:2: sql: a window has its own field")
+		if got != isRefused {
+			t.Errorf("%s: the error is %v", field, err)
+		}
+	}
+}

@@ -101,6 +101,17 @@ func (s *Statement) Schemas() []string { return s.schemas }
 // Always reports whether each message has a result.
 func (s *Statement) Always() bool { return s.where == nil && s.array == nil }
 
+// FieldNames returns the names that the statement itself gives to the members of its results. A *
+// may add others.
+func (s *Statement) FieldNames() (names []string) {
+	for _, c := range s.result.columns {
+		if !c.merge {
+			names = append(names, c.path[0])
+		}
+	}
+	return names
+}
+
 // Profile returns the profile that the statement follows.
 func (s *Statement) Profile() Profile { return s.profile }
 

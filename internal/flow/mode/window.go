@@ -31,6 +31,20 @@ type field struct {
 // loneField is the name of the field for a result that is not an object.
 var loneField = []byte("value")
 
+// CheckWindowField returns an error if no result of a flow with a window may have a field with this
+// name. A field called key is allowed if it has the key, which only a message can tell.
+func CheckWindowField(name string) error {
+	if name != "key" && slices.Contains(summaryFields, name) {
+		return errOwnField(name)
+	}
+	return nil
+}
+
+func errOwnField(name string) error {
+	return fmt.Errorf("a window has its own field %s: give the selected one another name with AS",
+		name)
+}
+
 // summaryFields are the names that a summary has besides those of the results.
 var summaryFields = []string{"key", "start", "end", "count"}
 
@@ -70,8 +84,7 @@ func (a *aggregate) add(in Input) error {
 		if !slices.Contains(summaryFields, string(name)) {
 			a.addMember(name, member)
 		} else if string(name) != "key" || !bytes.Equal(AppendKey(nil, member.Unpack()), in.Key) {
-			return fmt.Errorf("a window has its own field %s: give the selected one another "+
-				"name with AS", string(name))
+			return errOwnField(string(name))
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func subjectOfProblem(field func(name string) string) string {
 // aboutSilence describes the result of a flow with the key silence. ok is false for any other.
 func aboutSilence(result value.Value) (_ notification, ok bool) {
 	key, lastSeen := oneLine(result.Get("key").Text()), result.Get("last_seen")
-	if key == "" || !lastSeen.Defined() {
+	if key == "" || lastSeen.Kind() == value.Undefined {
 		return notification{}, false
 	}
 	switch result.Get("state").Text() {
