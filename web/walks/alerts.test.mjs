@@ -6,7 +6,7 @@ import { Broker, freePort, until } from './broker.mjs'
 import { call, flawsOf, launch, login, openPage, shoot } from './browser.mjs'
 
 // begin starts a broker, a browser, and a server that stands for ntfy, Slack and Telegram.
-async function begin(t, options = '') {
+async function begin(t, options = '', files = {}) {
   const got = []
   const service = createServer(async (from, to) => {
     const known = !from.url.includes('wrong')
@@ -14,7 +14,7 @@ async function begin(t, options = '') {
     to.writeHead(known ? 200 : 404).end(known ? '{"ok":true}' : 'no_service')
   })
   await new Promise((done) => service.listen(0, '127.0.0.1', done))
-  const broker = await Broker.start(`flow_allow_hosts 127.0.0.1\n${options}`)
+  const broker = await Broker.start(`flow_allow_hosts 127.0.0.1\n${options}`, files)
   const browser = await launch()
   t.after(async () => {
     await browser.close()
@@ -130,5 +130,20 @@ test('the editor makes a series for Prometheus', async (t) => {
   await (await broker.connect('oven')).publishAsync('plant/1', '{"temp": 35}', { qos: 1 })
   const series = () => page.evaluate(() => fetch('metrics/flows').then((answer) => answer.text()))
   await until('the series', async () => (await series()).includes('oven_celsius{client="oven"} 35'))
+  assert.deepEqual(page.troubles, [])
+})
+
+test('a Kafka source shows its topics, its lag and its problem, and no statement', async (t) => {
+  const flows = `connector.k = {type = "kafka", servers = ["127.0.0.1:${await freePort()}"]}
+source.orders = {connector = "k", topics = ["commands"], topic = "devices/all"}`
+  const { broker, page } = await begin(t, 'flow_file FOLDER/flows.toml', { 'flows.toml': flows })
+  await page.goto(broker.url + '#/flows')
+  await page.getByText('from Kafka: commands').waitFor()
+  await page.getByRole('link', { name: 'orders' }).click()
+  await page.getByText('a Kafka source, defined in flow_file').waitFor()
+  await page.getByText('Kafka lag: 0').waitFor()
+  await page.getByText('has a problem').waitFor()
+  assert.equal(await page.getByRole('heading', { name: 'Definition' }).count(), 0)
+  assert.equal(await page.getByRole('button', { name: 'Test with sample' }).count(), 0)
   assert.deepEqual(page.troubles, [])
 })

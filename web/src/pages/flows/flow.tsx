@@ -22,7 +22,8 @@ export function FlowPage() {
   const client = useQueryClient()
   const [draft] = useState(() => (part === 'draft' ? client.getQueryData<Draft>(draftKey) : undefined) ?? example)
   const navigate = useNavigate()
-  const flow = useFlows().data?.items.find((f) => f.name === name)
+  const flows = useFlows()
+  const flow = flows.data?.items.find((f) => f.name === name)
   const fixed = !useMay('flows:write') || flow?.in_file === true
   const mayReadKeys = useMay('payloads:read')
   const found = useQuery({
@@ -31,7 +32,7 @@ export function FlowPage() {
   })
   return (
     <Page
-      title={name || 'New flow'} note={flow?.in_file && 'defined in flow_file'}
+      title={name || 'New flow'} note={flow?.source ? 'a Kafka source, defined in flow_file' : flow?.in_file && 'defined in flow_file'}
       actions={flow && !fixed && (
         <Remove
           label="Delete flow" title={`Delete ${name}?`}
@@ -44,7 +45,10 @@ export function FlowPage() {
       {flow && <Health flow={flow} title="Status" />}
       {mayReadKeys && flow?.keys && flow.keys.silent > 0 && <SilentKeys name={name} count={flow.keys.silent} />}
       {flow && flow.dead_letters > 0 && <Letters name={name} />}
-      <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} draft={draft} />}</Loaded>
+      {/* The statement of a source is internal, so there is nothing to edit or to try. */}
+      {!flows.isPending && !flow?.source && (
+        <Loaded of={found}>{(d) => <Editor key={name} old={name} saved={d} fixed={fixed} draft={draft} />}</Loaded>
+      )}
       {flow && <Trace name={name} />}
     </Page>
   )

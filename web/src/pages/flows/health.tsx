@@ -19,6 +19,12 @@ function byCause(all: Record<string, number>) {
 const total = (a: Schemas['FlowStatus']['actions'][number]) =>
   [a.filtered, a.without_result, a.sent, a.queue, ...Object.values(a.failed), ...Object.values(a.dropped)].reduce((x, y) => x + y)
 
+function ActionState({ flow, state }: { flow: Schemas['FlowStatus']; state: keyof typeof states }) {
+  if (flow.paused) return <State kind="waits">paused</State>
+  if (flow.problem) return <State kind="bad">{state === 'running' ? 'has a problem' : states[state]}</State>
+  return <State kind={kinds[state]}>{states[state]}</State>
+}
+
 // Health shows how the actions of a flow are.
 export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: ReactNode }) {
   return (
@@ -28,7 +34,8 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
         <span className="tools">
           {flow.dead_letters > 0 && <span className="bad">Dead letters: {exact(flow.dead_letters)}</span>}
           {flow.keys && <span className="muted">Keys: {exact(flow.keys.count)}{flow.keys.silent > 0 && <span className="warn">, silent: {exact(flow.keys.silent)}</span>}</span>}
-          <span className="mono muted break">{flow.topics.join(', ')}</span>
+          {flow.source && <span className="muted">Kafka lag: {exact(flow.source.lag)}</span>}
+          <span className="mono muted break">{flow.source && 'from Kafka: '}{(flow.source ?? flow).topics.join(', ')}</span>
           <Pause flow={flow} />
         </span>
       )}
@@ -39,7 +46,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
           <tr key={a.name}>
             <td>{a.name}<div className="faint">{a.node}</div></td>
             <td>
-              {flow.paused ? <State kind="waits">paused</State> : <State kind={flow.problem ? 'bad' : kinds[a.state]}>{states[a.state]}</State>}
+              <ActionState flow={flow} state={a.state} />
               {a.state === 'failing' && <span className="muted"> for {span(secondsSince(a.since))}</span>}
               {a.cause && <ErrorText sentence={a.summary} original={a.cause} />}
             </td>

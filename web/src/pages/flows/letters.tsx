@@ -8,6 +8,7 @@ import { Loaded } from '../../ui/loaded'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
 import { say, sayError } from '../../ui/toast'
+import { originOf } from './origin'
 import { named } from './queries'
 import { Remove } from './remove'
 
@@ -58,7 +59,7 @@ export function Letters({ name }: { name: string }) {
             {items.map((l, i) => (
               <tr key={i}>
                 <td className="muted">{l.failures[0] && dateAndTime(l.failures[0].time)}</td>
-                <td className="mono break"><div className="faint">{l.topic}</div>{beginningOf(l.base64OriginalPayload)}</td>
+                <td className="mono break"><div className="faint">{originOf(l.topic)}</div>{beginningOf(l.base64OriginalPayload)}</td>
                 <td>{l.actionName}</td>
                 <td className="break">{l.failures[0]?.errorMessage}</td>
               </tr>

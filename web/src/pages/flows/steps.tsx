@@ -2,6 +2,7 @@ import { told, type Schemas } from '../../api/client'
 import { dateAndTime } from '../../format/number'
 import { Table } from '../../ui/table'
 import { MissingBirth } from './missingbirth'
+import { originOf } from './origin'
 
 const outcomes = {
   other_topic: 'Topic does not match FROM', filtered: 'Filtered out by WHERE', passed: 'passed', sent: 'sent',
@@ -27,7 +28,7 @@ export function Steps({ label, all, error }: { label: string; all?: Schemas['Flo
         {all.map((s, i) => (
           <tr key={i}>
             <td className="mono break">
-              <div className="faint">{s.time && `${dateAndTime(s.time)} `}{s.topic}</div>
+              <div className="faint">{s.time && `${dateAndTime(s.time)} `}{originOf(s.topic)}</div>
               {isBinary(s.payload) ? <span className="muted">binary payload</span> : s.payload}
             </td>
             <td className="break">
