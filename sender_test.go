@@ -47,10 +47,11 @@ func TestSubscribersGetTheTrueSenderOnEveryPath(t *testing.T) {
 	const fromAnn = "[{own kept} {sender-clientid phone} {sender-username ann}]"
 	ann := p.loginAnn(&mqtt.Will{Topic: "will", QoS: 1, Properties: forged()})
 	for _, name := range []string{"plain", "retained", "$delayed/1/later"} {
-		ann.PublishPacket(mqtt.Publish{
+		code := ann.PublishPacket(mqtt.Publish{
 			Topic: []byte(name), Payload: []byte("x"), QoS: 1, Retain: name == "retained",
 			Properties: forged(),
 		})
+		p.equal(name, code, mqtt.Success)
 	}
 	for _, name := range []string{"plain", "retained", "later"} {
 		p.getsFrom(live, name, fromAnn)
@@ -65,7 +66,8 @@ func TestAUserNameThatNobodyHasVerifiedIsNotToldAsTheSender(t *testing.T) {
 	t.Parallel()
 	p := newPlant(t, "message_sender true")
 	c := p.subscriber("reader", "#", 1)
-	p.join("ann").PublishPacket(mqtt.Publish{Topic: []byte("claim"), QoS: 1, Properties: forged()})
+	claim := mqtt.Publish{Topic: []byte("claim"), QoS: 1, Properties: forged()}
+	p.equal("PUBACK", p.join("ann").PublishPacket(claim), mqtt.Success)
 	p.getsFrom(c, "claim", "[{own kept} {sender-clientid ann}]")
 	p.equal("error", p.Broker().Publish(&store.Message{
 		Topic: "program", Properties: new(forged()).AppendForwarded(nil),

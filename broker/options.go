@@ -78,7 +78,8 @@ type Options struct {
 	// Sender tells subscribers who has published a message. If it is nil, they are not told.
 	Sender *SenderOptions
 	// Routing is told about each message that this broker has accepted, once, before it is routed.
-	// In a cluster the other brokers are not told. It must not wait or keep the topic. It may be nil.
+	// In a cluster the other brokers are not told. It must not wait or keep the topic. It may be
+	// nil.
 	Routing func(topic []byte, payloadBytes int, unixMilli int64)
 	// TenantResponseTopics adds the prefix of a tenant to the Response Topics that its clients
 	// send, and removes it from those that they get. One below TenantRoot is refused in any case.

@@ -48,7 +48,9 @@ func hasLogin(m *store.Message) bool {
 func (bt *batch) nameSender(m *store.Message) {
 	if m == nil {
 		from := &bt.message
-		m = &store.Message{ClientID: from.clientID, Username: from.username, Listener: from.listener}
+		m = &store.Message{
+			ClientID: from.clientID, Username: from.username, Listener: from.listener,
+		}
 	}
 	properties := &bt.out.Properties
 	properties.User = slices.DeleteFunc(properties.User, func(p mqtt.UserProperty) bool {

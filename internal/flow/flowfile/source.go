@@ -52,7 +52,9 @@ type sourceOptions struct {
 }
 
 var (
-	sourceName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w-]{1,64}$`) })
+	sourceName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\w-]{1,64}$`)
+	})
 	kafkaTopic = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^[\w.-]{1,249}$`)
 	})

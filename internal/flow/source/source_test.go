@@ -276,7 +276,8 @@ func TestTheStoredFormatsStayAsTheyAre(t *testing.T) {
 		t.Errorf("got %s %q, %v", m.Topic, m.Payload, err)
 	}
 	newer := []byte(`{"version":2,"topic":"t"}`)
-	if _, err := parseCheckpoint(newer); err == nil || Unpack(&lang.Message{Payload: newer}) == nil {
+	_, err = parseCheckpoint(newer)
+	if err == nil || Unpack(&lang.Message{Payload: newer}) == nil {
 		t.Error("a newer version was read")
 	}
 }
