@@ -4,18 +4,25 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
+// diskOpener returns an opener that reads the files of this node, and creates none.
+func diskOpener() *opener {
+	o := &opener{dry: true}
+	o.options.Shared = files.Alone{}
+	return o
+}
+
 // ReadRules reads the ACL and rules files of a configuration from the disk, without putting them in
 // force.
 func ReadRules(cfg *config.Config) (acl.Options, error) {
 	s, read := new(security), ruleFiles{}
-	fromDisk := &opener{dry: true}
-	fromDisk.options.Shared = files.Alone{}
+	fromDisk := diskOpener()
 	o := acl.Options{Listeners: map[string][]*acl.Rules{}}
 	for _, l := range cfg.Listeners {
 		for _, f := range filesOf(l) {
@@ -26,6 +33,43 @@ func ReadRules(cfg *config.Config) (acl.Options, error) {
 		o.Listeners[l.Name()] = read.of(l)
 	}
 	return o, nil
+}
+
+// LocksOut returns a function that says why a configuration would refuse a client that may connect
+// now, or returns "". It knows only what does not depend on the client's password.
+func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client) string, error) {
+	a := c.review.access
+	s, err := loadSecurity(cfg, nil, diskOpener())
+	if err != nil {
+		return nil, err
+	}
+	defer s.discard()
+	for _, dynamic := range s.dynsec {
+		if dynamic == nil {
+			return nil, errors.New("the file of dynamic security does not exist yet")
+		}
+	}
+	if users := c.Users(); users != "" {
+		s.auth.Extra, err = auth.ParsePasswords(ConsoleFile, []byte(users))
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.auth.Gate = a.Gate
+	s.offerExtra()
+	next := auth.New(s.auth)
+	return func(client *broker.Client) string {
+		now, _ := a.Authenticator.Foresee(client)
+		// A client that has logged in although no password decides has used a certificate or a key.
+		if now != nil && (now.Code != 0 || client.LoggedIn) {
+			return ""
+		}
+		then, _ := next.Foresee(client)
+		if then == nil || then.Code == 0 {
+			return ""
+		}
+		return then.Said[len(then.Said)-1].Answer.Reason
+	}, nil
 }
 
 // UserNames returns the users of the console and of the password files of a configuration, sorted.

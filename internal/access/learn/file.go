@@ -31,6 +31,9 @@ type savedScope struct {
 	Record        Record      `json:"record,omitzero"`
 	TrialBegan    time.Time   `json:"trial_began,omitzero"`
 	Trial         TrialResult `json:"trial,omitzero"`
+	// Interim is when the results were saved by a node that went on running. It is zero if the node
+	// saved them as it stopped, so that nothing is lost.
+	Interim time.Time `json:"interim,omitzero"`
 }
 
 // resultsFile keeps the results of this node across restarts. A file that cannot be read or written
@@ -96,19 +99,23 @@ func (f *resultsFile) write(results savedResults) error {
 	return files.Replace(f.path, text)
 }
 
-// save writes the results of all scopes to the file.
-func (l *Learner) save() {
+// save writes the results of all scopes to the file. interim becomes savedScope.Interim.
+func (l *Learner) save(interim time.Time) {
 	if l.file.path == "" {
 		return
 	}
 	results := savedResults{ByTenant: map[string]savedScope{}}
 	for tenant, s := range *l.scopes.Load() {
-		saved := savedScope{LearningBegan: s.plan.Learning.Began, TrialBegan: s.plan.Trial.Began}
+		saved := savedScope{
+			LearningBegan: s.plan.Learning.Began, TrialBegan: s.plan.Trial.Began, Interim: interim,
+		}
 		if s.recorder != nil {
 			saved.Record = s.recorder.export(tenant)
+			saved.Record.Gaps = s.learningGaps
 		}
 		if s.trial != nil {
 			saved.Trial = s.trial.export()
+			saved.Trial.Gaps = s.trialGaps
 		}
 		results.ByTenant[tenant] = saved
 	}

@@ -69,19 +69,21 @@ func (i *Impact) String() string {
 // A Policy is what a record is checked against.
 type Policy struct {
 	Rules acl.Options
-	// RefusesAnonymous has the listeners at which allow_anonymous is false.
-	RefusesAnonymous map[string]bool
+	// LocksOut returns why a client could not log in any more, or "". It may be nil.
+	LocksOut func(*broker.Client) string
+	// ChecksRetained is the option check_retain_source.
+	ChecksRetained bool
 }
 
 // A replay checks the requests of one client against a Policy.
 type replay struct {
-	client           *broker.Client
-	deciders         []*acl.Decider
-	refusesAnonymous bool
+	client   *broker.Client
+	deciders []*acl.Decider
+	locksOut func(*broker.Client) string
 }
 
-func (p *Policy) replayOf(c *Client) *replay {
-	r := &replay{client: c.brokerClient(), refusesAnonymous: p.RefusesAnonymous[c.Listener]}
+func (p *Policy) replayOf(c *broker.Client) *replay {
+	r := &replay{client: c, locksOut: p.LocksOut}
 	for _, rules := range p.Rules.RulesAt(c.Listener) {
 		r.deciders = append(r.deciders, rules.For(r.client))
 	}
@@ -99,8 +101,10 @@ func (r *replay) accessOf(q *Request) *broker.Access {
 
 // denial returns why the policy denies a request, or "".
 func (r *replay) denial(q *Request) string {
-	if q.Action == broker.ActionConnect && r.refusesAnonymous && !r.client.LoggedIn {
-		return "allow_anonymous is false, and the client has not logged in"
+	if q.Action == broker.ActionConnect && r.locksOut != nil {
+		if why := r.locksOut(r.client); why != "" {
+			return why
+		}
 	}
 	a := r.accessOf(q)
 	if q.Spelled > 0 && q.Action == broker.ActionSubscribe {
@@ -135,10 +139,10 @@ func (r Record) Impact(next, present *Policy) Impact {
 	var denials []Denial
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		after := next.replayOf(c)
+		after := next.replayOf(c.brokerClient())
 		var before *replay
 		if present != nil {
-			before = present.replayOf(c)
+			before = present.replayOf(c.brokerClient())
 		}
 		for _, q := range c.requestsWithConnect() {
 			rule := after.denial(&q)
@@ -155,11 +159,14 @@ func (r Record) Impact(next, present *Policy) Impact {
 	return Summarize(denials)
 }
 
-// Unused returns the lines of rules that allow something, and that no recorded request needs.
-func (r Record) Unused(rules acl.Options) []acl.Reference {
+// Unused returns the lines of rules that allow something, and that no recorded request needs. Like
+// Impact, it checks an anonymous client as the user that it has become. A line that lets one of
+// the retained messages be delivered is needed, too. retained may be nil.
+func (r Record) Unused(rules acl.Options, retained Retained) []acl.Reference {
+	r = r.withSuccessors()
 	policy, needed := Policy{Rules: rules}, map[*acl.Rule]bool{}
 	for i := range r.Clients {
-		replay := policy.replayOf(&r.Clients[i])
+		replay := policy.replayOf(r.Clients[i].brokerClient())
 		for _, q := range r.Clients[i].requestsWithConnect() {
 			for _, d := range replay.deciders {
 				for _, rule := range neededBy(d, replay.accessOf(&q)) {
@@ -168,6 +175,7 @@ func (r Record) Unused(rules acl.Options) []acl.Reference {
 			}
 		}
 	}
+	policy.addNeededBy(retained, needed)
 	unused := []acl.Reference{}
 	for _, file := range rules.AllRules() {
 		for _, rule := range file.AllowRules() {

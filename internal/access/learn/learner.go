@@ -45,6 +45,7 @@ type Options struct {
 type Learner struct {
 	o        Options
 	document *state.Document
+	created  time.Time
 	secret   []byte // the key of fingerprints
 	config   atomic.Pointer[config.Config]
 	scopes   atomic.Pointer[map[string]scope] // by tenant; replaced, and never changed
@@ -52,7 +53,7 @@ type Learner struct {
 	running atomic.Pointer[observers]
 	file    resultsFile
 
-	wake    chan struct{} // It tells the goroutine that the plans have changed.
+	wake    chan struct{} // It tells the goroutine that the plans or a record have changed.
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
 
@@ -65,11 +66,14 @@ type scope struct {
 	plan     Plan
 	recorder *recorder // nil without a period of learning
 	trial    *trial    // nil without a period of trial
+
+	learningGaps, trialGaps []Gap
 }
 
 // New returns a Learner that does nothing yet.
 func New(o Options) *Learner {
 	l := &Learner{o: o, secret: []byte(rand.Text()), wake: make(chan struct{}, 1)}
+	l.created = time.Now().UTC()
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: documentName}
 	l.document = state.New(o.Shared, state.Named(documentName), local, l.use)
 	l.scopes.Store(&map[string]scope{})
@@ -122,7 +126,7 @@ func (l *Learner) Close(context.Context) error {
 	if l.stop != nil {
 		l.stop()
 		l.stopped.Wait()
-		l.save()
+		l.save(time.Time{})
 	}
 	return nil
 }
@@ -172,11 +176,16 @@ func (l *Learner) replaceScopes(all plans, saved map[string]savedScope) error {
 	}
 	l.scopes.Store(&next)
 	l.observeRunning(time.Now())
+	l.saveSoon()
+	return nil
+}
+
+// saveSoon wakes the goroutine, which saves the results.
+func (l *Learner) saveSoon() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 func (l *Learner) nextScope(tenant string, plan Plan, saved savedScope) (scope, error) {
@@ -187,9 +196,10 @@ func (l *Learner) nextScope(tenant string, plan Plan, saved savedScope) (scope, 
 	switch began := plan.Learning.Began; {
 	case began.IsZero():
 	case began.Equal(old.plan.Learning.Began):
-		next.recorder = old.recorder
+		next.recorder, next.learningGaps = old.recorder, old.learningGaps
 	default:
 		next.recorder = newRecorder(size, l.mountPointOf)
+		next.learningGaps = l.gapsOf(plan.Learning, &saved, saved.LearningBegan, saved.Record.Gaps)
 		if began.Equal(saved.LearningBegan) {
 			next.recorder.restore(saved.Record, tenant)
 		}
@@ -197,13 +207,14 @@ func (l *Learner) nextScope(tenant string, plan Plan, saved savedScope) (scope, 
 	switch began := plan.Trial.Began; {
 	case began.IsZero():
 	case began.Equal(old.plan.Trial.Began):
-		next.trial = old.trial
+		next.trial, next.trialGaps = old.trial, old.trialGaps
 	default:
 		file, err := acl.ParseRules(TrialFile, []byte(plan.Text))
 		if err != nil {
 			return next, fmt.Errorf("the rules on trial: %w", err)
 		}
 		next.trial = newTrial(file.Compile(), size, l.o.WouldDeny)
+		next.trialGaps = l.gapsOf(plan.Trial, &saved, saved.TrialBegan, saved.Trial.Gaps)
 		if began.Equal(saved.TrialBegan) {
 			next.trial.restore(saved.Trial)
 		}
@@ -243,7 +254,7 @@ func (l *Learner) run(ctx context.Context) {
 			}
 		}
 		l.clearCaches()
-		l.save()
+		l.save(time.Now().UTC())
 		lastSave = time.Now()
 	}
 }
@@ -290,16 +301,22 @@ func (l *Learner) RecordScope(tenant string) string {
 
 // Record returns what this node has recorded of a tenant's clients, or of all clients for "".
 func (l *Learner) Record(tenant string) Record {
-	if r := l.scopeOf(l.RecordScope(tenant)).recorder; r != nil {
-		return r.export(tenant)
+	s := l.scopeOf(l.RecordScope(tenant))
+	if s.recorder == nil {
+		return Record{}
 	}
-	return Record{}
+	record := s.recorder.export(tenant)
+	record.Gaps = s.learningGaps
+	return record
 }
 
 // TrialResult returns what the rules on trial in a scope would have denied on this node.
 func (l *Learner) TrialResult(tenant string) TrialResult {
-	if t := l.scopeOf(tenant).trial; t != nil {
-		return t.export()
+	s := l.scopeOf(tenant)
+	if s.trial == nil {
+		return TrialResult{}
 	}
-	return TrialResult{}
+	result := s.trial.export()
+	result.Gaps = s.trialGaps
+	return result
 }

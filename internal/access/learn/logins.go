@@ -6,44 +6,41 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"maps"
-	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/transport/httpapi"
 )
 
-// successorKey is what stays the same when a device gets a login: its client id. If the id is
-// generated, its prefix and the device's address stand in.
-type successorKey struct {
-	tenant, id string
-	address    netip.Addr
+// successorKey is what stays the same when a device gets a login: its client id.
+type successorKey struct{ tenant, id string }
+
+// hasChosenID reports whether the id tells a device from others. Any number of devices share the
+// prefix of a generated id, and behind a proxy also their address. All clients of an HTTP listener
+// have the same id.
+func (c *Client) hasChosenID() bool {
+	return !c.Pooled && !c.Internal && c.ID != "" && c.ID != httpapi.ClientID
 }
 
-func (c *Client) successorKey() successorKey {
-	if c.Pooled {
-		return successorKey{c.Tenant, c.IDPrefix, c.Address}
-	}
-	return successorKey{tenant: c.Tenant, id: c.ID}
-}
-
-// successors returns for each anonymous Client the one that it has become, if its last connection
-// had a user name.
+// successors returns for each anonymous Client the one that it has become, if the last connection
+// with the id that it has chosen had a user name.
 func (r Record) successors() map[*Client]*Client {
 	latest := map[successorKey]*Client{}
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		key := c.successorKey()
-		if !c.Internal && (latest[key] == nil || c.Began > latest[key].Began) {
+		key := successorKey{c.Tenant, c.ID}
+		if c.hasChosenID() && (latest[key] == nil || c.Began > latest[key].Began) {
 			latest[key] = c
 		}
 	}
 	found := map[*Client]*Client{}
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		next := latest[c.successorKey()]
-		if c.Anonymous && !c.Internal && !next.Anonymous && next.Began > c.Began {
+		next := latest[successorKey{c.Tenant, c.ID}]
+		if c.Anonymous && c.hasChosenID() && !next.Anonymous && next.Began > c.Began {
 			found[c] = next
 		}
 	}
@@ -54,7 +51,7 @@ func (r Record) successors() map[*Client]*Client {
 // successors.
 func (r Record) withSuccessors() Record {
 	successors := r.successors()
-	next := Record{Clients: slices.Clone(r.Clients), Missed: r.Missed}
+	next := Record{Clients: slices.Clone(r.Clients), Missed: r.Missed, Gaps: r.Gaps}
 	for i := range r.Clients {
 		if successor := successors[&r.Clients[i]]; successor != nil {
 			next.Clients[i] = *successor
@@ -71,6 +68,8 @@ type MissingLogin struct {
 	Clients   int       `json:"clients" doc:"how many client ids use the name"`
 	Address   string    `json:"address,omitempty" doc:"of the last connection"`
 	Last      time.Time `json:"last"`
+
+	who Identity
 }
 
 // MissingLogins returns who has not logged in with a checked password, the users first. It leaves
@@ -94,12 +93,41 @@ func (r Record) MissingLogins() []MissingLogin {
 	return all
 }
 
+// WithoutLogin returns who has a name among MissingLogins. A * at the end of the name stands for
+// any text.
+func (r Record) WithoutLogin(name string) (found []Identity) {
+	prefix, isPattern := strings.CutSuffix(name, "*")
+	for _, m := range r.MissingLogins() {
+		if m.Name == name || isPattern && strings.HasPrefix(m.Name, prefix) {
+			found = append(found, m.who)
+		}
+	}
+	return found
+}
+
+// Dismiss removes identities from this node's record of the whole broker. One that is still in use
+// returns with its next request.
+func (l *Learner) Dismiss(identities []Identity) {
+	r := l.scopeOf("").recorder
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, who := range identities {
+		if s := r.subjects[who]; s != nil {
+			r.remove(s)
+		}
+	}
+	l.saveSoon()
+}
+
 func missingLoginOf(who Identity, clients []*Client) MissingLogin {
 	latest := slices.MaxFunc(clients,
 		func(a, b *Client) int { return cmp.Compare(a.lastActive(), b.lastActive()) })
 	distinct, _ := Record{Clients: copies(clients)}.Count()
 	m := MissingLogin{
-		Name: who.Name, Anonymous: who.Anonymous, Clients: distinct,
+		Name: who.Name, Anonymous: who.Anonymous, Clients: distinct, who: who,
 		Last: time.Unix(latest.lastActive(), 0).UTC(),
 	}
 	if who.Prefix {

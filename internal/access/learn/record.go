@@ -15,6 +15,7 @@ type Record struct {
 	Clients []Client `json:"clients"`
 	// Missed counts the requests that were not kept, or were removed again, because of a limit.
 	Missed int64 `json:"missed,omitempty"`
+	Gaps   []Gap `json:"gaps,omitempty"`
 }
 
 // An Identity is who rules are suggested for: a user, or the client id of an anonymous client.
@@ -90,6 +91,7 @@ func Merge(records ...Record) (all Record) {
 	for _, r := range records {
 		all.Clients = append(all.Clients, r.Clients...)
 		all.Missed += r.Missed
+		all.Gaps = append(all.Gaps, r.Gaps...)
 	}
 	return all
 }
@@ -97,7 +99,7 @@ func Merge(records ...Record) (all Record) {
 // WithinTenant returns the record without the clients of others, also of earlier tenants of
 // the same name.
 func (r Record) WithinTenant(t *broker.Tenant) Record {
-	own := Record{Missed: r.Missed}
+	own := Record{Missed: r.Missed, Gaps: r.Gaps}
 	for _, c := range r.Clients {
 		if c.Tenant == t.Name && c.TenantID == t.ID {
 			own.Clients = append(own.Clients, c)

@@ -259,10 +259,16 @@ func (r *recorder) evict() {
 			break
 		}
 	}
+	r.miss(victim.Tenant, max(len(victim.requests), 1))
+	r.remove(victim)
+}
+
+// remove removes a subject with its requests. The caller holds mu.
+func (r *recorder) remove(victim *subject) {
+	party := victim.party
 	for _, request := range victim.requests {
 		request.retired.Store(true)
 	}
-	r.miss(victim.Tenant, max(len(victim.requests), 1))
 	r.charge(victim, -victim.cost())
 	victim.requests, victim.patterns, victim.clients = nil, nil, nil // The cache may refer to it.
 	delete(r.subjects, victim.Identity)

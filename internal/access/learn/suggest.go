@@ -28,6 +28,8 @@ type SuggestOptions struct {
 	KnownUsers []string
 	// MissingNodes are the nodes of the cluster whose records are missing.
 	MissingNodes []string
+	// Gaps are sentences about what else the record lacks.
+	Gaps []string
 }
 
 // A Suggestion is a rules file that allows what was recorded.
@@ -88,6 +90,7 @@ func (r Record) Suggest(o SuggestOptions) Suggestion {
 	s := Suggestion{NeverConnected: original.neverConnected(o.KnownUsers)}
 	groups := groupsOf(byIdentity)
 	s.Warnings = warningsOf(original, groups, refused, s.NeverConnected, o.MissingNodes)
+	s.Warnings = slices.Concat(o.Gaps, s.Warnings)
 	if moved := len(r.successors()); moved > 0 {
 		s.Warnings = append(s.Warnings, "Since they were anonymous, "+plural(moved, "client")+
 			" logged in. The option inherit gives their users these rights, too.")

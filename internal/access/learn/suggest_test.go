@@ -319,10 +319,22 @@ deny write topic=secret
 `)
 	record := recordOf(publish(user("ann", "1"), "a/b"), subscribe(user("bob", "2"), "news/+"))
 	var lines []int
-	for _, r := range record.Unused(acl.Options{Rules: []*acl.Rules{rules}}) {
+	for _, r := range record.Unused(acl.Options{Rules: []*acl.Rules{rules}}, nil) {
 		lines = append(lines, r.Line)
 	}
 	if want := []int{2, 5, 6}; !slices.Equal(lines, want) {
 		t.Errorf("got lines %v, want %v", lines, want)
+	}
+}
+
+func TestTheClientsOfAnHTTPListenerInheritNothing(t *testing.T) {
+	t.Parallel()
+	r := newRecorder(tenantLimits, noMountPoint)
+	r.connected(anonymous("http-api"), 1)
+	r.record(new(publish(anonymous("http-api"), "garage/open")))
+	r.connected(user("guest", "http-api"), 2)
+	text := r.export("").Suggest(SuggestOptions{RefuseAnonymous: true}).Text
+	if strings.Contains(text, "garage") {
+		t.Error(text)
 	}
 }

@@ -29,6 +29,7 @@ type TrialResult struct {
 	Denials []Denial `json:"denials"`
 	// Unlisted counts the denials that did not fit into Denials.
 	Unlisted int64 `json:"unlisted,omitempty"`
+	Gaps     []Gap `json:"gaps,omitempty"`
 }
 
 // A trial evaluates rules without enforcing them. Any number of goroutines may use it.

@@ -84,9 +84,13 @@ func (g *group) writeLine(b *strings.Builder, kind right, selector string) {
 	if len(topics) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "allow %s %s topic=%s%s  # %s, last %s\n", lineOf[kind].actions, selector,
-		strings.Join(topics, ","), lineOf[kind].conditions, plural(int(used.count), "use"),
-		time.Unix(used.last, 0).UTC().Format("2006-01-02 15:04 UTC"))
+	comment := "a flow needs it"
+	if used.count > 0 {
+		comment = plural(int(used.count), "use") + ", last " +
+			time.Unix(used.last, 0).UTC().Format("2006-01-02 15:04 UTC")
+	}
+	fmt.Fprintf(b, "allow %s %s topic=%s%s  # %s\n", lineOf[kind].actions, selector,
+		strings.Join(topics, ","), lineOf[kind].conditions, comment)
 }
 
 // placeholders writes the filter of a grant in the syntax of rules. ownUser begins with ownID, so

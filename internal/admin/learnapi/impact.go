@@ -26,7 +26,7 @@ func (f *Feature) impact(
 	if err := checkSize(ctx, in.Body.Text); err != nil {
 		return nil, err
 	}
-	var next learn.Policy
+	next := learn.Policy{ChecksRetained: f.Config().CheckRetainSource}
 	if strings.TrimSpace(in.Body.Text) != "" {
 		file, err := acl.ParseRules(learn.TrialFile, []byte(in.Body.Text))
 		if err != nil {
@@ -38,22 +38,39 @@ func (f *Feature) impact(
 	if err != nil {
 		return nil, err
 	}
-	return &struct{ Body api.RulesImpact }{*v.impactOf(&next, nil)}, nil
+	return &struct{ Body api.RulesImpact }{*f.impactOf(ctx, v, &next, nil)}, nil
 }
 
-func (v *view) impactOf(next, present *learn.Policy) *api.RulesImpact {
+func (f *Feature) impactOf(
+	ctx context.Context, v *view, next, present *learn.Policy,
+) *api.RulesImpact {
+	var failure error
+	withheld := next.Withheld(f.Retained(ctx, admin.TenantOf(ctx), &failure), present)
+	for i := range withheld.Examples {
+		withheld.Examples[i].Rule = byLine(withheld.Examples[i].Rule)
+	}
+	v.noteUncheckedRetained(failure)
 	return &api.RulesImpact{
 		Impact: summaryByLine(v.Impact(next, present)), Recorded: v.period.Exists(),
-		Since: v.period.Began, Missed: v.Missed, Missing: v.missing,
+		Since: v.period.Began, Missed: v.Missed, Missing: v.missing, Gaps: v.gaps,
+		Retained: withheld,
 	}
 }
 
-// ImpactOfReload returns the recorded requests that the files of a configuration would newly deny.
-// It returns nil if nothing was recorded, or if the caller may not see it.
+func (v *view) noteUncheckedRetained(failure error) {
+	if failure != nil {
+		v.gaps = append(v.gaps,
+			"Incomplete: some retained messages were not checked: "+failure.Error()+".")
+	}
+}
+
+// ImpactOfReload returns the recorded requests and the retained messages that the files of a
+// configuration would newly deny. It returns nil if the caller may not see that, or if there is
+// neither a record nor such a message.
 func (f *Feature) ImpactOfReload(
 	ctx context.Context, cfg *config.Config,
 ) (*api.RulesImpact, error) {
-	if !admin.CallerOf(ctx).May(accounts.ReadAccess) || !f.Plan("").Learning.Exists() {
+	if !admin.CallerOf(ctx).May(accounts.ReadAccess) {
 		return nil, nil
 	}
 	rules, err := access.ReadRules(cfg)
@@ -64,17 +81,17 @@ func (f *Feature) ImpactOfReload(
 	if err != nil {
 		return nil, err
 	}
-	next := learn.Policy{Rules: rules, RefusesAnonymous: refusingAnonymous(cfg)}
-	present := learn.Policy{
-		Rules: f.rules.InForce(), RefusesAnonymous: refusingAnonymous(f.Config()),
+	next := learn.Policy{Rules: rules, ChecksRetained: cfg.CheckRetainSource}
+	if v.period.Exists() {
+		next.LocksOut, err = f.console.LocksOut(cfg)
+		if err != nil {
+			v.gaps = append(v.gaps, "Incomplete: logins were not checked: "+err.Error())
+		}
 	}
-	return v.impactOf(&next, &present), nil
-}
-
-func refusingAnonymous(cfg *config.Config) map[string]bool {
-	listeners := map[string]bool{}
-	for i := range cfg.Listeners {
-		listeners[cfg.Listeners[i].Name()] = !cfg.Listeners[i].AllowAnonymous
+	present := learn.Policy{Rules: f.rules.InForce(), ChecksRetained: f.Config().CheckRetainSource}
+	impact := f.impactOf(ctx, v, &next, &present)
+	if !impact.Recorded && impact.Retained.Count == 0 {
+		return nil, nil
 	}
-	return listeners
+	return impact, nil
 }

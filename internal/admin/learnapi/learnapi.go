@@ -6,6 +6,7 @@ package learnapi
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -33,13 +34,18 @@ type Options struct {
 // Feature is the Learner with its routes.
 type Feature struct {
 	*learn.Learner
+	// NeedsOfFlows yields the requests that flows will make, as flow.Flows.Needs does. It may be nil,
+	// and must be set before the routes are served.
+	NeedsOfFlows iter.Seq2[broker.Access, []string]
+
 	rules   *acl.Authorizer
 	console *access.Console
 
-	api       *admin.API
-	records   *fanout.Question[struct{}, learn.Record]
-	trials    *fanout.Question[struct{}, learn.TrialResult]
-	passwords *fanout.Question[[]Login, []learn.PasswordMatch]
+	api        *admin.API
+	records    *fanout.Question[struct{}, learn.Record]
+	trials     *fanout.Question[struct{}, learn.TrialResult]
+	passwords  *fanout.Question[[]Login, []learn.PasswordMatch]
+	dismissals *fanout.Question[[]learn.Identity, struct{}]
 }
 
 // New returns the Feature.
@@ -67,6 +73,11 @@ func (f *Feature) Routes(a *admin.API, m *fanout.Machines) {
 			return f.TrialResult(admin.TenantOf(ctx)), nil
 		})
 	f.passwords = fanout.Add(m, "learned-passwords", f.compareHere)
+	f.dismissals = fanout.Add(m, "learned-dismiss",
+		func(_ context.Context, identities []learn.Identity) (struct{}, error) {
+			f.Dismiss(identities)
+			return struct{}{}, nil
+		})
 
 	const read, write = accounts.ReadAccess, accounts.WriteAccess
 	admin.Add(a, read, forTenants(http.MethodGet, "learning", "get-learning",
@@ -92,6 +103,8 @@ func (f *Feature) Routes(a *admin.API, m *fanout.Machines) {
 	admin.Add(a, write, operation(http.MethodPost, "logins", "create-learned-logins",
 		"Create several console users in one change, so that none of them is locked out"),
 		f.createLogins)
+	admin.Add(a, write, operation(http.MethodDelete, "logins/missing", "dismiss-missing-logins",
+		"Remove clients without a login from the record, with their requests"), f.dismiss)
 }
 
 // Problems reports results that were lost, or cannot be saved.
@@ -118,11 +131,13 @@ type view struct {
 	tenant *broker.Tenant // nil for the broker's own operators
 	// missing has the nodes that have not answered. A tenant does not get their names.
 	missing []string
+	gaps    []string // sentences about what else the record lacks
 }
 
 // viewOf merges the records of all nodes. The record is empty if nothing was learned.
 func (f *Feature) viewOf(ctx context.Context) (*view, error) {
 	v := &view{period: f.Plan(f.RecordScope(admin.TenantOf(ctx))).Learning, missing: []string{}}
+	v.gaps = []string{}
 	if admin.TenantOf(ctx) != "" {
 		v.tenant = admin.CallerOf(ctx).Held()
 	}
@@ -136,11 +151,29 @@ func (f *Feature) viewOf(ctx context.Context) (*view, error) {
 	for _, a := range answers.All {
 		v.Record = learn.Merge(v.Record, a.Value)
 	}
+	var unseen []string
+	v.Record, unseen = f.WithNeeds(v.Record, f.needsOf(v.tenant), v.period.Began)
+	v.gaps = append(learn.DescribeGaps(v.Gaps), unseen...)
 	if v.tenant != nil {
 		v.Record = v.WithinTenant(v.tenant)
 	}
 	v.missing = missingNodes(ctx, answers.Missing)
 	return v, nil
+}
+
+// needsOf returns what the flows of a tenant need, or all flows for nil. Like the record, it lacks
+// what the active rules deny.
+func (f *Feature) needsOf(tenant *broker.Tenant) (needs []learn.Need) {
+	if f.NeedsOfFlows == nil {
+		return nil
+	}
+	for q, texts := range f.NeedsOfFlows {
+		isVisible := tenant == nil || q.Client.TenantName() == tenant.Name
+		if isVisible && (texts != nil || f.rules.Authorize(q)) {
+			needs = append(needs, learn.Need{Access: q, Texts: texts})
+		}
+	}
+	return needs
 }
 
 // recordedView is viewOf for a route that has no meaning without a record.

@@ -19,10 +19,11 @@ type PeriodStatus struct {
 	Began   time.Time `json:"began,omitzero"`
 	Until   time.Time `json:"until,omitzero"`
 	Missing []string  `json:"missing" nullable:"false" doc:"the cluster nodes that have not answered, and whose clients are left out"`
+	Gaps    []string  `json:"gaps" nullable:"false" doc:"sentences about what else the results lack, such as the time before a crash"`
 }
 
-func statusOf(p learn.Period, missing []string) PeriodStatus {
-	s := PeriodStatus{State: "off", Began: p.Began, Until: p.Until, Missing: missing}
+func statusOf(p learn.Period, missing, gaps []string) PeriodStatus {
+	s := PeriodStatus{State: "off", Began: p.Began, Until: p.Until, Missing: missing, Gaps: gaps}
 	switch {
 	case p.Runs(time.Now()):
 		s.State = "running"
@@ -63,7 +64,7 @@ func (f *Feature) getLearning(ctx context.Context, _ *struct{}) (*learningAnswer
 	}
 	missing := v.MissingLogins()
 	s := LearningStatus{
-		PeriodStatus: statusOf(v.period, v.missing), Missed: v.Missed,
+		PeriodStatus: statusOf(v.period, v.missing, v.gaps), Missed: v.Missed,
 		Persistent: f.Config().Persistence, WithoutLogin: len(missing),
 		MissingLogins: missing[:min(len(missing), maxMissingLogins)],
 	}
@@ -110,7 +111,7 @@ func (f *Feature) suggest(
 	}
 	o := learn.SuggestOptions{
 		ForTenant: v.tenant != nil, HasTenants: f.Config().HasTenants(), MissingNodes: v.missing,
-		Inherit: in.Inherit, RefuseAnonymous: in.RefuseAnonymous,
+		Inherit: in.Inherit, RefuseAnonymous: in.RefuseAnonymous, Gaps: v.gaps,
 	}
 	var unreadable error
 	if v.tenant == nil {
@@ -144,7 +145,14 @@ func (f *Feature) unused(ctx context.Context, _ *struct{}) (*struct{ Body Unused
 	} else if own := acl.RulesOfTenant(v.tenant); own != nil {
 		active.Rules = []*acl.Rules{own}
 	}
+	var retained learn.Retained
+	var failure error
+	if f.Config().CheckRetainSource {
+		retained = f.Retained(ctx, admin.TenantOf(ctx), &failure)
+	}
+	lines := v.Unused(active, retained)
+	v.noteUncheckedRetained(failure)
 	return &struct{ Body UnusedRules }{
-		UnusedRules{statusOf(v.period, v.missing), v.Missed, v.Unused(active)},
+		UnusedRules{statusOf(v.period, v.missing, v.gaps), v.Missed, lines},
 	}, nil
 }

@@ -33,6 +33,7 @@ func (f *Feature) getTrial(ctx context.Context, _ *struct{}) (*trialAnswer, erro
 	s := TrialStatus{Text: plan.Text}
 	var denials []learn.Denial
 	var missing []string
+	var gaps []learn.Gap
 	if plan.Trial.Exists() {
 		answers, err := f.trials.Ask(ctx, struct{}{}, "")
 		if err != nil {
@@ -41,10 +42,11 @@ func (f *Feature) getTrial(ctx context.Context, _ *struct{}) (*trialAnswer, erro
 		for _, a := range answers.All {
 			denials = append(denials, a.Value.Denials...)
 			s.Unlisted += a.Value.Unlisted
+			gaps = append(gaps, a.Value.Gaps...)
 		}
 		missing = answers.Missing
 	}
-	s.PeriodStatus = statusOf(plan.Trial, missingNodes(ctx, missing))
+	s.PeriodStatus = statusOf(plan.Trial, missingNodes(ctx, missing), learn.DescribeGaps(gaps))
 	s.Impact = summaryByLine(learn.Summarize(denials))
 	return &trialAnswer{s}, nil
 }

@@ -26,7 +26,7 @@ const maxRulesText = 256 << 10
 // rulesTarget has the flags of "unio rules".
 type rulesTarget struct {
 	*target
-	length                   string
+	length, dismiss          string
 	status, stop, forget     bool
 	inherit, refuseAnonymous bool
 }
@@ -41,6 +41,8 @@ cluster. It returns at once, and the recording ends by itself. An existing recor
 		Args: exit.NoArguments, RunE: t.asks(x.learn),
 	}
 	x.addPeriodFlags(learning, "7d", "the record")
+	learning.Flags().StringVar(&x.dismiss, "dismiss", "",
+		"remove the clients without a login that have this `NAME`, which may end with *")
 	suggest := &cobra.Command{
 		Use: "suggest", Short: "Print the least rules that allow what was recorded",
 		Args: exit.NoArguments, RunE: t.asks(x.suggest),
@@ -67,9 +69,13 @@ have denied so far.`,
 		Use: "unused", Short: "List the active lines that no recorded request needs",
 		Args: exit.NoArguments, RunE: t.asks(x.unused),
 	}
+	preview := &cobra.Command{
+		Use: "preview", Short: "Show which recorded clients and requests a reload would deny",
+		Args: exit.NoArguments, RunE: t.asks(x.preview),
+	}
 	return group("rules", "Learn access rules from traffic, and try them",
 		"Rules records what clients do, suggests rules for it, and tries rules. It applies nothing.",
-		learning, suggest, try, unused)
+		learning, suggest, try, unused, preview)
 }
 
 func (t *rulesTarget) addPeriodFlags(cmd *cobra.Command, byDefault, results string) {
@@ -113,6 +119,18 @@ func (t *rulesTarget) control(
 func (t *rulesTarget) mayStart() bool { return !t.status && !t.stop && !t.forget }
 
 func (t *rulesTarget) learn(cmd *cobra.Command, c *client.Client, _ []string) error {
+	if t.dismiss != "" {
+		if t.length != "" || t.stop || t.forget {
+			return exit.Usage(exit.Invalid,
+				errors.New("expected --dismiss without --for, --stop or --forget"))
+		}
+		query := url.Values{"name": {t.dismiss}}
+		err := c.Do(cmd.Context(), http.MethodDelete, "/rules/logins/missing", query, nil, nil)
+		if err != nil {
+			return err
+		}
+		t.status = true
+	}
 	var start map[string]any
 	if t.mayStart() {
 		start = map[string]any{}
@@ -121,7 +139,7 @@ func (t *rulesTarget) learn(cmd *cobra.Command, c *client.Client, _ []string) er
 	if err := t.control(cmd, c, "/rules/learning", start, &s); err != nil {
 		return err
 	}
-	warnOfGaps(cmd, s.Missing, s.Missed)
+	warnOfGaps(cmd, s.Missing, s.Missed, s.Gaps)
 	if s.State == "running" && !s.Persistent {
 		warn(cmd, "persistence is off, so a restart ends the learning and loses the record.")
 	}
@@ -163,7 +181,10 @@ func warn(cmd *cobra.Command, sentence string) {
 }
 
 // warnOfGaps says what a record lacks.
-func warnOfGaps(cmd *cobra.Command, missingNodes []string, missed int64) {
+func warnOfGaps(cmd *cobra.Command, missingNodes []string, missed int64, gaps []string) {
+	for _, sentence := range gaps {
+		warn(cmd, sentence)
+	}
 	if len(missingNodes) > 0 {
 		warn(cmd, "the clients of these nodes are left out, because they have not answered: "+
 			strings.Join(missingNodes, ", "))
@@ -182,7 +203,7 @@ func (t *rulesTarget) suggest(cmd *cobra.Command, c *client.Client, _ []string) 
 	if err := c.Do(cmd.Context(), http.MethodGet, "/rules/suggestion", query, nil, &s); err != nil {
 		return err
 	}
-	warnOfGaps(cmd, s.Missing, 0)
+	warnOfGaps(cmd, s.Missing, 0, nil)
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), s)
 	}
@@ -219,7 +240,7 @@ func (t *rulesTarget) try(cmd *cobra.Command, c *client.Client, args []string) e
 	if err := t.control(cmd, c, "/rules/trial", start, &s); err != nil {
 		return err
 	}
-	warnOfGaps(cmd, s.Missing, 0)
+	warnOfGaps(cmd, s.Missing, 0, s.Gaps)
 	for _, w := range s.Warnings {
 		warn(cmd, w)
 	}
@@ -233,7 +254,7 @@ func (t *rulesTarget) try(cmd *cobra.Command, c *client.Client, args []string) e
 	case start != nil:
 		fmt.Fprintln(out, describePeriod("The trial", s.PeriodStatus),
 			"Nothing is enforced. 'unio rules try' shows what the rules would deny.")
-		return printImpact(cmd, c, s.Text)
+		return checkImpact(cmd, c, s.Text)
 	}
 	fmt.Fprintf(out, "%s The rules would have denied %s.\n",
 		describePeriod("The trial", s.PeriodStatus), &s.Impact)
@@ -243,17 +264,61 @@ func (t *rulesTarget) try(cmd *cobra.Command, c *client.Client, args []string) e
 	return printDenials(cmd, s.Denials)
 }
 
-// printImpact prints the recorded requests that rules deny, if there is a record.
-func printImpact(cmd *cobra.Command, c *client.Client, rules string) error {
+// checkImpact prints what rules would deny.
+func checkImpact(cmd *cobra.Command, c *client.Client, rules string) error {
 	var impact api.RulesImpact
 	body := map[string]string{"text": rules}
-	err := c.Do(cmd.Context(), http.MethodPost, "/rules/impact", nil, body, &impact)
-	if err != nil || !impact.Recorded {
+	if err := c.Do(cmd.Context(), http.MethodPost, "/rules/impact", nil, body, &impact); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "They deny %s seen since %s.\n", &impact.Impact,
-		impact.Since.Local().Format(time.DateTime))
-	return printDenials(cmd, impact.Denials)
+	warnOfGaps(cmd, nil, impact.Missed, impact.Gaps)
+	return printImpact(cmd, &impact)
+}
+
+func (t *rulesTarget) preview(cmd *cobra.Command, c *client.Client, _ []string) error {
+	var diff struct{ Impact *api.RulesImpact }
+	if err := c.Do(cmd.Context(), http.MethodGet, "/config/diff", nil, nil, &diff); err != nil {
+		return err
+	}
+	if diff.Impact == nil {
+		return errors.New("there is no preview: it needs a record ('unio rules learn'), rules " +
+			"files without mistakes, and the scope access:read")
+	}
+	warnOfGaps(cmd, diff.Impact.Missing, diff.Impact.Missed, diff.Impact.Gaps)
+	if t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), diff.Impact)
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), "The files are not in force until 'unio reload'.")
+	return printImpact(cmd, diff.Impact)
+}
+
+// printImpact prints the denied requests, if there is a record, and the withheld messages.
+func printImpact(cmd *cobra.Command, impact *api.RulesImpact) error {
+	if impact.Recorded {
+		fmt.Fprintf(cmd.OutOrStdout(), "They deny %s seen since %s.\n", &impact.Impact,
+			impact.Since.Local().Format(time.DateTime))
+	}
+	if err := printDenials(cmd, impact.Denials); err != nil {
+		return err
+	}
+	withheld := &impact.Retained
+	if withheld.Count == 0 {
+		return nil
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "They withhold %s from subscribers. %s\n", withheld,
+		withheld.Advice)
+	tab := table{names: []string{"RETAINED", "CLIENT", "USER", "RULE"}}
+	for _, m := range withheld.Examples {
+		tab.add(text(m.Topic), text(inTenant(m.Client, m.Tenant)), text(m.User), text(m.Rule))
+	}
+	return tab.print(cmd)
+}
+
+func inTenant(id, tenant string) string {
+	if tenant == "" {
+		return id
+	}
+	return id + " in " + tenant
 }
 
 func printDenials(cmd *cobra.Command, denials []learn.Denial) error {
@@ -262,10 +327,7 @@ func printDenials(cmd *cobra.Command, denials []learn.Denial) error {
 	}
 	tab := table{names: []string{"CLIENT", "USER", "ACTION", "TOPIC", "TIMES", "LAST", "RULE"}}
 	for _, d := range denials {
-		name := d.Client
-		if d.Tenant != "" {
-			name += " in " + d.Tenant
-		}
+		name := inTenant(d.Client, d.Tenant)
 		tab.add(text(name), text(d.User), text(d.Action), text(d.Topic), number(count(d.Count)),
 			age(d.Last), text(d.Rule))
 	}
@@ -277,7 +339,7 @@ func (t *rulesTarget) unused(cmd *cobra.Command, c *client.Client, _ []string) e
 	if err := c.Do(cmd.Context(), http.MethodGet, "/rules/unused", nil, nil, &found); err != nil {
 		return err
 	}
-	warnOfGaps(cmd, found.Missing, found.Missed)
+	warnOfGaps(cmd, found.Missing, found.Missed, found.Gaps)
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), found.Items...)
 	}

@@ -3,11 +3,12 @@ import { dateAndTime, exact, plural } from '../../format/number'
 import { Table } from '../../ui/table'
 
 // Gaps says what a record lacks, so that an empty result is not taken for a complete one.
-export function Gaps({ missing, missed = 0 }: { missing: string[]; missed?: number }) {
+export function Gaps({ missing, gaps, missed = 0 }: { missing: string[]; gaps: string[]; missed?: number }) {
   return (
     <>
       {missing.length > 0 && <p className="warn">The clients of {missing.join(', ')} are left out, because that part of the cluster did not answer.</p>}
       {missed > 0 && <p className="warn">{plural(missed, 'request')} did not fit into the record.</p>}
+      {gaps.map((sentence, i) => <p key={i} className="warn break">{sentence}</p>)}
     </>
   )
 }
@@ -30,10 +31,10 @@ export function Denials({ of }: { of: Schemas['Denial'][] }) {
 
 const shownInDialog = 5
 
-// Impact says which recorded requests a change of the rules would deny.
+// Impact says which recorded requests a change of the rules would deny, and which retained messages it would withhold.
 export function Impact({ of }: { of: Schemas['RulesImpact'] }) {
   if (!of.recorded || !of.since) {
-    return null
+    return <Withheld of={of.retained} />
   }
   const since = `seen since ${dateAndTime(of.since)}`
   return (
@@ -49,7 +50,23 @@ export function Impact({ of }: { of: Schemas['RulesImpact'] }) {
           {of.requests > shownInDialog && <li>and {exact(of.requests - shownInDialog)} more</li>}
         </ul>
       )}
-      <Gaps missing={of.missing} missed={of.missed} />
+      <Withheld of={of.retained} />
+      <Gaps missing={of.missing} gaps={of.gaps} missed={of.missed} />
+    </>
+  )
+}
+
+export function Withheld({ of }: { of: Schemas['Withheld'] }) {
+  return of.count > 0 && (
+    <>
+      <p className="bad">Subscribers would no longer get {plural(of.count, 'retained message')}:</p>
+      <ul>
+        {of.examples.slice(0, shownInDialog).map((m, i) => (
+          <li key={i} className="break"><span className="mono">{m.topic}</span> from {m.client}{m.tenant && ` in ${m.tenant}`}</li>
+        ))}
+        {of.count > shownInDialog && <li>and {exact(of.count - shownInDialog)} more</li>}
+      </ul>
+      <p>{of.advice}</p>
     </>
   )
 }

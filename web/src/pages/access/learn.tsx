@@ -67,7 +67,7 @@ function Recording({ of: learning }: { of: Learning }) {
         {running && !learning.persistent && (
           <p className="warn">A restart of the broker ends the learning and loses the record, because <code>persistence</code> is off.</p>
         )}
-        <Gaps missing={learning.missing} missed={learning.missed} />
+        <Gaps gaps={learning.gaps} missing={learning.missing} missed={learning.missed} />
         {may && (
           <div className="tools">
             {!running && (

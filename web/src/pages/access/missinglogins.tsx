@@ -1,11 +1,13 @@
-import { useQuery } from '@tanstack/react-query'
+import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
 import { api, body } from '../../api/client'
 import { useMay } from '../../app/session'
 import { exact, plural, secondsSince, span } from '../../format/number'
 import { Button } from '../../ui/button'
+import { Confirm } from '../../ui/confirm'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
+import { sayError } from '../../ui/toast'
 import type { Learning } from './learning'
 import { PasswordsDialog } from './passwordsdialog'
 import { placesOf } from './places'
@@ -20,6 +22,7 @@ export function MissingLogins({ of: learning }: { of: Learning }) {
   const [settingPasswords, setSettingPasswords] = useState(false)
   const [newUser, setNewUser] = useState<string>()
   const [showAll, setShowAll] = useState(false)
+  const [dismissing, setDismissing] = useState<string>()
   const missing = learning.missing_logins
   const exists = (name: string) => users?.items.some((u) => u.name === name) ?? false
   const unchecked = missing.filter((m) => !m.anonymous && !exists(m.name)).map((m) => m.name)
@@ -45,7 +48,8 @@ export function MissingLogins({ of: learning }: { of: Learning }) {
         {anonymous > 0 && (
           <p>
             {plural(anonymous, 'client connects', 'clients connect')} without a username. Create a login for each, and then enter it
-            in the device. It leaves this list when it has logged in with the same client id.
+            in the device. It leaves this list when it has logged in with the same client id. If a device makes up a new id each
+            time, dismiss its old ids once they are no longer seen.
             {passwordsFirst && ' Enter the passwords above first, because the first user makes the broker refuse all unknown usernames.'}
           </p>
         )}
@@ -63,6 +67,7 @@ export function MissingLogins({ of: learning }: { of: Learning }) {
                 {mayCreate && m.anonymous && !exists(m.name) && (
                   <Button kind="quiet" disabled={passwordsFirst} onClick={() => setNewUser(m.name.replace(/[-_]?\*$/, ''))}>Create login</Button>
                 )}
+                {may && <Button kind="quiet" onClick={() => setDismissing(m.name)}>Dismiss</Button>}
               </td>
             </tr>
           ))}
@@ -71,9 +76,23 @@ export function MissingLogins({ of: learning }: { of: Learning }) {
       {!showAll && missing.length > shownAtFirst && (
         <div className="panel-body"><Button kind="quiet" onClick={() => setShowAll(true)}>Show more of the {exact(learning.without_login)}</Button></div>
       )}
+      {dismissing !== undefined && <Dismiss name={dismissing} close={() => setDismissing(undefined)} />}
       {settingPasswords && <PasswordsDialog names={unchecked} close={() => setSettingPasswords(false)} />}
       {newUser !== undefined && <UserDialog suggested={newUser} all={users} close={() => setNewUser(undefined)} />}
     </Panel>
+  )
+}
+
+function Dismiss({ name, close }: { name: string; close: () => void }) {
+  const client = useQueryClient()
+  const dismiss = useMutation({
+    mutationFn: () => api.DELETE('/api/v1/rules/logins/missing', { params: { query: { name } } }),
+    onSuccess: () => client.invalidateQueries({ queryKey: ['learned'] }).then(close), onError: sayError,
+  })
+  return (
+    <Confirm title={`Dismiss ${name}?`} action="Dismiss" busy={dismiss.isPending} onConfirm={() => dismiss.mutate()} onClose={close}>
+      <p>Its requests leave the record, so the suggested rules no longer allow them. If it is still in use, it returns with its next request.</p>
+    </Confirm>
   )
 }
 
@@ -88,7 +107,7 @@ function AllLoggedIn({ of: learning }: { of: Learning }) {
   if (learning.clients === 0) {
     return <p className="muted">No client has connected yet.</p>
   }
-  if (learning.missing.length > 0 || learning.missed > 0) {
+  if (learning.missing.length > 0 || learning.missed > 0 || learning.gaps.length > 0) {
     return <p className="warn">All recorded clients log in, but the record is incomplete. Try the rules before you refuse anonymous clients.</p>
   }
   return <p>All recorded clients log in. If every device has connected since learning began, it is safe to refuse anonymous clients.</p>

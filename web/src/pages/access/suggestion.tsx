@@ -17,10 +17,10 @@ export function Suggestion({ of: learning, edit }: { of: Learning; edit: (text: 
   const may = useMay('access:write')
   const client = useQueryClient()
   const [chosen, setChosen] = useState<boolean>()
-  const allLogIn = learning.clients > 0 && learning.without_login + learning.missed + learning.missing.length === 0
+  const allLogIn = learning.clients > 0 && learning.without_login + learning.missed + learning.missing.length + learning.gaps.length === 0
   const refuse = chosen ?? allLogIn
   const found = useQuery({
-    queryKey: ['learned', 'suggestion', refuse, learning.requests, learning.clients, learning.without_login],
+    queryKey: ['learned', 'suggestion', refuse, learning.requests, learning.clients, learning.without_login, learning.gaps],
     queryFn: () => body(api.GET('/api/v1/rules/suggestion', { params: { query: { inherit: true, refuse_anonymous: refuse } } })),
     placeholderData: keepPreviousData,
   })

@@ -1,12 +1,12 @@
-import { useMutation, useQueryClient } from '@tanstack/react-query'
-import { api } from '../../api/client'
+import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { api, body } from '../../api/client'
 import { useMay } from '../../app/session'
 import { dateAndTime, plural } from '../../format/number'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { sayError } from '../../ui/toast'
-import { Denials, Gaps } from './denials'
+import { Denials, Gaps, Withheld } from './denials'
 import { useTrial } from './learning'
 import { RulesText } from './rulestext'
 
@@ -30,7 +30,8 @@ export function RulesOnTrial({ edit }: { edit: (text: string) => void }) {
               ? <p>These rules would have denied nothing.</p>
               : <p className="bad">These rules would have denied {plural(trial.requests, 'request')} of {plural(trial.clients, 'client')}.</p>}
             {trial.unlisted > 0 && <p className="warn">{plural(trial.unlisted, 'further denial')} did not fit into the list.</p>}
-            <Gaps missing={trial.missing} />
+            <Gaps missing={trial.missing} gaps={trial.gaps} />
+            {may && <WithheldBy text={trial.text} />}
             <details>
               <summary>The rules</summary>
               <RulesText file="(trial)" text={trial.text} wrap />
@@ -49,4 +50,15 @@ export function RulesOnTrial({ edit }: { edit: (text: string) => void }) {
       )}
     </Loaded>
   )
+}
+
+// WithheldBy shows the retained messages that rules would withhold. A trial sees only new requests, so it does not find them.
+function WithheldBy({ text }: { text: string }) {
+  const impact = useQuery({
+    queryKey: ['learned', 'trial', 'impact', text], queryFn: () => body(api.POST('/api/v1/rules/impact', { body: { text } })),
+  })
+  if (impact.error) {
+    return <p className="warn">Retained messages were not checked: {impact.error.message}</p>
+  }
+  return impact.data && <Withheld of={impact.data.retained} />
 }

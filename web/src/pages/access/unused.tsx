@@ -20,7 +20,7 @@ export function UnusedLines() {
     <Panel title="Unused lines">
       <div className="panel-body learned">
         <p>No recorded request needs these lines. A device that was off, or that does something only rarely, may still need them.</p>
-        <Gaps missing={unused.data.missing} missed={unused.data.missed} />
+        <Gaps gaps={unused.data.gaps} missing={unused.data.missing} missed={unused.data.missed} />
       </div>
       <Table label="Unused lines" head={['Place', 'Rule']}>
         {unused.data.items.map((r, i) => (
