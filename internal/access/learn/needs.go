@@ -14,8 +14,8 @@ import (
 // A Need is a request that a flow will make, whether or not it has made it yet.
 type Need struct {
 	broker.Access
-	// Texts are the texts around the placeholders of the topic, whose value is then not known. It is
-	// nil for a fixed topic or a filter.
+	// Texts are the texts around the placeholders of the topic, whose value is then not known. It
+	// is nil for a fixed topic or a filter.
 	Texts []string
 }
 

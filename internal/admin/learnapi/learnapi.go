@@ -34,8 +34,8 @@ type Options struct {
 // Feature is the Learner with its routes.
 type Feature struct {
 	*learn.Learner
-	// NeedsOfFlows yields the requests that flows will make, as flow.Flows.Needs does. It may be nil,
-	// and must be set before the routes are served.
+	// NeedsOfFlows yields the requests that flows will make, as flow.Flows.Needs does. It may be
+	// nil, and must be set before the routes are served.
 	NeedsOfFlows iter.Seq2[broker.Access, []string]
 
 	rules   *acl.Authorizer

@@ -268,7 +268,8 @@ func (t *rulesTarget) try(cmd *cobra.Command, c *client.Client, args []string) e
 func checkImpact(cmd *cobra.Command, c *client.Client, rules string) error {
 	var impact api.RulesImpact
 	body := map[string]string{"text": rules}
-	if err := c.Do(cmd.Context(), http.MethodPost, "/rules/impact", nil, body, &impact); err != nil {
+	err := c.Do(cmd.Context(), http.MethodPost, "/rules/impact", nil, body, &impact)
+	if err != nil {
 		return err
 	}
 	warnOfGaps(cmd, nil, impact.Missed, impact.Gaps)
