@@ -108,6 +108,9 @@ var features = []func(*services) part.Part{
 			},
 		})
 		v.flows = f.Flows
+		if v.learning != nil {
+			v.learning.NeedsOfFlows = f.Needs
+		}
 		return f
 	},
 	func(v *services) part.Part {
