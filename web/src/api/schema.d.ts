@@ -1572,6 +1572,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/rules/logins/missing": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Remove clients without a login from the record, with their requests */
+        delete: operations["dismiss-missing-logins"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/rules/suggestion": {
         parameters: {
             query?: never;
@@ -3654,6 +3671,8 @@ export interface components {
             began?: string;
             /** Format: int64 */
             clients: number;
+            /** @description sentences about what else the results lack, such as the time before a crash */
+            gaps: string[];
             /**
              * Format: int64
              * @description requests that did not fit into the record
@@ -4294,6 +4313,8 @@ export interface components {
             clients: number;
             /** @description the latest 100 of these requests */
             denials: components["schemas"]["Denial"][];
+            /** @description sentences about what else was not checked */
+            gaps: string[];
             /**
              * Format: int64
              * @description requests that did not fit into the record, and were not checked
@@ -4308,6 +4329,8 @@ export interface components {
              * @description how many distinct requests are denied
              */
             requests: number;
+            /** @description the retained messages that check_retain_source would withhold; this needs no record */
+            retained: components["schemas"]["Withheld"];
             /**
              * Format: date-time
              * @description when learning began
@@ -4907,6 +4930,8 @@ export interface components {
             clients: number;
             /** @description the latest 100 of these requests */
             denials: components["schemas"]["Denial"][];
+            /** @description sentences about what else the results lack, such as the time before a crash */
+            gaps: string[];
             /** @description the cluster nodes that have not answered, and whose clients are left out */
             missing: string[];
             /**
@@ -4933,6 +4958,8 @@ export interface components {
         UnusedRules: {
             /** Format: date-time */
             began?: string;
+            /** @description sentences about what else the results lack, such as the time before a crash */
+            gaps: string[];
             items: components["schemas"]["RuleReference"][];
             /**
              * Format: int64
@@ -4956,6 +4983,22 @@ export interface components {
             items: components["schemas"]["UserOfTenant"][];
             /** @description the parameter after for the next page */
             next?: string;
+        };
+        Withheld: {
+            /** @description what the operator can do */
+            advice?: string;
+            /** Format: int64 */
+            count: number;
+            /** @description the first 10 of them */
+            examples: components["schemas"]["WithheldMessage"][];
+        };
+        WithheldMessage: {
+            client: string;
+            /** @description the deciding line, or that none matched */
+            rule: string;
+            tenant?: string;
+            topic: string;
+            user?: string;
         };
         Zone: {
             name: string;
@@ -11417,6 +11460,63 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["LoginCheckList"];
                 };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "dismiss-missing-logins": {
+        parameters: {
+            query: {
+                /** @description as in missing_logins; a * at the end stands for any text */
+                name: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description Unauthorized */
             401: {

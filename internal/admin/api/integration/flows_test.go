@@ -94,7 +94,7 @@ func TestWhatOperatorsCannotMake(t *testing.T) {
 		{"/flows/f", all + `[{"topic":"a/secret"}]}`, "may not publish"},
 		{"/flows/f", all + `[{"topic":"b","workerz":1}]}`, "workerz: this is not known"},
 		{"/flows/f", `{"sql":"SELECT *\nFROM","actions":[{"topic":"b"}]}`, "line 2, column 5"},
-		{"/flows/f", all + `[{"connector":"w"},{"connector":"w.url"}]}`, "there is no [conn"},
+		{"/flows/f", all + `[{"connector":"w"},{"connector":"w.url"}]}`, `no connector "w.url"`},
 		{c, `{"type":"file","path":"/etc/cron.d/x"}`, "only a connector in flow_file"},
 		{c, `{"type":"sql","url":"sqlite:/etc/x"}`, "only a connector in flow_file"},
 		{c, `{"type":"sql","url":"postgres://h/d?passfile=/x"}`, "no parameter"},
