@@ -36,8 +36,8 @@ func ReadRules(cfg *config.Config) (acl.Options, error) {
 }
 
 // LocksOut returns a function that says why a configuration would refuse a client that may connect
-// now, or returns "". It knows only what does not depend on the client's password.
-func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client) string, error) {
+// now, or returns "". Of the client's password it knows only whether there is none.
+func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client, bool) string, error) {
 	a := c.review.access
 	s, err := loadSecurity(cfg, nil, diskOpener())
 	if err != nil {
@@ -58,18 +58,26 @@ func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client) string, err
 	s.auth.Gate = a.Gate
 	s.offerExtra()
 	next := auth.New(s.auth)
-	return func(client *broker.Client) string {
-		now, _ := a.Authenticator.Foresee(client)
+	return func(client *broker.Client, sendsNoPassword bool) string {
+		now, decidesNow := a.Authenticator.Foresee(client)
 		// A client that has logged in although no password decides has used a certificate or a key.
 		if now != nil && (now.Code != 0 || client.LoggedIn) {
 			return ""
 		}
-		then, _ := next.Foresee(client)
+		then, decidesThen := next.Foresee(client)
+		if sendsNoPassword && needsPassword(decidesThen) && !needsPassword(decidesNow) {
+			return "the client sends no password"
+		}
 		if then == nil || then.Code == 0 {
 			return ""
 		}
 		return then.Said[len(then.Said)-1].Answer.Reason
 	}, nil
+}
+
+// needsPassword reports whether a backend is known to accept nobody without a password.
+func needsPassword(backend string) bool {
+	return backend == auth.PasswordFileName || backend == new(dynsecBackend).Name()
 }
 
 // UserNames returns the users of the console and of the password files of a configuration, sorted.

@@ -70,7 +70,7 @@ func (i *Impact) String() string {
 type Policy struct {
 	Rules acl.Options
 	// LocksOut returns why a client could not log in any more, or "". It may be nil.
-	LocksOut func(*broker.Client) string
+	LocksOut func(c *broker.Client, sendsNoPassword bool) string
 	// ChecksRetained is the option check_retain_source.
 	ChecksRetained bool
 }
@@ -79,13 +79,23 @@ type Policy struct {
 type replay struct {
 	client   *broker.Client
 	deciders []*acl.Decider
-	locksOut func(*broker.Client) string
+	// lockedOut says why the client could not log in. It is empty if it could.
+	lockedOut string
 }
 
 func (p *Policy) replayOf(c *broker.Client) *replay {
-	r := &replay{client: c, locksOut: p.LocksOut}
+	r := &replay{client: c}
 	for _, rules := range p.Rules.RulesAt(c.Listener) {
 		r.deciders = append(r.deciders, rules.For(r.client))
+	}
+	return r
+}
+
+// replayWithLogin is like replayOf, and also checks the login of a recorded client.
+func (p *Policy) replayWithLogin(c *Client) *replay {
+	r := p.replayOf(c.brokerClient())
+	if p.LocksOut != nil && !c.Internal {
+		r.lockedOut = p.LocksOut(r.client, c.NoPassword)
 	}
 	return r
 }
@@ -101,10 +111,8 @@ func (r *replay) accessOf(q *Request) *broker.Access {
 
 // denial returns why the policy denies a request, or "".
 func (r *replay) denial(q *Request) string {
-	if q.Action == broker.ActionConnect && r.locksOut != nil {
-		if why := r.locksOut(r.client); why != "" {
-			return why
-		}
+	if q.Action == broker.ActionConnect && r.lockedOut != "" {
+		return r.lockedOut
 	}
 	a := r.accessOf(q)
 	if q.Spelled > 0 && q.Action == broker.ActionSubscribe {
@@ -139,10 +147,10 @@ func (r Record) Impact(next, present *Policy) Impact {
 	var denials []Denial
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		after := next.replayOf(c.brokerClient())
+		after := next.replayWithLogin(c)
 		var before *replay
 		if present != nil {
-			before = present.replayOf(c.brokerClient())
+			before = present.replayWithLogin(c)
 		}
 		for _, q := range c.requestsWithConnect() {
 			rule := after.denial(&q)

@@ -15,8 +15,13 @@ import (
 	"github.com/uniomq/unio/internal/transport/httpapi"
 )
 
-// successorKey is what stays the same when a device gets a login: its client id.
-type successorKey struct{ tenant, id string }
+// successorKey is what stays the same when a device gets a login: its client id, within its tenant
+// and its mount point.
+type successorKey struct{ tenant, tenantID, mountPoint, id string }
+
+func (c *Client) successorKey() successorKey {
+	return successorKey{c.Tenant, c.TenantID, c.MountPoint, c.ID}
+}
 
 // hasChosenID reports whether the id tells a device from others. Any number of devices share the
 // prefix of a generated id, and behind a proxy also their address. All clients of an HTTP listener
@@ -26,21 +31,31 @@ func (c *Client) hasChosenID() bool {
 }
 
 // successors returns for each anonymous Client the one that it has become, if the last connection
-// with the id that it has chosen had a user name.
+// with the id that it has chosen had a user name. An id that several users have had is not that of
+// one device, so it has no successor.
 func (r Record) successors() map[*Client]*Client {
-	latest := map[successorKey]*Client{}
+	latest, users := map[successorKey]*Client{}, map[successorKey]distinct{}
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		key := successorKey{c.Tenant, c.ID}
-		if c.hasChosenID() && (latest[key] == nil || c.Began > latest[key].Began) {
+		if !c.hasChosenID() {
+			continue
+		}
+		key := c.successorKey()
+		if latest[key] == nil || c.Began > latest[key].Began {
 			latest[key] = c
+		}
+		if !c.Anonymous {
+			users[key] = users[key].plus(only(c.Name))
 		}
 	}
 	found := map[*Client]*Client{}
 	for i := range r.Clients {
 		c := &r.Clients[i]
-		next := latest[successorKey{c.Tenant, c.ID}]
-		if c.Anonymous && c.hasChosenID() && !next.Anonymous && next.Began > c.Began {
+		key := c.successorKey()
+		if !c.Anonymous || !c.hasChosenID() || users[key].several {
+			continue
+		}
+		if next := latest[key]; !next.Anonymous && next.Began > c.Began {
 			found[c] = next
 		}
 	}
@@ -56,6 +71,7 @@ func (r Record) withSuccessors() Record {
 		if successor := successors[&r.Clients[i]]; successor != nil {
 			next.Clients[i] = *successor
 			next.Clients[i].Requests = r.Clients[i].Requests
+			next.Clients[i].inherited = true
 		}
 	}
 	return next
@@ -125,9 +141,9 @@ func (l *Learner) Dismiss(identities []Identity) {
 func missingLoginOf(who Identity, clients []*Client) MissingLogin {
 	latest := slices.MaxFunc(clients,
 		func(a, b *Client) int { return cmp.Compare(a.lastActive(), b.lastActive()) })
-	distinct, _ := Record{Clients: copies(clients)}.Count()
+	count, _ := Record{Clients: copies(clients)}.Count()
 	m := MissingLogin{
-		Name: who.Name, Anonymous: who.Anonymous, Clients: distinct, who: who,
+		Name: who.Name, Anonymous: who.Anonymous, Clients: count, who: who,
 		Last: time.Unix(latest.lastActive(), 0).UTC(),
 	}
 	if who.Prefix {
@@ -173,6 +189,7 @@ func (w passwordWatcher) Authenticate(ctx context.Context, c *broker.Client, pw 
 	sent := w.learner.fingerprintOf(pw)
 	w.recorder.change(c, func(_ *subject, owner *client) bool {
 		owner.password, owner.hasPassword = sent, true
+		owner.noPassword = len(pw) == 0
 		return true
 	})
 	return nil

@@ -23,7 +23,7 @@ type Need struct {
 // were made 0 times, at since. The warnings name the other needs, unless the record has an example.
 func (l *Learner) WithNeeds(r Record, needs []Need, since time.Time) (_ Record, warnings []string) {
 	known := newRecorder(limits{cost: brokerLimits.cost, cacheSlots: 1}, l.mountPointOf)
-	published := r.topicsOfFlows()
+	published := r.topicsOfTemplates(needs)
 	for i := range needs {
 		n := &needs[i]
 		if n.Texts == nil {
@@ -32,7 +32,7 @@ func (l *Learner) WithNeeds(r Record, needs []Need, since time.Time) (_ Record, 
 		}
 		texts := slices.Clone(n.Texts)
 		texts[0] = string(ownTopic(&broker.Access{Client: n.Client, Topic: []byte(texts[0])}))
-		if !hasExample(published[clientName{identityOf(n.Client), n.Client.ID}], texts) {
+		if !hasExample(published[n.flow()], texts) {
 			warnings = append(warnings, fmt.Sprintf("Incomplete: the flow %s has not published to "+
 				"%s yet. Let it fire while the broker learns, or add a line for these topics.",
 				strconv.Quote(strings.TrimPrefix(n.Client.ID, flowIDs)),
@@ -55,14 +55,28 @@ func (l *Learner) WithNeeds(r Record, needs []Need, since time.Time) (_ Record, 
 	return Merge(r, added), warnings
 }
 
-// topicsOfFlows returns the topics to which each flow has published.
-func (r Record) topicsOfFlows() map[clientName][]string {
+// flow returns the name of the flow's client, without a mount point.
+func (n *Need) flow() clientName {
+	return clientName{Identity: identityOf(n.Client), id: n.Client.ID}
+}
+
+// topicsOfTemplates returns the topics to which each flow has published, except for its fixed ones.
+// These say nothing about the values of placeholders.
+func (r Record) topicsOfTemplates(needs []Need) map[clientName][]string {
+	fixed := map[requestName]bool{}
+	for i := range needs {
+		if n := &needs[i]; n.Texts == nil {
+			fixed[requestName{n.flow(), n.Action, string(ownTopic(&n.Access))}] = true
+		}
+	}
 	topics := map[clientName][]string{}
 	for i := range r.Clients {
 		c := &r.Clients[i]
+		flow := clientName{Identity: c.Identity, id: c.ID}
 		for _, q := range c.Requests {
-			if c.Internal && q.Action == broker.ActionPublish {
-				topics[c.name()] = append(topics[c.name()], q.Topic)
+			isFixed := fixed[requestName{flow, q.Action, q.Topic}]
+			if c.Internal && q.Action == broker.ActionPublish && !isFixed {
+				topics[flow] = append(topics[flow], q.Topic)
 			}
 		}
 	}

@@ -152,6 +152,30 @@ func (a outsideAuthorizer) Authorize(q broker.Access) bool {
 	return allowed
 }
 
+// Trying wraps an Authorizer that is asked whether a flow has its rights. Such a check is no use,
+// so it is not recorded. A trial sees it, because rules that deny it would stop the flow.
+func (l *Learner) Trying(active broker.Authorizer) broker.Authorizer {
+	return checkingAuthorizer{l, active}
+}
+
+type checkingAuthorizer struct {
+	learner *Learner
+	active  broker.Authorizer
+}
+
+// Authorize implements broker.Authorizer.
+func (a checkingAuthorizer) Authorize(q broker.Access) bool {
+	if !a.active.Authorize(q) {
+		return false
+	}
+	running := a.learner.running.Load()
+	observer{trial: running.of("").trial}.observe(&q, true)
+	if t := q.Client.Tenant; t != nil {
+		observer{trial: running.of(t.Name).trial}.observe(&q, true)
+	}
+	return true
+}
+
 func (o *observers) observe(q *broker.Access, readsDirectly bool) {
 	o.all.observe(q, readsDirectly)
 	if t := q.Client.Tenant; t != nil {

@@ -38,8 +38,13 @@ type Client struct {
 	Pooled   bool   `json:"pooled,omitempty"`
 	IDPrefix string `json:"id_prefix,omitempty"`
 	Connection
-	Connects int64     `json:"connects"`
-	Requests []Request `json:"requests,omitempty"`
+	// NoPassword says that the last connection had a user name that nobody checked, and no password.
+	NoPassword bool      `json:"no_password,omitempty"`
+	Connects   int64     `json:"connects"`
+	Requests   []Request `json:"requests,omitempty"`
+
+	// inherited says that Requests are those of an anonymous client: see withSuccessors.
+	inherited bool
 }
 
 // Connection has the facts about the last connection of a Client that rules most often test.
@@ -55,6 +60,8 @@ type Connection struct {
 	Bridge     bool         `json:"bridge,omitempty"`  // see broker.Client
 	Granted    bool         `json:"granted,omitempty"` // see broker.Client
 	LoggedIn   bool         `json:"logged_in,omitempty"`
+	// MountPoint is that of the listener. Equal ids below different ones are different clients.
+	MountPoint string `json:"mount_point,omitempty"`
 	// Internal says that the client is a flow or a bridge of this broker, which does not log in.
 	Internal bool `json:"internal,omitempty"`
 }
@@ -111,14 +118,14 @@ func (r Record) WithinTenant(t *broker.Tenant) Record {
 // clientName tells the clients of a merged record apart.
 type clientName struct {
 	Identity
-	id string
+	mountPoint, id string
 }
 
 func (c *Client) name() clientName {
 	if c.Pooled {
-		return clientName{c.Identity, c.IDPrefix + "*"}
+		return clientName{c.Identity, c.MountPoint, c.IDPrefix + "*"}
 	}
-	return clientName{c.Identity, c.ID}
+	return clientName{c.Identity, c.MountPoint, c.ID}
 }
 
 // requestName tells the requests of a merged record apart.
@@ -158,13 +165,13 @@ const maxAttributes = 16
 // flowIDs begins the client ids of flows.
 const flowIDs = "$flow/"
 
-func connectionOf(c *broker.Client, nowMilli int64) Connection {
+func (r *recorder) connectionOf(c *broker.Client, nowMilli int64) Connection {
 	first := func(values []string) []string {
 		return slices.Clone(values[:min(len(values), maxAttributes)])
 	}
 	facts := Connection{
 		Began: nowMilli, Address: c.IP(), Version: c.Version, Bridge: c.Bridge,
-		Granted: c.Granted, LoggedIn: c.LoggedIn,
+		Granted: c.Granted, LoggedIn: c.LoggedIn, MountPoint: r.mountPoint(c.Listener),
 		Groups:   first(c.Attributes[broker.AttributeGroup]),
 		Roles:    first(c.Attributes[broker.AttributeRole]),
 		Internal: isLink(c) || c.RemoteAddr == nil && strings.HasPrefix(c.ID, flowIDs),

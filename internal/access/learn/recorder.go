@@ -175,7 +175,7 @@ func (r *recorder) fixedLevels(c *broker.Client, op Operation, name string) int 
 
 // connected records a connection that began at a time in Unix milliseconds.
 func (r *recorder) connected(c *broker.Client, began int64) {
-	facts := connectionOf(c, began)
+	facts := r.connectionOf(c, began)
 	r.change(c, func(_ *subject, owner *client) bool {
 		owner.lastID, owner.facts = c.ID, facts
 		owner.connects++
@@ -197,7 +197,7 @@ func (r *recorder) change(c *broker.Client, edit func(*subject, *client) bool) {
 	s := r.subjects[who]
 	var facts Connection
 	if s == nil || s.clients[s.keyOf(c)] == nil {
-		facts = connectionOf(c, c.ConnectedAtMilli())
+		facts = r.connectionOf(c, c.ConnectedAtMilli())
 	}
 	if s == nil {
 		s = r.addSubject(who, &facts)
@@ -325,6 +325,7 @@ func (r *recorder) restore(saved Record, tenant string) {
 		}
 		owner := s.addClient(key, c.ID, c.Connection)
 		owner.connects += c.Connects
+		owner.noPassword = c.NoPassword
 		for _, q := range c.Requests {
 			s.add(requestKey{owner, q.Operation, q.Topic}, max(q.Fixed, 1), q.Count, q.Last)
 		}

@@ -54,6 +54,7 @@ type client struct {
 	// password is the fingerprint of the last password that nobody has checked. It is never saved.
 	password    fingerprint
 	hasPassword bool
+	noPassword  bool // That password was empty. This is saved.
 }
 
 type requestKey struct {
@@ -238,6 +239,7 @@ func (s *subject) export() []Client {
 		exported := Client{
 			Identity: s.Identity, Listener: c.listener, ID: c.lastID, Pooled: c.pooled,
 			Connection: c.facts, Connects: c.connects, Requests: requests[c],
+			NoPassword: c.noPassword && !c.facts.LoggedIn,
 		}
 		if c.pooled {
 			exported.IDPrefix = c.id

@@ -56,11 +56,19 @@ type grant struct {
 	filter string
 }
 
-// usage says how much something was used.
-type usage struct{ count, last int64 }
+// usage says how much something was used, and by whom.
+type usage struct {
+	count, last int64
+	ids         distinct
+	// inherited says that a user gets it for a request that only an anonymous client has made.
+	inherited bool
+}
 
 func (u usage) plus(other usage) usage {
-	return usage{u.count + other.count, max(u.last, other.last)}
+	return usage{
+		count: u.count + other.count, last: max(u.last, other.last), ids: u.ids.plus(other.ids),
+		inherited: u.inherited || other.inherited,
+	}
 }
 
 // A group is the identities that need the same grants.
@@ -145,30 +153,76 @@ func groupsOf(byIdentity map[Identity][]*Client) (groups []*group) {
 			same.grants[g] = same.grants[g].plus(used)
 		}
 	}
+	for _, g := range groups {
+		g.spellSoleIDs()
+	}
 	return groups
+}
+
+// spellSoleIDs replaces ownID by the id in the grants that only one client id has used. A client
+// chooses its id, so %c would let it pose as any neighbour for no gain.
+func (g *group) spellSoleIDs() {
+	spelled := map[grant]usage{}
+	for one, used := range g.grants {
+		if !used.ids.several {
+			levels := strings.Split(one.filter, "/")
+			for i, level := range levels {
+				if level == ownID {
+					levels[i] = used.ids.name
+				}
+			}
+			one.filter = strings.Join(levels, "/")
+		}
+		spelled[one] = spelled[one].plus(used)
+	}
+	g.grants = spelled
+}
+
+// grantOf returns the grant for a request, with a filter that covers its topic.
+func grantOf(q *Request, filter string) grant {
+	switch {
+	case q.Action == broker.ActionSubscribe:
+		return grant{reading, filter}
+	case q.Retain:
+		return grant{retaining, filter}
+	}
+	return grant{publishing, filter}
+}
+
+// ownGrants returns the exact grants of the requests that are not inherited.
+func ownGrants(clients []*Client) map[grant]bool {
+	own := map[grant]bool{}
+	for _, c := range clients {
+		for i := range c.Requests {
+			if q := &c.Requests[i]; !c.inherited {
+				own[grantOf(q, q.Topic)] = true
+			}
+		}
+	}
+	return own
 }
 
 // grantsOf returns the grants that the clients of one identity need.
 func grantsOf(who Identity, clients []*Client) map[grant]usage {
 	var paths []*path
 	var requests []*Request
+	var usages []usage
+	own := ownGrants(clients)
 	for _, c := range clients {
 		for i := range c.Requests {
-			requests = append(requests, &c.Requests[i])
-			paths = append(paths, withPlaceholders(who, c, &c.Requests[i]))
+			q := &c.Requests[i]
+			requests = append(requests, q)
+			paths = append(paths, withPlaceholders(who, c, q))
+			usages = append(usages, usage{
+				count: q.Count, last: q.Last, ids: c.ids(), inherited: !own[grantOf(q, q.Topic)],
+			})
 		}
 	}
 	widenCrowded(paths, maxSiblings)
 	grants := map[grant]usage{}
 	for i, q := range requests {
-		g := grant{publishing, paths[i].String()}
-		switch {
-		case q.Action == broker.ActionSubscribe:
-			g.right = reading
-		case q.Retain:
-			g.right = retaining
-		}
-		grants[g] = grants[g].plus(usage{q.Count, q.Last})
+		g := grantOf(q, paths[i].String())
+		grants[g] = grants[g].plus(usages[i])
 	}
 	removeCovered(grants, paths)
 	return grants
@@ -209,7 +263,9 @@ func removeCovered(grants map[grant]usage, paths []*path) {
 			_, exists := grants[wide]
 			if exists && wide != narrow && wide.includes(narrow) &&
 				(!mustStay[narrow.filter] || wide.filter == narrow.filter) {
-				grants[wide] = grants[wide].plus(grants[narrow])
+				covered := grants[narrow]
+				covered.inherited = false // It adds no right to the wide grant.
+				grants[wide] = grants[wide].plus(covered)
 				delete(grants, narrow)
 				break
 			}

@@ -84,8 +84,24 @@ func TestSuggestions(t *testing.T) {
 			"group learned-1 user=u0,u1|allow write group=learned-1 topic=%u/temp retain=no",
 		},
 		"a shared login has no placeholder in the first level": {
-			[]broker.Access{publish(user("mqtt", "a"), "a/a"), publish(user("mqtt", "b"), "b/b")},
-			"allow write user=mqtt topic=a/%c,b/%c retain=no",
+			[]broker.Access{publish(user("mqtt", "a"), "a/x"), publish(user("mqtt", "b"), "b/x")},
+			"allow write user=mqtt topic=a/x,b/x retain=no",
+		},
+		"only a pattern of several ids has a placeholder": {
+			[]broker.Access{
+				publish(user("mqtt", "a"), "home/a"), publish(user("mqtt", "b"), "home/b"),
+				publish(user("mqtt", "b"), "log/b"), publish(user("u7", "lamp"), "home/lamp/u7"),
+			},
+			"allow write user=mqtt topic=home/%c,log/b retain=no|" +
+				"allow write user=u7 topic=home/lamp/%u retain=no",
+		},
+		"the ids of a group count together": {
+			[]broker.Access{publish(user("u1", "a"), "home/a"), publish(user("u2", "b"), "home/b")},
+			"group learned-1 user=u1,u2|allow write group=learned-1 topic=home/%c retain=no",
+		},
+		"a generated id stands for several": {
+			[]broker.Access{publish(user("ui", "mqttjs_3fa85f64"), "re/mqttjs_3fa85f64")},
+			"allow write user=ui topic=re/%c retain=no",
 		},
 		"more than 20 siblings": {
 			many(21, func(i int) broker.Access {
@@ -295,7 +311,8 @@ func TestALoginInheritsTheRequestsOfItsClientID(t *testing.T) {
 	}
 	s := record.Suggest(SuggestOptions{RefuseAnonymous: true, KnownUsers: []string{"front", "old"}})
 	want := []string{
-		"default deny", "deny connect anonymous=yes", "allow write user=front topic=home/%c retain=no",
+		"default deny", "deny connect anonymous=yes",
+		"allow write user=front topic=home/door retain=no",
 	}
 	if !slices.Equal(statements(s.Text), want) || !strings.Contains(s.Text, "refused: lamp.") ||
 		!slices.Equal(s.NeverConnected, []string{"old"}) {
@@ -304,6 +321,26 @@ func TestALoginInheritsTheRequestsOfItsClientID(t *testing.T) {
 	impact := record.Impact(&Policy{Rules: acl.Options{Rules: []*acl.Rules{parse(t, s.Text)}}}, nil)
 	if impact.String() != "2 requests of 1 client" || impact.Denials[0].Client != "lamp" {
 		t.Errorf("%+v", impact)
+	}
+}
+
+func TestOnlyTheSoleUserOfAnIDInheritsAndTheTopicsAreMarked(t *testing.T) {
+	t.Parallel()
+	r := newRecorder(tenantLimits, noMountPoint)
+	r.connected(anonymous("tv"), 1)
+	r.record(new(publish(anonymous("tv"), "alarm/off")))
+	r.record(new(publish(anonymous("tv"), "volume")))
+	r.connected(user("alice", "tv"), 2)
+	r.record(new(publish(user("alice", "tv"), "volume")))
+	text := r.export("").Suggest(SuggestOptions{Inherit: true}).Text
+	if !strings.HasSuffix(text, "; inherited from an anonymous client: alarm/off\n") {
+		t.Error(text)
+	}
+	r.connected(user("bob", "tv"), 3)
+	record := r.export("")
+	text = record.Suggest(SuggestOptions{RefuseAnonymous: true}).Text
+	if strings.Contains(text, "alarm") || len(record.MissingLogins()) != 1 {
+		t.Errorf("%+v\n%s", record.MissingLogins(), text)
 	}
 }
 

@@ -73,12 +73,16 @@ func (g *group) conditions(o *SuggestOptions) string {
 
 // writeLine writes the line for one right, if the group needs it.
 func (g *group) writeLine(b *strings.Builder, kind right, selector string) {
-	var topics []string
+	var topics, inherited []string
 	var used usage
 	for _, one := range slices.SortedFunc(maps.Keys(g.grants), compareGrants) {
-		if one.right == kind {
-			topics = append(topics, writeFilter(one.filter))
-			used = used.plus(g.grants[one])
+		if one.right != kind {
+			continue
+		}
+		topics = append(topics, writeFilter(one.filter))
+		used = used.plus(g.grants[one])
+		if g.grants[one].inherited {
+			inherited = append(inherited, writeFilter(one.filter))
 		}
 	}
 	if len(topics) == 0 {
@@ -88,6 +92,9 @@ func (g *group) writeLine(b *strings.Builder, kind right, selector string) {
 	if used.count > 0 {
 		comment = plural(int(used.count), "use") + ", last " +
 			time.Unix(used.last, 0).UTC().Format("2006-01-02 15:04 UTC")
+	}
+	if used.inherited {
+		comment += "; inherited from an anonymous client: " + strings.Join(inherited, ",")
 	}
 	fmt.Fprintf(b, "allow %s %s topic=%s%s  # %s\n", lineOf[kind].actions, selector,
 		strings.Join(topics, ","), lineOf[kind].conditions, comment)
@@ -127,8 +134,8 @@ func warningsOf(r Record, groups []*group, refused, neverConnected, missing []st
 		all = append(all, "The client id (client= and %c) is the client's own choice. Only a login "+
 			"of its own keeps others from posing as a device.")
 	case slices.ContainsFunc(groups, (*group).usesClientID):
-		all = append(all, "%c is the client's own choice, so devices that share a login can pose "+
-			"as each other.")
+		all = append(all, "%c is the client's own choice, so the devices of a line with %c can "+
+			"pose as each other.")
 	}
 	return all
 }

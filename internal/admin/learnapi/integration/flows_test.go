@@ -28,3 +28,21 @@ func TestAFlowThatHasNotFiredGetsItsRightsOrAWarning(t *testing.T) {
 	s.connect(login("hall", "", "")).Publish("smoke/1", "{}", 1)
 	testenv.Until(t, "the warning has gone", func() bool { return len(s.learning().Gaps) == 0 })
 }
+
+func TestAFixedTopicIsNoExampleOfATemplate(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).run()
+	s.learn()
+	s.do("PUT /flows/fire", object{
+		"sql":          "SELECT * FROM 'smoke/+'",
+		"actions":      []object{{"name": "fixed", "topic": "out/status"}},
+		"error_action": object{"topic": "out/${clientid}"},
+	}, nil)
+	s.connect(login("hall", "", "")).Publish("smoke/1", "{}", 1)
+	testenv.Until(t, "the fixed topic is used", func() bool {
+		return !strings.Contains(s.suggestion(), "retain=no  # a flow needs it")
+	})
+	if text := s.suggestion(); !strings.Contains(text, `has not published to "out/${...}"`) {
+		t.Error(text)
+	}
+}

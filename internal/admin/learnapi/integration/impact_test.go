@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/learnapi"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -179,5 +180,42 @@ func TestThePreviewOfAReloadNamesWhoIsLockedOut(t *testing.T) {
 	impact = s.preview("password_file DIR/passwd", "allow_anonymous false")
 	if impact.Clients != 1 || impact.Denials[0].Client != "door" {
 		t.Errorf("%+v", impact)
+	}
+}
+
+func TestNobodyInheritsAcrossAMountPoint(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "listener 0 DIR/guests", "mount_point guest/").run()
+	s.learn()
+	s.publish(servertest.MustConnect(t, s.Addrs()[1], login("mp", "", "")), "secret")
+	s.createUser("eve")
+	s.publish(s.connect(login("mp", "eve", "x")), "eve/x")
+	text := s.inheriting()
+	if strings.Contains(text, "secret") {
+		t.Error(text)
+	}
+	if s.learning().WithoutLogin != 1 || s.impact(text).Clients != 1 {
+		t.Errorf("%+v\n%+v", s.learning(), s.impact(text))
+	}
+}
+
+func TestThePreviewOfAReloadNamesWhoSendsNoPassword(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).run()
+	s.learn()
+	s.connect(login("n", "nopw", "")).Ping()
+	s.connect(login("other", "nopw", "x")).Ping()
+	s.check(s.Shutdown(t.Context()))
+	s.run()
+	hash := "$7$101$" + strings.Repeat("A", 16) + "$" + strings.Repeat("A", 86) + "=="
+	testenv.WriteFile(t, filepath.Join(s.config.Dir, "passwd"), "nopw:"+hash+"\n")
+	impact := s.preview("password_file DIR/passwd")
+	if impact.Clients != 1 || impact.Denials[0].Client != "n" ||
+		impact.Denials[0].Rule != "the client sends no password" {
+		t.Errorf("%+v", impact)
+	}
+	s.connect(login("n", "nopw", "x")).Ping()
+	if impact := s.preview("password_file DIR/passwd"); impact.Clients != 0 {
+		t.Errorf("with a password: %+v", impact)
 	}
 }

@@ -38,9 +38,9 @@ func TestLearningSeesWhatSessionsHaveAndLastsAcrossARestart(t *testing.T) {
 	s.publish(s.connect(login("door", "", "")), "home/door/open")
 	const selector = "anonymous=yes client=door topic="
 	want := []string{
-		"allow write " + selector + "home/%c/open,home/later retain=no",
-		"allow write " + selector + "home/%c/status",
-		"allow read " + selector + "home/%c/set,log/#",
+		"allow write " + selector + "home/door/open,home/later retain=no",
+		"allow write " + selector + "home/door/status",
+		"allow read " + selector + "home/door/set,log/#",
 	}
 	s.suggests(want...)
 	s.do("PUT /rules/console", object{"text": s.suggestion()}, nil)
