@@ -193,10 +193,11 @@ func grantOf(q *Request, filter string) grant {
 func ownGrants(clients []*Client) map[grant]bool {
 	own := map[grant]bool{}
 	for _, c := range clients {
-		for i := range c.Requests {
-			if q := &c.Requests[i]; !c.inherited {
-				own[grantOf(q, q.Topic)] = true
-			}
+		if c.inherited {
+			continue
+		}
+		for _, q := range c.Requests {
+			own[grantOf(&q, q.Topic)] = true
 		}
 	}
 	return own
