@@ -38,7 +38,7 @@ type Client struct {
 	Pooled   bool   `json:"pooled,omitempty"`
 	IDPrefix string `json:"id_prefix,omitempty"`
 	Connection
-	// NoPassword says that the last connection had a user name that nobody checked, and no password.
+	// NoPassword says that the last connection had an unchecked user name, and no password.
 	NoPassword bool      `json:"no_password,omitempty"`
 	Connects   int64     `json:"connects"`
 	Requests   []Request `json:"requests,omitempty"`
