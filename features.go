@@ -54,6 +54,7 @@ type services struct {
 	shared     files.Shared
 	keys       *keyring.Ring
 	authorizer broker.Authorizer
+	checker    broker.Authorizer // for rights that are checked but not used
 	rules      *acl.Authorizer
 	tenants    *tenant.Tenants
 	client     func(id, user string) (c *broker.Client, mountPoint string)
@@ -102,6 +103,7 @@ var features = []func(*services) part.Part{
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
+			Checker: v.checker,
 			Streams: func() *stream.Streams { return v.streams },
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)

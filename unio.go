@@ -261,6 +261,7 @@ func (s *Server) make() {
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
 		values: values, bans: s.access.Imposed, learning: s.learning,
+		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
 	s.unserved.Served = servedBy(s.features)

@@ -60,6 +60,9 @@ type Options struct {
 	// is asked about the client.
 	Client     func(id, user string) (c *broker.Client, mountPoint string)
 	Authorizer broker.Authorizer
+	// Checker is asked instead of Authorizer about rights that are checked but not used, such as
+	// for a status. It must give the same answers. It may be nil.
+	Checker broker.Authorizer
 	// MayReceive reports false if the Authorizer denies every topic of a filter. It may be nil.
 	MayReceive func(c *broker.Client, filter string) bool
 	// The flows of tenants need Tenants, Client for a tenant's user, and the broker.Limiter.

@@ -74,6 +74,11 @@ func (f *running) stayLoggedIn(ctx context.Context) {
 
 // may reports whether the user of the flow may do something with a message, or with a filter.
 func (f *running) may(action broker.Action, m *store.Message) bool {
+	return allows(f.s.o.Authorizer, f, action, m)
+}
+
+// allows is like running.may, and asks a given Authorizer.
+func allows(a broker.Authorizer, f *running, action broker.Action, m *store.Message) bool {
 	u := f.user.Load()
 	if u == nil { // for a tenant the message is queued, and a worker asks again
 		return f.tenant == "" || action != broker.ActionPublish
@@ -85,7 +90,7 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 	if action == broker.ActionPublish {
 		name = broker.DelaysOf(f.s.o.Broker).Target(name)
 	}
-	return f.s.o.Authorizer.Authorize(broker.Access{
+	return a.Authorize(broker.Access{
 		Client: u.client, Action: action, Topic: []byte(name), QoS: m.QoS, Retain: m.Retain,
 		Size: len(m.Payload),
 	})
@@ -139,14 +144,17 @@ func (f *running) checkRights() error {
 	if !f.hasUser() {
 		return nil
 	}
+	checker := cmp.Or(f.s.o.Checker, f.s.o.Authorizer)
+	hasRight := func(action broker.Action, name string) bool {
+		return allows(checker, f, action, &store.Message{Topic: f.mount + name})
+	}
 	for _, filter := range f.subscribedFilters() {
-		if !f.may(broker.ActionSubscribe, &store.Message{Topic: f.mount + filter}) {
+		if !hasRight(broker.ActionSubscribe, filter) {
 			return f.denied("subscribe to", filter)
 		}
 	}
 	for _, texts := range f.Topics() {
-		if len(texts) == 1 &&
-			!f.may(broker.ActionPublish, &store.Message{Topic: f.mount + texts[0]}) {
+		if len(texts) == 1 && !hasRight(broker.ActionPublish, texts[0]) {
 			return f.denied("publish to", texts[0])
 		}
 	}
