@@ -152,7 +152,7 @@ type Unit struct {
 	Delete  []store.Value    // removes these keys from their tables; Data counts for nothing
 	// Backlog says that the messages can wait. In a cluster, Commit then calls done only when the
 	// other brokers have them, and their subscribers have room for more, or after a timeout.
-	// [Broker.Congested] tells of the subscribers of this broker.
+	// A [Pacer] tells of the subscribers of this broker.
 	Backlog bool
 }
 

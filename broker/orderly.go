@@ -178,23 +178,9 @@ func (s *subscriber) fillsWhileAway(bt *batch) bool {
 // Congested reports whether a client that would get a message has half of its queue yet to take,
 // and is connected or has left only seconds ago. A program with a backlog can then wait before it
 // publishes more.
-func (b *Broker) Congested(m *store.Message) bool {
-	bt := b.newBatch()
-	defer bt.finish(nil)
-	bt.use(m)
-	bt.resetRouting()
-	b.match(bt)
-	congested := func(s topic.Subscription[*subscriber]) bool {
-		c := s.Key.conn.Load()
-		if c == nil {
-			return s.Key.mailbox.Load() == nil && s.Key.fillsWhileAway(bt)
-		}
-		return c.ns.hasClients() && exceeds(c.waiting(), s.Key.queueLimit(bt.o), 2)
-	}
-	return slices.ContainsFunc(bt.matches.Subs, congested) ||
-		slices.ContainsFunc(bt.matches.Groups, func(g *topic.Group[*subscriber]) bool {
-			return slices.ContainsFunc(g.Members(), congested)
-		})
+func (b *Broker) Congested(m *store.Message) (congested bool) {
+	eachSubscriber(b, m, func(_ *subscriber, is bool) { congested = congested || is })
+	return congested
 }
 
 // reconnectTime is how long a backlog waits for a client that has left, or whose session has moved.

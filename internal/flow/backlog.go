@@ -1,8 +1,10 @@
 package flow
 
 import (
+	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -13,12 +15,12 @@ import (
 const (
 	backlogBatch = 50 // the batches of all workers fit into half of a default queue
 	backlogPoll  = 5 * time.Millisecond
-	// backlogPatience is how long a subscriber may take to make room, before the pacing ends.
+	// backlogPatience is how long a subscriber may take to make room, before it is passed over.
 	backlogPatience = 5 * time.Second
 	// burstPatience is how long the results of windows that close together are paced at most.
 	burstPatience = time.Minute
-	// sourceUnpacedTime is how long a source does not wait again, after its patience has ended.
-	sourceUnpacedTime = time.Minute
+	// unpacedTime is how long a worker does not wait for other nodes, once one has taken too long.
+	unpacedTime = time.Minute
 )
 
 // inBacklog reports whether a message is to be republished, and came while the worker stood still.
@@ -29,12 +31,11 @@ func (w *worker) inBacklog(j *job) bool {
 		return false
 	}
 	if w.r.f.reader != nil {
-		return time.Since(w.gaveUpPace) > sourceUnpacedTime
+		return true
 	}
 	accepted := w.accepted(j)
 	isBurst := j.result != nil && j.result.IsTimed
-	return accepted.Before(w.resumed) ||
-		isBurst && accepted.After(w.gaveUpPace) && time.Since(accepted) < burstPatience
+	return accepted.Before(w.resumed) || isBurst && time.Since(accepted) < burstPatience
 }
 
 // due returns how many messages the next attempt may have.
@@ -50,17 +51,14 @@ func (w *worker) awaitSubscribers(all []*job) {
 	if len(all) == 0 || !w.inBacklog(all[0]) {
 		return
 	}
-	began := time.Now()
-	// Until the commit no stored queue counts them. Other nodes delay it for their subscribers.
-	for w.committing.Load() > 0 {
-		if !w.pause(time.Millisecond, began) {
-			return
-		}
+	w.awaitCommits()
+	if w.pacer == nil {
+		w.pacer = broker.NewPacer(w.r.f.s.o.Broker, backlogPatience)
 	}
 	for _, j := range all {
 		for _, r := range j.records {
-			for w.inBacklog(j) && w.r.f.s.o.Broker.Congested(r.(*store.Message)) {
-				if !w.pause(backlogPoll, began) {
+			for w.inBacklog(j) && w.pacer.MustWait(r.(*store.Message)) {
+				if !clock.Sleep(w.ctx, backlogPoll) {
 					return
 				}
 			}
@@ -68,12 +66,19 @@ func (w *worker) awaitSubscribers(all []*job) {
 	}
 }
 
-// pause waits for subscribers. It reports false, and ends the pacing, if they have made no room for
-// too long or the action ends.
-func (w *worker) pause(d time.Duration, began time.Time) bool {
-	if clock.Sleep(w.ctx, d) && time.Since(began) <= backlogPatience {
-		return true
+// awaitCommits waits for the earlier units, because no stored queue counts their messages until
+// then. Other nodes delay them for their subscribers. If that takes too long, the worker does not
+// wait for other nodes for a while.
+func (w *worker) awaitCommits() {
+	began := time.Now()
+	for w.committing.Load() > 0 && clock.Sleep(w.ctx, time.Millisecond) {
+		if time.Since(began) > backlogPatience {
+			w.committing, w.gaveUpOnNodes = new(atomic.Int32), time.Now()
+		}
 	}
-	w.resumed, w.gaveUpPace = time.Time{}, time.Now()
-	return false
+}
+
+// waitsForNodes reports whether the unit with a job is to wait for subscribers on other nodes.
+func (w *worker) waitsForNodes(j *job) bool {
+	return w.inBacklog(j) && time.Since(w.gaveUpOnNodes) > unpacedTime
 }

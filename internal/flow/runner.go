@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -104,6 +105,7 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	for i := range r.a.Workers {
 		w := &worker{
 			r: r, number: i, c: c, room: in.room, ctx: ctx, last: last, fail: fail,
+			committing: new(atomic.Int32),
 		}
 		w.jobs.Init()
 		in.workers = append(in.workers, w)

@@ -202,16 +202,17 @@ func (w *worker) settle(j *job) {
 // commit settles some messages, and publishes others in the same unit.
 func (w *worker) commit(all []*job, publish []*store.Message) error {
 	u := broker.Unit{Settle: make([]store.Delivery, len(all)), Publish: publish}
-	u.Backlog = len(publish) > 0 && w.inBacklog(all[0])
+	u.Backlog = len(publish) > 0 && w.waitsForNodes(all[0])
 	var size int64
 	for i, j := range all {
 		u.Settle[i] = j.delivery
 		size += j.size
 	}
-	w.committing.Add(1)
+	committing := w.committing
+	committing.Add(1)
 	awaited := w.lastCommit
 	err := w.c.Commit(u, func(err error) {
-		w.committing.Add(-1)
+		committing.Add(-1)
 		w.room.Release(size)
 		if awaited != nil {
 			close(awaited)
@@ -221,7 +222,7 @@ func (w *worker) commit(all []*job, publish []*store.Message) error {
 		}
 	})
 	if err != nil {
-		w.committing.Add(-1)
+		committing.Add(-1)
 	}
 	switch {
 	case errors.Is(err, broker.ErrMailboxClosed):

@@ -50,13 +50,16 @@ type worker struct {
 	c      *broker.Consumer
 	room   *semaphore.Weighted
 	// room limits them, so a worker that retries holds no other. nil only wakes the worker.
-	jobs       pipe.Pipe[*job]
-	todo       []*job
-	refused    refused
-	failures   int          // attempts in a row
-	resumed    time.Time    // when it last stood still
-	gaveUpPace time.Time    // when it last stopped waiting for subscribers
-	committing atomic.Int32 // units that are not durable yet
+	jobs     pipe.Pipe[*job]
+	todo     []*job
+	refused  refused
+	failures int       // attempts in a row
+	resumed  time.Time // when it last stood still
+
+	// committing counts the units that are not durable yet, and that the worker would wait for.
+	committing    *atomic.Int32
+	pacer         *broker.Pacer // It is nil until the first backlog.
+	gaveUpOnNodes time.Time     // This is when it last stopped waiting for other nodes.
 
 	hasLargeSlot   bool            // it has a slot of Flows.largeResults
 	unawaitedBytes int64           // that it has published since it last waited for a commit

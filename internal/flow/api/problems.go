@@ -105,7 +105,9 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 		all = append(all,
 			adminapi.Finding{Severity: adminapi.SeverityError, Count: 1, Text: s.Problem})
 	}
-	if s.Paused {
+	if s.Paused && s.Source != nil {
+		warn(int(s.Source.Lag), adminapi.UnitQueued, "it is paused: its records wait in Kafka")
+	} else if s.Paused {
 		queued := 0
 		for _, a := range s.Actions {
 			queued += a.Queue

@@ -259,3 +259,20 @@ func TestASourceWaitsForSubscribersOnAllNodes(t *testing.T) {
 		c.Send(new(mqtt.Disconnect))
 	}
 }
+
+func TestAStalledSubscriberEndsThePacingOnlyForItself(t *testing.T) {
+	t.Parallel()
+	s := newKafkaSite(t, "topic = 'out'", "max_queued_messages 200")
+	stalled := servertest.MustConnect(t, s.node.Addrs()[0],
+		mqtt.Connect{Version: mqtt.V5, ClientID: "stalled", CleanStart: true})
+	stalled.Subscribe("out", 1)
+	c := s.connect()
+	c.Subscribe("out", 1)
+	const backlog = 1500
+	s.produce(numbered(backlog)...)
+	slowly := time.NewTicker(time.Millisecond)
+	for i := range backlog {
+		<-slowly.C
+		s.expect(c, "out", fmt.Sprint(i))
+	}
+}

@@ -141,6 +141,15 @@ func (s *site) connect() (c paho.Client) {
 	return c
 }
 
+// qos returns the QoS at which the stream and the flow get the same messages. If a node of a cluster
+// dies before it has acknowledged a message at QoS 1, only one of the two may have that copy.
+func (s *site) qos() byte {
+	if len(s.nodes) > 1 {
+		return 2
+	}
+	return 1
+}
+
 // publish sends some numbers until each is acknowledged. It calls meanwhile before the first
 // acknowledgement is awaited.
 func (s *site) publish(c paho.Client, all []int, meanwhile func()) paho.Client {
@@ -151,7 +160,7 @@ func (s *site) publish(c paho.Client, all []int, meanwhile func()) paho.Client {
 		tokens := make(map[int]paho.Token)
 		for _, n := range all {
 			topic := fmt.Sprint("rooms/", n%rooms)
-			tokens[n] = c.Publish(topic, 1, false, fmt.Sprintf(`{"n":%d}`, n))
+			tokens[n] = c.Publish(topic, s.qos(), false, fmt.Sprintf(`{"n":%d}`, n))
 		}
 		meanwhile()
 		meanwhile = func() {}
