@@ -131,6 +131,10 @@ func (o *MailboxOptions) check() error {
 // is called. In a cluster, only one broker can open a stored one: see RunOnOne. There release waits
 // until all brokers know the subscriptions.
 func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), err error) {
+	// As for a client, a stored session cannot begin while the store can write nothing.
+	if err := b.Stalled(); err != nil && m.o.Stored {
+		return nil, err
+	}
 	if err := m.o.check(); err != nil {
 		return nil, err
 	}

@@ -67,7 +67,8 @@ func (b *bridge) start() error {
 		b.status.enter(Elsewhere, nil)
 	} else {
 		b.status.enter(Waiting, nil)
-		if err := b.open(context.Background()); err != nil {
+		// On a full disk, host opens the mailbox later.
+		if err := b.open(context.Background()); err != nil && b.broker.Stalled() == nil {
 			return err
 		}
 	}

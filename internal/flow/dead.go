@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
@@ -24,6 +25,8 @@ type letters struct {
 	stop  func()
 	c     atomic.Pointer[broker.Consumer] // nil: another machine of the cluster has them
 
+	lastWarning time.Time // Only the goroutine of Flows.host uses it.
+
 	mu   sync.Mutex       // held while letters are taken
 	read []store.Delivery // from c, and not settled yet
 }
@@ -34,7 +37,12 @@ const (
 	maxLetterBytes = 256 << 20
 )
 
+// failedHere logs an error, but at most once in a minute.
 func (l *letters) failedHere(err error) {
+	if time.Since(l.lastWarning) < time.Minute {
+		return
+	}
+	l.lastWarning = time.Now()
 	l.s.o.Log.Warn("Flow " + l.flow + " cannot keep dead letters: " + err.Error() + ".")
 }
 

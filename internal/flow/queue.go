@@ -32,6 +32,9 @@ func (s *Flows) host(
 	hasTried := sync.OnceFunc(func() { close(tried) })
 	once := func(ctx context.Context) error {
 		defer hasTried()
+		if err := b.Stalled(); err != nil { // The start of the broker must not wait for the disk.
+			return err
+		}
 		if prepare != nil {
 			if err := prepare(ctx); err != nil {
 				return err
