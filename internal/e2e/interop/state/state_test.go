@@ -141,8 +141,8 @@ func (s *site) connect() (c paho.Client) {
 	return c
 }
 
-// qos returns the QoS at which the stream and the flow get the same messages. If a node of a cluster
-// dies before it has acknowledged a message at QoS 1, only one of the two may have that copy.
+// qos returns the QoS at which the stream and the flow get the same messages. If a node dies
+// before it has acknowledged a message at QoS 1, only one of the two may have that copy.
 func (s *site) qos() byte {
 	if len(s.nodes) > 1 {
 		return 2
