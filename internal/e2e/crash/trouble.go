@@ -193,7 +193,9 @@ func (f *fleet) loseDisk() error {
 	if err := f.remove(victim, known.ID); err != nil {
 		return err
 	}
-	return f.boot(victim)
+	// Until the new machine has its replicas, the next fault would be a second one, and would take
+	// the quorum that the clients' checks assume.
+	return errors.Join(f.boot(victim), f.whole())
 }
 
 // remove removes a machine that does not run from the cluster, and its data from the disk.
