@@ -249,7 +249,7 @@ func (s *Server) make() {
 	devices := things.New(things.Options{
 		On: s.first.Things, Log: log, Broker: b, Access: s.access, Machines: s.machines,
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
-		TenantClient: s.tenantClientOf,
+		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level,
 	})
 	s.learning = newLearning(s)
 	s.tenants.OnDelete(s.learning.ForgetTenant)

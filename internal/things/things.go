@@ -56,6 +56,8 @@ type Options struct {
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	// Upgraded returns an error while a node of the cluster runs a release without things.
 	Upgraded func() error
+	// ClusterLevel returns the cluster's level, or 0 without a cluster.
+	ClusterLevel func() int
 }
 
 // Things is the component of a server with the device services: the registry, shadows, jobs and
@@ -90,6 +92,7 @@ type Things struct {
 // New returns the Things of a server. Call it before the Access prepares a configuration.
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
+	s.SetClusterLevel(o.ClusterLevel)
 	t := &Things{opts: o, shards: s, stop: func() {}}
 	r := registry.New(s, o.Keys)
 	shadows := shadow.New(s)

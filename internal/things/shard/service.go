@@ -57,6 +57,8 @@ type Service struct {
 	outboxOps
 	// tenantLimits bounds the work and the memory of each tenant on this node.
 	tenantLimits tenantLimits
+	// clusterLevel returns the cluster's level, or 0 without a cluster.
+	clusterLevel func() int
 
 	// calls has a channel for each shard, which hands calls of Ops to the shard's worker.
 	calls []chan *shardCalls
@@ -76,7 +78,7 @@ type Service struct {
 // New returns a Service without operations.
 func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	s := &Service{
-		log: log, broker: b, values: v, stop: func() {},
+		log: log, broker: b, values: v, stop: func() {}, clusterLevel: func() int { return 0 },
 		ops: make(map[string]func(*Tx, json.RawMessage) (any, error)),
 	}
 	s.opRequest = sharded.Add(v, "things", func(r opCall) string { return r.Key }, s.serveOps)

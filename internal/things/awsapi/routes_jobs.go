@@ -1,0 +1,50 @@
+package awsapi
+
+// jobRoutes returns the operations on jobs, of the control plane and of the jobs data plane.
+func (v *Services) jobRoutes() []route {
+	const executions = " /things/{thingName}/jobs"
+	j := v.Jobs
+	return []route{
+		{"CreateJob", "PUT /jobs/{jobId}", job, controlPlane, callHandler(j.CreateJob)},
+		{"DescribeJob", "GET /jobs/{jobId}", job, controlPlane, callHandler(j.DescribeJob)},
+		{
+			"GetJobDocument", "GET /jobs/{jobId}/job-document", job, controlPlane,
+			callHandler(j.GetJobDocument),
+		},
+		{"ListJobs", "GET /jobs", all, controlPlane, callHandler(j.ListJobs)},
+		{"CancelJob", "PUT /jobs/{jobId}/cancel", job, controlPlane, callHandler(j.CancelJob)},
+		{"DeleteJob", "DELETE /jobs/{jobId}", job, controlPlane, callHandler(j.DeleteJob)},
+		{
+			"DescribeJobExecution", "GET /things/{thingName}/jobs/{jobId}",
+			thing, controlPlane, callHandler(j.DescribeJobExecution),
+		},
+		{
+			"ListJobExecutionsForJob", "GET /jobs/{jobId}/things",
+			job, controlPlane, callHandler(j.ListJobExecutionsForJob),
+		},
+		{
+			"ListJobExecutionsForThing", "GET /things/{thingName}/jobs",
+			thing, controlPlane, callHandler(j.ListJobExecutionsForThing),
+		},
+		{
+			"CancelJobExecution", "PUT /things/{thingName}/jobs/{jobId}/cancel",
+			thing, controlPlane, callHandler(j.CancelJobExecution),
+		},
+		{
+			"GetPendingJobExecutions", "GET" + executions, thing, jobsDataPlane,
+			callHandler(j.GetPendingJobExecutions),
+		},
+		{
+			"StartNextPendingJobExecution", "PUT" + executions + "/$next", thing, jobsDataPlane,
+			callHandler(j.StartNextPendingJobExecution),
+		},
+		{
+			"DescribeJobExecution", "GET" + executions + "/{jobId}", thing, jobsDataPlane,
+			callHandler(j.GetExecution),
+		},
+		{
+			"UpdateJobExecution", "POST" + executions + "/{jobId}", thing, jobsDataPlane,
+			callHandler(j.UpdateJobExecution),
+		},
+	}
+}

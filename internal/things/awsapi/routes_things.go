@@ -1,0 +1,80 @@
+package awsapi
+
+// thingRoutes returns the operations on things, their types and their groups.
+func (v *Services) thingRoutes() []route {
+	r := v.Registry
+	return []route{
+		{
+			"CreateThing", "POST /things/{thingName}", thing, controlPlane,
+			callHandler(r.CreateThing),
+		},
+		{
+			"DescribeThing", "GET /things/{thingName}", thing, controlPlane,
+			callHandler(r.DescribeThing),
+		},
+		{
+			"UpdateThing", "PATCH /things/{thingName}", thing, controlPlane,
+			callHandler(r.UpdateThing),
+		},
+		{
+			"DeleteThing", "DELETE /things/{thingName}", thing, controlPlane,
+			callHandler(r.DeleteThing),
+		},
+		{"ListThings", "GET /things", all, controlPlane, callHandler(r.ListThings)},
+		{
+			"CreateThingType", "POST /thing-types/{thingTypeName}",
+			thingType, controlPlane, callHandler(r.CreateThingType),
+		},
+		{
+			"DescribeThingType", "GET /thing-types/{thingTypeName}",
+			thingType, controlPlane, callHandler(r.DescribeThingType),
+		},
+		{"ListThingTypes", "GET /thing-types", all, controlPlane, callHandler(r.ListThingTypes)},
+		{
+			"DeprecateThingType", "POST /thing-types/{thingTypeName}/deprecate",
+			thingType, controlPlane, callHandler(r.DeprecateThingType),
+		},
+		{
+			"DeleteThingType", "DELETE /thing-types/{thingTypeName}",
+			thingType, controlPlane, callHandler(r.DeleteThingType),
+		},
+		{
+			"CreateThingGroup", "POST /thing-groups/{thingGroupName}",
+			group, controlPlane, callHandler(r.CreateThingGroup),
+		},
+		{
+			"DescribeThingGroup", "GET /thing-groups/{thingGroupName}",
+			group, controlPlane, callHandler(r.DescribeThingGroup),
+		},
+		{
+			"UpdateThingGroup", "PATCH /thing-groups/{thingGroupName}",
+			group, controlPlane, callHandler(r.UpdateThingGroup),
+		},
+		{
+			"DeleteThingGroup", "DELETE /thing-groups/{thingGroupName}",
+			group, controlPlane, callHandler(r.DeleteThingGroup),
+		},
+		{"ListThingGroups", "GET /thing-groups", all, controlPlane, callHandler(r.ListThingGroups)},
+		{
+			"AddThingToThingGroup", "PUT /thing-groups/addThingToThingGroup",
+			group, controlPlane, callHandler(r.AddThingToThingGroup),
+		},
+		{
+			"RemoveThingFromThingGroup", "PUT /thing-groups/removeThingFromThingGroup",
+			group, controlPlane, callHandler(r.RemoveThingFromThingGroup),
+		},
+		{
+			"ListThingsInThingGroup", "GET /thing-groups/{thingGroupName}/things",
+			group, controlPlane, callHandler(r.ListThingsInThingGroup),
+		},
+		{
+			"ListThingGroupsForThing", "GET /things/{thingName}/thing-groups",
+			thing, controlPlane, callHandler(r.ListThingGroupsForThing),
+		},
+		{
+			"SearchIndex", "POST /indices/search", "index/AWS_Things", controlPlane,
+			callHandler(v.Fleet.SearchIndex),
+		},
+		{"DescribeEndpoint", "GET /endpoint", all, controlPlane, requestHandler(describeEndpoint)},
+	}
+}

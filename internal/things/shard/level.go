@@ -1,0 +1,26 @@
+package shard
+
+import "github.com/uniomq/unio/internal/things/iot"
+
+// level5 is the first cluster level after release 0.3.0, which introduced things.
+const level5 = 5
+
+// SetClusterLevel sets the function that returns the cluster's level, or 0 without a cluster. Call
+// it before Start.
+func (s *Service) SetClusterLevel(level func() int) { s.clusterLevel = level }
+
+// AtLevel5 reports whether all nodes know the records and operations that release 0.3.0 lacks.
+// Without a cluster, it is always true.
+func (s *Service) AtLevel5() bool {
+	level := s.clusterLevel()
+	return level == 0 || level >= level5
+}
+
+// RequireLevel5 refuses a feature while a node of the cluster would ignore or lose its data.
+func (s *Service) RequireLevel5(feature string) error {
+	if s.AtLevel5() {
+		return nil
+	}
+	return iot.InvalidRequest.Errorf("%s cannot be used while a node of the cluster has an earlier "+
+		"release: upgrade all nodes first", feature)
+}
