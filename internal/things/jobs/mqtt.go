@@ -49,7 +49,7 @@ func (j *Jobs) Serve(c iot.Call, thing, path string, payload []byte) (_ []byte, 
 	}
 	o.With("clientToken", in.ClientToken).With("timestamp", clock.Now().Unix())
 	// Encoding cannot fail, because all values were decoded from JSON.
-	response, _ := json.Marshal(o)
+	response, _ := iot.Marshal(o)
 	return response, err == nil
 }
 
