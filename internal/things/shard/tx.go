@@ -2,7 +2,6 @@ package shard
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"runtime/debug"
@@ -237,7 +236,7 @@ func (tx *Tx) PublishJSON(topic string, o iot.Object) {
 	if o["timestamp"] == nil {
 		o["timestamp"] = tx.Now.Unix()
 	}
-	payload, err := json.Marshal(o)
+	payload, err := iot.Marshal(o)
 	tx.Fail(err)
 	tx.Publish(topic, payload)
 }
