@@ -126,7 +126,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, isRaw := out.([]byte)
 	if !isRaw {
 		// Encoding cannot fail, because a result has only the types of JSON.
-		body, _ = json.Marshal(out)
+		body, _ = iot.Marshal(out)
 	}
 	if string(body) == "null" {
 		body = []byte("{}")
