@@ -129,7 +129,7 @@ func (p *Provisioning) callHook(
 	ctx, cancel := context.WithTimeout(c, hookTimeout)
 	defer cancel()
 	// Encoding cannot fail, because the event has only strings.
-	text, _ := json.Marshal(event)
+	text, _ := iot.Marshal(event)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, hookURL, bytes.NewReader(text))
 	if err != nil {
 		return v, err

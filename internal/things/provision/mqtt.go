@@ -87,7 +87,7 @@ func (p *Provisioning) Serve(c iot.Call, r *Request) (response []byte, accepted 
 			"errorMessage": e.Message,
 		}
 	}
-	marshal := json.Marshal
+	marshal := iot.Marshal
 	if r.isCBOR {
 		marshal = cbor.Marshal
 	}
