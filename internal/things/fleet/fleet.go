@@ -240,7 +240,7 @@ func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 		delete(d, "shadow")
 		if t.Shadow != nil {
 			// Encoding cannot fail, because the value was decoded from JSON.
-			text, _ := json.Marshal(t.Shadow)
+			text, _ := iot.Marshal(t.Shadow)
 			d["shadow"] = string(text)
 		}
 		return d
