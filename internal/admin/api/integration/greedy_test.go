@@ -17,10 +17,14 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// startLimited starts a broker with memory_limit and the empty tenants acme and zebra. The limit is
-// large, because it applies to the process of all tests. log may be nil.
+// startLimited starts a broker with memory_limit and the empty tenants acme and zebra. log may be nil.
+//
+// The limit applies to the whole process, which keeps the brokers of parallel tests in memory until
+// the last of them has ended. So a test that calls startLimited must not be parallel.
 func startLimited(t *testing.T, log *slog.Logger) *tenants {
 	t.Helper()
+	// Setenv panics in a parallel test.
+	t.Setenv("UNIO_TEST_NOT_PARALLEL", "1")
 	cfg := servertest.Configure(t, "tenant_from user:@", fmt.Sprint("memory_limit ", 512<<20))
 	d := &tenants{desk: startWith(t, cfg, log, nil)}
 	for _, name := range []string{"acme", "zebra"} {
@@ -69,7 +73,6 @@ func TestAFlatBodyGetsAShortAnswer(t *testing.T) {
 }
 
 func TestAFloodOfRequestsLeavesTheRecordsOfOthers(t *testing.T) {
-	t.Parallel()
 	log := &testenv.Buffer{}
 	d := startLimited(t, slog.New(slog.NewTextHandler(log, nil)))
 	long := `{"client":"` + strings.Repeat("x", 1_000_000) + `"}`
@@ -97,7 +100,6 @@ func TestAFloodOfRequestsLeavesTheRecordsOfOthers(t *testing.T) {
 }
 
 func TestOpenRequestsOfATenantRefuseOnlyItsOwn(t *testing.T) {
-	t.Parallel()
 	d := startLimited(t, nil)
 	var open []net.Conn
 	testenv.Until(t, "a request is refused", func() bool {
@@ -119,7 +121,6 @@ func TestOpenRequestsOfATenantRefuseOnlyItsOwn(t *testing.T) {
 }
 
 func TestAnAnswerToATenantHasALargestSize(t *testing.T) {
-	t.Parallel()
 	d := startLimited(t, nil)
 	c := d.enter("1", "ann@acme")
 	for i := range 140 {
@@ -127,10 +128,9 @@ func TestAnAnswerToATenantHasALargestSize(t *testing.T) {
 			Topic: fmt.Append(nil, i, strings.Repeat("x", 65_000)), Payload: []byte("1"),
 			QoS: 1, Retain: true,
 		}
-		// Parallel tests share the heap, so the broker may be short of memory for a moment.
-		testenv.Until(t, "the message is retained", func() bool {
-			return !c.PublishPacket(p).Failed()
-		})
+		if code := c.PublishPacket(p); code.Failed() {
+			t.Fatalf("message %d gets %v", i, code)
+		}
 	}
 	for _, path := range []string{"/retained", "/topics"} {
 		d.asks("GET", path+"?limit=500", "", http.StatusUnprocessableEntity, "8388608 bytes")
@@ -198,7 +198,6 @@ func TestATenantDoesNotHideTheProblemsOfAnother(t *testing.T) {
 }
 
 func TestTenantsWithoutAMemoryLimitAreAProblem(t *testing.T) {
-	t.Parallel()
 	startTenants(t).awaitProblem("settings", "warning", "set memory_limit")
 	asksForIt := func(f api.Finding) bool { return strings.Contains(f.Text, "set memory_limit") }
 	for _, d := range []*desk{startLimited(t, nil).desk, start(t, nil)} {
