@@ -32,6 +32,8 @@ type Thing struct {
 	Groups []string `json:"groups,omitempty"`
 	// Principals has the sorted keys of the principals that are attached to the thing.
 	Principals []string `json:"principals,omitempty"`
+	// ExclusivePrincipals has those of Principals that may have no other thing, sorted.
+	ExclusivePrincipals []string `json:"exclusivePrincipals,omitempty"`
 }
 
 // AttributePayload is a change of the attributes of a thing or a group.
