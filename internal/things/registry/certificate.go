@@ -43,15 +43,23 @@ func encodePEM(kind string, der []byte) string {
 func (r *Registry) Register(
 	c iot.Call, cert *x509.Certificate, status, token string,
 ) (iot.Object, error) {
-	if !slices.Contains([]string{Active, Inactive, Revoked, Pending}, status) {
-		return nil, iot.InvalidRequest.Errorf("expected the status ACTIVE, INACTIVE, REVOKED or "+
-			"PENDING_ACTIVATION, not %.40q", status)
-	}
-	id := certs.Fingerprint(cert)
-	p := &Principal{Status: status, PEM: encodePEM("CERTIFICATE", cert.Raw)}
+	p := &Principal{Status: status}
 	if token != "" {
 		p.TokenHash = hashToken(token)
 	}
+	return r.addCertificate(c, cert, p)
+}
+
+// addCertificate stores a certificate, with the other members of its record taken from p.
+func (r *Registry) addCertificate(
+	c iot.Call, cert *x509.Certificate, p *Principal,
+) (iot.Object, error) {
+	if !slices.Contains([]string{Active, Inactive, Revoked, Pending}, p.Status) {
+		return nil, iot.InvalidRequest.Errorf("expected the status ACTIVE, INACTIVE, REVOKED or "+
+			"PENDING_ACTIVATION, not %.40q", p.Status)
+	}
+	id := certs.Fingerprint(cert)
+	p.PEM = encodePEM("CERTIFICATE", cert.Raw)
 	return iot.Object{
 		"certificateId": id, "certificateArn": iot.ARN(Certificate + id), "certificatePem": p.PEM,
 	}, r.createPrincipal.Do(c, Certificate+id, p)
@@ -112,23 +120,56 @@ type Registration struct {
 }
 
 // RegisterCertificate adds a certificate of any issuer. If the request has the issuer's
-// certificate, that must have signed it.
+// certificate, that must have signed it. If the issuer is a registered CA, the certificate gets
+// the CA's id and mode.
 func (r *Registry) RegisterCertificate(c iot.Call, in *Registration) (iot.Object, error) {
-	cert, err := ParseCertificate(in.PEM)
-	if err == nil && in.CA != "" {
-		var ca *x509.Certificate
-		ca, err = ParseCertificate(in.CA)
-		if err == nil && cert.CheckSignatureFrom(ca) != nil {
-			err = iot.BadCertificate.Errorf("caCertificatePem has not signed the certificate")
-		}
-	}
+	cert, namedCA, err := in.parse()
 	if err != nil {
 		return nil, err
 	}
-	return r.Register(c, cert, cmp.Or(in.Status, in.status()), "")
+	signers, err := r.IssuersOf(c, cert)
+	if err != nil {
+		return nil, err
+	}
+	p := &Principal{Status: cmp.Or(in.Status, in.status())}
+	for _, signer := range signers {
+		if namedCA == nil || namedCA.Equal(signer.Certificate) {
+			p.CA = signer.ID
+			p.SNIOnly = signer.SNIOnly
+			break
+		}
+	}
+	return r.addCertificate(c, cert, p)
 }
 
-// CertificateID has the parameters of the API call DescribeCertificate.
+// RegisterCertificateWithoutCA adds a certificate in the mode SNI_ONLY, whoever has signed it.
+func (r *Registry) RegisterCertificateWithoutCA(c iot.Call, in *Registration) (iot.Object, error) {
+	cert, _, err := in.parse()
+	if err != nil {
+		return nil, err
+	}
+	// Below level 5 the mode is not stored, because an older node would drop it.
+	return r.addCertificate(c, cert,
+		&Principal{Status: cmp.Or(in.Status, in.status()), SNIOnly: r.shards.AtLevel5()})
+}
+
+// parse returns the certificate of a request, and that of its issuer if the request has one.
+func (in *Registration) parse() (cert, ca *x509.Certificate, err error) {
+	cert, err = ParseCertificate(in.PEM)
+	if err != nil || in.CA == "" {
+		return cert, nil, err
+	}
+	ca, err = ParseCertificate(in.CA)
+	if err != nil {
+		return nil, nil, err
+	}
+	if cert.CheckSignatureFrom(ca) != nil {
+		return nil, nil, iot.BadCertificate.Errorf("caCertificatePem has not signed the certificate")
+	}
+	return cert, ca, nil
+}
+
+// CertificateID has the parameters of the API calls that need only the id of a certificate.
 type CertificateID struct {
 	ID string `json:"certificateId"`
 }
@@ -136,7 +177,7 @@ type CertificateID struct {
 func (p *Principal) describe(key string) iot.Object {
 	return iot.Object{
 		"certificateId": strings.TrimPrefix(key, Certificate), "certificateArn": iot.ARN(key),
-		"status": p.Status, "creationDate": p.Created, "certificateMode": "DEFAULT",
+		"status": p.Status, "creationDate": p.Created, "certificateMode": modeName(p.SNIOnly),
 	}
 }
 
@@ -146,13 +187,24 @@ func (r *Registry) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
-	cert, err := ParseCertificate(p.PEM)
-	if err != nil {
+	description := p.describe(Certificate+in.ID).With("caCertificateId", p.CA)
+	if err := addCertificateDetails(description, p.PEM); err != nil {
 		return nil, err
 	}
-	o := p.describe(Certificate+in.ID).With("certificatePem", p.PEM)
-	o["validity"] = iot.Object{"notBefore": cert.NotBefore.Unix(), "notAfter": cert.NotAfter.Unix()}
-	return iot.Object{"certificateDescription": o}, nil
+	return iot.Object{"certificateDescription": description}, nil
+}
+
+// addCertificateDetails adds a certificate in PEM and its validity to a description.
+func addCertificateDetails(description iot.Object, text string) error {
+	cert, err := ParseCertificate(text)
+	if err != nil {
+		return err
+	}
+	description["certificatePem"] = text
+	description["validity"] = iot.Object{
+		"notBefore": cert.NotBefore.Unix(), "notAfter": cert.NotAfter.Unix(),
+	}
+	return nil
 }
 
 // ListCertificates returns certificates in the order of their ids.

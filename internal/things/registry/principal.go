@@ -43,9 +43,17 @@ type Principal struct {
 	Policies []string `json:"policies,omitempty"`
 	// Things has the sorted names of the attached things.
 	Things []string `json:"things,omitempty"`
+	// Exclusive is true if Things has one thing, and no other may be attached. That thing is the
+	// thing of the principal's clients, whatever their client ids are.
+	Exclusive bool `json:"exclusive,omitempty"`
 
 	// PEM is the certificate. It is empty for other principals.
 	PEM string `json:"pem,omitempty"`
+	// CA is the id of the registered CA that has signed the certificate. It may be empty.
+	CA string `json:"ca,omitempty"`
+	// SNIOnly is true for a certificate in the mode SNI_ONLY: one that was registered without a CA,
+	// or with a CA in that mode.
+	SNIOnly bool `json:"sniOnly,omitempty"`
 	// TokenHash is the hash of the certificate's ownership token: a secret that a device gets with
 	// a new certificate, and sends back to be provisioned. It is empty if the certificate has no
 	// valid token.
@@ -76,6 +84,7 @@ type principalOps struct {
 	// prevent that.
 	deletePrincipal shard.Change[bool]
 	attachmentOps
+	caOps
 	// claimCertificate checks the secret token by which a device proves, during provisioning, that
 	// a new certificate is its own. It also records the request that has used the token.
 	claimCertificate *shard.Op[claimStep, *Principal]
@@ -91,6 +100,7 @@ func (r *Registry) registerPrincipalOps() {
 	r.deletePrincipal = shard.NewChange(r.shards, "delete-principal", r.removePrincipal)
 	r.registerAttachmentOps()
 	r.registerClaimOps()
+	r.registerCAOps()
 }
 
 // putPrincipal is the function of the Op createPrincipal.
