@@ -86,6 +86,13 @@ func TestAWSHasAResultForEachRecord(t *testing.T) {
 			"sqs", "queue_url = 'q'", 200, `{"Successful":[{"Id":"2"}],"Failed":[{"Id":"1"},` +
 				`{"Id":"0","Code":"InvalidMessageContents","SenderFault":true}]}`, "pet",
 		},
+		{"sns", "target_arn = 't'", 200, "<PublishResponse/>", "t"},
+		{"sns", "target_arn = 't'", 404, "<Code>NotFound</Code>", "e"},
+		{"sns", "target_arn = 't'", 400, "<Code>InvalidParameter</Code>", "d"},
+		{"lambda", "function = 'f'", 202, "", "t"},
+		{"lambda", "function = 'f'", 404, `{"Message":"Function not found: f"}`, "e"},
+		{"lambda", "function = 'f'", 413, `{"Type":"User"}`, "p"},
+		{"lambda", "function = 'f'", 429, `{"Reason":"CallerRateLimitExceeded"}`, "e"},
 		{"s3", "bucket = 'b'", 400, "<Code>XMinioInvalidObjectName</Code>", "p"},
 		{"s3", "bucket = 'b'", 403, "<Code>AccessDenied</Code>", "d"},
 		{"s3", "bucket = 'b'", 503, "<Code>SlowDown</Code>", "e"},

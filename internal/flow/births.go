@@ -231,7 +231,7 @@ func (r *runner) matchWithBirths(m *store.Message, memo *broker.Memo) bool {
 	if isBirth && !r.f.source.takes(r.f.Statement, m.Topic) {
 		return m.QoS > 0 || r.a.StoreQoS0
 	}
-	return r.match(m, memo) || !loaded && r.f.mayRead(m)
+	return r.match(m, memo) || !loaded && !r.f.disabled.Load() && r.f.mayRead(m)
 }
 
 // recoverBirth is told of each message that leaves the mailbox. A birth may have come while the

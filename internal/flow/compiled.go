@@ -17,7 +17,7 @@ type digest = [sha256.Size]byte
 // inputsOf returns a digest of all that the compiled flow of a tenant depends on.
 func (m *made) inputsOf(flow string, hosts allowedHosts) digest {
 	d := m.Flows[flow]
-	inputs := []any{d, hosts.tenants}
+	inputs := []any{d, hosts.tenants, m.TopicRules[flow].Connectors}
 	for _, action := range append(slices.Clip(d.Actions), d.ErrorAction) {
 		name := Qualified(ownerOf(flow), textOf(action, "connector"))
 		_, isSealed := m.Sealed[name]
@@ -139,5 +139,6 @@ func (m *made) draft() *made {
 	maps.Copy(next.Flows, m.Flows)
 	maps.Copy(next.Connectors, m.Connectors)
 	maps.Copy(next.Sealed, m.Sealed)
+	maps.Copy(next.TopicRules, m.TopicRules)
 	return next
 }

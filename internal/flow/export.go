@@ -30,7 +30,15 @@ func (s *Flows) Export() (map[string]string, error) {
 		}
 	}
 	for _, name := range namesOf("", m.Flows) {
+		rule := m.TopicRules[name]
+		if rule.Rule.Disabled {
+			fmt.Fprintf(&text, "# The topic rule %s is left out, because it is disabled.\n", name)
+			continue
+		}
 		flows[name] = m.Flows[name].table()
+		for id, keys := range rule.Connectors {
+			connectors[id] = keys
+		}
 	}
 	if len(flows) > 0 {
 		text.WriteString("# Flows of a file have no user: they may use all topics.\n")

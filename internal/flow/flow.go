@@ -47,6 +47,10 @@ type running struct {
 	reader   *kafkasource.Reader       // nil: the flow has no source
 	trace    atomic.Pointer[chan Step] // nil: nobody watches
 
+	// disabled is true while the flow is that of a disabled topic rule. It then takes no new
+	// messages, and still sends those that are queued.
+	disabled atomic.Bool
+
 	inheritedBirths latestBirths // It does not change after the start.
 }
 

@@ -270,6 +270,11 @@ func webPlaces() []place {
 			"type = 'sqs'" + aws, "queue_url = 'q'\nbody" + object,
 			inBody("Entries", 0, "MessageBody"), "v V", "",
 		},
+		{"type = 'sns'" + aws, "target_arn = 't'\nbody" + object, func(got any) []string {
+			form, _ := url.ParseQuery(got.(request).body) // then the message is missing
+			return member(form.Get("Message"))
+		}, "v V", ""},
+		{"type = 'lambda'" + aws, "function = 'f'\nbody" + object, inBody(), "v V", ""},
 		{
 			"type = 'dynamodb'" + aws, "table = 't'\nbody" + object,
 			inBody("RequestItems", "t", 0, "PutRequest", "Item", "v"), "S V", "",

@@ -46,7 +46,7 @@ func (ingestGuard) Concerns(name []byte) bool {
 func (g ingestGuard) Intercept(_ broker.Source, p *mqtt.Publish) error {
 	name, rest, _ := splitIngest(p.Topic)
 	f := g.s.current.Load().flows[name]
-	if f == nil || f.ingest == "" || len(f.runners) == 0 ||
+	if f == nil || f.ingest == "" || len(f.runners) == 0 || f.disabled.Load() ||
 		bytes.HasPrefix(rest, []byte("$")) { // it would pass for a message of the broker
 		return mqtt.TopicNameInvalid
 	}

@@ -22,6 +22,8 @@ var Kinds = map[string]sink.Kind{
 	"amqp":           amqp.New,
 	"dynamodb":       aws.Kind("dynamodb"),
 	"kinesis":        aws.Kind("kinesis"),
+	"lambda":         aws.Kind("lambda"),
+	"sns":            aws.Kind("sns"),
 	"s3":             aws.Kind("s3"),
 	"sqs":            aws.Kind("sqs"),
 	"file":           file.New,
@@ -32,6 +34,9 @@ var Kinds = map[string]sink.Kind{
 	"redis":          redis.New,
 	"sql":            sql.New,
 }
+
+// level5Kinds are types of connectors that a node of release 0.3.0 lacks.
+var level5Kinds = []string{"lambda", "sns"}
 
 // Products returns the forms of the connectors that the API can make.
 func Products() []sink.Product {

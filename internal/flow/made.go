@@ -57,6 +57,9 @@ type made struct {
 
 	Schemas     map[string]SchemaDefinition     `json:"schemas,omitempty"`
 	Validations map[string]ValidationDefinition `json:"validations,omitempty"`
+
+	// TopicRules has the rules of AWS's API. Flows has the flow of each, under the same name.
+	TopicRules map[string]storedRule `json:"topic_rules,omitempty"`
 }
 
 func (m *made) isEmpty() bool {
@@ -83,6 +86,7 @@ func parseMade(text []byte) (*made, error) {
 		map[string][]int64{},
 		map[string]SchemaDefinition{},
 		map[string]ValidationDefinition{},
+		map[string]storedRule{},
 	}
 	if len(text) == 0 {
 		return m, nil
@@ -135,38 +139,57 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		return err
 	}
 	return s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
+		if _, isRule := m.TopicRules[name]; isRule {
+			return errIsTopicRule
+		}
 		m.Flows[name] = d
-		if err := m.checkKeys(name); err != nil { // nobody could check its actions
-			return Mistake{err}
-		}
-		from, release, err := s.borrow(m, name, file, s.current.Load().bounds.compiled())
-		if err != nil {
-			return err
-		}
-		defer release()
-		f := s.newWithoutActions(name, from, &d)
-		if t != nil {
-			f.loginAt(t)
-		}
-		if err := f.checkUser(); err != nil {
-			return Mistake{err}
-		}
-		if err := f.checkMetrics(); err != nil {
-			return Mistake{err}
-		}
-		return nil
+		_, err := s.checkSaved(m, name, file, t)
+		return err
 	})
 }
 
-// DeleteFlow removes a flow, with the messages that wait for it and its dead letters.
+// checkSaved compiles a flow that was put into m, and checks the rights of its user. It returns the
+// flow's statement. t is the flow's tenant, or nil.
+func (s *Flows) checkSaved(
+	m *made, name string, file *source, t *broker.Tenant,
+) (*lang.Statement, error) {
+	if err := m.checkKeys(name); err != nil { // nobody could check its actions
+		return nil, Mistake{err}
+	}
+	from, release, err := s.borrow(m, name, file, s.current.Load().bounds.compiled())
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	f := s.newWithoutActions(name, from, new(m.Flows[name]))
+	if t != nil {
+		f.loginAt(t)
+	}
+	if err := f.checkUser(); err != nil {
+		return nil, Mistake{err}
+	}
+	if err := f.checkMetrics(); err != nil {
+		return nil, Mistake{err}
+	}
+	return f.Statement, nil
+}
+
+// DeleteFlow removes a flow, with the messages that wait for it and its dead letters. If the flow
+// is that of a topic rule, the rule goes too.
 func (s *Flows) DeleteFlow(name string) error {
-	return s.editOf(name, func(m *made, file *source) error {
-		if file.Flows[name] == nil {
-			delete(m.Paused, name)
-			m.forgetCrashes(actionCrashKey(name, ""))
-		}
-		return remove(m.Flows, name, file.Flows[name] != nil)
-	})
+	return s.editOf(name, func(m *made, file *source) error { return m.deleteFlow(name, file) })
+}
+
+func (m *made) deleteFlow(name string, file *source) error {
+	if file.Flows[name] == nil {
+		delete(m.Paused, name)
+		m.forgetCrashes(actionCrashKey(name, ""))
+	}
+	for id := range m.TopicRules[name].Connectors {
+		delete(m.Crashes, connectorCrashKey(Qualified(ownerOf(name), id)))
+	}
+	delete(m.TopicRules, name)
+	return remove(m.Flows, name, file.Flows[name] != nil)
 }
 
 // SetPaused makes a flow queue its messages instead of sending them, or ends that. Its end also
@@ -186,6 +209,9 @@ func (s *Flows) SetPaused(name string, paused bool) error {
 
 // SetConnector adds a connector, or replaces all its keys.
 func (s *Flows) SetConnector(name string, keys Keys) error {
+	if err := s.checkModeLevel(); err != nil && slices.Contains(level5Kinds, textOf(keys, "type")) {
+		return err
+	}
 	key, err := s.secrets.keys.Key(context.Background())
 	if errors.Is(err, files.ErrTooFew) || err != nil && ownerOf(name) != "" {
 		return err
@@ -298,6 +324,9 @@ func (m *made) compile(
 		if m.uses(name, id) {
 			connectors[shortName(id)] = flattened(keys)
 		}
+	}
+	for id, keys := range m.TopicRules[name].Connectors {
+		connectors[id] = keys
 	}
 	reach := hosts.of(tenant)
 	tables := Keys{"connector": connectors, "flow": Keys{short: d.table()}}

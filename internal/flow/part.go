@@ -18,7 +18,8 @@
 // A flow with a mode has a stage before its actions, which keeps its state (stage.go, result.go).
 //
 // With the option things, all subscribers get the events of AWS IoT (lifecycle.go), devices can
-// address one flow (ingest.go), and flows can read shadows (shadows.go).
+// address one flow (ingest.go), and flows can read shadows (shadows.go). A topic rule of AWS's API
+// becomes a flow (topicrules.go).
 package flow
 
 import (
@@ -356,6 +357,7 @@ func (s *Flows) plan(next *inForce) {
 			continue
 		}
 		next.flows[name] = s.planMade(next, name, before[name])
+		next.flows[name].disabled.Store(next.made.TopicRules[name].Rule.Disabled)
 	}
 	for _, f := range next.flows {
 		for _, r := range f.runners {

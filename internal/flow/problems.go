@@ -71,7 +71,7 @@ func (e *ProblemEvent) message() (*store.Message, error) {
 // runnersFor returns the actions of the flows whose FROM has the topic of a message.
 func (s *Flows) runnersFor(m *store.Message) (all []*runner) {
 	for _, f := range s.current.Load().flows {
-		if f.problem == nil && f.takes(m.Topic) {
+		if f.problem == nil && !f.disabled.Load() && f.takes(m.Topic) {
 			all = slices.Concat(all, f.actionRunners())
 		}
 	}

@@ -192,7 +192,7 @@ func (r *runner) match(m *store.Message, memo *broker.Memo) bool {
 	if r.f.source.hides(r.f.Statement, m.Topic) && !r.f.ingests(m.Topic) {
 		return false
 	}
-	if r.f.isOwnProblem(m) {
+	if r.f.isOwnProblem(m) || r.f.disabled.Load() {
 		return false
 	}
 	mayRead := r.f.mayRead(m)

@@ -22,7 +22,7 @@ type sealed struct {
 // plainVersion is that of a Document in which nothing is sealed.
 const plainVersion format.Version = 1
 
-// statelessVersion is that of a Document in which no flow has a mode.
+// statelessVersion is that of a Document without topic rules, in which no flow has a mode.
 const statelessVersion format.Version = 2
 
 // lockedError says that no key opens a connector.
@@ -86,7 +86,8 @@ func (m *made) opened(keys []string) *made {
 // encode returns the Document, in the earliest version that can hold it.
 func (m *made) encode() ([]byte, error) {
 	hasMode := slices.ContainsFunc(slices.Collect(maps.Values(m.Flows)), Definition.HasMode)
-	if !hasMode && len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
+	needsLatest := hasMode || len(m.TopicRules) > 0
+	if !needsLatest && len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
 		return plainVersion.Marshal(m)
 	}
 	stored := *m
@@ -94,7 +95,7 @@ func (m *made) encode() ([]byte, error) {
 	for _, name := range m.plain() {
 		stored.Connectors[name] = m.Connectors[name]
 	}
-	if !hasMode {
+	if !needsLatest {
 		return statelessVersion.Marshal(stored)
 	}
 	return madeVersion.Marshal(stored)

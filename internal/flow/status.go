@@ -37,6 +37,8 @@ type Status struct {
 	Actions []ActionStatus `json:"actions" doc:"if the flow has a mode, the last one is the stage $state, in which messages wait for the mode"`
 	Keys    *KeyCounts     `json:"keys,omitempty" doc:"only if the flow has a mode"`
 	Source  *SourceStatus  `json:"source,omitempty" doc:"only for a flow that reads from Kafka"`
+
+	TopicRule string `json:"topic_rule,omitempty" enum:"enabled,disabled" doc:"only for the flow of a topic rule, which is changed through the API of AWS IoT; a disabled one takes no new messages"`
 }
 
 // KeyCounts says how many keys a flow with a mode remembers.
@@ -320,7 +322,7 @@ func (now *inForce) list(names []string) (all []Status) {
 		f, problem := now.flows[name], now.flows[name].problem
 		one := Status{
 			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
-			Paused: now.made.Paused[name],
+			Paused: now.made.Paused[name], TopicRule: now.made.stateOfRule(name),
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)

@@ -196,6 +196,7 @@ func (s *Flows) RemoveTenant(tenant string) error {
 	return s.editOf(Qualified(tenant, ""), func(m *made, _ *source) error {
 		for _, name := range append(namesOf(tenant, m.Flows), m.connectorsOf(tenant)...) {
 			delete(m.Flows, name)
+			delete(m.TopicRules, name)
 			delete(m.Paused, name)
 			delete(m.Connectors, name)
 			delete(m.Sealed, name)

@@ -11,10 +11,14 @@ import (
 type Feature struct {
 	*flow.Flows
 	tenants flow.Tenants
+	rules   *topicRules
 }
 
 // New returns the flows of a server.
-func New(o flow.Options) Feature { return Feature{flow.New(o), o.Tenants} }
+func New(o flow.Options) Feature {
+	flows := flow.New(o)
+	return Feature{flows, o.Tenants, &topicRules{TopicRules: flow.NewTopicRules(flows)}}
+}
 
 // Documents returns the document with the flows and connectors of the API.
 func (f Feature) Documents() []documents.Kind {

@@ -45,6 +45,7 @@ type flowDefinition struct{ Body flow.Definition }
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	s := &routes{f.Flows, m}
 	awaitStart := s.starter()
+	f.rules.awaitStart = awaitStart
 	s.addSeriesPage(a)
 	const path, connector = "/flows/{id}", "/connectors/{id}"
 	addOwned(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/flows", "list-flows",

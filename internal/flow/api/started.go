@@ -27,6 +27,10 @@ type progress struct {
 func (s *routes) progress(_ context.Context, name string) (p progress, _ error) {
 	d, _ := s.Flows.Definition(name, true) // a node that lacks the flow has another digest
 	text, err := json.Marshal(d)
+	// The name is qualified already. A rule may change while its flow stays the same.
+	if rule, isRule := flow.NewTopicRules(s.Flows).Get("", name); isRule {
+		text, err = json.Marshal(rule)
+	}
 	p.Digest = sha256.Sum256(text)
 	for _, a := range s.Flows.Actions(name) {
 		p.Open = append(p.Open, a.State != flow.Elsewhere)

@@ -1,6 +1,6 @@
-// Package aws puts results into services of AWS: Kinesis, DynamoDB, SQS, and S3 with its relatives.
-// Each needs one request, so the package takes only the signatures and the credentials
-// from the SDK.
+// Package aws puts results into services of AWS: Kinesis, DynamoDB, SQS, SNS, Lambda, and S3 with
+// its relatives. Each needs one request, so the package takes only the signatures and the
+// credentials from the SDK.
 package aws
 
 import (
@@ -29,7 +29,7 @@ type connector struct {
 	signer               *v4.Signer
 }
 
-// Kind returns the kind of connector for a service: kinesis, dynamodb, sqs or s3.
+// Kind returns the kind of connector for a service: kinesis, dynamodb, sqs, sns, lambda or s3.
 func Kind(service string) sink.Kind {
 	return func(t sink.Table) sink.Connector {
 		var o struct {
@@ -47,7 +47,8 @@ func Kind(service string) sink.Kind {
 				"https://"+service+"."+o.Region+".amazonaws.com"),
 			credentials: o.provider(t, o.Region),
 			signer: v4.NewSigner(func(o *v4.SignerOptions) {
-				o.DisableURIPathEscaping = true
+				// All services but S3 expect a signature over a path that is escaped twice.
+				o.DisableURIPathEscaping = service == "s3"
 			}),
 		}
 		if o.Region == "" {
@@ -71,6 +72,10 @@ func (c *connector) Action(t sink.Table) sink.Action {
 		return &dynamoDB{c.destination(t, "table")}
 	case "sqs":
 		return &sqs{c.destination(t, "queue_url")}
+	case "sns":
+		return newSNS(c, t)
+	case "lambda":
+		return newLambda(c, t)
 	}
 	return &s3{c.destination(t, "bucket")}
 }
@@ -80,11 +85,12 @@ func (c *connector) Action(t sink.Table) sink.Action {
 var aboutData = regexp.MustCompile(`ValidationException|SerializationException|` +
 	`InvalidArgumentException|InvalidMessageContents|InvalidParameterValue|BatchRequestTooLong|` +
 	`EntityTooLarge|KeyTooLong|InvalidURI|Invalid(Object|Resource)Name|ObjectExistsAsDirectory|` +
-	`ParentIsObject`)
+	`ParentIsObject|InvalidRequestContent|ParameterValueInvalid`)
 
 // aboutService finds those that are not.
 var aboutService = regexp.MustCompile(`Throttl|Throughput|LimitExceeded|SlowDown|NotFound|` +
-	`NonExistent|DoesNotExist|NoSuchBucket|Token|Signature|AccessKey|Unrecognized|Skew|KMS|Timeout`)
+	`NonExistent|DoesNotExist|NoSuchBucket|Token|Signature|AccessKey|Unrecognized|Skew|KMS|Timeout|` +
+	`Function not found`)
 
 // do signs a request, sends it, and returns the answer.
 func (c *connector) do(

@@ -24,6 +24,9 @@ func Products() []sink.Product {
 		product("Amazon DynamoDB", "dynamodb", sink.Required("table", "Table", "readings")),
 		product("Amazon SQS", "sqs", sink.Required("queue_url", "Queue URL",
 			"https://sqs.eu-west-1.amazonaws.com/123456789012/plant"), body),
+		product("Amazon SNS", "sns", sink.Required("target_arn", "Topic ARN",
+			"arn:aws:sns:eu-west-1:123456789012:plant"), body),
+		product("AWS Lambda", "lambda", sink.Required("function", "Function", "plant"), body),
 		product("Amazon S3", "s3", sink.Required("bucket", "Bucket", "plant"),
 			sink.Required("key", "Object key", "${id}"), body),
 	}

@@ -22,7 +22,7 @@ import (
 // destination is what the actions of all services have.
 type destination struct {
 	*connector
-	name      string         // of the stream, the table, the queue or the bucket
+	name      string         // of the stream, the table, the queue, the bucket or the like
 	key, body *lang.Template // each may be nil
 }
 
@@ -37,7 +37,7 @@ func (c *connector) destination(t sink.Table, option string) destination {
 	if body := t.Text("body"); body != "" {
 		d.body = t.Template("body", body)
 	}
-	if c.service != "dynamodb" && t.Text("key") != "" {
+	if c.service != "dynamodb" && c.service != "lambda" && t.Text("key") != "" {
 		d.key = t.Template("key", t.Text("key"))
 	}
 	if c.service == "s3" {

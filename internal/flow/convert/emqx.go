@@ -1,4 +1,4 @@
-package flows
+package convert
 
 import (
 	"cmp"
@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-func (im *importer) addEMQX(rule object) {
+func (f *File) addEMQX(rule object) {
 	id, name := rule.text("id"), rule.text("name")
 	rule.ignore("from", "metadata", "created_at", "last_modified_at", "namespace", "action_details",
 		"source_details")
@@ -15,9 +15,9 @@ func (im *importer) addEMQX(rule object) {
 		rule["sql"] = sql
 	}
 	if strings.Contains(sql, "$bridges/") || strings.Contains(sql, "$sources/") {
-		im.leave("%s: FROM names an EMQX source: use the topics of a bridge", cmp.Or(id, name))
+		f.leave("%s: FROM names an EMQX source: use the topics of a bridge", cmp.Or(id, name))
 	}
-	im.add(rule, cmp.Or(id, name), "emqx", rule.take("enable") == false,
+	f.add(rule, cmp.Or(id, name), "emqx", rule.take("enable") == false,
 		func(_ string, action object) keys { return fromEMQX(sql, action) })
 }
 
