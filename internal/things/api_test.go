@@ -77,7 +77,7 @@ func TestThingsTypesAndGroups(t *testing.T) {
 		DELETE /things/a
 		GET /things/a => 404
 		GET /endpoint => "endpointAddress":"host"
-		GET /rules => 400 UnknownOperationException`)
+		GET /role-aliases => 400 UnknownOperationException`)
 }
 
 func TestCertificatesAndPolicies(t *testing.T) {

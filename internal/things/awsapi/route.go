@@ -68,6 +68,9 @@ type handler struct {
 	paramKinds map[string]reflect.Kind
 	// hasRawBody is true if the body is a payload, and not a JSON object with parameters.
 	hasRawBody bool
+	// bodyParam is the name of the parameter whose value is the whole body. It is empty if each
+	// member of the body is a parameter.
+	bodyParam string
 	// handle runs the operation. A result of the type []byte is sent as it is, and any other as
 	// JSON.
 	handle func(*request, params) (any, error)
@@ -108,6 +111,12 @@ func callHandler[I any](fn func(iot.Call, *I) (iot.Object, error)) handler {
 // withRawBody marks a handler whose body is a payload.
 func withRawBody(h handler) handler {
 	h.hasRawBody = true
+	return h
+}
+
+// withBodyAs marks a handler whose body is the value of one parameter.
+func withBodyAs(param string, h handler) handler {
+	h.bodyParam = param
 	return h
 }
 
@@ -171,6 +180,9 @@ func (r *route) bind(req *request, p params) error {
 		if err := iot.Decode(body, &extra); err != nil || extra == nil {
 			return iot.InvalidRequest.Errorf("expected a JSON object as the body")
 		}
+		if r.bodyParam != "" {
+			extra = params{r.bodyParam: body}
+		}
 	}
 	for name, values := range req.http.URL.Query() {
 		if err := r.bindText(extra, name, values[0]); err != nil {
@@ -179,6 +191,9 @@ func (r *route) bind(req *request, p params) error {
 	}
 	if principal := req.http.Header.Get("X-Amzn-Principal"); principal != "" {
 		extra.set("principal", principal)
+	}
+	if tagging := req.http.Header.Get("X-Amz-Tagging"); tagging != "" {
+		extra.set("tags", tagging)
 	}
 	for arn, name := range map[string]string{
 		"thingArn":      "thingName",

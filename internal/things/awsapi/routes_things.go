@@ -1,5 +1,12 @@
 package awsapi
 
+import (
+	"slices"
+
+	"github.com/uniomq/unio/internal/things/login"
+	"github.com/uniomq/unio/internal/things/registry"
+)
+
 // thingRoutes returns the operations on things, their types and their groups.
 func (v *Services) thingRoutes() []route {
 	r := v.Registry
@@ -28,6 +35,10 @@ func (v *Services) thingRoutes() []route {
 		{
 			"DescribeThingType", "GET /thing-types/{thingTypeName}",
 			thingType, controlPlane, callHandler(r.DescribeThingType),
+		},
+		{
+			"UpdateThingType", "PATCH /thing-types/{thingTypeName}",
+			thingType, controlPlane, callHandler(r.UpdateThingType),
 		},
 		{"ListThingTypes", "GET /thing-types", all, controlPlane, callHandler(r.ListThingTypes)},
 		{
@@ -64,6 +75,10 @@ func (v *Services) thingRoutes() []route {
 			group, controlPlane, callHandler(r.RemoveThingFromThingGroup),
 		},
 		{
+			"UpdateThingGroupsForThing", "PUT /thing-groups/updateThingGroupsForThing",
+			thing, controlPlane, requestHandler(v.updateThingGroupsForThing),
+		},
+		{
 			"ListThingsInThingGroup", "GET /thing-groups/{thingGroupName}/things",
 			group, controlPlane, callHandler(r.ListThingsInThingGroup),
 		},
@@ -77,4 +92,15 @@ func (v *Services) thingRoutes() []route {
 		},
 		{"DescribeEndpoint", "GET /endpoint", all, controlPlane, requestHandler(describeEndpoint)},
 	}
+}
+
+// updateThingGroupsForThing needs the right for each group too, because groups have policies.
+func (v *Services) updateThingGroupsForThing(r *request, in *registry.GroupsChange) (any, error) {
+	for _, name := range slices.Concat(in.Add, in.Remove) {
+		err := login.MayCall(r.client, []string{"thinggroup/" + name}, "iot:UpdateThingGroupsForThing")
+		if err != nil {
+			return nil, err
+		}
+	}
+	return v.Registry.UpdateThingGroupsForThing(r.Call, in)
 }

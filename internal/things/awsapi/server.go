@@ -26,8 +26,10 @@ import (
 	"github.com/uniomq/unio/internal/things/login"
 	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/registry"
+	"github.com/uniomq/unio/internal/things/rules"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/internal/things/shard"
+	"github.com/uniomq/unio/internal/things/tags"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -67,6 +69,10 @@ type Services struct {
 	Provisioning *provision.Provisioning
 	// Fleet searches things, and ends their connections.
 	Fleet *fleet.Fleet
+	// Rules has the topic rules.
+	Rules *rules.Rules
+	// Tags has the tags of all resources.
+	Tags *tags.Tags
 }
 
 // server is the HTTP handler of one listener.
@@ -184,6 +190,9 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	var out any
 	resources := append([]string{resource}, route.mentionedResources(params)...)
 	err = login.MayCall(c, resources, route.actions()...)
+	if err == nil && params.hasTags() {
+		err = login.MayCall(c, []string{resource}, "iot:TagResource")
+	}
 	if err == nil {
 		out, err = route.handle(req, params)
 	}

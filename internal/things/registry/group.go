@@ -172,7 +172,10 @@ func (g *Group) parent() string {
 }
 
 func (g *Group) describe(name string) iot.Object {
-	properties := GroupProperties{g.Description, &AttributePayload{Attributes: g.Attributes}}
+	properties := iot.Object{}.With("thingGroupDescription", g.Description)
+	if len(g.Attributes) > 0 {
+		properties["attributePayload"] = iot.Object{"attributes": g.Attributes}
+	}
 	return iot.Object{
 		"thingGroupName": name, "thingGroupId": g.ID, "thingGroupArn": iot.ARN(groupPrefix + name),
 		"version": g.Revision, "thingGroupProperties": properties,

@@ -20,6 +20,9 @@ type Member struct {
 type Membership struct {
 	Thing string `json:"thingName"`
 	Group string `json:"thingGroupName"`
+	// OverrideDynamicGroups lets the thing leave a dynamic group to make room. Unio has no dynamic
+	// groups, so it changes nothing.
+	OverrideDynamicGroups bool `json:"overrideDynamicGroups"`
 }
 
 // memberChange asks for a thing to be added to a group, or removed from it. Its Name is that of the
@@ -83,6 +86,61 @@ func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object,
 // member.
 func (r *Registry) RemoveThingFromThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
 	return nil, r.addOrRemoveMember(c, in, false)
+}
+
+// GroupsChange has the parameters of the API call UpdateThingGroupsForThing.
+type GroupsChange struct {
+	ThingName
+	// Add and Remove have the names of the groups that the thing joins and leaves.
+	Add    []string `json:"thingGroupsToAdd"`
+	Remove []string `json:"thingGroupsToRemove"`
+	// OverrideDynamicGroups is as in Membership.
+	OverrideDynamicGroups bool `json:"overrideDynamicGroups"`
+}
+
+// UpdateThingGroupsForThing adds a thing to some groups, and removes it from others. It checks the
+// request first, and then takes one step for each group. Additions come first while the thing has
+// room for them, so that it does not lose a policy that an old and a new group both have.
+func (r *Registry) UpdateThingGroupsForThing(c iot.Call, in *GroupsChange) (iot.Object, error) {
+	if len(in.Add) > maxGroups || len(in.Remove) > maxGroups {
+		return nil, iot.InvalidRequest.Errorf("expected at most %d groups in each list", maxGroups)
+	}
+	t, err := Things.Require(r.shards, c, "thing", in.Name)
+	if err != nil {
+		return nil, err
+	}
+	var joining, leaving []string
+	for _, group := range in.Add {
+		if slices.Contains(in.Remove, group) {
+			return nil, iot.InvalidRequest.Errorf("expected the group %.128q in one list only", group)
+		}
+		if _, err := Groups.Require(r.shards, c, "group", group); err != nil {
+			return nil, err
+		}
+		if !slices.Contains(t.Groups, group) && !slices.Contains(joining, group) {
+			joining = append(joining, group)
+		}
+	}
+	for _, group := range t.Groups {
+		if slices.Contains(in.Remove, group) {
+			leaving = append(leaving, group)
+		}
+	}
+	room := maxGroups - len(t.Groups)
+	if len(joining) > room+len(leaving) {
+		return nil, iot.LimitExceeded.Errorf("expected at most %d groups of a thing", maxGroups)
+	}
+	early := min(room, len(joining))
+	for _, group := range slices.Concat(joining[:early], leaving, joining[early:]) {
+		step := r.AddThingToThingGroup
+		if slices.Contains(leaving, group) {
+			step = r.RemoveThingFromThingGroup
+		}
+		if _, err := step(c, &Membership{Thing: in.Name, Group: group}); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
 // addOrRemoveMember checks the names of a request, and runs setMembership.

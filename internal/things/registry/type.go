@@ -12,7 +12,7 @@ import (
 type thingType struct {
 	// ID is a random UUID.
 	ID string `json:"id"`
-	// Properties are those that the type was created with.
+	// Properties describe the type.
 	Properties TypeProperties `json:"properties"`
 	// Created is when the type was created, in seconds since 1970.
 	Created int64 `json:"created"`
@@ -34,7 +34,7 @@ type TypeName struct {
 	Name string `json:"thingTypeName"`
 }
 
-// NewType has the parameters of the API call CreateThingType.
+// NewType has the parameters of the API calls CreateThingType and UpdateThingType.
 type NewType struct {
 	TypeName
 	Properties TypeProperties `json:"thingTypeProperties"`
@@ -52,6 +52,8 @@ type Deprecation struct {
 type typeOps struct {
 	// createType creates a type, or returns the existing one if it is the same.
 	createType *shard.Op[TypeProperties, *thingType]
+	// updateType replaces the properties that are given.
+	updateType shard.Change[TypeProperties]
 	// deprecateType deprecates a type, or undoes that if its argument is true.
 	deprecateType shard.Change[bool]
 	// deleteType deletes a deprecated type.
@@ -60,6 +62,7 @@ type typeOps struct {
 
 func (r *Registry) registerTypeOps() {
 	r.createType = shard.NewOp(r.shards, "create-type", createType)
+	r.updateType = shard.NewChange(r.shards, "update-type", updateType)
 	r.deprecateType = shard.NewChange(r.shards, "deprecate-type",
 		func(tx *shard.Tx, undo bool) error {
 			t := thingTypes.Get(tx)
@@ -90,6 +93,19 @@ func createType(tx *shard.Tx, p TypeProperties) (*thingType, error) {
 	}
 	thingTypes.Put(tx, t)
 	return t, nil
+}
+
+func updateType(tx *shard.Tx, p TypeProperties) error {
+	t := thingTypes.Get(tx)
+	if t == nil {
+		return iot.Missing("type", tx.Key)
+	}
+	t.Properties.Description = cmp.Or(p.Description, t.Properties.Description)
+	if len(p.Searchable) > 0 {
+		t.Properties.Searchable = p.Searchable
+	}
+	thingTypes.Put(tx, t)
+	return nil
 }
 
 // checkType returns an error unless the name is empty, or is that of a type that is not deprecated.
@@ -123,6 +139,14 @@ func (r *Registry) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) 
 		return nil, err
 	}
 	return t.describe(in.Name), nil
+}
+
+// UpdateThingType replaces those properties of a type that are given.
+func (r *Registry) UpdateThingType(c iot.Call, in *NewType) (iot.Object, error) {
+	if err := r.shards.RequireLevel5("UpdateThingType"); err != nil {
+		return nil, err
+	}
+	return nil, r.updateType.Do(c, in.Name, in.Properties)
 }
 
 // DescribeThingType returns a type.
