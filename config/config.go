@@ -109,6 +109,8 @@ type Config struct {
 	Presence bool
 	// Things enables the device services of AWS IoT.
 	Things bool
+	// ThingsS3 is the store with the files of jobs and file streams.
+	ThingsS3 S3
 	// MessageTimestamp tells subscribers when the broker has accepted a message.
 	MessageTimestamp bool
 	// MessageSender tells subscribers who has published a message.
@@ -224,6 +226,9 @@ type Listener struct {
 	HTTPDir string
 	// HTTPTopics lets the clients of an HTTP API listener publish, and read retained messages.
 	HTTPTopics bool
+	// AWSEndpoint makes an MQTT listener with TLS also serve MQTT over WebSocket and the HTTP APIs
+	// of AWS IoT, as AWS does on port 443.
+	AWSEndpoint bool
 	// ProxyProtocol is the version of the PROXY header that each connection begins with: 1 or 2; 0
 	// for none.
 	ProxyProtocol int

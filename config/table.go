@@ -11,7 +11,7 @@ import (
 func Options() []Option {
 	var all []Option
 	global := slices.Concat(globalOptions, adminOptions, oidcOptions, authOptions, goAuthOptions,
-		otlpOptions, clusterOptions)
+		otlpOptions, s3Options, clusterOptions)
 	broker := slices.SortedFunc(slices.Values(global),
 		func(a, b Option) int {
 			return strings.Compare(a.Name, b.Name)

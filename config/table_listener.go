@@ -43,6 +43,10 @@ var listenerOptions = []Option{
 		set:   setAdminListener,
 		Fixed: true,
 	},
+	listenerBool("aws_endpoint", "false", "Makes an MQTT listener with TLS also serve MQTT over "+
+		"WebSocket at /mqtt, and the HTTP APIs of AWS IoT, as AWS does on port 443. See "+
+		"docs/listeners.md.",
+		func(l *Listener) *bool { return &l.AWSEndpoint }).fixed(),
 	{
 		Name: "bind_address", Kind: Text, Scope: PerListener,
 		Doc: "The address of the listener that the option port opens. It is deprecated: use " +

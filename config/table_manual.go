@@ -13,6 +13,8 @@ var newOptions = map[string]string{
 	"proxy_protocol_v2_require_tls": "2.1", "retain_expiry_interval": "2.1",
 	"websockets_origin": "2.1", "tenant_from": "Unio", "tenant_create": "Unio",
 	"tenant_allow_hosts": "Unio", "tenant_response_topics": "Unio", "things": "Unio",
+	"aws_endpoint": "Unio", "things_s3_endpoint": "Unio", "things_s3_device_endpoint": "Unio",
+	"things_s3_key_file": "Unio", "things_s3_region": "Unio", "things_s3_tenant_folder": "Unio",
 	"delayed_messages": "Unio", "max_delayed_messages": "Unio", "max_delayed_bytes": "Unio",
 	"bridge_ciphers": "2.1", "bridge_ciphers_tls1.3": "2.1", "bridge_max_topic_alias": "2.1",
 	"bridge_mptcp": "2.1", "bridge_receive_maximum": "2.1", "bridge_reload_type": "2.1",

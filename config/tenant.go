@@ -92,6 +92,8 @@ func tenantMistake(cfg *Config, l *Listener) (option string, _ error) {
 		return "tenant_from", expected("no mount_point for the same listener")
 	case l.Protocol == AWSAPI && s.Kind != TenantByName && s.Kind != TenantByHost:
 		return "tenant_from", expected("name:NAME or host with protocol aws_api")
+	case l.AWSEndpoint && s.Kind != TenantByName && s.Kind != TenantByHost:
+		return "tenant_from", expected("name:NAME or host with aws_endpoint")
 	case l.Protocol >= HTTPAPI && l.Protocol != AWSAPI:
 		return "tenant_from", expected("a listener with protocol mqtt or websockets")
 	case l.DynamicSecurity.ConfigFile != "":

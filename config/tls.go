@@ -56,6 +56,7 @@ func (t *TLS) On() bool { return t.CertFile != "" || t.PSKHint != "" || len(t.AC
 // check finds options of a listener that contradict each other, and options that have no effect.
 func (p *parser) check() {
 	p.checkDelayed(p.cfg)
+	p.checkS3(p.cfg)
 	p.checkListeners(p.cfg)
 	p.checkListeners(p.cfg.ForAdmin())
 }
@@ -85,6 +86,10 @@ func (p *parser) checkListeners(cfg *Config) {
 				"a listener with protocol http_api, and without mount_point")},
 			{l.Protocol == AWSAPI && (!cfg.Things || l.MountPoint != ""), "protocol", expected(
 				"'things true' as well, and no mount_point")},
+			{l.AWSEndpoint && (!cfg.Things || l.MountPoint != ""), "aws_endpoint", expected(
+				"'things true' as well, and no mount_point")},
+			{l.AWSEndpoint && (l.Protocol != MQTT || !certificates && !acme), "aws_endpoint", expected(
+				"a listener with protocol mqtt, and with certfile and keyfile or acme_domain")},
 			{t.PSKHint != "" && l.Protocol >= HTTPAPI, "psk_hint", expected(
 				"certfile and keyfile: no HTTP client speaks TLS with pre-shared keys")},
 			{l.Protocol == AdminAPI && l.ProxyProtocol != 0, "enable_proxy_protocol", expected(
@@ -144,7 +149,7 @@ func (p *parser) checkListeners(cfg *Config) {
 					l.HTTPDir != "", "http_dir",
 				"it applies only with protocol websockets or http_api",
 			},
-			{l.Protocol != WebSockets &&
+			{l.Protocol != WebSockets && !l.AWSEndpoint &&
 				len(l.WebSocketOrigins) > 0, "websockets_origin", noWebSocket},
 		} {
 			if idle.on {
