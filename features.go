@@ -110,6 +110,9 @@ var features = []func(*services) part.Part{
 			},
 		})
 		v.flows = f.Flows
+		if v.things != nil {
+			v.things.Rules.Store = f.TopicRules()
+		}
 		if v.learning != nil {
 			v.learning.NeedsOfFlows = f.Needs
 		}

@@ -29,8 +29,10 @@ import (
 	"github.com/uniomq/unio/internal/things/login"
 	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/registry"
+	"github.com/uniomq/unio/internal/things/rules"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/internal/things/shard"
+	"github.com/uniomq/unio/internal/things/tags"
 )
 
 // Options are the dependencies of Things.
@@ -103,6 +105,8 @@ func New(o Options) *Things {
 		Provisioning: provision.New(o.Log, s, r, t.hookPolicy),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
 		Shards:       s,
+		Rules:        rules.New(s),
+		Tags:         tags.New(s),
 	}
 	t.logins = login.New(o.Broker, s, r, o.Machines, t.checkUpgraded)
 	t.enabledRequest = fanout.Add(o.Machines, "things-enabled",
@@ -145,6 +149,7 @@ func (t *Things) purge(ctx context.Context, tenant string) error {
 	}
 	defer t.shards.ForgetTenant(tenant)
 	var failure iot.FirstError
+	failure.Add(t.Tags.Purge(c))
 	failure.Add(t.Jobs.Purge(c))
 	failure.Add(t.Registry.Purge(c))
 	failure.Add(t.Shadows.Purge(c))

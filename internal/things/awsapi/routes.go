@@ -20,12 +20,13 @@ const (
 
 // routes returns all operations.
 func (v *Services) routes() []route {
-	return slices.Concat(
+	return v.withTags(slices.Concat(
 		v.thingRoutes(),
 		v.principalRoutes(),
 		v.policyRoutes(),
 		v.jobRoutes(),
 		v.provisioningRoutes(),
+		v.ruleRoutes(),
 		v.dataRoutes(),
-	)
+	))
 }

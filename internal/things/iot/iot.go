@@ -37,6 +37,8 @@ const (
 	InvalidQuery      Kind = "InvalidQuery"
 	BadCertificate    Kind = "CertificateValidation"
 	Forbidden         Kind = "Forbidden"
+	Unauthorized      Kind = "Unauthorized"
+	BadSQL            Kind = "SqlParse"
 	NotFound          Kind = "ResourceNotFound"
 	CertificateState  Kind = "CertificateState"
 	Exists            Kind = "ResourceAlreadyExists"
@@ -62,8 +64,9 @@ var httpStatuses = map[Kind]int{
 	VersionConflict: http.StatusConflict, DeleteConflict: http.StatusConflict,
 	InvalidTransition: http.StatusConflict, LimitExceeded: http.StatusGone,
 	TooLarge: http.StatusRequestEntityTooLarge, BadEncoding: http.StatusUnsupportedMediaType,
-	Throttling: http.StatusTooManyRequests, Internal: http.StatusInternalServerError,
-	Unavailable: http.StatusServiceUnavailable, VersionsExceeded: http.StatusConflict,
+	Unauthorized: http.StatusUnauthorized, Throttling: http.StatusTooManyRequests,
+	Internal: http.StatusInternalServerError, Unavailable: http.StatusServiceUnavailable,
+	VersionsExceeded: http.StatusConflict,
 }
 
 // Status returns the HTTP status.
