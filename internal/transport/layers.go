@@ -128,7 +128,7 @@ func (ls *layerStack) same(other *layerStack) bool {
 	a, b := ls.config.Load(), other.config.Load()
 	return (ls.certs != nil) == (other.certs != nil) &&
 		(ls.server != nil) == (other.server != nil) && a.Protocol == b.Protocol &&
-		a.ProxyProtocol == b.ProxyProtocol
+		a.ProxyProtocol == b.ProxyProtocol && a.AWSEndpoint == b.AWSEndpoint
 }
 
 // follow makes new connections use the files and settings of next.
@@ -235,15 +235,18 @@ func certOptions(cfg *config.Config, l config.Listener, keyLog io.Writer) certs.
 		DisableClientDateChecks: t.NoDateChecks,
 		MinVersion:              t.Version, Ciphers: t.Ciphers, CiphersTLS13: t.Ciphers13,
 		KeyLog: keyLog,
-		ALPN:   []string{"mqtt"},
+		ALPN:   []string{alpnMQTT},
 	}
 	if l.Protocol == config.WebSockets || l.Protocol == config.HTTPAPI {
-		o.ALPN = []string{"http/1.1"}
+		o.ALPN = []string{alpnHTTP}
 	}
 	if cfg.Things && l.Protocol == config.MQTT {
-		o.ALPN, o.AskCertificate = append(o.ALPN, "x-amzn-mqtt-ca"), true
+		o.ALPN, o.AskCertificate = append(o.ALPN, alpnAWSMQTT), true
 	} else if l.Protocol == config.AWSAPI {
-		o.ALPN, o.AskCertificate = []string{"http/1.1", "x-amzn-http-ca"}, true
+		o.ALPN, o.AskCertificate = []string{alpnHTTP, alpnAWSHTTP}, true
+	}
+	if l.AWSEndpoint {
+		o.ALPN = append(o.ALPN, alpnHTTP, alpnAWSHTTP)
 	}
 	if a := &t.ACME; len(a.Domains) > 0 {
 		o.ACME = &certs.ACME{
@@ -281,7 +284,7 @@ func (ls *layerStack) wrap(
 		}
 		l = proxied
 	}
-	if conf.Protocol == config.WebSockets {
+	if servesWebSockets(conf) {
 		l = &httpListener{Listener: l, layers: ls, broker: b}
 	}
 	switch {
@@ -290,32 +293,42 @@ func (ls *layerStack) wrap(
 	case ls.server != nil:
 		l = psk.NewListener(l, ls.server)
 	}
-	if conf.Protocol == config.WebSockets {
-		return websocket.New(l, websocket.Options{
-			Origins: conf.WebSocketOrigins, HTTPDir: conf.HTTPDir,
-			HandshakeTimeout: cfg.ConnectTimeout, Signatures: cfg.Things,
-			MaxFrame: int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
-			UntrustedProxy: func(peer net.Addr) {
-				log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
-					"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+
-					"otherwise bans and address rules use the proxy's address.",
-					conf.Name(), peer))
-			},
-			Refused: func(client net.Addr, cause error) {
-				if !harmless(cause) {
-					b.Refuse(client, s.Addr(), cause)
-				}
-			},
-		})
+	if !servesWebSockets(conf) {
+		return l, nil
 	}
-	return l, nil
+	o := websocket.Options{
+		Origins: conf.WebSocketOrigins, HandshakeTimeout: cfg.ConnectTimeout, Signatures: cfg.Things,
+		MaxFrame: int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
+		UntrustedProxy: func(peer net.Addr) {
+			log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
+				"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+
+				"otherwise bans and address rules use the proxy's address.",
+				conf.Name(), peer))
+		},
+		Refused: func(client net.Addr, cause error) {
+			if !harmless(cause) {
+				b.Refuse(client, s.Addr(), cause)
+			}
+		},
+	}
+	if conf.AWSEndpoint {
+		return newDemux(l, o)
+	}
+	o.HTTPDir = conf.HTTPDir
+	return websocket.New(l, o)
+}
+
+// servesWebSockets reports whether clients of a listener may use WebSocket. The broker gets the
+// connections of such a listener only after their handshakes.
+func servesWebSockets(l *config.Listener) bool {
+	return l.Protocol == config.WebSockets || l.AWSEndpoint
 }
 
 // describe sets the options that tell the engine how to handle connections with these layers.
 func (ls *layerStack) describe(o *broker.ListenerOptions) {
 	o.Identify, o.Verify, o.Harmless = ls.identify, ls.verify, harmless
 	conf := ls.config.Load()
-	o.Admitted = conf.Protocol == config.WebSockets
+	o.Admitted = servesWebSockets(conf)
 	o.Proxied = conf.ProxyProtocol > 0 && !o.Admitted
 }
 

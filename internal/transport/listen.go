@@ -68,6 +68,8 @@ type openListener struct {
 	layers  *layerStack            // nil if clients speak MQTT directly over TCP or a Unix socket
 	api     HTTPServer             // nil if clients speak MQTT
 	options broker.ListenerOptions // as they were when the socket was opened
+	// sharedAPI serves the HTTP requests to a listener with aws_endpoint. It is nil for others.
+	sharedAPI HTTPServer
 	// closed by the first Accept: then the engine knows the listener
 	served    chan struct{}
 	serveOnce sync.Once // closes served
@@ -151,10 +153,11 @@ func (s *Listening) openAll(
 			closeAll(all)
 			return nil, fmt.Errorf("listener %s: %w", l.Name(), err)
 		}
+		sharedAPI := s.newSharedAPI(l, layers[i])
 		for n, socket := range sockets {
 			ls := layers[i]
 			if tcp, ok := socket.(*net.TCPListener); ok && api == nil {
-				if l.Protocol == config.WebSockets {
+				if servesWebSockets(&l) {
 					deferAccept(tcp)
 				}
 				socket, err = broker.SocketListener(tcp, s.noDelay.Load)
@@ -165,7 +168,7 @@ func (s *Listening) openAll(
 			}
 			opened := &openListener{
 				Listener: nagleListener{sparing, &s.noDelay}, config: l, layers: ls, api: api,
-				options: listenerOptions(cfg, l), served: make(chan struct{}),
+				options: listenerOptions(cfg, l), sharedAPI: sharedAPI, served: make(chan struct{}),
 			}
 			if ls != nil && err == nil {
 				ls.describe(&opened.options)

@@ -37,8 +37,8 @@ type Options struct {
 	Endpoints func() []httpapi.Endpoint
 	// Admin returns the server for an admin listener.
 	Admin func(l config.Listener) HTTPServer
-	// AWS returns the server for a listener with protocol aws_api. identify is as in
-	// httpapi.Options.
+	// AWS returns the server for a listener with protocol aws_api or with aws_endpoint. identify is
+	// as in httpapi.Options.
 	AWS func(l config.Listener, identify func(net.Conn) (*broker.Transport, error)) HTTPServer
 	// Failed is called with the error of a listener that stopped before Close.
 	Failed func(error)
@@ -124,6 +124,10 @@ func (s *Listening) Accept() {
 	s.accepting.Do(func() {
 		for _, l := range s.listeners {
 			s.running.Go(func() { s.serve(l) })
+			if d, ok := l.Listener.(*demux); ok {
+				// It ends only when d is closed. The errors of the socket go to serve.
+				s.running.Go(func() { _ = l.sharedAPI.Serve(d.api) })
+			}
 			<-l.served // afterwards Prepare and Use can change its options
 		}
 	})
@@ -210,6 +214,17 @@ func (s *Listening) newAPI(
 	return httpapi.New(o)
 }
 
+// newSharedAPI returns the server for the HTTP requests to a listener with aws_endpoint, and nil
+// for any other listener.
+func (s *Listening) newSharedAPI(l config.Listener, ls *layerStack) HTTPServer {
+	if !l.AWSEndpoint {
+		return nil
+	}
+	// Here max_connections is about MQTT clients, so the server keeps its default.
+	l.MaxConnections = 0
+	return s.o.AWS(l, ls.identify)
+}
+
 // mountAPIs adds the endpoints to all HTTP APIs.
 func (s *Listening) mountAPIs() {
 	if s.o.Endpoints == nil {
@@ -230,6 +245,9 @@ func (s *Listening) closeAPIs() {
 	for _, l := range s.listeners {
 		if l.api != nil {
 			l.api.Close()
+		}
+		if l.sharedAPI != nil {
+			l.sharedAPI.Close()
 		}
 	}
 }

@@ -24,6 +24,10 @@ func (l *Listener) accept() {
 		nc, err := l.inner.Accept()
 		if err == nil {
 			hc := &httpConn{Conn: nc, timeout: l.o.HandshakeTimeout, started: time.Now()}
+			if earlier, ok := nc.(interface{ Began() time.Time }); ok {
+				// The underlying listener has used a part of the time.
+				hc.started = earlier.Began()
+			}
 			l.wg.Go(func() { l.greet(hc) })
 			continue
 		}
