@@ -114,6 +114,7 @@ func (c *conn) connect(
 	}
 	c.client.Version, c.client.CleanStart, c.client.HasWill, c.client.Bridge =
 		p.Version, p.CleanStart, p.Will != nil, p.Bridge
+	c.client.HasExpiry = p.Properties.SessionExpiry > 0
 	c.client.ID, c.client.Username = p.ClientID, p.Username
 	// an empty user name counts as none, as in Mosquitto
 	c.client.HasUsername = p.HasUsername && p.Username != ""
@@ -562,6 +563,9 @@ func (c *conn) authenticateConnect(
 			return errNoAuth // [MQTT-4.12.0-1]
 		}
 		return nil
+	}
+	if p.Will != nil {
+		ctx = context.WithValue(ctx, willKey{}, p.Will)
 	}
 	began, err := time.Now(), error(nil)
 	if extended {

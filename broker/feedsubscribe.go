@@ -127,7 +127,8 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 		}
 	}
 	rules := c.b.rechecks.Load()
-	if !mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+	access := Access{Action: ActionSubscribe, QoS: qos}
+	if !mayUseFeed(c, bt, feed, access) {
 		return mqtt.NotAuthorized
 	}
 	set := withFeeds(c)
@@ -147,7 +148,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 	if err != nil {
 		return refuseFeed(c, bt, err)
 	}
-	if c.b.rechecks.Load() != rules && !mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+	if c.b.rechecks.Load() != rules && !mayUseFeed(c, bt, feed, access) {
 		// Recheck was called meanwhile, and may not have seen this subscription.
 		c.unsubscribe(bt, s.Filter)
 		return mqtt.NotAuthorized
@@ -171,10 +172,12 @@ func textWithoutCode(err error) string {
 	return err.Error()
 }
 
-// mayUseFeed asks the Authorizer about each of the filters that a feed stands for.
-func mayUseFeed(c *conn, bt *batch, action Action, feed *Feed, qos byte) bool {
+// mayUseFeed asks the Authorizer about each of the filters that a feed stands for. It fills in the
+// client and the topic of the question a.
+func mayUseFeed(c *conn, bt *batch, feed *Feed, a Access) bool {
+	a.Client = c.client
 	for _, filter := range feed.Filters {
-		a := Access{Client: c.client, Action: action, Topic: []byte(filter), QoS: qos}
+		a.Topic = []byte(filter)
 		if !c.mayChange(bt, a) {
 			return false
 		}
@@ -285,7 +288,7 @@ func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, ha
 		return 0, false
 	}
 	feed := feedOf(c, filter)
-	if feed != nil && !mayUseFeed(c, bt, ActionUnsubscribe, feed, 0) {
+	if feed != nil && !mayUseFeed(c, bt, feed, Access{Action: ActionUnsubscribe}) {
 		return mqtt.NotAuthorized, true
 	}
 	if !c.unsubscribe(bt, filter) {
@@ -337,8 +340,11 @@ func endFeed(bt *batch, sub *subscriber, filter string) {
 // recheckFeed asks the Authorizer about a feed again, and ends it if it is denied. Messages that
 // wait only because of it will not be delivered. It reports whether it has ended the feed.
 func recheckFeed(c *conn, bt *batch, filter string, options byte) bool {
-	feed, qos := feedOf(c, filter), mqtt.SubscribeOptions(options).QoS()
-	if feed == nil || mayUseFeed(c, bt, ActionSubscribe, feed, qos) {
+	feed := feedOf(c, filter)
+	existing := Access{
+		Action: ActionSubscribe, QoS: mqtt.SubscribeOptions(options).QoS(), Existing: true,
+	}
+	if feed == nil || mayUseFeed(c, bt, feed, existing) {
 		return false
 	}
 	bt.why = "" // No packet tells the client.

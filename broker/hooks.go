@@ -20,6 +20,7 @@ type Client struct {
 	Version     mqtt.Version
 	CleanStart  bool
 	HasWill     bool // CONNECT had a will
+	HasExpiry   bool // CONNECT had a Session Expiry Interval above 0, which only MQTT 5 has
 	// CONNECT had the bridge bit (protocol level 0x83 or 0x84), which Mosquitto's bridges set
 	// before 5.0
 	Bridge bool
@@ -187,6 +188,10 @@ type Access struct {
 	// Alias says that Topic is another name for something that is already allowed. So only a rule
 	// that denies this name matters.
 	Alias bool
+	// Existing says that the question is about a subscription that the session has already, after a
+	// Recheck or when the session is resumed. A denial ends that subscription. An Authorizer that
+	// decides only at SUBSCRIBE allows it.
+	Existing bool
 }
 
 // An Authorizer decides what a client may do. The broker asks it for every message, from many

@@ -44,6 +44,9 @@ type Offer struct {
 	// unknown.
 	Certificate string `json:",omitempty"`
 	Signature   string `json:",omitempty"` // of the WebSocket request (SigV4), for the Authenticator
+	// DER points to the client's certificate, verified or not, for an Authenticator that registers
+	// it. It may be nil. It is a pointer so that Offers can be compared.
+	DER *[]byte `json:",omitempty"`
 }
 
 // Transport is what the layers below MQTT know about a client.

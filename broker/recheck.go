@@ -18,7 +18,7 @@ import (
 // without a connection, the broker asks the Authorizer when the client connects again, because only
 // then it knows who the client is. Publishing and receiving need no Recheck: the Authorizer is
 // asked about each message. If a client may subscribe but not receive, its subscription stays, and
-// delivers nothing.
+// delivers nothing. The questions of a Recheck have Access.Existing set.
 func (b *Broker) Recheck(which func(*Client) bool) (ended int) {
 	b.rechecks.Add(1)
 	b.mu.Lock()
@@ -77,7 +77,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 		group, rest, _ := topic.SplitShare(filter)
 		a := Access{
 			Client: c.client, Action: ActionSubscribe, Topic: []byte(rest), Share: group,
-			QoS: mqtt.SubscribeOptions(s.Options).QoS(),
+			QoS: mqtt.SubscribeOptions(s.Options).QoS(), Existing: true,
 		}
 		if !bt.judged(a.Action, bt.o.may(&a)) && c.revoke(bt, filter) {
 			ended++

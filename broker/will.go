@@ -23,6 +23,18 @@ var (
 	errWillReserved = fmt.Errorf("a will below $SYS, $share or $CONTROL: %w", mqtt.NotAuthorized)
 )
 
+// willKey is the key of the *mqtt.Will in the context of an Authenticator.
+type willKey struct{}
+
+// WillTopic returns the topic of the will in a client's CONNECT, as the client has sent it. ctx is
+// the context that the Authenticator got. The result is empty if the client has no will.
+func WillTopic(ctx context.Context) string {
+	if w, ok := ctx.Value(willKey{}).(*mqtt.Will); ok {
+		return w.Topic
+	}
+	return ""
+}
+
 // newWill checks the will of a CONNECT. It returns nil without an error if the client is accepted
 // without its will.
 func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {

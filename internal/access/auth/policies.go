@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"errors"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -16,6 +17,16 @@ type Policies interface {
 	// Govern returns the policies of a client that any backend has accepted, for PoliciesOf.
 	Govern(ctx context.Context, c *broker.Client) (any, error)
 }
+
+// A DenialError is the error by which Policies.Govern refuses a client. Any other error counts as a
+// failure of the backend.
+type DenialError struct {
+	// Reason says why the client is refused.
+	Reason string
+}
+
+// Error returns the reason.
+func (e *DenialError) Error() string { return e.Reason }
 
 // governed replaces the proof of a client while there are Policies.
 type governed struct {
@@ -42,6 +53,11 @@ func proofOf(c *broker.Client) proof {
 // govern gives an accepted client its policies, or refuses it.
 func (g *generation) govern(ctx context.Context, c *broker.Client, d *Decision) {
 	policies, err := g.Policies.Govern(ctx, c)
+	if denial, ok := errors.AsType[*DenialError](err); ok {
+		d.Allowed = false
+		d.add(PoliciesName, Denied(denial.Reason), nil)
+		return
+	}
 	if err != nil {
 		d.Allowed = false
 		d.add(PoliciesName, Answer{}, err)

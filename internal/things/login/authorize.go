@@ -72,6 +72,9 @@ func (p *permissions) decide(access *broker.Access, explain bool) (allow bool, w
 		_, topic = broker.SplitTenant(topic)
 	}
 	switch {
+	case access.Existing:
+		// As in AWS, iot:Subscribe is checked only at SUBSCRIBE, and iot:Receive at each delivery.
+		return true, "the subscription exists already"
 	case p.refusal != "":
 		return false, p.refusal
 	case access.Action == broker.ActionUnsubscribe:

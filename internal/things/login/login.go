@@ -280,8 +280,8 @@ func (l *Logins) readPermissions(
 	return perms, err
 }
 
-// reload reads a connected client's permissions again, and disconnects the client or rechecks its
-// subscriptions.
+// reload reads a connected client's permissions again, and disconnects the client if it may no
+// longer connect. Its subscriptions stay.
 func (l *Logins) reload(ctx context.Context, entry *login) error {
 	entry.reloadMu.Lock()
 	entry.reloadsBegun++
@@ -300,8 +300,6 @@ func (l *Logins) reload(ctx context.Context, entry *login) error {
 	why := l.Denial(broker.Access{Client: entry.client, Action: broker.ActionConnect})
 	if why != "" {
 		l.broker.DisconnectClient(entry.client, fmt.Errorf("%s: %w", why, mqtt.NotAuthorized))
-	} else {
-		l.broker.RecheckClient(entry.client)
 	}
 	return nil
 }
