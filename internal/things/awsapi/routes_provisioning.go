@@ -29,6 +29,26 @@ func (v *Services) provisioningRoutes() []route {
 			"DeleteProvisioningTemplate", "DELETE /provisioning-templates/{templateName}",
 			template, controlPlane, callHandler(p.DeleteProvisioningTemplate),
 		},
+		{
+			"CreateProvisioningTemplateVersion",
+			"POST /provisioning-templates/{templateName}/versions",
+			template, controlPlane, callHandler(p.CreateProvisioningTemplateVersion),
+		},
+		{
+			"ListProvisioningTemplateVersions",
+			"GET /provisioning-templates/{templateName}/versions",
+			template, controlPlane, callHandler(p.ListProvisioningTemplateVersions),
+		},
+		{
+			"DescribeProvisioningTemplateVersion",
+			"GET /provisioning-templates/{templateName}/versions/{versionId}",
+			template, controlPlane, callHandler(p.DescribeProvisioningTemplateVersion),
+		},
+		{
+			"DeleteProvisioningTemplateVersion",
+			"DELETE /provisioning-templates/{templateName}/versions/{versionId}",
+			template, controlPlane, callHandler(p.DeleteProvisioningTemplateVersion),
+		},
 		{"RegisterThing", "POST /things", all, controlPlane, requestHandler(v.registerThing)},
 	}
 }

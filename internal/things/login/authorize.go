@@ -158,7 +158,12 @@ func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why 
 	if ok {
 		connected = session.Client()
 	}
+	asked := &login{client: c}
 	if connected != nil {
+		if entry := loginOf(connected); entry != nil && c.HasWill {
+			asked.willTopic = entry.willTopic
+		}
+		asked.domainName = domainNameOf(connected)
 		if !c.HasUsername && certificate == "" {
 			keys[0] = cmp.Or(PrincipalOf(connected), keys[0])
 		}
@@ -175,7 +180,8 @@ func (l *Logins) Explain(ctx context.Context, q broker.Access) (allow bool, why 
 		keys...)
 	for i, p := range found {
 		if p != nil && err == nil {
-			perms, err = l.readPermissions(ctx, &login{client: c, principal: keys[i]}, p)
+			asked.principal = keys[i]
+			perms, err = l.readPermissions(ctx, asked, p)
 			break
 		}
 	}

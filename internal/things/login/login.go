@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,10 @@ type login struct {
 	// principal identifies the client's certificate, access key or user in the registry. It is
 	// empty if the client has proved no identity.
 	principal string
+	// willTopic is the topic of the client's will, which policies can test. It may be empty.
+	willTopic string
+	// domainName is the server name that the client has asked for by TLS. It may be empty.
+	domainName string
 	// permissions are the client's current permissions. A reload replaces them.
 	permissions atomic.Pointer[permissions]
 	// changeCountAtRead is the number of registry changes that this node had heard of before it
@@ -106,6 +111,9 @@ type proof struct {
 	// record is the stored certificate or key, as it was read for authentication. It is set to nil
 	// to free the memory once the client's permissions have been derived from it.
 	record *registry.Principal
+	// applicant is set if the certificate is not active yet, and its CA lets it register by
+	// connecting. It is set to nil together with record.
+	applicant *registry.Applicant
 	// changeCountAtRead is the number of registry changes that this node had heard of before it
 	// read the certificate or key. It reveals changes made during the login.
 	changeCountAtRead int64
@@ -151,9 +159,15 @@ func (l *Logins) Check(ctx context.Context, r *auth.Request) (auth.Answer, error
 	}
 	var err error
 	p.record, err = registry.Principals.Read(l.shards, call, p.principalKey)
+	if err == nil && sig == nil {
+		p.applicant, err = l.registry.FindApplicant(call, p.record, takeCertificate(c))
+	}
 	switch {
 	case err != nil:
 		return auth.Answer{}, err
+	case p.applicant != nil:
+		// Govern registers the certificate, when it is certain that its tenant may be changed.
+		return p.answer(c, id), nil
 	case p.record == nil && sig == nil:
 		return auth.Unknown("its certificate is not registered"), nil
 	case p.record == nil:
@@ -166,6 +180,11 @@ func (l *Logins) Check(ctx context.Context, r *auth.Request) (auth.Answer, error
 	if why != "" || err != nil {
 		return auth.Denied(why), err
 	}
+	return p.answer(c, id), nil
+}
+
+// answer returns the answer that accepts a client. id is that of its certificate or access key.
+func (p *proof) answer(c *broker.Client, id string) auth.Answer {
 	return auth.Answer{
 		Verdict:    auth.Allow,
 		Reason:     p.principalKey,
@@ -173,7 +192,19 @@ func (l *Logins) Check(ctx context.Context, r *auth.Request) (auth.Answer, error
 		Proof:      p,
 		Attributes: map[string][]string{"principal": {id}},
 		OfTenant:   true,
-	}, nil
+	}
+}
+
+// takeCertificate returns the client's certificate in DER, or nil. It removes the certificate from
+// the client, which would otherwise keep it in memory while it is connected.
+func takeCertificate(c *broker.Client) []byte {
+	offer := c.Transport.Offer
+	if offer == nil || offer.DER == nil {
+		return nil
+	}
+	der := *offer.DER
+	offer.DER = nil
+	return der
 }
 
 // verifySignature checks the signature of a request with an access key's secret. It returns the
@@ -240,7 +271,15 @@ func (l *Logins) Govern(ctx context.Context, c *broker.Client) (any, error) {
 			principalKey: registry.User + c.Username, changeCountAtRead: l.changeCount.Load(),
 		}
 	}
-	entry := &login{client: c, principal: p.principalKey, changeCountAtRead: p.changeCountAtRead}
+	if p.applicant != nil {
+		if err := l.admitApplicant(iot.Call{Context: ctx, Tenant: c.TenantName()}, p); err != nil {
+			return nil, err
+		}
+	}
+	entry := &login{
+		client: c, principal: p.principalKey, willTopic: broker.WillTopic(ctx),
+		domainName: domainNameOf(c), changeCountAtRead: p.changeCountAtRead,
+	}
 	perms, err := l.readPermissions(ctx, entry, p.record)
 	p.record = nil
 	if err != nil {
@@ -248,6 +287,50 @@ func (l *Logins) Govern(ctx context.Context, c *broker.Client) (any, error) {
 	}
 	entry.permissions.Store(perms)
 	return entry, nil
+}
+
+// admitApplicant registers the certificate of a client by its CA. It returns an error unless that
+// has made the certificate active.
+func (l *Logins) admitApplicant(call iot.Call, p *proof) error {
+	record, err := l.registry.RegisterApplicant(call, p.applicant)
+	p.applicant = nil
+	if iot.Is(err, iot.Unavailable) {
+		return err
+	}
+	if err != nil {
+		return &auth.DenialError{Reason: "its registration by its CA has failed: " + err.Error()}
+	}
+	if why := refusalReason(record); why != "" {
+		return &auth.DenialError{Reason: why}
+	}
+	p.record = record
+	return nil
+}
+
+// domainNameOf returns the server name that a client has asked for by TLS, in lower case.
+func domainNameOf(c *broker.Client) string {
+	if c.Transport == nil || c.Transport.Offer == nil {
+		return ""
+	}
+	return strings.ToLower(c.Transport.Offer.ServerName)
+}
+
+// facts returns what the connection of a login tells its policies.
+func (entry *login) facts() policy.Facts {
+	c := entry.client
+	facts := policy.Facts{Address: c.IP(), DomainName: entry.domainName}
+	if c.Version == 0 {
+		// An HTTP request has no CONNECT.
+		return facts
+	}
+	// No policy allows a longer client id, and each variable would copy it.
+	if len(c.ID) <= policy.MaxName {
+		facts.ClientID = c.ID
+	}
+	facts.Persistent = !c.CleanStart || c.HasExpiry
+	facts.HasWill = c.HasWill
+	facts.WillTopic = entry.willTopic
+	return facts
 }
 
 // readPermissions returns the present permissions of a login. It reads the principal's record if p
@@ -269,12 +352,7 @@ func (l *Logins) readPermissions(
 	if p == nil || perms.refusal != "" {
 		return perms, err
 	}
-	facts := policy.Facts{Address: c.IP()}
-	// HTTP has no client id. No policy allows a longer one, and each variable would copy it.
-	if c.Version != 0 && len(c.ID) <= policy.MaxName {
-		facts.ClientID = c.ID
-	}
-	perms.Grant, err = l.registry.GrantOf(call, entry.principal, p, facts)
+	perms.Grant, err = l.registry.GrantOf(call, entry.principal, p, entry.facts())
 	perms.hasPolicies = perms.hasPolicies || len(perms.Policies) > 0
 	perms.isAdmin = p.Admin
 	return perms, err

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
@@ -168,9 +169,28 @@ func (l *Logins) scheduleReload(all ...*login) {
 	}
 }
 
-// announce implements registry.Hooks.Changed. It finishes even if the request that made the change
-// is canceled.
-func (l *Logins) announce(c iot.Call, subject string) (err error) {
+// announce implements registry.Hooks.Changed. The clients of a thing's exclusive principals may
+// have any client id, so a change of the thing is also announced as one of those principals.
+func (l *Logins) announce(c iot.Call, subject string) error {
+	var failure iot.FirstError
+	failure.Add(l.announceToNodes(c, subject))
+	name, isThing := strings.CutPrefix(subject, "thing/")
+	if !isThing {
+		return failure.Err()
+	}
+	thing, err := registry.Things.Read(l.shards, c, name)
+	failure.Add(err)
+	if thing != nil {
+		for _, principal := range thing.ExclusivePrincipals {
+			failure.Add(l.announceToNodes(c, principal))
+		}
+	}
+	return failure.Err()
+}
+
+// announceToNodes tells all nodes about a change. It finishes even if the request that made the
+// change is canceled.
+func (l *Logins) announceToNodes(c iot.Call, subject string) (err error) {
 	ctx := sharded.AsNode(context.WithoutCancel(c))
 	ch := change{Tenant: c.Tenant, Subject: subject}
 	if _, clustered := l.broker.Shards(); clustered != 0 {

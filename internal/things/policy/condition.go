@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -19,16 +20,28 @@ type condition struct {
 	// forAll is true if all values of the variable must pass, so that the condition also holds if
 	// there is none. Otherwise one value must pass.
 	forAll bool
+	// ifExists is true if the condition holds whenever the variable has no value.
+	ifExists bool
+	// ignoreCase is true if values are compared without regard to case.
+	ignoreCase bool
+	// needsLevel5 is true if release 0.3.0 would refuse the condition.
+	needsLevel5 bool
 	// patterns are the policy's values for an operator on strings or Booleans.
 	patterns []template
 	// networks are the policy's values for IpAddress and NotIpAddress.
 	networks []netip.Prefix
 }
 
-var operators = []string{
+// level4Operators are the operators that release 0.3.0 knows.
+var level4Operators = []string{
 	"Bool", "StringEquals", "StringNotEquals", "StringLike", "StringNotLike", "IpAddress",
 	"NotIpAddress",
 }
+
+var operators = slices.Concat(level4Operators, []string{
+	"StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase", "ArnEquals", "ArnNotEquals", "ArnLike",
+	"ArnNotLike", "Null",
+})
 
 func parseConditions(text []byte) (all []condition, _ error) {
 	byOperator, err := parseObject(text)
@@ -54,15 +67,30 @@ func parseConditions(text []byte) (all []condition, _ error) {
 func parseCondition(operator, key string, text []byte) (c condition, err error) {
 	operator, c.forAll = strings.CutPrefix(operator, "ForAllValues:")
 	operator, forAny := strings.CutPrefix(operator, "ForAnyValue:")
+	operator, c.ifExists = strings.CutSuffix(operator, "IfExists")
 	if !slices.Contains(operators, operator) || c.forAll && forAny {
 		return c, fmt.Errorf("expected a condition of %s, not %.60q", strings.Join(operators, ", "),
 			operator)
 	}
 	c.negated = strings.Contains(operator, "Not")
 	c.forAll = c.forAll || c.negated && !forAny
+	c.ignoreCase = strings.HasSuffix(operator, "IgnoreCase")
 	c.variable, err = parseVariable(key)
 	if err != nil {
 		return c, err
+	}
+	if strings.HasPrefix(operator, "Arn") && !c.variable.isResource {
+		return c, fmt.Errorf("%s: expected iot:LastWillTopic, not %.80q", operator, key)
+	}
+	// An empty list with ForAllValues: requires that the variable has no value.
+	isEmpty := string(text) == "[]"
+	c.needsLevel5 = isEmpty || c.ifExists || c.variable.needsLevel5 ||
+		!slices.Contains(level4Operators, operator)
+	if operator == "Null" {
+		c.variable = isMissing(c.variable)
+	}
+	if isEmpty {
+		return c, nil
 	}
 	values, err := parseStrings(key, text)
 	for _, value := range values {
@@ -71,6 +99,13 @@ func parseCondition(operator, key string, text []byte) (c condition, err error) 
 		}
 	}
 	return c, err
+}
+
+// isMissing returns a Boolean variable that is true if v has no value.
+func isMissing(v variable) variable {
+	return singleValued(func(f *Facts) string {
+		return strconv.FormatBool(len(v.valuesFor(f)) == 0)
+	})
 }
 
 // addValue parses one of the policy's values for the operator.
@@ -86,20 +121,30 @@ func (c *condition) addValue(operator, value string) error {
 		}
 		return nil
 	}
-	if operator == "Bool" {
+	if operator == "Bool" || operator == "Null" {
 		value = strings.ToLower(value)
 		if value != "true" && value != "false" {
-			return fmt.Errorf("expected true or false with Bool, not %.60q", value)
+			return fmt.Errorf("expected true or false with %s, not %.60q", operator, value)
 		}
 	}
-	t, err := parseTemplate(value, strings.HasSuffix(operator, "Like"))
+	if c.variable.isResource {
+		value = iot.Resource(value)
+	}
+	// As in IAM, ArnEquals has wildcards too.
+	wildcards := strings.HasSuffix(operator, "Like") || strings.HasPrefix(operator, "Arn")
+	t, err := parseTemplate(value, wildcards)
+	c.needsLevel5 = c.needsLevel5 || t.needsLevel5()
 	c.patterns = append(c.patterns, t)
 	return err
 }
 
 // holds reports whether the condition is true for a client. For strict, see template.expand.
 func (c *condition) holds(f *Facts, strict bool) bool {
-	for _, value := range c.variable.valuesFor(f) {
+	values := c.variable.valuesFor(f)
+	if c.ifExists && len(values) == 0 {
+		return true
+	}
+	for _, value := range values {
 		if passes := c.matches(f, value, strict && !c.negated) != c.negated; passes != c.forAll {
 			return passes
 		}
@@ -114,6 +159,10 @@ func (c *condition) matches(f *Facts, value string, strict bool) bool {
 	return slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(ip) }) ||
 		slices.ContainsFunc(c.patterns, func(t template) bool {
 			g, ok := t.expand(f, strict)
+			if c.ignoreCase {
+				// These operators have no wildcards.
+				return ok && strings.EqualFold(string(g), value)
+			}
 			return ok && iot.Matches(g, value)
 		})
 }

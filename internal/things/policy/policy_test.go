@@ -18,8 +18,15 @@ var facts = policy.Facts{
 	ClientID: "lamp", Address: netip.MustParseAddr("10.1.2.3"), Thing: "lamp",
 	Attributes: map[string]string{"Floor": "3", "wild": "*"},
 	Certificate: &x509.Certificate{
-		Subject: pkix.Name{CommonName: "cn", Organization: []string{"acme", "labs"}},
+		Subject: pkix.Name{Names: []pkix.AttributeTypeAndValue{
+			attribute(3, "cn"), attribute(10, "acme"), attribute(10, "labs"),
+		}},
 	},
+}
+
+// attribute returns the attribute of a distinguished name with the OID 2.5.4.n.
+func attribute(n int, value string) pkix.AttributeTypeAndValue {
+	return pkix.AttributeTypeAndValue{Type: []int{2, 5, 4, n}, Value: value}
 }
 
 func statement(effect, resource, condition string) string {
@@ -133,7 +140,7 @@ func TestWhatIsNotEvaluatedIsRefused(t *testing.T) {
 		change("arn:aws:iot:r:1:", ""):        "arn:aws:iot:REGION",
 		change("topic/t", "${iot:Nothing}"):   "expected a variable",
 		change("topic/t", "${iot:ClientId"):   "expected }",
-		change("{}", `{"Null":{"a":"b"}}`):    "expected a condition",
+		change("{}", `{"Odd":{"a":"b"}}`):     "expected a condition",
 		change("{}", `{"Bool":{}}`):           "an object with variables",
 		change("t", strings.Repeat("t", 7e3)): "at most 6144 bytes",
 

@@ -2,9 +2,7 @@ package policy
 
 import (
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -24,10 +22,20 @@ type Facts struct {
 	ClientID string
 	// Address is the client's IP address, for aws:SourceIp.
 	Address netip.Addr
+	// DomainName is the server name that the client has asked for by TLS, in lower case.
+	DomainName string
+	// Persistent is true if the client has asked to resume its session, or to keep it.
+	Persistent bool
+	// HasWill is true if the client has connected with a will.
+	HasWill bool
+	// WillTopic is the topic of that will.
+	WillTopic string
 	// Certificate is the registered certificate that the client has logged in with, or nil.
 	Certificate *x509.Certificate
-	// Thing equals ClientID if the thing of this name is attached to the client's principal.
-	// Otherwise it is empty.
+	// CertificateID is the id of Certificate.
+	CertificateID string
+	// Thing is the name of the client's thing. That is the exclusive thing of its principal, or else
+	// the thing that is named like ClientID, if it is attached to the principal.
 	Thing string
 	// ThingType is the type of Thing.
 	ThingType string
@@ -37,14 +45,30 @@ type Facts struct {
 	// LacksAddress is set while the policies are applied to the client, if a statement needs
 	// Address and there is none.
 	LacksAddress bool
+
+	// certificateValues has the fields of Certificate that were needed so far, by name.
+	certificateValues map[string][]string
 }
 
-// A variable returns its values. Empty ones count as missing.
-type variable func(*Facts) []string
+// A variable is a name in a policy that stands for something about the client.
+type variable struct {
+	// values returns the variable's values. Empty ones count as missing.
+	values func(*Facts) []string
+	// isResource is true if the values are resources, which a policy writes as ARNs.
+	isResource bool
+	// needsLevel5 is true if release 0.3.0 does not know the variable.
+	needsLevel5 bool
+}
 
 // singleValued turns a function with one result into a variable.
 func singleValued(value func(*Facts) string) variable {
-	return func(f *Facts) []string { return []string{value(f)} }
+	return variable{values: func(f *Facts) []string { return []string{value(f)} }}
+}
+
+// sinceLevel5 marks a variable that release 0.3.0 does not know.
+func sinceLevel5(v variable) variable {
+	v.needsLevel5 = true
+	return v
 }
 
 // variables has the variables by their names in lower case.
@@ -66,48 +90,49 @@ var variables = func() map[string]variable {
 			text, _ := f.Address.MarshalText()
 			return string(text)
 		}),
+		"iot:certificateid": sinceLevel5(singleValued(func(f *Facts) string {
+			return f.CertificateID
+		})),
+		"iot:domainname":        sinceLevel5(singleValued(func(f *Facts) string { return f.DomainName })),
+		"iot:connectattributes": sinceLevel5(variable{values: connectAttributes}),
+		"iot:lastwilltopic":     sinceLevel5(variable{values: willResource, isResource: true}),
 	}
-	maps.Copy(all, certificateVariables())
+	addCertificateVariables(all)
 	return all
 }()
 
-func certificateVariables() map[string]variable {
-	all := make(map[string]variable)
-	add := func(name string, of func(*x509.Certificate) []string) {
-		values := func(f *Facts) []string {
-			if f.Certificate == nil {
-				return nil
-			}
-			return of(f.Certificate)
-		}
-		all["iot:certificate."+name+".list"] = values
-		all["iot:certificate."+name] = func(f *Facts) []string {
-			found := values(f)
-			return found[:min(len(found), 1)]
-		}
+// connectAttributes returns the features that a client has asked for in its CONNECT.
+func connectAttributes(f *Facts) (features []string) {
+	if f.Persistent {
+		features = append(features, "PersistentConnect")
 	}
-	for field, of := range map[string]func(pkix.Name) []string{
-		"commonname":         func(n pkix.Name) []string { return []string{n.CommonName} },
-		"serialnumber":       func(n pkix.Name) []string { return []string{n.SerialNumber} },
-		"country":            func(n pkix.Name) []string { return n.Country },
-		"state":              func(n pkix.Name) []string { return n.Province },
-		"organization":       func(n pkix.Name) []string { return n.Organization },
-		"organizationalunit": func(n pkix.Name) []string { return n.OrganizationalUnit },
-	} {
-		add("subject."+field, func(c *x509.Certificate) []string { return of(c.Subject) })
-		add("issuer."+field, func(c *x509.Certificate) []string { return of(c.Issuer) })
+	if f.HasWill {
+		features = append(features, "LastWill")
 	}
-	add("serialnumber",
-		func(c *x509.Certificate) []string { return []string{c.SerialNumber.String()} })
-	add("subjectalternativename.dnsname", func(c *x509.Certificate) []string { return c.DNSNames })
-	add("subjectalternativename.rfc822name",
-		func(c *x509.Certificate) []string { return c.EmailAddresses })
-	return all
+	return features
+}
+
+// willResource returns the topic of the client's will as a resource.
+func willResource(f *Facts) []string {
+	if f.WillTopic == "" {
+		return nil
+	}
+	// No policy allows a longer topic, so this bounds the work without allowing more.
+	return []string{"topic/" + f.WillTopic[:min(len(f.WillTopic), MaxName+1)]}
+}
+
+// replacements says what to do about variables that can have no value in Unio, by the beginning of
+// their names in lower case.
+var replacements = map[string]string{
+	"aws:sourcevpc":                   "Unio has no VPC endpoints: use aws:SourceIp",
+	"cognito-identity.amazonaws.com:": "Unio has no identity pools: give each user a policy",
+	"iot:thing.":                      "AWS does not have it either: use iot:Connection.Thing",
 }
 
 func parseVariable(name string) (variable, error) {
 	const attribute = "iot:connection.thing.attributes["
-	if v := variables[strings.ToLower(name)]; v != nil {
+	lowerName := strings.ToLower(name)
+	if v, ok := variables[lowerName]; ok {
 		return v, nil
 	}
 	if len(name) > len(attribute) && strings.EqualFold(name[:len(attribute)], attribute) &&
@@ -115,12 +140,19 @@ func parseVariable(name string) (variable, error) {
 		key := name[len(attribute) : len(name)-1]
 		return singleValued(func(f *Facts) string { return f.Attributes[key] }), nil
 	}
-	return nil, fmt.Errorf("expected a variable that docs/things.md lists, not %.80q", name)
+	for prefix, advice := range replacements {
+		if strings.HasPrefix(lowerName, prefix) {
+			return variable{}, fmt.Errorf("the variable %.80q would never have a value. %s", name,
+				advice)
+		}
+	}
+	return variable{}, fmt.Errorf("expected a variable that docs/things-policies.md lists, not %.80q",
+		name)
 }
 
 // valuesFor returns the variable's values for a client, without the empty ones.
 func (v variable) valuesFor(f *Facts) []string {
-	return slices.DeleteFunc(slices.Clone(v(f)), func(s string) bool { return s == "" })
+	return slices.DeleteFunc(slices.Clone(v.values(f)), func(s string) bool { return s == "" })
 }
 
 // A template is a pattern in a policy that may have variables, such as ${iot:ClientId}, which are
@@ -163,12 +195,17 @@ func parseTemplate(text string, wildcards bool) (t template, _ error) {
 	}
 }
 
+// needsLevel5 reports whether the template has a variable that release 0.3.0 does not know.
+func (t template) needsLevel5() bool {
+	return slices.ContainsFunc(t.variables, func(v variable) bool { return v.needsLevel5 })
+}
+
 // maxValue is the length of the longest value of a variable.
 const maxValue = MaxName
 
 // expand fills in the variables. It fails unless each has exactly one value of at most maxValue
 // bytes. With strict, it also fails if a value has a character that looks like a wildcard.
-func (t *template) expand(f *Facts, strict bool) (g iot.Glob, ok bool) {
+func (t template) expand(f *Facts, strict bool) (g iot.Glob, ok bool) {
 	g = t.texts[0]
 	for i, v := range t.variables {
 		values := v.valuesFor(f)

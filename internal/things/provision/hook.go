@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -57,11 +58,12 @@ func (p *Provisioning) askHook(
 }
 
 // A HookFault describes a pre-provisioning hook whose last call has failed. Such a hook is a web
-// service that a provisioning template names, and that allows or refuses each device.
+// service that a provisioning template names, and that allows or refuses each device. It also
+// describes a CA whose template has failed for the last device.
 type HookFault struct {
 	// Tenant is the tenant of the template. It is empty for the broker's own templates.
 	Tenant string
-	// Template is the name of the template that has the hook.
+	// Template is the name of the template that has the hook, or caPrefix and the id of the CA.
 	Template string
 	// Count is the number of calls in a row that have failed.
 	Count int
@@ -69,6 +71,21 @@ type HookFault struct {
 	Last time.Time
 	// Err is the error of that call.
 	Err error
+}
+
+// caPrefix begins HookFault.Template for a CA. The name of a template has no slash.
+const caPrefix = "cacert/"
+
+// Summary says what fails, without the error.
+func (f HookFault) Summary() string {
+	subject := "the provisioning hook of " + f.Template
+	if id, isCA := strings.CutPrefix(f.Template, caPrefix); isCA {
+		subject = "just-in-time provisioning by the CA " + id
+	}
+	if f.Tenant != "" {
+		subject += " in the tenant " + f.Tenant
+	}
+	return subject + " fails"
 }
 
 const (

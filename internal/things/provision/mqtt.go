@@ -149,9 +149,8 @@ func (p *Provisioning) provision(c iot.Call, r *Request, in *requestPayload) (io
 	if err != nil {
 		return nil, err
 	}
-	if !t.Enabled {
-		return nil, iot.Kind("TemplateDisabled").Errorf("the template %s is not enabled",
-			r.templateName)
+	if err := t.checkUsable(r.templateName, fleetProvisioning); err != nil {
+		return nil, err
 	}
 	id, _, _ := strings.Cut(in.OwnershipToken, ".")
 	principal, err := p.registry.Claim(c, id, in.OwnershipToken, nil, "")
@@ -213,19 +212,12 @@ func (p *Provisioning) applyWithToken(
 	c iot.Call, plan *provisioningPlan, token, requestDigest string,
 ) (iot.Object, error) {
 	id, _, _ := strings.Cut(token, ".")
-	status, err := plan.certificateStatus()
-	if plan.certificateProperties["CertificateId"] != id {
-		err = iot.InvalidRequest.Errorf(`the template: expected the CertificateId {"Ref": %q}`,
-			certificateIDParameter)
+	status, err := p.checkDevicePlan(c, plan, id)
+	if err != nil {
+		return nil, err
 	}
 	use := &registry.TokenUse{
 		Thing: cmp.Or(plan.thing, new(registry.NewThing)).Name, RequestDigest: requestDigest,
-	}
-	var failure iot.FirstError
-	failure.Add(err)
-	failure.Add(p.checkPlan(c, plan))
-	if err := failure.Err(); err != nil {
-		return nil, err
 	}
 	principal, err := p.registry.Claim(c, id, token, use, "")
 	if err == nil && !principal.IsProvisioned() {

@@ -1,11 +1,12 @@
 // Package provision gives devices their certificates and registers their things, by templates. That
-// is AWS IoT's fleet provisioning by claim.
+// is AWS IoT's fleet provisioning by claim, and its just-in-time provisioning.
 package provision
 
 import (
 	"cmp"
 	"log/slog"
 	"net/url"
+	"strings"
 	"sync"
 
 	"golang.org/x/time/rate"
@@ -23,8 +24,12 @@ const requestsPerSecond = 200
 
 // template is the stored form of a provisioning template.
 type template struct {
-	// Body is the JSON text of the template. See templateBody.
+	// Body is the JSON text of the default version. See templateBody.
 	Body string `json:"body"`
+	// History has all versions. It is nil as long as the template has had only its first.
+	History *history `json:"history,omitempty"`
+	// JustInTime is true for the type JITP, and false for FLEET_PROVISIONING.
+	JustInTime bool `json:"jitp,omitempty"`
 	// Description is free text.
 	Description string `json:"description,omitempty"`
 	// Enabled is true if devices may use the template.
@@ -43,11 +48,17 @@ type template struct {
 
 // Hook is a pre-provisioning hook: a web service that allows or refuses each device.
 type Hook struct {
-	// URL is the HTTP or HTTPS address of the hook. AWS has the ARN of a Lambda function here.
+	// URL is the HTTP or HTTPS address of the hook. A template that is not enabled may have the ARN
+	// of a Lambda function here, as in AWS.
 	URL string `json:"targetArn"`
 	// Version is the version of the format of the requests to the hook (payloadVersion). Unio only
 	// stores it.
 	Version string `json:"payloadVersion,omitempty"`
+}
+
+// isLambda reports whether the hook is a Lambda function, which Unio cannot call. h may be nil.
+func (h *Hook) isLambda() bool {
+	return h != nil && strings.HasPrefix(h.URL, "arn:") && strings.Contains(h.URL, ":lambda:")
 }
 
 // TemplateName has the parameters of the API calls that need only the name of a template.
@@ -69,6 +80,8 @@ type TemplateChange struct {
 	Hook *Hook `json:"preProvisioningHook"`
 	// RemoveHook removes the web service that allows or refuses each device.
 	RemoveHook bool `json:"removePreProvisioningHook"`
+	// DefaultVersion selects the version that is in force, unless it is 0.
+	DefaultVersion int `json:"defaultVersionId,omitempty"`
 }
 
 // NewTemplate has the parameters of the API call CreateProvisioningTemplate.
@@ -76,12 +89,42 @@ type NewTemplate struct {
 	TemplateChange
 	// Body is the JSON text of the template.
 	Body string `json:"templateBody"`
-	// Type is the kind of template. It must be empty or FLEET_PROVISIONING, the kind by which
-	// devices register themselves over MQTT.
+	// Type is FLEET_PROVISIONING or JITP. Empty means FLEET_PROVISIONING.
 	Type string `json:"type"`
 }
 
-const fleetProvisioning = "FLEET_PROVISIONING"
+// The types of templates.
+const (
+	// fleetProvisioning is for devices that ask for a certificate over MQTT.
+	fleetProvisioning = "FLEET_PROVISIONING"
+	// justInTime is for devices that connect with a certificate of a registered CA.
+	justInTime = "JITP"
+)
+
+func (t *template) typeName() string {
+	if t.JustInTime {
+		return justInTime
+	}
+	return fleetProvisioning
+}
+
+// checkType returns an error if the template has another type. Otherwise a device could bypass a
+// hook, or claim what only a CA can vouch for.
+func (t *template) checkType(name, wanted string) error {
+	if t.typeName() != wanted {
+		return iot.InvalidRequest.Errorf("expected a template of the type %s, but %s has the type %s",
+			wanted, name, t.typeName())
+	}
+	return nil
+}
+
+// checkUsable returns an error unless the template has a type, and is enabled.
+func (t *template) checkUsable(name, wantedType string) error {
+	if !t.Enabled {
+		return iot.Kind("TemplateDisabled").Errorf("the template %s is not enabled", name)
+	}
+	return t.checkType(name, wantedType)
+}
 
 // Provisioning manages provisioning templates, and registers devices by them. Its methods have the
 // names of AWS's API calls. A template's hook is a web service that allows or refuses each device.
@@ -101,6 +144,10 @@ type Provisioning struct {
 	putTemplateOp shard.Change[*NewTemplate]
 	// deleteTemplateOp deletes a template.
 	deleteTemplateOp shard.Change[struct{}]
+	// addVersionOp adds a version to a template, and returns its id.
+	addVersionOp *shard.Op[*NewVersion, int]
+	// deleteVersionOp deletes the version with an id.
+	deleteVersionOp shard.Change[int]
 
 	// mu guards hookFaults.
 	mu sync.Mutex
@@ -113,7 +160,7 @@ type Provisioning struct {
 func New(
 	log *slog.Logger, s *shard.Service, r *registry.Registry, hookPolicy func(string) reach.Policy,
 ) *Provisioning {
-	return &Provisioning{
+	p := &Provisioning{
 		log: log, shards: s, registry: r, hookPolicy: hookPolicy,
 		limiter:       rate.NewLimiter(requestsPerSecond, requestsPerSecond),
 		hookFaults:    make(map[[2]string]HookFault),
@@ -126,7 +173,12 @@ func New(
 				templates.Put(tx, nil)
 				return nil
 			}),
+		addVersionOp:    shard.NewOp(s, "add-template-version", addVersion),
+		deleteVersionOp: shard.NewChange(s, "delete-template-version", deleteVersion),
 	}
+	r.CheckTemplate = p.checkTemplateOfCA
+	r.Provision = p.provisionJustInTime
+	return p
 }
 
 // Purge removes the templates of a tenant.
@@ -139,7 +191,7 @@ func putTemplate(tx *shard.Tx, in *NewTemplate) error {
 	case t == nil && in.Body == "":
 		return iot.Missing("template", tx.Key)
 	case t == nil:
-		t = &template{Body: in.Body, Created: tx.Now.Unix()}
+		t = &template{Body: in.Body, JustInTime: in.Type == justInTime, Created: tx.Now.Unix()}
 	case in.Body != "":
 		return iot.Exists.Errorf("the template %s exists", tx.Key)
 	}
@@ -151,6 +203,19 @@ func putTemplate(tx *shard.Tx, in *NewTemplate) error {
 	if in.RemoveHook {
 		t.Hook = nil
 	}
+	if t.Hook != nil && t.JustInTime {
+		return iot.InvalidRequest.Errorf("a template of the type JITP cannot have a hook")
+	}
+	if t.Hook.isLambda() && t.Enabled {
+		return iot.InvalidRequest.Errorf("Unio cannot call the Lambda function of the hook, so the " +
+			"template cannot be enabled: give an http or https URL as the targetArn, or leave the " +
+			"template disabled until you have one")
+	}
+	if in.DefaultVersion != 0 {
+		if err := t.setDefault(tx.Key, in.DefaultVersion); err != nil {
+			return err
+		}
+	}
 	templates.Put(tx, t)
 	return nil
 }
@@ -158,7 +223,7 @@ func putTemplate(tx *shard.Tx, in *NewTemplate) error {
 // checkHook returns an error if a hook's URL is malformed, or names a host that the tenant may not
 // reach. h may be nil.
 func (p *Provisioning) checkHook(c iot.Call, h *Hook) error {
-	if h == nil {
+	if h == nil || h.isLambda() {
 		return nil
 	}
 	u, err := url.Parse(h.URL)
@@ -171,35 +236,57 @@ func (p *Provisioning) checkHook(c iot.Call, h *Hook) error {
 	return nil
 }
 
-// CreateProvisioningTemplate checks the template as far as it can without parameters.
+// checkBody checks the text of a template as far as it can without parameters.
+func (p *Provisioning) checkBody(text string) error {
+	b, err := parseBody(text)
+	if err != nil {
+		return err
+	}
+	if b.needsLevel5() {
+		const feature = "BillingGroup, ThingPrincipalType and OverrideSettings for Status"
+		if err := p.shards.RequireLevel5(feature); err != nil {
+			return err
+		}
+	}
+	return b.checkPolicies(p.registry.CheckPolicy)
+}
+
+// CreateProvisioningTemplate creates a template with its first version.
 func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (iot.Object, error) {
-	b, err := parseBody(in.Body)
-	if err == nil {
-		err = b.checkPolicies()
-	}
-	if cmp.Or(in.Type, fleetProvisioning) != fleetProvisioning {
-		err = iot.InvalidRequest.Errorf("Unio has only the type %s", fleetProvisioning)
-	}
 	var failure iot.FirstError
 	failure.Add(iot.TemplateName.Check(in.Name))
-	failure.Add(err)
+	switch in.Type {
+	case "", fleetProvisioning:
+	case justInTime:
+		failure.Add(p.shards.RequireLevel5("templates of the type JITP"))
+	default:
+		failure.Add(iot.InvalidRequest.Errorf("expected the type %s or %s, not %.40q",
+			fleetProvisioning, justInTime, in.Type))
+	}
+	failure.Add(p.checkBody(in.Body))
 	failure.Add(p.checkHook(c, in.Hook))
 	if err := failure.Err(); err != nil {
 		return nil, err
 	}
 	return iot.Object{
-		"templateName": in.Name, "templateArn": templateARN(in.Name), "defaultVersionId": 1,
+		"templateName": in.Name, "templateArn": templateARN(in.Name),
+		"defaultVersionId": firstVersion,
 	}, p.putTemplateOp.Do(c, in.Name, in)
 }
 
 func templateARN(name string) string { return iot.ARN("provisioningtemplate/" + name) }
 
-// UpdateProvisioningTemplate changes all but the body.
+// UpdateProvisioningTemplate changes the settings of a template, and its default version.
 func (p *Provisioning) UpdateProvisioningTemplate(
 	c iot.Call, in *TemplateChange,
 ) (iot.Object, error) {
 	if err := p.checkHook(c, in.Hook); err != nil {
 		return nil, err
+	}
+	if in.DefaultVersion != 0 && in.DefaultVersion != firstVersion {
+		if err := p.requireVersions(); err != nil {
+			return nil, err
+		}
 	}
 	return nil, p.putTemplateOp.Do(c, in.Name, &NewTemplate{TemplateChange: *in})
 }
@@ -207,7 +294,7 @@ func (p *Provisioning) UpdateProvisioningTemplate(
 func (t *template) summary(name string) iot.Object {
 	return iot.Object{
 		"templateName": name, "templateArn": templateARN(name), "enabled": t.Enabled,
-		"creationDate": t.Created, "lastModifiedDate": t.Updated, "type": fleetProvisioning,
+		"creationDate": t.Created, "lastModifiedDate": t.Updated, "type": t.typeName(),
 	}.With("description", t.Description)
 }
 
@@ -223,7 +310,7 @@ func (p *Provisioning) DescribeProvisioningTemplate(
 	if t.Hook != nil {
 		o["preProvisioningHook"] = t.Hook
 	}
-	return o.With("defaultVersionId", 1), nil
+	return o.With("defaultVersionId", t.versions().DefaultID), nil
 }
 
 // ListProvisioningTemplates returns templates in the order of their names.
@@ -233,10 +320,13 @@ func (p *Provisioning) ListProvisioningTemplates(c iot.Call, in *iot.Page) (iot.
 	return iot.Object{"templates": items}.With("nextToken", next), err
 }
 
-// DeleteProvisioningTemplate deletes a template.
+// DeleteProvisioningTemplate deletes a template with its versions, unless a CA names it.
 func (p *Provisioning) DeleteProvisioningTemplate(
 	c iot.Call, in *TemplateName,
 ) (iot.Object, error) {
+	if err := p.checkNotNamedByCA(c, in.Name); err != nil {
+		return nil, err
+	}
 	p.recordHookResult(c.Tenant, in.Name, nil)
 	return nil, p.deleteTemplateOp.Do(c, in.Name, struct{}{})
 }

@@ -34,6 +34,8 @@ type provisioningPlan struct {
 	overrides overrideSettings
 	// certificateProperties has the Properties of the template's certificate, by name.
 	certificateProperties map[string]string
+	// statusOverride says what happens if the certificate has another status, and is not pending.
+	statusOverride string
 	// policies are attached to the certificate. One without a document must exist already.
 	policies []registry.NewPolicy
 	// deviceConfiguration is sent to the device in the response.
@@ -75,6 +77,7 @@ func (b *templateBody) evaluate(values, deviceValues map[string]string) (*provis
 		case certificateResourceType:
 			p.certificateProperties = texts(properties)
 			p.certificateResource = name
+			p.statusOverride = r.OverrideSettings.Status
 		case thingResourceType:
 			p.thing = &registry.NewThing{
 				ThingName: registry.ThingName{Name: e.text(properties["ThingName"])},
@@ -121,6 +124,30 @@ func (p *provisioningPlan) certificateStatus() (string, error) {
 	return status, nil
 }
 
+// statusAfter returns the status that a certificate gets which is registered with a status already.
+func (p *provisioningPlan) statusAfter(current string) (string, error) {
+	wanted, err := p.certificateStatus()
+	switch {
+	case err != nil:
+		return "", err
+	case current == registry.Revoked:
+		return "", iot.CertificateState.Errorf("the certificate is revoked")
+	case current == registry.Pending || current == wanted:
+		return wanted, nil
+	case p.statusOverride == overrideFail:
+		return "", iot.Conflict.Errorf("the certificate is %s: see the template's OverrideSettings",
+			current)
+	case p.statusOverride == overrideDoNothing || wanted == registry.Pending:
+		return current, nil
+	}
+	return wanted, nil
+}
+
+// attachmentType returns how the certificate is attached to the thing.
+func (p *provisioningPlan) attachmentType() registry.AttachmentType {
+	return registry.AttachmentType{Type: p.certificateProperties["ThingPrincipalType"]}
+}
+
 func parseStatus(text string) (string, error) {
 	status := strings.ToUpper(cmp.Or(text, registry.Active))
 	if !slices.Contains([]string{registry.Active, registry.Inactive, registry.Pending}, status) {
@@ -133,6 +160,7 @@ func parseStatus(text string) (string, error) {
 // It changes nothing.
 func (p *Provisioning) checkPlan(c iot.Call, plan *provisioningPlan) error {
 	var failure iot.FirstError
+	failure.Add(plan.attachmentType().Check())
 	for _, group := range plan.groups {
 		_, err := registry.Groups.Require(p.shards, c, "group", group)
 		failure.Add(err)
@@ -142,10 +170,26 @@ func (p *Provisioning) checkPlan(c iot.Call, plan *provisioningPlan) error {
 			_, err := p.registry.GetPolicy(c, &registry.VersionID{PolicyName: policy.PolicyName})
 			failure.Add(err)
 		} else {
-			failure.Add(policy.Check())
+			failure.Add(p.registry.CheckPolicy(&policy))
 		}
 	}
 	return failure.Err()
+}
+
+// checkDevicePlan is checkPlan for a plan that must be about the certificate of the device that is
+// being provisioned. It returns the status that the certificate gets in the end.
+func (p *Provisioning) checkDevicePlan(
+	c iot.Call, plan *provisioningPlan, certID string,
+) (status string, _ error) {
+	if plan.certificateProperties["CertificateId"] != certID {
+		return "", iot.InvalidRequest.Errorf(`the template: expected the CertificateId {"Ref": %q}`,
+			certificateIDParameter)
+	}
+	status, err := plan.certificateStatus()
+	if err != nil {
+		return "", err
+	}
+	return status, p.checkPlan(c, plan)
 }
 
 // applyPlan carries out a plan, except for activating the certificate. It is safe to repeat.
@@ -156,8 +200,10 @@ func (p *Provisioning) applyPlan(c iot.Call, plan *provisioningPlan, certID stri
 	if plan.thing != nil {
 		err = p.applyThing(c, plan)
 		if err == nil {
-			_, err = r.AttachThingPrincipal(c,
-				&registry.Attachment{ThingName: plan.thing.ThingName, Principal: key})
+			_, err = r.AttachThingPrincipal(c, &registry.Attachment{
+				ThingName: plan.thing.ThingName, Principal: key,
+				AttachmentType: plan.attachmentType(),
+			})
 		}
 	}
 	for i := 0; i < len(plan.policies) && err == nil; i++ {
@@ -258,7 +304,7 @@ func (p *Provisioning) RegisterThing(
 	if plan.thing != nil {
 		failure.Add(authorize(plan.thing.Name))
 	}
-	status, err := plan.certificateStatus()
+	_, err = plan.certificateStatus()
 	failure.Add(err)
 	failure.Add(p.checkPlan(c, plan))
 	if err := failure.Err(); err != nil {
@@ -273,13 +319,14 @@ func (p *Provisioning) RegisterThing(
 		return nil, err
 	}
 	principal, err := registry.Principals.Require(p.shards, c, "principal", registry.Certificate+id)
-	if err == nil && principal.Status == registry.Revoked {
-		err = iot.CertificateState.Errorf("the certificate is revoked")
+	if err != nil {
+		return nil, err
 	}
+	status, err := plan.statusAfter(principal.Status)
 	if err == nil {
 		err = p.applyPlan(c, plan, id)
 	}
-	if err == nil && status != principal.Status && status != registry.Pending {
+	if err == nil && status != principal.Status {
 		_, err = p.registry.UpdateCertificate(c,
 			&registry.StatusChange{CertificateID: registry.CertificateID{ID: id}, Status: status})
 	}

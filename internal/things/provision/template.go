@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/registry"
 )
 
 const (
@@ -32,10 +33,12 @@ const (
 
 // allowedProperties has the names of the properties that each type of resource may have.
 var allowedProperties = map[string][]string{
-	thingResourceType: {"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups"},
+	thingResourceType: {
+		"ThingName", "AttributePayload", "ThingTypeName", "ThingGroups", "BillingGroup",
+	},
 	certificateResourceType: {
 		"CertificateId", "CertificateSigningRequest", "CertificatePem",
-		"CACertificatePem", "Status",
+		"CACertificatePem", "Status", "ThingPrincipalType",
 	},
 	policyResourceType: {"PolicyName", "PolicyDocument"},
 }
@@ -64,13 +67,13 @@ type templateBody struct {
 		Type string
 		// Properties describe the resource. Their values may use functions.
 		Properties map[string]any
-		// OverrideSettings matter only for a thing.
+		// OverrideSettings matter only for a thing or a certificate.
 		OverrideSettings overrideSettings
 	}
 }
 
-// overrideSettings say what happens to the properties of a thing that exists already. Each is FAIL,
-// REPLACE, MERGE, DO_NOTHING or empty.
+// overrideSettings say what happens to the properties of a resource that exists already. Each is
+// FAIL, REPLACE, MERGE, DO_NOTHING or empty.
 type overrideSettings struct {
 	// AttributePayload applies if the thing has other attributes. Empty means FAIL.
 	AttributePayload string
@@ -78,6 +81,22 @@ type overrideSettings struct {
 	ThingTypeName string
 	// ThingGroups applies if the thing is in other groups. Empty means MERGE.
 	ThingGroups string
+	// Status applies if the certificate has another status, and is not pending. Empty means REPLACE.
+	Status string
+}
+
+// check returns an error for an unknown setting.
+func (o overrideSettings) check() error {
+	known := []string{"", overrideFail, overrideReplace, overrideMerge, overrideDoNothing}
+	for _, setting := range []string{o.AttributePayload, o.ThingTypeName, o.ThingGroups, o.Status} {
+		if !slices.Contains(known, setting) {
+			return errors.New("expected the OverrideSettings FAIL, REPLACE, MERGE or DO_NOTHING")
+		}
+	}
+	if o.Status == overrideMerge {
+		return errors.New("expected FAIL, REPLACE or DO_NOTHING in the OverrideSettings for Status")
+	}
+	return nil
 }
 
 func parseBody(text string) (*templateBody, error) {
@@ -126,13 +145,12 @@ func (b *templateBody) check() error {
 		if _, err := parseStatus(status); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		o := r.OverrideSettings
-		for _, setting := range []string{o.AttributePayload, o.ThingTypeName, o.ThingGroups} {
-			if !slices.Contains([]string{
-				"", overrideFail, overrideReplace, overrideMerge, overrideDoNothing,
-			}, setting) {
-				return fmt.Errorf("%s: expected the OverrideSettings FAIL, REPLACE, MERGE or DO_NOTHING", name)
-			}
+		principalType, _ := r.Properties["ThingPrincipalType"].(string)
+		if err := (registry.AttachmentType{Type: principalType}).Check(); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if err := r.OverrideSettings.check(); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	if counts[certificateResourceType] != 1 || counts[thingResourceType] > 1 {
@@ -141,8 +159,21 @@ func (b *templateBody) check() error {
 	return b.checkFunctions(b.DeviceConfiguration)
 }
 
-// checkPolicies checks the documents that do not depend on parameters. A request checks the others.
-func (b *templateBody) checkPolicies() error {
+// needsLevel5 reports whether a node of release 0.3.0 would fail to parse the template.
+func (b *templateBody) needsLevel5() bool {
+	for _, r := range b.Resources {
+		_, hasBillingGroup := r.Properties["BillingGroup"]
+		_, hasPrincipalType := r.Properties["ThingPrincipalType"]
+		if hasBillingGroup || hasPrincipalType || r.OverrideSettings.Status != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// checkPolicies calls check for the documents that do not depend on parameters. A request checks
+// the others.
+func (b *templateBody) checkPolicies(check func(*registry.NewPolicy) error) error {
 	for _, name := range slices.Sorted(maps.Keys(b.Resources)) {
 		e := &evaluator{templateBody: &templateBody{Mappings: b.Mappings}}
 		document := e.eval(b.Resources[name].Properties["PolicyDocument"])
@@ -150,7 +181,7 @@ func (b *templateBody) checkPolicies() error {
 		if e.err != nil || p.Document == "" {
 			continue
 		}
-		if err := p.Check(); err != nil {
+		if err := check(&p); err != nil {
 			return iot.InvalidRequest.Errorf("the template: %s: %v", name, err)
 		}
 	}

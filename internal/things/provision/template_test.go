@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/uniomq/unio/internal/things/policy"
+	"github.com/uniomq/unio/internal/things/registry"
 )
 
 func evaluate(expression string) (string, error) {
@@ -50,6 +53,10 @@ func TestFunctionsOfTemplates(t *testing.T) {
 
 func TestATemplateIsRefusedForAPolicyThatNeedsNoParameters(t *testing.T) {
 	t.Parallel()
+	check := func(p *registry.NewPolicy) error {
+		_, err := policy.Parse(p.Name, p.Document)
+		return err
+	}
 	for document, refused := range map[string]bool{
 		`{"Statement":[{"Effect":"Allow","Action":"*","NotResource":"*"}]}`:      true,
 		`{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`:         false,
@@ -61,7 +68,7 @@ func TestATemplateIsRefusedForAPolicyThatNeedsNoParameters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := b.checkPolicies(); (err != nil) != refused {
+		if err := b.checkPolicies(check); (err != nil) != refused {
 			t.Errorf("%s: %v", document, err)
 		}
 	}

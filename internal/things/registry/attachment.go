@@ -85,7 +85,7 @@ func (r *Registry) linkThing(tx *shard.Tx, link attachmentChange) error {
 		if p.Exclusive != wasExclusive {
 			r.announceChange.Add(tx, tx.Key)
 		}
-		return link.apply(&p.Things, maxThings, "things of a principal")
+		return r.changeThings(tx, p, link.listChange)
 	})
 }
 
@@ -94,6 +94,10 @@ func (r *Registry) linkThing(tx *shard.Tx, link attachmentChange) error {
 func (p *Principal) checkExclusivity(link attachmentChange) error {
 	if !link.Add || !link.Exclusive && !p.Exclusive {
 		return nil
+	}
+	if p.OverflowCount > 0 {
+		return iot.InvalidRequest.Errorf("a principal with an exclusive thing can have no " +
+			"other thing: detach the others first")
 	}
 	for _, other := range p.Things {
 		if other != link.Name {
@@ -191,6 +195,10 @@ func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object,
 		return nil, iot.InvalidRequest.Errorf("the thing is attached as %s: detach it first",
 			attachmentTypeName(p.Exclusive))
 	}
+	link := attachmentChange{listChange{Name: in.Name, Add: true}, exclusive}
+	if err := p.checkExclusivity(link); err != nil {
+		return nil, err
+	}
 	return nil, r.changeAttachment(c, in, true, exclusive)
 }
 
@@ -236,8 +244,8 @@ func (r *Registry) ListPrincipalThings(c iot.Call, in *PrincipalPage) (iot.Objec
 	if err != nil {
 		return nil, err
 	}
-	page, next := PageOf(p.Things, in.Page)
-	return iot.Object{"things": page}.With("nextToken", next), nil
+	page, next, err := r.pageOfThings(c, p, in)
+	return iot.Object{"things": page}.With("nextToken", next), err
 }
 
 // TypedThingPage has the parameters of the API call ListThingPrincipalsV2.
@@ -285,9 +293,9 @@ func (r *Registry) ListPrincipalThingsV2(c iot.Call, in *TypedPrincipalPage) (io
 	if !in.admits(p.Exclusive) {
 		return iot.Object{"principalThingObjects": []any{}}, nil
 	}
-	page, next := PageOf(p.Things, in.Page)
+	page, next, err := r.pageOfThings(c, p, &in.PrincipalPage)
 	items := iot.Map(page, func(name string) iot.Object {
 		return iot.Object{"thingName": name, "thingPrincipalType": attachmentTypeName(p.Exclusive)}
 	})
-	return iot.Object{"principalThingObjects": items}.With("nextToken", next), nil
+	return iot.Object{"principalThingObjects": items}.With("nextToken", next), err
 }

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"crypto/rsa"
 	"crypto/x509"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -215,6 +216,10 @@ func (r *Registry) checkNewCA(in *NewCA) (*x509.Certificate, error) {
 		return nil, iot.BadCertificate.Errorf(
 			"caCertificate: expected a certificate with the basic constraint CA:TRUE")
 	}
+	// The size of the key bounds the work for checking a certificate that claims this issuer.
+	if key, ok := cert.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > 4*rsaBits {
+		return nil, iot.BadCertificate.Errorf("caCertificate: expected at most 8,192 bits in the key")
+	}
 	return cert, in.Config.check()
 }
 
@@ -336,6 +341,19 @@ func (r *Registry) ListCACertificates(c iot.Call, in *CAQuery) (iot.Object, erro
 			}
 			return ca.summary(id)
 		})
+}
+
+// CAWithTemplate returns the id of a CA that names a template, or "" if there is none.
+func (r *Registry) CAWithTemplate(c iot.Call, template string) (id string, _ error) {
+	err := cas.Each(r.shards, c, "", func(page []shard.Entry[CA]) error {
+		for _, entry := range page {
+			if entry.Record.Config.TemplateName == template {
+				id = entry.Key
+			}
+		}
+		return nil
+	})
+	return id, err
 }
 
 // CAPage has the parameters of the API call ListCertificatesByCA.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/uniomq/unio/internal/things/iot"
@@ -27,10 +28,10 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 	var groups map[string]*Group
 	// direct includes deleted groups, because they may be restored.
 	var direct []string
-	if slices.Contains(p.Things, f.ClientID) {
-		t, err := Things.Read(r.shards, c, f.ClientID)
+	if name := p.candidateThing(f.ClientID); name != "" {
+		t, err := Things.Read(r.shards, c, name)
 		if t != nil && slices.Contains(t.Principals, key) {
-			f.Thing = f.ClientID
+			f.Thing = name
 			f.ThingType = t.Type
 			f.Attributes = t.Attributes
 			direct = t.Groups
@@ -46,6 +47,7 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 	g.Groups = slices.Compact(g.Groups)
 	stored, err := policies.ReadAll(r.shards, c, g.Policies...)
 	if err == nil && p.PEM != "" {
+		f.CertificateID = strings.TrimPrefix(key, Certificate)
 		f.Certificate, err = ParseCertificate(p.PEM)
 	}
 	var all []*policy.Policy
@@ -63,6 +65,20 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 	g.Rights = policy.Bind(all, &f)
 	g.LacksAddress = f.LacksAddress
 	return g, nil
+}
+
+// candidateThing returns the name of the only thing that can be the thing of a client, or "". The
+// thing's own record decides whether it is. An HTTP request has no client id, and so no thing.
+func (p *Principal) candidateThing(clientID string) string {
+	switch {
+	case clientID == "":
+		return ""
+	case p.Exclusive:
+		return p.Things[0]
+	case slices.Contains(p.Things, clientID), p.OverflowCount > 0 && iot.ThingName.Valid(clientID):
+		return clientID
+	}
+	return ""
 }
 
 const (

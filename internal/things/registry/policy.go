@@ -47,13 +47,19 @@ type NewPolicy struct {
 	AsDefault bool `json:"setAsDefault"`
 }
 
-// Check returns the error for a name or a document that would be refused.
-func (p *NewPolicy) Check() error {
+// CheckPolicy returns the error for a name or a document that would be refused.
+func (r *Registry) CheckPolicy(p *NewPolicy) error {
 	if err := iot.PolicyName.Check(p.Name); err != nil {
 		return err
 	}
-	_, err := policy.Parse(p.Name, p.Document)
-	return err
+	parsed, err := policy.Parse(p.Name, p.Document)
+	if err != nil {
+		return err
+	}
+	if parsed.NeedsLevel5() {
+		return r.shards.RequireLevel5("a variable or a condition of this policy")
+	}
+	return nil
 }
 
 // VersionID has the parameters of the API calls about one version.
@@ -177,7 +183,7 @@ func (p *storedPolicy) describe(name string, i int) iot.Object {
 func (r *Registry) checkAndStorePolicy(
 	c iot.Call, op *shard.Op[*NewPolicy, *storedPolicy], in *NewPolicy,
 ) (iot.Object, error) {
-	if err := in.Check(); err != nil {
+	if err := r.CheckPolicy(in); err != nil {
 		return nil, err
 	}
 	p, err := op.Do(c, in.Name, in)

@@ -29,7 +29,8 @@ const (
 const (
 	// maxPolicies is the number of policies that can be attached to a principal or a group.
 	maxPolicies = 10
-	// maxThings is the number of things that can be attached to a principal.
+	// maxThings is the number of things in the record of a principal. Only a certificate can have
+	// more: see overflow.go.
 	maxThings = 1000
 )
 
@@ -41,8 +42,10 @@ type Principal struct {
 	Created int64 `json:"created"`
 	// Policies has the sorted names of the attached policies.
 	Policies []string `json:"policies,omitempty"`
-	// Things has the sorted names of the attached things.
+	// Things has the sorted names of up to maxThings attached things.
 	Things []string `json:"things,omitempty"`
+	// OverflowCount is the number of further attached things, which are in the table overflow.
+	OverflowCount int `json:"overflow,omitempty"`
 	// Exclusive is true if Things has one thing, and no other may be attached. That thing is the
 	// thing of the principal's clients, whatever their client ids are.
 	Exclusive bool `json:"exclusive,omitempty"`
@@ -85,6 +88,7 @@ type principalOps struct {
 	deletePrincipal shard.Change[bool]
 	attachmentOps
 	caOps
+	justInTimeOps
 	// claimCertificate checks the secret token by which a device proves, during provisioning, that
 	// a new certificate is its own. It also records the request that has used the token.
 	claimCertificate *shard.Op[claimStep, *Principal]
@@ -101,6 +105,16 @@ func (r *Registry) registerPrincipalOps() {
 	r.registerAttachmentOps()
 	r.registerClaimOps()
 	r.registerCAOps()
+	r.registerJustInTimeOps()
+}
+
+// purgePrincipals removes the principals of a tenant, and what belongs to their certificates.
+func (r *Registry) purgePrincipals(c iot.Call) error {
+	var failure iot.FirstError
+	failure.Add(Principals.Purge(r.shards, c, nil))
+	failure.Add(overflow.Purge(r.shards, c, nil))
+	failure.Add(r.purgeCAs(c))
+	return failure.Err()
 }
 
 // putPrincipal is the function of the Op createPrincipal.
@@ -151,6 +165,8 @@ func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 		return iot.CertificateState.Errorf("the certificate must be deactivated first")
 	case p.PEM != "" && len(p.Things) > 0:
 		return iot.DeleteConflict.Errorf("it is attached to the thing %s", p.Things[0])
+	case p.OverflowCount > 0:
+		return iot.DeleteConflict.Errorf("it is attached to %d things", p.OverflowCount)
 	case len(p.Policies) > 0 && !force:
 		return iot.DeleteConflict.Errorf("it has the policy %s", p.Policies[0])
 	default:
