@@ -92,6 +92,18 @@ func TestFlowsOfTenantsNeedVersion2(t *testing.T) {
 	}
 }
 
+// An earlier release would drop the rules with its next change, and run the disabled ones.
+func TestTopicRulesNeedVersion3(t *testing.T) {
+	was := golden.Read(t, "flows-3-rules.json", nil)
+	m, err := parseMade(was)
+	if err != nil || m.stateOfRule("hot") != "disabled" {
+		t.Fatal(m, err)
+	}
+	if now, err := m.encode(); err != nil || !bytes.Equal(now, bytes.TrimSpace(was)) {
+		t.Errorf("it is written as %s: %v", now, err)
+	}
+}
+
 func TestATenantLearnsNoAddressOfTheNode(t *testing.T) {
 	from := &source{File: new(flowfile.File), tenant: "acme"}
 	for text, want := range map[string]string{

@@ -80,6 +80,38 @@ func TestThingsTypesAndGroups(t *testing.T) {
 		GET /role-aliases => 400 UnknownOperationException`)
 }
 
+func TestATypeAndTheGroupsOfAThingAreUpdated(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	var ten []string
+	for i := range 10 {
+		s.script(fmt.Sprint("POST /thing-groups/g", i))
+		ten = append(ten, fmt.Sprintf(`"g%d"`, i))
+	}
+	s.script(strings.NewReplacer("TEN", strings.Join(ten, ","),
+		"UPDATE", `PUT /thing-groups/updateThingGroupsForThing {"thingName":"a",`).Replace(`
+		POST /thing-types/lamp {"thingTypeProperties":{"searchableAttributes":["k"]}}
+		PATCH /thing-types/lamp {"thingTypeProperties":{"thingTypeDescription":"x"}}
+		GET /thing-types/lamp => {"thingTypeDescription":"x","searchableAttributes":["k"]}
+		PATCH /thing-types/lamp {"thingTypeProperties":{"mqtt5Configuration":{}}} => 400 ...mqtt5
+		PATCH /thing-types/none => 404
+		POST /things/a
+		POST /thing-groups/new
+		GET /thing-groups/new => "thingGroupProperties":{}
+		UPDATE"thingGroupsToAdd":["g0","none"]} => 404
+		GET /things/a/thing-groups => "thingGroups":[]
+		UPDATE"thingGroupsToAdd":[TEN]}
+		UPDATE"thingGroupsToAdd":["new"]} => 410
+		UPDATE"thingGroupsToAdd":["new"],"thingGroupsToRemove":["new"]} => 400
+		UPDATE"thingGroupsToAdd":["new"],"thingGroupsToRemove":[TEN]}
+		GET /thing-groups/g9/things => "things":[]
+		GET /thing-groups/new/things => "things":["a"]
+		POST /policies/p {"policyDocument":` + policy("Allow iot:* thing/a") + "}"))
+	s.do("POST", "/thing-keys", object{"name": "of-a", "policies": []string{"p"}}, &s.key)
+	s.script(`PUT /thing-groups/updateThingGroupsForThing \
+			{"thingName":"a","thingGroupsToAdd":["g0"]} => 403 ...thinggroup/g0`)
+}
+
 func TestCertificatesAndPolicies(t *testing.T) {
 	t.Parallel()
 	s := start(t)

@@ -151,6 +151,9 @@ func TestRulesOfOthersAreImported(t *testing.T) {
 		{ofAWS(`"http": {"url": "https://h/", "auth": {"sigv4": {"serviceName": "s"}}}`), "", "auth.sigv4.serviceName is not"},
 		{ofAWS(`"kinesis": {"streamName": "s-${topic(2)}"}`), "", "stream cannot be a template"},
 		{ofAWS(`"s3": {"bucketName": "b", "key": "k", "cannedAcl": "private"}`), "", "s3.cannedAcl is not"},
+		{ofAWS(`"sqs": {"queueUrl": "q", "useBase64": true}`), "", "sqs.useBase64 is not"},
+		{ofAWS(`"sns": {"targetArn": "t", "messageFormat": "JSON"}`), `message_format = "json"`, "region"},
+		{ofAWS(`"lambda": {"functionArn": "f"}`), `function = "f"`, "region"},
 		{`{"sql": "SELECT conn_props FROM '$events/client_connected'"}`, "", "always missing"},
 	} {
 		out, left, status := run(c.rule, "import", "-")

@@ -14,7 +14,7 @@ import (
 
 // Missing is the kind of the error for a rule that does not exist. AWS has no
 // ResourceNotFoundException for rules, and its tools expect this one.
-const Missing = iot.Kind("Unauthorized")
+const Missing = iot.Unauthorized
 
 var ruleName = iot.NameRule{Field: "ruleName", Punctuation: "_", MaxLength: 128}
 
@@ -84,7 +84,7 @@ func asAWSError(err error) error {
 	case errors.Is(err, topicrule.ErrExists):
 		return iot.Exists.Errorf("%v", err)
 	case errors.Is(err, topicrule.ErrSQL):
-		return iot.Kind("SqlParse").Errorf("%v", err)
+		return iot.BadSQL.Errorf("%v", err)
 	case errors.Is(err, topicrule.ErrInvalid):
 		return iot.InvalidRequest.Errorf("%v", err)
 	}

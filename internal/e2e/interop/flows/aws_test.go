@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -108,6 +109,44 @@ func (w *world) sqs() *target {
 		name: "sqs", connector: f.service("sqs"), action: "queue_url = 't'", content: got.String,
 		bad: noNumber, throttles: f.with("RequestThrottled", batch(0.5)),
 		faults: f.missing("QueueDoesNotExist"),
+	})
+}
+
+func (w *world) sns() *target {
+	got := new(testenv.Buffer)
+	refusal := func(code string) string {
+		return "<ErrorResponse><Error><Code>" + code + "</Code></Error></ErrorResponse>"
+	}
+	f := w.standIn(signed, `^/ Action=Publish&Message=[^&]+&TopicArn=t&Version=2010-03-31$`,
+		func(_ *http.Request, body string) (int, string) {
+			form, err := url.ParseQuery(body)
+			if err != nil || isBad(form.Get("Message")) {
+				return http.StatusBadRequest, refusal("ParameterValueInvalid")
+			}
+			_, _ = got.Write([]byte(form.Get("Message")))
+			return 200, "<PublishResponse/>"
+		})
+	return f.complete(target{
+		name: "sns", connector: f.service("sns"), action: "target_arn = 't'", content: got.String,
+		bad: noNumber, throttles: f.with("Throttling", always(400, refusal("Throttling"))),
+		faults: f.with("NotFound", always(404, refusal("NotFound"))),
+	})
+}
+
+func (w *world) lambda() *target {
+	got := new(testenv.Buffer)
+	f := w.standIn(signed, `^/2015-03-31/functions/f%3Alive/invocations `+result+"$",
+		func(r *http.Request, body string) (int, string) {
+			if isBad(body) || r.Header.Get("X-Amz-Invocation-Type") != "Event" {
+				return http.StatusRequestEntityTooLarge, `{"Type":"User"}`
+			}
+			_, _ = got.Write([]byte(body))
+			return http.StatusAccepted, ""
+		})
+	return f.complete(target{
+		name: "lambda", connector: f.service("lambda"), action: "function = 'f:live'",
+		content: got.String, bad: noNumber,
+		faults: f.with("not found", always(404, `{"Message":"Function not found: f:live"}`)),
 	})
 }
 

@@ -57,6 +57,8 @@ var table = []struct {
 	{"s3", false, one((*world).s3)},
 	{"minio", true, one((*world).minIO)},
 	{"sqs", false, one((*world).sqs)},
+	{"sns", false, one((*world).sns)},
+	{"lambda", false, one((*world).lambda)},
 	{"dynamodb", false, one((*world).dynamoDB)},
 	{"kinesis", false, one((*world).kinesis)},
 }
