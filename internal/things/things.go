@@ -241,11 +241,7 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 		add(adminapi.SeverityError, n, "requests are refused", registry.ErrLocked)
 	}
 	for _, f := range t.Provisioning.HookFaults() {
-		subject := f.Template
-		if f.Tenant != "" {
-			subject += " in the tenant " + f.Tenant
-		}
-		add(adminapi.SeverityWarning, f.Count, "the provisioning hook of "+subject+" fails", f.Err)
+		add(adminapi.SeverityWarning, f.Count, f.Summary(), f.Err)
 	}
 	return all
 }

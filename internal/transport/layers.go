@@ -43,6 +43,7 @@ type layerStack struct {
 	// fileChanges counts how often new files were put in force.
 	fileChanges atomic.Uint64
 	unloaded    atomic.Bool // the files have changed, and are broken
+	things      bool        // the option things is on
 }
 
 // openAllLayers returns the layers of each listener; nil for a listener that needs none. If the
@@ -108,7 +109,7 @@ func (s *Listening) keptLayers(l config.Listener) *layerStack {
 			continue
 		}
 		if reflect.DeepEqual(open.layers.config.Load().TLS, l.TLS) {
-			ls := &layerStack{certs: open.layers.certs}
+			ls := &layerStack{certs: open.layers.certs, things: open.layers.things}
 			ls.config.Store(&l)
 			return ls
 		}
@@ -155,7 +156,7 @@ func openLayers(
 	keyLog io.Writer,
 	warn func(option, file, text string),
 ) (*layerStack, error) {
-	ls := &layerStack{}
+	ls := &layerStack{things: cfg.Things}
 	ls.config.Store(&l)
 	switch t := &l.TLS; {
 	case t.PSKHint != "":
@@ -346,8 +347,12 @@ func (ls *layerStack) identify(conn net.Conn) (*broker.Transport, error) {
 			t.TLS, t.Cipher, t.PSKIdentity =
 				tls.VersionName(s.Version), s.Suite.String(), s.Identity
 		case *tlsconn.Conn:
-			if err := describeTLS(t, conf, c.ConnectionState()); err != nil {
+			state := c.ConnectionState()
+			if err := describeTLS(t, conf, state); err != nil {
 				return t, err
+			}
+			if ls.things {
+				offerToThings(t, state)
 			}
 		case *websocket.Conn:
 			t.Forwarded = c.Forwarded()

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
@@ -18,6 +19,20 @@ func withoutSDK(tenantOf func(*broker.Client) *broker.Tenant) func(*broker.Clien
 			return nil
 		}
 		return tenantOf(c)
+	}
+}
+
+// maxOfferedCertificate is the size of the largest certificate that the registry of things accepts.
+const maxOfferedCertificate = 16 << 10
+
+// offerToThings adds the server name, which policies can test, and the client's certificate, which
+// its CA may let register.
+func offerToThings(t *broker.Transport, s tls.ConnectionState) {
+	if s.ServerName != "" {
+		offer(t).ServerName = s.ServerName
+	}
+	if len(s.PeerCertificates) > 0 && len(s.PeerCertificates[0].Raw) <= maxOfferedCertificate {
+		offer(t).DER = &s.PeerCertificates[0].Raw
 	}
 }
 

@@ -235,7 +235,8 @@ func (s *server) logIn(
 	if signature != nil {
 		// Encoding cannot fail: a signature has only strings, and times with a year of four digits.
 		text, _ := json.Marshal(signature)
-		t.Offer = &broker.Offer{Signature: string(text)}
+		serverName := cmp.Or(t.Offer, new(broker.Offer)).ServerName
+		t.Offer = &broker.Offer{Signature: string(text), ServerName: serverName}
 		if name := registry.TenantOfKey(signature.Key); name != "" && c.Tenant == nil {
 			c.Tenant = &broker.Tenant{Name: name}
 		}

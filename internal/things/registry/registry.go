@@ -108,7 +108,7 @@ func (r *Registry) Purge(c iot.Call) error {
 	failure.Add(policies.Purge(r.shards, c, purgeTargets))
 	failure.Add(Groups.Purge(r.shards, c, nil))
 	failure.Add(deletedGroups.Purge(r.shards, c, nil))
-	failure.Add(Principals.Purge(r.shards, c, nil))
+	failure.Add(r.purgePrincipals(c))
 	failure.Add(thingTypes.Purge(r.shards, c, nil))
 	return failure.Err()
 }
