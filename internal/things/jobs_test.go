@@ -188,7 +188,7 @@ func TestTimeoutsRetriesAndTheAbortThreshold(t *testing.T) {
 			"jobExecutionsRetryConfig":{"criteriaList":[{"failureType":"FAILED",
 			"numberOfRetries":1}]},
 			"abortConfig":{"criteriaList":[{"failureType":"ALL","action":"CANCEL",
-				"thresholdPercentage":30,"minNumberOfExecutedThings":5}]}`)
+				"thresholdPercentage":40,"minNumberOfExecutedThings":5}]}`)
 		l.after(2*time.Second, "IN_PROGRESS QUEUED:10")
 		l.report(`"FAILED"`, "t0", "t1", "t1")
 		l.has(call(l, l.jobs.DescribeJobExecution, `{"jobId":"j","thingName":"t0"}`),

@@ -1,7 +1,8 @@
-// Package sigv4 verifies AWS Signature Version 4, in a header or in a query.
+// Package sigv4 verifies AWS Signature Version 4, in a header or in a query, and makes presigned
+// URLs for S3.
 //
-// It takes two steps, so that the secret can be looked up in between, also on another node. [Read]
-// reduces a request to a small [Signature], and [Signature.Verify] needs nothing else.
+// Verifying takes two steps, so that the secret can be looked up in between, also on another node.
+// [Read] reduces a request to a small [Signature], and [Signature.Verify] needs nothing else.
 package sigv4
 
 import (
@@ -164,14 +165,25 @@ func mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// Verify returns an error unless the signature was made with a secret, close to now.
-func (s *Signature) Verify(secret string, now time.Time) error {
-	key, at := []byte("AWS4"+secret), s.Time.UTC().Format(timeLayout)
-	for part := range strings.SplitSeq(s.Scope, "/") {
+// signingKey derives the key for a scope from a secret.
+func signingKey(secret, scope string) []byte {
+	key := []byte("AWS4" + secret)
+	for part := range strings.SplitSeq(scope, "/") {
 		key = mac(key, part)
 	}
+	return key
+}
+
+// sign returns the signature for the hash of a canonical request. at is in the timeLayout.
+func sign(key []byte, at, scope, request string) []byte {
+	return mac(key, algorithm+"\n"+at+"\n"+scope+"\n"+request)
+}
+
+// Verify returns an error unless the signature was made with a secret, close to now.
+func (s *Signature) Verify(secret string, now time.Time) error {
+	key, at := signingKey(secret, s.Scope), s.Time.UTC().Format(timeLayout)
 	if !slices.ContainsFunc(s.Requests, func(request string) bool {
-		return hmac.Equal(s.Sum, mac(key, algorithm+"\n"+at+"\n"+s.Scope+"\n"+request))
+		return hmac.Equal(s.Sum, sign(key, at, s.Scope, request))
 	}) {
 		return ErrMismatch
 	}

@@ -3,6 +3,7 @@ package awsapi
 // jobRoutes returns the operations on jobs, of the control plane and of the jobs data plane.
 func (v *Services) jobRoutes() []route {
 	const executions = " /things/{thingName}/jobs"
+	const jobTemplate = "jobtemplate/{jobTemplateId}"
 	j := v.Jobs
 	return []route{
 		{"CreateJob", "PUT /jobs/{jobId}", job, controlPlane, callHandler(j.CreateJob)},
@@ -12,6 +13,7 @@ func (v *Services) jobRoutes() []route {
 			callHandler(j.GetJobDocument),
 		},
 		{"ListJobs", "GET /jobs", all, controlPlane, callHandler(j.ListJobs)},
+		{"UpdateJob", "PATCH /jobs/{jobId}", job, controlPlane, callHandler(j.UpdateJob)},
 		{"CancelJob", "PUT /jobs/{jobId}/cancel", job, controlPlane, callHandler(j.CancelJob)},
 		{"DeleteJob", "DELETE /jobs/{jobId}", job, controlPlane, callHandler(j.DeleteJob)},
 		{
@@ -29,6 +31,23 @@ func (v *Services) jobRoutes() []route {
 		{
 			"CancelJobExecution", "PUT /things/{thingName}/jobs/{jobId}/cancel",
 			thing, controlPlane, callHandler(j.CancelJobExecution),
+		},
+		{
+			"DeleteJobExecution", "DELETE" + executions + "/{jobId}/executionNumber/{executionNumber}",
+			thing, controlPlane, callHandler(j.DeleteJobExecution),
+		},
+		{
+			"CreateJobTemplate", "PUT /job-templates/{jobTemplateId}",
+			jobTemplate, controlPlane, callHandler(j.CreateJobTemplate),
+		},
+		{
+			"DescribeJobTemplate", "GET /job-templates/{jobTemplateId}",
+			jobTemplate, controlPlane, callHandler(j.DescribeJobTemplate),
+		},
+		{"ListJobTemplates", "GET /job-templates", all, controlPlane, callHandler(j.ListJobTemplates)},
+		{
+			"DeleteJobTemplate", "DELETE /job-templates/{jobTemplateId}",
+			jobTemplate, controlPlane, callHandler(j.DeleteJobTemplate),
 		},
 		{
 			"GetPendingJobExecutions", "GET" + executions, thing, jobsDataPlane,

@@ -61,6 +61,8 @@ type deviceOps struct {
 	updateExecutionOp deviceOp
 	// cancelExecutionOp cancels one execution.
 	cancelExecutionOp deviceOp
+	// deleteExecutionOp deletes one execution.
+	deleteExecutionOp deviceOp
 }
 
 func (j *Jobs) registerDeviceOps() {
@@ -78,6 +80,7 @@ func (j *Jobs) registerDeviceOps() {
 	j.describeExecutionOp = shard.NewOp(j.shards, "describe-execution", j.describeExecution)
 	j.updateExecutionOp = shard.NewOp(j.shards, "update-execution", j.updateExecution)
 	j.cancelExecutionOp = shard.NewOp(j.shards, "cancel-execution", j.cancelExecution)
+	j.deleteExecutionOp = shard.NewOp(j.shards, "delete-execution", j.deleteExecution)
 }
 
 func listPending(tx *shard.Tx, _ *Request) (iot.Object, error) {
@@ -162,9 +165,9 @@ func (j *Jobs) describeExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 	}
 	o := e.describe(tx)
 	if r.IncludeDocument == nil || *r.IncludeDocument {
-		o["jobDocument"] = j.documentOf(tx, e)
+		o["jobDocument"], err = j.documentOf(tx, e)
 	}
-	return iot.Object{"execution": o}, nil
+	return iot.Object{"execution": o}, err
 }
 
 func (j *Jobs) updateExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
@@ -182,9 +185,9 @@ func (j *Jobs) updateExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 		o["executionState"] = e.state()
 	}
 	if r.IncludeDocument != nil && *r.IncludeDocument {
-		o["jobDocument"] = j.documentOf(tx, e)
+		o["jobDocument"], err = j.documentOf(tx, e)
 	}
-	return o, nil
+	return o, err
 }
 
 // endCanceled ends a thing's executions of canceled and deleted jobs, without waiting for the job's

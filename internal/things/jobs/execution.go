@@ -54,6 +54,11 @@ type Execution struct {
 	RetriesLeft map[string]int `json:"retries,omitempty"`
 	// RetryCount is the number of retries so far.
 	RetryCount int64 `json:"attempt,omitempty"`
+	// RetryCause is the status of the attempt before, while this attempt is a pending retry.
+	RetryCause string `json:"cause,omitempty"`
+	// Reopened is true if the thing has left the targets of a continuous job after it had failed. It
+	// then gets the job again if it returns.
+	Reopened bool `json:"reopened,omitempty"`
 	// JobCreated is when the job was created, in milliseconds since 1970. It orders executions that
 	// were queued in the same second.
 	JobCreated int64 `json:"created,omitempty"`
@@ -75,6 +80,10 @@ type queue struct {
 }
 
 func (e *Execution) isPending() bool { return e.Status == Queued || e.Status == InProgress }
+
+func (e *Execution) hasFailed() bool {
+	return e.Status == Failed || e.Status == TimedOut || e.Status == Rejected
+}
 
 // deadline returns when the execution times out, in seconds since 1970, or 0 if it does not.
 func (e *Execution) deadline() int64 {
@@ -232,7 +241,10 @@ func (j *Jobs) notify(tx *shard.Tx, before, after []*Execution) {
 	switch {
 	case len(after) > 0 && (len(before) == 0 || !after[0].isSameAttempt(before[0])):
 		next := after[0].describe(tx)
-		next["jobDocument"] = json.RawMessage(j.documentOf(tx, after[0]))
+		// Without the document the thing still learns of the job, and gets the error when it asks.
+		if text, err := j.documentOf(tx, after[0]); err == nil {
+			next["jobDocument"] = json.RawMessage(text)
+		}
 		tx.PublishJSON(topic+"-next", iot.Object{"execution": next})
 	case len(after) == 0 && len(before) > 0:
 		tx.PublishJSON(topic+"-next", iot.Object{})
@@ -251,12 +263,14 @@ func (t *queueTx) acceptOffer(o offer, record *registry.Thing) {
 	e.jobID = o.Job
 	e.Status = old.Status
 	e.Number = old.Number
+	e.RetryCause = old.RetryCause
+	mayRepeat := old.Status == Removed || old.Reopened
 	switch hadJob := old.JobUID == e.JobUID; {
 	case record == nil && !hadJob:
 		e.Number++
 		e.QueuedAt = t.Now.Unix()
 		t.setStatus(e, Removed)
-	case record != nil && (!hadJob || old.Status == Removed || old.ThingID != record.ID):
+	case record != nil && (!hadJob || mayRepeat || old.ThingID != record.ID):
 		e.ThingID = record.ID
 		t.queueAttempt(e)
 		if len(t.Pending) > maxPending {
@@ -282,7 +296,7 @@ func (t *queueTx) queueAttempt(e *Execution) {
 // retries it if that is allowed.
 func (t *queueTx) setStatus(e *Execution, status string) {
 	if e.Status != status {
-		moveCount(t.Tx, e.jobID, e.Status, status)
+		t.count(e, status)
 	}
 	e.Status = status
 	e.Revision++
@@ -314,12 +328,29 @@ func (t *queueTx) setStatus(e *Execution, status string) {
 	t.retryIfAllowed(*e)
 }
 
+// count updates the shard's counts for an execution that is about to get another status. If that
+// ends a retry, it clears the RetryCause.
+func (t *queueTx) count(e *Execution, status string) {
+	changeCounts(t.Tx, e.jobID, func(c *shardCount) {
+		c.Counts.move(e.Status, status)
+		if status != Queued && status != InProgress {
+			c.Retrying.move(e.RetryCause, "")
+			e.RetryCause = ""
+		}
+	})
+}
+
 // retryIfAllowed queues an execution again if it has failed or timed out, and has a retry left.
 func (t *queueTx) retryIfAllowed(e Execution) {
 	for _, failure := range []string{e.Status, anyFailure} {
 		if (e.Status == Failed || e.Status == TimedOut) && e.RetriesLeft[failure] > 0 {
 			e.RetriesLeft[failure]--
 			e.RetryCount++
+			// A node of an earlier release would not take the retry out of the count.
+			if t.AtLevel5() {
+				e.RetryCause = e.Status
+				changeCounts(t.Tx, e.jobID, func(c *shardCount) { c.Retrying.move("", e.Status) })
+			}
 			t.queueAttempt(&e)
 			return
 		}
@@ -336,6 +367,9 @@ func (t *queueTx) endExecution(in ending) {
 	case e.Status == InProgress:
 		// The execution may finish, but is not retried.
 		e.RetriesLeft = nil
+		executions.Of(e.jobID).Put(t.Tx, e)
+	case in.Status == Removed && e.hasFailed() && !e.Reopened && t.AtLevel5():
+		e.Reopened = true
 		executions.Of(e.jobID).Put(t.Tx, e)
 	}
 }

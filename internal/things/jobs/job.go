@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -12,8 +11,6 @@ import (
 )
 
 const (
-	// maxDocument is the size of the largest job document, in bytes.
-	maxDocument = 32 << 10
 	// maxTargets is the number of targets of one job.
 	maxTargets = 100
 	// maxContinuous is the number of continuous jobs that a tenant may have in progress.
@@ -31,6 +28,10 @@ type Job struct {
 	// Settings are the options that the job was created with, such as its rate of rollout, its
 	// timeout and its retries.
 	Settings Settings `json:"settings"`
+	// Source is the URL from which the document was read. It is empty for a document in the request.
+	Source string `json:"source,omitempty"`
+	// Template is the id of the template that the job was made from, or empty.
+	Template string `json:"template,omitempty"`
 	// Created is when the job was created, in milliseconds since 1970.
 	Created int64 `json:"created"`
 	// Updated is when the status was last set, in milliseconds since 1970.
@@ -58,8 +59,9 @@ type NewJob struct {
 	JobID
 	// Targets has the ARNs of things and groups.
 	Targets []string `json:"targets"`
-	// Document is the JSON object that the things get.
-	Document string `json:"document"`
+	// TemplateARN names a template that has the defaults for the other parameters. It may be empty.
+	TemplateARN string `json:"jobTemplateArn"`
+	Content
 	Settings
 }
 
@@ -92,6 +94,8 @@ type creation struct {
 type jobOps struct {
 	// createJobOp stores a new job, and starts its rollout.
 	createJobOp shard.Change[creation]
+	// updateJobOp replaces options of a job.
+	updateJobOp shard.Change[Options]
 	// cancelJobOp gives a job the status Canceled, and returns it.
 	cancelJobOp *shard.Op[*Cancellation, *Job]
 	// deleteJobOp marks a job as being deleted. If its argument is true, it does so even for a job
@@ -120,6 +124,7 @@ func (j *Jobs) registerJobOps() {
 		j.setStatus(tx, in.Job, InProgress)
 		return nil
 	})
+	j.updateJobOp = shard.NewChange(j.shards, "update-job", j.updateJob)
 	j.cancelJobOp = shard.NewOp(j.shards, "cancel-job", j.cancelJob)
 	j.deleteJobOp = shard.NewChange(j.shards, "delete-job", func(tx *shard.Tx, force bool) error {
 		switch job := Records.Get(tx); {
@@ -169,16 +174,21 @@ func (j *Jobs) setStatus(tx *shard.Tx, job *Job, status string) {
 
 // CreateJob creates a job, and returns before its rollout begins.
 func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
-	if err := iot.JobID.Check(in.ID); err != nil {
+	in.Selection = cmp.Or(in.Selection, selectionSnapshot)
+	if err := j.checkNewJob(in); err != nil {
 		return nil, err
 	}
-	if err := in.check(); err != nil {
+	t, templateID, err := j.findTemplate(c, in.TemplateARN)
+	if err != nil {
 		return nil, err
 	}
-	if err := in.Settings.check(); err != nil {
+	if err := j.override(c, t, in.Content, in.Options); err != nil {
 		return nil, err
 	}
-	job := &Job{UID: registry.NewID(), Settings: in.Settings}
+	job := &Job{
+		UID: registry.NewID(), Settings: Settings{in.Selection, t.Options},
+		Source: t.Content.Source, Template: templateID,
+	}
 	job.Targets = iot.Map(in.Targets, iot.Resource)
 	for _, target := range job.Targets {
 		if err := j.addTarget(c, &job.Progress, target); err != nil {
@@ -193,25 +203,21 @@ func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
 				maxContinuous)
 		}
 	}
-	return job.identity(in.ID), j.createJobOp.Do(c, in.ID, creation{job, in.Document})
+	return job.identity(in.ID), j.createJobOp.Do(c, in.ID, creation{job, t.Content.Document})
 }
 
-// check checks the targets and the document, and removes a byte order mark from the document.
-func (in *NewJob) check() error {
-	in.Document = strings.TrimPrefix(in.Document, "\ufeff")
-	if err := iot.CheckDepth([]byte(in.Document)); err != nil {
+// checkNewJob checks the parameters that a template cannot have, and the cluster's level.
+func (j *Jobs) checkNewJob(in *NewJob) error {
+	if err := iot.JobID.Check(in.ID); err != nil {
 		return err
 	}
 	switch {
 	case len(in.Targets) == 0 || len(in.Targets) > maxTargets:
 		return iot.InvalidRequest.Errorf("expected 1 to %d targets", maxTargets)
-	case len(in.Document) > maxDocument || !json.Valid([]byte(in.Document)) ||
-		!strings.HasPrefix(strings.TrimSpace(in.Document), "{"):
-		return iot.InvalidRequest.Errorf("expected a document that is a JSON object of at most 32 KiB")
-	case strings.Count(in.Document, "[")+strings.Count(in.Document, "{") > 5000:
-		return iot.InvalidRequest.Errorf("expected a document with at most 5,000 objects and arrays")
-	case strings.Contains(in.Document, "${aws:iot:"):
-		return iot.InvalidRequest.Errorf("Unio does not fill in ${aws:iot:...}: put the value there")
+	case in.Selection != selectionSnapshot && in.Selection != selectionContinuous:
+		return iot.InvalidRequest.Errorf("expected the targetSelection SNAPSHOT or CONTINUOUS")
+	case in.PresignedURLs != presignedURLConfig{}:
+		return j.shards.RequireLevel5("presignedUrlConfig")
 	}
 	return nil
 }
@@ -267,25 +273,16 @@ func (j *Jobs) DescribeJob(c iot.Call, in *JobID) (iot.Object, error) {
 		return nil, err
 	}
 	counts, err := j.Count(c, in.ID)
-	o := job.summary(in.ID).With("targets", iot.Map(job.Targets, iot.ARN)).
-		With("forceCanceled", job.ForceCanceled).With("reasonCode", job.ReasonCode).
-		With("comment", job.Comment).With("jobProcessDetails", counts.processDetails())
-	var failure iot.FirstError
-	failure.Add(err)
-	// The settings become members of the response by way of their JSON.
-	settings, err := json.Marshal(job.Settings)
-	failure.Add(err)
-	failure.Add(json.Unmarshal(settings, &o))
-	return iot.Object{"job": o}, failure.Err()
-}
-
-// GetJobDocument returns the text of a job's document.
-func (j *Jobs) GetJobDocument(c iot.Call, in *JobID) (iot.Object, error) {
-	d, err := documents.Require(j.shards, c, "job", in.ID)
 	if err != nil {
 		return nil, err
 	}
-	return iot.Object{"document": d.Text}, nil
+	o := job.summary(in.ID).With("targets", iot.Map(job.Targets, iot.ARN)).
+		With("forceCanceled", job.ForceCanceled).With("reasonCode", job.ReasonCode).
+		With("comment", job.Comment).With("jobProcessDetails", counts.processDetails())
+	if job.Template != "" {
+		o["jobTemplateArn"] = templateARN(job.Template)
+	}
+	return iot.Object{"job": o}.With("documentSource", job.Source), addMembers(o, job.Settings)
 }
 
 // JobQuery has the parameters of the API call ListJobs.

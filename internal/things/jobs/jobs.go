@@ -7,12 +7,13 @@ package jobs
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
+	"github.com/uniomq/unio/internal/things/s3"
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
@@ -48,12 +49,6 @@ const (
 	Deleting   = "DELETION_IN_PROGRESS"
 )
 
-// document is the stored form of a job's document.
-type document struct {
-	// Text is the JSON object that the job sends to its things.
-	Text string `json:"text"`
-}
-
 // Jobs has the operations on jobs and their executions, under AWS's names.
 type Jobs struct {
 	// shards reads and changes the stored data, on the nodes that own its shards.
@@ -63,29 +58,33 @@ type Jobs struct {
 	jobOps
 	executionOps
 	deviceOps
+	templateOps
 	// applyMembership is a transaction that gives a thing the continuous jobs of its groups, and
 	// ends its executions of other continuous jobs. A job is continuous if it also goes to things
 	// that join its groups later.
 	applyMembership shard.Change[membership]
-
-	// mu guards documentCache.
-	mu sync.Mutex
-	// documentCache has the texts of recently used job documents, by the job's random id.
-	documentCache map[string]string
+	// store has the objects that documents come from and link to.
+	store *s3.Store
+	// documents has the documents of recently used jobs.
+	documents documentCache
 }
 
-// New adds the operations.
+// New adds the operations. They refuse all that needs an S3 store until UseStore is called.
 func New(s *shard.Service, r *registry.Registry) *Jobs {
-	j := &Jobs{shards: s, registry: r, documentCache: make(map[string]string)}
+	j := &Jobs{shards: s, registry: r, store: s3.New(slog.New(slog.DiscardHandler))}
 	j.registerJobOps()
 	j.registerExecutionOps()
 	j.registerDeviceOps()
+	j.registerTemplateOps()
 	j.stepTimer = shard.NewTimer(s, "jobs", time.Second, j.runStep)
 	j.registerMembershipHooks()
 	return j
 }
 
-// Purge removes the jobs of a tenant. It first ends their rollouts.
+// UseStore sets the S3 store. Call it before the first operation.
+func (j *Jobs) UseStore(store *s3.Store) { j.store = store }
+
+// Purge removes the jobs and the templates of a tenant. It first ends their rollouts.
 func (j *Jobs) Purge(c iot.Call) error {
 	purgeJob := func(id string, _ *Job) error {
 		if j.shards.Started() {
@@ -103,31 +102,8 @@ func (j *Jobs) Purge(c iot.Call) error {
 	failure.Add(documents.Purge(j.shards, c, nil))
 	failure.Add(continuousJobs.Purge(j.shards, c, nil))
 	failure.Add(queues.Purge(j.shards, c, nil))
+	failure.Add(templates.Purge(j.shards, c, nil))
 	return failure.Err()
-}
-
-// documentOf returns the document of an execution's job, which may be in another shard.
-func (j *Jobs) documentOf(tx *shard.Tx, e *Execution) string {
-	const maxCached = 256
-	j.mu.Lock()
-	text, ok := j.documentCache[e.JobUID]
-	j.mu.Unlock()
-	if ok {
-		return text
-	}
-	d, err := documents.Read(j.shards, tx.Call(), e.jobID)
-	tx.Fail(err)
-	if d == nil {
-		// The job is being deleted.
-		return "{}"
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.documentCache) >= maxCached {
-		clear(j.documentCache)
-	}
-	j.documentCache[e.JobUID] = d.Text
-	return d.Text
 }
 
 // shardCount is the stored form of the number of a job's executions in one shard.
@@ -135,6 +111,9 @@ type shardCount struct {
 	// Counts has the number of executions with each status. It has no entry for a status without
 	// executions.
 	Counts Counts `json:"counts"`
+	// Retrying has the number of pending executions that are retries, by the status with which the
+	// attempt before has ended.
+	Retrying Counts `json:"retrying,omitempty"`
 }
 
 // Counts are numbers of executions, by status.
@@ -147,30 +126,47 @@ func (c Counts) sum() (n int64) {
 	return n
 }
 
+// add adds the numbers of other.
+func (c Counts) add(other Counts) {
+	for status, n := range other {
+		c[status] += n
+	}
+}
+
+// move moves one execution from a status to another. The empty status is not counted.
+func (c Counts) move(from, to string) {
+	c[from]--
+	c[to]++
+	maps.DeleteFunc(c, func(status string, n int64) bool { return status == "" || n <= 0 })
+}
+
 // Count returns the number of a job's executions in each status.
 func (j *Jobs) Count(c iot.Call, id string) (Counts, error) {
-	all := make(Counts)
+	total, err := j.countAll(c, id)
+	return total.Counts, err
+}
+
+// countAll returns the sums of a job's counts in all shards.
+func (j *Jobs) countAll(c iot.Call, id string) (shardCount, error) {
+	total := shardCount{Counts{}, Counts{}}
 	err := shardCounts.Of(id).Each(j.shards, c, "", func(page []shard.Entry[shardCount]) error {
 		for _, e := range page {
-			for status, n := range e.Record.Counts {
-				all[status] += n
-			}
+			total.Counts.add(e.Record.Counts)
+			total.Retrying.add(e.Record.Retrying)
 		}
 		return nil
 	})
-	return all, err
+	return total, err
 }
 
-// moveCount updates the shard's counts for an execution whose status changes. from is empty for a
-// new execution, and to for a deleted one.
-func moveCount(tx *shard.Tx, id, from, to string) {
+// changeCounts lets fn change the numbers of a job's executions in the shard of tx.
+func changeCounts(tx *shard.Tx, id string, fn func(*shardCount)) {
 	tx.WithShardKey(func() {
-		t := cmp.Or(shardCounts.Of(id).Get(tx), &shardCount{Counts{}})
-		t.Counts[from]--
-		t.Counts[to]++
-		maps.DeleteFunc(t.Counts, func(status string, n int64) bool {
-			return status == "" || n <= 0
-		})
+		t := cmp.Or(shardCounts.Of(id).Get(tx), &shardCount{Counts: Counts{}})
+		if t.Retrying == nil {
+			t.Retrying = Counts{}
+		}
+		fn(t)
 		if len(t.Counts) == 0 {
 			t = nil
 		}

@@ -18,6 +18,15 @@ func IsRequest(path string) bool {
 		!strings.HasSuffix(path, "/rejected")
 }
 
+// IsKnown reports whether a request is for an operation that Serve has. path is as for IsRequest.
+func IsKnown(path string) bool {
+	_, verb, hasID := strings.Cut(path, "/")
+	if hasID {
+		return verb == "get" || verb == "update"
+	}
+	return path == "get" || path == "start-next"
+}
+
 // mqttErrorCodes has the error codes of MQTT responses that differ from the names of their kinds.
 var mqttErrorCodes = map[iot.Kind]string{
 	iot.VersionConflict: "VersionMismatch", iot.Unavailable: "InternalError",

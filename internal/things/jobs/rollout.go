@@ -22,8 +22,8 @@ const (
 // progress is the work that is left for the current status of a job: the rollout, or ending the
 // executions. The work is done in steps, each of which handles some things.
 type progress struct {
-	// Generation is incremented when the job leaves the status InProgress, and with each later
-	// change. A step that began in an earlier generation is discarded.
+	// Generation is incremented when the job is updated or leaves the status InProgress, and with
+	// each later change. A step that began in an earlier generation is discarded.
 	Generation int `json:"round"`
 	// Things has the things among the targets that have not got the job yet.
 	Things []string `json:"things,omitempty"`
@@ -60,11 +60,11 @@ func (j *Jobs) runStep(c iot.Call, id string) (busy bool, err error) {
 		return false, err
 	}
 	job = cmp.Or(job, new(Job))
-	s := step{UID: job.UID, Progress: job.Progress}
-	s.Counts, err = j.Count(c, id)
+	total, err := j.countAll(c, id)
 	if err != nil {
 		return false, err
 	}
+	s := step{UID: job.UID, Progress: job.Progress, Counts: total.Counts}
 	switch p := &s.Progress; {
 	case job.Status == Canceled || job.Status == Deleting:
 		busy = true
@@ -72,7 +72,7 @@ func (j *Jobs) runStep(c iot.Call, id string) (busy bool, err error) {
 	case job.Status != InProgress:
 		s.Done = true
 	case slices.ContainsFunc(job.Settings.Abort.Criteria,
-		func(a abortCriterion) bool { return a.isMet(s.Counts) }):
+		func(a abortCriterion) bool { return a.isMet(total) }):
 		_, err = j.CancelJob(c, &Cancellation{
 			Deletion{JobID: JobID{id}}, "ABORTED", "the failures have reached the abort threshold",
 		})

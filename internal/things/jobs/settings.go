@@ -2,8 +2,10 @@ package jobs
 
 import (
 	"cmp"
+	"encoding/json"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/internal/things/iot"
 )
@@ -11,13 +13,26 @@ import (
 // maxTimeoutMinutes is the longest timeout of an execution or of one of its steps.
 const maxTimeoutMinutes = 7 * 24 * 60
 
+// The bounds of the lifetime of a presigned URL, in seconds. The highest is the default.
+const (
+	minURLSeconds = 60
+	maxURLSeconds = 3600
+)
+
 // Settings are the optional parts of a job, under AWS's names.
 type Settings struct {
-	// Description is free text.
-	Description string `json:"description,omitempty"`
 	// Selection is SNAPSHOT if the job goes to the things that its groups have when it is created,
 	// and CONTINUOUS if it also goes to later members.
 	Selection string `json:"targetSelection"`
+	Options
+}
+
+// Options are the settings that a template can have, and that UpdateJob can change.
+type Options struct {
+	// Description is free text.
+	Description string `json:"description,omitempty"`
+	// PresignedURLs configures the URLs that replace the placeholders in the document.
+	PresignedURLs presignedURLConfig `json:"presignedUrlConfig,omitzero"`
 	// Rollout limits how fast things get the job.
 	Rollout struct {
 		// PerMinute is the highest number of things in a minute. Zero means no limit.
@@ -54,6 +69,14 @@ type Settings struct {
 	} `json:"jobExecutionsRetryConfig,omitzero"`
 }
 
+// presignedURLConfig configures the presigned URLs of a job.
+type presignedURLConfig struct {
+	// RoleARN is only kept for the API. The broker signs with the operator's key.
+	RoleARN string `json:"roleArn,omitempty"`
+	// Seconds is how long a URL is valid. Zero means maxURLSeconds.
+	Seconds int64 `json:"expiresInSec,omitempty"`
+}
+
 // abortCriterion is a share of failed executions at which a job is canceled.
 type abortCriterion struct {
 	// Failure is the status that counts as a failure: FAILED, REJECTED, TIMED_OUT, or ALL for these
@@ -82,13 +105,43 @@ const (
 	selectionContinuous = "CONTINUOUS"
 )
 
-// check returns an error for invalid settings, and fills in the default of Selection.
-func (s *Settings) check() error {
-	s.Selection = cmp.Or(s.Selection, selectionSnapshot)
+// override replaces each option that other has.
+func (s *Options) override(other Options) {
+	s.Description = cmp.Or(other.Description, s.Description)
+	s.PresignedURLs = cmp.Or(other.PresignedURLs, s.PresignedURLs)
+	s.Rollout = cmp.Or(other.Rollout, s.Rollout)
+	s.Timeout = cmp.Or(other.Timeout, s.Timeout)
+	if other.Abort.Criteria != nil {
+		s.Abort = other.Abort
+	}
+	if other.Retry.Criteria != nil {
+		s.Retry = other.Retry
+	}
+}
+
+// hasRollout reports whether the options limit the rate of the rollout.
+func (s *Options) hasRollout() bool { return s.Rollout != Options{}.Rollout }
+
+// urlLifetime returns how long a presigned URL is valid.
+func (s *Options) urlLifetime() time.Duration {
+	return time.Duration(cmp.Or(s.PresignedURLs.Seconds, maxURLSeconds)) * time.Second
+}
+
+// addMembers adds the members of a struct to a response, by way of their JSON.
+func addMembers(o iot.Object, members any) error {
+	text, err := json.Marshal(members)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, &o)
+}
+
+// check returns an error for invalid options.
+func (s *Options) check() error {
 	var expected string
 	switch exponential := s.Rollout.Exponential; {
-	case s.Selection != selectionSnapshot && s.Selection != selectionContinuous:
-		expected = "the targetSelection SNAPSHOT or CONTINUOUS"
+	case s.PresignedURLs.isInvalid():
+		expected = "an expiresInSec of 60 to 3,600, and a roleArn of at most 2,048 bytes"
 	case len(s.Description) > 2028:
 		expected = "a description of at most 2,028 bytes"
 	case s.Rollout.PerMinute < 0:
@@ -115,6 +168,11 @@ func (s *Settings) check() error {
 	return iot.InvalidRequest.Errorf("expected %s", expected)
 }
 
+func (p presignedURLConfig) isInvalid() bool {
+	return p.Seconds != 0 && (p.Seconds < minURLSeconds || p.Seconds > maxURLSeconds) ||
+		len(p.RoleARN) > 2048
+}
+
 func (a abortCriterion) isInvalid() bool {
 	return !slices.Contains([]string{Failed, Rejected, TimedOut, anyFailure}, a.Failure) ||
 		a.Action != "CANCEL" || a.Percent <= 0 || a.Percent > 100 || a.MinExecutions < 1
@@ -125,10 +183,13 @@ func (r retryCriterion) isInvalid() bool {
 		r.Retries < 0 || r.Retries > 10
 }
 
-func (a abortCriterion) isMet(c Counts) bool {
-	failed := c[a.Failure]
+// isMet reports whether enough things have failed. A thing whose failed attempt is being retried
+// counts as failed until the retry has ended.
+func (a abortCriterion) isMet(total shardCount) bool {
+	c := total.Counts
+	failed := c[a.Failure] + total.Retrying[a.Failure]
 	if a.Failure == anyFailure {
-		failed = c[Failed] + c[Rejected] + c[TimedOut]
+		failed = c[Failed] + c[Rejected] + c[TimedOut] + total.Retrying.sum()
 	}
 	return c.sum() >= a.MinExecutions && 100*float64(failed) >= a.Percent*float64(c.sum())
 }
