@@ -54,6 +54,9 @@ func ParseTopic(topic string) (Topic, bool) {
 		(t.format == "json" || t.format == "cbor")
 }
 
+// Suffix returns the last two levels of the topic.
+func (t Topic) Suffix() string { return t.operation + "/" + t.format }
+
 // request is the payload of a device's request. A request to describe a stream has only Token.
 type request struct {
 	// Token is chosen by the device, and is repeated in the responses.
