@@ -30,8 +30,10 @@ import (
 	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/rules"
+	"github.com/uniomq/unio/internal/things/s3"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/internal/things/shard"
+	"github.com/uniomq/unio/internal/things/streams"
 	"github.com/uniomq/unio/internal/things/tags"
 )
 
@@ -72,6 +74,10 @@ type Things struct {
 	shards *shard.Service
 	// logins authenticates devices and applies their policies.
 	logins *login.Logins
+	// files is the S3 store with the files of jobs and file streams.
+	files *s3.Store
+	// unserved rejects the requests on AWS's topics that Unio does not serve.
+	unserved *unserved
 	// mailboxes has a queue for each shard, in which the MQTT requests to shadows wait. It is nil
 	// while the option things is off.
 	mailboxes *broker.Service
@@ -95,7 +101,7 @@ type Things struct {
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
 	s.SetClusterLevel(o.ClusterLevel)
-	t := &Things{opts: o, shards: s, stop: func() {}}
+	t := &Things{opts: o, shards: s, files: s3.New(o.Log), stop: func() {}}
 	r := registry.New(s, o.Keys)
 	shadows := shadow.New(s)
 	t.Services = awsapi.Services{
@@ -105,9 +111,12 @@ func New(o Options) *Things {
 		Provisioning: provision.New(o.Log, s, r, t.hookPolicy),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
 		Shards:       s,
+		Streams:      streams.New(s, t.files),
 		Rules:        rules.New(s),
 		Tags:         tags.New(s),
 	}
+	t.Jobs.UseStore(t.files)
+	t.unserved = newUnserved(o, s)
 	t.logins = login.New(o.Broker, s, r, o.Machines, t.checkUpgraded)
 	t.enabledRequest = fanout.Add(o.Machines, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
@@ -151,6 +160,7 @@ func (t *Things) purge(ctx context.Context, tenant string) error {
 	var failure iot.FirstError
 	failure.Add(t.Tags.Purge(c))
 	failure.Add(t.Jobs.Purge(c))
+	failure.Add(t.Streams.Purge(c))
 	failure.Add(t.Registry.Purge(c))
 	failure.Add(t.Shadows.Purge(c))
 	failure.Add(t.Provisioning.Purge(c))
@@ -162,7 +172,15 @@ func (t *Things) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 	if cfg.Things != t.opts.On {
 		p.Restart = []string{"things has changed"}
 	}
+	useFiles, err := t.files.Prepare(cfg.ThingsS3)
+	if err != nil {
+		const option = "things_s3_key_file"
+		at := cfg.Origin(option, -1)
+		return p, config.Errors{}.Add(err, at.File, at.Line, option)
+	}
 	p.Use = func() {
+		useFiles()
+		t.Streams.SetMemoryLimit(cfg.MemoryLimit)
 		t.config.Store(cfg)
 		t.shards.SetMemoryLimit(cfg.MemoryLimit, cfg.Persistence)
 	}
@@ -188,6 +206,7 @@ func (t *Things) Close(context.Context) error {
 	t.stop()
 	t.shards.Close()
 	t.goroutines.Wait()
+	t.files.Close()
 	return nil
 }
 
@@ -195,7 +214,7 @@ func (t *Things) Close(context.Context) error {
 func (t *Things) AddHooks(o *broker.Options) {
 	if t.opts.On {
 		o.Services = append(o.Services, t.mailboxes)
-		o.Interceptors = append(o.Interceptors, responder{t}, topicGuard{t})
+		o.Interceptors = append(o.Interceptors, t.unserved, responder{t}, topicGuard{t})
 		o.Events = broker.Tee(o.Events, t.logins.Events())
 	}
 }
@@ -235,6 +254,8 @@ func (t *Things) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	add(adminapi.SeverityError, 1, "things are not available", t.checkAvailable())
 	n, err := t.shards.Faults()
 	add(adminapi.SeverityError, n, "shadows or jobs of some things wait", err)
+	n, err = t.files.Faults()
+	add(adminapi.SeverityError, n, "the S3 store of things cannot be used", err)
 	n, err = t.logins.Stale()
 	add(adminapi.SeverityWarning, n, "clients keep their old policies for now", err)
 	if n := t.Registry.LockedKeyCount(); n > 0 {
@@ -262,7 +283,7 @@ func (t *Things) tenantProblems(tenant string) (all []adminapi.Finding) {
 	return all
 }
 
-// Metrics returns the counters of the shadows.
+// Metrics returns the counters of the requests.
 func (t *Things) Metrics() []metrics.Metric {
 	source := metrics.NewSource(func() bool { return t.opts.On })
 	counter := func(name, help string, n *atomic.Int64) metrics.Metric {
@@ -278,5 +299,7 @@ func (t *Things) Metrics() []metrics.Metric {
 			&t.shards.Requests),
 		counter("unio_shadow_rejections_total", "Requests to shadows that got an error.",
 			&t.Shadows.Rejected),
+		counter("unio_things_unserved_requests_total",
+			"MQTT requests on AWS's topics that Unio does not serve.", &t.unserved.count),
 	}
 }

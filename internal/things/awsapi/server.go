@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/things/rules"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/internal/things/shard"
+	"github.com/uniomq/unio/internal/things/streams"
 	"github.com/uniomq/unio/internal/things/tags"
 	"github.com/uniomq/unio/internal/transport"
 	"github.com/uniomq/unio/internal/transport/httpserver"
@@ -65,6 +66,8 @@ type Services struct {
 	Shadows *shadow.Shadows
 	// Jobs has the jobs and their executions.
 	Jobs *jobs.Jobs
+	// Streams has the file streams.
+	Streams *streams.Streams
 	// Provisioning has the provisioning templates, and applies them.
 	Provisioning *provision.Provisioning
 	// Fleet searches things, and ends their connections.
