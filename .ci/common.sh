@@ -25,10 +25,10 @@ install_debian() {
 	DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${missing[@]}"
 }
 
-# install_conda PROGRAM PACKAGE puts a program of conda-forge on the PATH.
+# install_conda PROGRAM PACKAGE... puts a program of conda-forge on the PATH.
 install_conda() {
 	local prefix=${TMPDIR:-/tmp}/unio-$1
-	[ -x "$prefix/bin/$1" ] || micromamba create -y -q -p "$prefix" -c conda-forge "$2"
+	[ -x "$prefix/bin/$1" ] || micromamba create -y -q -p "$prefix" -c conda-forge "${@:2}"
 	export PATH=$prefix/bin:$PATH
 }
 
