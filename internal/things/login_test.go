@@ -165,7 +165,7 @@ func TestAUserOfCognitoGetsAPolicy(t *testing.T) {
 	s.publishes(c, "other", false)
 }
 
-func TestAPolicyEndsSubscriptionsAndCoversWhatARequestNames(t *testing.T) {
+func TestAPolicyRefusesOnlyNewSubscriptionsAndCoversWhatARequestNames(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	pair := selfSigned(s, "cn", time.Hour)
@@ -179,9 +179,14 @@ func TestAPolicyEndsSubscriptionsAndCoversWhatARequestNames(t *testing.T) {
 	c.Subscribe("$share/g/a", 0)
 	c.Subscribe("b", 0)
 	s.script(`PUT /target-policies/no {"target":"cert/` + certs.Fingerprint(pair.Cert) + `"}`)
-	s.publishes(c, "a", true)
+	for _, filter := range []string{"a", "$share/h/a"} {
+		if code, err := c.TrySubscribe(filter, 0); code != mqtt.NotAuthorized {
+			t.Errorf("%s: got %v, %v", filter, code, err)
+		}
+	}
+	c.Publish("a", "kept", 0)
 	c.Publish("b", "last", 0)
-	s.gets(c, "b last")
+	s.gets(c, "a kept", "a kept", "b last")
 
 	s.do("POST", "/thing-keys", object{"name": "k", "policies": []string{"all", "no"}}, &s.key)
 	s.script(`PUT /thing-groups/addThingToThingGroup {"thingName":"x","thingGroupName":"g"} => 403

@@ -356,3 +356,49 @@ func TestARevocationDisconnectsTheClientsOfItsCertificateOnly(t *testing.T) {
 		})
 	}
 }
+
+func TestAChangeOfPoliciesEndsNoSubscription(t *testing.T) {
+	t.Parallel()
+	thingstest.Run(t, "a move between groups", func(s *thingstest.Site) {
+		certificate := prepare(s, attachA+attach("p", "cert/$CERT", allow("Connect", "*"))+
+			attach("q", "thinggroup/child", allow("Subscribe", "*"), allow("Receive", "*")))
+		device := connect(s, "a", certificate, "")
+		device.Subscribe("t", 0)
+		sender := connect(s, "sender", "", "")
+		expectMessages := func(want int) {
+			s.Helper()
+			sender.Publish("t", "x", 1)
+			s.Wait(0)
+			if got := len(device.Ping()); got != want {
+				s.Errorf("got %d messages, want %d", got, want)
+			}
+		}
+		s.Script(`RemoveThingFromThingGroup {"thingName":"a","thingGroupName":"child"}`)
+		expectMessages(0)
+		expect(s, device, false, "subscribe u")
+		s.Script(`%s
+			AddThingToThingGroup {"thingName":"a","thingGroupName":"g"}`,
+			attach("s", "thinggroup/g", allow("Receive", "*")))
+		expectMessages(1)
+	})
+}
+
+func TestAnExclusiveThingCountsWithAnyClientID(t *testing.T) {
+	t.Parallel()
+	thingstest.Run(t, "and changes apply", func(s *thingstest.Site) {
+		floor := allow("Publish", "topic/${iot:Connection.Thing.Attributes[floor]}")
+		certificate := prepare(s, attach("q", "thinggroup/g", floor)+attach("p", "cert/$CERT",
+			allow("Connect", "*"), allow("Publish", "topic/${iot:CertificateId}")))
+		device := connect(s, "b", certificate, "")
+		expect(s, device, true, "publish "+certificate)
+		expect(s, device, false, "publish 1")
+		s.Script(`AttachThingPrincipal {"thingName":"a","principal":"cert/$CERT",
+			"thingPrincipalType":"EXCLUSIVE_THING"}`)
+		expect(s, device, true, "publish 1")
+		s.Script(`UpdateThing {"thingName":"a","attributePayload":{"attributes":{"floor":"2"}}}`)
+		expect(s, device, false, "publish 1")
+		expect(s, device, true, "publish 2")
+		s.Script(`DetachThingPrincipal {"thingName":"a","principal":"cert/$CERT"}`)
+		expect(s, device, false, "publish 2")
+	})
+}

@@ -97,6 +97,8 @@ var variables = func() map[string]variable {
 		"iot:connectattributes": sinceLevel5(variable{values: connectAttributes}),
 		"iot:lastwilltopic":     sinceLevel5(variable{values: willResource, isResource: true}),
 	}
+	// Some examples in AWS's guide have this spelling.
+	all["iot:thing.thingname"] = sinceLevel5(all["iot:connection.thing.thingname"])
 	addCertificateVariables(all)
 	return all
 }()
@@ -126,7 +128,6 @@ func willResource(f *Facts) []string {
 var replacements = map[string]string{
 	"aws:sourcevpc":                   "Unio has no VPC endpoints: use aws:SourceIp",
 	"cognito-identity.amazonaws.com:": "Unio has no identity pools: give each user a policy",
-	"iot:thing.":                      "AWS does not have it either: use iot:Connection.Thing",
 }
 
 func parseVariable(name string) (variable, error) {

@@ -243,7 +243,8 @@ func (p *Provisioning) checkBody(text string) error {
 		return err
 	}
 	if b.needsLevel5() {
-		const feature = "BillingGroup, ThingPrincipalType and OverrideSettings for Status"
+		const feature = "BillingGroup, ThingPrincipalType, OverrideSettings for Status, and " +
+			"undeclared parameters"
 		if err := p.shards.RequireLevel5(feature); err != nil {
 			return err
 		}

@@ -47,14 +47,7 @@ var allowedProperties = map[string][]string{
 // format.
 type templateBody struct {
 	// Parameters declares the values that a device or a hook may supply, by name.
-	Parameters map[string]struct {
-		// Type is the declared type. Unio ignores it, and treats every value as text.
-		Type string
-		// Description is free text.
-		Description string
-		// Default applies if no value is supplied. If it is nil, a value is required.
-		Default *string
-	}
+	Parameters map[string]declaration
 	// Mappings has the lookup tables that the template reads with the function Fn::FindInMap, by
 	// the table's name and two keys.
 	Mappings map[string]map[string]map[string]any
@@ -70,6 +63,19 @@ type templateBody struct {
 		// OverrideSettings matter only for a thing or a certificate.
 		OverrideSettings overrideSettings
 	}
+
+	// hasUndeclared is true if a Ref names a parameter that the text does not declare.
+	hasUndeclared bool
+}
+
+// declaration describes a parameter of a template.
+type declaration struct {
+	// Type is the declared type. Unio ignores it, and treats every value as text.
+	Type string
+	// Description is free text.
+	Description string
+	// Default applies if no value is supplied. If it is nil, a value is required.
+	Default *string
 }
 
 // overrideSettings say what happens to the properties of a resource that exists already. Each is
@@ -168,7 +174,7 @@ func (b *templateBody) needsLevel5() bool {
 			return true
 		}
 	}
-	return false
+	return b.hasUndeclared
 }
 
 // checkPolicies calls check for the documents that do not depend on parameters. A request checks
@@ -190,8 +196,8 @@ func (b *templateBody) checkPolicies(check func(*registry.NewPolicy) error) erro
 
 var functions = []string{"Ref", "Fn::Join", "Fn::Select", "Fn::Split", "Fn::Sub", "Fn::FindInMap"}
 
-// checkFunctions returns an error if a part of a template uses an unknown function or an undeclared
-// parameter.
+// checkFunctions returns an error if a part of a template uses an unknown function. It declares
+// the parameters that Ref names, because templates in AWS's guide leave some undeclared.
 func (b *templateBody) checkFunctions(v any) error {
 	var failure iot.FirstError
 	switch v := v.(type) {
@@ -201,17 +207,34 @@ func (b *templateBody) checkFunctions(v any) error {
 		}
 	case map[string]any:
 		for key, item := range v {
-			_, declared := b.Parameters[fmt.Sprint(item)]
 			if strings.HasPrefix(key, "Fn::") && !slices.Contains(functions, key) {
 				return fmt.Errorf("expected one of %s, not %.40q", strings.Join(functions, ", "),
 					key)
-			} else if key == "Ref" && !declared && item != certificateIDParameter {
-				return fmt.Errorf("expected %.60q among the Parameters", item)
+			}
+			if key == "Ref" {
+				failure.Add(b.declare(item))
 			}
 			failure.Add(b.checkFunctions(item))
 		}
 	}
 	return failure.Err()
+}
+
+// declare adds the argument of a Ref to Parameters, unless it is there already.
+func (b *templateBody) declare(argument any) error {
+	name, isText := argument.(string)
+	if !isText {
+		return errors.New("Ref: expected the name of a parameter") //nolint:staticcheck // a name
+	}
+	if _, declared := b.Parameters[name]; declared || name == certificateIDParameter {
+		return nil
+	}
+	if b.Parameters == nil {
+		b.Parameters = make(map[string]declaration)
+	}
+	b.Parameters[name] = declaration{}
+	b.hasUndeclared = true
+	return nil
 }
 
 // evaluator computes the values in a provisioning template, which may refer to parameters and call

@@ -37,7 +37,9 @@ func TestFunctionsOfTemplates(t *testing.T) {
 		`{"Fn::FindInMap": ["Sites", "x", "Zone"]}`:                    "has no entry",
 		`{"Fn::Select": [2, ["a"]]}`:                                   "has no item",
 		`{"Fn::Sub": "${Undeclared}"}`:                                 "expected the parameter",
-		`{"Ref": "Undeclared"}`:                                        "among the Parameters",
+		`{"Ref": "Undeclared"}`:                                        "map[x:x]",
+		`{"Ref": "Missing"}`:                                           "expected the parameter",
+		`{"Ref": ["Site"]}`:                                            "expected the name",
 		`{"Fn::If": []}`:                                               "expected one of",
 		grows:                                                          "more than 64 KiB",
 	} {
