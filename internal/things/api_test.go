@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -290,7 +291,14 @@ func TestAHookThatRevokesTheClaimOrFails(t *testing.T) {
 func TestTheManualListsTheOperations(t *testing.T) {
 	t.Parallel()
 	manual := string(testenv.ReadFile(t, "../../docs/things-api.md"))
-	routes := testenv.ReadFile(t, "awsapi/routes.go")
+	files, err := filepath.Glob("awsapi/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var routes []byte
+	for _, name := range files {
+		routes = append(routes, testenv.ReadFile(t, name)...)
+	}
 	all := regexp.MustCompile(`"(\w+)", "[A-Z]+[ "]`).FindAllSubmatch(routes, -1)
 	for _, m := range all {
 		if !regexp.MustCompile(`\b` + string(m[1]) + `\b`).MatchString(manual) {

@@ -1,12 +1,17 @@
 package things_test
 
 import (
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/store"
 )
 
@@ -27,6 +32,12 @@ func TestTagsBeginAndEndWithTheirResource(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	s.script("POST /things/lamp")
+	ca, err := pki.Issue(&x509.Certificate{
+		NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: "ca"}, KeyUsage: x509.KeyUsageCertSign,
+	}, nil, nil)
+	s.check(err)
+	caID := fmt.Sprintf("%x", sha256.Sum256(ca.Cert.Raw))
 	for _, c := range []struct{ name, create, change, remove string }{
 		{
 			"thingtype/x", `POST /thing-types/x {TAGS}`,
@@ -47,6 +58,15 @@ func TestTagsBeginAndEndWithTheirResource(t *testing.T) {
 			`PATCH /provisioning-templates/x {"enabled":true}`, "DELETE /provisioning-templates/x",
 		},
 		{
+			"cacert/" + caID, `POST /cacertificate {TAGS,"certificateMode":"SNI_ONLY",` +
+				`"caCertificate":` + quote(string(ca.CertPEM())) + "}",
+			"PUT /cacertificate/" + caID + "?newStatus=INACTIVE", "DELETE /cacertificate/" + caID,
+		},
+		{
+			"jobtemplate/x", `PUT /job-templates/x {TAGS,"description":"d","document":"{}"}`,
+			"GET /job-templates/x", "DELETE /job-templates/x",
+		},
+		{
 			"job/x", `PUT /jobs/x {TAGS,"targets":["thing/lamp"],"document":"{}"}`,
 			"PUT /jobs/x/cancel", "DELETE /jobs/x?force=true",
 		},
@@ -58,6 +78,10 @@ func TestTagsBeginAndEndWithTheirResource(t *testing.T) {
 		s.script(strings.Replace(c.create, "TAGS", oneTag, 1))
 		s.script(c.change)
 		s.script(list + " => {" + oneTag + "}")
+		stored := s.storedTags("")
+		if strings.Contains(stored, `"generation":""`) && c.name != "policy/x" {
+			t.Errorf("a successor would get the tags of %s", stored)
+		}
 		s.script(c.remove)
 		if left := s.storedTags(""); left != "" {
 			t.Errorf("after the deletion of %s: %s", c.name, left)
