@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/things/provision"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shadow"
+	"github.com/uniomq/unio/internal/things/streams"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -54,7 +55,7 @@ func checkShadowRequest(topic []byte, retain bool) error {
 }
 
 // topicGuard refuses clients' messages to reserved topics, except for requests to shadows. It runs
-// after the responder, so it does not see the requests about jobs and provisioning.
+// after the responder, so it does not see the requests about jobs, streams and provisioning.
 type topicGuard struct{ *Things }
 
 // Concerns implements broker.Selective.
@@ -106,8 +107,8 @@ func overloadError(from broker.Source) error {
 	return mqtt.QuotaExceeded
 }
 
-// responder serves the requests about jobs and provisioning. It answers only the connection that
-// has asked, before the request is acknowledged.
+// responder serves the requests about jobs, file streams and provisioning. It answers only the
+// connection that has asked, before the request is acknowledged.
 type responder struct{ *Things }
 
 // MayBlock implements broker.Blocking.
@@ -131,6 +132,11 @@ func (responder) Concerns(name []byte) bool {
 	if !bytes.HasPrefix(name, reservedPrefixes[0]) {
 		_, ok := provision.ParseTopic(string(name))
 		return ok
+	}
+	if bytes.Contains(name, []byte("/streams/")) {
+		if _, ok := streams.ParseTopic(string(name)); ok {
+			return true
+		}
 	}
 	if !bytes.Contains(name, []byte("/jobs/")) {
 		return false
@@ -161,6 +167,14 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 		return overloadError(from)
 	}
 	defer end()
+	if request, ok := streams.ParseTopic(topic); ok {
+		// The responses have other levels in place of OPERATION/FORMAT.
+		stream := strings.TrimSuffix(string(p.Topic), request.Suffix())
+		r.Streams.Serve(call, request, p.Payload, func(levels string, response []byte) bool {
+			return r.Broker.Answer(from.Client, stream+levels, response)
+		})
+		return broker.ErrTaken
+	}
 	response, accepted := r.serve(call, from.Client, topic, p.Payload)
 	suffix := "/rejected"
 	if accepted {
