@@ -73,7 +73,7 @@ func TestAClientCannotForgeResponsesOrUseAnotherThing(t *testing.T) {
 		t.Error("a request is retained")
 	}
 	s.publishes(lamp, lampShadow+"get", true)
-	s.gets(lamp, "get/rejected")
+	s.gets(lamp, "other/rejected", "get/rejected")
 	for _, p := range spy.Ping() {
 		if strings.HasPrefix(string(p.Topic), "$aws/things/") {
 			t.Errorf("another client gets %s", p.Topic)

@@ -25,6 +25,7 @@ func (v *Services) routes() []route {
 		v.principalRoutes(),
 		v.policyRoutes(),
 		v.jobRoutes(),
+		v.streamRoutes(),
 		v.provisioningRoutes(),
 		v.ruleRoutes(),
 		v.dataRoutes(),
