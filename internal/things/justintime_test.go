@@ -87,7 +87,8 @@ func TestADeviceIsProvisionedByTheTemplateOfItsCA(t *testing.T) {
 	s := start(t)
 	s.script(`POST /provisioning-templates {"templateName":"t","type":"JITP","enabled":true,` +
 		`"templateBody":` + quote(justInTimeTemplate) + `}
-		POST /provisioning-templates {"templateName":"claim","templateBody":` + quote(template) + `}`)
+		POST /provisioning-templates {"templateName":"claim","templateBody":` +
+		quote(template) + `}`)
 	ca := s.registerCA(`{"templateName":"t"}`)
 	device := s.issue(pump, ca)
 	s.login(s.dial(secure, device), "any", "", mqtt.NotAuthorized)

@@ -18,7 +18,9 @@ func (s *site) connectAs(
 	s.Helper()
 	conn, err := tls.Dial("unix", s.Addrs()[secure].String(), &tls.Config{
 		InsecureSkipVerify: true, ServerName: serverName,
-		Certificates: []tls.Certificate{{Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key}},
+		Certificates: []tls.Certificate{{
+			Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key,
+		}},
 	})
 	s.check(err)
 	c := servertest.NewClient(s.TB, conn, p.Version)

@@ -177,7 +177,8 @@ func alternativeNames(c *x509.Certificate, oid asn1.ObjectIdentifier, tag int) (
 			return nil
 		}
 		for _, name := range names {
-			if name.Class == asn1.ClassContextSpecific && name.Tag == tag && len(values) < maxItems {
+			isOfKind := name.Class == asn1.ClassContextSpecific && name.Tag == tag
+			if isOfKind && len(values) < maxItems {
 				values = append(values, generalNameText(name))
 			}
 		}

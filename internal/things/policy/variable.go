@@ -34,8 +34,8 @@ type Facts struct {
 	Certificate *x509.Certificate
 	// CertificateID is the id of Certificate.
 	CertificateID string
-	// Thing is the name of the client's thing. That is the exclusive thing of its principal, or else
-	// the thing that is named like ClientID, if it is attached to the principal.
+	// Thing is the name of the client's thing. That is the exclusive thing of its principal, or
+	// else the thing that is named like ClientID, if it is attached to the principal.
 	Thing string
 	// ThingType is the type of Thing.
 	ThingType string
@@ -93,7 +93,9 @@ var variables = func() map[string]variable {
 		"iot:certificateid": sinceLevel5(singleValued(func(f *Facts) string {
 			return f.CertificateID
 		})),
-		"iot:domainname":        sinceLevel5(singleValued(func(f *Facts) string { return f.DomainName })),
+		"iot:domainname": sinceLevel5(singleValued(func(f *Facts) string {
+			return f.DomainName
+		})),
 		"iot:connectattributes": sinceLevel5(variable{values: connectAttributes}),
 		"iot:lastwilltopic":     sinceLevel5(variable{values: willResource, isResource: true}),
 	}

@@ -60,7 +60,9 @@ func (p *Provisioning) provisionJustInTime(c iot.Call, a *registry.Applicant) (s
 
 // applyTemplateOfCA creates the thing and the policies for a pending certificate, and returns the
 // status that the template gives it. It is safe to repeat.
-func (p *Provisioning) applyTemplateOfCA(c iot.Call, a *registry.Applicant) (status string, _ error) {
+func (p *Provisioning) applyTemplateOfCA(
+	c iot.Call, a *registry.Applicant,
+) (status string, _ error) {
 	body, err := p.readTemplateOfCA(c, a.Issuer.Config)
 	if err != nil {
 		return "", err

@@ -87,7 +87,8 @@ type overrideSettings struct {
 	ThingTypeName string
 	// ThingGroups applies if the thing is in other groups. Empty means MERGE.
 	ThingGroups string
-	// Status applies if the certificate has another status, and is not pending. Empty means REPLACE.
+	// Status applies if the certificate has another status, and is not pending. Empty means
+	// REPLACE.
 	Status string
 }
 
