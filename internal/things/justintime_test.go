@@ -181,7 +181,8 @@ func storedRegistration(t *testing.T) []byte {
 		`"templateBody":` + quote(template) + `}
 		POST /provisioning-templates/t/versions?setAsDefault=true {"templateBody":` +
 		quote(justInTimeTemplate) + `}`)
-	s.login(s.dial(secure, s.issue(pump, s.registerCA(`{"templateName":"t"}`))), "c", "", mqtt.Success)
+	device := s.issue(pump, s.registerCA(`{"templateName":"t"}`))
+	s.login(s.dial(secure, device), "c", "", mqtt.Success)
 	shared := s.register(selfSigned(s, "shared", time.Hour))
 	for i := range 1001 {
 		s.script(fmt.Sprintf("POST /things/t%d\nPUT /things/t%[1]d/principals ^%s", i, shared))

@@ -149,8 +149,8 @@ func parseVariable(name string) (variable, error) {
 				advice)
 		}
 	}
-	return variable{}, fmt.Errorf("expected a variable that docs/things-policies.md lists, not %.80q",
-		name)
+	return variable{}, fmt.Errorf(
+		"expected a variable that docs/things-policies.md lists, not %.80q", name)
 }
 
 // valuesFor returns the variable's values for a client, without the empty ones.

@@ -113,8 +113,8 @@ func (b *templateBody) certificateParameters(a *registry.Applicant) (map[string]
 		if len(found) > 0 {
 			values[name] = found[0]
 		} else if b.Parameters[name].Default == nil {
-			return nil, iot.InvalidRequest.Errorf("the template declares %s, and the subject of the "+
-				"certificate has no such attribute", name)
+			return nil, iot.InvalidRequest.Errorf("the template declares %s, and the subject of "+
+				"the certificate has no such attribute", name)
 		}
 	}
 	return values, nil
