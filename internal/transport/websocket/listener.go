@@ -23,7 +23,8 @@ const (
 
 // Options configures a [Listener]. The zero value is valid.
 type Options struct {
-	// Signatures keeps the signature of a request that has one in its query (SigV4).
+	// Signatures keeps the signature of a request that has one in its query (SigV4). It also
+	// accepts the long Sec-WebSocket-Key of AWS's first device SDK for Python.
 	Signatures bool
 	// Origins are the allowed values of the Origin header (websockets_origin), compared exactly. If
 	// it is empty, any value is allowed, and no value. Otherwise a connection whose request has

@@ -105,11 +105,12 @@ func (l *Listener) check(r *http.Request) (protocol string, refused *Refusal) {
 			return "", &Refusal{0, fmt.Sprintf("the origin %.200q is not allowed", origins)}
 		}
 	}
-	return check(r)
+	return check(r, l.o.Signatures)
 }
 
-// check does the part of Listener.check that RFC 6455 asks for (4.2.1).
-func check(r *http.Request) (protocol string, refused *Refusal) {
+// check does the part of Listener.check that RFC 6455 asks for (4.2.1). forAWS is as for
+// validKey.
+func check(r *http.Request, forAWS bool) (protocol string, refused *Refusal) {
 	bad := func(text string) (string, *Refusal) { return "", &Refusal{http.StatusBadRequest, text} }
 	keys := r.Header.Values("Sec-WebSocket-Key")
 	switch versions := r.Header.Values("Sec-WebSocket-Version"); {
@@ -123,7 +124,7 @@ func check(r *http.Request) (protocol string, refused *Refusal) {
 		return bad("an upgrade request must have the header Connection: Upgrade")
 	case len(versions) != 1 || versions[0] != version:
 		return "", &Refusal{http.StatusUpgradeRequired, "Sec-WebSocket-Version must be " + version}
-	case len(keys) != 1 || !validKey(keys[0]):
+	case len(keys) != 1 || !validKey(keys[0], forAWS):
 		return bad("Sec-WebSocket-Key must be 16 bytes in base64")
 	case r.ContentLength != 0:
 		return bad("an upgrade request must have no body")
@@ -152,9 +153,27 @@ func hasToken(values []string, token string) bool {
 	return false
 }
 
-func validKey(key string) bool {
+// The sizes of the nonce in Sec-WebSocket-Key, in bytes: that of RFC 6455, and that of AWS's first
+// device SDK for Python (AWSIoTPythonSDK).
+const (
+	nonceSize       = 16
+	pythonNonceSize = 128
+)
+
+// validKey reports whether a key has a nonce of the right size. If forAWS is true, that may also be
+// pythonNonceSize.
+func validKey(key string, forAWS bool) bool {
 	nonce, err := base64.StdEncoding.DecodeString(key)
-	return err == nil && len(nonce) == 16
+	return err == nil && (len(nonce) == nonceSize || forAWS && len(nonce) == pythonNonceSize)
+}
+
+// acceptHeader returns the line of the response that answers a valid key.
+func acceptHeader(key string) string {
+	if len(key) == base64.StdEncoding.EncodedLen(pythonNonceSize) {
+		// That SDK finds the header only in lower case.
+		return "sec-websocket-accept: " + acceptKey(key) + "\r\n"
+	}
+	return "Sec-WebSocket-Accept: " + acceptKey(key) + "\r\n"
 }
 
 // acceptKey returns the accept key for a client's key (RFC 6455, 4.2.2).
@@ -188,6 +207,10 @@ func (l *Listener) newConn(hc *httpConn, remote net.Addr) *Conn {
 func (l *Listener) handOver(c *Conn, r *http.Request, protocol string, buffered *bufio.Reader) {
 	if l.o.Signatures && strings.Contains(r.URL.RawQuery, "X-Amz-") {
 		s, _ := sigv4.Read(r, nil) // a malformed one becomes null, which the login refuses
+		if s != nil && s.Service() == "iotdata" && r.URL.Path != "/mqtt" {
+			// A signed URL for one operation of AWS's data plane must not become a login.
+			s = nil
+		}
 		text, _ := json.Marshal(s) // it has only texts and a time of four digits
 		c.signature = new(string(text))
 	}
@@ -214,8 +237,7 @@ func (c *Conn) answer(
 	}
 	_ = c.inner.SetWriteDeadline(c.Began().Add(timeout))
 	_, err := c.inner.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n" +
-		"Connection: Upgrade\r\nSec-WebSocket-Accept: " +
-		acceptKey(r.Header.Get("Sec-WebSocket-Key")) + "\r\n" +
+		"Connection: Upgrade\r\n" + acceptHeader(r.Header.Get("Sec-WebSocket-Key")) +
 		"Sec-WebSocket-Protocol: " + protocol + "\r\n\r\n"))
 	if err != nil {
 		_ = c.inner.Close()
@@ -233,7 +255,7 @@ func Upgrade(w http.ResponseWriter, r *http.Request, client net.Addr) (*Conn, er
 	if !wantsUpgrade(r) {
 		return nil, &Refusal{http.StatusUpgradeRequired, "expected an upgrade to WebSocket"}
 	}
-	protocol, refused := check(r)
+	protocol, refused := check(r, false)
 	if refused != nil {
 		return nil, refused
 	}
