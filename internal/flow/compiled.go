@@ -16,8 +16,20 @@ type digest = [sha256.Size]byte
 
 // inputsOf returns a digest of all that the compiled flow of a tenant depends on.
 func (m *made) inputsOf(flow string, hosts allowedHosts) digest {
+	return m.digestOf(flow, hosts.tenants)
+}
+
+// inputsOfOwn is made.inputsOf for a flow of the broker itself, which also depends on the file and
+// on schemas.
+func (now *inForce) inputsOfOwn(flow string) digest {
+	m := now.made
+	return m.digestOf(flow, now.hosts.broker, now.base.sum[:], m.schemasIn(m.Flows[flow]))
+}
+
+// digestOf returns a digest of a flow, its connectors, and some further inputs.
+func (m *made) digestOf(flow string, inputs ...any) digest {
 	d := m.Flows[flow]
-	inputs := []any{d, hosts.tenants, m.TopicRules[flow].Connectors}
+	inputs = append(inputs, d, m.TopicRules[flow].Connectors)
 	for _, action := range append(slices.Clip(d.Actions), d.ErrorAction) {
 		name := Qualified(ownerOf(flow), textOf(action, "connector"))
 		_, isSealed := m.Sealed[name]

@@ -32,7 +32,7 @@ type running struct {
 	ingest         string       // the filter of its topics of Basic Ingest; "": it has none
 	shadows        bool         // it reads some
 	bounds         tenantBounds // as they were when the flow started
-	inputs         digest       // see made.inputsOf; only for the flow of a tenant
+	inputs         digest       // see made.inputsOf; zero for a flow of flow_file
 	problem        error        // why it cannot run; its messages wait meanwhile
 	// whose rights the flow has; nil: it may do everything, or its tenant is not known yet
 	user     atomic.Pointer[user]

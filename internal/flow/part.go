@@ -381,6 +381,10 @@ func (s *Flows) planMade(next *inForce, name string, before *running) *running {
 	c := new(compiledFlow)
 	switch {
 	case ownerOf(name) == "":
+		c.inputs = next.inputsOfOwn(name)
+		if before != nil && before.problem == nil && before.inputs == c.inputs {
+			return before
+		}
 		c.from, c.err = s.compile(next.made, name, next.base, next.hosts, 0)
 	case before != nil && before.inputs == next.made.inputsOf(name, next.hosts):
 		return before
