@@ -96,9 +96,9 @@ func (v *Services) thingRoutes() []route {
 
 // updateThingGroupsForThing needs the right for each group too, because groups have policies.
 func (v *Services) updateThingGroupsForThing(r *request, in *registry.GroupsChange) (any, error) {
+	const action = "iot:UpdateThingGroupsForThing"
 	for _, name := range slices.Concat(in.Add, in.Remove) {
-		err := login.MayCall(r.client, []string{"thinggroup/" + name}, "iot:UpdateThingGroupsForThing")
-		if err != nil {
+		if err := login.MayCall(r.client, []string{"thinggroup/" + name}, action); err != nil {
 			return nil, err
 		}
 	}

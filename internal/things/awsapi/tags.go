@@ -50,7 +50,10 @@ var taggables = []taggable{
 		"jobtemplate", "CreateJobTemplate", "DescribeJobTemplate", "DeleteJobTemplate",
 		"jobTemplateId", "createdAt",
 	},
-	{"stream", "CreateStream", "DescribeStream", "DeleteStream", "streamId", "streamInfo.createdAt"},
+	{
+		"stream", "CreateStream", "DescribeStream", "DeleteStream",
+		"streamId", "streamInfo.createdAt",
+	},
 	{"rule", "CreateTopicRule", "GetTopicRule", "DeleteTopicRule", "ruleName", "rule.createdAt"},
 }
 

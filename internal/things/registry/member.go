@@ -112,7 +112,7 @@ func (r *Registry) UpdateThingGroupsForThing(c iot.Call, in *GroupsChange) (iot.
 	var joining, leaving []string
 	for _, group := range in.Add {
 		if slices.Contains(in.Remove, group) {
-			return nil, iot.InvalidRequest.Errorf("expected the group %.128q in one list only", group)
+			return nil, iot.InvalidRequest.Errorf("the group %.128q is in both lists", group)
 		}
 		if _, err := Groups.Require(r.shards, c, "group", group); err != nil {
 			return nil, err

@@ -52,12 +52,16 @@ func (r *Rules) ReplaceTopicRule(c iot.Call, in *Definition) (iot.Object, error)
 
 // EnableTopicRule lets a rule take messages.
 func (r *Rules) EnableTopicRule(c iot.Call, in *Name) (iot.Object, error) {
-	return r.change(in.Name, func() error { return r.Store.SetDisabled(c, c.Tenant, in.Name, false) })
+	return r.change(in.Name, func() error {
+		return r.Store.SetDisabled(c, c.Tenant, in.Name, false)
+	})
 }
 
 // DisableTopicRule keeps a rule from taking further messages. Those that it has are still sent.
 func (r *Rules) DisableTopicRule(c iot.Call, in *Name) (iot.Object, error) {
-	return r.change(in.Name, func() error { return r.Store.SetDisabled(c, c.Tenant, in.Name, true) })
+	return r.change(in.Name, func() error {
+		return r.Store.SetDisabled(c, c.Tenant, in.Name, true)
+	})
 }
 
 // DeleteTopicRule deletes a rule with its flow.

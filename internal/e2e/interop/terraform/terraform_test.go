@@ -127,7 +127,8 @@ func (p *project) issueCertificates(code string) {
 	p.copyIn(filepath.Join(factory.Dir, "factory.crt"), "factory.crt")
 	p.copyIn(factory.Leaf(code, nil)+".crt", "proof.crt")
 	p.copyIn(factory.Leaf("signed", nil)+".crt", "signed.crt")
-	p.copyIn(filepath.Join(clitest.NewAuthority(p.t, "supplier").Dir, "supplier.crt"), "supplier.crt")
+	supplier := clitest.NewAuthority(p.t, "supplier")
+	p.copyIn(filepath.Join(supplier.Dir, "supplier.crt"), "supplier.crt")
 	p.copyIn(clitest.NewAuthority(p.t, "other").Leaf("foreign", nil)+".crt", "foreign.crt")
 }
 

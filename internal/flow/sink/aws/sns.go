@@ -52,12 +52,14 @@ func (s *sns) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 
 func hasDefaultText(message []byte) bool {
 	var texts map[string]json.RawMessage
-	return json.Unmarshal(message, &texts) == nil && strings.HasPrefix(string(texts["default"]), `"`)
+	err := json.Unmarshal(message, &texts)
+	return err == nil && strings.HasPrefix(string(texts["default"]), `"`)
 }
 
 func (s *sns) Send(ctx context.Context, all []sink.Record) error {
 	r := all[0].(record)
-	form := url.Values{"Action": {"Publish"}, "Version": {"2010-03-31"}, "Message": {string(r.body)}}
+	form := url.Values{"Action": {"Publish"}, "Version": {"2010-03-31"}}
+	form.Set("Message", string(r.body))
 	if strings.Contains(s.name, ":endpoint/") {
 		form.Set("TargetArn", s.name)
 	} else {
