@@ -120,6 +120,10 @@ var features = []func(*services) part.Part{
 	},
 	func(v *services) part.Part {
 		v.limiter = limit.New(v.broker, v.rules, v.tenants)
+		if v.things != nil {
+			v.limiter.CountStored(v.things.Shards)
+			v.things.Shards.SetStoredLimit(v.limiter)
+		}
 		return v.limiter
 	},
 	func(v *services) part.Part {

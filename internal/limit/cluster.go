@@ -68,7 +68,7 @@ func (l *Limiter) exchangeUsage(now time.Time) {
 		return
 	}
 	report := l.measureUsage(now)
-	addStorageCounters(report, l.broker.Accounts())
+	addStorageCounters(report, l.accounts())
 	l.localReport.Store(&report)
 	l.fetchReports()
 }

@@ -49,6 +49,8 @@ type Limiter struct {
 	// heldTenants keeps a tenant's rules in memory if its limits were needed for a client that is
 	// not connected.
 	heldTenants tenantCache
+	// storages has the arguments of CountStored.
+	storages []Storage
 
 	// charges has the memory and CPU time that the broker has charged to each client, address and
 	// tenant.

@@ -180,10 +180,15 @@ func (q *quota) Take(d broker.Demand) error {
 	if limit == nil {
 		return nil
 	}
+	q.countRefusal(limit)
+	return limitError(limit)
+}
+
+// countRefusal counts that a limit has refused something.
+func (q *quota) countRefusal(limit *acl.Limit) {
 	limit.Hits.Add(1)
 	q.limiter.hits[limit.Of].Add(1)
 	q.tenant.Add(broker.UseRefusals, 1)
-	return limitError(limit)
 }
 
 // exceededLimit returns the limit that refuses a demand, or nil. With take, it records an accepted
@@ -291,7 +296,7 @@ func (q *quota) exceededMemoryLimit(next, old *footprint, unrouted, queued int64
 
 // clusterTotal returns the value of a counter on this node plus what the other nodes have reported.
 func (l *Limiter) clusterTotal(counter storageCounter) int64 {
-	total := counter.valueIn(l.broker.StoredBy(counter.Account))
+	total := counter.valueIn(l.storedBy(counter.Account))
 	if l.clustered.Load() {
 		for _, remote := range l.onOtherNodes(counter.key()) {
 			total += int64(remote)

@@ -231,6 +231,9 @@ func (t *Things) Shadow(ctx context.Context, tenant, thing, name string) ([]byte
 	return all[0], nil
 }
 
+// StoredByTenant returns the bytes of each tenant's things in the shards that this node owns.
+func (t *Things) StoredByTenant() map[string]int64 { return t.shards.StoredByTenant() }
+
 // Routes adds the operations of the admin API.
 func (t *Things) Routes(a *admin.API, _ *fanout.Machines) {
 	api.Mount(a, api.Sources{
@@ -279,7 +282,8 @@ func (t *Things) tenantProblems(tenant string) (all []adminapi.Finding) {
 	}
 	n, err := t.shards.Refused(tenant)
 	warn(n, "requests to shadows were refused", err)
-	warn(1, "changes of things may be refused", t.shards.CheckRecordSpace(tenant))
+	call := iot.Call{Context: context.Background(), Tenant: tenant}
+	warn(1, "changes of things may be refused", t.shards.CheckRecordSpace(call))
 	return all
 }
 

@@ -82,6 +82,35 @@ func (s *Store) scan(r store.Range, fn func(key string, data []byte) bool) error
 	return err
 }
 
+// ValueSizes calls fn for each value in one shard whose table is wanted, with the size of its data.
+// It does not read the other tables.
+func (s *Store) ValueSizes(
+	shard byte, wanted func(table string) bool, fn func(table, key string, size int),
+) error {
+	if err := s.reading(); err != nil {
+		return err
+	}
+	defer s.inUse.RUnlock()
+	c, err := newShardCursor(s.db, shard, kindValue)
+	if err != nil {
+		return err
+	}
+	for c.valid && s.stopped() == nil {
+		v, err := decodeValue(c.it.Key()[headSize:], nil)
+		if err != nil {
+			return errors.Join(damaged(c.it.Key(), err), c.close())
+		}
+		if wanted(v.Table) {
+			fn(v.Table, v.Key, len(c.it.Value()))
+			c.next()
+		} else {
+			// This skips the rest of the table, unless it has keys that are not text.
+			c.seek(valueKey(nil, shard, v.Table, max("\xff", v.Key+"\x00")))
+		}
+	}
+	return errors.Join(s.stopped(), c.close())
+}
+
 // Tables has a check for the values of some tables, by the name of the table. An error refuses the
 // store before anything is written.
 type Tables map[string]func(data []byte) error

@@ -27,6 +27,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -139,6 +140,7 @@ func writeWhole(path string, fill func(io.Writer) error) (err error) {
 
 func restoreCommand(f *storeFlags) *cobra.Command {
 	var force bool
+	var raise int64
 	cmd := &cobra.Command{
 		Use:   "restore {-c FILE | --store FOLDER} [--force] [--unmounted CLIENT]... BACKUP",
 		Short: "Restore a store from a backup",
@@ -150,15 +152,21 @@ If the configuration has cluster_name, this node starts a new cluster from the b
 nodes join it with 'unio cluster join --force -c FILE TOKEN'.`,
 		Args: exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return exit.Failed(f.restore(cmd, args[0], force))
+			if raise < 0 || raise > shadow.MaxRaise {
+				return exit.Usage(exit.Invalid,
+					fmt.Errorf("--raise-shadow-versions: expected 0 to %d", shadow.MaxRaise))
+			}
+			return exit.Failed(f.restore(cmd, args[0], force, raise))
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace a store that is not empty")
+	cmd.Flags().Int64Var(&raise, "raise-shadow-versions", 0,
+		"add `N` to the version of each shadow, so that running devices accept its next deltas")
 	f.addUnmounted(cmd)
 	return cmd
 }
 
-func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error {
+func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool, raise int64) error {
 	cfg, dir, err := f.resolve()
 	if err != nil {
 		return err
@@ -177,11 +185,15 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	begins := cfg != nil && cfg.Cluster.Name != "" && dir == cfg.StorePath()
 	var shared map[string][]byte // the documents of a cluster
 	var unused []string
+	var raised int
 	finish := o.Finish
 	o.Finish = func(folder string) (err error) { // before the store has its name
 		shared, err = disk.TakeAttachments(folder)
 		if err == nil && !begins {
 			err = storeDocuments(folder, shared)
+		}
+		if err == nil && raise > 0 {
+			raised, err = raiseShadowVersions(folder, raise)
 		}
 		if unused = slices.Sorted(maps.Keys(shared)); err == nil && finish != nil {
 			err = finish(folder)
@@ -202,6 +214,9 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool) error 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
+	if raise > 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "The versions of %d shadows are raised by %d.\n", raised, raise)
+	}
 	warnOfLockedSecrets(cmd.ErrOrStderr(), cfg, dir, shared)
 	if len(unused) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: these parts of the backup are not restored: %s. "+
@@ -237,13 +252,10 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 	if len(texts) == 0 {
 		return nil
 	}
-	s, err := disk.Open(folder, disk.Options{})
+	s, err := openToChange(folder)
 	if err != nil {
 		return err
 	}
-	// What ended sessions have left stays for the broker.
-	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
-	err = s.Start(func([]any) {}, r)
 	for name, text := range texts {
 		switch {
 		case err != nil:
@@ -256,6 +268,20 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 		}
 	}
 	return errors.Join(err, s.Close())
+}
+
+// openToChange opens a restored store, so that values can be written to it.
+func openToChange(folder string) (*disk.Store, error) {
+	s, err := disk.Open(folder, disk.Options{})
+	if err != nil {
+		return nil, err
+	}
+	// What ended sessions have left stays for the broker.
+	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
+	if err := s.Start(func([]any) {}, r); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
 }
 
 // beginCluster makes the machine the first one of a cluster with some documents. Without any, as

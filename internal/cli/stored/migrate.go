@@ -30,6 +30,7 @@ type migration struct {
 	replace bool
 	filters []string
 	caFile  string
+	aws     awsFlags
 }
 
 // migrateCommand returns the command "unio migrate", which takes over an installed Mosquitto, or
@@ -39,8 +40,9 @@ func migrateCommand(load Load) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: `migrate [--check] [--to FOLDER] [--db FILE] [--replace] [FILE]
   unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]
-  unio migrate --from mqtt://[USER@]HOST [--to URL] [-t FILTER] [--check] [--replace]`,
-		Short: "Migrate from an installed Mosquitto",
+  unio migrate --from mqtt://[USER@]HOST [--to URL] [-t FILTER] [--check] [--replace]
+  unio migrate --from aws --to URL --key FILE [--only KINDS] [--check] [--replace] [--delete]`,
+		Short: "Migrate from an installed Mosquitto, or from AWS IoT Core",
 		Long: `Migrate creates a Unio configuration from Mosquitto's configuration FILE, by default
 ` + mosquittoConf + `, with copies of its password, ACL and other files, and
 imports Mosquitto's stored data. It never changes Mosquitto's files. If a Unio file is in
@@ -53,11 +55,19 @@ Mosquitto's configuration.
 
 With a URL, it copies the retained messages of any running broker to the one at --to, by
 default mqtt://localhost. Topics that have one there are kept, unless --replace is given. It
-asks for the password of a USER.`,
+asks for the password of a USER.
+
+With --from aws, it copies a fleet from AWS IoT Core to the running Unio at --to, with the
+credentials that the aws CLI would use. It only reads from AWS, resumes after an interruption,
+and can be repeated until the devices have moved.`,
 		Args:                  exit.AtMost(1),
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch live := strings.Contains(m.configFile, "://"); {
+			case m.isFromAWS():
+				return m.copyFromAWS(cmd, args)
+			case m.aws.given() != "":
+				return exit.Usage(exit.Invalid, fmt.Errorf("--%s needs --from aws", m.aws.given()))
 			case live && (m.source != "" || m.folder != "" || len(args) > 0):
 				return exit.Usage(exit.Invalid, errors.New("a URL takes no --db, --store or FILE"))
 			case live:
@@ -85,7 +95,8 @@ asks for the password of a USER.`,
 		"with --from: the store to create, if it is another `FOLDER`")
 	flags.BoolVar(&m.dryRun, "dry-run", false, "the same as --check")
 	flags.StringArrayVarP(&m.filters, "topic", "t", nil, "with a URL: copy only this `FILTER`")
-	flags.StringVar(&m.caFile, "cafile", "", "with a URL: a `FILE` with CAs for mqtts://")
+	flags.StringVar(&m.caFile, "cafile", "", "with a URL or aws: a `FILE` with the CAs of the brokers")
+	m.aws.addTo(cmd)
 	return cmd
 }
 

@@ -68,6 +68,9 @@ const (
 	Things      = Version(1)
 )
 
+// MigrationJournal is the version of the file in which unio migrate --from aws notes its progress.
+const MigrationJournal = Version(1)
+
 // Tables returns a check for the values of each table that a start reads. With them a store is
 // refused before anything is written.
 func Tables() map[string]func(data []byte) error {

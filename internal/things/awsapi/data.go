@@ -206,7 +206,26 @@ func (v *Services) getRetained(r *request, in *topicName) (any, error) {
 	if m == nil {
 		return nil, iot.Missing("retained message on", in.Topic)
 	}
-	return retainedSummary(m, r).With("payload", m.Payload), nil
+	return retainedSummary(m, r).With("payload", m.Payload).
+		With("userProperties", userProperties(m)), nil
+}
+
+// userProperties returns the user properties of a message as AWS's API has them: a JSON list of
+// objects with one member each, in base64. It returns "" if there are none.
+func userProperties(m *store.Message) string {
+	var p mqtt.Properties
+	// The broker has checked the properties when it accepted the message.
+	_ = p.DecodeForwarded(m.Properties)
+	var all []iot.Object
+	for _, user := range p.User {
+		all = append(all, iot.Object{string(user.Name): string(user.Value)})
+	}
+	if all == nil {
+		return ""
+	}
+	// Encoding strings cannot fail.
+	text, _ := iot.Marshal(all)
+	return base64.StdEncoding.EncodeToString(text)
 }
 
 func (v *Services) listRetained(r *request, in *iot.Page) (any, error) {

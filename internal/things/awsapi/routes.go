@@ -30,4 +30,6 @@ func (v *Services) routes() []route {
 		v.ruleRoutes(),
 		v.dataRoutes(),
 	))
+		v.importRoutes(),
+	)
 }

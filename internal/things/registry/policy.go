@@ -83,6 +83,8 @@ type policyOps struct {
 	deletePolicy *shard.Op[struct{}, *storedPolicy]
 	// restorePolicy undoes deletePolicy, if the policy turns out to have been attached meanwhile.
 	restorePolicy shard.Change[*storedPolicy]
+	// replacePolicy stores an imported policy with all its versions.
+	replacePolicy shard.Change[*storedPolicy]
 	// changePoliciesOfTarget attaches a policy to a principal or a group, or detaches it.
 	changePoliciesOfTarget shard.Change[listChange]
 }
@@ -122,6 +124,7 @@ func (r *Registry) registerPolicyOps() {
 			r.announceChange.Add(tx, "policy/"+tx.Key)
 			return nil
 		})
+	r.replacePolicy = shard.NewChange(r.shards, "replace-policy", r.putImportedPolicy)
 	r.changePoliciesOfTarget = shard.NewChange(r.shards, "link-policy", r.changeTarget)
 }
 

@@ -28,6 +28,7 @@ var (
 	stateName    = []byte(`"state"`)
 	desiredName  = []byte(`"desired"`)
 	reportedName = []byte(`"reported"`)
+	deltaName    = []byte(`"delta"`)
 	storedBegin  = fmt.Appendf(nil, `{"version":%d,"revision":`, format.Things)
 )
 
@@ -103,7 +104,8 @@ func (d *document) encode(capacity int) (data []byte, size int) {
 // delta returns the parts of the desired state that differ from the reported one, and whether there
 // are any.
 func (d *document) delta() (jsonValue, bool) {
-	return delta(cmp.Or(d.state.member(desiredName), &emptyObject), d.state.member(reportedName))
+	return delta(cmp.Or(d.state.member(desiredName), &emptyObject),
+		cmp.Or(d.state.member(reportedName), &emptyObject))
 }
 
 // beginResponse appends an object with a state, its metadata and a version to b. The object is left
@@ -118,7 +120,7 @@ func beginResponse(b []byte, state, metadata *jsonValue, version int64) []byte {
 func (d *document) beginGetResponse() []byte {
 	state := d.state
 	if delta, differs := d.delta(); differs {
-		delta.name = []byte(`"delta"`)
+		delta.name = deltaName
 		state.items = append(slices.Clip(state.items), delta)
 	}
 	return beginResponse(nil, &state, &d.state, d.version)

@@ -40,7 +40,10 @@ func plainDelta(desired, reported any) any {
 	} else if !ok {
 		return desired
 	}
-	has, _ := reported.(object)
+	has, isObject := reported.(object)
+	if !isObject {
+		return desired
+	}
 	out := object{}
 	for name := range wanted {
 		if d := plainDelta(wanted[name], has[name]); d != nil {
@@ -78,7 +81,9 @@ func step(t *testing.T, stored []byte, model object, payload []byte) ([]byte, ob
 	maps.DeleteFunc(model, func(_ string, section any) bool { return len(section.(object)) == 0 })
 	want := object{}
 	maps.Copy(want, model)
-	if delta := plainDelta(model["desired"], model["reported"]); delta != nil {
+	desired, _ := model["desired"].(object)
+	reported, _ := model["reported"].(object)
+	if delta := plainDelta(desired, reported); delta != nil {
 		want["delta"] = delta
 	}
 	var got struct{ State object }

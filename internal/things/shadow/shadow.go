@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// maxNamed is the number of named shadows of one thing. It includes deleted ones whose version
-	// is still remembered.
+	// maxNamed is the number of named shadows of one thing.
 	maxNamed = 100
+	// maxDeleted is the number of deleted shadows of one thing whose versions are remembered.
+	maxDeleted = 100
 	// versionRetentionSeconds is how long the version of a deleted shadow is remembered. A shadow
 	// that is created again in this time continues with the next version.
 	versionRetentionSeconds = 48 * 60 * 60
@@ -36,13 +37,6 @@ const (
 	// indexes has the index of each thing's shadows, by the name of the thing.
 	indexes = shard.Table[index]("shadows")
 )
-
-// index lists the named shadows of a thing, and its classic shadow while that is deleted.
-type index struct {
-	// DeletedAt has the time of each shadow's deletion in seconds since 1970, by the shadow's name.
-	// It is zero for a shadow that exists.
-	DeletedAt map[string]int64 `json:"deleted"`
-}
 
 // The operations on a shadow.
 const (
@@ -110,6 +104,8 @@ type Shadows struct {
 	shards *shard.Service
 	// requestOp runs an update or a deletion that has not come by MQTT.
 	requestOp *shard.Op[Request, []byte]
+	// importOp copies a shadow from another service.
+	importOp *shard.Op[*Import, string]
 	// expiryTimer removes what is left of a deleted shadow, its version number, after
 	// versionRetentionSeconds.
 	expiryTimer *shard.Timer
@@ -122,12 +118,13 @@ type Shadows struct {
 func New(s *shard.Service) *Shadows {
 	sh := &Shadows{shards: s}
 	sh.requestOp = shard.NewOp(s, "shadow", func(tx *shard.Tx, r Request) ([]byte, error) {
-		parsed, err := parsePayload(r.Payload)
+		parsed, err := r.parsePayload()
 		if err != nil {
 			return nil, err
 		}
 		return sh.run(tx, &r, &parsed)
 	})
+	sh.importOp = shard.NewOp(s, "import-shadow", sh.importShadow)
 	sh.expiryTimer = shard.NewTxTimer(s, "shadows", time.Hour,
 		func(tx *shard.Tx) { sh.changeIndex(tx, func(map[string]int64) {}) })
 	return sh
@@ -162,6 +159,15 @@ func (r *Request) check() error {
 		return iot.ShadowName.Check(r.Name)
 	}
 	return nil
+}
+
+// parsePayload parses the payload of the request. A deletion ignores one that it cannot read.
+func (r *Request) parsePayload() (requestPayload, error) {
+	parsed, err := parsePayload(r.Payload)
+	if r.Operation == Delete {
+		return parsed, nil
+	}
+	return parsed, err
 }
 
 func (r *Request) notFoundError() error {
@@ -206,7 +212,7 @@ func (sh *Shadows) Handle(tx *shard.Tx, m *store.Message) {
 	tx.Tenant = tenant
 	tx.Key = r.Thing
 	r.Payload = m.Payload
-	parsed, err := parsePayload(m.Payload)
+	parsed, err := r.parsePayload()
 	if err == nil && tx.Throttled {
 		err = errThrottled
 	}
@@ -249,8 +255,10 @@ func (sh *Shadows) run(
 			return nil, err
 		}
 		data, _ := (&document{version: old.version, deletedAt: now}).encode(0)
-		documents.Of(r.Name).Store(tx, data)
-		sh.changeIndex(tx, func(deleted map[string]int64) { deleted[r.Name] = now })
+		tx.IgnoringLimits(func() {
+			documents.Of(r.Name).Store(tx, data)
+			sh.changeIndex(tx, func(deleted map[string]int64) { deleted[r.Name] = now })
+		})
 		accepted = strconv.AppendInt([]byte(`{"version":`), old.version, 10)
 	}
 	accepted = parsed.finishResponse(accepted, now)
@@ -272,16 +280,8 @@ func (sh *Shadows) update(
 	if size > maxState {
 		return nil, errTooLarge
 	}
-	if old.deletedAt != 0 && (r.Name != "" || oldSize > 0) {
-		sh.changeIndex(tx, func(deleted map[string]int64) {
-			deleted[r.Name] = 0
-			if r.Name == "" {
-				delete(deleted, "")
-			} else if len(deleted) > maxNamed {
-				tx.Fail(invalid("A thing has at most %d named shadows, with those deleted in the "+
-					"last 48 hours", maxNamed))
-			}
-		})
+	if old.deletedAt != 0 {
+		sh.addToIndex(tx, r.Name, oldSize > 0)
 	}
 	documents.Of(r.Name).Store(tx, data)
 	accepted := make([]byte, 0, 2*len(r.Payload)+128)
@@ -299,34 +299,17 @@ func (sh *Shadows) update(
 	b = beginResponse(b, &d.state, &d.state, d.version)
 	b = append(b, '}')
 	tx.Publish(topic+"/documents", parsed.finishResponse(b, now))
-	if delta, differs := d.delta(); differs {
-		tx.Publish(topic+"/delta",
-			parsed.finishResponse(beginResponse(nil, &delta, &delta, d.version), now))
-	}
+	publishDelta(tx, topic, &d, parsed)
 	return accepted, nil
 }
 
-// changeIndex applies change to the index of the thing of tx. It also removes the shadows that were
-// deleted long ago, and sets the timer for the next one.
-func (sh *Shadows) changeIndex(tx *shard.Tx, change func(deleted map[string]int64)) {
-	idx := cmp.Or(indexes.Get(tx), &index{map[string]int64{}})
-	var nextExpiry int64
-	change(idx.DeletedAt)
-	for name, at := range idx.DeletedAt {
-		switch end := at + versionRetentionSeconds; {
-		case at == 0:
-		case end <= tx.Now.Unix():
-			documents.Of(name).Store(tx, nil)
-			delete(idx.DeletedAt, name)
-		case nextExpiry == 0 || end < nextExpiry:
-			nextExpiry = end
-		}
+// publishDelta publishes the differences between the desired and the reported state, if there are
+// any. topic is that of the update.
+func publishDelta(tx *shard.Tx, topic string, d *document, parsed *requestPayload) {
+	if delta, differs := d.delta(); differs {
+		response := beginResponse(nil, &delta, &delta, d.version)
+		tx.Publish(topic+"/delta", parsed.finishResponse(response, tx.Now.Unix()))
 	}
-	sh.expiryTimer.Set(tx, nextExpiry)
-	if len(idx.DeletedAt) == 0 {
-		idx = nil
-	}
-	indexes.Put(tx, idx)
 }
 
 // Purge removes the shadows of a tenant.
@@ -341,5 +324,6 @@ func (sh *Shadows) Purge(c iot.Call) error {
 	var failure iot.FirstError
 	failure.Add(documents.Of("").Purge(sh.shards, c, nil))
 	failure.Add(indexes.Purge(sh.shards, c, purgeIndexed))
+	failure.Add(imports.Purge(sh.shards, c, nil))
 	return failure.Err()
 }

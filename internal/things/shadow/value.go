@@ -183,8 +183,8 @@ func merge(old, patch *jsonValue) jsonValue {
 	return out
 }
 
-// delta returns the leaves of desired that reported lacks or has another value for. reported may be
-// nil.
+// delta returns the leaves and the empty objects of desired that reported lacks or has another
+// value for. reported may be nil.
 func delta(desired, reported *jsonValue) (out jsonValue, differs bool) {
 	out = *desired
 	if !desired.beginsWith('{') {
@@ -196,7 +196,7 @@ func delta(desired, reported *jsonValue) (out jsonValue, differs bool) {
 			out.items = append(out.items, d)
 		}
 	}
-	return out, out.items != nil
+	return out, out.items != nil || !reported.beginsWith('{')
 }
 
 // equal reports whether two values are the same, apart from their times and the notation of

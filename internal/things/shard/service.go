@@ -54,7 +54,11 @@ type Service struct {
 	timers []*Timer
 	// idleOp changes nothing, and reports whether the mailbox of its shard is empty.
 	idleOp *Op[struct{}, bool]
+	// removeOp deletes a record of a tenant, so that its size is no longer counted.
+	removeOp Change[string]
 	outboxOps
+	// space counts and bounds the stored data of each tenant.
+	space recordSpace
 	// tenantLimits bounds the work and the memory of each tenant on this node.
 	tenantLimits tenantLimits
 	// clusterLevel returns the cluster's level, or 0 without a cluster.
@@ -85,6 +89,7 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	s.idleOp = NewOp(s, "idle",
 		func(tx *Tx, _ struct{}) (bool, error) { return tx.mailboxEmpty, nil })
 	s.addOutbox()
+	s.addRemoval()
 	s.SetMemoryLimit(0, true)
 	return s
 }
@@ -198,16 +203,22 @@ type worker struct {
 // requests that were not settled come again.
 func (w *worker) run(ctx context.Context) {
 	defer w.service.setFault(w.mailboxID, nil)
+	defer w.service.space.replace(w.shard, nil)
 	for {
 		c, err := w.service.broker.Consume(ctx, broker.MailboxOptions{
 			ID: w.mailboxID, Stored: true, Refuse: true, MaxMessages: maxWaiting,
 			MaxBytes: broker.None,
 			Exempt:   w.countRequest,
 		})
+		if err == nil {
+			err = w.service.recount(w.shard)
+		}
 		w.onOpened()
 		if err == nil {
 			w.service.setFault(w.mailboxID, nil)
 			err = w.consume(ctx, c)
+		}
+		if c != nil {
 			c.Close(false)
 		}
 		w.service.tenantLimits.backlog.reset(w.shard)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/base64"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/sharded"
@@ -24,6 +25,11 @@ type Entry[T any] struct {
 
 // Of returns the sub-table for one owner, such as the members of one group.
 func (t Table[T]) Of(name string) Table[T] { return t + "/" + Table[T](name) }
+
+// HasSubTable reports whether a table of the store is one that Of returns, for any tenant.
+func (t Table[T]) HasSubTable(storeName string) bool {
+	return strings.HasPrefix(storeName, t.Of("").storeName(tenantOfTable(storeName)))
+}
 
 // storeName returns the name of a tenant's table in the store.
 func (t Table[T]) storeName(tenant string) string {
@@ -205,9 +211,14 @@ func (t Table[T]) List(
 	return items, base64.StdEncoding.EncodeToString(after), nil
 }
 
-// Remove deletes records directly, without their shard's worker. Use it only for records that
-// nothing changes any more.
+// Remove deletes records without a transaction on them. Use it only for records that nothing
+// changes any more.
 func (t Table[T]) Remove(s *Service, c iot.Call, keys ...string) error {
+	if c.Tenant != "" && s.Started() && s.AtLevel5() {
+		// Only the workers of the shards count the space of a tenant's records.
+		_, err := s.removeOp.DoAll(c, keys, t.storeName(c.Tenant))
+		return err
+	}
 	return s.values.Put(c, iot.Map(keys, func(key string) store.Value {
 		return store.Value{Table: t.storeName(c.Tenant), Key: key}
 	}))
@@ -218,7 +229,10 @@ func (t Table[T]) Remove(s *Service, c iot.Call, keys ...string) error {
 func (t Table[T]) Purge(s *Service, c iot.Call, before func(key string, record *T) error) error {
 	if before == nil {
 		return sharded.Scanner(s.values.Scan).Each(c, store.Range{Table: t.storeName(c.Tenant)},
-			func(page []store.Value) (string, error) { return "", s.values.Delete(c, page) })
+			func(page []store.Value) (string, error) {
+				keys := iot.Map(page, func(v store.Value) string { return v.Key })
+				return "", t.Remove(s, c, keys...)
+			})
 	}
 	return t.Each(s, c, "", func(page []Entry[T]) error {
 		for _, e := range page {

@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"runtime"
-	"sync"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/turns"
@@ -32,9 +31,6 @@ type tenantLimits struct {
 	largeBodySlots turns.Slots
 	// pageSize is the number of a tenant's stored items, such as things, that a list reads at once.
 	pageSize atomic.Int64
-	// records bounds the memory that a tenant's things, shadows, jobs and other stored items take
-	// in a store without persistence.
-	records recordMemory
 }
 
 // SetMemoryLimit derives the limits of tenants from memory_limit, which is 0 if there is none.
@@ -57,9 +53,9 @@ func (s *Service) SetMemoryLimit(limit int64, persistent bool) {
 	limits.largeBodySlots.SetLimits(0, int(scaled(16<<20, 4, 1<<20)))
 	limits.pageSize.Store(scaled(8<<20, 8, maxScanPage))
 	if persistent {
-		limits.records.limit.Store(0)
+		s.space.memoryLimit.Store(0)
 	} else {
-		limits.records.limit.Store(limit / 32)
+		s.space.memoryLimit.Store(limit / 32)
 	}
 }
 
@@ -107,66 +103,5 @@ func (s *Service) pageSize(tenant string) int {
 	return int(s.tenantLimits.pageSize.Load())
 }
 
-// recordMemory counts the bytes of each tenant's records, its stored things, shadows, jobs and so
-// on, while the store keeps them in memory. Such a store begins empty.
-type recordMemory struct {
-	// limit is the number of bytes for the records of one tenant. If it is zero, nothing is
-	// counted.
-	limit atomic.Int64
-
-	// mu guards used.
-	mu sync.Mutex
-	// used has the bytes of each tenant's records, as recordSize estimates them.
-	used map[string]int64
-}
-
-// recordSize returns about how much memory a value takes in the store. data may be nil.
-func recordSize(table, key string, data []byte) int64 {
-	const overhead = 128
-	if data == nil {
-		return 0
-	}
-	return int64(len(table) + len(key) + len(data) + overhead)
-}
-
-// check returns an error if the records of a tenant may not grow by some bytes.
-func (r *recordMemory) check(tenant string, growth int64) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if limit := r.limit.Load(); r.used[tenant]+growth > limit {
-		return iot.LimitExceeded.Errorf("without persistence, memory_limit leaves the things of a "+
-			"tenant %d bytes", limit)
-	}
-	return nil
-}
-
-func (r *recordMemory) add(tenant string, growth int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.used == nil {
-		r.used = make(map[string]int64)
-	}
-	r.used[tenant] += growth
-	if r.used[tenant] <= 0 {
-		delete(r.used, tenant)
-	}
-}
-
-// ForgetTenant resets the counts of a tenant whose records have all been removed.
-func (s *Service) ForgetTenant(tenant string) {
-	s.tenantLimits.backlog.forgetRefusals(tenant)
-	r := &s.tenantLimits.records
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.used, tenant)
-}
-
-// CheckRecordSpace returns an error if the records of a tenant have about reached their limit in a
-// store without persistence.
-func (s *Service) CheckRecordSpace(tenant string) error {
-	const largeRecord = 64 << 10
-	if s.tenantLimits.records.limit.Load() == 0 {
-		return nil
-	}
-	return s.tenantLimits.records.check(tenant, largeRecord)
-}
+// ForgetTenant forgets the refused requests of a tenant that was deleted.
+func (s *Service) ForgetTenant(tenant string) { s.tenantLimits.backlog.forgetRefusals(tenant) }

@@ -156,7 +156,7 @@ func (t *Timer) fireFor(ctx context.Context, tenant, key string, more *atomic.Bo
 		busy, err = t.fire(iot.Call{Context: ctx, Tenant: tenant}, key)
 		return err
 	})
-	if iot.Is(err, iot.LimitExceeded) && t.service.CheckRecordSpace(tenant) != nil {
+	if iot.Is(err, iot.LimitExceeded) && tenant != "" {
 		// The tenant's own limit is no fault of the timer. The key stays due, and is retried.
 		return nil
 	}

@@ -72,10 +72,10 @@ type Tx struct {
 	// ignoreFullStore is true if a full store must not fail the transaction, for example because
 	// its request has been acknowledged already.
 	ignoreFullStore bool
-	// ignoreRecordLimit is true if the limit on the memory for the tenant's stored data must not
-	// fail the transaction. See IgnoringLimits.
+	// ignoreRecordLimit is true if the limits on the tenant's stored data must not fail the
+	// transaction. See IgnoringLimits.
 	ignoreRecordLimit bool
-	// recordGrowth is the number of bytes by which the transaction changes the memory for the
+	// recordGrowth is the number of bytes by which the transaction changes the size of the
 	// tenant's stored data.
 	recordGrowth int64
 	// err is the first error that was passed to Fail, or nil.
@@ -123,7 +123,7 @@ func (b *batch) run(tenant, key string, fn func(*Tx) error) error {
 	}
 	b.pendingMessages = append(b.pendingMessages, tx.messages...)
 	if tx.recordGrowth != 0 {
-		b.tenantLimits.records.add(tx.Tenant, tx.recordGrowth)
+		b.space.add(store.ShardOf(tx.Key), tx.Tenant, tx.recordGrowth)
 	}
 	return nil
 }
@@ -192,11 +192,11 @@ func (tx *Tx) store(table, key string, data []byte) {
 	if data != nil && !tx.ignoreFullStore && !tx.broker.HasRoom() && tx.load(table, key) == nil {
 		tx.Fail(errors.New("the disk is full, or memory is short"))
 	}
-	if records := &tx.tenantLimits.records; tx.Tenant != "" && records.limit.Load() > 0 {
-		growth := recordSize(table, key, data) - recordSize(table, key, tx.load(table, key))
+	if tx.Tenant != "" && tenantOfTable(table) != "" {
+		growth := recordSize(table, key, len(data)) - recordSize(table, key, len(tx.load(table, key)))
 		tx.recordGrowth += growth
-		if growth > 0 && tx.recordGrowth > 0 && !tx.ignoreRecordLimit {
-			tx.Fail(records.check(tx.Tenant, tx.recordGrowth))
+		if growth > 0 && tx.recordGrowth > 0 && !tx.ignoreRecordLimit && tx.err == nil {
+			tx.Fail(tx.takeRecordSpace(tx.Call(), tx.recordGrowth))
 		}
 	}
 	tx.writes = append(tx.writes, store.Value{Table: table, Key: key, Data: data})
