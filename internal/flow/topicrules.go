@@ -74,24 +74,42 @@ func (r TopicRules) Names(tenant string) []string {
 // Create implements topicrule.Store.
 func (r TopicRules) Create(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
 	name = Qualified(tenant, name)
-	return r.save(ctx, name, rule, func(m *made, file *source) (int64, error) {
-		_, isRule := m.TopicRules[name]
-		_, isFlow := m.Flows[name]
-		switch {
-		case isRule:
+	return r.save(ctx, name, rule, nil, func(m *made, file *source) (int64, error) {
+		if _, isRule := m.TopicRules[name]; isRule {
 			return 0, refusal(topicrule.ErrExists, "the topic rule %s exists", shortName(name))
-		case isFlow || file.Flows[name] != nil:
-			return 0, refusal(topicrule.ErrExists, "a flow that is no topic rule has the name %s",
-				shortName(name))
 		}
-		return clock.Now().UnixMilli(), nil
+		return clock.Now().UnixMilli(), m.checkNoPlainFlow(name, file)
 	})
+}
+
+// checkNoPlainFlow returns an error if a flow that is no topic rule has a name.
+func (m *made) checkNoPlainFlow(name string, file *source) error {
+	_, isRule := m.TopicRules[name]
+	_, isFlow := m.Flows[name]
+	if !isRule && (isFlow || file.Flows[name] != nil) {
+		return refusal(topicrule.ErrExists, "a flow that is no topic rule has the name %s",
+			shortName(name))
+	}
+	return nil
+}
+
+// Check implements topicrule.Store.
+func (r TopicRules) Check(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
+	name = Qualified(tenant, name)
+	errValid := errors.New("the rule is valid")
+	err := r.save(ctx, name, rule, errValid, func(m *made, file *source) (int64, error) {
+		return 0, m.checkNoPlainFlow(name, file)
+	})
+	if errors.Is(err, errValid) {
+		return nil
+	}
+	return err
 }
 
 // Replace implements topicrule.Store.
 func (r TopicRules) Replace(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
 	name = Qualified(tenant, name)
-	return r.save(ctx, name, rule, func(m *made, _ *source) (int64, error) {
+	return r.save(ctx, name, rule, nil, func(m *made, _ *source) (int64, error) {
 		old, err := m.requireRule(name)
 		return old.Created, err
 	})
@@ -123,9 +141,9 @@ func (r TopicRules) Delete(_ context.Context, tenant, name string) error {
 }
 
 // save stores a rule with its flow. checkName refuses the name, or returns the time of the rule's
-// creation.
+// creation. If abort is not nil, save returns it in place of storing a valid rule.
 func (r TopicRules) save(
-	ctx context.Context, name string, rule topicrule.Rule,
+	ctx context.Context, name string, rule topicrule.Rule, abort error,
 	checkName func(*made, *source) (created int64, _ error),
 ) error {
 	converted, err := convert.TopicRule(shortName(name), rule)
@@ -165,7 +183,7 @@ func (r TopicRules) save(
 			stored.Topic = statement.Topics()[0]
 			m.TopicRules[name] = stored
 		}
-		return nil
+		return abort
 	})
 	return asRefusal(err)
 }

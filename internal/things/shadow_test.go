@@ -140,3 +140,76 @@ func TestAValidationThatRefusesAResponseDoesNotStopTheShard(t *testing.T) {
 		s.gets(c, fmt.Sprintf(`accepted ..."version":%d`, version+1))
 	}
 }
+
+func TestADeltaHasEmptyObjectsThatAreNotReported(t *testing.T) {
+	t.Parallel()
+	start(t).script(`iotdata POST /things/lamp/shadow {"state":{"desired":{"a":{},"b":{},"c":{}}}}
+		iotdata POST /things/lamp/shadow {"state":{"reported":{"a":{"x":1},"b":1}}}
+		iotdata GET /things/lamp/shadow => "delta":{"b":{},"c":{}}`)
+}
+
+func TestADeletionIgnoresAPayloadThatIsNotJSON(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	c := s.connect("lamp", "", lampShadow+"delete/+")
+	s.script(`iotdata POST /things/lamp/shadow {"state":{"desired":{"a":1}}}`)
+	c.Publish(lampShadow+"delete", "please", 1)
+	s.gets(c, `delete/accepted {"version":1`)
+}
+
+func TestDeletedShadowsDoNotCountForTheLimit(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	c := s.connect("lamp", "", lampShadow+"name/+/+/rejected")
+	const update = `{"state":{"desired":{"a":1}}}`
+	for i := range 250 {
+		c.Publish(fmt.Sprint(lampShadow, "name/", i, "/update"), update, 0)
+		if i >= 100 {
+			c.Publish(fmt.Sprint(lampShadow, "name/", i, "/delete"), "", 0)
+		} else if i == 99 {
+			c.Publish(lampShadow+"name/over/update", update, 0)
+			c.Publish(lampShadow+"name/0/delete", "", 0)
+		}
+	}
+	c.Publish(lampShadow+"name/end/get", "", 0)
+	s.gets(c, "over/update/rejected ...at most 100", "end/get/rejected")
+	index, _, err := s.Broker().Store().Get("things//shadows", "lamp")
+	s.check(err)
+	if n := strings.Count(string(index), ":1") - 1; n != 100 {
+		t.Errorf("%d deleted shadows are remembered", n)
+	}
+}
+
+func TestShadowsCountForTheStoredLimitOfTheirTenant(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.addTenant("a")
+	s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant stored=20k"}, nil)
+	large := ` {"state":{"desired":{"a":"` + strings.Repeat("x", 8000) + `"}}}`
+	s.script("iotdata POST /things/1/shadow" + large + "\niotdata POST /things/2/shadow" + large)
+	full := func() {
+		t.Helper()
+		s.script("iotdata POST /things/3/shadow" + large + " => 410 ...limit stored")
+		c := s.connect("lamp", "ann@a:x", lampShadow+"update/+")
+		c.Publish(lampShadow+"update", large, 1)
+		s.gets(c, `update/rejected {"code":410`)
+		retained := mqtt.Publish{Topic: []byte("t"), Payload: []byte(large), QoS: 1, Retain: true}
+		if code := c.PublishPacket(retained); code != mqtt.QuotaExceeded {
+			t.Errorf("a retained message gets %v", code)
+		}
+	}
+	full()
+	s.has(s.get("/usage?tenant=a"), `"stored_bytes":16`)
+	s.restart()
+	full()
+	s.script("iotdata DELETE /things/1/shadow\niotdata POST /things/3/shadow" + large)
+
+	// A new tenant of the same name begins with nothing.
+	s.do("DELETE", "/tenants/a", nil, nil)
+	testenv.Until(t, "the tenant is deleted", func() bool {
+		return s.try("GET", "/tenants/a", nil, nil) != nil
+	})
+	s.addTenant("a")
+	s.do("PATCH", "/tenants/a", object{"limits": "limit per=tenant stored=20k"}, nil)
+	s.script("iotdata POST /things/1/shadow" + large + "\niotdata POST /things/2/shadow" + large)
+}

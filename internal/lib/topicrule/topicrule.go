@@ -43,6 +43,8 @@ type Store interface {
 	Create(ctx context.Context, tenant, name string, r Rule) error
 	// Replace replaces an existing rule.
 	Replace(ctx context.Context, tenant, name string, r Rule) error
+	// Check returns the error that Create or Replace would return, and changes nothing.
+	Check(ctx context.Context, tenant, name string, r Rule) error
 	// SetDisabled changes only Rule.Disabled.
 	SetDisabled(ctx context.Context, tenant, name string, disabled bool) error
 	// Delete removes a rule.

@@ -1,6 +1,9 @@
 package awsiot
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // templateMembers are the members of a provisioning template that are copied, besides its hook.
 var templateMembers = []string{
@@ -18,9 +21,15 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 		return err
 	}
 	const hook = "preProvisioningHook"
-	if len(template.pick(hook)) > 0 && len(own.pick(hook)) > 0 {
-		// The operator has replaced AWS's Lambda function by a URL.
+	var result parts
+	switch {
+	case !isLambda(template.child(hook)):
+	case own.child(hook) != nil && !isLambda(own.child(hook)):
+		// The operator has replaced the Lambda function by a URL.
 		template[hook] = own[hook]
+	case template.flag("enabled"):
+		template["enabled"] = false
+		result.add(m.leaveIfRefused(kindTemplates, name, errLambdaHook))
 	}
 	members := append([]string{hook}, templateMembers...)
 	o := changed
@@ -35,8 +44,14 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 		return err
 	}
 	m.report.count(kindTemplates, o)
-	return m.copyTags(ctx, template.text("templateArn"))
+	result.add(m.copyTags(ctx, template.text("templateArn")))
+	return result.err
 }
+
+const errLambdaHook = uncopyable("its hook is a Lambda function, so it is copied but not enabled; " +
+	"give the hook a URL with UpdateProvisioningTemplate, and run again")
+
+func isLambda(hook object) bool { return strings.HasPrefix(hook.text("targetArn"), "arn:") }
 
 func (m *migration) removeTemplate(ctx context.Context, name string) error {
 	return m.write(ctx, deleteTemplate.request(name))

@@ -29,7 +29,6 @@ func (v *Services) routes() []route {
 		v.provisioningRoutes(),
 		v.ruleRoutes(),
 		v.dataRoutes(),
-	))
 		v.importRoutes(),
-	)
+	))
 }

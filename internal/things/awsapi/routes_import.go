@@ -16,5 +16,13 @@ func (v *Services) importRoutes() []route {
 			"ImportCACertificate", "POST /unio/import/cacertificate", all, controlPlane,
 			callHandler(v.Registry.ImportCACertificate),
 		},
+		{
+			"ImportProvisioningTemplate", "PUT /unio/import/templates/{templateName}", template,
+			controlPlane, callHandler(v.Provisioning.ImportProvisioningTemplate),
+		},
+		{
+			"CheckTopicRule", "POST /unio/check/rules/{ruleName}", rule, controlPlane,
+			withBodyAs("topicRulePayload", callHandler(v.Rules.CheckTopicRule)),
+		},
 	}
 }

@@ -148,6 +148,8 @@ type Provisioning struct {
 	addVersionOp *shard.Op[*NewVersion, int]
 	// deleteVersionOp deletes the version with an id.
 	deleteVersionOp shard.Change[int]
+	// importOp creates a template, or replaces its settings and its default version.
+	importOp shard.Change[*NewTemplate]
 
 	// mu guards hookFaults.
 	mu sync.Mutex
@@ -175,6 +177,7 @@ func New(
 			}),
 		addVersionOp:    shard.NewOp(s, "add-template-version", addVersion),
 		deleteVersionOp: shard.NewChange(s, "delete-template-version", deleteVersion),
+		importOp:        shard.NewChange(s, "import-template", importTemplate),
 	}
 	r.CheckTemplate = p.checkTemplateOfCA
 	r.Provision = p.provisionJustInTime
@@ -252,8 +255,8 @@ func (p *Provisioning) checkBody(text string) error {
 	return b.checkPolicies(p.registry.CheckPolicy)
 }
 
-// CreateProvisioningTemplate creates a template with its first version.
-func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (iot.Object, error) {
+// checkNewTemplate returns the error for a template that would be refused.
+func (p *Provisioning) checkNewTemplate(c iot.Call, in *NewTemplate) error {
 	var failure iot.FirstError
 	failure.Add(iot.TemplateName.Check(in.Name))
 	switch in.Type {
@@ -266,7 +269,12 @@ func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (
 	}
 	failure.Add(p.checkBody(in.Body))
 	failure.Add(p.checkHook(c, in.Hook))
-	if err := failure.Err(); err != nil {
+	return failure.Err()
+}
+
+// CreateProvisioningTemplate creates a template with its first version.
+func (p *Provisioning) CreateProvisioningTemplate(c iot.Call, in *NewTemplate) (iot.Object, error) {
+	if err := p.checkNewTemplate(c, in); err != nil {
 		return nil, err
 	}
 	return iot.Object{

@@ -45,7 +45,7 @@ func (r *Registry) ImportPolicy(c iot.Call, in *PolicyImport) (iot.Object, error
 			return nil, iot.InvalidRequest.Errorf(
 				"versionId: expected a different number for each version, not %.40q", v.ID)
 		}
-		err = (&NewPolicy{PolicyName: in.PolicyName, Document: v.Document}).Check()
+		err = r.CheckPolicy(&NewPolicy{PolicyName: in.PolicyName, Document: v.Document})
 		if err != nil {
 			e := *iot.ErrorOf(err)
 			e.Details = iot.Object{"versionId": v.ID}

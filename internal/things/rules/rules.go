@@ -50,6 +50,11 @@ func (r *Rules) ReplaceTopicRule(c iot.Call, in *Definition) (iot.Object, error)
 	return r.change(in.Name, func() error { return r.Store.Replace(c, c.Tenant, in.Name, in.Rule) })
 }
 
+// CheckTopicRule returns the error with which a rule would be refused, and changes nothing.
+func (r *Rules) CheckTopicRule(c iot.Call, in *Definition) (iot.Object, error) {
+	return r.change(in.Name, func() error { return r.Store.Check(c, c.Tenant, in.Name, in.Rule) })
+}
+
 // EnableTopicRule lets a rule take messages.
 func (r *Rules) EnableTopicRule(c iot.Call, in *Name) (iot.Object, error) {
 	return r.change(in.Name, func() error {

@@ -1,0 +1,276 @@
+package things_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"github.com/uniomq/unio/internal/migrate/awsiot"
+	"github.com/uniomq/unio/internal/testkit/awsproxy"
+	"github.com/uniomq/unio/internal/transport/certs"
+)
+
+// move is a migration between two sites, of which one stands in for AWS.
+type move struct {
+	*testing.T
+	aws, unio *site
+	proxy     *awsproxy.Proxy
+	options   awsiot.Options
+	// certificate is the id of the certificate of the thing lamp.
+	certificate string
+}
+
+func (s *site) endpoint(name string) (awsiot.Endpoint, *http.Client, aws.Credentials) {
+	key := aws.Credentials{AccessKeyID: s.key.ID, SecretAccessKey: s.key.Secret}
+	client := &http.Client{Transport: &http.Transport{
+		MaxIdleConnsPerHost: awsiot.Workers,
+		DialContext: func(context.Context, string, string) (net.Conn, error) {
+			return s.dial(awsAPI, nil), nil
+		},
+	}}
+	s.Cleanup(client.CloseIdleConnections)
+	return awsiot.Endpoint{
+		Name: name, Control: "http://host", Data: "http://host", Region: "eu-west-1", HTTP: client,
+		Credentials: aws.CredentialsProviderFunc(
+			func(context.Context) (aws.Credentials, error) { return key, nil }),
+	}, client, key
+}
+
+func newMove(t *testing.T) *move {
+	t.Helper()
+	m := &move{T: t, aws: start(t), unio: start(t)}
+	from, client, key := m.aws.endpoint(awsiot.AWS)
+	m.proxy = &awsproxy.Proxy{Next: client.Transport, Key: key, Rate: 200, PageSize: 2}
+	client.Transport = m.proxy
+	to, _, _ := m.unio.endpoint(awsiot.Unio)
+	m.options = awsiot.Options{
+		From: from, To: to, Journal: filepath.Join(t.TempDir(), "progress"),
+		Progress: func(string, int) {},
+	}
+	return m
+}
+
+// try runs a migration, and returns its notes and its summary with single spaces.
+func (m *move) try(ctx context.Context, change func(*awsiot.Options)) (string, error) {
+	var out strings.Builder
+	o := m.options
+	o.Note = func(line string) { out.WriteString(line + "\n") }
+	if change != nil {
+		change(&o)
+	}
+	report, err := awsiot.Run(ctx, o)
+	err = errors.Join(err, report.Write(&out))
+	return regexp.MustCompile(" +").ReplaceAllString(out.String(), " "), err
+}
+
+// run calls try, and checks that the output has some lines.
+func (m *move) run(change func(*awsiot.Options), want ...string) string {
+	m.Helper()
+	out, err := m.try(m.Context(), change)
+	if err != nil || m.proxy.Writes.Load() > 0 {
+		m.Fatalf("%v, and %d writes to AWS\n%s", err, m.proxy.Writes.Load(), out)
+	}
+	for _, line := range want {
+		m.unio.has(out, line)
+	}
+	return out
+}
+
+const movedTemplate = `{"Parameters":{"N":{"Type":"String"},"AWS::IoT::Certificate::Id":{"Type":"String"}},` +
+	`"Resources":{"c":{"Type":"AWS::IoT::Certificate","Properties":{` +
+	`"CertificateId":{"Ref":"AWS::IoT::Certificate::Id"},"Status":"ACTIVE"}}}}`
+
+// fill creates a small fleet with an object of each kind in AWS.
+func (m *move) fill() {
+	pair := selfSigned(m.aws, "lamp", time.Hour)
+	m.certificate = certs.Fingerprint(pair.Cert)
+	cert := "cert/" + m.certificate
+	m.aws.script(`POST /thing-types/old {"thingTypeProperties":{"thingTypeDescription":"d"}}
+		POST /thing-groups/z {"tags":[{"Key":"k","Value":"v"}]}
+		POST /thing-groups/a {"parentGroupName":"z","thingGroupProperties":{"thingGroupDescription":"d"}}
+		POST /things/lamp {"thingTypeName":"old","attributePayload":{"attributes":{"k":"v"}}}
+		POST /thing-types/old/deprecate
+		POST /certificate/register-no-ca {"status":"ACTIVE","certificatePem":` + quote(string(pair.CertPEM())) + `}
+		PUT /things/lamp/principals?thingPrincipalType=EXCLUSIVE_THING ^` + cert + `
+		POST /policies/p {"policyDocument":` + policy("Allow iot:Connect client/1") + `}
+		POST /policies/p/version?setAsDefault=true {"policyDocument":` + policy("Allow * *") + `}
+		POST /policies/p/version {"policyDocument":` + policy("Allow iot:Connect client/3") + `}
+		DELETE /policies/p/version/1
+		PUT /target-policies/p {"target":"` + cert + `"}
+		PUT /target-policies/p {"target":"thinggroup/a"}
+		POST /provisioning-templates {"templateName":"t","enabled":true,"templateBody":` + quote(movedTemplate) + `}
+		POST /rules/r {"sql":"SELECT * FROM 'in'","actions":[{"republish":{"topic":"out","roleArn":"x"}}]}
+		iotdata POST /topics/a%20b%2F%2541?retain=true&qos=1 kept
+		iotdata POST /things/lamp/shadow {"state":{"desired":{"on":true,"url":"a&b"}}}
+		iotdata POST /things/lamp/shadow {"state":{"reported":{"n":12345678901234567890}}}
+		iotdata POST /things/lamp/shadow?name=light {"state":{"desired":{"list":[1,2]}}}`)
+	for i := range 9 {
+		m.aws.script(fmt.Sprintf(`POST /things/t%d
+			PUT /thing-groups/addThingToThingGroup {"thingName":"t%[1]d","thingGroupName":"a"}`, i))
+	}
+}
+
+func TestAMigrationCopiesEachKindAndCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	all := []string{
+		"types 1 0 0 0", "groups 2 0 0 0", "policies 1 0 0 0", "templates 1 0 0 0", "tags 1 0 0 0",
+		"certificates 1 0 0 0", "things 10 0 0 0", "principals 1 0 0 0", "members 9 0 0 0",
+		"attachments 2 0 0 0", "deprecations 1 0 0 0", "retained 1 0 0 0", "shadows 2 0 0 0",
+		"rules 1 0 0 0",
+	}
+	m.run(func(o *awsiot.Options) { o.DryRun = true }, all...)
+	m.unio.script(`GET /things => "things":[]
+		GET /policies => "policies":[]
+		GET /rules => "rules":[]
+		GET /provisioning-templates => "templates":[]
+		iotdata GET /things/lamp/shadow => 404`)
+	m.run(nil, all...)
+	if m.proxy.Throttled.Load() == 0 {
+		t.Error("no request was throttled")
+	}
+	withoutTime := regexp.MustCompile(`"version":(\d+),"timestamp":\d+`)
+	for _, request := range []string{
+		"iotdata GET /things/lamp/shadow", "iotdata GET /things/lamp/shadow?name=light",
+		"GET /policies/p/version", "GET /policies/p", "POST /policy-targets/p",
+		"GET /things/lamp/principals-v2", "GET /thing-groups/z/things?recursive=true",
+		"GET /tags?resourceArn=thinggroup/z",
+	} {
+		got := withoutTime.ReplaceAllString(m.unio.send(nil, request), "$1")
+		want := withoutTime.ReplaceAllString(m.aws.send(nil, request), "$1")
+		if got != want || !strings.HasPrefix(got, "200") {
+			t.Errorf("%s:\ngot  %s\nwant %s", request, got, want)
+		}
+	}
+	m.unio.script(`iotdata GET /retainedMessage/a%20b%2F%2541 => "payload":"a2VwdA=="..."qos":1
+		GET /thing-types/old => "deprecated":true
+		GET /certificates/` + m.certificate + ` => "SNI_ONLY"..."status":"ACTIVE"`)
+	if out := m.run(nil, "things 0 0 10 0"); regexp.MustCompile(`(?m)^\w+ (0 )?[1-9]`).MatchString(out) {
+		t.Errorf("the second run has changed something:\n%s", out)
+	}
+	if _, err := os.Stat(m.options.Journal); err == nil {
+		t.Error("the journal is left")
+	}
+}
+
+func TestARepeatedMigrationFollowsChangesAndKeepsWhatOnlyUnioHas(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	m.run(nil)
+	m.unio.script(`POST /things/own
+		PUT /thing-groups/addThingToThingGroup {"thingName":"own","thingGroupName":"a"}
+		PUT /target-policies/p {"target":"user/ann"}`)
+	m.aws.script(`PATCH /things/lamp {"attributePayload":{"attributes":{"other":"w"}}}
+		PUT /certificates/` + m.certificate + `?newStatus=REVOKED
+		POST /target-policies/p {"target":"cert/` + m.certificate + `"}
+		PATCH /policies/p/version/3
+		PUT /thing-groups/removeThingFromThingGroup {"thingName":"t0","thingGroupName":"a"}
+		DELETE /things/t1
+		POST /rules/r/disable
+		POST /provisioning-templates/t/versions?setAsDefault=true {"templateBody":` + quote(movedTemplate+" ") + `}
+		iotdata DELETE /things/lamp/shadow?name=light`)
+	m.run(nil, "Only in Unio (things): own", "Only in Unio (things): t1",
+		"Only in Unio (shadows): lamp/light")
+	m.unio.script(`GET /things/lamp => "attributes":{"other":"w"}..."thingTypeName":"old"
+		GET /certificates/` + m.certificate + ` => REVOKED
+		POST /attached-policies/cert%2F` + m.certificate + ` => "policies":[]
+		POST /policy-targets/p => user/ann
+		GET /policies/p => client/3
+		GET /thing-groups/a/things => ["own","t1","t2",
+		GET /provisioning-templates/t => "defaultVersionId":2
+		GET /rules/r => "ruleDisabled":true`)
+
+	// Against an empty account, everything goes.
+	empty := newMove(t)
+	m.proxy.Next, m.proxy.Key = empty.proxy.Next, empty.proxy.Key
+	m.run(func(o *awsiot.Options) { o.Delete = true; o.DryRun = true }, "Deleted (things): own")
+	m.unio.script("GET /things/own")
+	m.run(func(o *awsiot.Options) { o.Delete = true }, "groups 0 0 0 2 0", "things 0 0 0 11 0")
+	for _, list := range []string{
+		"GET /things", "GET /thing-types", "GET /thing-groups", "GET /policies", "GET /rules",
+		"GET /certificates", "GET /provisioning-templates", "iotdata GET /retainedMessage",
+	} {
+		m.unio.script(list + " => :[]")
+	}
+}
+
+func TestAnInterruptedMigrationResumes(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	ctx, interrupt := context.WithCancel(t.Context())
+	_, err := m.try(ctx, func(o *awsiot.Options) {
+		o.Progress = func(kind string, _ int) {
+			if kind == "principals" {
+				interrupt()
+			}
+		}
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("the first attempt: %v", err)
+	}
+	out := m.run(nil, "Resuming", "things 0 0 0 10 0", "shadows 2 0 0 0 0")
+	if strings.Contains(out, "Only in Unio") {
+		t.Errorf("resumed objects count as missing in AWS:\n%s", out)
+	}
+}
+
+func TestAMigrationNamesWhatItLeaves(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	m.aws.script(`PUT /target-policies/p {"target":"user/ann"}
+		PUT /jobs/j {"targets":["thing/lamp"],"document":"{}"}`)
+	m.unio.do("PUT", "/flows/r",
+		object{"sql": "SELECT * FROM 'x'", "actions": []object{{"topic": "y"}}}, nil)
+	m.unio.script(`POST /thing-groups/a`)
+	m.run(nil, "Left (attachments): p with user/ann: only certificates",
+		"Left (groups): a: it has another parent", "Left (rules): r: Unio refuses...no topic rule",
+		"Not copied: jobs in progress (1)", "shadows 2 0 0 0")
+}
+
+func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	device := s.connect("lamp", "", lampShadow+"update/delta")
+	imports := func(state, metadata string, version int, extra, want string) {
+		t.Helper()
+		s.script(fmt.Sprintf(`PUT /unio/import/shadows/lamp {%s"document":{"state":%s,`+
+			`"metadata":%s,"version":%d}} => %s`, extra, state, metadata, version, want))
+	}
+	const get, update = "iotdata GET /things/lamp/shadow => ", "iotdata POST /things/lamp/shadow "
+	imports(`{"desired":{"a":1},"delta":{"a":1}}`, `{"desired":{"a":{"timestamp":5}}}`, 20, "", "created")
+	s.gets(device, `{"state":{"a":1},"metadata":{"a":{"timestamp":5}},"version":20`)
+	s.script(update + `{"state":{"reported":{"a":1}}} => "version":21`)
+	imports(`{"desired":{"a":1}}`, "{}", 20, "", "unchanged")
+
+	// The source has a new desired state, and has removed a value from it.
+	imports(`{"desired":{"b":2}}`, "{}", 21, "", "changed")
+	s.gets(device, `{"state":{"b":2}..."version":22`)
+	s.script(get + `{"desired":{"b":2},"reported":{"a":1},"delta"`)
+
+	// The device has reported on both sides.
+	imports(`{"desired":{"b":2},"reported":{"a":0,"b":2}}`, `{"reported":{"a":{"timestamp":6}}}`,
+		30, "", "merged")
+	s.script(get + `"reported":{"a":1,"b":2}},..."version":30`)
+	imports(`{"reported":{"a":0}}`, "{}", 30, `"replace":true,`, "changed")
+	s.script(get + `{"state":{"reported":{"a":0}},..."version":31`)
+
+	s.script("iotdata DELETE /things/lamp/shadow")
+	imports(`{"reported":{"a":0}}`, "{}", 30, "", "unchanged")
+	s.script(get + "404")
+	imports(`{"other":{}}`, "{}", 1, "", "400 ...invalid node")
+	imports(`{}`, "{}", 0, "", "400 ...expected a version")
+}
