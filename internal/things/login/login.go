@@ -32,6 +32,9 @@ import (
 // WebSocketService is the service that a WebSocket request is signed for.
 const WebSocketService = "iotdevicegateway"
 
+// pythonService is what AWS's first device SDK for Python signs for in place of WebSocketService.
+const pythonService = "iotdata"
+
 // Logins authenticates clients by the registry, and applies their policies. It implements
 // access.Policies.
 type Logins struct {
@@ -224,7 +227,7 @@ func (l *Logins) verifySignature(
 		return err.Error() + ", and its id", nil
 	case err != nil:
 		return err.Error(), nil //nolint:nilerr // a refusal
-	case c.Version != 0 && sig.Service() != WebSocketService:
+	case c.Version != 0 && sig.Service() != WebSocketService && sig.Service() != pythonService:
 		return "expected a signature for the service " + WebSocketService, nil
 	}
 	return "", nil
