@@ -15,9 +15,12 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/migrate/awsiot"
 	"github.com/uniomq/unio/internal/testkit/awsproxy"
+	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/store"
 )
 
 // move is a migration between two sites, of which one stands in for AWS.
@@ -273,4 +276,18 @@ func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {
 	s.script(get + "404")
 	imports(`{"other":{}}`, "{}", 1, "", "400 ...invalid node")
 	imports(`{}`, "{}", 0, "", "400 ...expected a version")
+}
+
+func TestTheRecordOfAnImportStaysReadable(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	const table = "things//shadow-imports"
+	const request = `PUT /unio/import/shadows/%s {"document":{"state":{"desired":{"a":1}},"version":7}} => %s`
+	s.script(fmt.Sprintf(request, "lamp", "created"))
+	now, _, err := s.Broker().Store().Get(table, "lamp")
+	s.check(err)
+	s.check(state.Commit(s.Broker().Store(), func(tx *store.Tx) error {
+		return tx.Put(table, "deleted", golden.Read(t, "shadow-import-1.json", now))
+	}))
+	s.script(fmt.Sprintf(request, "deleted", "unchanged"))
 }
