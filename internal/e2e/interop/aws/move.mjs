@@ -116,9 +116,8 @@ async function startV2(device, { cert, key }, port) {
   const deltas = shadows.createShadowDeltaUpdatedStream({ thingName: device.name });
   deltas.on("incomingPublish", (event) => device.seen.add(event.message.state.n));
   deltas.on("subscriptionStatus", ({ type }) => {
-    if (type === v2.mqtt_request_response.SubscriptionStatusEventType.SubscriptionEstablished) {
-      device.readyAt = current.port;
-    }
+    const established = 0; // The SDK does not export its constant.
+    if (type === established) device.readyAt = current.port;
   });
   deltas.open();
   // A report may fail at the switch, and the next one replaces it.
