@@ -30,7 +30,7 @@ func (s *site) storedTags(tenant string) (lines string) {
 
 func TestTagsBeginAndEndWithTheirResource(t *testing.T) {
 	t.Parallel()
-	s := start(t)
+	s, _, _ := startWithBucket(t, 300)
 	s.script("POST /things/lamp")
 	ca, err := pki.Issue(&x509.Certificate{
 		NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
@@ -65,6 +65,11 @@ func TestTagsBeginAndEndWithTheirResource(t *testing.T) {
 		{
 			"jobtemplate/x", `PUT /job-templates/x {TAGS,"description":"d","document":"{}"}`,
 			"GET /job-templates/x", "DELETE /job-templates/x",
+		},
+		{
+			"stream/x",
+			`POST /streams/x {TAGS,"files":[{"s3Location":{"bucket":"fw","key":"image"}}]}`,
+			`PUT /streams/x {"description":"d"}`, "DELETE /streams/x",
 		},
 		{
 			"job/x", `PUT /jobs/x {TAGS,"targets":["thing/lamp"],"document":"{}"}`,
