@@ -3,6 +3,7 @@ package things_test
 import (
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"fmt"
 	"net"
 	"net/http"
@@ -73,12 +74,18 @@ func (e endpoint) status(conn net.Conn, path string) string {
 // upgrade opens a WebSocket with a signed URL.
 func (e endpoint) upgrade(conn net.Conn) net.Conn {
 	e.Helper()
-	r, err := http.NewRequest(http.MethodGet, "http://host/mqtt", nil)
+	return e.upgradeFor(conn, "iotdevicegateway", "/mqtt")
+}
+
+// upgradeFor is upgrade with a signature for a service and a path.
+func (e endpoint) upgradeFor(conn net.Conn, service, path string) net.Conn {
+	e.Helper()
+	r, err := http.NewRequest(http.MethodGet, "http://host"+path, nil)
 	e.check(err)
 	const emptyHash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	key := aws.Credentials{AccessKeyID: e.key.ID, SecretAccessKey: e.key.Secret}
-	signed, _, err := v4.NewSigner().PresignHTTP(e.Context(), key, r, emptyHash, "iotdevicegateway",
-		"any", time.Now())
+	signed, _, err := v4.NewSigner().PresignHTTP(e.Context(), key, r, emptyHash, service, "any",
+		time.Now())
 	e.check(err)
 	//nolint:bodyclose // The library closes it.
 	ws, _, err := websocket.Dial(e.Context(), signed,
@@ -166,4 +173,26 @@ func TestOnePortFindsTenantsByTheirHost(t *testing.T) {
 	e.gets(listening, "hello")
 	e.has(e.status(e.dialAs(host, "", device), "/things/a/shadow"), "404")
 	e.has(e.status(e.dialAs("other.iot.example", "", device), "/things/a/shadow"), "403")
+}
+
+// That SDK has a WebSocket client of its own, which departs from RFC 6455, and signs for the
+// service iotdata.
+func TestTheUpgradeRequestOfTheFirstSDKForPython(t *testing.T) {
+	t.Parallel()
+	port := testenv.FreePort(t)
+	e := startEndpoint(t, fmt.Sprint("listener ", port, " 127.0.0.1"), "protocol websockets")
+	e.login(e.upgradeFor(e.dialAs("", "", nil), "iotdata", "/mqtt"), "c", "", mqtt.Success)
+	forShadow := e.upgradeFor(testenv.Dial(t, fmt.Sprint("127.0.0.1:", port)), "iotdata",
+		"/things/a/shadow")
+	e.login(forShadow, "c", "", mqtt.NotAuthorized)
+
+	conn := e.dialAs("", "", nil)
+	_, err := fmt.Fprintf(conn, "GET /mqtt HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\n"+
+		"Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: mqttv3.1\r\n"+
+		"sec-websocket-key: %s\r\n\r\n", base64.StdEncoding.EncodeToString(make([]byte, 128)))
+	e.check(err)
+	response := make([]byte, 1024)
+	n, err := conn.Read(response)
+	e.check(err)
+	e.has(string(response[:n]), "HTTP/1.1 101 ...\r\nsec-websocket-accept: ")
 }
