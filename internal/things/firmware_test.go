@@ -188,8 +188,11 @@ func TestTheBlocksOfAFileStream(t *testing.T) {
 		{"cbor", object{"l": 256, "o": 5858, "b": "ff"}, "[5858 5859]"},
 		// Each of these blocks is in another chunk, and a request may use eight.
 		{"json", object{"l": 16_384, "b": strings.Repeat("01", 11)}, "[0 8 16 24 32 40 48 56]"},
-		{"json", object{"l": 256, "b": strings.Repeat("01"+strings.Repeat("00", 63), 11)},
-			"[0 512 1024 1536 2048 2560 3072 3584]"},
+		{
+			"json",
+			object{"l": 256, "b": strings.Repeat("01"+strings.Repeat("00", 63), 11)},
+			"[0 512 1024 1536 2048 2560 3072 3584]",
+		},
 	} {
 		if got := fmt.Sprint(s.blocksOf(c, image, test.format, test.in)); got != test.want {
 			t.Errorf("%v: got %s, want %s", test.in, got, test.want)

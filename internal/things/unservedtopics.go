@@ -41,8 +41,8 @@ type unservedRequest struct {
 // responseLevels are the last levels of the topics on which the services publish.
 var responseLevels = []string{"accepted", "rejected", "delta", "documents", "notify", "notify-next"}
 
-// findUnserved returns nil unless a topic below $aws/ is that of a request that Unio does not serve.
-// The topic is without the tenant's prefix.
+// findUnserved returns nil unless a topic below $aws/ is that of a request that Unio does not
+// serve. The topic is without the tenant's prefix.
 func findUnserved(topic string) *unservedRequest {
 	if _, ok := shadow.ParseTopic(topic); ok {
 		return nil
@@ -64,10 +64,13 @@ func findUnserved(topic string) *unservedRequest {
 		}
 		return &unservedRequest{service: provisioningService, rejectedTopic: topic + "/rejected"}
 	case levels[1] == "device_location" && n == 4 && last == "get_position_estimate":
-		return &unservedRequest{locationService, topic + "/rejected", true}
-	case levels[1] == "commands" && n == 8 && levels[4] == "executions" && levels[6] == "response" &&
-		(last == "json" || last == "cbor"):
-		return &unservedRequest{commandService, strings.TrimSuffix(topic, last) + "rejected/" + last, true}
+		return &unservedRequest{
+			service: locationService, rejectedTopic: topic + "/rejected", isOrdinary: true,
+		}
+	case levels[1] == "commands" && n == 8 && levels[4] == "executions" &&
+		levels[6] == "response" && (last == "json" || last == "cbor"):
+		rejected := strings.TrimSuffix(topic, last) + "rejected/" + last
+		return &unservedRequest{service: commandService, rejectedTopic: rejected, isOrdinary: true}
 	}
 	return nil
 }
@@ -123,7 +126,7 @@ func readRequestIDs(payload []byte) (ids requestIDs) {
 // rejection returns the error response in the form that the request's service has.
 func (r *unservedRequest) rejection(topic string, payload []byte) iot.Object {
 	const code = "InvalidTopic"
-	const badTopic = "the topic has an invalid name, or an operation or format that Unio does not know"
+	const badTopic = "the topic has an invalid name, or an unknown operation or format"
 	missing := "Unio does not have " + r.service
 	levels := strings.Split(topic, "/")
 	switch r.service {
@@ -144,5 +147,7 @@ func (r *unservedRequest) rejection(topic string, payload []byte) iot.Object {
 		return iot.Object{"errorCode": http.StatusBadRequest, "errorMessage": missing}.
 			With("messageId", readRequestIDs(payload).MessageID)
 	}
-	return iot.Object{"statusCode": http.StatusBadRequest, "errorCode": code, "errorMessage": badTopic}
+	return iot.Object{
+		"statusCode": http.StatusBadRequest, "errorCode": code, "errorMessage": badTopic,
+	}
 }

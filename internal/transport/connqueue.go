@@ -52,7 +52,9 @@ func (q *connQueue) Accept() (net.Conn, error) {
 	case err := <-q.errs:
 		return nil, err
 	case <-q.closed:
-		return nil, &net.OpError{Op: "accept", Net: q.addr.Network(), Addr: q.addr, Err: net.ErrClosed}
+		return nil, &net.OpError{
+			Op: "accept", Net: q.addr.Network(), Addr: q.addr, Err: net.ErrClosed,
+		}
 	}
 }
 

@@ -298,8 +298,9 @@ func (ls *layerStack) wrap(
 		return l, nil
 	}
 	o := websocket.Options{
-		Origins: conf.WebSocketOrigins, HandshakeTimeout: cfg.ConnectTimeout, Signatures: cfg.Things,
-		MaxFrame: int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
+		Origins: conf.WebSocketOrigins, HandshakeTimeout: cfg.ConnectTimeout,
+		Signatures: cfg.Things,
+		MaxFrame:   int64(cfg.MaxPacketSize) + maxFrameSlack, Proxies: proxiesOf(conf),
 		UntrustedProxy: func(peer net.Addr) {
 			log.Warn(fmt.Sprintf("listener %s: %v sends X-Forwarded-For, which is not "+
 				"trusted. If it is a proxy of yours, name it in websockets_forwarded_for: "+

@@ -33,7 +33,8 @@ func (v *Services) jobRoutes() []route {
 			thing, controlPlane, callHandler(j.CancelJobExecution),
 		},
 		{
-			"DeleteJobExecution", "DELETE" + executions + "/{jobId}/executionNumber/{executionNumber}",
+			"DeleteJobExecution",
+			"DELETE" + executions + "/{jobId}/executionNumber/{executionNumber}",
 			thing, controlPlane, callHandler(j.DeleteJobExecution),
 		},
 		{
@@ -44,7 +45,10 @@ func (v *Services) jobRoutes() []route {
 			"DescribeJobTemplate", "GET /job-templates/{jobTemplateId}",
 			jobTemplate, controlPlane, callHandler(j.DescribeJobTemplate),
 		},
-		{"ListJobTemplates", "GET /job-templates", all, controlPlane, callHandler(j.ListJobTemplates)},
+		{
+			"ListJobTemplates", "GET /job-templates",
+			all, controlPlane, callHandler(j.ListJobTemplates),
+		},
 		{
 			"DeleteJobTemplate", "DELETE /job-templates/{jobTemplateId}",
 			jobTemplate, controlPlane, callHandler(j.DeleteJobTemplate),

@@ -165,7 +165,7 @@ func (j *Jobs) describeExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 	}
 	o := e.describe(tx)
 	if r.IncludeDocument == nil || *r.IncludeDocument {
-		o["jobDocument"], err = j.documentOf(tx, e)
+		o["jobDocument"], err = j.reader.forDevice(tx, e)
 	}
 	return iot.Object{"execution": o}, err
 }
@@ -185,7 +185,7 @@ func (j *Jobs) updateExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 		o["executionState"] = e.state()
 	}
 	if r.IncludeDocument != nil && *r.IncludeDocument {
-		o["jobDocument"], err = j.documentOf(tx, e)
+		o["jobDocument"], err = j.reader.forDevice(tx, e)
 	}
 	return o, err
 }

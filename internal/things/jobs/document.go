@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/things/s3"
 	"github.com/uniomq/unio/internal/things/shard"
 )
 
@@ -44,11 +45,21 @@ type Content struct {
 	Source string `json:"documentSource"`
 }
 
+// documentReader reads the documents of new jobs and templates, and those for devices.
+type documentReader struct {
+	// shards reads the stored documents and jobs.
+	shards *shard.Service
+	// store has the objects that documents come from and link to.
+	store *s3.Store
+	// cache has the documents of recently used jobs.
+	cache documentCache
+}
+
 // load reads the document from its source if there is one, removes a byte order mark from it, and
 // checks it.
-func (j *Jobs) load(c iot.Call, in *Content) error {
+func (r *documentReader) load(c iot.Call, in *Content) error {
 	if in.Source != "" {
-		if err := j.readSource(c, in); err != nil {
+		if err := r.readSource(c, in); err != nil {
 			return err
 		}
 	}
@@ -61,28 +72,29 @@ func (j *Jobs) load(c iot.Call, in *Content) error {
 		!strings.HasPrefix(strings.TrimSpace(in.Document), "{"):
 		return errNoDocument
 	case strings.Count(in.Document, "[")+strings.Count(in.Document, "{") > 5000:
-		return iot.InvalidRequest.Errorf("expected a document with at most 5,000 objects and arrays")
+		return iot.InvalidRequest.Errorf(
+			"expected a document with at most 5,000 objects and arrays")
 	}
-	return j.checkPlaceholders(c, in.Document)
+	return r.checkPlaceholders(c, in.Document)
 }
 
 var errNoDocument = iot.InvalidRequest.Errorf(
 	"expected a document that is a JSON object of at most 32 KiB")
 
 // readSource sets the document to the content of its source.
-func (j *Jobs) readSource(c iot.Call, in *Content) error {
+func (r *documentReader) readSource(c iot.Call, in *Content) error {
 	if in.Document != "" || len(in.Source) > maxSource {
 		return iot.InvalidRequest.Errorf("expected either a document, or a documentSource of at " +
 			"most 1,350 bytes")
 	}
-	if err := j.shards.RequireLevel5("documentSource"); err != nil {
+	if err := r.shards.RequireLevel5("documentSource"); err != nil {
 		return err
 	}
-	object, err := j.store.Locate(c.Tenant, in.Source)
+	object, err := r.store.Locate(c.Tenant, in.Source)
 	if err != nil {
 		return err
 	}
-	part, err := j.store.Read(c, object, "", 0, maxDocument)
+	part, err := r.store.Read(c, object, "", 0, maxDocument)
 	if err != nil {
 		return err
 	}
@@ -95,7 +107,7 @@ func (j *Jobs) readSource(c iot.Call, in *Content) error {
 
 // checkPlaceholders returns an error unless the broker can fill in all placeholders of a document.
 // The objects need not exist yet.
-func (j *Jobs) checkPlaceholders(c iot.Call, document string) error {
+func (r *documentReader) checkPlaceholders(c iot.Call, document string) error {
 	document = unescape(document)
 	all := placeholder.FindAllStringSubmatch(document, -1)
 	switch {
@@ -108,11 +120,11 @@ func (j *Jobs) checkPlaceholders(c iot.Call, document string) error {
 		return nil
 	}
 	for _, match := range all {
-		if _, err := j.store.Locate(c.Tenant, match[1]); err != nil {
+		if _, err := r.store.Locate(c.Tenant, match[1]); err != nil {
 			return err
 		}
 	}
-	return j.shards.RequireLevel5("presigned URLs")
+	return r.shards.RequireLevel5("presigned URLs")
 }
 
 // unescape removes the needless escapes that the author of a document may have used.
@@ -152,12 +164,12 @@ func (c *documentCache) put(uid string, d cachedDocument) {
 	c.byJobUID[uid] = d
 }
 
-// documentOf returns the document of an execution's job as a device gets it, with new presigned
+// forDevice returns the document of an execution's job as a device gets it, with new presigned
 // URLs. The error says that the configuration no longer allows one of them.
-func (j *Jobs) documentOf(tx *shard.Tx, e *Execution) (string, error) {
-	d, ok := j.documents.get(e.JobUID, tx.Now)
+func (r *documentReader) forDevice(tx *shard.Tx, e *Execution) (string, error) {
+	d, ok := r.cache.get(e.JobUID, tx.Now)
 	if !ok {
-		d = j.readDocument(tx, e)
+		d = r.readStored(tx, e)
 	}
 	if d.lifetime == 0 {
 		return d.text, nil
@@ -165,21 +177,21 @@ func (j *Jobs) documentOf(tx *shard.Tx, e *Execution) (string, error) {
 	var failure iot.FirstError
 	text := placeholder.ReplaceAllStringFunc(d.text, func(match string) string {
 		link := placeholder.FindStringSubmatch(match)[1]
-		signed, err := j.store.Presign(tx.Tenant, link, d.lifetime)
+		signed, err := r.store.Presign(tx.Tenant, link, d.lifetime)
 		failure.Add(err)
 		return signed
 	})
 	if err := failure.Err(); err != nil {
-		j.store.ReportUnsigned(e.jobID, tx.Tenant, err)
+		r.store.ReportUnsigned(e.jobID, tx.Tenant, err)
 		return "", err
 	}
 	return text, nil
 }
 
-// readDocument reads the document of an execution's job, which may be in another shard, and adds it
+// readStored reads the document of an execution's job, which may be in another shard, and adds it
 // to the cache.
-func (j *Jobs) readDocument(tx *shard.Tx, e *Execution) cachedDocument {
-	stored, err := documents.Read(j.shards, tx.Call(), e.jobID)
+func (r *documentReader) readStored(tx *shard.Tx, e *Execution) cachedDocument {
+	stored, err := documents.Read(r.shards, tx.Call(), e.jobID)
 	tx.Fail(err)
 	if stored == nil {
 		// The job is being deleted.
@@ -187,11 +199,11 @@ func (j *Jobs) readDocument(tx *shard.Tx, e *Execution) cachedDocument {
 	}
 	d := cachedDocument{text: unescape(stored.Text), readAt: tx.Now}
 	if placeholder.MatchString(d.text) {
-		job, err := Records.Read(j.shards, tx.Call(), e.jobID)
+		job, err := Records.Read(r.shards, tx.Call(), e.jobID)
 		tx.Fail(err)
 		d.lifetime = cmp.Or(job, new(Job)).Settings.urlLifetime()
 	}
-	j.documents.put(e.JobUID, d)
+	r.cache.put(e.JobUID, d)
 	return d
 }
 

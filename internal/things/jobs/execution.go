@@ -56,8 +56,8 @@ type Execution struct {
 	RetryCount int64 `json:"attempt,omitempty"`
 	// RetryCause is the status of the attempt before, while this attempt is a pending retry.
 	RetryCause string `json:"cause,omitempty"`
-	// Reopened is true if the thing has left the targets of a continuous job after it had failed. It
-	// then gets the job again if it returns.
+	// Reopened is true if the thing has left the targets of a continuous job after it had failed.
+	// It then gets the job again if it returns.
 	Reopened bool `json:"reopened,omitempty"`
 	// JobCreated is when the job was created, in milliseconds since 1970. It orders executions that
 	// were queued in the same second.
@@ -242,7 +242,7 @@ func (j *Jobs) notify(tx *shard.Tx, before, after []*Execution) {
 	case len(after) > 0 && (len(before) == 0 || !after[0].isSameAttempt(before[0])):
 		next := after[0].describe(tx)
 		// Without the document the thing still learns of the job, and gets the error when it asks.
-		if text, err := j.documentOf(tx, after[0]); err == nil {
+		if text, err := j.reader.forDevice(tx, after[0]); err == nil {
 			next["jobDocument"] = json.RawMessage(text)
 		}
 		tx.PublishJSON(topic+"-next", iot.Object{"execution": next})

@@ -28,7 +28,7 @@ type Job struct {
 	// Settings are the options that the job was created with, such as its rate of rollout, its
 	// timeout and its retries.
 	Settings Settings `json:"settings"`
-	// Source is the URL from which the document was read. It is empty for a document in the request.
+	// Source is the URL from which the document was read. It is empty if the request had it.
 	Source string `json:"source,omitempty"`
 	// Template is the id of the template that the job was made from, or empty.
 	Template string `json:"template,omitempty"`

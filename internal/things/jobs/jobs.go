@@ -63,15 +63,14 @@ type Jobs struct {
 	// ends its executions of other continuous jobs. A job is continuous if it also goes to things
 	// that join its groups later.
 	applyMembership shard.Change[membership]
-	// store has the objects that documents come from and link to.
-	store *s3.Store
-	// documents has the documents of recently used jobs.
-	documents documentCache
+	// reader checks new documents, and prepares stored ones for devices.
+	reader documentReader
 }
 
 // New adds the operations. They refuse all that needs an S3 store until UseStore is called.
 func New(s *shard.Service, r *registry.Registry) *Jobs {
-	j := &Jobs{shards: s, registry: r, store: s3.New(slog.New(slog.DiscardHandler))}
+	j := &Jobs{shards: s, registry: r}
+	j.reader = documentReader{shards: s, store: s3.New(slog.New(slog.DiscardHandler))}
 	j.registerJobOps()
 	j.registerExecutionOps()
 	j.registerDeviceOps()
@@ -82,7 +81,7 @@ func New(s *shard.Service, r *registry.Registry) *Jobs {
 }
 
 // UseStore sets the S3 store. Call it before the first operation.
-func (j *Jobs) UseStore(store *s3.Store) { j.store = store }
+func (j *Jobs) UseStore(store *s3.Store) { j.reader.store = store }
 
 // Purge removes the jobs and the templates of a tenant. It first ends their rollouts.
 func (j *Jobs) Purge(c iot.Call) error {

@@ -103,10 +103,10 @@ func (j *Jobs) override(c iot.Call, t *template, content Content, options Option
 	}
 	if content == (Content{}) && t.Content.Document != "" {
 		// The configuration of the store may have changed since the document was accepted.
-		return j.checkPlaceholders(c, t.Content.Document)
+		return j.reader.checkPlaceholders(c, t.Content.Document)
 	}
 	t.Content = content
-	return j.load(c, &t.Content)
+	return j.reader.load(c, &t.Content)
 }
 
 // templateFromJob returns the document and the options of the job with an ARN.

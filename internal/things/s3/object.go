@@ -41,8 +41,8 @@ func (o Object) check() error {
 		// Some servers ignore spaces around a level, and what follows a semicolon.
 		level, _, _ = strings.Cut(level, ";")
 		if strings.Trim(level, ". ") == "" {
-			return iot.InvalidRequest.Errorf("%.200q: expected a name between all slashes, and not "+
-				"only dots", o)
+			return iot.InvalidRequest.Errorf("%.200q: expected a name between all slashes, "+
+				"and not only dots", o)
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ func (s *Store) Read(c iot.Call, o Object, etag string, offset, length int64) (P
 		return Part{}, err
 	}
 	if s.readSlots.Acquire(c, c.Tenant) != nil {
-		return Part{}, iot.Throttling.Errorf("too many reads of the S3 store are under way: try again")
+		return Part{}, iot.Throttling.Errorf("too many reads of S3 are under way: try again")
 	}
 	defer s.readSlots.Release(c.Tenant)
 	ctx, cancel := context.WithTimeout(c, readTimeout)
@@ -61,7 +61,8 @@ func (s *Store) Read(c iot.Call, o Object, etag string, offset, length int64) (P
 		s.setFault(nil)
 		return Part{}, e.Kind.Errorf("%.200q: %s", o, e.Message)
 	}
-	if !errors.Is(err, context.Canceled) {
+	// The store is not to blame if the caller has left, or has used up its time before.
+	if c.Err() == nil {
 		s.setFault(err)
 	}
 	if err != nil {
@@ -140,7 +141,8 @@ func errorOf(response *http.Response) error {
 	case body.Code == "AccessDenied":
 		return Denied.Errorf("the S3 store does not let the broker read it")
 	case slices.Contains(badNameCodes, body.Code):
-		return iot.InvalidRequest.Errorf("the S3 store refuses the name or the version (%s)", body.Code)
+		return iot.InvalidRequest.Errorf("the S3 store refuses the name or the version (%s)",
+			body.Code)
 	}
 	return fmt.Errorf("status %d %.60q: check things_s3_endpoint, things_s3_region and the key",
 		response.StatusCode, body.Code)

@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/lib/turns"
@@ -29,7 +29,8 @@ import (
 const (
 	// maxReads is the number of requests that a node has open at the store.
 	maxReads = 32
-	// maxTenantReads is the number of those requests that one tenant, or the broker itself, may have.
+	// maxTenantReads is the number of those requests that one tenant, or the broker itself, may
+	// have.
 	maxTenantReads = 8
 )
 
@@ -44,12 +45,14 @@ type Store struct {
 	// readSlots bounds the requests that are open.
 	readSlots turns.Slots
 
-	// mu guards faults and lastFault.
+	// mu guards the following fields.
 	mu sync.Mutex
 	// faults is the number of failures since the store has last responded as it should.
 	faults int
 	// lastFault is the last of those failures, or nil.
 	lastFault error
+	// loggedAt is when a failure was last logged.
+	loggedAt time.Time
 }
 
 // settings are a parsed configuration.
@@ -72,7 +75,9 @@ func New(log *slog.Logger) *Store {
 			MaxIdleConnsPerHost: maxTenantReads, IdleConnTimeout: time.Minute,
 			MaxResponseHeaderBytes: 64 << 10,
 		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 	return s
 }
@@ -88,7 +93,8 @@ func (s *Store) Prepare(cfg config.S3) (use func(), _ error) {
 	if cfg.Endpoint == "" {
 		return use, nil
 	}
-	text, err := os.ReadFile(cfg.KeyFile)
+	const maxKeyFile = 4 << 10
+	text, err := files.Read(cfg.KeyFile, maxKeyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -96,10 +102,11 @@ func (s *Store) Prepare(cfg config.S3) (use func(), _ error) {
 	if id == "" || secret == "" || strings.ContainsAny(id+secret, "\r\n") {
 		return nil, errors.New(cfg.KeyFile + ": expected one line, ID:SECRET")
 	}
+	region := cmp.Or(cfg.Region, "us-east-1")
 	next = &settings{
 		endpoint:       parseEndpoint(cfg.Endpoint),
 		deviceEndpoint: parseEndpoint(cmp.Or(cfg.DeviceEndpoint, cfg.Endpoint)),
-		key:            sigv4.S3Key{ID: id, Secret: secret, Region: cmp.Or(cfg.Region, "us-east-1")},
+		key:            sigv4.S3Key{ID: id, Secret: secret, Region: region},
 		tenantFolder:   cfg.TenantFolder,
 	}
 	return use, nil
@@ -172,7 +179,7 @@ func (s *settings) presign(endpoint url.URL, o Object, lifetime time.Duration) s
 	return s.key.PresignGet(endpoint, clock.Now(), lifetime)
 }
 
-// setFault counts a failure of the store, and logs the first of a series. nil ends the series.
+// setFault counts a failure of the store, and logs one a minute. nil says that the store works.
 func (s *Store) setFault(err error) {
 	s.mu.Lock()
 	s.faults++
@@ -180,9 +187,12 @@ func (s *Store) setFault(err error) {
 		s.faults = 0
 	}
 	s.lastFault = err
-	isFirst := s.faults == 1
+	isDue := err != nil && time.Since(s.loggedAt) >= time.Minute
+	if isDue {
+		s.loggedAt = time.Now()
+	}
 	s.mu.Unlock()
-	if isFirst {
+	if isDue {
 		s.log.Error("things: the S3 store fails: " + err.Error())
 	}
 }

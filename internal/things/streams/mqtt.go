@@ -153,7 +153,8 @@ func (s *Streams) serve(x *exchange, payload []byte) error {
 		files := iot.Map(record.Files, func(f file) iot.Object {
 			return iot.Object{"f": f.ID, "z": f.Size}
 		})
-		x.respond("description", iot.Object{"s": record.Revision, "d": record.Description, "r": files})
+		x.respond("description",
+			iot.Object{"s": record.Revision, "d": record.Description, "r": files})
 		return nil
 	}
 	f, err := x.findFile(record)
@@ -199,8 +200,8 @@ func (r *request) findFile(s *stream) (*file, error) {
 	case r.FileID == nil:
 		return nil, iot.InvalidRequest.Errorf("expected the id of a file in f")
 	case r.BlockSize < minBlockSize || r.BlockSize > maxResponse:
-		return nil, iot.Kind("BlockSizeOutOfBounds").Errorf("expected a block size of %d to %d in l",
-			minBlockSize, maxResponse)
+		return nil, iot.Kind("BlockSizeOutOfBounds").Errorf(
+			"expected a block size of %d to %d in l", minBlockSize, maxResponse)
 	case r.Offset < 0 || r.Offset > maxBlocks:
 		return nil, iot.Kind("OffsetOutOfBounds").Errorf("expected 0 to %d in o", maxBlocks)
 	case r.Count < 0 || r.Count > maxBlocks:

@@ -181,8 +181,8 @@ func (s *Streams) define(
 			return nil, err
 		}
 		if part.Size > maxFileSize {
-			return nil, iot.LimitExceeded.Errorf("%.200q: expected a file of at most 24 MiB; use a "+
-				"presigned URL for a larger one", f.Object)
+			return nil, iot.LimitExceeded.Errorf("%.200q: expected a file of at most 24 MiB; "+
+				"use a presigned URL for a larger one", f.Object)
 		}
 		record.Files = append(record.Files, file{f, part.Size, part.ETag})
 	}
@@ -201,7 +201,8 @@ func (in *Definition) check() error {
 		return iot.InvalidRequest.Errorf("the description or the roleArn is too long")
 	}
 	for i, f := range in.Files {
-		isRepeated := slices.ContainsFunc(in.Files[:i], func(other File) bool { return other.ID == f.ID })
+		isRepeated := slices.ContainsFunc(in.Files[:i],
+			func(other File) bool { return other.ID == f.ID })
 		if f.ID < 0 || f.ID > maxFileID || isRepeated {
 			return iot.InvalidRequest.Errorf("fileId %d: expected 0 to %d, and each id once", f.ID,
 				maxFileID)

@@ -123,8 +123,10 @@ func startBroker(t *testing.T, store cli) (cli, *servertest.Client) {
 	if status != 0 {
 		t.Fatal(errs)
 	}
-	iot := cli{t, "iot", fmt.Sprint("http://127.0.0.1:", port),
-		strings.Fields(strings.ReplaceAll(key, "export ", ""))}
+	iot := cli{
+		t, "iot", fmt.Sprint("http://127.0.0.1:", port),
+		strings.Fields(strings.ReplaceAll(key, "export ", "")),
+	}
 	return iot, servertest.MustConnect(t, servertest.Addr(node.Address()),
 		mqtt.Connect{Version: mqtt.V311, ClientID: "lamp", CleanStart: true})
 }
