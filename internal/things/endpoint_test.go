@@ -30,8 +30,8 @@ func startEndpoint(t *testing.T, lines ...string) endpoint {
 	t.Helper()
 	port := testenv.FreePort(t)
 	s := newSite(t)
-	s.config.Lines = append(s.config.Lines, fmt.Sprint("listener ", port, " 127.0.0.1"), "aws_endpoint true",
-		"certfile DIR/crt", "keyfile DIR/key")
+	s.config.Lines = append(s.config.Lines, fmt.Sprint("listener ", port, " 127.0.0.1"),
+		"aws_endpoint true", "certfile DIR/crt", "keyfile DIR/key")
 	s.config.Lines = append(s.config.Lines, lines...)
 	s.run()
 	s.do("POST", "/thing-keys", object{"name": "test", "admin": true}, &s.key)
@@ -46,7 +46,9 @@ func (e endpoint) dialAs(host, alpn string, pair *pki.Pair) net.Conn {
 		c.NextProtos = []string{alpn}
 	}
 	if pair != nil {
-		c.Certificates = []tls.Certificate{{Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key}}
+		c.Certificates = []tls.Certificate{{
+			Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key,
+		}}
 	}
 	conn, err := tls.Dial("tcp", e.address, c)
 	e.check(err)
@@ -169,7 +171,8 @@ func TestOnePortFindsTenantsByTheirHost(t *testing.T) {
 	const host = "acme.iot.example"
 	listening := e.login(e.upgrade(e.dialAs(host, "", nil)), "signed", "", mqtt.Success)
 	listening.Subscribe("hello", 0)
-	e.publishes(e.login(e.dialAs(host, "x-amzn-mqtt-ca", device), "d", "", mqtt.Success), "hello", true)
+	publisher := e.login(e.dialAs(host, "x-amzn-mqtt-ca", device), "d", "", mqtt.Success)
+	e.publishes(publisher, "hello", true)
 	e.gets(listening, "hello")
 	e.has(e.status(e.dialAs(host, "", device), "/things/a/shadow"), "404")
 	e.has(e.status(e.dialAs("other.iot.example", "", device), "/things/a/shadow"), "403")

@@ -71,7 +71,8 @@ func TestADeviceGetsAJobDocumentWithoutNeedlessEscapes(t *testing.T) {
 	s := start(t)
 	c := s.connect("lamp", "", lampJobs+"notify-next")
 	s.script(`POST /things/lamp
-		PUT /jobs/j {"targets":["thing/lamp"],"document":` + quote(`{"url":"a\/b?c&d\u0026<e>"}`) + "}")
+		PUT /jobs/j {"targets":["thing/lamp"],"document":` +
+		quote(`{"url":"a\/b?c&d\u0026<e>"}`) + "}")
 	const want = `{"url":"a/b?c&d&<e>"}`
 	s.gets(c, want)
 	c.Publish(lampJobs+"j/update",
@@ -95,8 +96,8 @@ func TestAJobWithADocumentSourceAndPresignedURLs(t *testing.T) {
 		` + create + `"documentSource":"s3://fw/job.json","presignedUrlConfig":{"expiresInSec":90}}
 		GET /jobs/j => {"documentSource":"s3://fw/job.json"..."expiresInSec":90
 		GET /jobs/j/job-document => ${aws:iot:s3-presigned-url:s3://fw/image}`)
-	s.gets(c, `{"a":"https://files.test/fw/image?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=id`+
-		`...&X-Amz-Expires=90&...","b":"get https://files.test/fw/a%20b?`)
+	s.gets(c, `{"a":"https://files.test/fw/image?X-Amz-Algorithm=AWS4-HMAC-SHA256&`+
+		`X-Amz-Credential=id...&X-Amz-Expires=90&...","b":"get https://files.test/fw/a%20b?`)
 
 	// The store leaves the configuration while the job is in progress.
 	s.config.Lines = slices.DeleteFunc(s.config.Lines,
@@ -112,14 +113,16 @@ func TestATenantUsesOnlyItsOwnObjects(t *testing.T) {
 	t.Parallel()
 	s, b, _ := startWithBucket(t, 300)
 	s.script(`POST /streams/s {"files":[{"s3Location":{"bucket":"fw","key":"image"}}]}`)
-	b.objects.Store("/fw/tenants/a/own", []byte(`{"a":"${aws:iot:s3-presigned-url:s3://fw/image}"}`))
+	b.objects.Store("/fw/tenants/a/own",
+		[]byte(`{"a":"${aws:iot:s3-presigned-url:s3://fw/image}"}`))
 	c := s.addTenant("a")
 	b.reads.Store(0)
 	const refused = " => 400 ...expected an object below fw/tenants/a/"
 	s.script(`POST /things/lamp
 		PUT /jobs/j {"targets":["thing/lamp"],"documentSource":"s3://fw/image"}` + refused + `
 		PUT /job-templates/t {"documentSource":"s3://fw/tenants/a/own"}` + refused + `
-		POST /streams/s {"files":[{"s3Location":{"bucket":"fw","key":"tenants/b/x"}}]}` + refused + `
+		POST /streams/s {"files":[{"s3Location":{"bucket":"fw","key":"tenants/b/x"}}]}` +
+		refused + `
 		POST /streams/own {"files":[{"s3Location":{"bucket":"fw","key":"tenants/a/own"}}]}`)
 	if n := b.reads.Load(); n != 2 {
 		t.Errorf("the store got %d requests, want those for the tenant's own object", n)
@@ -223,12 +226,15 @@ func TestTheLifeOfAFileStream(t *testing.T) {
 		` + createStream + ` => 409
 		GET /streams?isAscendingOrder=true => {"streams":[{"description":"d"..."streamId":"s"
 		GET /streams/s => "files":[{"fileId":7,"s3Location":{"bucket":"fw","key":"image"}}]`)
-	ask("describe/json", `{"c":"t"}`, `description/json {"c":"t","d":"d","r":[{"f":7,"z":300}],"s":1}`)
+	ask("describe/json", `{"c":"t"}`,
+		`description/json {"c":"t","d":"d","r":[{"f":7,"z":300}],"s":1}`)
 	for payload, code := range map[string]string{
-		`{`: "InvalidJson", `{"l":256}`: "InvalidRequest", `{"f":7,"l":256,"b":"x"}`: "InvalidRequest",
-		`{"f":7,"l":255}`: "BlockSizeOutOfBounds", `{"f":7,"l":256,"o":-1}`: "OffsetOutOfBounds",
-		`{"f":7,"l":256,"n":98305}`: "BlockCountLimitExceeded", `{"f":0,"l":256}`: "ResourceNotFound",
-		`{"f":7,"l":256,"o":2}`: "ResourceNotFound", `{"f":7,"l":256,"s":2}`: "VersionMismatch",
+		`{`: "InvalidJson", `{"l":256}`: "InvalidRequest",
+		`{"f":7,"l":256,"b":"x"}`: "InvalidRequest",
+		`{"f":7,"l":255}`:         "BlockSizeOutOfBounds", `{"f":7,"l":256,"o":-1}`: "OffsetOutOfBounds",
+		`{"f":7,"l":256,"n":98305}`: "BlockCountLimitExceeded",
+		`{"f":0,"l":256}`:           "ResourceNotFound",
+		`{"f":7,"l":256,"o":2}`:     "ResourceNotFound", `{"f":7,"l":256,"s":2}`: "VersionMismatch",
 	} {
 		ask("get/json", payload, `rejected/json ..."o":"`+code+`"`)
 	}

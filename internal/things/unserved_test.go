@@ -18,7 +18,7 @@ func TestARequestThatUnioDoesNotServeIsRejectedAndCounted(t *testing.T) {
 	const thing, command = "$aws/things/lamp/", "$aws/commands/things/lamp/executions/e/response/"
 	c := s.addTenant("a")
 	for _, test := range [][2]string{
-		{thing + "defender/metrics/json", thing + `defender/metrics/json/rejected {"status":"REJECTED"`},
+		{thing + "defender/metrics/json", `defender/metrics/json/rejected {"status":"REJECTED"`},
 		{thing + "defender/metrics/cbor", thing + "defender/metrics/cbor/rejected ...hREJECTED"},
 		{thing + "shadow/list", thing + `shadow/list/rejected {"clientToken":"t","code":400`},
 		{thing + "shadow/name/a b/get", `a b/get/rejected {"clientToken":"t","code":400`},

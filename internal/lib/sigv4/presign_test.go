@@ -25,7 +25,8 @@ func TestAPresignedURLIsThatOfTheSDK(t *testing.T) {
 	}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	key := aws.Credentials{AccessKeyID: "id", SecretAccessKey: "secret"}
-	want, _, err := signer.PresignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "eu-west-1", now)
+	want, _, err := signer.PresignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "eu-west-1",
+		now)
 	if got != want || err != nil {
 		t.Errorf("got  %s\nwant %s: %v", got, want, err)
 	}

@@ -37,7 +37,8 @@ func TestEachFormOfALinkLeadsToTheConfiguredStore(t *testing.T) {
 	}, new(bytes.Buffer))
 	for _, link := range []string{
 		"s3://b.1/a b/c", "https://s3.amazonaws.com/b.1/a%20b/c",
-		"https://s3.eu-west-1.amazonaws.com/b.1/a b/c", "https://s3-eu-west-1.amazonaws.com/b.1/a b/c",
+		"https://s3.eu-west-1.amazonaws.com/b.1/a b/c",
+		"https://s3-eu-west-1.amazonaws.com/b.1/a b/c",
 		"https://b.1.s3.dualstack.cn-north-1.amazonaws.com.cn/a b/c",
 		"http://inner.test:9000/b.1/a b/c", "https://outer.test/b.1/a b/c?versionId=1",
 	} {
@@ -68,8 +69,9 @@ func TestATenantStaysInItsFolder(t *testing.T) {
 		t.Error(err)
 	}
 	for _, path := range []string{
-		"b/x", "b/t/ab/x", "b/t/a", "b/t/a/", "b/t/A/x", "c/t/a/x", "b/t/a/../c/x", "b/t/a/%2e%2e/c/x",
-		"b/t/a/..%2Fc/x", "b/t/a/.. /c/x", "b/t/a/..;/c/x", "b/t/a/..%5Cc/x", "b/t/a//x", "b/t/a/x%0A",
+		"b/x", "b/t/ab/x", "b/t/a", "b/t/a/", "b/t/A/x", "c/t/a/x", "b/t/a/../c/x",
+		"b/t/a/%2e%2e/c/x", "b/t/a/x%0A",
+		"b/t/a/..%2Fc/x", "b/t/a/.. /c/x", "b/t/a/..;/c/x", "b/t/a/..%5Cc/x", "b/t/a//x",
 	} {
 		if _, err := s.Presign("a", "s3://"+path, time.Minute); err == nil {
 			t.Errorf("%s was signed", path)
@@ -91,7 +93,7 @@ func TestWhatAStoreMayRespond(t *testing.T) {
 		"a missing one":  {404, "", "", iot.NotFound},
 		"a denial":       {403, "", "<Error><Code>AccessDenied</Code></Error>", s3.Denied},
 		"a shorter one":  {416, "", "", s3.Changed},
-		"a wrong secret": {403, "", "<Error><Code>SignatureDoesNotMatch</Code></Error>", iot.Unavailable},
+		"a wrong secret": {403, "", "<E><Code>SignatureDoesNotMatch</Code></E>", iot.Unavailable},
 		"a redirection":  {307, "", "", iot.Unavailable},
 		"no range":       {200, "", "abcd", iot.Unavailable},
 		"another range":  {206, "bytes 0-1/9", "ab", iot.Unavailable},
@@ -100,20 +102,22 @@ func TestWhatAStoreMayRespond(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			respond := func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("ETag", "e")
 				w.Header().Set("Location", "/again")
 				w.Header().Set("Content-Range", c.contentRange)
 				w.WriteHeader(c.status)
 				_, _ = w.Write([]byte(c.body))
-			}))
+			}
+			server := httptest.NewServer(http.HandlerFunc(respond))
 			defer server.Close()
 			var log bytes.Buffer
 			s := newStore(t, config.S3{Endpoint: server.URL}, &log)
 			for range 2 {
-				part, err := s.Read(iot.Call{Context: t.Context()}, s3.Object{Bucket: "b", Key: "k"},
-					"e", 2, 2)
-				if c.want == "" && string(part.Data) != "cd" || c.want != "" && !iot.Is(err, c.want) {
+				part, err := s.Read(iot.Call{Context: t.Context()},
+					s3.Object{Bucket: "b", Key: "k"}, "e", 2, 2)
+				if c.want == "" && string(part.Data) != "cd" ||
+					c.want != "" && !iot.Is(err, c.want) {
 					t.Fatalf("got %q and %v", part.Data, err)
 				}
 			}

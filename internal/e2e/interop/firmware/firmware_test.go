@@ -143,9 +143,12 @@ func TestADeviceGetsFirmwareFromMinIO(t *testing.T) {
 	createStream := func(key, version string) ([]byte, error) {
 		return iot.try("create-stream", "--stream-id", "s", "--role-arn", "arn:aws:iam::1:role/any",
 			"--files", fmt.Sprintf(
-				`[{"fileId":0,"s3Location":{"bucket":"firmware","key":%q,"version":%q}}]`, key, version))
+				`[{"fileId":0,"s3Location":{"bucket":"firmware","key":%q,"version":%q}}]`,
+				key, version))
 	}
-	for _, c := range [][3]string{{"none", "", "ResourceNotFound"}, {imageKey, "x", "InvalidRequest"}} {
+	for _, c := range [][3]string{
+		{"none", "", "ResourceNotFound"}, {imageKey, "x", "InvalidRequest"},
+	} {
 		if out, _ := createStream(c[0], c[1]); !bytes.Contains(out, []byte(c[2])) {
 			t.Errorf("%v: got %s", c, out)
 		}
