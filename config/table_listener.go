@@ -129,7 +129,8 @@ var listenerOptions = []Option{
 			"the WebSocket upgrade; 0 for no limit. Further connections are closed immediately. "+
 			"These connections count towards neither max_connections nor "+
 			"max_unauthenticated_connections. For an HTTP API listener, max_connections applies "+
-			"instead.",
+			"instead. With aws_endpoint, it also limits the connections whose protocol is not yet "+
+			"known.",
 		func(l *Listener) *int { return &l.MaxHTTPConnections }),
 	listenerNumber("max_qos", 0, 2, "", "2",
 		"The highest QoS with which a client may publish. It is announced to 5.0 clients. A "+

@@ -23,9 +23,10 @@ import (
 
 func TestTheSDKsOfAWSWorkUnmodified(t *testing.T) {
 	t.Parallel()
-	for _, scenario := range []string{"http", "v2", "v1", "provision"} {
+	for _, scenario := range []string{"http", "v2", "v1", "provision", "v2 on one port"} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
+			scenario, onePort := strings.CutSuffix(scenario, " on one port")
 			testenv.NPM(t, "aws")
 			dir := t.TempDir()
 			status, _, errs := clitest.Unio("cert", "server", "127.0.0.1", "-d", dir)
@@ -35,9 +36,14 @@ func TestTheSDKsOfAWSWorkUnmodified(t *testing.T) {
 			tls := fmt.Sprintf("certfile %s.crt\nkeyfile %[1]s.key",
 				filepath.Join(dir, "127.0.0.1"))
 			ws, api := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t))
-			s := startSite(t, tls, "things true", "flow_allow_hosts 127.0.0.1",
+			s := startSite(t, tls, fmt.Sprint("aws_endpoint ", onePort), "things true",
+				"flow_allow_hosts 127.0.0.1",
 				"listener "+ws+" 127.0.0.1", "protocol websockets", tls,
 				"listener "+api+" 127.0.0.1", "protocol aws_api", tls)
+			if onePort {
+				ws = s.port
+				api = s.port
+			}
 			_, key, errs := clitest.Unio("thing", "key", "add", "test", "--admin", "-c", s.conf)
 			node := exec.Command("node", "aws/things.mjs", scenario, filepath.Join(dir, "ca.crt"),
 				s.port, ws, api)
