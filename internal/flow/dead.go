@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -125,7 +126,7 @@ func (l *letters) take(
 		for i := range l.read {
 			u.Publish = append(u.Publish, next(l.read[i].Message)...)
 		}
-		if err := commitAndWait(c, u); err != nil {
+		if err := part.CommitAndWait(c, u); err != nil {
 			return n, err
 		}
 		n, l.read = n+len(l.read), nil

@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/mode"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -137,7 +138,7 @@ func (d drain) forward(c *broker.Consumer, all []store.Delivery) error {
 		}
 		u.Publish = append(u.Publish, d.f.unprocessed(j.m))
 	}
-	return commitAndWait(c, u)
+	return part.CommitAndWait(c, u)
 }
 
 // awaitSwitch waits until no node has an action of the flow that takes only results.

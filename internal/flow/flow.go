@@ -65,8 +65,8 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 			topic: from.mount + deadTopics + shortName(name),
 		},
 	}
-	if f.shadows = f.NeedsShadows(); s.current.Load().things && !f.readsEvents() &&
-		f.Source == nil {
+	f.shadows = f.NeedsShadows()
+	if s.current.Load().things && !f.readsEvents() && f.Source == nil {
 		f.ingest = f.mount + lang.IngestTopics + shortName(name) + "/#"
 	}
 	if f.hasUser() && f.tenant == "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -82,7 +83,7 @@ func (q sourceQueue) Store(ctx context.Context, records [][]byte, checkpoint []b
 			&store.Message{Topic: topic, Payload: record, QoS: 1, Origin: store.OriginFlow})
 	}
 	for {
-		if err := commitAndWait(q.c, u); !errors.Is(err, mqtt.QuotaExceeded) {
+		if err := part.CommitAndWait(q.c, u); !errors.Is(err, mqtt.QuotaExceeded) {
 			return err
 		}
 		if !clock.Sleep(ctx, openRetry) { // The disk has become full.
@@ -102,15 +103,6 @@ func (q sourceQueue) HasRoom() bool {
 	}
 	queued, _ := session.Queue() // After an error of the store the broker ends.
 	return q.c.Waiting() < sourceQueueRecords && queued.Bytes < sourceQueueBytes
-}
-
-// commitAndWait commits a unit, and waits until it is durable.
-func commitAndWait(c *broker.Consumer, u broker.Unit) error {
-	done := make(chan error, 1)
-	if err := c.Commit(u, func(err error) { done <- err }); err != nil {
-		return err
-	}
-	return <-done
 }
 
 // isOwnRecord reports whether a message has a record that the flow's reader has queued.

@@ -279,7 +279,8 @@ func (w *worker) addRecord(j *job, a *flowfile.Action, o lang.Output) error {
 	r, err := a.Make(&w.message, o)
 	if m, ok := r.(*store.Message); ok {
 		name := m.Topic
-		if m.Topic = w.r.f.mount + name; !w.r.f.may(broker.ActionPublish, m) {
+		m.Topic = w.r.f.mount + name
+		if !w.r.f.may(broker.ActionPublish, m) {
 			return w.r.f.denied("publish to", name)
 		}
 		if err := w.r.f.checkRecordSize(m); err != nil {

@@ -18,3 +18,17 @@ func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) (n int)
 	b.RemoveSession(id)
 	return n
 }
+
+// Committer is a mailbox or a log that is open, such as a broker.Consumer.
+type Committer interface {
+	Commit(u broker.Unit, done func(error)) error
+}
+
+// CommitAndWait commits a unit, and waits until it is durable.
+func CommitAndWait(c Committer, u broker.Unit) error {
+	done := make(chan error, 1)
+	if err := c.Commit(u, func(err error) { done <- err }); err != nil {
+		return err
+	}
+	return <-done
+}

@@ -51,14 +51,9 @@ type sourceOptions struct {
 	User      *string  `toml:"user"`
 }
 
-var (
-	sourceName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\w-]{1,64}$`)
-	})
-	kafkaTopic = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\w.-]{1,249}$`)
-	})
-)
+var sourceName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[\w-]{1,64}$`)
+})
 
 // source reads the table of a source, and adds its flow.
 func (r *reader) source(id string, options toml.Primitive) {
@@ -115,7 +110,7 @@ func (r *reader) checkSource(t *table, o sourceOptions) {
 		t.Wrong("topics", `expected the topics of Kafka to read, such as ["commands"]`)
 	}
 	for _, name := range o.Topics {
-		if !kafkaTopic().MatchString(name) {
+		if !sink.KafkaTopic().MatchString(name) {
 			t.Wrong("topics", "expected names of 1 to 249 letters, digits, dots, _ and -, not "+
 				"%.60q", name)
 		}

@@ -1,6 +1,10 @@
 package awsiot
 
-import "context"
+import (
+	"context"
+	"maps"
+	"strings"
+)
 
 // copyTags gives an object in Unio the tags that it has in AWS.
 func (m *migration) copyTags(ctx context.Context, arn string) error {
@@ -13,6 +17,8 @@ func (m *migration) replaceTags(ctx context.Context, arn string) error {
 	if err != nil {
 		return err
 	}
+	// AWS's own tags, such as those of CloudFormation, cannot be set by anybody else.
+	maps.DeleteFunc(wanted, func(key string, _ object) bool { return strings.HasPrefix(key, "aws:") })
 	own, err := m.target.all(ctx, listTags, list)
 	if err != nil {
 		return err

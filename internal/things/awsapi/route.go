@@ -123,12 +123,16 @@ func withBodyAs(param string, h handler) handler {
 // match returns the parameters in a request's path, or nil if the request is not for this route.
 func (r *route) match(method string, levels []string) params {
 	wantedMethod, pattern, _ := strings.Cut(r.pattern, " ")
+	// Most routes differ in the method or in the first level, which is never a parameter.
+	if method != wantedMethod || len(levels) < 2 || !strings.HasPrefix(pattern[1:], levels[1]) {
+		return nil
+	}
 	parts := strings.Split(pattern, "/")
 	p := params{}
 	if n := len(parts); strings.HasSuffix(pattern, "+}") && len(levels) > n {
 		levels = append(levels[:n-1:n-1], strings.Join(levels[n-1:], "/"))
 	}
-	if method != wantedMethod || len(levels) != len(parts) {
+	if len(levels) != len(parts) {
 		return nil
 	}
 	for i, part := range parts {

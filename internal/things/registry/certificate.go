@@ -221,11 +221,11 @@ type StatusChange struct {
 }
 
 // changeStatus is the function of the Op setStatus. It also invalidates the ownership token.
-func (r *Registry) changeStatus(tx *shard.Tx, status string) error {
+func (r *Registry) changeStatus(tx *shard.Tx, status string) (err error) {
 	if status != Active {
 		r.announceChange.Add(tx, tx.Key)
 	}
-	return changePrincipal(tx, true, func(p *Principal) error {
+	change := func(p *Principal) error {
 		if p.Status == Revoked && status != Revoked {
 			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
 		}
@@ -233,7 +233,10 @@ func (r *Registry) changeStatus(tx *shard.Tx, status string) error {
 		p.TokenHash = ""
 		p.TokenUse = nil
 		return nil
-	})
+	}
+	// A tenant that has no room left must still be able to lock a device out.
+	tx.IgnoringLimits(func() { err = changePrincipal(tx, true, change) })
+	return err
 }
 
 // UpdateCertificate changes the status. Unless it is ACTIVE, the clients are disconnected.

@@ -203,7 +203,7 @@ func (tx *Tx) store(table, key string, data []byte) {
 }
 
 // IgnoringLimits calls fn, whose writes neither a full store nor a tenant's limit refuses. It is
-// for the writes that a deletion needs.
+// for the writes that a deletion or a revocation needs.
 func (tx *Tx) IgnoringLimits(fn func()) {
 	ignoredFullStore := tx.ignoreFullStore
 	ignoredRecordLimit := tx.ignoreRecordLimit

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -204,10 +203,6 @@ func (*action) Most() int { return 5000 }
 // idHeader has the id of the message, so that who reads the topic can leave out repetitions.
 const idHeader = "id"
 
-var topicName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[\w.-]{1,249}$`)
-})
-
 // Make implements sink.Action.
 func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: idHeader, Value: []byte(m.ID)}}}
@@ -218,7 +213,7 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	if err == nil && a.key != nil {
 		r.Key, err = a.key.Append(nil, o)
 	}
-	if err == nil && !topicName().Match(name) {
+	if err == nil && !sink.KafkaTopic().Match(name) {
 		err = fmt.Errorf("expected 1 to 249 letters, digits, dots, _ and - as the topic for "+
 			"Kafka, not %.300q", name)
 	}

@@ -287,12 +287,3 @@ func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
 	}
 	return broker.OpenLog(ctx, s.Broker, m.Options)
 }
-
-// Commit commits a Unit of a log, and waits until it is durable.
-func Commit(l *broker.Log, u broker.Unit) error {
-	done := make(chan error, 1)
-	if err := l.Commit(u, func(err error) { done <- err }); err != nil {
-		return err
-	}
-	return <-done
-}

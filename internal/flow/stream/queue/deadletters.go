@@ -8,7 +8,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -67,7 +67,7 @@ func (d *deadLetters) trim(ctx context.Context) error {
 			size.Messages--
 			size.Bytes -= found[n].Message.Size()
 		}
-		if err := logset.Commit(d.log, broker.Unit{Settle: found[:n]}); err != nil {
+		if err := part.CommitAndWait(d.log, broker.Unit{Settle: found[:n]}); err != nil {
 			return err
 		}
 		d.counts.droppedLetters.Add(int64(n))
@@ -136,7 +136,7 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (count in
 		for i := 0; retry && i < len(found); i++ {
 			unit.Publish = append(unit.Publish, readdress(found[i].Message, retryTopic(d.queue)))
 		}
-		if err := logset.Commit(d.log, unit); err != nil {
+		if err := part.CommitAndWait(d.log, unit); err != nil {
 			return count, err
 		}
 		count += len(found)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -48,7 +48,7 @@ func (d *dispatcher) settle() error {
 		if err != nil {
 			return err
 		}
-		if err := logset.Commit(d.log, broker.Unit{Settle: found}); err != nil {
+		if err := part.CommitAndWait(d.log, broker.Unit{Settle: found}); err != nil {
 			return err
 		}
 		d.finished = d.forget(d.finished, len(found))
