@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"strings"
@@ -173,10 +174,14 @@ func (e *events) publish(one event) error {
 		one.fields["payload_hex"] = hex.EncodeToString([]byte(text))
 	}
 	one.fields["timestamp"] = one.at.UnixMilli()
-	payload, err := json.Marshal(one.fields)
-	if err != nil {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	// Devices may subscribe to events, and the parsers of small ones do not undo escapes.
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(one.fields); err != nil {
 		return err
 	}
+	payload := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	return e.s.o.Broker.Publish(&store.Message{
 		Topic: one.topic, Payload: payload, QoS: 1, Origin: store.OriginFlow,
 		Accepted: clock.Date(one.at).UnixMilli(),
