@@ -179,7 +179,7 @@ const scenarios = {
 
     const fails = (promise, name) => assert.rejects(promise, { name });
     await fails(iot.describeThing({ thingName: "none" }), "ResourceNotFoundException");
-    await fails(iot.listTopicRules({}), "UnknownOperationException");
+    await fails(iot.listAuthorizers({}), "UnknownOperationException");
     const wrong = new IoT({ ...settings, credentials: { accessKeyId, secretAccessKey: "wrong" } });
     await fails(wrong.listThings({}), "ForbiddenException");
     await Promise.all([
