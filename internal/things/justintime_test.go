@@ -85,7 +85,7 @@ func TestADeviceRegistersByItsCAWithAnEvent(t *testing.T) {
 func TestADeviceIsProvisionedByTheTemplateOfItsCA(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	s.script(`POST /provisioning-templates {"templateName":"t","type":"JITP","enabled":true,` +
+	s.script(`POST /provisioning-templates {"templateName":"t","type":"JITP",` +
 		`"templateBody":` + quote(justInTimeTemplate) + `}
 		POST /provisioning-templates {"templateName":"claim","templateBody":` +
 		quote(template) + `}`)

@@ -195,6 +195,8 @@ func putTemplate(tx *shard.Tx, in *NewTemplate) error {
 		return iot.Missing("template", tx.Key)
 	case t == nil:
 		t = &template{Body: in.Body, JustInTime: in.Type == justInTime, Created: tx.Now.Unix()}
+		// AWS's guide creates such a template without enabling it. Only a CA can put it to use.
+		t.Enabled = t.JustInTime
 	case in.Body != "":
 		return iot.Exists.Errorf("the template %s exists", tx.Key)
 	}
