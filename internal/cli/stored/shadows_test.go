@@ -62,8 +62,8 @@ func TestAMigrationFromAWSChecksItsFlags(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	testenv.WriteFile(t, key, "nothing")
 	for flags, want := range map[string]string{
-		"--from aws":                                         "needs --to",
-		"--from aws --to host:8443 --key k":                  "--to: expected a URL",
+		"--from aws":                        "needs --to",
+		"--from aws --to host:8443 --key k": "--to: expected a URL",
 		"--from aws --to https://127.0.0.1 --key k --only x": "--only: expected some of types",
 		"--from aws --to https://127.0.0.1 --key " + key:     "expected AWS_ACCESS_KEY_ID",
 		"--from mosquitto.conf --delete":                     "--delete needs --from aws",

@@ -3383,6 +3383,11 @@ export interface components {
             problem?: string;
             /** @description only for a flow that reads from Kafka */
             source?: components["schemas"]["FlowSourceStatus"];
+            /**
+             * @description only for the flow of a topic rule, which is changed through the API of AWS IoT; a disabled one takes no new messages
+             * @enum {string}
+             */
+            topic_rule?: "enabled" | "disabled";
             topics: string[];
         };
         FlowStatusList: {

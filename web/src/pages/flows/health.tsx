@@ -22,6 +22,7 @@ const total = (a: Schemas['FlowStatus']['actions'][number]) =>
 function ActionState({ flow, state }: { flow: Schemas['FlowStatus']; state: keyof typeof states }) {
   if (flow.paused) return <State kind="waits">paused</State>
   if (flow.problem) return <State kind="bad">{state === 'running' ? 'has a problem' : states[state]}</State>
+  if (flow.topic_rule === 'disabled' && state === 'running') return <State kind="off">disabled topic rule</State>
   return <State kind={kinds[state]}>{states[state]}</State>
 }
 
