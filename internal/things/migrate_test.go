@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -57,7 +56,7 @@ func newMove(t *testing.T) *move {
 	client.Transport = m.proxy
 	to, _, _ := m.unio.endpoint(awsiot.Unio)
 	m.options = awsiot.Options{
-		From: from, To: to, Journal: filepath.Join(t.TempDir(), "progress"),
+		From: from, To: to, Folder: t.TempDir(),
 		Progress: func(string, int) {},
 	}
 	return m
@@ -98,12 +97,14 @@ func (m *move) fill() {
 	pair := selfSigned(m.aws, "lamp", time.Hour)
 	m.certificate = certs.Fingerprint(pair.Cert)
 	cert := "cert/" + m.certificate
+	pem := quote(string(pair.CertPEM()))
 	m.aws.script(`POST /thing-types/old {"thingTypeProperties":{"thingTypeDescription":"d"}}
 		POST /thing-groups/z {"tags":[{"Key":"k","Value":"v"}]}
-		POST /thing-groups/a {"parentGroupName":"z","thingGroupProperties":{"thingGroupDescription":"d"}}
+		POST /thing-groups/a {"parentGroupName":"z",\
+			"thingGroupProperties":{"thingGroupDescription":"d"}}
 		POST /things/lamp {"thingTypeName":"old","attributePayload":{"attributes":{"k":"v"}}}
 		POST /thing-types/old/deprecate
-		POST /certificate/register-no-ca {"status":"ACTIVE","certificatePem":` + quote(string(pair.CertPEM())) + `}
+		POST /certificate/register-no-ca {"status":"ACTIVE","certificatePem":` + pem + `}
 		PUT /things/lamp/principals?thingPrincipalType=EXCLUSIVE_THING ^` + cert + `
 		POST /policies/p {"policyDocument":` + policy("Allow iot:Connect client/1") + `}
 		POST /policies/p/version?setAsDefault=true {"policyDocument":` + policy("Allow * *") + `}
@@ -111,8 +112,10 @@ func (m *move) fill() {
 		DELETE /policies/p/version/1
 		PUT /target-policies/p {"target":"` + cert + `"}
 		PUT /target-policies/p {"target":"thinggroup/a"}
-		POST /provisioning-templates {"templateName":"t","enabled":true,"templateBody":` + quote(movedTemplate) + `}
-		POST /rules/r {"sql":"SELECT * FROM 'in'","actions":[{"republish":{"topic":"out","roleArn":"x"}}]}
+		POST /provisioning-templates {"templateName":"t","enabled":true,\
+			"templateBody":` + quote(movedTemplate) + `}
+		POST /rules/r {"sql":"SELECT * FROM 'in'",\
+			"actions":[{"republish":{"topic":"out","roleArn":"x"}}]}
 		iotdata POST /topics/a%20b%2F%2541?retain=true&qos=1 kept
 		iotdata POST /things/lamp/shadow {"state":{"desired":{"on":true,"url":"a&b"}}}
 		iotdata POST /things/lamp/shadow {"state":{"reported":{"n":12345678901234567890}}}
@@ -159,11 +162,12 @@ func TestAMigrationCopiesEachKindAndCanBeRepeated(t *testing.T) {
 	m.unio.script(`iotdata GET /retainedMessage/a%20b%2F%2541 => "payload":"a2VwdA=="..."qos":1
 		GET /thing-types/old => "deprecated":true
 		GET /certificates/` + m.certificate + ` => "SNI_ONLY"..."status":"ACTIVE"`)
-	if out := m.run(nil, "things 0 0 10 0"); regexp.MustCompile(`(?m)^\w+ (0 )?[1-9]`).MatchString(out) {
+	out := m.run(nil, "things 0 0 10 0")
+	if regexp.MustCompile(`(?m)^\w+ (0 )?[1-9]`).MatchString(out) {
 		t.Errorf("the second run has changed something:\n%s", out)
 	}
-	if _, err := os.Stat(m.options.Journal); err == nil {
-		t.Error("the journal is left")
+	if left, _ := os.ReadDir(m.options.Folder); len(left) > 0 {
+		t.Errorf("%v is left", left)
 	}
 }
 
@@ -182,7 +186,8 @@ func TestARepeatedMigrationFollowsChangesAndKeepsWhatOnlyUnioHas(t *testing.T) {
 		PUT /thing-groups/removeThingFromThingGroup {"thingName":"t0","thingGroupName":"a"}
 		DELETE /things/t1
 		POST /rules/r/disable
-		POST /provisioning-templates/t/versions?setAsDefault=true {"templateBody":` + quote(movedTemplate+" ") + `}
+		POST /provisioning-templates/t/versions?setAsDefault=true \
+			{"templateBody":` + quote(movedTemplate+" ") + `}
 		iotdata DELETE /things/lamp/shadow?name=light`)
 	m.run(nil, "Only in Unio (things): own", "Only in Unio (things): t1",
 		"Only in Unio (shadows): lamp/light")
@@ -224,7 +229,9 @@ func TestAnInterruptedMigrationResumes(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("the first attempt: %v", err)
 	}
-	out := m.run(nil, "Resuming", "things 0 0 0 10 0", "shadows 2 0 0 0 0")
+	m.aws.script("PUT /certificates/" + m.certificate + "?newStatus=REVOKED")
+	out := m.run(nil, "Resuming", "things 0 0 0 10 0", "certificates 0 1 0 0 0",
+		"shadows 2 0 0 0 0")
 	if strings.Contains(out, "Only in Unio") {
 		t.Errorf("resumed objects count as missing in AWS:\n%s", out)
 	}
@@ -242,6 +249,66 @@ func TestAMigrationNamesWhatItLeaves(t *testing.T) {
 	m.run(nil, "Left (attachments): p with user/ann: only certificates",
 		"Left (groups): a: it has another parent", "Left (rules): r: Unio refuses...no topic rule",
 		"Not copied: jobs in progress (1)", "shadows 2 0 0 0")
+}
+
+func TestOneRunFollowsChangesThatDependOnEachOther(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	const membership = `PUT /thing-groups/%sThingGroup {"thingName":"t0","thingGroupName":"%s"}`
+	for i := range 9 {
+		group := fmt.Sprint("g", i)
+		m.aws.script("POST /thing-groups/" + group)
+		m.aws.script(fmt.Sprintf(membership, "addThingTo", group))
+	}
+	m.run(nil)
+	m.aws.script(fmt.Sprintf(membership, "removeThingFrom", "g8") + `
+		POST /thing-groups/b
+		` + fmt.Sprintf(membership, "addThingTo", "b") + `
+		POST /thing-types/old/deprecate {"undoDeprecate":true}
+		POST /things/a {"thingTypeName":"old"}
+		POST /thing-types/old/deprecate
+		DELETE /things/lamp/principals ^cert/` + m.certificate + `
+		PUT /things/a/principals?thingPrincipalType=EXCLUSIVE_THING ^cert/` + m.certificate)
+	if out := m.run(nil); strings.Contains(out, "Left") {
+		t.Error(out)
+	}
+	m.unio.script(`GET /things/a/principals => ` + m.certificate + `
+		GET /thing-groups/b/things => t0
+		GET /thing-types/old => "deprecated":true`)
+}
+
+// forcing answers the requests whose paths have a text with an error.
+type forcing struct {
+	http.RoundTripper
+	path, errorType string
+	status          int
+}
+
+func (f forcing) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !strings.Contains(r.URL.Path, f.path) {
+		return f.RoundTripper.RoundTrip(r)
+	}
+	header := http.Header{"X-Amzn-Errortype": {f.errorType}}
+	return &http.Response{StatusCode: f.status, Header: header, Body: http.NoBody}, nil
+}
+
+func TestAnErrorOfAWSIsNotTakenForAMissingObject(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	next := m.proxy.Next
+	m.proxy.Next = forcing{next, "/rules/", "UnauthorizedException", http.StatusUnauthorized}
+	m.run(nil, "Left (rules): r: GetTopicRule is denied")
+	m.proxy.Next = forcing{next, "/shadow", "", http.StatusNotFound}
+	out, err := m.try(t.Context(), func(o *awsiot.Options) {
+		o.Only = []string{"shadows"}
+		o.Delete = true
+	})
+	if err == nil || !strings.Contains(err.Error(), "with 404") {
+		t.Errorf("%v\n%s", err, out)
+	}
+	m.unio.script("iotdata GET /things/lamp/shadow")
 }
 
 func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {

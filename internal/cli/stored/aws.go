@@ -15,9 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
@@ -27,12 +25,8 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate/awsiot"
 )
-
-// awsJournal is the file, in the current folder, in which a migration from AWS notes its progress.
-const awsJournal = "unio-migrate-aws.progress"
 
 // awsFlags are the flags of unio migrate that only --from aws has.
 type awsFlags struct {
@@ -55,7 +49,8 @@ func (a *awsFlags) addTo(cmd *cobra.Command) {
 	a.flags.StringVar(&a.profile, "profile", "", "with aws: the profile of the aws CLI, by `NAME`")
 	a.flags.StringVar(&a.controlURL, "endpoint-url", "", "with aws: another `URL` for AWS's APIs")
 	a.flags.StringVar(&a.dataURL, "data-endpoint-url", "", "with aws: another `URL` for iot-data")
-	a.flags.StringSliceVar(&a.only, "only", nil, "with aws: copy only these `KINDS`, such as shadows")
+	a.flags.StringSliceVar(&a.only, "only", nil,
+		"with aws: copy only these `KINDS`, such as shadows")
 	a.flags.BoolVar(&a.delete, "delete", false, "with aws: delete in Unio what AWS does not have")
 	cmd.Flags().AddFlagSet(a.flags)
 }
@@ -97,7 +92,7 @@ func (m *migration) copyFromAWS(cmd *cobra.Command, args []string) error {
 	display := newAWSDisplay(out, cmd.ErrOrStderr())
 	report, err := awsiot.Run(ctx, awsiot.Options{
 		From: from, To: to, Only: m.aws.only, DryRun: m.dryRun, Replace: m.replace,
-		Delete: m.aws.delete, Journal: awsJournal, Note: display.note, Progress: display.progress,
+		Delete: m.aws.delete, Folder: ".", Note: display.note, Progress: display.progress,
 	})
 	display.line.Clear()
 	if display.kind == "" {
@@ -119,15 +114,16 @@ func (m *migration) checkAWSFlags(args []string) error {
 		return errors.New("--from aws takes no --db, --store, --topic or FILE")
 	}
 	if m.to == "" || m.aws.keyFile == "" {
-		return errors.New("--from aws needs --to with the URL of a listener that serves AWS's API, " +
-			"and --key with a file that has the output of 'unio thing key add NAME --admin'")
+		return errors.New("--from aws needs --to with the URL of a listener that serves AWS's " +
+			"API, and --key with a file that has the output of 'unio thing key add NAME --admin'")
 	}
 	for _, flag := range [][2]string{
 		{"to", m.to}, {"endpoint-url", m.aws.controlURL}, {"data-endpoint-url", m.aws.dataURL},
 	} {
 		u, err := url.Parse(cmp.Or(flag[1], "https://host"))
 		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" {
-			return fmt.Errorf("--%s: expected a URL such as https://HOST:PORT, not %q", flag[0], flag[1])
+			return fmt.Errorf("--%s: expected a URL such as https://HOST:PORT, not %q",
+				flag[0], flag[1])
 		}
 	}
 	for _, kind := range m.aws.only {
@@ -155,10 +151,14 @@ func (m *migration) concludeAWS(out io.Writer, report *awsiot.Report, err error)
 		fmt.Fprintln(out, "What only Unio has stays in force, even if it was deleted in AWS. "+
 			"--delete removes it.")
 	}
+	if n := report.Resumed(); n > 0 {
+		fmt.Fprintf(out, "%d objects are as the interrupted run has copied them, and may have "+
+			"changed since. Run the command again before the switch.\n", n)
+	}
 	if n := report.Left(); n > 0 {
 		return exit.With(exit.Invalid, fmt.Errorf("%d left: see the lines that begin with Left", n))
 	}
-	if !m.dryRun {
+	if !m.dryRun && report.Resumed() == 0 {
 		fmt.Fprintln(out, "Nothing was left. Run the command again to copy later changes.")
 	}
 	return nil
@@ -167,8 +167,11 @@ func (m *migration) concludeAWS(out io.Writer, report *awsiot.Report, err error)
 // keepConnections lets each of the migration's workers keep its connection.
 func keepConnections(t *http.Transport) { t.MaxIdleConnsPerHost = 2 * awsiot.Workers }
 
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+
 // keyLine matches the two variables in the output of 'unio thing key add'.
-var keyLine = regexp.MustCompile(`(?m)^[^#\n]*\bAWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY) *= *["']?([^\s"']+)`)
+var keyLine = regexp.MustCompile(
+	`(?m)^[^#\n]*\bAWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY) *= *["']?([^\s"']+)`)
 
 // unioEndpoint returns the side that is written to.
 func (m *migration) unioEndpoint() (e awsiot.Endpoint, _ error) {
@@ -205,19 +208,16 @@ func (m *migration) unioEndpoint() (e awsiot.Endpoint, _ error) {
 		Name: awsiot.Unio, Control: m.to, Data: m.to, Region: "us-east-1",
 		Credentials: credentials.NewStaticCredentialsProvider(key["ACCESS_KEY_ID"],
 			key["SECRET_ACCESS_KEY"], ""),
-		HTTP: &http.Client{
-			Transport:     transport,
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+		HTTP: &http.Client{Transport: transport, CheckRedirect: refuseRedirect},
 	}, nil
 }
 
 // endpoint returns the side that is read. It finds the credentials, the region and the URLs as the
 // aws CLI does.
 func (a *awsFlags) endpoint(ctx context.Context) (e awsiot.Endpoint, _ error) {
+	client := awshttp.NewBuildableClient().WithTransportOptions(keepConnections)
 	cfg, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithRegion(a.region),
-		awsconfig.WithSharedConfigProfile(a.profile),
-		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(keepConnections)))
+		awsconfig.WithSharedConfigProfile(a.profile), awsconfig.WithHTTPClient(client))
 	if err != nil {
 		return e, fmt.Errorf("the configuration of AWS: %w", err)
 	}
@@ -237,47 +237,4 @@ func (a *awsFlags) endpoint(ctx context.Context) (e awsiot.Endpoint, _ error) {
 		Data:   cmp.Or(a.dataURL, os.Getenv("AWS_ENDPOINT_URL_IOT_DATA_PLANE"), otherURL),
 		Region: cfg.Region, Credentials: cfg.Credentials, HTTP: cfg.HTTPClient,
 	}, nil
-}
-
-// awsDisplay shows the notes and the progress of a migration from AWS. On a terminal the progress
-// is one line that changes. Elsewhere it is a new line from time to time.
-type awsDisplay struct {
-	out, errOut io.Writer
-	line        *terminal.Progress
-
-	// mu guards the fields below, and makes the writes take turns.
-	mu sync.Mutex
-	// kind is the kind of objects that is being copied. It is empty until both sides have answered.
-	kind string
-	// shownAt is when the progress was last shown.
-	shownAt time.Time
-}
-
-func newAWSDisplay(out, errOut io.Writer) *awsDisplay {
-	return &awsDisplay{out: out, errOut: errOut, line: terminal.NewProgress(errOut), shownAt: time.Now()}
-}
-
-func (d *awsDisplay) note(line string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.line.Clear()
-	fmt.Fprintln(d.out, line)
-}
-
-func (d *awsDisplay) progress(kind string, listed int) {
-	const terminalInterval, logInterval = 100 * time.Millisecond, 5 * time.Second
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	isNewKind := kind != d.kind
-	d.kind = kind
-	text := fmt.Sprintf("Working on %s: %d read from AWS's list", kind, listed)
-	switch isTerminal := terminal.Obeys(d.errOut); {
-	case isTerminal && (isNewKind || time.Since(d.shownAt) > terminalInterval):
-		d.line.Show(text)
-	case !isTerminal && time.Since(d.shownAt) > logInterval:
-		fmt.Fprintln(d.errOut, text)
-	default:
-		return
-	}
-	d.shownAt = time.Now()
 }

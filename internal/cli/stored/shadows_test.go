@@ -31,7 +31,8 @@ func TestARestoreRaisesTheVersionsOfAllShadows(t *testing.T) {
 	update := map[string]any{"state": map[string]any{"desired": map[string]any{"on": true}}}
 	call("POST", "/tenants", map[string]any{"name": "acme"})
 	paths := []string{
-		"/things/lamp/shadow", "/things/lamp/shadow?shadow=deleted", "/things/lamp/shadow?tenant=acme",
+		"/things/lamp/shadow", "/things/lamp/shadow?shadow=deleted",
+		"/things/lamp/shadow?tenant=acme",
 	}
 	for _, path := range paths {
 		call("POST", path, update)
@@ -44,7 +45,9 @@ func TestARestoreRaisesTheVersionsOfAllShadows(t *testing.T) {
 	if err := node.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	restore := []string{"db", "restore", "-c", c.File(), "--force", backup, "--raise-shadow-versions"}
+	restore := []string{
+		"db", "restore", "-c", c.File(), "--force", backup, "--raise-shadow-versions",
+	}
 	told(t, 3, append(restore, "-1")...)
 	if out, _ := told(t, 0, append(restore, "1000")...); !strings.Contains(out, "3 shadows") {
 		t.Errorf("the restore says: %s", out)

@@ -50,7 +50,8 @@ func (m *migration) copyCertificate(ctx context.Context, id string, item object)
 	}
 	certificate := found.child(description)
 	register := registerCertificate
-	if certificate.text("certificateMode") == "SNI_ONLY" && certificate.text("caCertificateId") == "" {
+	hasCA := certificate.text("caCertificateId") != ""
+	if certificate.text("certificateMode") == "SNI_ONLY" && !hasCA {
 		register = registerWithoutCA
 	}
 	body := certificate.pick("certificatePem")
@@ -99,7 +100,8 @@ func (m *migration) copyCA(ctx context.Context, id string, _ object) error {
 		err = m.apply(ctx, kindCAs, created, importCA.request().withJSON(body).
 			with("setAsActive", strconv.FormatBool(ca.text("status") == active)).
 			with("allowAutoRegistration", strconv.FormatBool(ca.text(autoRegistration) == "ENABLE")))
-	case own.hasSame(found, config) && own.child(description).hasSame(ca, "status", autoRegistration):
+	case own.hasSame(found, config) &&
+		own.child(description).hasSame(ca, "status", autoRegistration):
 		m.report.count(kindCAs, unchanged)
 	default:
 		if own.hasSame(found, config) {

@@ -2,7 +2,6 @@ package awsiot
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -15,13 +14,13 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/internal/lib/clock"
 )
@@ -34,10 +33,13 @@ const (
 	// firstBackoff and maxBackoff bound the pause before a request is repeated.
 	firstBackoff = 50 * time.Millisecond
 	maxBackoff   = 10 * time.Second
-	// throttledPatience is how long a request is repeated while it is throttled, and failedPatience
-	// how long while the server fails or cannot be reached.
+	// throttledPatience is how long a request is repeated while AWS throttles it, and
+	// failedPatience how long in all other cases.
 	throttledPatience = 10 * time.Minute
 	failedPatience    = time.Minute
+	// noticeAfter is how long a request is repeated before the user is told, and the time between
+	// two such notices.
+	noticeAfter = 10 * time.Second
 )
 
 // The names of the two sides.
@@ -66,6 +68,9 @@ type Endpoint struct {
 type client struct {
 	Endpoint
 	signer *v4.Signer
+	// report is told of requests that take long, as often as notices allows.
+	report  *Report
+	notices rate.Sometimes
 	// pacers maps the name of each operation to its *pacer, because each has a quota of its own.
 	pacers sync.Map
 	// hasAnswered is true after the first response. Until then a failure is not repeated, because
@@ -73,10 +78,13 @@ type client struct {
 	hasAnswered bool
 }
 
-func newClient(e Endpoint) *client {
+func newClient(e Endpoint, report *Report) *client {
 	e.Control = strings.TrimRight(e.Control, "/")
 	e.Data = strings.TrimRight(e.Data, "/")
-	return &client{Endpoint: e, signer: v4.NewSigner()}
+	return &client{
+		Endpoint: e, signer: v4.NewSigner(),
+		report: report, notices: rate.Sometimes{Interval: noticeAfter},
+	}
 }
 
 // connect checks the address and the credentials, and finds the data plane. Call it before the
@@ -93,47 +101,6 @@ func (c *client) connect(ctx context.Context) error {
 	found, err := c.get(ctx, describeEndpoint.request().with("endpointType", "iot:Data-ATS"))
 	c.Data = "https://" + found.text("endpointAddress")
 	return err
-}
-
-// refusal is an error response.
-type refusal struct {
-	// side and operation say who has refused what.
-	side, operation string
-	// status is the HTTP status, and code the type of the error, such as ThrottlingException.
-	status int
-	code   string
-	// body is the response, whose member "message" is the server's explanation.
-	body object
-	// retryAfter is the pause that the server has asked for, or zero.
-	retryAfter time.Duration
-}
-
-func (r *refusal) Error() string {
-	return fmt.Sprintf("%s refuses %s with %d %.60s: %.500s", r.side, r.operation, r.status, r.code,
-		cmp.Or(r.body.text("message"), r.body.text("Message"), "it gives no reason"))
-}
-
-func (r *refusal) isThrottling() bool {
-	return r.status == http.StatusTooManyRequests || strings.HasPrefix(r.code, "Throttling") ||
-		strings.HasPrefix(r.code, "TooManyRequests")
-}
-
-// isAboutObject reports whether the refusal concerns one object, so that others can be copied.
-func (r *refusal) isAboutObject() bool {
-	return r.status >= http.StatusBadRequest && r.status < http.StatusInternalServerError &&
-		r.status != http.StatusUnauthorized && r.status != http.StatusForbidden && !r.isThrottling()
-}
-
-// isMissing reports whether an error says that an object does not exist.
-func isMissing(err error) bool {
-	r, ok := errors.AsType[*refusal](err)
-	if !ok {
-		return false
-	}
-	// AWS answers so for a topic rule that does not exist.
-	isUnknownRule := r.operation == getTopicRule.name && strings.HasPrefix(r.code, "Unauthorized")
-	return isUnknownRule ||
-		r.status == http.StatusNotFound && !strings.HasPrefix(r.code, "UnknownOperation")
 }
 
 // get sends a request, and returns its response as an object.
@@ -185,7 +152,9 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 			return body, nil
 		case isRefusal && refused.isThrottling():
 			pace.slowDown(sent, time.Now())
-			patience = throttledPatience
+			if c.Name == AWS {
+				patience = throttledPatience
+			}
 			pause = max(pause, refused.retryAfter)
 		case isRefusal && mayHaveRun && strings.HasPrefix(refused.code, "ResourceAlreadyExists"):
 			return nil, nil
@@ -199,6 +168,9 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 		}
 		if time.Since(began) > patience {
 			return nil, err
+		}
+		if time.Since(began) > noticeAfter {
+			c.notices.Do(func() { c.report.say("Trying again: %v", err) })
 		}
 		if !clock.Sleep(ctx, pause) {
 			return nil, ctx.Err()
@@ -231,13 +203,7 @@ func (c *client) attempt(ctx context.Context, r request) ([]byte, error) {
 	if response.StatusCode/100 == 2 {
 		return body, nil
 	}
-	refused := &refusal{side: c.Name, operation: r.name, status: response.StatusCode}
-	// A proxy may answer with something else than JSON, and then the status must do.
-	_ = json.Unmarshal(body, &refused.body)
-	refused.code, _, _ = strings.Cut(response.Header.Get("X-Amzn-Errortype"), ":")
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16)
-	refused.retryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
-	return nil, refused
+	return nil, newRefusal(c.Name, r.name, response, body)
 }
 
 // sign returns a request with its signature.

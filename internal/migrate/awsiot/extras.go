@@ -72,7 +72,10 @@ func uncopiedKinds() []uncopied {
 			"job templates", createAgain,
 			list("ListJobTemplates", "/job-templates", "jobTemplates", "jobTemplateId", byToken),
 		},
-		{"file streams", createAgain, list("ListStreams", "/streams", "streams", "streamId", byToken)},
+		{
+			"file streams", createAgain,
+			list("ListStreams", "/streams", "streams", "streamId", byToken),
+		},
 		{
 			"custom authorizers", lacking,
 			list("ListAuthorizers", "/authorizers/", "authorizers", "authorizerName", byMarker),
@@ -98,12 +101,13 @@ func (m *migration) reportUncopied(ctx context.Context) error {
 	endedJobs := []string{"COMPLETED", "CANCELED", "DELETION_IN_PROGRESS"}
 	for _, kind := range uncopiedKinds() {
 		n := 0
-		err := m.source.each(ctx, kind.list, kind.list.request(), func(_ string, item object) error {
+		count := func(_ string, item object) error {
 			if !slices.Contains(endedJobs, item.text("status")) {
 				n++
 			}
 			return nil
-		})
+		}
+		err := m.source.each(ctx, kind.list, kind.list.request(), count)
 		refused, isRefusal := errors.AsType[*refusal](err)
 		switch {
 		case isRefusal:

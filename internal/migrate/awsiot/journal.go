@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -41,6 +42,13 @@ type journal struct {
 	earlier map[digest]struct{}
 	// began is when that attempt began.
 	began time.Time
+}
+
+// journalPath returns the path of the journal of a run. Different runs in one folder have different
+// files.
+func journalPath(folder, run string) string {
+	d := digestOf("run", run)
+	return filepath.Join(folder, fmt.Sprintf("unio-migrate-aws-%x.progress", d[:4]))
 }
 
 // openJournal opens the journal of a run, or begins one.
@@ -123,5 +131,9 @@ func (j *journal) close(isComplete bool) error {
 	if err := j.file.Close(); err != nil || !isComplete {
 		return err
 	}
-	return os.Remove(j.file.Name())
+	// The same command may have run at the same time.
+	if err := os.Remove(j.file.Name()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }

@@ -45,7 +45,7 @@ func (m *migration) copyAttachments(ctx context.Context, policy string, _ object
 		return err
 	}
 	if own == nil && !m.DryRun {
-		return uncopyable("Unio lacks the policy, so its targets have neither its Allow nor its Deny")
+		return uncopyable("Unio lacks the policy, so neither its Allow nor its Deny applies")
 	}
 	attachment := func(op operation) func(string) request {
 		return func(arn string) request { return op.request(policy).withJSON(object{"target": arn}) }
@@ -74,7 +74,7 @@ func (m *migration) copyLinks(ctx context.Context, l links) error {
 		d := digestOf("", l.resource(item))
 		switch wasListed, exists := isInAWS[d]; {
 		case !exists:
-			changes.start(item, func() error { return m.link(changes.ctx, l, item) })
+			changes.start(item, func(ctx context.Context) error { return m.link(ctx, l, item) })
 		case !wasListed:
 			isInAWS[d] = true
 			extras--
@@ -87,8 +87,8 @@ func (m *migration) copyLinks(ctx context.Context, l links) error {
 	}
 	err = m.target.each(changes.ctx, l.list, list, func(item string, _ object) error {
 		if wasListed, exists := isInAWS[digestOf("", l.resource(item))]; exists && !wasListed {
-			changes.start(item, func() error {
-				return m.unlink(changes.ctx, l.kind, l.resource(item), l.remove(item))
+			changes.start(item, func(ctx context.Context) error {
+				return m.unlink(ctx, l.kind, l.resource(item), l.remove(item))
 			})
 		}
 		return changes.ctx.Err()
@@ -151,12 +151,12 @@ func newLinkChanges(ctx context.Context, m *migration, l links) *linkChanges {
 }
 
 // start runs the change of one item as soon as a slot is free.
-func (c *linkChanges) start(item string, change func() error) {
+func (c *linkChanges) start(item string, change func(context.Context) error) {
 	c.m.linkSlots <- struct{}{}
 	c.running.Go(func() error {
 		defer func() { <-c.m.linkSlots }()
 		name := c.links.owner + " with " + c.links.resource(item)
-		err := c.m.leaveIfRefused(c.links.kind, name, change())
+		err := c.m.postponeIfRefused(postponed{c.links.kind, name, change}, change(c.ctx))
 		if errors.Is(err, errIncomplete) {
 			c.isIncomplete.Store(true)
 			return nil

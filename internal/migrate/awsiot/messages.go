@@ -52,7 +52,7 @@ func (m *migration) copyShadow(ctx context.Context, thing, name, label string) e
 		return err
 	}
 	if !json.Valid(document) {
-		return fmt.Errorf("%s answers %s with %.60q: expected JSON", m.source.Name, get.name, document)
+		return fmt.Errorf("%s answers %s with %.60q: expected JSON", AWS, get.name, document)
 	}
 	response, err := m.target.get(ctx, importShadow.request(thing).withJSON(object{
 		"name": name, "document": json.RawMessage(document),

@@ -32,8 +32,8 @@ type Options struct {
 	Replace bool
 	// Delete deletes the objects that AWS does not have.
 	Delete bool
-	// Journal is the path of the file in which the run notes its progress.
-	Journal string
+	// Folder is where the run notes its progress, in a file.
+	Folder string
 	// Note is called with each line of the report as it arises.
 	Note func(line string)
 	// Progress is called for each object that is listed, with their number so far.
@@ -121,10 +121,12 @@ type migration struct {
 	// which one object may have many.
 	linkSlots chan struct{}
 
-	// mu guards listed.
+	// mu guards the fields below.
 	mu sync.Mutex
 	// listed has the objects that AWS has listed, of the kinds that can be removed.
 	listed map[digest]struct{}
+	// postponed has the changes that wait for the end of the current step.
+	postponed []postponed
 }
 
 // errIncomplete says that a part of an object was left, and has been reported.
@@ -133,9 +135,10 @@ var errIncomplete = errors.New("a part was left")
 // Run copies a fleet. It returns the report also after an error. Another Run with the same Options
 // then resumes.
 func Run(ctx context.Context, o Options) (_ *Report, err error) {
+	report := &Report{note: o.Note, counts: make(map[string]*[outcomes]int)}
 	m := &migration{
-		Options: o, source: newClient(o.From), target: newClient(o.To),
-		report:    &Report{note: o.Note, counts: make(map[string]*[outcomes]int)},
+		Options: o, source: newClient(o.From, report), target: newClient(o.To, report),
+		report:    report,
 		linkSlots: make(chan struct{}, Workers),
 		listed:    make(map[digest]struct{}),
 	}
@@ -175,41 +178,46 @@ func (m *migration) begin(ctx context.Context) (err error) {
 	}
 	run := fmt.Sprintf("from %s to %s as %s, only %s, replace %t, delete %t", m.source.Data,
 		m.target.Control, key.AccessKeyID, strings.Join(m.Only, ","), m.Replace, m.Delete)
-	m.journal, err = openJournal(m.Journal, run)
+	m.journal, err = openJournal(journalPath(m.Folder, run), run)
 	if err == nil && len(m.journal.earlier) > 0 {
-		m.report.say("Resuming the run of %s. What it has copied is not compared again until the "+
-			"next run.", m.journal.began.Format(time.RFC3339))
+		m.report.say("Resuming the run of %s.", m.journal.began.Format(time.RFC3339))
 	}
 	return err
 }
 
 // copyAll copies all objects of a step.
 func (m *migration) copyAll(ctx context.Context, s step) error {
-	workers, ctx := errgroup.WithContext(ctx)
+	workers, working := errgroup.WithContext(ctx)
 	workers.SetLimit(Workers)
 	if s.isSerial {
 		workers.SetLimit(1)
 	}
 	listed := 0
 	m.Progress(s.kind, listed)
-	listErr := m.source.each(ctx, s.list, s.list.request(), func(name string, item object) error {
+	start := func(name string, item object) error {
 		listed++
 		m.Progress(s.kind, listed)
-		workers.Go(func() error { return m.copyOne(ctx, s, name, item) })
-		return ctx.Err()
-	})
+		workers.Go(func() error { return m.copyOne(working, s, name, item) })
+		return working.Err()
+	}
+	listErr := m.source.each(working, s.list, s.list.request(), start)
 	if err := workers.Wait(); err != nil {
 		return err
 	}
-	return listErr
+	if listErr != nil {
+		return listErr
+	}
+	return m.retryPostponed(ctx)
 }
 
 // copyOne copies an object, unless that was done before. It returns only errors that end the run.
 func (m *migration) copyOne(ctx context.Context, s step, name string, item object) error {
-	d := digestOf(s.kind, name)
-	if s.remove != nil && !m.markListed(d) {
+	if s.remove != nil && !m.markListed(digestOf(s.kind, name)) {
 		return nil
 	}
+	// An object is copied again if its list shows a change. Shadows always are, because devices
+	// depend on their versions.
+	d := digestOf(s.kind, fmt.Sprint(name, item))
 	if m.journal.has(d) {
 		m.report.count(s.kind, resumed)
 		return nil
@@ -218,7 +226,7 @@ func (m *migration) copyOne(ctx context.Context, s step, name string, item objec
 	if errors.Is(err, errIncomplete) {
 		return nil
 	}
-	if err != nil {
+	if err != nil || s.kind == kindShadows {
 		return err
 	}
 	return m.journal.add(d)

@@ -98,12 +98,13 @@ var (
 		"PUT /thing-groups/removeThingFromThingGroup")
 
 	registerCertificate = control("RegisterCertificate", "POST /certificate/register")
-	registerWithoutCA   = control("RegisterCertificateWithoutCA", "POST /certificate/register-no-ca")
-	updateCertificate   = control("UpdateCertificate", "PUT /certificates/{}")
-	deleteCertificate   = control("DeleteCertificate", "DELETE /certificates/{}")
-	importCA            = control("ImportCACertificate", "POST /unio/import/cacertificate")
-	updateCA            = control("UpdateCACertificate", "PUT /cacertificate/{}")
-	deleteCA            = control("DeleteCACertificate", "DELETE /cacertificate/{}")
+	registerWithoutCA   = control("RegisterCertificateWithoutCA",
+		"POST /certificate/register-no-ca")
+	updateCertificate = control("UpdateCertificate", "PUT /certificates/{}")
+	deleteCertificate = control("DeleteCertificate", "DELETE /certificates/{}")
+	importCA          = control("ImportCACertificate", "POST /unio/import/cacertificate")
+	updateCA          = control("UpdateCACertificate", "PUT /cacertificate/{}")
+	deleteCA          = control("DeleteCACertificate", "DELETE /cacertificate/{}")
 
 	importPolicy        = control("ImportPolicy", "PUT /unio/import/policies/{}")
 	deletePolicy        = control("DeletePolicy", "DELETE /policies/{}")
@@ -117,6 +118,7 @@ var (
 	checkRule   = control("CheckTopicRule", "POST /unio/check/rules/{}")
 	createRule  = control("CreateTopicRule", "POST /rules/{}")
 	replaceRule = control("ReplaceTopicRule", "PATCH /rules/{}")
+	disableRule = control("DisableTopicRule", "POST /rules/{}/disable")
 	deleteRule  = control("DeleteTopicRule", "DELETE /rules/{}")
 
 	tagResource   = control("TagResource", "POST /tags")

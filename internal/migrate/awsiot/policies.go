@@ -65,6 +65,9 @@ func (m *migration) copyPolicy(ctx context.Context, name string, item object) er
 		}
 		id := refusedVersion(err)
 		if wanted.versions[id] == nil || id == wanted.defaultID {
+			if len(own.versions) > 0 {
+				return keepingOld(err)
+			}
 			return err
 		}
 		result.add(m.leaveIfRefused(kindPolicies, name+", version "+id, err))

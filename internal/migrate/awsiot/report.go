@@ -80,6 +80,10 @@ func (r *Report) Left() int { return r.total(left) }
 // OnlyInUnio returns the number of objects that AWS does not have, and that were kept.
 func (r *Report) OnlyInUnio() int { return r.total(onlyInUnio) }
 
+// Resumed returns the number of objects that were skipped, because an interrupted attempt had
+// copied them.
+func (r *Report) Resumed() int { return r.total(resumed) }
+
 func (r *Report) total(o outcome) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

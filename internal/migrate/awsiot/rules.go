@@ -1,6 +1,9 @@
 package awsiot
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
 
 // ruleMembers are the members of a topic rule that CreateTopicRule takes.
 var ruleMembers = []string{
@@ -9,6 +12,10 @@ var ruleMembers = []string{
 
 func (m *migration) copyRule(ctx context.Context, name string, item object) error {
 	found, err := m.source.get(ctx, getTopicRule.request(name))
+	if isMissing(err) {
+		// AWS gives the same error in both cases.
+		return uncopyable("GetTopicRule is denied, or the rule has just been deleted")
+	}
 	if err != nil {
 		return err
 	}
@@ -33,8 +40,19 @@ func (m *migration) copyRule(ctx context.Context, name string, item object) erro
 	}
 	if own != nil && own.child("rule").hasSame(rule, ruleMembers...) {
 		o = unchanged
-	} else if err := m.target.do(ctx, write.request(name).withJSON(body)); err != nil {
+	} else {
+		err = m.target.do(ctx, write.request(name).withJSON(body))
+	}
+	switch {
+	case err != nil && own == nil:
 		return err
+	case err != nil && !rule.flag("ruleDisabled"):
+		return keepingOld(err)
+	case err != nil:
+		if disableErr := m.write(ctx, disableRule.request(name)); disableErr != nil {
+			return disableErr
+		}
+		return fmt.Errorf("%w, and disables it", keepingOld(err))
 	}
 	m.report.count(kindRules, o)
 	return m.copyTags(ctx, item.text("ruleArn"))

@@ -18,7 +18,8 @@ func (m *migration) replaceTags(ctx context.Context, arn string) error {
 		return err
 	}
 	// AWS's own tags, such as those of CloudFormation, cannot be set by anybody else.
-	maps.DeleteFunc(wanted, func(key string, _ object) bool { return strings.HasPrefix(key, "aws:") })
+	maps.DeleteFunc(wanted,
+		func(key string, _ object) bool { return strings.HasPrefix(key, "aws:") })
 	own, err := m.target.all(ctx, listTags, list)
 	if err != nil {
 		return err

@@ -40,7 +40,13 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 	body["dryRun"] = m.DryRun
 	if own != nil && own.hasSame(template, members...) {
 		o = unchanged
-	} else if err := m.target.do(ctx, importTemplate.request(name).withJSON(body)); err != nil {
+	} else {
+		err = m.target.do(ctx, importTemplate.request(name).withJSON(body))
+	}
+	if err != nil && own != nil {
+		return keepingOld(err)
+	}
+	if err != nil {
 		return err
 	}
 	m.report.count(kindTemplates, o)

@@ -2,61 +2,8 @@ package awsiot
 
 import (
 	"context"
-	"fmt"
 	"strings"
 )
-
-func (m *migration) copyType(ctx context.Context, name string, item object) error {
-	own, err := m.target.find(ctx, describeType.request(name))
-	if err != nil {
-		return err
-	}
-	const properties = "thingTypeProperties"
-	switch {
-	case own == nil:
-		err = m.apply(ctx, kindTypes, created,
-			createType.request(name).withJSON(item.pick(properties)))
-	case own.hasSame(item, properties):
-		m.report.count(kindTypes, unchanged)
-	default:
-		err = m.apply(ctx, kindTypes, changed,
-			updateType.request(name).withJSON(item.pick(properties)))
-	}
-	if err != nil {
-		return err
-	}
-	if isDeprecated(own) && !isDeprecated(item) {
-		// Things of this type may follow.
-		undo := deprecateType.request(name).withJSON(object{"undoDeprecate": true})
-		if err := m.apply(ctx, kindDeprecations, deleted, undo); err != nil {
-			return err
-		}
-	}
-	return m.copyTags(ctx, item.text("thingTypeArn"))
-}
-
-func isDeprecated(thingType object) bool {
-	return thingType.child("thingTypeMetadata").flag("deprecated")
-}
-
-// copyDeprecation follows the things, because a deprecated type takes no new ones.
-func (m *migration) copyDeprecation(ctx context.Context, name string, item object) error {
-	if !isDeprecated(item) {
-		return nil
-	}
-	own, err := m.target.find(ctx, describeType.request(name))
-	if err != nil {
-		return err
-	}
-	if isDeprecated(own) {
-		return m.apply(ctx, kindDeprecations, unchanged)
-	}
-	return m.apply(ctx, kindDeprecations, created, deprecateType.request(name))
-}
-
-func (m *migration) removeType(ctx context.Context, name string) error {
-	return m.write(ctx, deprecateType.request(name), deleteType.request(name))
-}
 
 func (m *migration) copyThing(ctx context.Context, name string, item object) error {
 	own, err := m.target.find(ctx, describeThing.request(name))
@@ -65,9 +12,10 @@ func (m *migration) copyThing(ctx context.Context, name string, item object) err
 	}
 	body := item.pick("thingTypeName")
 	body["attributePayload"] = item.pick("attributes")
+	o, write := changed, updateThing
 	switch {
 	case own == nil:
-		return m.apply(ctx, kindThings, created, createThing.request(name).withJSON(body))
+		o, write = created, createThing
 	case own.hasSame(item, "thingTypeName", "attributes"):
 		return m.apply(ctx, kindThings, unchanged)
 	case own.hasSame(item, "thingTypeName"):
@@ -76,7 +24,12 @@ func (m *migration) copyThing(ctx context.Context, name string, item object) err
 	case item.text("thingTypeName") == "":
 		body["removeThingType"] = true
 	}
-	return m.apply(ctx, kindThings, changed, updateThing.request(name).withJSON(body))
+	r := write.request(name).withJSON(body)
+	retry := func(ctx context.Context) error {
+		return m.whileUndeprecated(ctx, body.text("thingTypeName"),
+			func() error { return m.apply(ctx, kindThings, o, r) })
+	}
+	return m.postponeIfRefused(postponed{kindThings, name, retry}, m.apply(ctx, kindThings, o, r))
 }
 
 func (m *migration) removeThing(ctx context.Context, name string) error {
@@ -119,8 +72,11 @@ func (m *migration) copyPrincipals(ctx context.Context, thing string, _ object) 
 		}
 	}
 	for principal, item := range wanted {
-		result.add(m.leaveIfRefused(kindPrincipals, thing+" with "+principal,
-			m.copyPrincipal(ctx, thing, item, own[principal])))
+		attach := func(ctx context.Context) error {
+			return m.copyPrincipal(ctx, thing, item, own[principal])
+		}
+		later := postponed{kindPrincipals, thing + " with " + principal, attach}
+		result.add(m.postponeIfRefused(later, attach(ctx)))
 	}
 	return result.err
 }
@@ -154,77 +110,4 @@ func (m *migration) copyPrincipal(ctx context.Context, thing string, item, own o
 		return m.apply(ctx, kindPrincipals, created, attach)
 	}
 	return m.apply(ctx, kindPrincipals, changed, withPrincipal(detachPrincipal, thing, arn), attach)
-}
-
-// copyGroup copies a group after its parent.
-func (m *migration) copyGroup(ctx context.Context, name string, _ object) error {
-	group, err := m.source.get(ctx, describeGroup.request(name))
-	if err != nil {
-		return err
-	}
-	if query := group.text("queryString"); query != "" {
-		return uncopyable(fmt.Sprintf("Unio has no dynamic groups; the query is %q", query))
-	}
-	parent := parentOf(group)
-	if parent != "" {
-		s := step{kind: kindGroups, copy: (*migration).copyGroup, remove: (*migration).removeGroup}
-		if err := m.copyOne(ctx, s, parent, nil); err != nil {
-			return err
-		}
-	}
-	own, err := m.target.find(ctx, describeGroup.request(name))
-	if err != nil {
-		return err
-	}
-	const properties = "thingGroupProperties"
-	wanted := group.child(properties)
-	body := object{properties: object{
-		"thingGroupDescription": wanted.text("thingGroupDescription"),
-		"attributePayload":      wanted.child("attributePayload").pick("attributes"),
-	}}
-	switch {
-	case own == nil:
-		body["parentGroupName"] = parent
-		err = m.apply(ctx, kindGroups, created, createGroup.request(name).withJSON(body))
-	case parentOf(own) != parent:
-		err = uncopyable("it has another parent in Unio; delete it there, and run again")
-	case hasSameProperties(own.child(properties), wanted):
-		m.report.count(kindGroups, unchanged)
-	default:
-		err = m.apply(ctx, kindGroups, changed, updateGroup.request(name).withJSON(body))
-	}
-	if err != nil {
-		return err
-	}
-	return m.copyTags(ctx, group.text("thingGroupArn"))
-}
-
-func parentOf(group object) string {
-	return group.child("thingGroupMetadata").text("parentGroupName")
-}
-
-// hasSameProperties compares the properties of two groups.
-func hasSameProperties(a, b object) bool {
-	return a.hasSame(b, "thingGroupDescription") &&
-		a.child("attributePayload").hasSame(b.child("attributePayload"), "attributes")
-}
-
-// removeGroup deletes a group after those of its children that AWS does not have either.
-func (m *migration) removeGroup(ctx context.Context, name string) error {
-	children, err := m.target.all(ctx, listGroups,
-		listGroups.request().with("parentGroup", name).with("recursive", "false"))
-	if err != nil {
-		return err
-	}
-	s := step{kind: kindGroups, describe: describeGroup, remove: (*migration).removeGroup}
-	for child := range children {
-		// The mark keeps the child from being reported again.
-		if m.markListed(digestOf(kindGroups, child)) {
-			if err := m.handleUnlisted(ctx, s, child); err != nil {
-				return err
-			}
-		}
-	}
-	m.markListed(digestOf(kindGroups, name))
-	return m.write(ctx, deleteGroup.request(name))
 }

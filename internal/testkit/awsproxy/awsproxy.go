@@ -40,7 +40,7 @@ type Proxy struct {
 
 	// limiters maps each operation to its *rate.Limiter.
 	limiters sync.Map
-	// requests and pages count what has passed the limiters, to choose those that fail or are empty.
+	// requests and pages count what has passed the limiters, to choose failures and empty pages.
 	requests, pages atomic.Int64
 }
 
@@ -49,7 +49,7 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	const failureInterval, emptyInterval = 97, 3
 	if r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/policy-targets/") {
 		p.Writes.Add(1)
-		return respond(http.StatusForbidden, "AccessDeniedException", `{"message":"read only"}`), nil
+		return respond(http.StatusForbidden, "AccessDeniedException", "{}"), nil
 	}
 	limiter, _ := p.limiters.LoadOrStore(operationOf(r), rate.NewLimiter(p.Rate, 3))
 	if !limiter.(*rate.Limiter).Allow() {
@@ -109,7 +109,8 @@ func (p *Proxy) forward(r *http.Request) (*http.Response, error) {
 	}
 	defer func() { _ = response.Body.Close() }() // It was only read.
 	body, err := io.ReadAll(response.Body)
-	body = bytes.ReplaceAll(body, []byte(":us-east-1:000000000000:"), []byte(":eu-west-1:123456789012:"))
+	body = bytes.ReplaceAll(body, []byte(":us-east-1:000000000000:"),
+		[]byte(":eu-west-1:123456789012:"))
 	return respond(response.StatusCode, response.Header.Get("X-Amzn-Errortype"), string(body)), err
 }
 

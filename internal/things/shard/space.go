@@ -93,7 +93,9 @@ func addTo(counts *map[string]int64, tenant string, growth int64) {
 // shardReader is a store that keeps its values across restarts. Any other store begins empty, and
 // has no other owners, so its counts are never read from it.
 type shardReader interface {
-	ValueSizes(shard byte, wanted func(table string) bool, fn func(table, key string, size int)) error
+	ValueSizes(
+		shard byte, wanted func(table string) bool, fn func(table, key string, size int),
+	) error
 }
 
 // recount reads the counts of a shard from the store. Its worker calls it before any transaction.

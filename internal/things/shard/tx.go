@@ -193,7 +193,8 @@ func (tx *Tx) store(table, key string, data []byte) {
 		tx.Fail(errors.New("the disk is full, or memory is short"))
 	}
 	if tx.Tenant != "" && tenantOfTable(table) != "" {
-		growth := recordSize(table, key, len(data)) - recordSize(table, key, len(tx.load(table, key)))
+		old := tx.load(table, key)
+		growth := recordSize(table, key, len(data)) - recordSize(table, key, len(old))
 		tx.recordGrowth += growth
 		if growth > 0 && tx.recordGrowth > 0 && !tx.ignoreRecordLimit && tx.err == nil {
 			tx.Fail(tx.takeRecordSpace(tx.Call(), tx.recordGrowth))

@@ -17,7 +17,8 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// startLimited starts a broker with memory_limit and the empty tenants acme and zebra. log may be nil.
+// startLimited starts a broker with memory_limit and the empty tenants acme and zebra. log may be
+// nil.
 //
 // The limit applies to the whole process, which keeps the brokers of parallel tests in memory until
 // the last of them has ended. So a test that calls startLimited must not be parallel.

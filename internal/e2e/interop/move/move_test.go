@@ -78,7 +78,8 @@ func TestARunningFleetMissesNoDeltaAfterItsMove(t *testing.T) {
 		Next: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}},
 		Key:  awsKey, Rate: 20, PageSize: 5,
 	}
-	front := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: "127.0.0.1:" + awsPort})
+	standIn := &url.URL{Scheme: "https", Host: "127.0.0.1:" + awsPort}
+	front := httputil.NewSingleHostReverseProxy(standIn)
 	front.Transport = proxy
 	server := httptest.NewServer(front)
 	defer server.Close()
