@@ -69,6 +69,7 @@ func (p *parser) checkListeners(cfg *Config) {
 		t := &l.TLS
 		certificates := t.CertFile != "" || t.KeyFile != ""
 		acme := len(t.ACME.Domains) > 0
+		isMQTTWithCertificate := l.Protocol == MQTT && (certificates || acme)
 		proxyTLS := l.ProxyProtocol == 2
 		for _, rule := range []struct {
 			broken bool
@@ -88,7 +89,7 @@ func (p *parser) checkListeners(cfg *Config) {
 				"'things true' as well, and no mount_point")},
 			{l.AWSEndpoint && (!cfg.Things || l.MountPoint != ""), "aws_endpoint", expected(
 				"'things true' as well, and no mount_point")},
-			{l.AWSEndpoint && (l.Protocol != MQTT || !certificates && !acme), "aws_endpoint", expected(
+			{l.AWSEndpoint && !isMQTTWithCertificate, "aws_endpoint", expected(
 				"a listener with protocol mqtt, and with certfile and keyfile or acme_domain")},
 			{t.PSKHint != "" && l.Protocol >= HTTPAPI, "psk_hint", expected(
 				"certfile and keyfile: no HTTP client speaks TLS with pre-shared keys")},
