@@ -31,10 +31,14 @@ type bucket struct {
 	objects sync.Map
 	reads   atomic.Int64
 	broken  atomic.Bool
+	// pause delays all responses while a test holds it.
+	pause sync.RWMutex
 }
 
 func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.reads.Add(1)
+	b.pause.RLock()
+	defer b.pause.RUnlock()
 	content, ok := b.objects.Load(r.URL.Path)
 	switch {
 	case b.broken.Load():
@@ -86,11 +90,17 @@ func TestAJobWithADocumentSourceAndPresignedURLs(t *testing.T) {
 	s, b, _ := startWithBucket(t, 40_000)
 	b.objects.Store("/fw/job.json", []byte(`{"a":"${aws:iot:s3-presigned-url:s3://fw/image}",
 		"b":"get ${aws:iot:s3-presigned-url-v2:https://s3.eu-west-1.amazonaws.com/fw/a%20b}"}`))
+	b.objects.Store("/fw/latin1", []byte("{\"a\":\"\xe4\"}"))
+	b.objects.Store("/fw/brace", []byte(`{"a":"${aws:iot:s3-presigned-url:s3://fw/a}b}"}`))
+	b.objects.Store("/fw/braces", []byte(`{"a":"${aws:iot:s3-presigned-url:s3://fw/{a}b}"}`))
 	c := s.connect("lamp", "", lampJobs+"notify-next")
 	const create = `PUT /jobs/j {"targets":["thing/lamp"],`
 	s.script(`POST /things/lamp
 		` + create + `"documentSource":"s3://fw/none"} => 404 ..."fw/none\": the S3 store has no
 		` + create + `"documentSource":"s3://fw/image"} => 400 ...at most 32 KiB
+		` + create + `"documentSource":"s3://fw/latin1"} => 400 ...in UTF-8
+		` + create + `"documentSource":"s3://fw/brace"} => 400 ...%7D
+		` + create + `"documentSource":"s3://fw/braces"} => 400 ...%7D
 		` + create + `"documentSource":"s3://fw/job.json","document":"{}"} => 400 ...either
 		` + create + `"document":"{\"a\":\"${aws:iot:parameter:x}\"}"} => 400 ...fills in only
 		` + create + `"documentSource":"s3://fw/job.json","presignedUrlConfig":{"expiresInSec":90}}
@@ -253,6 +263,51 @@ func TestTheLifeOfAFileStream(t *testing.T) {
 	s.script(`DELETE /streams/s
 		PUT /streams/s {} => 404`)
 	ask("describe/json", "", `rejected/json ..."o":"ResourceNotFound"`)
+}
+
+func TestAPausedStoreDelaysOnlyTheRequestsThatNeedIt(t *testing.T) {
+	t.Parallel()
+	// This is more than the number of requests that a tenant may have under way.
+	const many = 70
+	const files = ` {"files":[{"s3Location":{"bucket":"fw","key":"tenants/a/doc"}}]}`
+	s, b, _ := startWithBucket(t, 1)
+	b.objects.Store("/fw/tenants/a/doc", []byte("{}"))
+	lamp := s.addTenant("a")
+	s.script("POST /things/lamp\nPOST /streams/s" + files)
+	var devices []*servertest.Client
+	for i := range many {
+		devices = append(devices, s.connect(fmt.Sprint("d", i), "ann@a:x"))
+	}
+	b.reads.Store(0)
+	var creations sync.WaitGroup
+	defer creations.Wait()
+	b.pause.Lock()
+	resume := sync.OnceFunc(b.pause.Unlock)
+	defer resume()
+	for i, c := range devices {
+		c.Publish(fmt.Sprintf("$aws/things/d%d/streams/s/get/json", i), `{"f":0,"l":256}`, 0)
+	}
+	for i := range many {
+		creations.Go(func() {
+			s.script(fmt.Sprintf(`PUT /jobs/j%d {"targets":["thing/lamp"],`+
+				`"documentSource":"s3://fw/tenants/a/doc"}`, i))
+		})
+		creations.Go(func() { s.script(fmt.Sprint("POST /streams/s", i, files)) })
+	}
+	for _, c := range devices {
+		s.gets(c, `rejected/json ...again","o":"InternalError"`)
+	}
+	s.script("GET /things")
+	lamp.Publish(lampJobs+"get", "{}", 0)
+	s.gets(lamp, "get/accepted")
+
+	resume()
+	creations.Wait()
+	lamp.Publish(lampStream+"get/json", `{"f":0,"l":256}`, 0)
+	s.gets(lamp, lampStream+"data/json")
+	if n := b.reads.Load(); n != 1+2*many {
+		t.Errorf("the store got %d requests, want one for the chunk and one for each creation", n)
+	}
 }
 
 // storedFirmware returns the records of a template, a stream and a job that use all new members.

@@ -206,6 +206,7 @@ func (t *Things) Close(context.Context) error {
 	t.stop()
 	t.shards.Close()
 	t.goroutines.Wait()
+	t.Streams.Close()
 	t.files.Close()
 	return nil
 }

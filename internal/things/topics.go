@@ -162,11 +162,6 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 		return mqtt.NotAuthorized
 	}
 	call := iot.Call{Context: ctx, Tenant: tenant}
-	end, err := r.shards.BeginRequest(call)
-	if err != nil {
-		return overloadError(from)
-	}
-	defer end()
 	if request, ok := streams.ParseTopic(topic); ok {
 		// The responses have other levels in place of OPERATION/FORMAT.
 		stream := strings.TrimSuffix(string(p.Topic), request.Suffix())
@@ -175,6 +170,11 @@ func (r responder) Intercept(from broker.Source, p *mqtt.Publish) error {
 		})
 		return broker.ErrTaken
 	}
+	end, err := r.shards.BeginRequest(call)
+	if err != nil {
+		return overloadError(from)
+	}
+	defer end()
 	response, accepted := r.serve(call, from.Client, topic, p.Payload)
 	suffix := "/rejected"
 	if accepted {

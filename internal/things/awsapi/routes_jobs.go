@@ -1,12 +1,17 @@
 package awsapi
 
+import "github.com/uniomq/unio/internal/things/iot"
+
 // jobRoutes returns the operations on jobs, of the control plane and of the jobs data plane.
 func (v *Services) jobRoutes() []route {
 	const executions = " /things/{thingName}/jobs"
 	const jobTemplate = "jobtemplate/{jobTemplateId}"
 	j := v.Jobs
 	return []route{
-		{"CreateJob", "PUT /jobs/{jobId}", job, controlPlane, callHandler(j.CreateJob)},
+		{
+			"CreateJob", "PUT /jobs/{jobId}", job, controlPlane,
+			s3Handler(v, "documentSource", j.CreateJob),
+		},
 		{"DescribeJob", "GET /jobs/{jobId}", job, controlPlane, callHandler(j.DescribeJob)},
 		{
 			"GetJobDocument", "GET /jobs/{jobId}/job-document", job, controlPlane,
@@ -39,7 +44,7 @@ func (v *Services) jobRoutes() []route {
 		},
 		{
 			"CreateJobTemplate", "PUT /job-templates/{jobTemplateId}",
-			jobTemplate, controlPlane, callHandler(j.CreateJobTemplate),
+			jobTemplate, controlPlane, s3Handler(v, "documentSource", j.CreateJobTemplate),
 		},
 		{
 			"DescribeJobTemplate", "GET /job-templates/{jobTemplateId}",
@@ -70,4 +75,25 @@ func (v *Services) jobRoutes() []route {
 			callHandler(j.UpdateJobExecution),
 		},
 	}
+}
+
+// s3Handler is callHandler for an operation that may wait for the S3 store. If the request has the
+// parameter that makes it do so, it does not hold up the tenant's other requests meanwhile.
+func s3Handler[I any](
+	v *Services, param string, fn func(iot.Call, *I) (iot.Object, error),
+) handler {
+	h := callHandler(fn)
+	handle := h.handle
+	h.handle = func(r *request, p params) (any, error) {
+		if p[param] == nil {
+			return handle(r, p)
+		}
+		end, err := v.Shards.BeginS3Work(r.Call)
+		if err != nil {
+			return nil, err
+		}
+		defer end()
+		return handle(r, p)
+	}
+	return h
 }

@@ -6,9 +6,12 @@ func (v *Services) streamRoutes() []route {
 	const stream = "stream/{streamId}"
 	s := v.Streams
 	return []route{
-		{"CreateStream", "POST" + path, stream, controlPlane, callHandler(s.CreateStream)},
+		{
+			"CreateStream", "POST" + path, stream, controlPlane,
+			s3Handler(v, "files", s.CreateStream),
+		},
 		{"DescribeStream", "GET" + path, stream, controlPlane, callHandler(s.DescribeStream)},
-		{"UpdateStream", "PUT" + path, stream, controlPlane, callHandler(s.UpdateStream)},
+		{"UpdateStream", "PUT" + path, stream, controlPlane, s3Handler(v, "files", s.UpdateStream)},
 		{"ListStreams", "GET /streams", all, controlPlane, callHandler(s.ListStreams)},
 		{"DeleteStream", "DELETE" + path, stream, controlPlane, callHandler(s.DeleteStream)},
 	}

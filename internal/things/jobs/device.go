@@ -114,7 +114,7 @@ func (r *Request) findExecution(tx *shard.Tx) (*Execution, error) {
 		return nil, nil
 	}
 	e := getExecution(tx, r.Job)
-	if n, _ := r.ExecutionNumber.Int64(); e == nil || n != 0 && n != e.Number {
+	if n, _ := r.ExecutionNumber.Int64(); !e.isVisible() || n != 0 && n != e.Number {
 		return nil, iot.NotFound.Errorf("the thing has no such execution of the job %s", r.Job)
 	}
 	return e, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
@@ -101,6 +102,9 @@ func (r *documentReader) readSource(c iot.Call, in *Content) error {
 	if part.Size > maxDocument {
 		return errNoDocument
 	}
+	if !utf8.Valid(part.Data) {
+		return iot.InvalidRequest.Errorf("%.200q: expected a document in UTF-8", object)
+	}
 	in.Document = string(part.Data)
 	return nil
 }
@@ -113,11 +117,18 @@ func (r *documentReader) checkPlaceholders(c iot.Call, document string) error {
 	switch {
 	case strings.Count(document, "${aws:iot:") > len(all):
 		return iot.InvalidRequest.Errorf("of ${aws:iot:...}, Unio fills in only " +
-			"${aws:iot:s3-presigned-url:URL} and its -v2: put any other value there")
+			"${aws:iot:s3-presigned-url:URL} and its -v2: put any other value there; %s",
+			escapeHint)
 	case len(all) > maxPlaceholders:
 		return iot.InvalidRequest.Errorf("expected at most %d presigned URLs", maxPlaceholders)
 	case len(all) == 0:
 		return nil
+	}
+	for text := range strings.SplitSeq(document, `"`) {
+		if hasBraceInLink(text) {
+			return iot.InvalidRequest.Errorf("%.200q: a link ends at its first brace; %s", text,
+				escapeHint)
+		}
 	}
 	for _, match := range all {
 		if _, err := r.store.Locate(c.Tenant, match[1]); err != nil {
@@ -125,6 +136,22 @@ func (r *documentReader) checkPlaceholders(c iot.Call, document string) error {
 		}
 	}
 	return r.shards.RequireLevel5("presigned URLs")
+}
+
+// escapeHint says how a placeholder names an object whose key it cannot contain.
+const escapeHint = "for a key with braces or quotes, use the object's https:// URL, " +
+	"with %7B, %7D and %22"
+
+// hasBraceInLink reports whether a string of a document has a placeholder whose link seems to
+// contain a brace. Such a link would be cut short.
+func hasBraceInLink(text string) bool {
+	all := placeholder.FindAllStringSubmatch(text, -1)
+	for _, match := range all {
+		if strings.Contains(match[1], "{") {
+			return true
+		}
+	}
+	return len(all) > 0 && strings.Count(text, "}") > strings.Count(text, "{")
 }
 
 // unescape removes the needless escapes that the author of a document may have used.

@@ -56,9 +56,9 @@ type Execution struct {
 	RetryCount int64 `json:"attempt,omitempty"`
 	// RetryCause is the status of the attempt before, while this attempt is a pending retry.
 	RetryCause string `json:"cause,omitempty"`
-	// Reopened is true if the thing has left the targets of a continuous job after it had failed.
-	// It then gets the job again if it returns.
-	Reopened bool `json:"reopened,omitempty"`
+	// HasLeft is true if the thing has left the targets of a continuous job after the execution had
+	// ended, and has not returned.
+	HasLeft bool `json:"reopened,omitempty"`
 	// JobCreated is when the job was created, in milliseconds since 1970. It orders executions that
 	// were queued in the same second.
 	JobCreated int64 `json:"created,omitempty"`
@@ -83,6 +83,15 @@ func (e *Execution) isPending() bool { return e.Status == Queued || e.Status == 
 
 func (e *Execution) hasFailed() bool {
 	return e.Status == Failed || e.Status == TimedOut || e.Status == Rejected
+}
+
+// isVisible reports whether e is an execution, and neither nil nor a tombstone.
+func (e *Execution) isVisible() bool { return e != nil && e.Status != deleted }
+
+// repeatsOnReturn reports whether the thing is outside the targets of a continuous job, and gets
+// the job again when it returns.
+func (e *Execution) repeatsOnReturn() bool {
+	return e.Status == Removed || e.HasLeft && (e.hasFailed() || e.Status == deleted)
 }
 
 // deadline returns when the execution times out, in seconds since 1970, or 0 if it does not.
@@ -264,19 +273,21 @@ func (t *queueTx) acceptOffer(o offer, record *registry.Thing) {
 	e.Status = old.Status
 	e.Number = old.Number
 	e.RetryCause = old.RetryCause
-	mayRepeat := old.Status == Removed || old.Reopened
 	switch hadJob := old.JobUID == e.JobUID; {
 	case record == nil && !hadJob:
 		e.Number++
 		e.QueuedAt = t.Now.Unix()
 		t.setStatus(e, Removed)
-	case record != nil && (!hadJob || mayRepeat || old.ThingID != record.ID):
+	case record != nil && (!hadJob || old.repeatsOnReturn() || old.ThingID != record.ID):
 		e.ThingID = record.ID
 		t.queueAttempt(e)
 		if len(t.Pending) > maxPending {
 			e.Details = map[string]string{"reason": "the thing has too many pending jobs"}
 			t.setStatus(e, Rejected)
 		}
+	case record != nil && old.HasLeft:
+		old.HasLeft = false
+		executions.Of(o.Job).Put(t.Tx, old)
 	}
 }
 
@@ -328,6 +339,17 @@ func (t *queueTx) setStatus(e *Execution, status string) {
 	t.retryIfAllowed(*e)
 }
 
+// replaceWithTombstone deletes an execution, but remembers that the thing has had the job.
+func (t *queueTx) replaceWithTombstone(e *Execution) {
+	tombstone := &Execution{
+		JobUID: e.JobUID, Status: deleted, Number: e.Number, ThingID: e.ThingID,
+		HasLeft: e.HasLeft || e.Status == Removed,
+	}
+	t.setStatus(e, "")
+	changeCounts(t.Tx, e.jobID, func(c *shardCount) { c.Counts.move("", deleted) })
+	executions.Of(e.jobID).Put(t.Tx, tombstone)
+}
+
 // count updates the shard's counts for an execution that is about to get another status. If that
 // ends a retry, it clears the RetryCause.
 func (t *queueTx) count(e *Execution, status string) {
@@ -368,8 +390,8 @@ func (t *queueTx) endExecution(in ending) {
 		// The execution may finish, but is not retried.
 		e.RetriesLeft = nil
 		executions.Of(e.jobID).Put(t.Tx, e)
-	case in.Status == Removed && e.hasFailed() && !e.Reopened && t.AtLevel5():
-		e.Reopened = true
+	case in.Status == Removed && e.Status != Removed && !e.HasLeft && t.AtLevel5():
+		e.HasLeft = true
 		executions.Of(e.jobID).Put(t.Tx, e)
 	}
 }

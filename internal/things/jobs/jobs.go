@@ -49,6 +49,11 @@ const (
 	Deleting   = "DELETION_IN_PROGRESS"
 )
 
+// deleted is the status of the tombstone that DeleteJobExecution leaves until the job is deleted.
+// It keeps the thing from getting the job again, and keeps it in the total of the abort criteria.
+// No response shows it.
+const deleted = "DELETED"
+
 // Jobs has the operations on jobs and their executions, under AWS's names.
 type Jobs struct {
 	// shards reads and changes the stored data, on the nodes that own its shards.
@@ -142,6 +147,7 @@ func (c Counts) move(from, to string) {
 // Count returns the number of a job's executions in each status.
 func (j *Jobs) Count(c iot.Call, id string) (Counts, error) {
 	total, err := j.countAll(c, id)
+	delete(total.Counts, deleted)
 	return total.Counts, err
 }
 

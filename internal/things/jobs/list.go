@@ -35,7 +35,7 @@ func (j *Jobs) DescribeJobExecution(c iot.Call, in *ExecutionID) (iot.Object, er
 	if err != nil {
 		return nil, err
 	}
-	if e == nil || cmp.Or(in.Number, e.Number) != e.Number {
+	if !e.isVisible() || cmp.Or(in.Number, e.Number) != e.Number {
 		return nil, iot.NotFound.Errorf("the thing has no such execution of the job %s", in.ID)
 	}
 	return iot.Object{"execution": e.overview().With("jobId", in.ID).
@@ -63,7 +63,7 @@ func (j *Jobs) ExecutionsOfJob(
 	}
 	return executions.Of(in.ID).List(j.shards, c, "", in.Page,
 		shard.Items(func(thing string, e *Execution) any {
-			if !matchesFilter(in.Status, e.Status) {
+			if !e.isVisible() || !matchesFilter(in.Status, e.Status) {
 				return nil
 			}
 			return item(thing, e)
@@ -90,7 +90,7 @@ func (j *Jobs) ExecutionsOfThing(c iot.Call, thing string) ([]shard.Entry[Execut
 		if err != nil {
 			return nil, err
 		}
-		if e != nil {
+		if e.isVisible() {
 			all = append(all, shard.Entry[Execution]{Key: id, Record: e})
 		}
 	}

@@ -54,7 +54,7 @@ type ExecutionDeletion struct {
 	Force bool `json:"force"`
 }
 
-// DeleteJobExecution deletes an execution. It no longer counts for its job.
+// DeleteJobExecution deletes an execution. Its thing still counts as one that has had the job.
 func (j *Jobs) DeleteJobExecution(c iot.Call, in *ExecutionDeletion) (iot.Object, error) {
 	if err := iot.JobID.Check(in.ID); err != nil {
 		return nil, err
@@ -77,6 +77,6 @@ func (j *Jobs) deleteExecution(tx *shard.Tx, r *Request) (iot.Object, error) {
 	if e.isPending() && !r.Force {
 		return nil, iot.InvalidTransition.Errorf("the execution is %s: use force", e.Status)
 	}
-	j.changeQueue(tx, func(t *queueTx) { t.setStatus(e, "") })
+	j.changeQueue(tx, func(t *queueTx) { t.replaceWithTombstone(e) })
 	return nil, nil
 }

@@ -1,6 +1,7 @@
 package jobs_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -20,12 +21,15 @@ func TestUpdateJob(t *testing.T) {
 			rollout(`"maximumPerMinute":1000`), oneMinute)
 	})
 	run(t, "a continuous job gets retries and abort criteria", func(s site) {
-		s.create("j", "thing/a", continuous)
+		s.Script(`CreateThingGroup {"thingGroupName":"h"}`)
+		s.join("h", "a")
+		s.create("j", "thinggroup/h", continuous)
 		s.report("a", "FAILED")
 		s.Script(`Wait 5s
 			UpdateJob {"jobId":"j",%s}
 			DeleteJobExecution {$AJ,"executionNumber":1}`, threeRetries)
-		s.leave("g", "a")
+		s.leave("h", "a")
+		s.join("h", "a")
 		s.report("a", "FAILED")
 		s.Wait(5 * time.Second)
 		s.expect("IN_PROGRESS", "a=QUEUED")
@@ -54,6 +58,83 @@ func TestDeleteJobExecution(t *testing.T) {
 			DeleteJobExecution {"thingName":"b","jobId":"j","executionNumber":1}
 			ListJobExecutionsForThing {"thingName":"b"} -> {"executionSummaries":[]}`)
 		s.expect("IN_PROGRESS", "c=QUEUED d=QUEUED")
+	})
+}
+
+func TestADeletionDoesNotAbortAJob(t *testing.T) {
+	t.Parallel()
+	run(t, "the things stay in the total", func(s site) {
+		s.create("j", "thinggroup/g", abortAtHalf("FAILED"))
+		s.report("a", "FAILED")
+		for _, thing := range []string{"c", "d"} {
+			s.report(thing, "SUCCEEDED")
+			s.Script(`DeleteJobExecution {"thingName":%q,"jobId":"j","executionNumber":1}`, thing)
+		}
+		s.Wait(2 * time.Second)
+		s.expect("IN_PROGRESS", "a=FAILED b=QUEUED")
+		s.report("b", "FAILED")
+		s.Wait(2 * time.Second)
+		s.expect("CANCELED", "a=FAILED b=FAILED")
+		s.Script(`DeleteJob {"jobId":"j"}
+			Wait 3s`)
+		s.create("j", "thing/a", abortAtHalf("FAILED"))
+		s.report("a", "FAILED")
+		s.Wait(2 * time.Second)
+		s.expect("CANCELED", "a=FAILED")
+	})
+}
+
+func TestOnlyAReturnToTheTargetsRepeatsADeletedExecution(t *testing.T) {
+	t.Parallel()
+	const (
+		deletion = `DeleteJobExecution {$AJ,"executionNumber":1,"force":true}`
+		others   = "b=QUEUED c=QUEUED d=QUEUED"
+	)
+	for _, status := range []string{"SUCCEEDED", "FAILED", "QUEUED"} {
+		run(t, status, func(s site) {
+			s.Script(`CreateThingGroup {"thingGroupName":"other"}`)
+			s.reach(status)
+			s.Script(deletion)
+			s.join("other", "a")
+			s.expect("IN_PROGRESS", others)
+			s.Script(deletion + ` -> ResourceNotFound
+				DescribeJobExecution {$AJ} -> ResourceNotFound`)
+			s.leave("g", "a")
+			s.join("g", "a")
+			s.expect("IN_PROGRESS", "a=QUEUED "+others)
+		})
+		run(t, status+", deleted while outside", func(s site) {
+			s.reach(status)
+			s.leave("g", "a")
+			s.Script(deletion)
+			s.join("g", "a")
+			s.has("QUEUED")
+		})
+	}
+	run(t, "deleted after a return", func(s site) {
+		s.Script(`CreateThingGroup {"thingGroupName":"other"}`)
+		s.reach("SUCCEEDED")
+		s.leave("g", "a")
+		s.join("g", "a")
+		s.Script(deletion)
+		s.join("other", "a")
+		s.expect("IN_PROGRESS", others)
+	})
+}
+
+func TestAnExecutionThatIsNoLongerListedIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	run(t, "after 100 others", func(s site) {
+		s.Script(`CreateThingGroup {"thingGroupName":"other"}`)
+		s.reach("SUCCEEDED")
+		for i := range 100 {
+			id := fmt.Sprint("k", i)
+			s.create(id, "thing/a")
+			s.Script(`UpdateJobExecution {"thingName":"a","jobId":%q,"status":"SUCCEEDED"}`, id)
+		}
+		s.Script(`ListJobExecutionsForThing {$AJ} -> {"executionSummaries":[]}`)
+		s.join("other", "a")
+		s.has("SUCCEEDED")
 	})
 }
 

@@ -54,8 +54,16 @@ var awsHost = regexp.MustCompile(`^(?:(.+)\.)?s3(?:[.-][a-z0-9-]+)*\.amazonaws\.
 // parseLink returns the object that a URL names. The host only says where the URL has the bucket:
 // the object is always in the configured store.
 func (s *settings) parseLink(link string) (Object, error) {
+	if path, ok := strings.CutPrefix(link, "s3://"); ok {
+		// As in AWS's tools, the key has no escapes.
+		var o Object
+		path, o.Version, _ = strings.Cut(path, "?versionId=")
+		o.Bucket, o.Key, _ = strings.Cut(path, "/")
+		return o, nil
+	}
 	errLink := iot.InvalidRequest.Errorf("expected s3://BUCKET/KEY, or the URL of an object at "+
-		"Amazon S3 or in the broker's store, with no parameter but versionId, not %.200q", link)
+		"Amazon S3 or in the broker's store, with a percent-encoded key and no parameter but "+
+		"versionId, not %.200q", link)
 	u, err := url.Parse(link)
 	if err != nil || u.User != nil || u.Fragment != "" {
 		return Object{}, errLink
@@ -68,8 +76,6 @@ func (s *settings) parseLink(link string) (Object, error) {
 	switch {
 	case err != nil || len(query) > 0:
 		return Object{}, errLink
-	case u.Scheme == "s3":
-		o.Bucket = u.Host
 	case aws != nil && aws[1] != "":
 		o.Bucket = aws[1]
 	case aws != nil || host == s.endpoint.Host || host == s.deviceEndpoint.Host:

@@ -110,8 +110,25 @@ func (s *Store) get(ctx context.Context, signed string, offset, length int64) (P
 		return Part{}, errors.New("the response has no valid ETag")
 	}
 	part.Data = make([]byte, min(length, part.Size-offset))
-	_, err = io.ReadFull(response.Body, part.Data)
-	return part, err
+	if _, err := io.ReadFull(response.Body, part.Data); err != nil {
+		return Part{}, err
+	}
+	if response.StatusCode == http.StatusOK {
+		return part, nil
+	}
+	if last != offset+int64(len(part.Data))-1 {
+		return Part{}, errors.New("the response does not have the requested range")
+	}
+	return part, expectEnd(response.Body)
+}
+
+// expectEnd returns an error unless the body of a response has been read to its end.
+func expectEnd(body io.Reader) error {
+	extra, err := io.ReadAll(io.LimitReader(body, 1))
+	if len(extra) > 0 {
+		return errors.New("the response is longer than its range")
+	}
+	return err
 }
 
 // shortObjectError returns the error for an object that has no byte at an offset.

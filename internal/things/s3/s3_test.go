@@ -49,11 +49,29 @@ func TestEachFormOfALinkLeadsToTheConfiguredStore(t *testing.T) {
 		}
 	}
 	for _, link := range []string{
-		"https://other.test/b/c", "s3://b", "s3://b/c?acl", "s3://b/c#d", "s3://u@b/c", "b/c", "",
+		"https://other.test/b/c", "s3://b", "s3://u@b/c", "b/c", "",
+		"https://outer.test/b/c?acl", "https://outer.test/b/c#d", "https://outer.test/b/100%",
 	} {
 		if got, err := s.Presign("", link, time.Minute); !iot.Is(err, iot.InvalidRequest) {
 			t.Errorf("%s: got %s, %v", link, got, err)
 		}
+	}
+}
+
+func TestAnS3LinkHasNoEscapes(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, config.S3{Endpoint: "http://store.test"}, new(bytes.Buffer))
+	for key, path := range map[string]string{
+		"a%20b": "a%2520b?", "100%": "100%25?", "a?b": "a%3Fb?", "a#b": "a%23b?",
+		"%2e%2e/c": "%252e%252e/c?", "a?versionId=1": "a?",
+	} {
+		got, err := s.Presign("", "s3://b/"+key, time.Minute)
+		if !strings.HasPrefix(got, "http://store.test/b/"+path) {
+			t.Errorf("%s: got %s, %v", key, got, err)
+		}
+	}
+	if _, err := s.Locate("", "s3://b/a/../c"); err == nil {
+		t.Error("a key with the level .. was accepted")
 	}
 }
 
@@ -73,7 +91,7 @@ func TestATenantStaysInItsFolder(t *testing.T) {
 		"b/t/a/%2e%2e/c/x", "b/t/a/x%0A",
 		"b/t/a/..%2Fc/x", "b/t/a/.. /c/x", "b/t/a/..;/c/x", "b/t/a/..%5Cc/x", "b/t/a//x",
 	} {
-		if _, err := s.Presign("a", "s3://"+path, time.Minute); err == nil {
+		if _, err := s.Presign("a", "http://store.test/"+path, time.Minute); err == nil {
 			t.Errorf("%s was signed", path)
 		}
 	}
@@ -98,6 +116,8 @@ func TestWhatAStoreMayRespond(t *testing.T) {
 		"no range":       {200, "", "abcd", iot.Unavailable},
 		"another range":  {206, "bytes 0-1/9", "ab", iot.Unavailable},
 		"a wrong size":   {206, "bytes 2-3/-9", "cd", iot.Unavailable},
+		"a long body":    {206, "bytes 2-3/9", "cde", iot.Unavailable},
+		"a short range":  {206, "bytes 2-2/9", "cd", iot.Unavailable},
 		"a short body":   {206, "bytes 2-3/9", "c", iot.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {

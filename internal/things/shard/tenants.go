@@ -23,6 +23,12 @@ type tenantLimits struct {
 	// requestSlots bounds a tenant's concurrent requests that do not wait in the queue of a shard,
 	// such as those by HTTP. See Service.BeginRequest.
 	requestSlots turns.Slots
+	// streamSlots bounds a tenant's concurrent MQTT requests for file streams. See
+	// Service.BeginStreamRequest.
+	streamSlots turns.Slots
+	// s3Slots bounds a tenant's concurrent HTTP requests that read from the S3 store. See
+	// Service.BeginS3Work.
+	s3Slots turns.Slots
 	// longWorkSlots bounds a tenant's concurrent lists, searches and key generations. See
 	// Service.BeginLongWork.
 	longWorkSlots turns.Slots
@@ -49,6 +55,8 @@ func (s *Service) SetMemoryLimit(limit int64, persistent bool) {
 	limits.responseBytes.SetSize(limit / 16)
 	limits.handlerSlots.SetLimits(0, int(halfOfCores))
 	limits.requestSlots.SetLimits(0, int(scaled(16<<20, 4, 64)))
+	limits.streamSlots.SetLimits(0, int(scaled(16<<20, 4, 64)))
+	limits.s3Slots.SetLimits(0, int(scaled(64<<20, 2, 8)))
 	limits.longWorkSlots.SetLimits(0, int(scaled(256<<20, 1, halfOfCores)))
 	limits.largeBodySlots.SetLimits(0, int(scaled(16<<20, 4, 1<<20)))
 	limits.pageSize.Store(scaled(8<<20, 8, maxScanPage))
@@ -68,6 +76,34 @@ func (s *Service) Admit(shard byte, tenant string) bool {
 // caller must call end unless there is an error, and must not nest calls.
 func (s *Service) BeginRequest(c iot.Call) (end func(), _ error) {
 	return acquireSlot(c, &s.tenantLimits.requestSlots, c.Tenant, "requests of this tenant")
+}
+
+// BeginStreamRequest replaces BeginRequest for a request for a file stream. These have slots of
+// their own, so that a slow S3 store delays no other requests.
+func (s *Service) BeginStreamRequest(c iot.Call) (end func(), _ error) {
+	return acquireSlot(c, &s.tenantLimits.streamSlots, c.Tenant,
+		"requests of this tenant for file streams")
+}
+
+// BeginS3Work exchanges the slot that the caller has from BeginRequest for one in which it may wait
+// for the S3 store. Unless there is an error, the caller must call end, which changes them back.
+func (s *Service) BeginS3Work(c iot.Call) (end func(), _ error) {
+	if c.Tenant == "" {
+		return func() {}, nil
+	}
+	limits := &s.tenantLimits
+	limits.requestSlots.Release(c.Tenant)
+	// The caller will release a request slot in any case, so this wait has no deadline.
+	resume := func() { _ = limits.requestSlots.Acquire(context.Background(), c.Tenant) }
+	release, err := acquireSlot(c, &limits.s3Slots, c.Tenant, "reads of S3 by this tenant")
+	if err != nil {
+		resume()
+		return nil, err
+	}
+	return func() {
+		release()
+		resume()
+	}, nil
 }
 
 // BeginLongWork is BeginRequest for a part of a request that keeps a core busy.

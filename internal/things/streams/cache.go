@@ -1,8 +1,10 @@
 package streams
 
 import (
+	"context"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
 )
@@ -14,6 +16,8 @@ const (
 	maxChunks = 256
 	// minChunks is the number of chunks in the smallest cache.
 	minChunks = 4
+	// maxTenantReads is the number of chunks that are read for one tenant at a time.
+	maxTenantReads = 8
 )
 
 // chunkKey identifies a chunk. It has the tenant, so that nobody waits for another tenant's read.
@@ -40,10 +44,18 @@ type chunk struct {
 type cache struct {
 	// store has the objects.
 	store *s3.Store
+	// readSlots bounds the reads of each tenant, which may outlast the requests that began them.
+	readSlots turns.Slots
+	// lifetime is the context of the reads, and stop ends it.
+	lifetime context.Context
+	stop     context.CancelFunc
+	// reads waits for the goroutines that read.
+	reads sync.WaitGroup
 
 	// mu guards the following fields.
-	mu     sync.Mutex
-	chunks map[chunkKey]*chunk
+	mu sync.Mutex
+	// chunks have been read, and pending are being read.
+	chunks, pending map[chunkKey]*chunk
 	// limit is the highest number of chunks.
 	limit int
 	// uses counts the requests for chunks.
@@ -51,7 +63,21 @@ type cache struct {
 }
 
 func newCache(store *s3.Store) *cache {
-	return &cache{store: store, chunks: make(map[chunkKey]*chunk), limit: maxChunks}
+	c := &cache{
+		store: store, limit: maxChunks,
+		chunks: make(map[chunkKey]*chunk), pending: make(map[chunkKey]*chunk),
+	}
+	c.readSlots.SetLimits(0, maxTenantReads)
+	c.lifetime, c.stop = context.WithCancel(context.Background())
+	return c
+}
+
+// close ends the reads, and waits for them.
+func (c *cache) close() {
+	c.mu.Lock()
+	c.stop()
+	c.mu.Unlock()
+	c.reads.Wait()
 }
 
 // setMemoryLimit lets the cache have 1/32 of memory_limit, which is 0 if there is none.
@@ -65,47 +91,90 @@ func (c *cache) setMemoryLimit(bytes int64) {
 	c.evict()
 }
 
-// get returns a chunk of a file. The caller must not change it.
+var errSlowStore = iot.Unavailable.Errorf("the S3 store is slow: ask again")
+
+// get returns a chunk of a file. The caller must not change it. If call ends first, the read goes
+// on, so that the device finds the chunk when it asks again.
 func (c *cache) get(call iot.Call, f *file, index int64) ([]byte, error) {
 	key := chunkKey{call.Tenant, f.Object, f.ETag, index}
-	ch, isNew := c.findOrAdd(key)
-	if isNew {
-		ch.data, ch.err = c.read(call, f, index)
-		if ch.err != nil {
-			c.remove(key, ch)
+	c.mu.Lock()
+	ch, isRead := c.find(key)
+	c.mu.Unlock()
+	if isRead {
+		return ch.data, nil
+	}
+	if ch == nil {
+		if c.readSlots.Acquire(call, call.Tenant) != nil {
+			return nil, errSlowStore
 		}
-		close(ch.ready)
+		ch = c.startRead(key, f.Size)
 	}
 	select {
 	case <-ch.ready:
 		return ch.data, ch.err
 	case <-call.Done():
-		return nil, iot.Unavailable.Errorf("the S3 store is too slow: try again")
+		return nil, errSlowStore
 	}
 }
 
+// find returns the chunk with a key, or nil. The caller holds mu.
+func (c *cache) find(key chunkKey) (_ *chunk, isRead bool) {
+	ch, isRead := c.chunks[key]
+	if !isRead {
+		return c.pending[key], false
+	}
+	c.uses++
+	ch.lastUse = c.uses
+	return ch, true
+}
+
+// startRead begins to read a chunk of a file with some bytes, unless another request has done so
+// meanwhile. It takes over the caller's slot of readSlots.
+func (c *cache) startRead(key chunkKey, fileSize int64) *chunk {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ch, _ := c.find(key); ch != nil {
+		c.readSlots.Release(key.tenant)
+		return ch
+	}
+	ch := &chunk{ready: make(chan struct{})}
+	if c.lifetime.Err() != nil {
+		c.readSlots.Release(key.tenant)
+		ch.err = iot.Unavailable.Errorf("the broker is stopping")
+		close(ch.ready)
+		return ch
+	}
+	c.pending[key] = ch
+	c.reads.Go(func() {
+		defer c.readSlots.Release(key.tenant)
+		ch.data, ch.err = c.read(key, fileSize)
+		c.finishRead(key, ch)
+	})
+	return ch
+}
+
 // read reads a chunk from the store.
-func (c *cache) read(call iot.Call, f *file, index int64) ([]byte, error) {
-	part, err := c.store.Read(call, f.Object, f.ETag, index*chunkSize, chunkSize)
-	if err == nil && part.Size != f.Size {
-		return nil, s3.Changed.Errorf("%.200q has another size in the S3 store", f.Object)
+func (c *cache) read(key chunkKey, fileSize int64) ([]byte, error) {
+	call := iot.Call{Context: c.lifetime, Tenant: key.tenant}
+	part, err := c.store.Read(call, key.object, key.etag, key.index*chunkSize, chunkSize)
+	if err == nil && part.Size != fileSize {
+		return nil, s3.Changed.Errorf("%.200q has another size in the S3 store", key.object)
 	}
 	return part.Data, err
 }
 
-// findOrAdd returns the chunk with a key. If it is new, the caller must read it.
-func (c *cache) findOrAdd(key chunkKey) (_ *chunk, isNew bool) {
+// finishRead keeps a chunk unless its read has failed, and wakes the requests that wait for it.
+func (c *cache) finishRead(key chunkKey, ch *chunk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ch, found := c.chunks[key]
-	if !found {
-		ch = &chunk{ready: make(chan struct{})}
+	delete(c.pending, key)
+	if ch.err == nil {
+		c.uses++
+		ch.lastUse = c.uses
 		c.chunks[key] = ch
+		c.evict()
 	}
-	c.uses++
-	ch.lastUse = c.uses
-	c.evict()
-	return ch, !found
+	close(ch.ready)
 }
 
 // evict removes the chunks beyond the limit that were not used for the longest time. The caller
@@ -121,14 +190,5 @@ func (c *cache) evict() {
 			}
 		}
 		delete(c.chunks, oldest)
-	}
-}
-
-// remove removes a chunk, unless another one has taken its place.
-func (c *cache) remove(key chunkKey, ch *chunk) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.chunks[key] == ch {
-		delete(c.chunks, key)
 	}
 }

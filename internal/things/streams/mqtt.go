@@ -2,11 +2,13 @@ package streams
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
@@ -30,6 +32,9 @@ const (
 	// maxChunksPerRequest bounds what one request reads from the store. A device asks again for the
 	// blocks that it has not got.
 	maxChunksPerRequest = 8
+	// maxWait bounds how long a request waits for its turn and for the store. The connection
+	// handles no other packet meanwhile, and AWS's SDKs wait only 3 s for the response to a ping.
+	maxWait = 1500 * time.Millisecond
 )
 
 // Topic is the parsed topic of a request: $aws/things/THING/streams/ID/OPERATION/FORMAT.
@@ -145,6 +150,14 @@ func (s *Streams) serve(x *exchange, payload []byte) error {
 	if err := streamID.Check(x.stream); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(x.Call, maxWait)
+	defer cancel()
+	bounded := iot.Call{Context: ctx, Tenant: x.Tenant}
+	end, err := s.shards.BeginStreamRequest(bounded)
+	if err != nil {
+		return err
+	}
+	defer end()
 	record, err := records.Require(s.shards, x.Call, "stream", x.stream)
 	if err != nil {
 		return err
@@ -165,7 +178,7 @@ func (s *Streams) serve(x *exchange, payload []byte) error {
 	if err := s.store.Allow(x.Tenant, f.Object); err != nil {
 		return err
 	}
-	return s.sendBlocks(x, f)
+	return s.sendBlocks(bounded, x, f)
 }
 
 // decode parses the payload of the request, which may be empty.
@@ -239,12 +252,13 @@ func (r *request) blocks(fileSize int64) iter.Seq[int64] {
 	}
 }
 
-// sendBlocks sends the requested blocks of a file, each in a message of its own.
-func (s *Streams) sendBlocks(x *exchange, f *file) error {
+// sendBlocks sends the requested blocks of a file, each in a message of its own. It waits for the
+// store until c ends.
+func (s *Streams) sendBlocks(c iot.Call, x *exchange, f *file) error {
 	reader := fileReader{cache: s.cache, file: f}
 	for i := range x.blocks(f.Size) {
 		offset := i * x.BlockSize
-		block, err := reader.read(x.Call, offset, min(x.BlockSize, f.Size-offset))
+		block, err := reader.read(c, offset, min(x.BlockSize, f.Size-offset))
 		if err != nil {
 			return err
 		}

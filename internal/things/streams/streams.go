@@ -132,6 +132,9 @@ func remove(tx *shard.Tx, _ struct{}) error {
 // SetMemoryLimit derives the size of the cache from memory_limit, which is 0 if there is none.
 func (s *Streams) SetMemoryLimit(limit int64) { s.cache.setMemoryLimit(limit) }
 
+// Close ends the reads that are under way.
+func (s *Streams) Close() { s.cache.close() }
+
 // Purge removes the streams of a tenant.
 func (s *Streams) Purge(c iot.Call) error { return records.Purge(s.shards, c, nil) }
 
