@@ -116,7 +116,7 @@ func (r *documentReader) checkPlaceholders(c iot.Call, document string) error {
 	all := placeholder.FindAllStringSubmatch(document, -1)
 	switch {
 	case strings.Count(document, "${aws:iot:") > len(all):
-		return iot.InvalidRequest.Errorf("of ${aws:iot:...}, Unio fills in only " +
+		return iot.InvalidRequest.Errorf("of ${aws:iot:...}, Unio fills in only "+
 			"${aws:iot:s3-presigned-url:URL} and its -v2: put any other value there; %s",
 			escapeHint)
 	case len(all) > maxPlaceholders:
