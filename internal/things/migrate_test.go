@@ -205,6 +205,9 @@ func TestARepeatedMigrationFollowsChangesAndKeepsWhatOnlyUnioHas(t *testing.T) {
 	m.proxy.Next, m.proxy.Key = empty.proxy.Next, empty.proxy.Key
 	m.run(func(o *awsiot.Options) { o.Delete = true; o.DryRun = true }, "Deleted (things): own")
 	m.unio.script("GET /things/own")
+	m.run(func(o *awsiot.Options) { o.Delete = true; o.Only = []string{"policies"} },
+		"Left (policies): p: it is not deleted, because it is attached to user/ann")
+	m.unio.script(`POST /target-policies/p {"target":"user/ann"}`)
 	m.run(func(o *awsiot.Options) { o.Delete = true }, "groups 0 0 0 2 0", "things 0 0 0 11 0")
 	for _, list := range []string{
 		"GET /things", "GET /thing-types", "GET /thing-groups", "GET /policies", "GET /rules",
@@ -278,6 +281,39 @@ func TestOneRunFollowsChangesThatDependOnEachOther(t *testing.T) {
 		GET /thing-types/old => "deprecated":true`)
 }
 
+func TestARefusedChangeSwitchesTheOldTemplateOff(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	m.run(nil)
+	m.aws.script(`DELETE /provisioning-templates/t
+		POST /provisioning-templates {"templateName":"t","type":"JITP","templateBody":` +
+		quote(movedTemplate) + "}")
+	m.run(nil, "Left (templates): t: ...keeps the old template, disabled")
+	m.unio.script(`GET /provisioning-templates/t => "enabled":false`)
+}
+
+func TestADeletionFreesWhatAnotherChangeNeeds(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	m.aws.script(`POST /thing-groups/g
+		PUT /target-policies/p {"target":"thinggroup/g"}`)
+	m.run(nil)
+	m.aws.script(`POST /target-policies/p {"target":"thinggroup/g"}
+		DELETE /thing-groups/g
+		PATCH /thing-groups/a {"thingGroupProperties":{"thingGroupDescription":""}}
+		DELETE /things/lamp/principals ^cert/` + m.certificate + `
+		DELETE /things/lamp
+		PUT /things/t0/principals?thingPrincipalType=EXCLUSIVE_THING ^cert/` + m.certificate)
+	if out := m.run(func(o *awsiot.Options) { o.Delete = true }); strings.Contains(out, "Left") {
+		t.Error(out)
+	}
+	m.unio.script(`GET /things/t0/principals => ` + m.certificate + `
+		GET /thing-groups/g => 404
+		GET /thing-groups/a => "thingGroupProperties":{}`)
+}
+
 // forcing answers the requests whose paths have a text with an error.
 type forcing struct {
 	http.RoundTripper
@@ -324,7 +360,7 @@ func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {
 	imports(`{"desired":{"a":1},"delta":{"a":1}}`, `{"desired":{"a":{"timestamp":5}}}`, 20, "", "created")
 	s.gets(device, `{"state":{"a":1},"metadata":{"a":{"timestamp":5}},"version":20`)
 	s.script(update + `{"state":{"reported":{"a":1}}} => "version":21`)
-	imports(`{"desired":{"a":1}}`, "{}", 20, "", "unchanged")
+	imports(`{"desired":{"a":1}}`, `{"desired":{"a":{"timestamp":5}}}`, 20, "", "unchanged")
 
 	// The source has a new desired state, and has removed a value from it.
 	imports(`{"desired":{"b":2}}`, "{}", 21, "", "changed")
@@ -341,6 +377,12 @@ func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {
 	s.script("iotdata DELETE /things/lamp/shadow")
 	imports(`{"reported":{"a":0}}`, "{}", 30, "", "unchanged")
 	s.script(get + "404")
+	imports(`{"reported":{"a":0}}`, "{}", 31, "", "created")
+
+	// The source sets a value again after it was changed here.
+	s.script(update + `{"state":{"reported":{"a":1}}}`)
+	imports(`{"reported":{"a":0}}`, `{"reported":{"a":{"timestamp":9000000000}}}`, 32, "", "merged")
+	s.script(get + `"reported":{"a":0}`)
 	imports(`{"other":{}}`, "{}", 1, "", "400 ...invalid node")
 	imports(`{}`, "{}", 0, "", "400 ...expected a version")
 }

@@ -35,8 +35,10 @@ func (m *migration) copyCertificate(ctx context.Context, id string, item object)
 	status := statusInUnio(item.text("status"))
 	ownStatus := own.child(description).text("status")
 	switch {
+	case ownStatus == active && status == pending:
+		return uncopyable("it is pending in AWS, and stays active in Unio, where its device may " +
+			"have been provisioned")
 	case ownStatus == status || own != nil && status == pending:
-		// A certificate that is still pending in AWS may have been provisioned in Unio.
 		return m.apply(ctx, kindCertificates, unchanged)
 	case own != nil:
 		return m.apply(ctx, kindCertificates, changed,
@@ -111,6 +113,9 @@ func (m *migration) copyCA(ctx context.Context, id string, _ object) error {
 		err = m.apply(ctx, kindCAs, changed, updateCA.request(id).withJSON(body).
 			with("newStatus", ca.text("status")).
 			with("newAutoRegistrationStatus", ca.text(autoRegistration)))
+		err = m.keepOld(ctx, err, "the CA with its new status, and registers no devices by it",
+			updateCA.request(id).with("newStatus", ca.text("status")).
+				with("newAutoRegistrationStatus", "DISABLE"))
 	}
 	if err != nil {
 		return err

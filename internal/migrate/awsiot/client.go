@@ -99,8 +99,15 @@ func (c *client) connect(ctx context.Context) error {
 		return nil
 	}
 	found, err := c.get(ctx, describeEndpoint.request().with("endpointType", "iot:Data-ATS"))
-	c.Data = "https://" + found.text("endpointAddress")
-	return err
+	if err != nil {
+		return err
+	}
+	address := found.text("endpointAddress")
+	if address == "" {
+		return fmt.Errorf("%s names no endpoint for iot-data: give --data-endpoint-url", c.Name)
+	}
+	c.Data = "https://" + address
+	return nil
 }
 
 // get sends a request, and returns its response as an object.

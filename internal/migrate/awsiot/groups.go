@@ -65,15 +65,32 @@ func (m *migration) removeGroup(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	s := step{kind: kindGroups, describe: describeGroup, remove: (*migration).removeGroup}
 	for child := range children {
+		found, err := m.source.find(ctx, describeGroup.request(child))
+		if err != nil {
+			return err
+		}
+		if found != nil {
+			return uncopyable("it is not deleted, because AWS has its child " + child)
+		}
 		// The mark keeps the child from being reported again.
 		if m.markListed(digestOf(kindGroups, child)) {
-			if err := m.handleUnlisted(ctx, s, child); err != nil {
+			remove := func() error { return m.removeGroup(ctx, child) }
+			if err := m.handleExtra(kindGroups, child, remove); err != nil {
 				return err
 			}
 		}
 	}
 	m.markListed(digestOf(kindGroups, name))
-	return m.write(ctx, deleteGroup.request(name))
+	resource := "thinggroup/" + name
+	policies, err := m.target.all(ctx, listAttachedPolicies, listAttachedPolicies.request(resource))
+	if err != nil {
+		return err
+	}
+	var requests []request
+	for policy := range policies {
+		detach := detachPolicy.request(policy).withJSON(object{"target": resource})
+		requests = append(requests, detach)
+	}
+	return m.write(ctx, append(requests, deleteGroup.request(name))...)
 }

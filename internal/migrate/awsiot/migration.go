@@ -125,7 +125,7 @@ type migration struct {
 	mu sync.Mutex
 	// listed has the objects that AWS has listed, of the kinds that can be removed.
 	listed map[digest]struct{}
-	// postponed has the changes that wait for the end of the current step.
+	// postponed has the changes that wait for the end of the run.
 	postponed []postponed
 }
 
@@ -157,6 +157,9 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		if err := m.handleExtras(ctx, s); err != nil {
 			return m.report, err
 		}
+	}
+	if err := m.retryPostponed(ctx); err != nil {
+		return m.report, err
 	}
 	if len(o.Only) == 0 {
 		err = m.reportUncopied(ctx)
@@ -204,10 +207,7 @@ func (m *migration) copyAll(ctx context.Context, s step) error {
 	if err := workers.Wait(); err != nil {
 		return err
 	}
-	if listErr != nil {
-		return listErr
-	}
-	return m.retryPostponed(ctx)
+	return listErr
 }
 
 // copyOne copies an object, unless that was done before. It returns only errors that end the run.
@@ -278,6 +278,18 @@ func (m *migration) apply(ctx context.Context, kind string, o outcome, requests 
 		m.report.count(kind, o)
 	}
 	return err
+}
+
+// keepOld handles an error of a change to an object that Unio has. If the change was refused, it
+// sends the requests that make the old object harmless, and says that in the error.
+func (m *migration) keepOld(ctx context.Context, err error, what string, safe ...request) error {
+	if refused, ok := errors.AsType[*refusal](err); !ok || !refused.isAboutObject() {
+		return err
+	}
+	if safeErr := m.write(ctx, safe...); safeErr != nil {
+		return safeErr
+	}
+	return fmt.Errorf("%w; Unio keeps %s", err, what)
 }
 
 // parts collects the errors of the parts of an object, such as the shadows of a thing.

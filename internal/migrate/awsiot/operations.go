@@ -41,6 +41,10 @@ var (
 	listTargets = listing{
 		control("ListTargetsForPolicy", "POST /policy-targets/{}"), "targets", "arn", byMarker,
 	}
+	listAttachedPolicies = listing{
+		control("ListAttachedPolicies", "POST /attached-policies/{}"),
+		"policies", "policyName", byMarker,
+	}
 	listTemplates = listing{
 		control("ListProvisioningTemplates", "GET /provisioning-templates"),
 		"templates", "templateName", byToken,
@@ -113,6 +117,7 @@ var (
 	detachPolicy        = control("DetachPolicy", "POST /target-policies/{}")
 
 	importTemplate = control("ImportProvisioningTemplate", "PUT /unio/import/templates/{}")
+	updateTemplate = control("UpdateProvisioningTemplate", "PATCH /provisioning-templates/{}")
 	deleteTemplate = control("DeleteProvisioningTemplate", "DELETE /provisioning-templates/{}")
 
 	checkRule   = control("CheckTopicRule", "POST /unio/check/rules/{}")

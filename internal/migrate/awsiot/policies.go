@@ -66,7 +66,7 @@ func (m *migration) copyPolicy(ctx context.Context, name string, item object) er
 		id := refusedVersion(err)
 		if wanted.versions[id] == nil || id == wanted.defaultID {
 			if len(own.versions) > 0 {
-				return keepingOld(err)
+				return m.keepOld(ctx, err, "the old policy in force")
 			}
 			return err
 		}
@@ -89,7 +89,18 @@ func refusedVersion(err error) string {
 	return ""
 }
 
+// removePolicy deletes a policy, unless an access key or a user has it. They are not of AWS, and
+// would gain what the policy denies.
 func (m *migration) removePolicy(ctx context.Context, name string) error {
+	checkTarget := func(arn string, _ object) error {
+		if _, isCopied := describeResource(resourceOf(arn)); !isCopied {
+			return uncopyable("it is not deleted, because it is attached to " + resourceOf(arn))
+		}
+		return nil
+	}
+	if err := m.target.each(ctx, listTargets, listTargets.request(name), checkTarget); err != nil {
+		return err
+	}
 	err := m.target.each(ctx, listTargets, listTargets.request(name),
 		func(arn string, _ object) error {
 			return m.write(ctx, detachPolicy.request(name).withJSON(object{"target": arn}))

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// maxPostponed bounds the changes that wait for the end of a step. Further ones are left.
+// maxPostponed bounds the changes that wait for the end of a run. Further ones are left.
 const maxPostponed = 10_000
 
-// postponed is a change that Unio has refused, and that may succeed after the other changes of its
-// step. For example, a certificate must lose its exclusive thing before it can get another one.
+// postponed is a change that Unio has refused, and that may succeed after the other changes of the
+// run. For example, a certificate must lose its exclusive thing before it can get another one.
 type postponed struct {
 	// kind and name name the object in the report.
 	kind, name string
@@ -38,9 +38,7 @@ func (m *migration) postpone(p postponed) bool {
 
 // retryPostponed makes the second attempts, one after another. Nothing else runs meanwhile.
 func (m *migration) retryPostponed(ctx context.Context) error {
-	all := m.postponed
-	m.postponed = nil
-	for _, p := range all {
+	for _, p := range m.postponed {
 		err := m.leaveIfRefused(p.kind, p.name, p.retry(ctx))
 		if err != nil && !errors.Is(err, errIncomplete) {
 			return err

@@ -66,8 +66,3 @@ func isMissing(err error) bool {
 	isUnknownRule := r.operation == getTopicRule.name && r.code == "UnauthorizedException"
 	return isUnknownRule || r.code == "ResourceNotFoundException"
 }
-
-// keepingOld adds to a refusal of a change that the object stays in force as it was.
-func keepingOld(err error) error {
-	return fmt.Errorf("%w; Unio keeps what an earlier run has copied", err)
-}

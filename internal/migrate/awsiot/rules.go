@@ -1,9 +1,6 @@
 package awsiot
 
-import (
-	"context"
-	"fmt"
-)
+import "context"
 
 // ruleMembers are the members of a topic rule that CreateTopicRule takes.
 var ruleMembers = []string{
@@ -46,13 +43,10 @@ func (m *migration) copyRule(ctx context.Context, name string, item object) erro
 	switch {
 	case err != nil && own == nil:
 		return err
-	case err != nil && !rule.flag("ruleDisabled"):
-		return keepingOld(err)
+	case err != nil && rule.flag("ruleDisabled"):
+		return m.keepOld(ctx, err, "the old rule, disabled", disableRule.request(name))
 	case err != nil:
-		if disableErr := m.write(ctx, disableRule.request(name)); disableErr != nil {
-			return disableErr
-		}
-		return fmt.Errorf("%w, and disables it", keepingOld(err))
+		return m.keepOld(ctx, err, "running the old rule")
 	}
 	m.report.count(kindRules, o)
 	return m.copyTags(ctx, item.text("ruleArn"))

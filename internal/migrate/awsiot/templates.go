@@ -21,7 +21,7 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 		return err
 	}
 	const hook = "preProvisioningHook"
-	var result parts
+	var hookErr error
 	switch {
 	case !isLambda(template.child(hook)):
 	case own.child(hook) != nil && !isLambda(own.child(hook)):
@@ -29,7 +29,7 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 		template[hook] = own[hook]
 	case template.flag("enabled"):
 		template["enabled"] = false
-		result.add(m.leaveIfRefused(kindTemplates, name, errLambdaHook))
+		hookErr = errLambdaHook
 	}
 	members := append([]string{hook}, templateMembers...)
 	o := changed
@@ -44,12 +44,15 @@ func (m *migration) copyTemplate(ctx context.Context, name string, _ object) err
 		err = m.target.do(ctx, importTemplate.request(name).withJSON(body))
 	}
 	if err != nil && own != nil {
-		return keepingOld(err)
+		disable := updateTemplate.request(name).withJSON(object{"enabled": false})
+		return m.keepOld(ctx, err, "the old template, disabled", disable)
 	}
 	if err != nil {
 		return err
 	}
 	m.report.count(kindTemplates, o)
+	var result parts
+	result.add(m.leaveIfRefused(kindTemplates, name, hookErr))
 	result.add(m.copyTags(ctx, template.text("templateArn")))
 	return result.err
 }

@@ -78,7 +78,8 @@ func brokerError(err error) error {
 	case code == mqtt.NotAuthorized:
 		return iot.Forbidden.Errorf("the rules or a policy deny it, or the topic is reserved")
 	case code == mqtt.QuotaExceeded || code == mqtt.MessageRateTooHigh:
-		return iot.Throttling.Errorf("a limit is reached, or a queue is full")
+		return iot.Throttling.Errorf("a limit is reached, such as a rate or the tenant's stored, " +
+			"or a queue is full")
 	default:
 		return iot.InvalidRequest.Errorf("the broker refuses it: %v", code)
 	}

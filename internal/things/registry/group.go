@@ -40,7 +40,8 @@ type GroupName struct {
 
 // GroupProperties describe a group.
 type GroupProperties struct {
-	Description string `json:"thingGroupDescription,omitempty"`
+	// Description is free text. An update keeps the old one if it is nil.
+	Description *string `json:"thingGroupDescription,omitempty"`
 	// Attributes changes the group's attributes. It may be nil.
 	Attributes *AttributePayload `json:"attributePayload,omitempty"`
 }
@@ -115,7 +116,7 @@ func updateGroup(tx *shard.Tx, in *GroupChange) (version int64, err error) {
 	if err == nil {
 		err = iot.CheckVersion(in.ExpectedVersion, g.Revision)
 	}
-	g.Description = cmp.Or(in.Properties.Description, g.Description)
+	g.Description = *cmp.Or(in.Properties.Description, &g.Description)
 	g.Revision++
 	Groups.Put(tx, g)
 	return g.Revision, err
@@ -131,7 +132,8 @@ func (r *Registry) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error
 	if err != nil {
 		return nil, err
 	}
-	g := &Group{Description: in.Properties.Description, Attributes: attributes}
+	description := *cmp.Or(in.Properties.Description, new(string))
+	g := &Group{Description: description, Attributes: attributes}
 	if in.Parent != "" {
 		parent, err := Groups.Require(r.shards, c, "group", in.Parent)
 		if err != nil {

@@ -17,7 +17,15 @@ const imports = shard.Table[importRecord]("shadow-imports")
 // importRecord lets a later import tell the changes of the source from those that were made here.
 type importRecord struct {
 	// ByName has an entry for each shadow that was imported. The classic one has the name "".
-	ByName map[string]sectionHashes `json:"shadows"`
+	ByName map[string]imported `json:"shadows"`
+}
+
+// imported describes a shadow as the source had it at an import.
+type imported struct {
+	// Version is the shadow's version in the source.
+	Version int64 `json:"revision"`
+	// Hashes are those of its sections.
+	Hashes sectionHashes `json:"hashes"`
 }
 
 // sectionHashes has the hashes of the desired and of the reported state of a shadow, in the order
@@ -74,7 +82,7 @@ func (sh *Shadows) ImportThingShadow(c iot.Call, in *Import) (iot.Object, error)
 
 // importShadow is the function of the Op importOp.
 func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ error) {
-	source, err := parseExported(in.Document, tx.Now.Unix())
+	source, err := parseExported(in.Document)
 	if err != nil {
 		return "", err
 	}
@@ -83,14 +91,16 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	if err != nil {
 		return "", err
 	}
-	record := cmp.Or(imports.Get(tx), &importRecord{make(map[string]sectionHashes)})
-	base, wasImported := record.ByName[in.Name]
-	sourceHashes := hashSections(&source)
+	record := cmp.Or(imports.Get(tx), &importRecord{make(map[string]imported)})
+	last := record.ByName[in.Name]
+	current := imported{source.version, hashSections(&source)}
+	isSourceNew := last.Version != current.Version || !last.Hashes.equal(current.Hashes)
 	exists := old.deletedAt == 0
-	if !exists && wasImported && base.equal(sourceHashes) && !in.Replace {
+	if !exists && !isSourceNew && !in.Replace {
 		// The shadow was deleted here.
 		return Unchanged, nil
 	}
+	base := last.Hashes
 	if in.Replace || !exists {
 		base = hashSections(&old)
 	}
@@ -102,18 +112,17 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	if in.DryRun {
 		return result, nil
 	}
-	if !wasImported || !record.ByName[in.Name].equal(sourceHashes) {
-		record.ByName[in.Name] = sourceHashes
+	if isSourceNew {
+		record.ByName[in.Name] = current
 		imports.Put(tx, record)
-	}
-	if result == Unchanged {
-		return result, nil
 	}
 	if !exists {
 		sh.addToIndex(tx, in.Name, stored != nil)
 	}
-	documents.Of(in.Name).Store(tx, data)
-	if !hashSections(&old).equal(hashSections(&d)) {
+	if !bytes.Equal(data, stored) {
+		documents.Of(in.Name).Store(tx, data)
+	}
+	if !equal(old.state, d.state) {
 		update := Request{Thing: in.Thing, Name: in.Name, Operation: Update}
 		publishDelta(tx, update.topic(), &d, new(requestPayload))
 	}
@@ -133,8 +142,8 @@ func forgetImport(tx *shard.Tx, name string) {
 	imports.Put(tx, record)
 }
 
-// parseExported parses a response to GetThingShadow. Values without a timestamp get the time now.
-func parseExported(text []byte, now int64) (d document, _ error) {
+// parseExported parses a response to GetThingShadow.
+func parseExported(text []byte) (d document, _ error) {
 	if !json.Valid(text) {
 		return d, invalid("document: expected the response to GetThingShadow")
 	}
@@ -144,7 +153,7 @@ func parseExported(text []byte, now int64) (d document, _ error) {
 		request.state.items = slices.DeleteFunc(request.state.items,
 			func(section jsonValue) bool { return bytes.Equal(section.name, deltaName) })
 	}
-	d, err := request.apply(&document{state: emptyObject}, now)
+	d, err := request.apply(&document{state: emptyObject}, 0)
 	if err != nil {
 		return d, err
 	}
@@ -156,10 +165,10 @@ func parseExported(text []byte, now int64) (d document, _ error) {
 	return d, nil
 }
 
-// copyTimes sets the time of each leaf of v that has one in metadata, which may be nil.
+// copyTimes gives each leaf of v its time in metadata, which may be nil.
 func (v *jsonValue) copyTimes(metadata *jsonValue) {
 	if !v.beginsWith('{') {
-		v.updatedAt = cmp.Or(latestTimestamp(metadata), v.updatedAt)
+		v.updatedAt = latestTimestamp(metadata)
 		return
 	}
 	for i := range v.items {
@@ -180,12 +189,13 @@ func latestTimestamp(metadata *jsonValue) int64 {
 	return latest
 }
 
-// hashSections returns the hashes of the values in a shadow, without their timestamps.
+// hashSections returns the hashes of a shadow. They cover the timestamps, so that setting a value
+// again counts as a change.
 func hashSections(d *document) (hashes sectionHashes) {
 	const hashLength = 12
 	for i, name := range sectionNames {
 		if section := d.state.member(name); section != nil {
-			sum := sha256.Sum256(section.appendJSON(nil))
+			sum := sha256.Sum256(section.appendMetadata(section.appendJSON(nil)))
 			hashes[i] = sum[:hashLength]
 		}
 	}
@@ -204,20 +214,22 @@ func combine(own, source *document, base sectionHashes) (d document, result stri
 	d = document{state: emptyObject, version: max(own.version, source.version)}
 	result = Changed
 	for i, name := range sectionNames {
-		section := own.state.member(name)
+		section, other := own.state.member(name), source.state.member(name)
 		switch {
-		case bytes.Equal(sourceHashes[i], base[i]) || bytes.Equal(sourceHashes[i], ownHashes[i]):
+		case bytes.Equal(sourceHashes[i], base[i]):
 		case bytes.Equal(ownHashes[i], base[i]):
-			section = source.state.member(name)
+			section = other
 		default:
-			section = newerValues(section, source.state.member(name))
-			result = Merged
+			if !equal(*cmp.Or(section, &emptyObject), *cmp.Or(other, &emptyObject)) {
+				result = Merged
+			}
+			section = newerValues(section, other)
 		}
 		if section != nil {
 			d.state.items = append(d.state.items, *section)
 		}
 	}
-	isNewState := own.deletedAt != 0 || !hashSections(&d).equal(ownHashes)
+	isNewState := own.deletedAt != 0 || !equal(own.state, d.state)
 	if isNewState {
 		d.version = max(d.version, own.version+1)
 	}
