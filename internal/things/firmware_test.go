@@ -319,13 +319,15 @@ func storedFirmware(t *testing.T) []byte {
 		POST /thing-groups/g
 		POST /things/a
 		POST /things/b
+		POST /things/c
 		PUT /thing-groups/addThingToThingGroup {"thingName":"a","thingGroupName":"g"}
 		PUT /job-templates/t {"documentSource":"s3://fw/job.json",\
 			"presignedUrlConfig":{"roleArn":"r","expiresInSec":90},"jobExecutionsRetryConfig":\
 			{"criteriaList":[{"failureType":"ALL","numberOfRetries":1}]}}
-		PUT /jobs/j {"targets":["thinggroup/g","thing/b"],"targetSelection":"CONTINUOUS",\
-			"jobTemplateArn":"jobtemplate/t"}
-		GET /jobs/j ~> "numberOfQueuedThings":2
+		PUT /jobs/j {"targets":["thinggroup/g","thing/b","thing/c"],\
+			"targetSelection":"CONTINUOUS","jobTemplateArn":"jobtemplate/t"}
+		GET /jobs/j ~> "numberOfQueuedThings":3
+		DELETE /things/c/jobs/j/executionNumber/1?force=true
 		iot-jobs-data POST /things/a/jobs/j` + fail + `
 		iot-jobs-data POST /things/a/jobs/j` + fail + `
 		iot-jobs-data POST /things/b/jobs/j` + fail + `
@@ -360,8 +362,10 @@ func TestStoredFirmwareStaysReadable(t *testing.T) {
 	s.script(`GET /job-templates/t => "documentSource":"s3://fw/job.json"..."expiresInSec":90
 		GET /jobs/j => "documentSource":"s3://fw/job.json"...jobtemplate/t
 		PUT /thing-groups/addThingToThingGroup {"thingName":"a","thingGroupName":"g"}
+		PUT /thing-groups/addThingToThingGroup {"thingName":"c","thingGroupName":"g"}
+		GET /things/c/jobs/j => 404
 		iot-jobs-data GET /things/a/jobs/j => "executionNumber":3...X-Amz-Expires=90
 		PATCH /jobs/j {"abortConfig":{"criteriaList":[{"action":"CANCEL","failureType":"FAILED",\
-			"thresholdPercentage":50,"minNumberOfExecutedThings":1}]}}
+			"thresholdPercentage":33,"minNumberOfExecutedThings":1}]}}
 		GET /jobs/j ~> "status":"CANCELED"`)
 }
