@@ -206,8 +206,9 @@ func TestARepeatedMigrationFollowsChangesAndKeepsWhatOnlyUnioHas(t *testing.T) {
 	m.run(func(o *awsiot.Options) { o.Delete = true; o.DryRun = true }, "Deleted (things): own")
 	m.unio.script("GET /things/own")
 	m.run(func(o *awsiot.Options) { o.Delete = true; o.Only = []string{"policies"} },
-		"Left (policies): p: it is not deleted, because it is attached to user/ann")
-	m.unio.script(`POST /target-policies/p {"target":"user/ann"}`)
+		"Left (policies): p: ...but kept for user/ann")
+	m.unio.script(`POST /attached-policies/thinggroup%2Fa => "policies":[]
+		POST /target-policies/p {"target":"user/ann"}`)
 	m.run(func(o *awsiot.Options) { o.Delete = true }, "groups 0 0 0 2 0", "things 0 0 0 11 0")
 	for _, list := range []string{
 		"GET /things", "GET /thing-types", "GET /thing-groups", "GET /policies", "GET /rules",
@@ -291,6 +292,22 @@ func TestARefusedChangeSwitchesTheOldTemplateOff(t *testing.T) {
 		quote(movedTemplate) + "}")
 	m.run(nil, "Left (templates): t: ...keeps the old template, disabled")
 	m.unio.script(`GET /provisioning-templates/t => "enabled":false`)
+}
+
+func TestADeviceThatWasProvisionedInUnioKeepsItsRights(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.fill()
+	pair := selfSigned(m.aws, "new", time.Hour)
+	id := certs.Fingerprint(pair.Cert)
+	m.aws.script(`POST /certificate/register {"status":"PENDING_ACTIVATION","certificatePem":` +
+		quote(string(pair.CertPEM())) + "}")
+	m.run(nil)
+	m.unio.script(`PUT /certificates/` + id + `?newStatus=ACTIVE
+		PUT /target-policies/p {"target":"cert/` + id + `"}
+		PUT /things/t0/principals ^cert/` + id)
+	m.run(nil, "Left (certificates): "+id+": it is pending in AWS")
+	m.unio.script("POST /policy-targets/p => " + id + "\nGET /things/t0/principals => " + id)
 }
 
 func TestADeletionFreesWhatAnotherChangeNeeds(t *testing.T) {
@@ -390,7 +407,7 @@ func TestAnImportKeepsTheChangesOfBothSidesOfAShadow(t *testing.T) {
 func TestTheRecordOfAnImportStaysReadable(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	const table = "things//shadow-imports"
+	const table = "things//imported-shadow/"
 	const request = `PUT /unio/import/shadows/%s {"document":{"state":{"desired":{"a":1}},"version":7}} => %s`
 	s.script(fmt.Sprintf(request, "lamp", "created"))
 	now, _, err := s.Broker().Store().Get(table, "lamp")

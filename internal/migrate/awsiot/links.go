@@ -88,7 +88,7 @@ func (m *migration) copyLinks(ctx context.Context, l links) error {
 	err = m.target.each(changes.ctx, l.list, list, func(item string, _ object) error {
 		if wasListed, exists := isInAWS[digestOf("", l.resource(item))]; exists && !wasListed {
 			changes.start(item, func(ctx context.Context) error {
-				return m.unlink(ctx, l.kind, l.resource(item), l.remove(item))
+				return m.unlink(ctx, l.kind, l.owner, l.resource(item), l.remove(item))
 			})
 		}
 		return changes.ctx.Err()
@@ -119,18 +119,24 @@ func (m *migration) link(ctx context.Context, l links, item string) error {
 	return m.apply(ctx, l.kind, created, l.add(item))
 }
 
-// unlink removes a link that AWS does not have. It keeps a link to an object that only Unio has,
-// such as a device that was provisioned there.
-func (m *migration) unlink(ctx context.Context, kind, resource string, remove request) error {
+// unlink removes the link of owner to a resource, which AWS does not have. It keeps the links of a
+// device that was provisioned in Unio: one that AWS lacks, or whose certificate is pending there.
+func (m *migration) unlink(
+	ctx context.Context, kind, owner, resource string, remove request,
+) error {
 	describe, isCopied := describeResource(resource)
 	if !isCopied {
 		return nil
 	}
 	found, err := m.source.find(ctx, describe)
-	if found == nil {
+	if found == nil || found.child(description).text("status") == pending {
 		return err
 	}
-	return m.apply(ctx, kind, deleted, remove)
+	err = m.apply(ctx, kind, deleted, remove)
+	if err == nil {
+		m.report.say("Deleted (%s): %s with %s", kind, owner, resource)
+	}
+	return err
 }
 
 // linkChanges runs the changes of one list concurrently.

@@ -68,7 +68,7 @@ func (m *migration) copyShadow(ctx context.Context, thing, name, label string) e
 		m.report.count(kindShadows, unchanged)
 	case "merged":
 		m.report.count(kindShadows, changed)
-		m.report.say("Merged (%s): %s has changed on both sides, and keeps the newer values",
+		m.report.say("Merged (%s): %s has a value that both sides have changed",
 			kindShadows, label)
 	default:
 		m.report.count(kindShadows, changed)

@@ -89,24 +89,22 @@ func refusedVersion(err error) string {
 	return ""
 }
 
-// removePolicy deletes a policy, unless an access key or a user has it. They are not of AWS, and
-// would gain what the policy denies.
+// removePolicy detaches a policy from certificates and groups. It then deletes the policy, unless
+// an access key or a user has it. They are not of AWS, and would gain what the policy denies.
 func (m *migration) removePolicy(ctx context.Context, name string) error {
-	checkTarget := func(arn string, _ object) error {
+	holder := ""
+	detach := func(arn string, _ object) error {
 		if _, isCopied := describeResource(resourceOf(arn)); !isCopied {
-			return uncopyable("it is not deleted, because it is attached to " + resourceOf(arn))
+			holder = resourceOf(arn)
+			return nil
 		}
-		return nil
+		return m.write(ctx, detachPolicy.request(name).withJSON(object{"target": arn}))
 	}
-	if err := m.target.each(ctx, listTargets, listTargets.request(name), checkTarget); err != nil {
+	if err := m.target.each(ctx, listTargets, listTargets.request(name), detach); err != nil {
 		return err
 	}
-	err := m.target.each(ctx, listTargets, listTargets.request(name),
-		func(arn string, _ object) error {
-			return m.write(ctx, detachPolicy.request(name).withJSON(object{"target": arn}))
-		})
-	if err != nil {
-		return err
+	if holder != "" {
+		return uncopyable("it is detached from certificates and groups, but kept for " + holder)
 	}
 	versions, err := m.target.all(ctx, listPolicyVersions, listPolicyVersions.request(name))
 	if err != nil {

@@ -68,7 +68,7 @@ func (m *migration) copyPrincipals(ctx context.Context, thing string, _ object) 
 		if wanted[principal] == nil {
 			detach := withPrincipal(detachPrincipal, thing, item.text("principal"))
 			result.add(m.leaveIfRefused(kindPrincipals, thing+" with "+principal,
-				m.unlink(ctx, kindPrincipals, principal, detach)))
+				m.unlink(ctx, kindPrincipals, thing, principal, detach)))
 		}
 	}
 	for principal, item := range wanted {

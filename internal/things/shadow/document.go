@@ -227,10 +227,15 @@ func (r *requestPayload) apply(old *document, now int64) (d document, _ error) {
 	d = document{state: emptyObject, version: old.version + 1}
 	if r.state.beginsWith('{') {
 		d.state = merge(&old.state, r.state)
-		d.state.items = slices.DeleteFunc(d.state.items,
-			func(section jsonValue) bool { return len(section.items) == 0 })
+		d.removeEmptySections()
 	}
 	return d, nil
+}
+
+// removeEmptySections removes desired and reported if they have no members.
+func (d *document) removeEmptySections() {
+	d.state.items = slices.DeleteFunc(d.state.items,
+		func(section jsonValue) bool { return len(section.items) == 0 })
 }
 
 // finishResponse appends the timestamp and the clientToken to an open object, and closes it.

@@ -54,7 +54,7 @@ func (sh *Shadows) changeIndex(tx *shard.Tx, change func(deleted map[string]int6
 			continue
 		}
 		documents.Of(name).Store(tx, nil)
-		forgetImport(tx, name)
+		imports.Of(name).Store(tx, nil)
 		delete(idx.DeletedAt, name)
 	}
 	sh.expiryTimer.Set(tx, nextExpiry)

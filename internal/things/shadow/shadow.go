@@ -318,12 +318,13 @@ func (sh *Shadows) Purge(c iot.Call) error {
 		var failure iot.FirstError
 		for name := range x.DeletedAt {
 			failure.Add(documents.Of(name).Remove(sh.shards, c, thing))
+			failure.Add(imports.Of(name).Remove(sh.shards, c, thing))
 		}
 		return failure.Err()
 	}
 	var failure iot.FirstError
 	failure.Add(documents.Of("").Purge(sh.shards, c, nil))
 	failure.Add(indexes.Purge(sh.shards, c, purgeIndexed))
-	failure.Add(imports.Purge(sh.shards, c, nil))
+	failure.Add(imports.Of("").Purge(sh.shards, c, nil))
 	return failure.Err()
 }
