@@ -204,6 +204,15 @@ func companions(t *testing.T, option string, a *clitest.Authority) []string {
 		return []string{"protocol websockets"}
 	case "proxy_protocol_v2_require_tls":
 		return []string{"enable_proxy_protocol 2"}
+	case "things_s3_endpoint", "things_s3_key_file", "things_s3_device_endpoint",
+		"things_s3_region", "things_s3_tenant_folder":
+		lines := []string{"things true"}
+		for _, needed := range []string{"things_s3_endpoint", "things_s3_key_file"} {
+			if needed != option {
+				lines = append(lines, needed+" "+sample(t, &config.Option{Name: needed}, "", a))
+			}
+		}
+		return lines
 	case "admin_oidc_issuer":
 		return []string{"admin_oidc_client_id x", "admin_oidc_role viewer *"}
 	case "cluster_name":
@@ -256,6 +265,10 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return "/usr/lib/mosquitto_acl_file.so"
 	case "plugin_load":
 		return "x mosquitto_acl_file.so"
+	case "things_s3_endpoint", "things_s3_device_endpoint":
+		return "http://127.0.0.1:1"
+	case "things_s3_key_file":
+		return testenv.WriteFile(t, filepath.Join(dir, "key"), "id:secret\n")
 	case "include_dir":
 		return dir
 	case "audit_log":

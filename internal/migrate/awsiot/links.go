@@ -48,7 +48,9 @@ func (m *migration) copyAttachments(ctx context.Context, policy string, _ object
 		return uncopyable("Unio lacks the policy, so neither its Allow nor its Deny applies")
 	}
 	attachment := func(op operation) func(string) request {
-		return func(arn string) request { return op.request(policy).withJSON(object{"target": arn}) }
+		return func(arn string) request {
+			return op.request(policy).withJSON(object{"target": arn})
+		}
 	}
 	return m.copyLinks(ctx, links{
 		kind: kindAttachments, owner: policy, list: listTargets, resource: resourceOf,
