@@ -152,11 +152,12 @@ func (t *Timer) poll(ctx context.Context) (busy bool, firing time.Duration, _ er
 // fireFor calls fire for one key, and sets more if work is left.
 func (t *Timer) fireFor(ctx context.Context, tenant, key string, more *atomic.Bool) error {
 	var busy bool
+	call := iot.Call{Context: ctx, Tenant: tenant}
 	err := t.service.catchPanic(func() (err error) {
-		busy, err = t.fire(iot.Call{Context: ctx, Tenant: tenant}, key)
+		busy, err = t.fire(call, key)
 		return err
 	})
-	if iot.Is(err, iot.LimitExceeded) && tenant != "" {
+	if iot.Is(err, iot.LimitExceeded) && t.service.CheckRecordSpace(call) != nil {
 		// The tenant's own limit is no fault of the timer. The key stays due, and is retried.
 		return nil
 	}
