@@ -51,8 +51,10 @@ func TestAnApplicationOnAnyNodeCanServeAnOrdinaryTopicOfAWS(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t)
 	device := nodes[0].connect("lamp", "")
-	device.Publish(locationRequest, "{}", 0)
-	nodes[0].gets(device, locationRequest+"/rejected")
+	// The rejection comes before the request is routed, so it must not match the subscription.
+	const otherRequest = "$aws/device_location/other/get_position_estimate"
+	device.Publish(otherRequest, "{}", 0)
+	nodes[0].gets(device, otherRequest+"/rejected")
 	application := nodes[1].connect("application", "", locationRequest)
 	device.Publish(locationRequest, "where", 0)
 	nodes[1].gets(application, locationRequest+" where")
