@@ -40,24 +40,26 @@ type Proxy struct {
 
 	// limiters maps each operation to its *rate.Limiter.
 	limiters sync.Map
-	// requests and pages count what has passed the limiters, to choose failures and empty pages.
+	// requests and pages are counted to choose those that are refused, or are empty.
 	requests, pages atomic.Int64
 }
 
 // RoundTrip implements http.RoundTripper.
 func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
-	const failureInterval, emptyInterval = 97, 3
+	const throttleInterval, failureInterval, emptyInterval = 41, 97, 3
 	if r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/policy-targets/") {
 		p.Writes.Add(1)
 		return respond(http.StatusForbidden, "AccessDeniedException", "{}"), nil
 	}
 	limiter, _ := p.limiters.LoadOrStore(operationOf(r), rate.NewLimiter(p.Rate, 3))
-	if !limiter.(*rate.Limiter).Allow() {
+	n := p.requests.Add(1)
+	// Other users of an account can use up a quota, so even a slow client is throttled at times.
+	if n%throttleInterval == 0 || !limiter.(*rate.Limiter).Allow() {
 		p.Throttled.Add(1)
 		return respond(http.StatusTooManyRequests, "ThrottlingException:http://internal/",
 			`{"message":"Rate exceeded"}`), nil
 	}
-	if p.requests.Add(1)%failureInterval == 0 {
+	if n%failureInterval == 0 {
 		return respond(http.StatusServiceUnavailable, "ServiceUnavailableException", "{}"), nil
 	}
 	p.Served.Add(1)
