@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/uniomq/unio/mqtt"
@@ -32,6 +33,17 @@ type client struct {
 	buffer int  // initial size of the read buffer in bytes; it grows for a larger packet
 
 	subscriber bool
+	// loginSuffix follows the user name and the password of the options.
+	loginSuffix string
+}
+
+// numberedClient returns client i of the scenarios idle and reconnect.
+func (r *runner) numberedClient(i int) client {
+	who := client{id: fmt.Sprintf("%s-%d", r.id, i), buffer: 64}
+	if r.o.Numbered {
+		who.loginSuffix = strconv.Itoa(i)
+	}
+	return who
 }
 
 const (
@@ -54,21 +66,22 @@ func (r *runner) connect(ctx context.Context, who client) (*conn, error) {
 		return nil, err
 	}
 	c := &conn{Conn: nc, version: r.o.Version, buf: make([]byte, who.buffer)}
-	if err := c.handshake(&r.o, who); err != nil {
+	if err := c.handshake(&r.o, who, time.Now().Add(dialTimeout)); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("connect as %s: %w", who.id, err)
 	}
 	return c, nil
 }
 
-func (c *conn) handshake(o *Options, who client) error {
-	if err := c.SetDeadline(time.Now().Add(dialTimeout)); err != nil {
+func (c *conn) handshake(o *Options, who client, deadline time.Time) error {
+	if err := c.SetDeadline(deadline); err != nil {
 		return err
 	}
 	connect := mqtt.Connect{
 		Version: c.version, CleanStart: who.clean, ClientID: who.id,
-		HasUsername: o.Username != "", Username: o.Username, HasPassword: o.Password != "",
-		Password: []byte(o.Password),
+		KeepAlive:   uint16(o.KeepAlive),
+		HasUsername: o.Username != "", Username: o.Username + who.loginSuffix,
+		HasPassword: o.Password != "", Password: []byte(o.Password + who.loginSuffix),
 	}
 	if who.stored && c.version == mqtt.V5 {
 		connect.Properties.SetSessionExpiry(storedSeconds)

@@ -109,9 +109,9 @@ func (r *runner) idle() error {
 			if !r.sleepUntil(due) {
 				return r.ctx.Err()
 			}
-			c, err := r.connect(r.ctx, client{
-				id: fmt.Sprintf("%s-%d", r.id, i), clean: true, stored: r.o.Stored, buffer: 64,
-			})
+			who := r.numberedClient(i)
+			who.clean, who.stored = true, r.o.Stored
+			c, err := r.connect(r.ctx, who)
 			if err != nil {
 				return err
 			}

@@ -46,12 +46,19 @@ func newDialer(o *Options) (*dialer, error) {
 		return nil, fmt.Errorf("broker %q: expected HOST:PORT or a URL with a host", o.Broker)
 	}
 	d := &dialer{local: o.Bind}
-	d.Address, d.Timeout = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), dialTimeout
+	d.Address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
+	d.Timeout = cmp.Or(o.Timeout, dialTimeout)
 	if u.Scheme == "mqtts" || u.Scheme == "wss" {
 		d.PSK, d.TLS = o.PSK, o.TLS
 		if d.TLS == nil {
 			d.TLS = certs.ForHost(u.Hostname())
 		}
+	}
+	if o.Scenario == Reconnect && d.TLS != nil {
+		// Without a post-quantum key share, this program needs much less CPU time than the broker,
+		// and all brokers compute the same key exchange.
+		d.TLS = d.TLS.Clone()
+		d.TLS.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
 	}
 	if o.Resume {
 		if d.TLS == nil || d.PSK != nil {

@@ -19,8 +19,8 @@
 // A payload of 8 bytes or more begins with the number of its publisher and a sequence number. By
 // these the package finds lost, repeated and reordered messages.
 //
-// The package does not reconnect: if a connection is lost, the run ends with an error. The package
-// does not start brokers.
+// If a connection is lost, the run ends with an error. Only the scenario reconnect repeats an
+// attempt to connect. The package does not start brokers.
 //
 // Run starts these goroutines: a reader for each connection that receives packets, the pacer, and
 // one that prints the progress and ends the run if nothing happens any more. Run waits for all of

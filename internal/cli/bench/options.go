@@ -24,12 +24,14 @@ const (
 	Connect   = "connect"    // connect and disconnect, again and again
 	Idle      = "idle"       // connections that do nothing
 	Slow      = "slow"       // subscribers that do not read
+	Reconnect = "reconnect"  // clients with stored sessions all connect again at the same time
 )
 
 // Scenarios returns the names of all scenarios, in the order of the documentation.
 func Scenarios() []string {
 	return []string{
 		OneToOne, FanOut, FanIn, Shared, Wildcards, Retained, Offline, Connect, Idle, Slow,
+		Reconnect,
 	}
 }
 
@@ -48,13 +50,15 @@ const (
 	DefaultFor      = 10 * time.Second
 	DefaultWarmUp   = time.Second
 	DefaultPatience = 10 * time.Second
+	DefaultTimeout  = 30 * time.Second // as in the Paho clients and MQTT.js
 	// for the scenarios retained and offline, which run for a number of messages and not for a time
 	DefaultMessages = 100_000
 
-	maxWindow  = 65_535  // the number of packet identifiers
-	maxSize    = 1 << 27 // half of the largest packet, so that the topic has room
-	maxClients = 10_000_000
-	maxFilters = 10_000_000 // the number in a topic has seven digits
+	maxKeepAlive = 65_535  // seconds
+	maxWindow    = 65_535  // the number of packet identifiers
+	maxSize      = 1 << 27 // half of the largest packet, so that the topic has room
+	maxClients   = 10_000_000
+	maxFilters   = 10_000_000 // the number in a topic has seven digits
 )
 
 // Options are the options of a run. The zero value of a field stands for its default, unless the
@@ -73,8 +77,16 @@ type Options struct {
 	// for mqtts and wss with a pre-shared key instead of certificates; nil: none
 	PSK                *psk.ClientConfig
 	Username, Password string
-	Bind               []string // local addresses, used in turn
-	Version            mqtt.Version
+	// Numbered appends the number of each client, from 0, to Username and Password. It is for idle
+	// and reconnect.
+	Numbered bool
+	// Run is the prefix of the client ids and topics. Empty: a random one
+	Run string
+	// KeepAlive is the Keep Alive of CONNECT in seconds; 0: none. Clients do not send PINGREQ to
+	// keep to it, so it must be longer than the run.
+	KeepAlive int
+	Bind      []string // local addresses, used in turn
+	Version   mqtt.Version
 
 	QoS int
 	// size of a payload in bytes; 0 stands for the default, so an empty payload is not possible
@@ -92,11 +104,15 @@ type Options struct {
 	// measured
 	Settle time.Duration
 	Stored bool // the broker keeps the subscribers' sessions after their connections have ended
+	// Timeout is how long one attempt to connect may take in the scenario reconnect.
+	Timeout time.Duration
+	// OwnTopics gives each publisher of fan-out, fan-in and shared a topic of its own.
+	OwnTopics bool
 
 	Pairs       int // for one-to-one and offline
 	Publishers  int
 	Subscribers int
-	Connections int // for idle; for connect: how many at a time
+	Connections int // for idle and reconnect; for connect: how many at a time
 	Filters     int // for wildcards
 	Mix         string
 
@@ -129,6 +145,7 @@ func needs(scenario string) (need, bool) {
 		Offline:   {pairs: 10, window: DefaultWindow},
 		Connect:   {connections: 50},
 		Idle:      {connections: 1000},
+		Reconnect: {connections: 1000},
 		Slow:      {publishers: 1, subscribers: 1, window: DefaultWindow},
 	}[scenario]
 	return n, ok
@@ -165,7 +182,10 @@ func (o *Options) complete() error {
 		o.Mix = MixMixed
 	}
 	o.fill()
-	return o.check()
+	if err := o.check(); err != nil {
+		return err
+	}
+	return o.checkClients()
 }
 
 func (o *Options) fill() {
@@ -184,7 +204,10 @@ func (o *Options) fill() {
 	if o.counts() && o.Messages == 0 {
 		o.Messages = DefaultMessages
 	}
-	if o.Messages == 0 && o.For == 0 && o.Scenario != Idle {
+	if o.Scenario == Reconnect && o.Timeout == 0 {
+		o.Timeout = DefaultTimeout
+	}
+	if o.Messages == 0 && o.For == 0 && o.Scenario != Idle && o.Scenario != Reconnect {
 		o.For = DefaultFor
 	}
 }
@@ -204,7 +227,7 @@ func (o *Options) check() error {
 		return fmt.Errorf("window %d: expected 1 to %d", o.Window, maxWindow)
 	case o.Rate < 0:
 		return fmt.Errorf("rate %v: expected messages per second", o.Rate)
-	case o.Messages < 0 || o.For < 0 || o.Patience < 0 || o.Settle < 0:
+	case o.Messages < 0 || o.For < 0 || o.Patience < 0 || o.Settle < 0 || o.Timeout < 0:
 		return errors.New("a count or a duration is negative")
 	case o.counts() && o.For > 0:
 		return fmt.Errorf("scenario %s takes a number of messages, not a duration", o.Scenario)
@@ -232,10 +255,41 @@ func (o *Options) check() error {
 	return nil
 }
 
+// checkClients checks the options that say who the clients are, and how they connect.
+func (o *Options) checkClients() error {
+	isStorm := o.Scenario == Reconnect
+	switch {
+	case isStorm && o.Run == "":
+		return errors.New("scenario reconnect needs --run: the name of an earlier run of idle " +
+			"with --stored")
+	case isStorm && (o.Messages > 0 || o.For > 0 || o.Rate > 0):
+		return errors.New("scenario reconnect connects all clients at once: it takes no rate, " +
+			"duration or number of messages")
+	case !isStorm && o.Timeout > 0:
+		return fmt.Errorf("scenario %s has no timeout: only reconnect has one", o.Scenario)
+	case strings.ContainsAny(o.Run, "/+#$"):
+		return fmt.Errorf("run %q: expected a name without /, +, # and $", o.Run)
+	case o.Numbered && !isStorm && o.Scenario != Idle:
+		return fmt.Errorf("scenario %s has no numbered users: only idle and reconnect have them",
+			o.Scenario)
+	case o.Numbered && o.Username == "":
+		return errors.New("numbered users need a user name to append the numbers to")
+	case o.OwnTopics && !slices.Contains([]string{FanOut, FanIn, Shared}, o.Scenario):
+		return fmt.Errorf("scenario %s has no choice of topics: only fan-out, fan-in and shared "+
+			"have one", o.Scenario)
+	case o.KeepAlive < 0 || o.KeepAlive > maxKeepAlive:
+		return fmt.Errorf("keep alive %d: expected 0 to %d seconds", o.KeepAlive, maxKeepAlive)
+	case o.KeepAlive > 0 && time.Duration(o.KeepAlive)*time.Second <= o.For:
+		return fmt.Errorf("keep alive %d: expected more seconds than the run takes, because its "+
+			"clients send no PINGREQ", o.KeepAlive)
+	}
+	return nil
+}
+
 // onePublisherEach reports whether each subscriber receives the messages of only one publisher.
 func (o *Options) onePublisherEach() bool {
 	switch o.Scenario {
-	case OneToOne, Connect, Idle, Slow:
+	case OneToOne, Connect, Idle, Slow, Reconnect:
 		return true
 	case FanOut, FanIn:
 		return o.Publishers == 1

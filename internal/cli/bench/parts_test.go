@@ -193,6 +193,15 @@ func TestWrongOptionsAreRefused(t *testing.T) {
 		{Options{Scenario: OneToOne, Broker: ":1883"}, "with a host"},
 		{Options{Scenario: OneToOne, Broker: "h", Bind: []string{"h"}}, "expected an IP address"},
 		{Options{Scenario: OneToOne, Rate: -1}, "rate -1"},
+		{Options{Scenario: Reconnect}, "needs --run"},
+		{Options{Scenario: Reconnect, Run: "a", Rate: 1}, "takes no rate"},
+		{Options{Scenario: Idle, Timeout: time.Second}, "has no timeout"},
+		{Options{Scenario: Idle, Run: "a/#"}, "expected a name without"},
+		{Options{Scenario: Idle, Numbered: true}, "need a user name"},
+		{Options{Scenario: FanIn, Numbered: true, Username: "u"}, "has no numbered users"},
+		{Options{Scenario: OneToOne, OwnTopics: true}, "has no choice of topics"},
+		{Options{Scenario: Idle, KeepAlive: 65536}, "expected 0 to 65535"},
+		{Options{Scenario: OneToOne, KeepAlive: 10}, "send no PINGREQ"},
 	} {
 		_, err := Run(t.Context(), c.o, nil)
 		if _, ok := err.(*OptionError); !ok || !strings.Contains(err.Error(), c.want) {

@@ -95,7 +95,8 @@ func (r *runner) watch(name string, since usage) func() {
 			usage: since,
 		}
 		moved := last.at
-		patience := r.o.Patience
+		// A client that reconnects may time out twice before the broker serves it.
+		patience := r.o.Patience + 2*r.o.Timeout
 		if r.o.Rate > 0 {
 			patience = max(patience, time.Duration(3*float64(time.Second)/r.o.Rate))
 		}

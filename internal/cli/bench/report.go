@@ -59,6 +59,8 @@ type Phase struct {
 	Acknowledged *Latency `json:"acknowledged_us,omitempty"` // time until PUBACK or PUBCOMP
 	// how late this program sent, compared with the schedule; Latency includes it
 	Lateness *Latency `json:"lateness_us,omitempty"`
+
+	Attempts *Attempts `json:"attempts,omitempty"` // only in the scenario reconnect
 }
 
 func newReport(o *Options) Report {
@@ -187,6 +189,10 @@ func (p *Phase) text(b *strings.Builder) {
 	line("latency", p.Latency)
 	line("acknowledged", p.Acknowledged)
 	line("lateness", p.Lateness)
+	if a := p.Attempts; a != nil {
+		fmt.Fprintf(b, "  attempts      %d clients timed out once, %d twice or more; %d refused\n",
+			a.TimedOutOnce, a.TimedOutTwice, a.Refused)
+	}
 	if p.BrokerSeconds > 0 || p.MemoryGrowth != 0 {
 		fmt.Fprintf(b, "  broker        %.2f s of CPU", p.BrokerSeconds)
 		if p.Count > 0 && p.Name != phaseHold {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,8 +77,8 @@ func Run(ctx context.Context, o Options, progress io.Writer) (*Report, error) {
 		}
 	}
 	r := &runner{
-		o: o, ctx: ctx, dialer: d, id: fmt.Sprintf("bench-%08x", rand.Uint32()), epoch: time.Now(),
-		progress: progress, far: far,
+		o: o, ctx: ctx, dialer: d, epoch: time.Now(), progress: progress, far: far,
+		id:     cmp.Or(o.Run, fmt.Sprintf("bench-%08x", rand.Uint32())),
 		paced:  o.Rate > 0 && o.Scenario != Connect && o.Scenario != Idle,
 		failed: make(chan struct{}),
 		report: newReport(&o),
@@ -85,6 +86,7 @@ func Run(ctx context.Context, o Options, progress io.Writer) (*Report, error) {
 	err = map[string]func() error{
 		OneToOne: r.oneToOne, FanOut: r.fan, FanIn: r.fan, Shared: r.shared, Wildcards: r.wildcards,
 		Retained: r.retained, Offline: r.offline, Connect: r.connects, Idle: r.idle, Slow: r.slow,
+		Reconnect: r.reconnect,
 	}[o.Scenario]()
 	r.close()
 	if len(r.report.Phases) == 0 && err != nil {

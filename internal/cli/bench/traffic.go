@@ -15,6 +15,7 @@ const (
 	phaseDrain     = "drain"
 	phaseConnect   = "connect"
 	phaseHold      = "hold"
+	phaseReconnect = "reconnect"
 )
 
 // oneToOne runs the scenario one-to-one, with pairs of a publisher and a subscriber.
@@ -48,15 +49,17 @@ func (r *runner) pairPublishers(copies int) error {
 	})
 }
 
-// addSubscriber connects one subscriber and subscribes it to a filter.
-func (r *runner) addSubscriber(i, first, publishers int, b book, filter string) error {
+// addSubscriber connects one subscriber and subscribes it to filters.
+func (r *runner) addSubscriber(i, first, publishers int, b book, filters ...string) error {
 	s, err := r.newSubscriber(i, first, publishers, b, client{clean: true, stored: r.o.Stored})
 	if err != nil {
 		return err
 	}
 	r.keep(s.conn)
-	if err := s.subscribe(filter, r.o.QoS); err != nil {
-		return err
+	for _, filter := range filters {
+		if err := s.subscribe(filter, r.o.QoS); err != nil {
+			return err
+		}
 	}
 	r.subscribers[i] = s
 	return nil
@@ -78,26 +81,38 @@ func (r *runner) addPublishers(n int, create func(i int) (*publisher, error)) er
 
 // fan runs the scenarios fan-out and fan-in: every subscriber receives every message.
 func (r *runner) fan() error {
-	topic := r.id + "/all"
+	topics := r.topics()
 	r.subscribers = make([]*subscriber, r.o.Subscribers)
 	err := r.each(r.o.Subscribers, connectingAtOnce, func(i int) error {
 		return r.addSubscriber(i, 0, r.o.Publishers,
-			&ownBook{ledgers: make([]ledger, r.o.Publishers)}, topic)
+			&ownBook{ledgers: make([]ledger, r.o.Publishers)}, topics...)
 	})
 	if err != nil {
 		return err
 	}
-	if err := r.addTopicPublishers(topic, r.o.Subscribers); err != nil {
+	if err := r.addTopicPublishers(topics, r.o.Subscribers); err != nil {
 		return err
 	}
 	return r.publish()
 }
 
-// addTopicPublishers connects publishers that all send to one topic. copies is how many subscribers
-// receive each message.
-func (r *runner) addTopicPublishers(topic string, copies int) error {
+// topics returns the one topic of all publishers or, with Options.OwnTopics, the topic of each.
+func (r *runner) topics() []string {
+	if !r.o.OwnTopics {
+		return []string{r.id + "/all"}
+	}
+	topics := make([]string, r.o.Publishers)
+	for i := range topics {
+		topics[i] = r.pairTopic(i)
+	}
+	return topics
+}
+
+// addTopicPublishers connects publishers, which take the topics in turn. copies is how many
+// subscribers receive each message.
+func (r *runner) addTopicPublishers(topics []string, copies int) error {
 	return r.addPublishers(r.o.Publishers, func(i int) (*publisher, error) {
-		p, err := r.newPublisher(i, topic, -1)
+		p, err := r.newPublisher(i, topics[i%len(topics)], -1)
 		if err == nil {
 			p.copies = copies
 		}
@@ -117,15 +132,19 @@ func (r *runner) shareBooks() []book {
 
 // shared runs the scenario shared: all subscribers are in one shared group.
 func (r *runner) shared() error {
-	topic, books := r.id+"/all", r.shareBooks()
+	topics, books := r.topics(), r.shareBooks()
+	filter := topics[0]
+	if r.o.OwnTopics {
+		filter = r.id + "/#"
+	}
 	r.subscribers = make([]*subscriber, r.o.Subscribers)
 	err := r.each(r.o.Subscribers, connectingAtOnce, func(i int) error {
-		return r.addSubscriber(i, 0, r.o.Publishers, books[i], "$share/bench/"+topic)
+		return r.addSubscriber(i, 0, r.o.Publishers, books[i], "$share/bench/"+filter)
 	})
 	if err != nil {
 		return err
 	}
-	if err := r.addTopicPublishers(topic, 1); err != nil {
+	if err := r.addTopicPublishers(topics, 1); err != nil {
 		return err
 	}
 	return r.publish()
@@ -244,7 +263,7 @@ func (r *runner) slow() error {
 	if err != nil {
 		return err
 	}
-	if err := r.addTopicPublishers(topic, 0); err != nil {
+	if err := r.addTopicPublishers([]string{topic}, 0); err != nil {
 		return err
 	}
 	for _, p := range r.publishers {

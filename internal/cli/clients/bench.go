@@ -49,6 +49,7 @@ Scenarios:
   connect     connect and disconnect, some clients at a time (--connections)
   idle        connections that do nothing (--connections)
   slow        subscribers that never read, and publishers that keep sending
+  reconnect   the clients of "idle --stored --run NAME" all come back at once (--run NAME)
 
 docs/bench.md says what each figure means.`,
 		Example: `  unio bench one-to-one --qos 1 --pairs 100 --for 30s
@@ -101,15 +102,22 @@ func (b *benchRun) flags(cmd *cobra.Command) {
 		"pairs of a publisher and a subscriber (one-to-one 100, offline 10)")
 	fs.IntVar(&o.Publishers, "publishers", 0, "publishers")
 	fs.IntVar(&o.Subscribers, "subscribers", 0, "subscribers")
-	fs.IntVar(&o.Connections, "connections", 0, "connections (idle 1000, connect 50 at a time)")
+	fs.IntVar(&o.Connections, "connections", 0, "connections (1000; connect: 50 at a time)")
 	fs.IntVar(&o.Filters, "filters", 0, "filters of wildcards (100000)")
 	fs.StringVar(&o.Mix, "mix", "", "which filters: exact, plus, hash or mixed (mixed)")
+	fs.BoolVar(&o.OwnTopics, "own-topics", false,
+		"each publisher of fan-out, fan-in and shared has its own topic")
+	fs.StringVar(&o.Run, "run", "", "client ids and topics begin with `NAME` (random)")
+	fs.DurationVar(&o.Timeout, "timeout", 0, "`TIME` for each attempt of reconnect (30s)")
+	fs.IntVarP(&o.KeepAlive, "keepalive", "k", 0, "Keep Alive in `SECONDS`; 0: none")
 	fs.BoolVar(&o.Stored, "stored", false,
 		"subscribers and idle connections use persistent sessions")
 	fs.StringVar(&b.bind, "bind", "",
 		"connect from local `ADDRESSES` in turn: a comma-separated list, or a range FIRST-LAST")
 	fs.StringVarP(&o.Username, "username", "u", "", "user `NAME`")
 	fs.StringVarP(&o.Password, "pw", "P", "", "`PASSWORD`")
+	fs.BoolVar(&o.Numbered, "numbered", false,
+		"idle and reconnect append each client's number to the user name and password")
 	fs.BoolVar(&b.json, "json", false, "report as JSON")
 	fs.BoolVar(&b.quiet, "quiet", false, "print no progress")
 	fs.BoolVar(&o.Resume, "resume", false, "resume TLS sessions")
