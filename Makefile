@@ -24,7 +24,7 @@ RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/thin
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second conformance interop sinks windows crash chaos simulate release installtest kubernetes web webtest check
+	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulate release installtest kubernetes web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -102,6 +102,9 @@ durable: ## measure what durability costs and write docs/benchmarks/durable.md
 
 second: ## have mosquitto_pub, mosquitto_sub and tsung (Debian's) measure Unio and mosquitto, and write docs/benchmarks/second.md
 	go run ./bench/compare -second $(COMPARE)
+
+benchmarks: ## write these four pages from one build; it keeps its results in bin/benchmarks, and continues them
+	go run ./bench/compare -all -rounds 5 -results bin/benchmarks $(COMPARE)
 
 conformance: build ## run the .mqtt scripts over a socket against bin/unio
 	tools/conformance.sh

@@ -24,13 +24,11 @@ func (l *lab) beforeReport(ctx context.Context) (err error) {
 	for _, sc := range scenarios(l.quick) {
 		t.add(ctx, &sc, &before, now)
 	}
-	for _, window := range durableWindows {
-		for _, pairs := range durablePairs {
-			for _, sync := range syncs {
-				sc := durableScenario(pairs, window)
-				sc.name = "stored, sync " + sync + ", " + sc.name
-				t.add(ctx, &sc, persistent(&before, sync), persistent(now, sync))
-			}
+	for _, sc := range durableScenarios() {
+		name := sc.name
+		for _, sync := range syncs {
+			sc.name = "sync " + sync + ", " + name
+			t.add(ctx, &sc, before.withSync(sync), now.withSync(sync))
 		}
 	}
 	if ctx.Err() != nil {
@@ -87,7 +85,7 @@ func ratioInPairs(before, now []outcome, m metric) (float64, bool) {
 
 // add measures a scenario with two builds. Each of them is the first one in every second round.
 func (t *changes) add(ctx context.Context, sc *scenario, builds ...*peer) {
-	if !strings.Contains(sc.name, t.only) {
+	if !strings.Contains(sc.name, t.only) || sc.repeat == onceTogether {
 		return
 	}
 	var all [2][]outcome
@@ -96,6 +94,9 @@ func (t *changes) add(ctx context.Context, sc *scenario, builds ...*peer) {
 		all[i] = append(all[i], t.measure(ctx, builds[i], sc))
 	}
 	for _, m := range sc.metrics {
+		if m.countsFaults {
+			continue // A count that is mostly 0 has no change in percent.
+		}
 		values := valuesOf(all[0], m)
 		before, _ := medianOf(values) // sorts them
 		now, _ := median(all[1], m)

@@ -3,8 +3,10 @@ package main
 import (
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,11 +80,11 @@ func TestReportSaysWhereUnioLoses(t *testing.T) {
 		peers: []*peer{{name: "unio"}, {name: "a"}, {name: "b"}},
 		gone:  []string{"c: not installed"},
 	}
-	text := l.markdown(someLines(), []string{"b, behind: lost"})
+	text := l.brokers() + l.table(someLines())
 	for _, want := range []string{
 		"| ahead <&> | per message, CPU us | 1.00 | 4.00 | 3.00 | 3.00 (b) |",
 		"| behind | per message, CPU us | 6.00 | 4.00 | - | 0.67 (a) |",
-		"Missing: c: not installed", "- b, behind: lost",
+		"Missing: c: not installed",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)
@@ -119,30 +121,40 @@ func TestChartsAreXML(t *testing.T) {
 
 func TestScenariosAreThoseOfBench(t *testing.T) {
 	t.Parallel()
-	known := bench.Scenarios()
-	for _, s := range scenarios(false) {
-		found := false
-		for _, k := range known {
-			found = found || k == s.args[0]
-		}
-		if !found || len(s.metrics) == 0 {
+	loads := map[string]string{}
+	for _, s := range slices.Concat(
+		scenarios(false), durableScenarios(), growthScenarios(false), secondScenarios(false),
+	) {
+		if s.run == nil && !slices.Contains(bench.Scenarios(), s.args[0]) || len(s.metrics) == 0 {
 			t.Errorf("%s: %v", s.name, s.args)
 		}
+		load := fmt.Sprint(s.args, s.needs, s.stored, s.beside)
+		if other, ok := loads[s.name]; ok && other != load {
+			t.Errorf("%s and %s would share the results of %q", load, other, s.name)
+		}
+		loads[s.name] = load
 	}
 }
 
 func TestPagesHaveTheTextsThatANewRunWrites(t *testing.T) {
 	t.Parallel()
-	l := &lab{settings: settings{out: "../../docs/benchmarks"}}
-	comparison := []string{marker + methodText, fleetText, batchedText}
+	l := fakeLab(t, t.TempDir())
+	l.out = "../../docs/benchmarks"
+	comparison := []string{marker + methodText}
+	for _, s := range sections(false) {
+		comparison = append(comparison, s.text)
+	}
 	for _, s := range scenarios(false) {
 		for _, m := range s.metrics {
 			comparison = append(comparison, "| "+s.name+" | "+m.name+", "+m.unit+" |")
 		}
+		l.results.runs[runID{s.name, "unio", 1}] = outcome{err: errors.New("no /home/me/x.conf")}
+		l.results.runs[runID{s.name, "unio", memoryRound}] = took(1, nil)
 	}
 	for name, texts := range map[string][]string{
-		"README.md": comparison, "second.md": {secondText}, "durable.md": {durableText},
-		"growth.md": {growthText, fairnessText},
+		"README.md": comparison, "second.md": {secondText},
+		"durable.md": {durableText, ratesText, fullSpeedText},
+		"growth.md":  {growthText, fairnessText},
 	} {
 		page := testenv.ReadFile(t, filepath.Join(l.out, name))
 		for _, text := range texts {
@@ -151,9 +163,10 @@ func TestPagesHaveTheTextsThatANewRunWrites(t *testing.T) {
 			}
 		}
 	}
-	lines := append(someLines(), line{firstBatched, cpu("", ""), nil})
-	for _, want := range []string{"## Where Unio loses", fleetText, batchedText} {
-		if !strings.Contains(l.markdown(lines, nil), want) {
+	page := l.markdown()
+	for _, want := range append(comparison,
+		"## Where Unio loses", "- unio, connect and disconnect: no x.conf (1 of 1 runs)") {
+		if !strings.Contains(page, want) {
 			t.Errorf("a new README.md lacks %q", want)
 		}
 	}

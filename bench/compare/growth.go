@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -61,29 +60,53 @@ func sweeps(quick bool) []sweep {
 }
 
 const growthText = "# Scaling and fairness\n\n`make growth` measures the broker's CPU time per " +
-	"message or subscription, in microseconds.\n\n"
+	"message or subscription, in microseconds.\nEach step runs once.\n\n"
+
+// step returns the scenario for one of the sweep's numbers.
+func (s *sweep) step(n int) scenario {
+	sc := scenario{
+		name: s.name + " " + grouped(n), args: s.args(n), timed: s.timed, metrics: s.metrics,
+		repeat: once,
+	}
+	if s.idle {
+		sc.beside, sc.besidePhase = fmt.Sprintf("idle --connections %d --for 1h", n), "hold"
+	}
+	return sc
+}
+
+func growthScenarios(quick bool) []scenario {
+	var all []scenario
+	for _, s := range sweeps(quick) {
+		for _, n := range s.steps {
+			all = append(all, s.step(n))
+		}
+	}
+	for _, n := range neighbours {
+		all = append(all, n.bystander())
+	}
+	return all
+}
 
 // growthReport measures how costs grow, and fairness, and writes growth.md.
 func (l *lab) growthReport(ctx context.Context) error {
+	all := growthScenarios(l.quick)
+	if err := l.measureAll(ctx, all, l.peers); err != nil {
+		return err
+	}
 	var b strings.Builder
 	b.WriteString(growthText + l.machine() + "\n" + l.brokers())
 	for _, s := range sweeps(l.quick) {
-		text, err := l.sweep(ctx, &s)
+		text, err := l.sweep(&s)
 		if err != nil {
 			return err
 		}
 		b.WriteString(text)
 	}
-	text, err := l.fairness(ctx)
-	if err != nil {
-		return err
-	}
-	b.WriteString(text)
-	return l.write("growth.md", b.String())
+	return l.write("growth.md", b.String()+l.fairness()+l.failures(all, l.peers))
 }
 
-// sweep measures a sweep, writes its chart, and returns its section of the page.
-func (l *lab) sweep(ctx context.Context, s *sweep) (string, error) {
+// sweep writes the chart of a sweep, and returns its section of the page.
+func (l *lab) sweep(s *sweep) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n## %s\n\n![%s](growth-%s.svg)\n\n| %s |", s.title, s.title, s.name, s.x)
 	for _, n := range s.steps {
@@ -91,111 +114,22 @@ func (l *lab) sweep(ctx context.Context, s *sweep) (string, error) {
 	}
 	b.WriteString("\n|---|" + strings.Repeat("--:|", len(s.steps)) + "\n")
 	var curves []curve
-	var trouble []string
-	rows := map[string]string{}
 	for _, p := range l.peers {
-		found := make([]curve, len(s.metrics))
-		for i, m := range s.metrics {
-			found[i].name = p.name + ", " + m.name
-		}
-		for _, n := range s.steps {
-			o := l.step(ctx, p, s, n)
-			if ctx.Err() != nil {
-				return "", ctx.Err()
-			}
-			l.tell(0, &scenario{name: s.name + " " + grouped(n), metrics: s.metrics}, p, o)
-			if o.err != nil {
-				trouble = append(trouble,
-					fmt.Sprintf("%s with %s: %s", p.name, grouped(n), firstLine(o.err.Error())))
-			}
-			for i, m := range s.metrics {
-				cell := " - |"
-				if o.err == nil && m.of(o.report) > 0 {
-					found[i].points = append(found[i].points, point{float64(n), m.of(o.report)})
-					cell = " " + figure(m.of(o.report)) + " |"
+		for _, m := range s.metrics {
+			c := curve{name: p.name + ", " + m.name}
+			fmt.Fprintf(&b, "| %s |", c.name)
+			for _, n := range s.steps {
+				sc := s.step(n)
+				b.WriteString(l.cell(&sc, p, m))
+				if v, ok := l.value(&sc, p, m); ok {
+					c.points = append(c.points, point{float64(n), v})
 				}
-				rows[found[i].name] += cell
 			}
+			b.WriteString("\n")
+			curves = append(curves, c)
 		}
-		curves = append(curves, found...)
-	}
-	for _, c := range curves {
-		fmt.Fprintf(&b, "| %s |%s\n", c.name, rows[c.name])
-	}
-	for _, t := range trouble {
-		fmt.Fprintf(&b, "\nDid not work: %s\n", t)
 	}
 	return b.String(), l.write("growth-"+s.name+".svg", lineChart(s.title, s.x, "CPU us", curves))
-}
-
-// step measures a broker with one of the sweep's numbers.
-func (l *lab) step(ctx context.Context, p *peer, s *sweep, n int) outcome {
-	sc := scenario{args: s.args(n), timed: s.timed}
-	if !s.idle {
-		return l.measure(ctx, p, &sc)
-	}
-	r, err := l.start(ctx, p)
-	if err != nil {
-		return outcome{err: err}
-	}
-	defer r.halt()
-	end, err := l.background(ctx, r, fmt.Sprintf("idle --connections %d --for 1h", n), "hold")
-	if err != nil {
-		return outcome{err: err}
-	}
-	defer end()
-	report, err := l.load(ctx, r,
-		append(sc.args, "--for", l.duration().String(), "--warmup", "200ms"))
-	return outcome{report, err}
-}
-
-// background starts another unio bench, and waits until it prints the name of a phase. The returned
-// function ends it. It runs with a lower priority than the load that is measured, because both
-// share a core.
-func (l *lab) background(
-	ctx context.Context, r *running, text, phase string,
-) (end func(), err error) {
-	a := append([]string{"-i", "0", "taskset", "-c", strconv.Itoa(l.loadCore), l.unio, "bench"},
-		args(text)...)
-	cmd := exec.CommandContext(ctx, "chrt", append(a, "--broker", r.addr)...)
-	progress, err := cmd.StderrPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	end = func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
-	seen := make(chan error, 1)
-	go func() {
-		buffer, told := make([]byte, 4096), false
-		for text := ""; ; {
-			n, err := progress.Read(buffer)
-			if text += string(buffer[:n]); !told && strings.Contains(text, phase) {
-				told = true
-				seen <- nil
-			}
-			if err != nil {
-				if !told {
-					seen <- fmt.Errorf("the load beside it ended: %s", strings.TrimSpace(text))
-				}
-				return
-			}
-		}
-	}()
-	select {
-	case err = <-seen:
-	case <-time.After(runTimeout):
-		err = fmt.Errorf("the load beside it is not there after %v", runTimeout)
-	}
-	if err != nil {
-		end()
-		return nil, err
-	}
-	return end, nil
 }
 
 const fairnessText = "\n## Fairness\n\nThe p99 latency, in microseconds, of 10 pairs that send " +
@@ -203,80 +137,57 @@ const fairnessText = "\n## Fairness\n\nThe p99 latency, in microseconds, of 10 p
 	"column is unfair. The neighbour's load generator shares a\ncore with theirs, at the lowest " +
 	"priority (`chrt -i 0`), and causes a part of the delay.\n\n"
 
-// fairness measures the latency of a few clients, and returns the section about it. It measures
-// them alone, while another publisher sends as fast as it can, and while other subscribers do not
-// read.
-func (l *lab) fairness(ctx context.Context) (string, error) {
-	disturbances := []struct{ name, args, phase string }{
-		{"alone", "", ""},
-		{
-			"with one flooding publisher",
-			flood, "publish",
-		},
-		{
-			"with 1 MB/s to one stalled subscriber",
-			"slow --size 1000 --rate 1000 --for 1h --warmup 0", "publish",
-		},
-		{
-			"with a flood of 4 KiB messages to 30 stalled subscribers",
-			"slow --subscribers 30 -q 1 --size 4096 --for 1h --warmup 0", "publish",
-		},
+// neighbour is a load that may delay other clients.
+type neighbour struct{ name, load string }
+
+var (
+	noNeighbour       = neighbour{"alone", ""}
+	floodingNeighbour = neighbour{
+		"beside a flooding publisher", "fan-out --subscribers 1 --for 1h --warmup 0",
 	}
+	stalledNeighbour = neighbour{
+		"beside 1 MB/s to one stalled subscriber",
+		"slow --size 1000 --rate 1000 --for 1h --warmup 0",
+	}
+	floodedNeighbour = neighbour{
+		"beside a flood of 4 KiB messages to 30 stalled subscribers",
+		"slow --subscribers 30 -q 1 --size 4096 --for 1h --warmup 0",
+	}
+	neighbours = []neighbour{noNeighbour, floodingNeighbour, stalledNeighbour, floodedNeighbour}
+)
+
+// bystander returns the scenario that measures the latency of a few clients beside the neighbour.
+func (n neighbour) bystander() scenario {
+	return scenario{
+		name: "10 pairs, 50 messages/s each, QoS 1, " + n.name,
+		args: args("one-to-one --pairs 10 -q 1 --rate 500"), timed: true,
+		length: 1500 * time.Millisecond, beside: n.load, besidePhase: "publish",
+		metrics: []metric{latency("p99 latency", "publish")},
+	}
+}
+
+// fairness returns the section about the bystanders.
+func (l *lab) fairness() string {
 	var b strings.Builder
 	b.WriteString(fairnessText + "| broker |")
-	for _, d := range disturbances {
-		fmt.Fprintf(&b, " %s |", d.name)
+	for _, n := range neighbours {
+		fmt.Fprintf(&b, " %s |", n.name)
 	}
-	b.WriteString("\n|---|" + strings.Repeat("--:|", len(disturbances)) + "\n")
+	b.WriteString("\n|---|" + strings.Repeat("--:|", len(neighbours)) + "\n")
+	quiet := noNeighbour.bystander()
+	p99 := quiet.metrics[0]
 	for _, p := range l.peers {
-		fmt.Fprintf(&b, "| %s |", p.name)
-		alone := 0.0
-		for _, d := range disturbances {
-			p99, err := l.bystander(ctx, p, d.args, d.phase)
-			if ctx.Err() != nil {
-				return "", ctx.Err()
-			}
-			fmt.Fprintf(l.log, "fairness  %-60s %-10s  p99 %s us  %v\n",
-				d.name, p.name, figure(p99), err)
-			switch {
-			case err != nil:
-				fmt.Fprintf(&b, " %s |", firstLine(err.Error()))
-			case d.args == "":
-				alone = p99
-				fmt.Fprintf(&b, " %s |", figure(p99))
-			default:
-				fmt.Fprintf(&b, " %s (%.1f times) |", figure(p99), p99/alone)
+		fmt.Fprintf(&b, "| %s |%s", p.name, l.cell(&quiet, p, p99))
+		alone, hasAlone := l.value(&quiet, p, p99)
+		for _, n := range neighbours[1:] {
+			s := n.bystander()
+			if v, ok := l.value(&s, p, p99); ok && hasAlone {
+				fmt.Fprintf(&b, " %s (%.1f times) |", figure(v), v/alone)
+			} else {
+				b.WriteString(l.cell(&s, p, p99))
 			}
 		}
 		b.WriteString("\n")
 	}
-	return b.String(), nil
-}
-
-func (l *lab) bystander(ctx context.Context, p *peer, disturbance, phase string) (float64, error) {
-	var all []float64
-	for range l.rounds {
-		r, err := l.start(ctx, p)
-		if err != nil {
-			return 0, err
-		}
-		end := func() {}
-		if disturbance != "" {
-			if end, err = l.background(ctx, r, disturbance, phase); err != nil {
-				r.halt()
-				return 0, err
-			}
-		}
-		report, err := l.load(ctx, r, args(
-			"one-to-one --pairs 10 -q 1 --rate 500 --warmup 200ms --for "+(2*l.duration()).String(),
-		))
-		end()
-		r.halt()
-		if err != nil {
-			return 0, err
-		}
-		all = append(all, latency("", "publish").of(report))
-	}
-	v, _ := medianOf(all)
-	return v, nil
+	return b.String()
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"runtime"
 	"strings"
-	"time"
 )
 
 // machine returns a description of this machine and of the run, as a list in Markdown.
@@ -32,10 +31,13 @@ func (l *lab) machine() string {
 	if l.rounds == 1 {
 		rounds = "one round"
 	}
+	if l.longRounds < l.rounds && l.before == "" {
+		rounds += fmt.Sprintf(" (%d of the long loads)", l.longRounds)
+	}
 	if l.quick {
 		rounds += " of short runs (`-quick`): good to see that everything works, not to compare by"
 	}
-	fmt.Fprintf(&b, "- %s, on %s\n", rounds, time.Now().UTC().Format("2 January 2006"))
+	fmt.Fprintf(&b, "- %s, on %s\n", rounds, l.results.Began.Format("2 January 2006"))
 	return b.String()
 }
 

@@ -5,9 +5,11 @@
 //	go run ./bench/compare -growth [-quick]         # how costs grow, and fairness: growth.md
 //	go run ./bench/compare -durable [-quick]        # what durability costs: durable.md
 //	go run ./bench/compare -second [-quick]         # with load tools of other projects: second.md
+//	go run ./bench/compare -all -results FOLDER     # all four pages, from one build
 //	go run ./bench/compare -before FILE -rounds 10  # against an earlier build: standard output
 //
-// With -only TEXT, the comparison measures only a part.
+// With -only TEXT, it measures only a part. With -broker and -config, it measures any broker that a
+// command line starts. With -results, it can be stopped and continued. See docs/bench.md.
 //
 // Every measurement starts a new process of the broker. The broker runs on one core, and the load,
 // unio bench, on another. All brokers are measured in turn, and then all of them again: A B C A B
@@ -19,6 +21,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,6 +33,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -38,22 +42,27 @@ import (
 
 // settings are the values of the flags.
 type settings struct {
-	quick, growth, durable, second bool
-	peers, only, before            string
-	out                            string
-	rounds                         int
-	brokerCore, loadCore           int
-	log                            io.Writer
+	quick, growth, durable, second, all bool
+	peers, only, before                 string
+	given, configs                      []string // of -broker and -config
+	out, resultsDir, again              string
+	rounds, longRounds                  int
+	brokerCore, loadCore                int
+	log                                 io.Writer
 }
 
 // lab holds everything that the measurements need.
 type lab struct {
 	settings
-	work  string // a temporary folder
-	unio  string // the binary of unio, which is a broker and also the load program
-	peers []*peer
-	gone  []string      // the missing brokers, each with the reason
-	ports testenv.Ports // reserved until the program ends
+	work    string   // a temporary folder
+	unio    string   // the binary of unio, which is a broker and also the load program
+	peers   []*peer  // Unio is the first
+	gone    []string // the missing brokers, each with the reason
+	results *results
+	matched bool          // a scenario of the current page has the text of -only in its name
+	ports   testenv.Ports // reserved until the program ends
+	// passwordFile returns the path of the password file. Its first call writes the file.
+	passwordFile func() (string, error)
 }
 
 func main() {
@@ -62,35 +71,75 @@ func main() {
 	flag.BoolVar(&s.growth, "growth", false, "measure growth and fairness instead")
 	flag.BoolVar(&s.durable, "durable", false, "measure what durability costs instead")
 	flag.BoolVar(&s.second, "second", false, "have other people's load tools measure instead")
+	flag.BoolVar(&s.all, "all", false, "write all four pages")
 	flag.StringVar(&s.peers, "peers", "", "only these, with commas between; unio is always one")
+	flag.Func("broker", "measure the broker `'NAME VERSION=COMMAND'`; may be repeated",
+		appendTo(&s.given))
+	flag.Func("config", "`NAME=FILE` is the template of the configuration of a -broker",
+		appendTo(&s.configs))
 	flag.StringVar(&s.only, "only", "", "only scenarios whose names contain `TEXT`")
 	flag.StringVar(&s.before, "before", "", "compare with the earlier unio in `FILE` instead")
 	flag.StringVar(&s.out, "out", "docs/benchmarks", "write to `FOLDER`")
+	flag.StringVar(&s.resultsDir, "results", "",
+		"keep the build and each run's result in `FOLDER`, and continue what is there")
+	flag.StringVar(&s.again, "again", "",
+		"with -results, measure the scenarios whose names contain `TEXT` again")
 	flag.IntVar(&s.rounds, "rounds", 3, "how often to repeat everything")
+	flag.IntVar(&s.longRounds, "long-rounds", 3, "how often at most to repeat the long loads")
 	flag.IntVar(&s.brokerCore, "broker-core", 0, "pin brokers to this `CORE`")
 	flag.IntVar(&s.loadCore, "load-core", 1, "pin the load to this `CORE`")
 	flag.Parse()
 	s.log = os.Stderr
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, s); err != nil {
+	if err := run(ctx, s, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, s settings) error {
+func appendTo(list *[]string) func(string) error {
+	return func(value string) error {
+		*list = append(*list, value)
+		return nil
+	}
+}
+
+// complete checks the flags, and sets the values that follow from others.
+func (s *settings) complete(arguments []string) error {
+	hasPage := s.growth || s.durable || s.second || s.all
+	switch {
+	case len(arguments) > 0:
+		return fmt.Errorf("unexpected argument %q: put a value with spaces in quotes", arguments[0])
+	case s.rounds < 1 || s.longRounds < 1:
+		return errors.New("-rounds and -long-rounds: expected 1 or more")
+	case s.again != "" && s.resultsDir == "":
+		return errors.New("-again needs -results: the folder with the earlier runs")
+	case s.before != "" && (s.all || s.resultsDir != "" || len(s.given) > 0):
+		return errors.New("-before compares two builds of Unio: leave out -all, -results and -broker")
+	}
 	if s.quick && s.before == "" {
 		s.rounds = 1
 	}
-	if s.peers == "" && (s.growth || s.durable || s.second) {
-		s.peers = "mosquitto" // these reports compare Unio with only one broker
-	}
-	if s.before != "" {
+	switch {
+	case s.before != "" || s.peers == "" && len(s.given) > 0:
 		s.peers = "unio"
+	case s.peers == "" && hasPage:
+		s.peers = "mosquitto"
+	}
+	return nil
+}
+
+func run(ctx context.Context, s settings, arguments []string) error {
+	if err := s.complete(arguments); err != nil {
+		return err
+	}
+	wanted, err := s.wantedPeers()
+	if err != nil {
+		return err
 	}
 	l := &lab{settings: s}
-	var err error
+	l.passwordFile = sync.OnceValues(l.writePasswords)
 	if l.work, err = os.MkdirTemp("", "compare"); err != nil {
 		return err
 	}
@@ -98,47 +147,118 @@ func run(ctx context.Context, s settings) error {
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	l.unio = filepath.Join(l.work, "unio")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", l.unio, "./cmd/unio")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build unio: %w\n%s", err, out)
+	if err := l.openResults(ctx); err != nil {
+		return err
 	}
 	if err := os.MkdirAll(s.out, 0o755); err != nil {
 		return err
 	}
-	l.findPeers(ctx)
+	l.preparePeers(ctx, wanted)
 	defer func() {
 		for _, p := range l.peers {
 			p.end()
 		}
 	}()
-	started := time.Now()
-	switch {
-	case s.before != "":
-		err = l.beforeReport(ctx)
-	case s.growth:
-		err = l.growthReport(ctx)
-	case s.durable:
-		err = l.durableReport(ctx)
-	case s.second:
-		err = l.secondReport(ctx)
-	default:
-		err = l.compare(ctx)
+	if err := l.tryGivenPeers(ctx); err != nil {
+		return err
 	}
-	fmt.Fprintf(s.log, "took %v\n", time.Since(started).Round(time.Second))
-	return err
+	return l.reports(ctx)
 }
 
-// findPeers prepares the brokers that the flags ask for and that are installed.
-func (l *lab) findPeers(ctx context.Context) {
-	wanted := strings.Split(l.settings.peers, ",")
-	for _, p := range allPeers() {
-		if p.name != "unio" && l.settings.peers != "" && !slices.Contains(wanted, p.name) {
+// openResults builds Unio for a new series of results, or continues one with the build that it has.
+func (l *lab) openResults(ctx context.Context) error {
+	dir, err := filepath.Abs(cmp.Or(l.resultsDir, l.work))
+	if err != nil {
+		return err
+	}
+	l.unio = filepath.Join(dir, "unio")
+	version, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty").Output()
+	if err != nil {
+		return fmt.Errorf("git describe: %w", err)
+	}
+	now := series{
+		Version: strings.TrimSpace(string(version)), Began: time.Now().UTC(), Quick: l.quick,
+		BrokerCore: l.brokerCore, LoadCore: l.loadCore,
+	}
+	l.results, err = openResults(dir, now, func() error {
+		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", l.unio, "./cmd/unio")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
+		if out, err := build.CombinedOutput(); err != nil {
+			return fmt.Errorf("build unio: %w\n%s", err, out)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("results in %s: %w", dir, err)
+	}
+	if !l.results.Began.Equal(now.Began) {
+		fmt.Fprintf(l.log, "continuing %d runs with the build in %s, not with this checkout\n",
+			len(l.results.runs), dir)
+	}
+	if l.again == "" {
+		return nil
+	}
+	return l.results.forget(l.again)
+}
+
+// reports measures and writes the pages that the flags ask for.
+func (l *lab) reports(ctx context.Context) error {
+	if l.before != "" {
+		return l.beforeReport(ctx)
+	}
+	anyMatched := false
+	for _, page := range []struct {
+		wanted bool
+		report func(context.Context) error
+	}{
+		{!l.growth && !l.durable && !l.second, l.compare},
+		{l.durable, l.durableReport},
+		{l.growth, l.growthReport},
+		{l.second, l.secondReport},
+	} {
+		if !page.wanted && !l.all {
 			continue
 		}
+		started := time.Now()
+		l.matched = false
+		if err := page.report(ctx); err != nil {
+			return err
+		}
+		fmt.Fprintf(l.log, "took %v\n", time.Since(started).Round(time.Second))
+		anyMatched = anyMatched || l.matched
+	}
+	if !anyMatched {
+		return fmt.Errorf("no scenario has %q in its name", l.only)
+	}
+	return nil
+}
+
+// wantedPeers returns the brokers that the flags ask for. One that -broker gives replaces the known
+// broker of the same name.
+func (s *settings) wantedPeers() ([]*peer, error) {
+	given, err := givenPeers(s.given, s.configs)
+	if err != nil {
+		return nil, err
+	}
+	known, names := allPeers(), strings.Split(s.peers, ",")
+	for _, name := range names {
+		if s.peers != "" && !slices.ContainsFunc(slices.Concat(known, given), isNamed(name)) {
+			return nil, fmt.Errorf("-peers %s: expected %s, or the name of a -broker",
+				name, strings.Join(namesOf(known), ", "))
+		}
+	}
+	known = slices.DeleteFunc(known, func(p *peer) bool {
+		isWanted := p.name == "unio" || s.peers == "" || slices.Contains(names, p.name)
+		return !isWanted || slices.ContainsFunc(given, isNamed(p.name))
+	})
+	return append(known, given...), nil
+}
+
+// preparePeers finds or builds the brokers, and notes those that are not installed.
+func (l *lab) preparePeers(ctx context.Context, wanted []*peer) {
+	for _, p := range wanted {
 		if err := p.prepare(ctx, l, p); err != nil {
-			l.gone = append(l.gone, fmt.Sprintf("%s: %v", p.name, err))
+			l.gone = append(l.gone, p.name+": "+withoutPaths(firstLine(err.Error())))
 			fmt.Fprintf(l.log, "missing: %s: %v\n", p.name, err)
 			continue
 		}
@@ -147,8 +267,24 @@ func (l *lab) findPeers(ctx context.Context) {
 	}
 }
 
-// write writes a file of the report.
+// tryGivenPeers starts each broker of -broker once, so that a wrong command line or configuration
+// ends the program, and does not become a page of failed runs.
+func (l *lab) tryGivenPeers(ctx context.Context) error {
+	for _, p := range l.peers[len(l.peers)-len(l.given):] {
+		r, err := l.start(ctx, p, 0)
+		if err != nil {
+			return err
+		}
+		r.halt()
+	}
+	return nil
+}
+
+// write writes a file of the report. If -only has selected nothing, it leaves the file as it is.
 func (l *lab) write(name, text string) error {
+	if !l.matched {
+		return nil
+	}
 	path := filepath.Join(l.out, name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -22,8 +23,10 @@ type peer struct {
 	// prepare finds or builds the broker, and sets version.
 	prepare func(ctx context.Context, l *lab, p *peer) error
 	// command returns the command line and the environment to start the broker in its own folder.
-	command func(l *lab, p *peer, dir string, port int) (args, env []string, err error)
+	command func(p *peer, at *placeholders) (args, env []string, err error)
 	binary  string
+	can     features // what its configuration supports
+	sync    string   // the value of persistence_sync, which only Unio has
 	// kept says that the broker is started only once, because it starts slowly. SIGSTOP halts it
 	// while other brokers are measured.
 	kept bool
@@ -31,24 +34,37 @@ type peer struct {
 	stop func(r *running) // cleans up after the broker has ended; may be nil
 }
 
+// label returns the broker's name, and for Unio also its persistence_sync.
+func (p *peer) label() string { return strings.TrimSpace(p.name + " " + p.sync) }
+
+// withSync returns a copy of Unio with another persistence_sync.
+func (p *peer) withSync(sync string) *peer {
+	c := *p
+	c.sync = sync
+	return &c
+}
+
 // running is a running broker.
 type running struct {
 	*testenv.Process
-	addr string
-	dir  string
-	log  testenv.Buffer // both outputs
-	pid  int
-	peer *peer
+	addr    string
+	dir     string
+	log     testenv.Buffer // both outputs
+	pid     int
+	peer    *peer
+	needs   features
+	startup time.Duration // how long it took until it accepted connections
 }
 
 const (
 	startTimeout = 60 * time.Second
 	stopTimeout  = 15 * time.Second
+	pollInterval = 10 * time.Millisecond
 )
 
 // start starts a broker, or continues one that is kept. It returns when the broker accepts
 // connections.
-func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
+func (l *lab) start(ctx context.Context, p *peer, needs features) (*running, error) {
 	if p.life != nil {
 		return p.life, proceed(p.life.Cmd.Process)
 	}
@@ -56,18 +72,26 @@ func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
 	if err != nil {
 		return nil, err
 	}
-	port, err := l.ports.Free()
+	return l.launch(ctx, p, dir, needs)
+}
+
+// launch starts a broker in a folder, which may have the data of an earlier process.
+func (l *lab) launch(ctx context.Context, p *peer, dir string, needs features) (*running, error) {
+	at, err := l.placeholders(dir, needs)
 	if err != nil {
 		return nil, err
 	}
-	args, env, err := p.command(l, p, dir, port)
+	args, env, err := p.command(p, at)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.name, err)
 	}
-	r := &running{dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), peer: p}
+	r := &running{
+		dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(at.Port)), peer: p, needs: needs,
+	}
 	cmd := exec.Command("taskset", append([]string{"-c", strconv.Itoa(l.brokerCore)}, args...)...)
 	cmd.Env, cmd.Dir = append(os.Environ(), env...), dir
 	cmd.Stdout, cmd.Stderr = &r.log, &r.log
+	began := time.Now()
 	if r.Process, err = testenv.Launch(cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.name, err)
 	}
@@ -76,6 +100,7 @@ func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
 		r.end()
 		return nil, fmt.Errorf("start %s: %w\n%s", p.name, err, &r.log)
 	}
+	r.startup = time.Since(began)
 	if p.kept {
 		p.life = r
 	}
@@ -84,8 +109,7 @@ func (l *lab) start(ctx context.Context, p *peer) (*running, error) {
 
 // ready waits until the broker accepts connections.
 func (r *running) ready(ctx context.Context) error {
-	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(
-		50 * time.Millisecond) {
+	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(pollInterval) {
 		if nc, err := net.Dial("tcp", r.addr); err == nil {
 			return nc.Close()
 		}
@@ -100,6 +124,17 @@ func (r *running) ready(ctx context.Context) error {
 	return fmt.Errorf("it does not listen on %s after %v", r.addr, startTimeout)
 }
 
+// target returns the arguments with which unio bench reaches the broker.
+func (r *running) target() []string {
+	switch {
+	case r.needs.has(withTLS):
+		return []string{"--broker", "mqtts://" + r.addr, "--cafile", filepath.Join(r.dir, pemFile)}
+	case r.needs.has(withWebSocket):
+		return []string{"--broker", "ws://" + r.addr}
+	}
+	return []string{"--broker", r.addr}
+}
+
 // halt ends a broker. If the broker is kept, halt only pauses it.
 func (r *running) halt() {
 	if r.peer.life == r {
@@ -112,8 +147,10 @@ func (r *running) halt() {
 // end ends the broker and removes its folder.
 func (r *running) end() {
 	_ = proceed(r.Cmd.Process)
-	_ = r.Stop() // the measurement does not depend on the status
-	if r.peer.stop != nil {
+	if r.peer.stop == nil {
+		r.Kill() // An orderly end would take time to save data that nothing reads.
+	} else {
+		_ = r.Stop() // the measurement does not depend on the status
 		r.peer.stop(r)
 	}
 	os.RemoveAll(r.dir)

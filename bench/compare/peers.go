@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -22,41 +21,33 @@ func allPeers() []*peer {
 	return []*peer{unioPeer(), mosquittoPeer(), mochiPeer(), natsPeer(), aedesPeer(), rabbitPeer()}
 }
 
-// conf writes the configuration file for Unio and Mosquitto, and returns its path.
-func conf(dir string, port int, more ...string) (string, error) {
-	who, err := user.Current()
-	if err != nil {
-		return "", err
-	}
-	lines := append([]string{
-		fmt.Sprintf("listener %d 127.0.0.1", port), "allow_anonymous true", "max_queued_messages 0",
-		"set_tcp_nodelay true",
-		"log_type error", "user " + who.Username,
-	}, more...)
-	return configFile(dir, "broker.conf", strings.Join(lines, "\n")+"\n")
-}
+// unioOptions are the lines that Unio gets in addition to mosquitto.conf. They remove limits that
+// Mosquitto does not have.
+const unioOptions = "max_subscriptions 0\nmax_shared_subscriptions 0\n" +
+	"admin_listener off\nadmin_listener {{.SparePort}}\n"
 
 func unioPeer() *peer {
 	return &peer{
-		name:  "unio",
-		setup: "`max_queued_messages 0`, `max_subscriptions 0`, `set_tcp_nodelay true`; persistence off, as by default",
-		prepare: func(ctx context.Context, l *lab, p *peer) error {
-			p.binary = l.unio
-			out, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty").Output()
-			p.version = strings.TrimSpace(string(out))
-			return err
+		name: "unio", can: featuresOf(mosquittoConf), sync: syncAlways,
+		setup: "`max_queued_messages 0`, `max_subscriptions 0`, `set_tcp_nodelay true`; " +
+			"persistence only where a row says so",
+		prepare: func(_ context.Context, l *lab, p *peer) error {
+			p.binary, p.version = l.unio, l.results.Version
+			return nil
 		},
-		command: func(_ *lab, p *peer, dir string, port int) ([]string, []string, error) {
-			// Mosquitto has no such limits
-			file, err := conf(dir, port, "max_subscriptions 0", "max_shared_subscriptions 0")
-			return []string{p.binary, "-c", file}, nil, err
+		command: func(p *peer, at *placeholders) ([]string, []string, error) {
+			config := mosquittoConf + unioOptions
+			if at.Persistence {
+				config += "persistence_sync " + p.sync + "\n"
+			}
+			return []string{p.binary, "-c", at.Config}, nil, writeConfig(config, at)
 		},
 	}
 }
 
 func mosquittoPeer() *peer {
 	return &peer{
-		name: "mosquitto", setup: "the same file as Unio's",
+		name: "mosquitto", setup: sameFile, can: featuresOf(mosquittoConf),
 		prepare: func(ctx context.Context, _ *lab, p *peer) error {
 			for _, path := range []string{"/usr/sbin/mosquitto", "/usr/local/sbin/mosquitto"} {
 				if _, err := os.Stat(path); err == nil {
@@ -72,9 +63,8 @@ func mosquittoPeer() *peer {
 			p.version = strings.TrimPrefix(first, "mosquitto version ")
 			return nil
 		},
-		command: func(_ *lab, p *peer, dir string, port int) ([]string, []string, error) {
-			file, err := conf(dir, port)
-			return []string{p.binary, "-c", file}, nil, err
+		command: func(p *peer, at *placeholders) ([]string, []string, error) {
+			return []string{p.binary, "-c", at.Config}, nil, writeConfig(mosquittoConf, at)
 		},
 	}
 }
@@ -101,8 +91,8 @@ func mochiPeer() *peer {
 		prepare: func(ctx context.Context, l *lab, p *peer) error {
 			return buildPeer(ctx, l, p, "./mochi", module)
 		},
-		command: func(_ *lab, p *peer, _ string, port int) ([]string, []string, error) {
-			return []string{p.binary, fmt.Sprintf("127.0.0.1:%d", port)}, nil, nil
+		command: func(p *peer, at *placeholders) ([]string, []string, error) {
+			return []string{p.binary, fmt.Sprintf("127.0.0.1:%d", at.Port)}, nil, nil
 		},
 	}
 }
@@ -115,19 +105,15 @@ func natsPeer() *peer {
 		prepare: func(ctx context.Context, l *lab, p *peer) error {
 			return buildPeer(ctx, l, p, module, module)
 		},
-		command: func(l *lab, p *peer, dir string, port int) ([]string, []string, error) {
-			clients, err := l.ports.Free()
-			if err != nil {
-				return nil, nil, err
-			}
-			file, err := configFile(dir, "nats.conf", fmt.Sprintf(`
+		command: func(p *peer, at *placeholders) ([]string, []string, error) {
+			file, err := configFile(at.Dir, "nats.conf", fmt.Sprintf(`
 				server_name: bench
 				listen: "127.0.0.1:%d"
 				jetstream { store_dir: %q, max_memory_store: 4GB, max_file_store: 20GB }
 				mqtt { listen: "127.0.0.1:%d", max_ack_pending: 65535 }
 				write_deadline: "60s"
 				max_pending: 1GB
-			`, clients, filepath.Join(dir, "data"), port))
+			`, at.SparePort, filepath.Join(at.Dir, "data"), at.Port))
 			return []string{p.binary, "-c", file}, nil, err
 		},
 	}
@@ -154,8 +140,8 @@ func aedesPeer() *peer {
 			p.version = npmVersion(ctx, folder)
 			return err
 		},
-		command: func(_ *lab, p *peer, _ string, port int) ([]string, []string, error) {
-			return []string{"node", p.binary, "127.0.0.1", strconv.Itoa(port)}, nil, nil
+		command: func(p *peer, at *placeholders) ([]string, []string, error) {
+			return []string{"node", p.binary, "127.0.0.1", strconv.Itoa(at.Port)}, nil, nil
 		},
 	}
 }
@@ -175,17 +161,17 @@ func rabbitPeer() *peer {
 		name: "rabbitmq", kept: true,
 		setup: "MQTT plugin, one listener, `prefetch` 65,535. It takes long to start, so it is " +
 			"started once, halted while others are measured, and measured in one round only",
-		prepare: func(ctx context.Context, _ *lab, p *peer) error {
+		prepare: func(ctx context.Context, l *lab, p *peer) error {
 			if _, err := os.Stat(server); err != nil {
 				return fmt.Errorf("%w: apt-get install rabbitmq-server", errMissing)
 			}
+			p.command = l.rabbitCommand
 			p.binary = server
 			out, err := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${Version}",
 				"rabbitmq-server").Output()
 			p.version = string(out)
 			return err
 		},
-		command: rabbitCommand,
 		stop: func(r *running) { // the port mapper epmd still runs after RabbitMQ has ended
 			cmd := exec.Command("epmd", "-kill")
 			cmd.Env = r.Cmd.Env
@@ -194,12 +180,9 @@ func rabbitPeer() *peer {
 	}
 }
 
-func rabbitCommand(l *lab, p *peer, dir string, port int) (args, env []string, err error) {
+func (l *lab) rabbitCommand(p *peer, at *placeholders) (args, env []string, err error) {
+	dir, port, distribution := at.Dir, at.Port, at.SparePort
 	mapper, err := l.ports.Free()
-	if err != nil {
-		return nil, nil, err
-	}
-	distribution, err := l.ports.Free()
 	if err != nil {
 		return nil, nil, err
 	}

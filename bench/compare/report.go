@@ -6,95 +6,65 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// line is one line of the table: a metric of a scenario, with the median for each broker.
+// line is one line of a table: a metric of a scenario, with the figure of each broker.
 type line struct {
 	scenario string
 	metric   metric
 	medians  map[string]float64
 }
 
-// compare runs all scenarios and writes the report.
+// compare runs the scenarios of README.md, and writes this page with its charts.
 func (l *lab) compare(ctx context.Context) error {
-	all := slices.DeleteFunc(scenarios(l.quick), func(s scenario) bool {
-		return !strings.Contains(s.name, l.only)
-	})
-	if len(all) == 0 {
-		return fmt.Errorf("no scenario has %q in its name", l.only)
+	all := scenarios(l.quick)
+	if err := l.measureAll(ctx, all, l.peers); err != nil {
+		return err
 	}
-	outcomes := make([]map[string][]outcome, len(all))
-	for round := range l.rounds {
-		for i := range all {
-			if outcomes[i] == nil {
-				outcomes[i] = map[string][]outcome{}
-			}
-			s := all[i].in(round)
-			for _, p := range l.peers {
-				if len(s.metrics) == 0 {
-					break
-				}
-				if p.kept && round > 0 {
-					continue // a kept broker is slow in everything, so one round is enough
-				}
-				o := l.measure(ctx, p, &s)
-				if ctx.Err() != nil {
-					return ctx.Err()
-				}
-				outcomes[i][p.name] = append(outcomes[i][p.name], o)
-				l.tell(round, &s, p, o)
-			}
+	lines := l.lines(all)
+	for _, c := range []struct{ name, title string }{
+		{chartCPU, "The broker's CPU time in microseconds: less is better"},
+		{chartLatency, "Latency in microseconds: less is better"},
+		{chartMemory, "The broker's memory in bytes: less is better"},
+	} {
+		err := l.write(c.name+".svg", barChart(c.title, namesOf(l.peers), chosen(lines, c.name)))
+		if err != nil {
+			return err
 		}
 	}
+	return l.write("README.md", l.markdown())
+}
+
+// lines returns the lines of those scenarios that were measured.
+func (l *lab) lines(all []scenario) []line {
 	var lines []line
-	var trouble []string
 	for i := range all {
-		for _, p := range l.peers {
-			if t := troubleOf(outcomes[i][p.name]); t != "" {
-				trouble = append(trouble, fmt.Sprintf("%s, %s: %s", p.name, all[i].name, t))
-			}
+		s := &all[i]
+		if !l.isMeasured(s) {
+			continue
 		}
-		for _, m := range all[i].metrics {
-			ln := line{all[i].name, m, map[string]float64{}}
+		for _, m := range s.metrics {
+			ln := line{s.name, m, map[string]float64{}}
 			for _, p := range l.peers {
-				runs := outcomes[i][p.name]
-				if m.chart == chartMemory {
-					runs = runs[:1]
-				}
-				if v, ok := median(runs, m); ok {
+				if v, ok := l.value(s, p, m); ok {
 					ln.medians[p.name] = v
 				}
 			}
 			lines = append(lines, ln)
 		}
 	}
-	for _, c := range []struct{ name, title string }{
-		{chartCPU, "The broker's CPU time in microseconds: less is better"},
-		{chartLatency, "Latency in microseconds: less is better"},
-		{chartMemory, "The broker's memory in bytes: less is better"},
-	} {
-		err := l.write(c.name+".svg", barChart(c.title, l.names(), chosen(lines, c.name)))
-		if err != nil {
-			return err
-		}
-	}
-	return l.write("README.md", l.markdown(lines, trouble))
+	return lines
 }
 
-// tell writes a line with the progress.
-func (l *lab) tell(round int, s *scenario, p *peer, o outcome) {
-	fmt.Fprintf(l.log, "round %d  %-55s %-10s", round+1, s.name, p.name)
-	if o.err != nil {
-		fmt.Fprintf(l.log, "  %s\n", firstLine(o.err.Error()))
-		return
-	}
-	for _, m := range s.metrics {
-		fmt.Fprintf(l.log, "  %s %s %s", m.name, figure(m.of(o.report)), m.unit)
-	}
-	fmt.Fprintln(l.log)
-}
+// folders matches the folders of an absolute path, and the character before them.
+var folders = regexp.MustCompile("(^|[\\s\"'`(=])(/[^\\s/]+)+/")
+
+// withoutPaths shortens the absolute paths in a text to their last elements, so that a page does
+// not show the folders of this machine.
+func withoutPaths(text string) string { return folders.ReplaceAllString(text, "$1") }
 
 func firstLine(s string) string {
 	first, _, _ := strings.Cut(s, "\n")
@@ -123,7 +93,7 @@ func median(all []outcome, m metric) (float64, bool) { return medianOf(valuesOf(
 func valuesOf(all []outcome, m metric) (values []float64) {
 	for _, o := range all {
 		if o.err == nil {
-			if v := m.of(o.report); v > 0 {
+			if v := m.of(o.report); v > 0 || m.countsFaults {
 				// 0 means that the time was too short for the clock, or that nothing was measured
 				values = append(values, v)
 			}
@@ -141,9 +111,9 @@ func medianOf(values []float64) (float64, bool) {
 	return (values[(n-1)/2] + values[n/2]) / 2, true
 }
 
-func (l *lab) names() []string {
-	names := make([]string, len(l.peers))
-	for i, p := range l.peers {
+func namesOf(peers []*peer) []string {
+	names := make([]string, len(peers))
+	for i, p := range peers {
 		names[i] = p.name
 	}
 	return names
@@ -174,10 +144,13 @@ const marker = "<!-- make compare writes the rest of this page -->\n"
 
 const methodText = "\n## Method\n\n`make compare` starts each broker anew for each run of [unio " +
 	"bench](../bench.md). Figures are\nmedians, and lower is better. The last column is the best " +
-	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), or one " +
-	"too short to measure. Only Unio and Mosquitto run\nwith WebSocket and TLS. TLS is 1.3 with a " +
-	"P-256 key; the load generator offers X25519MLKEM768.\nMemory is from the first round. " +
-	"A flooding publisher shares the load's core, with `SCHED_IDLE`.\n\n"
+	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), one too " +
+	"short to measure, or one that the broker's configuration\ndoes not support. A run fails if a message is lost, reordered, or duplicated at QoS 0 or 2.\n" +
+	"TLS is 1.3 with a " +
+	"P-256 key; the load generator offers X25519MLKEM768. Memory is from\none run, of all brokers " +
+	"at the same time. A flooding publisher shares the load's core, with `SCHED_IDLE`.\nThe row " +
+	"of `unio pub` compares it with the installed `mosquitto_pub`; both publish to Unio. The long " +
+	"loads\nare the reconnect storm and the cases of the Open MQTT Benchmark Suite.\n\n"
 
 const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
 	"pair is a publisher and its subscriber.\n\n"
@@ -194,37 +167,30 @@ func (l *lab) summary() string {
 	return "# Benchmarks\n\n"
 }
 
-// markdown returns the report.
-func (l *lab) markdown(lines []line, trouble []string) string {
+// markdown returns README.md.
+func (l *lab) markdown() string {
 	var b strings.Builder
 	b.WriteString(l.summary() + marker + methodText + l.machine() + "\n" + l.brokers())
-	if i := slices.IndexFunc(lines, func(ln line) bool {
-		return ln.scenario == firstBatched
-	}); i > 0 {
-		b.WriteString(fleetText + l.table(lines[:i]) + batchedText + l.table(lines[i:]))
-	} else { // -only has selected a part
-		b.WriteString("\n" + l.table(lines))
+	for _, s := range sections(l.quick) {
+		if lines := l.lines(s.scenarios); len(lines) > 0 {
+			b.WriteString(s.text + l.table(lines))
+		}
 	}
+	all := scenarios(l.quick)
 	b.WriteString("\n![CPU time](cpu.svg)\n\n![Latency](latency.svg)\n\n![Memory](memory.svg)\n")
-	b.WriteString("\n## Rows that Unio loses\n\n" + losses(lines) + "\n## Failed runs\n\n")
-	if len(trouble) == 0 {
-		b.WriteString("None: no message was lost, duplicated at QoS 0 or 2, or reordered.\n")
-	}
-	for _, t := range trouble {
-		fmt.Fprintf(&b, "- %s\n", t)
-	}
+	b.WriteString("\n## Rows that Unio loses\n\n" + losses(l.lines(all)) + l.failures(all, l.peers))
 	return b.String()
 }
 
 func (l *lab) table(lines []line) string {
 	var b strings.Builder
-	b.WriteString("| scenario | figure | " + strings.Join(l.names(), " | ") +
+	b.WriteString("| scenario | figure | " + strings.Join(namesOf(l.peers), " | ") +
 		" | best other / Unio |\n|---|---|" + strings.Repeat("--:|", len(l.peers)+1) + "\n")
 	for _, ln := range lines {
 		fmt.Fprintf(&b, "| %s | %s, %s |", ln.scenario, ln.metric.name, ln.metric.unit)
 		for _, p := range l.peers {
 			if v, ok := ln.medians[p.name]; ok {
-				fmt.Fprintf(&b, " %s |", figure(v))
+				fmt.Fprintf(&b, " %s |", ln.metric.format(v))
 			} else {
 				b.WriteString(" - |")
 			}
@@ -241,7 +207,7 @@ func (l *lab) table(lines []line) string {
 // best returns the best broker besides Unio, and its figure as a multiple of Unio's.
 func (ln *line) best() (name string, ratio float64, ok bool) {
 	ours, have := ln.medians["unio"]
-	if !have {
+	if !have || ln.metric.countsFaults {
 		return "", 0, false
 	}
 	for other, v := range ln.medians {

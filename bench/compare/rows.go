@@ -1,59 +1,179 @@
 package main
 
 import (
-	"crypto/x509"
+	"context"
 	"fmt"
-	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/bench"
-	"github.com/uniomq/unio/internal/transport/pki"
 )
 
-// flood is a publisher that sends as fast as it can.
-const flood = "fan-out --subscribers 1 --for 1h --warmup 0"
+// section is a table of README.md, with the text above it.
+type section struct {
+	text      string
+	scenarios []scenario
+}
+
+func sections(quick bool) []section {
+	// many is the number of filters, retained messages and queued messages
+	many, idle := 100_000, 5000
+	if quick {
+		many, idle = 5000, 1000
+	}
+	return []section{
+		{fleetText, slices.Concat(fleetScenarios(idle), latencyScenarios(), layerScenarios(idle))},
+		{batchedText, slices.Concat(batchedScenarios(many), sizeScenarios())},
+		{stormText, []scenario{stormScenario(quick)}},
+		{suiteText, suiteScenarios(quick)},
+	}
+}
+
+// scenarios returns the scenarios of README.md.
+func scenarios(quick bool) []scenario {
+	var all []scenario
+	for _, s := range sections(quick) {
+		all = append(all, s.scenarios...)
+	}
+	return all
+}
+
+// timed returns a scenario that runs for a time.
+func timed(name, load string, metrics ...metric) scenario {
+	return scenario{name: name, args: args(load), timed: true, metrics: metrics}
+}
+
+// The metrics of most scenarios.
+var (
+	perMessage = cpu("per message", "publish")
+	p99Latency = latency("p99 latency", "publish")
+)
+
+func fleetScenarios(idle int) []scenario {
+	return []scenario{
+		timed("1000 pairs, 5 messages/s each, QoS 0", "one-to-one --pairs 1000 --rate 5000",
+			perMessage, p99Latency),
+		timed("100 pairs, 10 messages/s each, QoS 1", "one-to-one -q 1 --rate 1000", p99Latency),
+		rateScenario(1000),
+		timed("200 pairs, one message in flight each, QoS 0", "one-to-one --pairs 200 --window 1",
+			perMessage),
+		timed("1000 publishers to a shared group of one, QoS 0", "shared --subscribers 1",
+			perMessage),
+		timed("1000 publishers to a shared group of one, QoS 1", "shared --subscribers 1 -q 1",
+			perMessage),
+		{
+			name: grouped(idle) + " idle connections with a subscription each",
+			args: args("idle --connections " + strconv.Itoa(idle)), settle: "--for",
+			metrics: []metric{
+				memory("per connection, after 12 seconds", "hold"),
+				cpu("to connect and subscribe", "connect"),
+			},
+		},
+		timed("connect and disconnect", "connect",
+			cpu("per connection", "connect"), latency("p99 time to CONNACK", "connect")),
+		{
+			name: "one message by unio pub, or by mosquitto_pub", run: (*lab).publishOnce,
+			by: func(p *peer) bool { return p.name == "unio" || p.name == "mosquitto" },
+			metrics: []metric{{name: "per call", unit: "ms", of: func(r *bench.Report) float64 {
+				return phaseOf(r, "publish").Seconds * 1000
+			}}},
+		},
+	}
+}
+
+// publishOnce measures how long a call of a broker's command for publishing takes, in the loop of a
+// script. The broker is Unio for both commands.
+func (l *lab) publishOnce(ctx context.Context, p *peer) (*bench.Report, error) {
+	const calls = 20
+	r, err := l.start(ctx, l.peers[0], 0)
+	if err != nil {
+		return nil, err
+	}
+	defer r.halt()
+	command := []string{"mosquitto_pub"}
+	if p.name == "unio" {
+		command = []string{p.binary, "pub"}
+	}
+	host, port, _ := strings.Cut(r.addr, ":")
+	command = append(command, "-h", host, "-p", port, "-t", "once", "-m", "on")
+	c := newPrograms(ctx, l, port)
+	defer c.stopAll()
+	began := time.Now()
+	loop := []string{"-ec", strings.Repeat(`"$@";`, calls), "sh"}
+	script, err := c.start(nil, nil, "sh", append(loop, command...)...)
+	if err != nil {
+		return nil, err
+	}
+	err = c.wait(script)
+	return reportOf(bench.Phase{Seconds: time.Since(began).Seconds() / calls}), err
+}
 
 func latencyScenarios() (all []scenario) {
-	p99 := latency("p99 latency", "publish")
-	p50 := metric{name: "p50 latency", unit: "us", of: func(r *bench.Report) float64 {
-		if l := phaseOf(r, "publish").Latency; l != nil {
-			return l.P50
-		}
-		return 0
-	}}
+	p50 := delay("p50 latency", func(l *bench.Latency) float64 { return l.P50 })
 	for _, qos := range []string{"0", "1"} {
-		all = append(all, scenario{
-			name: "100 pairs, 100 messages/s each, QoS " + qos, timed: true,
-			args: args("one-to-one --rate 10000 -q " + qos), metrics: []metric{p50, p99},
-		})
+		all = append(all, timed("100 pairs, 100 messages/s each, QoS "+qos,
+			"one-to-one --rate 10000 -q "+qos, perMessage, p50, p99Latency))
 	}
-	alone := scenario{
-		name: "10 pairs, 50 messages/s each, QoS 1", timed: true,
-		args: args("one-to-one --pairs 10 -q 1 --rate 500"), metrics: []metric{p99},
-	}
-	bystander := alone
-	bystander.name, bystander.beside = alone.name+", beside a flooding publisher", flood
-	return append(all, alone, bystander)
+	return append(all,
+		noNeighbour.bystander(), floodingNeighbour.bystander(), floodedNeighbour.bystander())
 }
 
 func layerScenarios(idle int) []scenario {
-	connect := func(name, scheme, more string) scenario {
+	connect := func(name string, layer features, more string) scenario {
 		return scenario{
 			name: "connect and disconnect, " + name, args: args("connect " + more), timed: true,
-			setup: setup{scheme: scheme}, metrics: []metric{cpu("per connection", "connect")},
+			needs: layer, metrics: []metric{cpu("per connection", "connect")},
 		}
 	}
-	hold := func(name, scheme string) scenario {
+	hold := func(name string, layer features) scenario {
 		return scenario{
-			name: grouped(idle) + " idle connections, " + name, setup: setup{scheme: scheme},
-			args:    args("idle --for 12s --connections " + strconv.Itoa(idle)),
+			name: grouped(idle) + " idle connections, " + name, needs: layer,
+			args: args("idle --connections " + strconv.Itoa(idle)), settle: "--for",
 			metrics: []metric{memory("per connection, after 12 seconds", "hold")},
 		}
 	}
 	return []scenario{
-		connect("WebSocket", "ws", ""), connect("TLS", "mqtts", ""),
-		connect("resumed TLS", "mqtts", "--resume"), hold("WebSocket", "ws"), hold("TLS", "mqtts"),
+		connect("WebSocket", withWebSocket, ""), connect("TLS", withTLS, ""),
+		connect("resumed TLS", withTLS, "--resume"),
+		hold("WebSocket", withWebSocket), hold("TLS", withTLS),
+	}
+}
+
+func batchedScenarios(many int) []scenario {
+	offline := args("offline -q 1 -n " + strconv.Itoa(many))
+	queueAndDrain := []metric{cpu("to queue", "queue"), cpu("to drain", "drain")}
+	return []scenario{
+		timed("one-to-one QoS 0, 16 bytes, windows of 20", "one-to-one --size 16", perMessage),
+		timed("one-to-one QoS 1, 64 bytes, windows of 20", "one-to-one -q 1", perMessage),
+		timed("one-to-one QoS 2, 64 bytes, windows of 20", "one-to-one -q 2", perMessage),
+		timed("fan-out 1 to 1000, QoS 0", "fan-out", perMessage),
+		timed("fan-out 1 to 1000, QoS 1", "fan-out -q 1", perMessage),
+		{
+			name: grouped(many) + " filters, exact and wildcard", timed: true,
+			args: args("wildcards --filters " + strconv.Itoa(many)), settle: "--settle",
+			metrics: []metric{
+				perMessage, cpu("per subscription", "subscribe"),
+				memory("per filter, after 12 seconds", "subscribe"),
+			},
+		},
+		{
+			name: grouped(many) + " retained messages",
+			args: args("retained -n " + strconv.Itoa(many)), settle: "--settle",
+			metrics: []metric{
+				cpu("to store", "store"), cpu("to send", "send"),
+				memory("per message, after 12 seconds", "store"),
+			},
+		},
+		{
+			name: "offline queues, " + grouped(many) + " messages QoS 1", args: offline,
+			metrics: queueAndDrain,
+		},
+		{
+			name: "offline queues, synced to disk by Unio only", args: offline, stored: true,
+			metrics: queueAndDrain,
+		},
 	}
 }
 
@@ -67,52 +187,10 @@ func sizeScenarios() (all []scenario) {
 		{"256 KiB", 256 << 10, 4},
 		{"1 MB", 1e6, 4},
 	} {
-		all = append(all, scenario{
-			name: fmt.Sprintf("10 pairs QoS 1, %s, windows of %d", s.name, s.window), timed: true,
-			args: args(
-				fmt.Sprintf("one-to-one -q 1 --pairs 10 --size %d --window %d", s.size, s.window)),
-			metrics: []metric{cpu("per message", "publish")},
-		})
+		all = append(all, timed(
+			fmt.Sprintf("10 pairs QoS 1, %s, windows of %d", s.name, s.window),
+			fmt.Sprintf("one-to-one -q 1 --pairs 10 --size %d --window %d", s.size, s.window),
+			perMessage))
 	}
 	return all
-}
-
-// pemFile has a broker's certificate and key, in its folder.
-const pemFile = "broker.pem"
-
-// layered returns Unio or Mosquitto with WebSocket or TLS on its listener.
-func layered(p *peer, scheme string) *peer {
-	c := *p
-	c.command = func(_ *lab, p *peer, dir string, port int) ([]string, []string, error) {
-		pem, err := certificate(dir)
-		if err != nil {
-			return nil, nil, err
-		}
-		more := []string{"certfile " + pem, "keyfile " + pem}
-		if scheme == "ws" {
-			// Mosquitto does not start with only a WebSocket listener
-			more = []string{
-				"protocol websockets", "socket_domain ipv4",
-				"listener 0 " + dir + "/socket",
-			}
-		}
-		file, err := conf(dir, port, more...)
-		return []string{p.binary, "-c", file}, nil, err
-	}
-	return &c
-}
-
-// certificate writes pemFile with a P-256 key, and returns its path.
-func certificate(dir string) (string, error) {
-	pair, err := pki.Issue(&x509.Certificate{
-		IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: time.Now().AddDate(1, 0, 0),
-	}, nil, nil)
-	if err != nil {
-		return "", err
-	}
-	key, err := pair.KeyPEM()
-	if err != nil {
-		return "", err
-	}
-	return configFile(dir, pemFile, string(pair.CertPEM())+string(key))
 }

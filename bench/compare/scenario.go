@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,33 +20,42 @@ type metric struct {
 	unit  string
 	chart string // the chart that shows it
 	of    func(r *bench.Report) float64
+	// countsFaults says that 0 is a result, and that the figure is that of the worst round.
+	countsFaults bool
 }
 
-// scenario is a run of unio bench.
-type scenario struct {
-	name  string
-	args  []string
-	timed bool // runs for a time, see lab.duration, and not for a number of messages
-	setup
-	metrics []metric
-}
-
-// setup is what a scenario needs beyond a plain listener.
-type setup struct {
-	stored bool   // Unio stores the data on the disk, and syncs it
-	scheme string // "ws" or "mqtts"; empty: plain TCP
-	beside string // another run of unio bench at the same time
-}
-
-// in returns the scenario as it runs in a round. Memory takes long to settle, and does not depend
-// on the machine's noise, so only the first round measures it.
-func (s scenario) in(round int) scenario {
-	if i := slices.Index(s.args, "12s"); round > 0 && i > 0 {
-		s.args = slices.Delete(slices.Clone(s.args), i-1, i+1)
-		s.metrics = slices.DeleteFunc(slices.Clone(s.metrics),
-			func(m metric) bool { return m.chart == chartMemory })
+// format returns a value of the metric as text.
+func (m *metric) format(v float64) string {
+	if m.countsFaults {
+		return grouped(int(v))
 	}
-	return s
+	return figure(v)
+}
+
+// scenario is a load, by default a run of unio bench.
+type scenario struct {
+	name    string // is unique among all pages, because it identifies the results
+	args    []string
+	metrics []metric
+
+	timed  bool          // runs for a time, see lab.duration, and not for a number of messages
+	length time.Duration // the time of a timed run, if it is longer than usual
+	repeat repetition
+	// settle is the flag of unio bench that makes it wait before it measures memory.
+	settle string
+
+	needs  features         // A broker without them does not run the scenario.
+	stored bool             // A broker that has persistence uses it.
+	by     func(*peer) bool // selects the brokers that run the scenario; nil: all
+
+	// beside is another run of unio bench at the same time. It must have reached besidePhase.
+	beside, besidePhase string
+	// run replaces the run of unio bench, and starts the broker itself. It may be nil.
+	run func(l *lab, ctx context.Context, p *peer) (*bench.Report, error)
+}
+
+func (s *scenario) appliesTo(p *peer) bool {
+	return p.can.has(s.needs) && (s.by == nil || s.by(p))
 }
 
 // The charts.
@@ -87,125 +95,23 @@ func latency(name, phase string) metric {
 	}}
 }
 
-func args(text string) []string { return strings.Fields(text) }
-
-// firstBatched is the name of the first scenario whose clients send in batches.
-const firstBatched = "one-to-one QoS 0, 16 bytes, windows of 20"
-
-// scenarios returns the scenarios of the comparison: those of a fleet, then the batched ones.
-func scenarios(quick bool) []scenario {
-	// many is the number of filters, retained messages and queued messages
-	many, idle := 100_000, 5000
-	if quick {
-		many, idle = 5000, 1000
-	}
-	fleet := []scenario{
-		{
-			"1000 pairs, 5 messages/s each, QoS 0",
-			args("one-to-one --pairs 1000 --rate 5000"), true,
-			setup{},
-			[]metric{
-				cpu("per message", "publish"),
-				latency("p99 latency", "publish"),
-			},
-		},
-		{
-			"100 pairs, 10 messages/s each, QoS 1", args("one-to-one -q 1 --rate 1000"),
-			true,
-			setup{},
-			[]metric{latency("p99 latency", "publish")},
-		},
-		{
-			"200 pairs, one message in flight each, QoS 0",
-			args("one-to-one --pairs 200 --window 1"), true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{
-			"1000 publishers to a shared group of one, QoS 0", args("shared --subscribers 1"), true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{
-			"1000 publishers to a shared group of one, QoS 1", args("shared --subscribers 1 -q 1"),
-			true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{
-			grouped(idle) + " idle connections with a subscription each",
-			args("idle --for 12s --connections " + strconv.Itoa(idle)), false,
-			setup{},
-			[]metric{
-				memory("per connection, after 12 seconds", "hold"),
-				cpu("to connect and subscribe", "connect"),
-			},
-		},
-		{
-			"connect and disconnect", args("connect"), true,
-			setup{},
-			[]metric{
-				cpu("per connection", "connect"),
-				latency("p99 time to CONNACK", "connect"),
-			},
-		},
-	}
-	batched := []scenario{
-		{
-			firstBatched, args("one-to-one --size 16"), true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{
-			"one-to-one QoS 1, 64 bytes, windows of 20", args("one-to-one -q 1"), true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{
-			"one-to-one QoS 2, 64 bytes, windows of 20", args("one-to-one -q 2"), true,
-			setup{},
-			[]metric{cpu("per message", "publish")},
-		},
-		{"fan-out 1 to 1000, QoS 0", args("fan-out"), true, setup{}, []metric{
-			cpu("per message", "publish"),
-		}},
-		{"fan-out 1 to 1000, QoS 1", args("fan-out -q 1"), true, setup{}, []metric{
-			cpu("per message", "publish"),
-		}},
-		{
-			grouped(many) + " filters, exact and wildcard",
-			args("wildcards --settle 12s --filters " + strconv.Itoa(many)), true,
-			setup{},
-			[]metric{
-				cpu("per message", "publish"),
-				cpu("per subscription", "subscribe"),
-				memory("per filter, after 12 seconds", "subscribe"),
-			},
-		},
-		{
-			grouped(many) + " retained messages",
-			args("retained --settle 12s -n " + strconv.Itoa(many)), false,
-			setup{},
-			[]metric{
-				cpu("to store", "store"), cpu("to send", "send"),
-				memory("per message, after 12 seconds", "store"),
-			},
-		},
-		{
-			"offline queues, " + grouped(many) + " messages QoS 1",
-			args("offline -q 1 -n " + strconv.Itoa(many)), false,
-			setup{},
-			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
-		},
-		{
-			"offline queues, synced to disk by Unio only",
-			args("offline -q 1 -n " + strconv.Itoa(many)), false,
-			setup{stored: true},
-			[]metric{cpu("to queue", "queue"), cpu("to drain", "drain")},
-		},
-	}
-	return slices.Concat(fleet, latencyScenarios(), layerScenarios(idle), batched, sizeScenarios())
+// delay returns a figure of the latency of messages that no chart shows.
+func delay(name string, of func(*bench.Latency) float64) metric {
+	return metric{name: name, unit: "us", of: func(r *bench.Report) float64 {
+		if l := phaseOf(r, "publish").Latency; l != nil {
+			return of(l)
+		}
+		return 0
+	}}
 }
+
+// reportOf returns a report with the figures of a load that is not unio bench.
+func reportOf(publish bench.Phase) *bench.Report {
+	publish.Name = "publish"
+	return &bench.Report{Phases: []bench.Phase{publish}}
+}
+
+func args(text string) []string { return strings.Fields(text) }
 
 // grouped returns a number as text, with commas between groups of three digits.
 func grouped(n int) string {
@@ -224,57 +130,66 @@ type outcome struct {
 
 // measure starts a broker and runs a scenario against it.
 func (l *lab) measure(ctx context.Context, p *peer, s *scenario) outcome {
-	if s.stored && p.name == "unio" {
-		p = persistent(p, "always")
+	if s.run != nil {
+		report, err := s.run(l, ctx, p)
+		return outcome{report, err}
 	}
-	if s.scheme != "" {
-		if p.name != "unio" && p.name != "mosquitto" {
-			return outcome{report: new(bench.Report)}
-		}
-		p = layered(p, s.scheme)
+	needs := s.needs
+	if s.stored {
+		needs |= p.can & withPersistence
 	}
-	r, err := l.start(ctx, p)
+	r, err := l.start(ctx, p, needs)
 	if err != nil {
 		return outcome{err: err}
 	}
 	defer r.halt()
-	a := slices.Clone(s.args)
-	if s.scheme != "" {
-		r.addr = s.scheme + "://" + r.addr
-		a = append(a, "--cafile", filepath.Join(r.dir, pemFile))
-	}
 	if s.beside != "" {
-		end, err := l.background(ctx, r, s.beside, "publish")
+		end, err := l.background(ctx, r, s.beside, s.besidePhase)
 		if err != nil {
 			return outcome{err: err}
 		}
 		defer end()
 	}
+	a := slices.Clone(s.args)
 	if s.timed {
-		a = append(a, "--for", l.duration().String(), "--warmup", (l.duration() / 4).String())
+		a = append(a, "--for", l.duration(s.length).String(), "--warmup", warmUp.String())
 	}
-	report, err := l.load(ctx, r, a)
+	if s.settle != "" {
+		a = append(a, s.settle, l.settleTime().String())
+	}
+	report, err := l.load(ctx, r, a, runTimeout)
 	return outcome{report, err}
 }
 
-// duration returns how long a timed run measures.
-func (l *lab) duration() time.Duration {
+// duration returns how long a timed run measures that asks for at least a length.
+func (l *lab) duration(length time.Duration) time.Duration {
 	if l.quick {
 		return 400 * time.Millisecond
 	}
-	return 1500 * time.Millisecond
+	return max(length, time.Second)
 }
 
-// runTimeout is how long a run may take.
-const runTimeout = 90 * time.Second
+// settleTime returns how long a broker has to free memory before that is measured.
+func (l *lab) settleTime() time.Duration {
+	if l.quick {
+		return time.Second
+	}
+	return 12 * time.Second
+}
+
+const (
+	warmUp     = 200 * time.Millisecond // precedes a timed run
+	runTimeout = 150 * time.Second      // is how long a run may take
+)
 
 // load runs unio bench against a running broker, on the core for the load.
-func (l *lab) load(ctx context.Context, r *running, a []string) (*bench.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, runTimeout)
+func (l *lab) load(
+	ctx context.Context, r *running, a []string, timeout time.Duration,
+) (*bench.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	a = append([]string{"-c", strconv.Itoa(l.loadCore), l.unio, "bench"}, a...)
-	a = append(a, "--broker", r.addr, "--pid", strconv.Itoa(r.pid), "--json", "--quiet",
-		"--patience", "5s")
+	a = slices.Concat([]string{"-c", strconv.Itoa(l.loadCore), l.unio, "bench"}, a, r.target())
+	a = append(a, "--pid", strconv.Itoa(r.pid), "--json", "--quiet", "--patience", "5s")
 	out, err := exec.CommandContext(ctx, "taskset", a...).Output()
 	var report bench.Report
 	if len(out) > 0 {
@@ -286,7 +201,56 @@ func (l *lab) load(ctx context.Context, r *running, a []string) (*bench.Report, 
 		err = errors.New(strings.TrimPrefix(strings.TrimSpace(string(exit.Stderr)), "Error: "))
 	}
 	if ctx.Err() != nil {
-		err = fmt.Errorf("not finished after %v", runTimeout)
+		err = fmt.Errorf("not finished after %v", timeout)
 	}
 	return &report, err
+}
+
+// background starts another unio bench, and waits until it prints the name of a phase. The returned
+// function ends it. It runs with a lower priority than the load that is measured, because both
+// share a core.
+func (l *lab) background(
+	ctx context.Context, r *running, text, phase string,
+) (end func(), err error) {
+	a := append([]string{"-i", "0", "taskset", "-c", strconv.Itoa(l.loadCore), l.unio, "bench"},
+		args(text)...)
+	cmd := exec.CommandContext(ctx, "chrt", append(a, r.target()...)...)
+	progress, err := cmd.StderrPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	end = func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+	seen := make(chan error, 1)
+	go func() {
+		buffer, told := make([]byte, 4096), false
+		for text := ""; ; {
+			n, err := progress.Read(buffer)
+			if text += string(buffer[:n]); !told && strings.Contains(text, phase) {
+				told = true
+				seen <- nil
+			}
+			if err != nil {
+				if !told {
+					seen <- fmt.Errorf("the load beside it ended: %s", strings.TrimSpace(text))
+				}
+				return
+			}
+		}
+	}()
+	select {
+	case err = <-seen:
+	case <-time.After(runTimeout):
+		err = fmt.Errorf("the load beside it is not there after %v", runTimeout)
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return end, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/internal/cli/bench"
 )
@@ -15,7 +16,7 @@ import (
 // trial is a load by one of these tools.
 type trial struct {
 	name, unit string
-	memory     bool // measures the broker's memory, not its CPU time
+	memory     bool // the page also shows the broker's memory
 	stored     bool // Unio stores the data on the disk, and syncs it
 	// run calls begin when the measurement is to begin. It returns how many units, such as messages
 	// or connections, the broker has served since then. Programs that run has started may still run
@@ -74,10 +75,6 @@ func trials(quick bool) []trial {
 		},
 		{
 			name: grouped(many) + " filters by mosquitto_sub -E -c: to subscribe", unit: "filter",
-			run: filters(many),
-		},
-		{
-			name: grouped(many) + " filters by mosquitto_sub -E -c: memory", unit: "filter, bytes",
 			memory: true, run: filters(many),
 		},
 		{
@@ -90,11 +87,10 @@ func trials(quick bool) []trial {
 		},
 		{
 			name: "tsung: 20 clients store " + grouped(many) + " retained messages",
-			unit: "message", run: retain,
+			unit: "message", memory: true, run: retain,
 		},
-		{name: "the same: memory", unit: "message, bytes", memory: true, run: retain},
 		{
-			name: "the same, sent to one mosquitto_sub", unit: "message",
+			name: "these retained messages, sent to one mosquitto_sub", unit: "message",
 			run: prepared(retain, readers(1, many/20*20, "-t", "second/#")),
 		},
 		{
@@ -102,7 +98,7 @@ func trials(quick bool) []trial {
 			unit: "message", stored: true, run: offline(10, lines/2, false),
 		},
 		{
-			name: "the same: drained by mosquitto_sub", unit: "message", stored: true,
+			name: "these sessions, drained by mosquitto_sub", unit: "message", stored: true,
 			run: offline(10, lines/2, true),
 		},
 	}
@@ -111,92 +107,80 @@ func trials(quick bool) []trial {
 const secondText = "# Third-party clients\n\n`make second` measures the broker's CPU time in " +
 	"microseconds, or its memory, under load from\nmosquitto_pub, mosquitto_sub and tsung. These " +
 	"are slower than `unio bench`, so the broker sleeps and\nwakes more often, and the " +
-	"differences shrink. Figures are medians. Below 1 in the last column, Unio loses.\n\n"
+	"differences shrink. Figures are medians. Below 1 in the last column, Unio loses.\nAll of " +
+	"these are long loads.\n\n"
+
+func secondScenarios(quick bool) []scenario {
+	var all []scenario
+	for _, t := range trials(quick) {
+		s := scenario{
+			name: t.name, repeat: longRounds, metrics: []metric{cpu("per "+t.unit, "publish")},
+			run: func(l *lab, ctx context.Context, p *peer) (*bench.Report, error) {
+				return l.try(ctx, p, &t)
+			},
+		}
+		if t.memory {
+			s.metrics = append(s.metrics, memory("per "+t.unit, "publish"))
+		}
+		all = append(all, s)
+	}
+	return all
+}
 
 // secondReport measures all trials, and writes second.md.
 func (l *lab) secondReport(ctx context.Context) error {
-	var b strings.Builder
-	b.WriteString(secondText + l.machine() + "\n" + l.brokers() +
-		"\n| load | per | " + strings.Join(l.names(), " | ") +
-		" | mosquitto / Unio |\n|---|---|" + strings.Repeat("--:|", len(l.peers)+1) + "\n")
-	for _, t := range trials(l.quick) {
-		if !strings.Contains(t.name, l.only) {
-			continue
-		}
-		found := map[string][]float64{}
-		var trouble strings.Builder
-		for round := range l.rounds {
-			for _, p := range l.peers {
-				v, err := l.try(ctx, p, &t)
-				if ctx.Err() != nil {
-					return ctx.Err()
-				}
-				fmt.Fprintf(l.log, "round %d  %-80s %-10s %s  %v\n",
-					round+1, t.name, p.name, figure(v), err)
-				if err != nil {
-					fmt.Fprintf(&trouble, "\n%s: %s\n", p.name, firstLine(err.Error()))
-					continue
-				}
-				found[p.name] = append(found[p.name], v)
-			}
-		}
-		fmt.Fprintf(&b, "| %s | %s |", t.name, t.unit)
-		medians := map[string]float64{}
-		for _, p := range l.peers {
-			v, ok := medianOf(found[p.name])
-			if medians[p.name] = v; ok {
-				fmt.Fprintf(&b, " %s |", figure(v))
-			} else {
-				b.WriteString(" - |")
-			}
-		}
-		if medians["unio"] > 0 && medians["mosquitto"] > 0 {
-			fmt.Fprintf(&b, " %.2f |", medians["mosquitto"]/medians["unio"])
-		} else {
-			b.WriteString(" - |")
-		}
-		b.WriteString("\n")
-		fmt.Fprint(l.log, trouble.String())
+	all := secondScenarios(l.quick)
+	if err := l.measureAll(ctx, all, l.peers); err != nil {
+		return err
 	}
-	return l.write("second.md", b.String())
+	return l.write("second.md", secondText+l.machine()+"\n"+l.brokers()+"\n"+
+		l.table(l.lines(all))+l.failures(all, l.peers))
 }
 
-// try starts a broker and runs one trial. It returns the broker's CPU time in microseconds, or its
-// memory in bytes, for each unit that it has served.
-func (l *lab) try(ctx context.Context, p *peer, t *trial) (float64, error) {
-	if t.stored && p.name == "unio" {
-		p = persistent(p, "always")
+// try starts a broker and runs one trial. It reports the broker's CPU time and memory for each unit
+// that it has served.
+func (l *lab) try(ctx context.Context, p *peer, t *trial) (*bench.Report, error) {
+	var needs features
+	if t.stored {
+		needs = p.can & withPersistence
 	}
-	r, err := l.start(ctx, p)
+	r, err := l.start(ctx, p, needs)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer r.halt()
-	used := func() (float64, error) {
-		if t.memory {
-			n, err := bench.ResidentBytes(r.pid)
-			return float64(n), err
-		}
-		d, err := bench.CPUTime(r.pid)
-		return float64(d.Nanoseconds()) / 1000, err
-	}
 	_, port, _ := strings.Cut(r.addr, ":")
 	c := newPrograms(ctx, l, port)
 	defer c.stopAll()
-	var before float64
+	var before usage
 	served, err := t.run(c, func() (err error) {
-		before, err = used()
+		before, err = usageOf(r.pid)
 		return err
 	})
 	if err != nil {
-		return 0, errors.Join(err, c.Err())
+		return nil, errors.Join(err, c.Err())
 	}
-	after, err := used()
+	after, err := usageOf(r.pid)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if served == 0 {
-		return 0, errors.New("nothing was served")
+		return nil, errors.New("nothing was served")
 	}
-	return (after - before) / float64(served), nil
+	return reportOf(bench.Phase{
+		BrokerMicrosEach: (after.cpu - before.cpu).Seconds() * 1e6 / float64(served),
+		MemoryEach:       float64(after.memory-before.memory) / float64(served),
+	}), nil
+}
+
+// usage is the CPU time that a process has used, and its resident memory in bytes.
+type usage struct {
+	cpu    time.Duration
+	memory int64
+}
+
+func usageOf(pid int) (usage, error) {
+	cpu, cpuErr := bench.CPUTime(pid)
+	memory, memoryErr := bench.ResidentBytes(pid)
+	return usage{cpu, memory}, errors.Join(cpuErr, memoryErr)
 }
