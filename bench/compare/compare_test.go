@@ -148,7 +148,7 @@ func TestPagesHaveTheTextsThatANewRunWrites(t *testing.T) {
 		for _, m := range s.metrics {
 			comparison = append(comparison, "| "+s.name+" | "+m.name+", "+m.unit+" |")
 		}
-		l.results.runs[runID{s.name, "unio", 1}] = outcome{err: errors.New("no /home/me/x.conf")}
+		l.results.runs[runID{s.name, "unio", 1}] = outcome{err: errors.New("no /etc/b/x.conf")}
 		l.results.runs[runID{s.name, "unio", memoryRound}] = took(1, nil)
 	}
 	for name, texts := range map[string][]string{
