@@ -20,6 +20,7 @@ type accepted struct {
 // accept greets the connections of the underlying listener. http.Server gets the errors: it backs
 // off after a temporary one, and ends after any other.
 func (l *Listener) accept() {
+	defer l.greeters.Close()
 	for {
 		nc, err := l.inner.Accept()
 		if err == nil {
@@ -28,7 +29,7 @@ func (l *Listener) accept() {
 				// The underlying listener has used a part of the time.
 				hc.started = earlier.Began()
 			}
-			l.wg.Go(func() { l.greet(hc) })
+			l.greeters.Start(greeting{l, hc})
 			continue
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/stack"
 	"github.com/uniomq/unio/internal/transport/httpfiles"
 )
 
@@ -72,7 +73,8 @@ type Listener struct {
 	ended         chan struct{} // closed when net/http has stopped accepting; err is set before
 	err           error         // why net/http has stopped accepting
 	// the accepting goroutines, and those of connections
-	wg sync.WaitGroup
+	wg       sync.WaitGroup
+	greeters stack.Workers[greeting] // the goroutine of accept waits for them
 }
 
 var _ net.Listener = (*Listener)(nil)
