@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
@@ -98,7 +99,9 @@ func (c *conn) connect(
 	if err := in.takeTicket(); err != nil {
 		return nil, err
 	}
-	var p mqtt.Connect
+	packets := loginPacketPool.Get().(*loginPackets)
+	defer packets.release()
+	p, connack := &packets.connect, &packets.connack
 	frame, err := in.first()
 	if err != nil {
 		return nil, err
@@ -121,17 +124,17 @@ func (c *conn) connect(
 	c.Lock()
 	c.join()
 	c.Unlock()
-	c.reportReceived(&p)
+	c.reportReceived(p)
 	if f := c.b.options.Load().Follower; f != nil {
-		if ended := f.Connect(c.client, &p); ended != nil {
+		followed := *p // the Follower may keep it
+		if ended := f.Connect(c.client, &followed); ended != nil {
 			defer func() { ended(err) }()
 		}
 	}
-	connack := mqtt.Connack{}
-	ctx, cancel := context.WithDeadline(connContext{c}, deadline)
-	defer cancel()
-	if err = cmp.Or(c.accept(&p, &connack), c.unserved()); err == nil {
-		err = c.logIn(ctx, &in, &p, frame, &connack)
+	ctx := &loginContext{parent: connContext{c}, deadline: deadline}
+	defer ctx.end()
+	if err = cmp.Or(c.accept(p, connack), c.unserved()); err == nil {
+		err = c.logIn(ctx, &in, p, frame, connack)
 	}
 	if err == nil {
 		err = c.mayConnect()
@@ -152,7 +155,7 @@ func (c *conn) connect(
 	}
 	if err == nil {
 		c.seen(time.Now())
-		err = c.b.attach(ctx, c, p.CleanStart, &connack, &in)
+		err = c.b.attach(ctx, c, p.CleanStart, connack, &in)
 	}
 	if err != nil {
 		c.refuse(err)
@@ -171,9 +174,22 @@ func (c *conn) connect(
 		c.b.wheel.add(c, c.keepAlive)
 	}
 	if c.claim() != 0 {
-		c.keepConnect(p)
+		c.keepConnect(*p)
 	}
 	return in.p, nil
+}
+
+// loginPackets are the packets of one login. They are large, and of no use after it.
+type loginPackets struct {
+	connect mqtt.Connect
+	connack mqtt.Connack
+}
+
+var loginPacketPool = sync.Pool{New: func() any { return new(loginPackets) }}
+
+func (l *loginPackets) release() {
+	*l = loginPackets{}
+	loginPacketPool.Put(l)
 }
 
 // logIn authenticates the client, and passes it on if another broker has its session. That comes
@@ -340,14 +356,33 @@ func (r *handshakeReader) next() ([]byte, error) {
 
 // read waits for more bytes, and appends them to r.p.
 func (r *handshakeReader) read() error {
-	handshakeRoom := &r.c.b.handshakeRoom
-	if len(r.p) == cap(r.p) {
-		size := max(min(max(firstRead, 2*len(r.p)), int(r.limit)), len(r.p)+maxHeader)
-		if err := handshakeRoom.hold(r.handshakeShare, r.kept+size); err != nil {
-			return err
-		}
-		r.p, r.size = append(make([]byte, 0, size), r.p...), size
+	if len(r.p) < cap(r.p) {
+		return r.fill()
 	}
+	size := max(min(max(firstRead, 2*len(r.p)), int(r.limit)), len(r.p)+maxHeader)
+	if err := r.c.b.handshakeRoom.hold(r.handshakeShare, r.kept+size); err != nil {
+		return err
+	}
+	r.size = size
+	if len(r.p) > 0 {
+		r.p = append(make([]byte, 0, size), r.p...)
+		return r.fill()
+	}
+	// Most CONNECTs are far smaller than the first buffer, so only a copy is kept.
+	buffer := firstReads.Get().(*[firstRead]byte)
+	defer firstReads.Put(buffer)
+	defer clear(buffer[:]) // it may contain a password
+	r.p = buffer[:0:size]
+	err := r.fill()
+	r.p = append([]byte(nil), r.p...)
+	return err
+}
+
+var firstReads = sync.Pool{New: func() any { return new([firstRead]byte) }}
+
+// fill waits for more bytes, and reads them into the free capacity of r.p.
+func (r *handshakeReader) fill() error {
+	handshakeRoom := &r.c.b.handshakeRoom
 	if err := handshakeRoom.owe(r.handshakeShare, true); err != nil {
 		return err
 	}
@@ -580,8 +615,7 @@ func (c *conn) authenticateConnect(
 
 // authError returns err with a reason code: NotAuthorized if err has none. It returns nil for nil.
 func authError(err error) error {
-	var code mqtt.ReasonCode
-	if err == nil || errors.As(err, &code) {
+	if _, hasCode := errors.AsType[mqtt.ReasonCode](err); hasCode || err == nil {
 		return err
 	}
 	return fmt.Errorf("%w: %w", err, mqtt.NotAuthorized)

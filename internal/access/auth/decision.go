@@ -123,7 +123,7 @@ func (l *Listener) link(name string) Backend {
 
 // ask asks the backends in turn until one allows or refuses the client.
 func (l *Listener) ask(ctx context.Context, r *Request) *Decision {
-	d := &Decision{}
+	d := &Decision{Said: make([]Said, 0, len(l.Chain)+1)}
 	for _, b := range l.Chain {
 		answer, err := l.check(ctx, b, r)
 		if d.add(b.Name(), answer, err) {

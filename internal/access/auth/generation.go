@@ -39,7 +39,8 @@ func (l *Listener) complete(gate *Gate) {
 
 func (g *generation) listener(name string) *Listener {
 	if l, ok := g.Listeners[name]; ok {
-		return &l
+		own := l // only this copy is allocated, and only for a listener with settings of its own
+		return &own
 	}
 	return &g.Listener
 }

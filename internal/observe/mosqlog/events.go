@@ -228,11 +228,11 @@ func host(c *broker.Client) string {
 // ending returns the text about the end of a connection, which follows the client's name. If it is
 // empty, nothing is logged.
 func ending(cause error) string {
-	var code mqtt.ReasonCode
+	code, hasCode := errors.AsType[mqtt.ReasonCode](cause)
 	switch {
 	case cause == nil:
 		return "disconnected."
-	case errors.As(cause, &code):
+	case hasCode:
 		return endingOf(code, cause)
 	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF),
 		errors.Is(cause, syscall.ECONNRESET), errors.Is(cause, syscall.EPIPE):
