@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync/atomic"
+	"sync"
 	"syscall"
 	"unsafe"
 )
@@ -32,6 +32,7 @@ func Listen(
 	if s.inherited = noDelay(); s.inherited {
 		_ = raw.Control(func(fd uintptr) { sysNoDelay(int(fd), true) })
 	}
+	s.attempt = s.tryAccept
 	s.local, _ = l.Addr().(*net.TCPAddr)
 	return s, nil
 }
@@ -44,8 +45,16 @@ type socketListener struct {
 	noDelay func() bool
 	// the listening socket has TCP_NODELAY, which connections inherit unless they came before it
 	inherited bool
-	caughtUp  atomic.Bool // those are accepted
 	owner     func(local, remote net.Addr) Addressed
+
+	attempt func(l uintptr) bool // tryAccept; it is made once, so that Accept does not allocate it
+
+	mu       sync.Mutex // held during Accept; guards the fields below
+	caughtUp bool       // the connections from before TCP_NODELAY are accepted
+	// These are the results of tryAccept.
+	fd   int
+	from syscall.RawSockaddrInet6 // also has room for an IPv4 address
+	err  error
 }
 
 // Close closes the listener. An Accept that waits returns an error.
@@ -56,38 +65,43 @@ func (s *socketListener) Close() error {
 // Accept returns a *socket. It makes its system calls without telling Go's scheduler, which would
 // otherwise wake a thread to watch them.
 func (s *socketListener) Accept() (net.Conn, error) {
-	var fd int
-	var from syscall.RawSockaddrInet6 // also has room for an IPv4 address
-	var err error
-	closed := s.raw.Read(func(l uintptr) bool {
-		for {
-			fd, err = sysAccept(l, &from)
-			if !errors.Is(err, syscall.EINTR) && !errors.Is(err, syscall.ECONNABORTED) {
-				empty := errors.Is(err, syscall.EAGAIN)
-				s.caughtUp.CompareAndSwap(false, empty)
-				return !empty
-			}
-		}
-	})
-	if closed != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if closed := s.raw.Read(s.attempt); closed != nil {
 		return nil, &net.OpError{
 			Op: "accept", Net: s.local.Network(), Addr: s.local, Err: net.ErrClosed,
 		}
 	}
+	fd, err := s.fd, s.err
 	if err != nil {
 		return nil, &net.OpError{
 			Op: "accept", Net: s.local.Network(), Addr: s.local,
 			Err: os.NewSyscallError("accept4", err),
 		}
 	}
-	if on := s.noDelay(); on != s.inherited || on && !s.caughtUp.Load() {
+	if on := s.noDelay(); on != s.inherited || on && !s.caughtUp {
 		sysNoDelay(fd, on)
 	}
 	local := s.local
 	if at := (syscall.RawSockaddrInet6{}); local.IP.IsUnspecified() && sysLocal(fd, &at) == nil {
 		local = addrOf(&at)
 	}
-	return &socket{fd: int32(fd), owner: s.owner(local, addrOf(&from))}, nil
+	return &socket{fd: int32(fd), owner: s.owner(local, addrOf(&s.from))}, nil
+}
+
+// tryAccept accepts a connection from the listening socket l. It returns false if none is there.
+func (s *socketListener) tryAccept(l uintptr) bool {
+	for {
+		s.fd, s.err = sysAccept(l, &s.from)
+		switch s.err { //nolint:errorlint // a system call's own value
+		case syscall.EINTR, syscall.ECONNABORTED:
+		case syscall.EAGAIN:
+			s.caughtUp = true
+			return false
+		default:
+			return true
+		}
+	}
 }
 
 // addrOf converts an IPv4 or IPv6 address from the system.

@@ -358,7 +358,11 @@ func (c *Conn) sayGoodbye() {
 	}
 	c.goodbye, c.writing = true, true
 	c.Unlock()
-	layer.TryClose(c.link.sock)
+	if sock, ok := c.link.sock.(corker); ok {
+		sock.farewell(layer)
+	} else {
+		layer.TryClose(c.link.sock)
+	}
 	c.Lock()
 	c.writing = false
 	c.Unlock()

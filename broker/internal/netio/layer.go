@@ -14,6 +14,13 @@ type Layered interface {
 	TryClose(sock io.Writer)
 }
 
+// A corker is a writer for a layer that can save a TCP segment at the end of the connection.
+type corker interface {
+	// farewell calls TryClose of the layer, and ends the sending side of the socket. The layer's
+	// last bytes and the FIN leave together.
+	farewell(layer Layered)
+}
+
 // isDrained reports whether a layer says that it holds no input.
 func isDrained(layer any) bool {
 	d, ok := layer.(interface{ Drained() bool })

@@ -8,8 +8,6 @@ import (
 	"os"
 	"syscall"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/stack"
 )
 
 // runThenRead runs work, which may wait, and then reads again. If the connection has an event loop,
@@ -132,13 +130,26 @@ func (c *Conn) readOnce(t *turn, size int) (work func() error, err error) {
 // not nil, ends the connection.
 func (c *Conn) leaveLoop(work func() error, err error) {
 	c.socket.unwatch()
-	if err != nil {
-		go func() {
-			stack.Grow()
-			c.end(err)
-		}()
-	} else {
-		go c.runThenRead(work)
+	go job{conn: c, work: work, cause: err}.Run()
+}
+
+// A job is something that an event loop leaves to a goroutine, because it may wait. Without work
+// and without a cause, it is the owner's Begin.
+type job struct {
+	conn  *Conn
+	work  func() error // from Owner.Received
+	cause error        // the connection must end
+}
+
+// Run implements stack.Job.
+func (j job) Run() {
+	switch c := j.conn; {
+	case j.cause != nil:
+		c.end(j.cause)
+	case j.work != nil:
+		c.runThenRead(j.work)
+	default:
+		c.runThenRead(c.owner.Begin)
 	}
 }
 

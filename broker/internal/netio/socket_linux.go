@@ -6,20 +6,25 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"unsafe"
 )
 
 // socket is a socket that is not in Go's poller, because the poller would be woken for each packet.
 // Only an event loop waits for it. It is also a net.Conn, for handshakes and slow readers: see
 // waiter.
 type socket struct {
-	loop    *loop     // nil: there is none; set once, by claim or adopt
-	owner   Addressed // a *Conn; before claim the value that Listen's owner function made
-	fd      int32     // watch may replace it, with mu held
-	watched bool      // guarded by the loop's mu
+	loop  *loop     // nil: there is none; set once, by claim or adopt
+	owner Addressed // a *Conn; before claim the value that Listen's owner function made
+	fd    int32     // watch may replace it, with mu held
 
-	closed bool       // guarded by mu
-	mu     sync.Mutex // guards wait, and keeps fd open while it is used
-	wait   *waiter    // nil for an idle socket
+	// The loop's mu guards these.
+	watched  bool
+	interest interest
+
+	closed  bool       // guarded by mu
+	emptied bool       // the last Read has left nothing in the socket; guarded by mu
+	mu      sync.Mutex // guards wait, and keeps fd open while it is used
+	wait    *waiter    // nil for an idle socket
 }
 
 // conn returns the connection that has claimed the socket.
@@ -56,17 +61,21 @@ func (s *socket) writer() io.Writer { return (*socketWriter)(s) }
 func (s *socket) SyscallConn() (syscall.RawConn, error) { return s.raw(), nil }
 
 func (s *socket) await() error {
+	s.interest = awaited // the loop does not know the socket yet
 	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP|syscall.EPOLLONESHOT, false)
 }
 
 func (s *socket) watch() error {
-	if err := s.leavePoller(); err != nil {
+	_, err := s.leavePoller()
+	if err != nil {
 		return err
 	}
 	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP, true)
 }
 
 func (s *socket) unwatch() { s.loop.remove(s) }
+
+func (s *socket) start(j job) { go j.Run() }
 
 func (s *socket) notify() { s.loop.notify(s) }
 
@@ -78,6 +87,9 @@ func (s *socket) Close() error {
 		return net.ErrClosed
 	}
 	s.closed = true
+	if s.loop != nil {
+		s.loop.forget(s)
+	}
 	if w := s.wait; w != nil && w.file != nil {
 		return w.file.Close()
 	}
@@ -122,4 +134,32 @@ func (w *socketWriter) Write(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	return writeAll(uintptr(w.fd), p)
+}
+
+// farewell implements corker.
+func (w *socketWriter) farewell(layer Layered) {
+	layer.TryClose((*corkedWriter)(w))
+	// Close alone would discard the held bytes if the client's last ones are unread.
+	_ = (*socket)(w).use(func(fd uintptr) bool {
+		CloseWrite(fd)
+		return true
+	})
+}
+
+// corkedWriter is like socketWriter, but the kernel holds the bytes back until it sends the FIN.
+type corkedWriter socket
+
+func (w *corkedWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return 0, net.ErrClosed
+	}
+	sent, _, errno := syscall.RawSyscall6(sysSENDTO, uintptr(w.fd),
+		uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_MORE, 0, 0)
+	n, err := result(sent, errno)
+	if err == nil && n < len(p) {
+		err = syscall.EAGAIN
+	}
+	return n, err
 }

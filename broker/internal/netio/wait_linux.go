@@ -51,6 +51,9 @@ func (s *socket) transfer(d direction, try transferFunc, p []byte) (int, error) 
 		return 0, os.ErrDeadlineExceeded
 	}
 	n, err := try(uintptr(s.fd), p)
+	if d == reading {
+		s.emptied = err == nil && n < len(p)
+	}
 	if !errors.Is(err, syscall.EAGAIN) {
 		return n, err
 	}
@@ -96,12 +99,12 @@ func (s *socket) enterPoller() *waiter {
 	return w
 }
 
-// leavePoller takes the socket out of Go's poller, if possible.
-func (s *socket) leavePoller() error {
+// leavePoller takes the socket out of Go's poller, if possible. It returns socket.emptied.
+func (s *socket) leavePoller() (emptied bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed { // by a layer
-		return net.ErrClosed
+		return false, net.ErrClosed
 	}
 	if w := s.wait; w != nil && w.file != nil && w.idle() {
 		fd, err := sysDup(uintptr(s.fd))
@@ -113,7 +116,7 @@ func (s *socket) leavePoller() error {
 			_ = sysClose(fd)
 		}
 	}
-	return nil
+	return s.emptied, nil
 }
 
 // hasWaited reports, once, that the socket needs Go's poller no more.
