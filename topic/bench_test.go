@@ -199,6 +199,19 @@ func BenchmarkNames(b *testing.B) {
 			names.Set(list[i%n], nil)
 		}
 	})
+	b.Run("100k/Fill", func(b *testing.B) {
+		numbered := make([]string, n)
+		for i := range numbered {
+			numbered[i] = fmt.Sprintf("fleet/europe/site%02d/device%07d/t", i%100, i)
+		}
+		b.ReportAllocs()
+		for b.Loop() {
+			var fresh Names[*int]
+			for _, name := range numbered {
+				fresh.Set(name, nil)
+			}
+		}
+	})
 	b.Run("100k/SetDelete", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := 0; b.Loop(); i++ {

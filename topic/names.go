@@ -21,6 +21,10 @@ type Names[V any] struct {
 type block[V any] struct {
 	first string // items[0].name, a copy that saves the search a cache miss
 	items []item[V]
+	// next is the position after the name that was inserted last, or 0. Names often come in order
+	// below each parent, such as those of numbered devices, so the next one may belong there. It is
+	// only a guess: deletions do not update it.
+	next int
 }
 
 type item[V any] struct {
@@ -118,9 +122,28 @@ func search[V any, B string | []byte](t *Names[V], key B) (place, bool) {
 	if lo == 0 {
 		return place{}, false
 	}
-	items := t.blocks[lo-1].items
-	i := searchItems(items, key)
-	return place{lo - 1, i}, i < len(items) && compare(items[i].name, key) == 0
+	i, found := searchBlock(&t.blocks[lo-1], key)
+	return place{lo - 1, i}, found
+}
+
+// searchBlock is search within one block. It first looks at the names on both sides of b.next.
+func searchBlock[V any, B string | []byte](b *block[V], key B) (int, bool) {
+	lo, hi := 0, len(b.items) // items[:lo] are before key, items[hi:] after it
+	for lo < hi {
+		mid := int(uint(lo+hi) >> 1)
+		if lo <= b.next && b.next <= hi {
+			mid = max(b.next-1, lo)
+		}
+		switch order := compare(b.items[mid].name, key); {
+		case order < 0:
+			lo = mid + 1
+		case order > 0:
+			hi = mid
+		default:
+			return mid, true
+		}
+	}
+	return lo, false
 }
 
 // searchItems returns the position of the first name that is not less than key.
@@ -140,31 +163,34 @@ func searchItems[V any, B string | []byte](items []item[V], key B) int {
 // insert inserts an item at a place that search has returned.
 func (t *Names[V]) insert(at place, it item[V]) {
 	if len(t.blocks) == 0 {
-		t.blocks = []block[V]{{it.name, []item[V]{it}}}
-		return
+		t.blocks = make([]block[V], 1)
 	}
 	b := &t.blocks[at.block]
-	if len(b.items) == maxBlock {
-		// If names come in order, the full block stays full. Otherwise both blocks get half of the
-		// names.
-		half := maxBlock / 2
-		if at.item == maxBlock {
-			half = maxBlock
-		}
-		right := slices.Clone(b.items[half:])
-		clear(b.items[half:])
-		b.items = b.items[:half]
-		if at.item >= half {
-			right = slices.Insert(right, at.item-half, it)
-		} else {
-			b.items = slices.Insert(b.items, at.item, it)
-		}
-		b.first = b.items[0].name
-		t.blocks = slices.Insert(t.blocks, at.block+1, block[V]{right[0].name, right})
+	if len(b.items) < maxBlock {
+		b.insert(at.item, it)
 		return
 	}
-	b.items = slices.Insert(b.items, at.item, it)
-	b.first = b.items[0].name
+	// If names come in order, the block is split where they are inserted, so that it stays as full
+	// as possible. Otherwise both blocks get half of the names.
+	cut := maxBlock / 2
+	if at.item == maxBlock || at.item == b.next {
+		cut = max(cut, at.item)
+	}
+	right := block[V]{items: slices.Clone(b.items[cut:])}
+	clear(b.items[cut:])
+	b.items, b.next = b.items[:cut], 0
+	if at.item > cut || at.item == maxBlock {
+		right.insert(at.item-cut, it)
+	} else {
+		b.insert(at.item, it)
+		right.first = right.items[0].name
+	}
+	t.blocks = slices.Insert(t.blocks, at.block+1, right)
+}
+
+func (b *block[V]) insert(at int, it item[V]) {
+	b.items = slices.Insert(b.items, at, it)
+	b.first, b.next = b.items[0].name, at+1
 }
 
 // remove removes the item at a place. It also merges neighbouring blocks that have become

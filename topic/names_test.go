@@ -180,6 +180,42 @@ func checkBlocks[V any](t *testing.T, names *Names[V]) {
 	}
 }
 
+// Numbered devices below several parents come in order below each parent, but not as a whole.
+func TestNamesInOrderBelowEachParentFillTheirBlocks(t *testing.T) {
+	t.Parallel()
+	const n, parents = 20_000, 10
+	var names Names[int]
+	nameOf := func(i int) string { return fmt.Sprintf("site/%d/device%05d/t", i%parents, i) }
+	for i := range n {
+		names.Set(nameOf(i), i)
+	}
+	checkBlocks(t, &names)
+	for i := range n {
+		if got, ok := names.Get(nameOf(i)); !ok || got != i {
+			t.Fatalf("%s has %d, %v", nameOf(i), got, ok)
+		}
+	}
+	if most := n/maxBlock + 3*parents; len(names.blocks) > most {
+		t.Errorf("%d blocks, want at most %d", len(names.blocks), most)
+	}
+}
+
+// It is not parallel, because AllocsPerRun counts the allocations of all goroutines.
+func TestCursorWithoutMatchesAllocatesNothing(t *testing.T) {
+	var names Names[int]
+	names.Set("$SYS/broker/uptime", 1)
+	found := make([]int, 0, 1)
+	allocations := testing.AllocsPerRun(10, func() {
+		cursor, steps := NewCursor("site/7/device00407/+"), 4
+		if got, more := names.Next(&cursor, found, &steps); len(got) > 0 || more {
+			t.Errorf("found %v, and more is %v", got, more)
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
+
 func TestNamesFreesMemoryAfterDeletes(t *testing.T) {
 	t.Parallel()
 	r := testenv.Random(t)

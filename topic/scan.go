@@ -48,7 +48,7 @@ func (c *Cursor) begin() { c.begun, c.survey = true, nil }
 
 // NewCursor returns a cursor that stands before the first name. The filter must not be a shared
 // subscription.
-func NewCursor(filter string) Cursor { return Cursor{scan: newScan(filter)} }
+func NewCursor(filter string) Cursor { return Cursor{scan: scan{filter: filter}} }
 
 // Back moves the cursor back to a name that it has found. Next then begins with this name.
 func (c *Cursor) Back(name string) {
@@ -79,6 +79,9 @@ func (c *Cursor) Position() (key string, more bool) {
 	if k := c.known; k != nil && k.next < len(k.names) {
 		return k.names[k.next], true
 	}
+	if c.from == nil {
+		return firstName(c.filter), !c.ended
+	}
 	return string(c.from), !c.ended
 }
 
@@ -92,7 +95,9 @@ func (c *Cursor) scanAfter(name string) {
 // one, so there are never more steps than names.
 type scan struct {
 	filter string
-	from   []byte // the scan continues at the first name that is not less
+	// The scan continues at the first name that is not less than from. It is nil until the scan has
+	// moved, so that a filter without matches usually costs no allocation.
+	from []byte
 }
 
 // Limits for the time that Match holds the lock: names found, and names looked at.
@@ -101,13 +106,13 @@ const (
 	maxSteps = 4096
 )
 
-func newScan(filter string) scan {
-	first := filter // without wildcards
-	if i := strings.IndexAny(filter, "+#"); i >= 0 {
-		// the first name that can match is the part before the first wildcard level
-		first = filter[:max(i-1, 0)]
+// firstName returns the first name that a filter can match: the part before its first wildcard
+// level.
+func firstName(filter string) string {
+	if i := wildcardIndex(filter); i >= 0 {
+		return filter[:max(i-1, 0)]
 	}
-	return scan{filter: filter, from: []byte(first)}
+	return filter
 }
 
 // Next appends the values of the next matching names to dst, up to the capacity of dst. It reports
@@ -129,7 +134,12 @@ func (t *Names[V]) Next(c *Cursor, dst []V, steps *int) (_ []V, more bool) {
 }
 
 func (t *Names[V]) find(c *Cursor, dst []V, steps *int) []V {
-	at, _ := search(t, c.from)
+	var at place
+	if c.from == nil {
+		at, _ = search(t, firstName(c.filter))
+	} else {
+		at, _ = search(t, c.from)
+	}
 	for ; ; *steps-- {
 		var more bool
 		if at, more = t.settle(at); !more {

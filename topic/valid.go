@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -44,7 +45,7 @@ func ValidFilter(filter string) error {
 	if err := validText(filter); err != nil {
 		return err
 	}
-	for i := range len(filter) {
+	for i := wildcardIndex(filter); 0 <= i && i < len(filter); i++ {
 		c := filter[i]
 		if c != '+' && c != '#' {
 			continue
@@ -77,26 +78,27 @@ func validText[S string | []byte](s S) error {
 	if len(s) > MaxBytes { // [MQTT-4.7.3-3]
 		return ErrTooLong
 	}
-	ascii := true
-	for i := range len(s) {
-		if s[i] == 0 { // [MQTT-4.7.3-2] [MQTT-1.5.4-2] No NUL.
-			return ErrUTF8
-		}
-		ascii = ascii && s[i] < utf8.RuneSelf
-	}
-	if ascii {
-		return nil
-	}
+	// [MQTT-4.7.3-2] [MQTT-1.5.4-2] No NUL.
 	// [MQTT-1.5.4-1] Well-formed UTF-8; package utf8 counts surrogates as malformed.
 	valid := false
 	switch s := any(s).(type) {
 	case string:
-		valid = utf8.ValidString(s)
+		valid = strings.IndexByte(s, 0) < 0 && utf8.ValidString(s)
 	case []byte:
-		valid = utf8.Valid(s)
+		valid = bytes.IndexByte(s, 0) < 0 && utf8.Valid(s)
 	}
 	if !valid {
 		return ErrUTF8
 	}
 	return nil
+}
+
+// wildcardIndex returns the position of the first '+' or '#', or -1. Two calls of strings.IndexByte
+// are much faster than one of strings.IndexAny.
+func wildcardIndex(filter string) int {
+	plus, hash := strings.IndexByte(filter, '+'), strings.IndexByte(filter, '#')
+	if plus < 0 || 0 <= hash && hash < plus {
+		return hash
+	}
+	return plus
 }
