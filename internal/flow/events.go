@@ -1,9 +1,7 @@
 package flow
 
 import (
-	"bytes"
 	"encoding/hex"
-	"encoding/json"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/store"
@@ -174,14 +173,11 @@ func (e *events) publish(one event) error {
 		one.fields["payload_hex"] = hex.EncodeToString([]byte(text))
 	}
 	one.fields["timestamp"] = one.at.UnixMilli()
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
 	// Devices may subscribe to events, and the parsers of small ones do not undo escapes.
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(one.fields); err != nil {
+	payload, err := plainjson.Marshal(one.fields)
+	if err != nil {
 		return err
 	}
-	payload := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	return e.s.o.Broker.Publish(&store.Message{
 		Topic: one.topic, Payload: payload, QoS: 1, Origin: store.OriginFlow,
 		Accepted: clock.Date(one.at).UnixMilli(),

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
@@ -120,6 +121,18 @@ func TestAFlowGetsEachEventOnce(t *testing.T) {
 		s.publish("$aws/events/thing/lamp/created", `{"eventType":"THING_EVENT"}`)
 		s.gets(out, `out {"eventType":"THING_EVENT"}`)
 		s.end()
+	}
+}
+
+func TestLifecycleEventsHaveNoNeedlessEscapes(t *testing.T) {
+	t.Parallel()
+	s := beginFleet(t, t.TempDir(), true, nil, "")
+	defer s.end()
+	watcher := s.connect("watcher", "$aws/events/subscriptions/subscribed/dev")
+	const filter = "a/<&>\u2028\u2029"
+	s.connect("dev", filter)
+	if got := string(watcher.Message().Payload); !strings.Contains(got, filter) {
+		t.Errorf("%q is not in %q", filter, got)
 	}
 }
 

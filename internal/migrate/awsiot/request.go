@@ -1,15 +1,15 @@
 package awsiot
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/plainjson"
 )
 
 // object is a JSON object of a request or a response. Its methods return the zero value for a
@@ -132,12 +132,8 @@ func withValue(values map[string][]string, name, value string) map[string][]stri
 
 // withJSON sets the body.
 func (r request) withJSON(body object) request {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
 	// Encoding cannot fail, because all values were decoded from JSON.
-	_ = encoder.Encode(body)
-	r.body = text.Bytes()
+	r.body, _ = plainjson.Marshal(body)
 	return r.withHeader("Content-Type", "application/json")
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shadow"
@@ -225,7 +226,7 @@ func userProperties(m *store.Message) string {
 		return ""
 	}
 	// Encoding strings cannot fail.
-	text, _ := iot.Marshal(all)
+	text, _ := plainjson.Marshal(all)
 	return base64.StdEncoding.EncodeToString(text)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/things/fleet"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -135,7 +136,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, isRaw := out.([]byte)
 	if !isRaw {
 		// Encoding cannot fail, because a result has only the types of JSON.
-		body, _ = iot.Marshal(out)
+		body, _ = plainjson.Marshal(out)
 	}
 	if string(body) == "null" {
 		body = []byte("{}")

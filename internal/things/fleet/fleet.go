@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/search"
@@ -240,7 +241,7 @@ func (f *Fleet) SearchIndex(c iot.Call, in *IndexQuery) (iot.Object, error) {
 		delete(d, "shadow")
 		if t.Shadow != nil {
 			// Encoding cannot fail, because the value was decoded from JSON.
-			text, _ := iot.Marshal(t.Shadow)
+			text, _ := plainjson.Marshal(t.Shadow)
 			d["shadow"] = string(text)
 		}
 		return d

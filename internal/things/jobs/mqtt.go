@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -58,7 +59,7 @@ func (j *Jobs) Serve(c iot.Call, thing, path string, payload []byte) (_ []byte, 
 	}
 	o.With("clientToken", in.ClientToken).With("timestamp", clock.Now().Unix())
 	// Encoding cannot fail, because all values were decoded from JSON.
-	response, _ := iot.Marshal(o)
+	response, _ := plainjson.Marshal(o)
 	return response, err == nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -146,7 +147,7 @@ func (p *Provisioning) callHook(
 	ctx, cancel := context.WithTimeout(c, hookTimeout)
 	defer cancel()
 	// Encoding cannot fail, because the event has only strings.
-	text, _ := iot.Marshal(event)
+	text, _ := plainjson.Marshal(event)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, hookURL, bytes.NewReader(text))
 	if err != nil {
 		return v, err

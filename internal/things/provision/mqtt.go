@@ -15,6 +15,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/transport/certs"
@@ -87,7 +88,7 @@ func (p *Provisioning) Serve(c iot.Call, r *Request) (response []byte, accepted 
 			"errorMessage": e.Message,
 		}
 	}
-	marshal := iot.Marshal
+	marshal := plainjson.Marshal
 	if r.isCBOR {
 		marshal = cbor.Marshal
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/store"
 )
@@ -237,7 +238,7 @@ func (tx *Tx) PublishJSON(topic string, o iot.Object) {
 	if o["timestamp"] == nil {
 		o["timestamp"] = tx.Now.Unix()
 	}
-	payload, err := iot.Marshal(o)
+	payload, err := plainjson.Marshal(o)
 	tx.Fail(err)
 	tx.Publish(topic, payload)
 }

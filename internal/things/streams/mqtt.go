@@ -12,6 +12,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -133,7 +134,7 @@ var mqttErrorCodes = map[iot.Kind]string{
 
 // respond sends a response in the format of the request, and reports whether it was sent.
 func (x *exchange) respond(level string, o iot.Object) bool {
-	marshal := iot.Marshal
+	marshal := plainjson.Marshal
 	if x.format == "cbor" {
 		marshal = cbor.Marshal
 	}

@@ -1,4 +1,5 @@
-package iot
+// Package plainjson writes JSON with only the escapes that JSON needs.
+package plainjson
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package iot_test
+package plainjson_test
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/uniomq/unio/internal/things/iot"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 )
 
 func TestMarshalWritesOnlyTheEscapesThatJSONNeeds(t *testing.T) {
@@ -22,7 +22,7 @@ func TestMarshalWritesOnlyTheEscapesThatJSONNeeds(t *testing.T) {
 		{json.RawMessage(`"\\\u0026\\/"`), `"\\&\\/"`},
 		{json.RawMessage(`"\u0022\u005c\u001f\ud83d\u0026"`), `"\u0022\u005c\u001f\ud83d&"`},
 	} {
-		if got, err := iot.Marshal(c.value); string(got) != c.want || err != nil {
+		if got, err := plainjson.Marshal(c.value); string(got) != c.want || err != nil {
 			t.Errorf("got %s and %v, want %s", got, err, c.want)
 		}
 	}
@@ -31,7 +31,7 @@ func TestMarshalWritesOnlyTheEscapesThatJSONNeeds(t *testing.T) {
 func FuzzUnescape(f *testing.F) {
 	f.Add(`{"a\u0026":["\\u0026\ud83d\ude00\ud83d\/"]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		unescaped := iot.Unescape([]byte(text))
+		unescaped := plainjson.Unescape([]byte(text))
 		var want, got any
 		if !utf8.ValidString(text) || json.Unmarshal([]byte(text), &want) != nil {
 			return
