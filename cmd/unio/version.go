@@ -2,9 +2,10 @@ package main
 
 import (
 	_ "embed"
-	"regexp"
 	"runtime/debug"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // comingVersion is the number of the next release, and a newline. .goreleaser.yaml reads the same
@@ -18,7 +19,7 @@ const commitDigits = 8
 
 // pseudoVersion matches the version that Go gives to a commit without a tag, and captures the
 // commit. See https://go.dev/ref/mod#pseudo-versions.
-var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+dirty)?$`)
+var pseudoVersion = lazyregexp.New(`[-.]\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 
 // buildVersion returns the semantic version of a build, from what Go has recorded in it. A tagged
 // commit has its tag, such as 1.2.0. Any other build is a pre-release of the coming version:

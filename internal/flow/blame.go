@@ -2,13 +2,13 @@ package flow
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // This file decides whether a message or the target is at fault when the target refuses it: see
@@ -32,10 +32,10 @@ type streak struct {
 }
 
 // particulars are the parts of an error that differ from one message to the next.
-var particulars = regexp.MustCompile(`"[^"]*"|'[^']*'|\[[^]]*]|\S*\d\S*`)
+var particulars = lazyregexp.New(`"[^"]*"|'[^']*'|\[[^]]*]|\S*\d\S*`)
 
 // code finds the first status or error number.
-var code = regexp.MustCompile(`\b\d{3,5}\b`)
+var code = lazyregexp.New(`\b\d{3,5}\b`)
 
 func (s *streak) refused(err error) {
 	text := fmt.Sprintf("%.500s", err)

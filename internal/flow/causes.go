@@ -2,9 +2,9 @@ package flow
 
 import (
 	"context"
-	"regexp"
 	"slices"
-	"sync"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // LetterCause is a group of dead letters that have failed alike.
@@ -16,9 +16,7 @@ type LetterCause struct {
 
 // valuesInErrors matches what differs between messages: quoted texts, and numbers. Those after
 // these words are codes.
-var valuesInErrors = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`((?:responded|SQLSTATE|Error) \w+|"error":")|"[^"]*"|'[^']*'|\d+`)
-})
+var valuesInErrors = lazyregexp.New(`((?:responded|SQLSTATE|Error) \w+|"error":")|"[^"]*"|'[^']*'|\d+`)
 
 // LetterCauses groups the oldest 1,000 dead letters of a flow, or those that it reads before ctx
 // ends. The largest group is the first.
@@ -35,7 +33,7 @@ func (s *Flows) LetterCauses(ctx context.Context, flow string) ([]LetterCause, e
 		}
 		for _, l := range letters {
 			text := append(l.Failures, Failure{})[0].Message
-			key := [2]string{l.Action, valuesInErrors().ReplaceAllString(text, "$1")}
+			key := [2]string{l.Action, valuesInErrors.ReplaceAllString(text, "$1")}
 			if _, known := at[key]; !known {
 				at[key], all = len(all), append(all, LetterCause{Action: l.Action, Example: text})
 			}

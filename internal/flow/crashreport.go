@@ -8,12 +8,12 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
 	"strings"
 	"sync"
 
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // crashFilePrefix begins the names of the files for Go's reports, in the folder of the store.
@@ -116,8 +116,8 @@ func readCrashReport(path string) (key string, at int64, _ error) {
 var (
 	// goroutineHeader matches the first line about a goroutine other than one of the scheduler. Go
 	// indents the further lines in the text of a panic, so a target cannot make one up.
-	goroutineHeader = regexp.MustCompile(`(?m)^goroutine [1-9].*$`)
-	labelInHeader   = regexp.MustCompile(`labels:\{.*"` + crashLabel + `": "([^"]+)"`)
+	goroutineHeader = lazyregexp.New(`(?m)^goroutine [1-9].*$`)
+	labelInHeader   = lazyregexp.New(`labels:\{.*"` + crashLabel + `": "([^"]+)"`)
 )
 
 // crashKeyIn returns the label of the goroutine at fault, which is the first one in a report. It

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // The flows and connectors of tenants are in the Document, too, under qualified names. Each is read
@@ -246,7 +246,7 @@ func (d Definition) ofTenant() Definition {
 	return d
 }
 
-var actionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+var actionName = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
 
 // checkForTenant returns what a flow asks for that only the broker's may. Refusing messages, and
 // events about deliveries, slow down the messages of all clients.
@@ -281,4 +281,4 @@ func checkForTenant(f *flowfile.Flow) error {
 }
 
 // ownAddresses matches the addresses of this node and its resolver in the errors of package net.
-var ownAddresses = regexp.MustCompile(`\S+:\d+->| on \S+:\d+`)
+var ownAddresses = lazyregexp.New(`\S+:\d+->| on \S+:\d+`)

@@ -16,7 +16,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,6 +24,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -90,8 +90,8 @@ The exit status is 0 if no test has failed, 1 if one has, and 3 for a wrong argu
 }
 
 var (
-	thingName = regexp.MustCompile(`^[a-zA-Z0-9:_-]*$`)
-	hostName  = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+	thingName = lazyregexp.New(`^[a-zA-Z0-9:_-]*$`)
+	hostName  = lazyregexp.New(`^[a-zA-Z0-9._-]+$`)
 )
 
 // check returns the first mistake in the flags.

@@ -3,14 +3,14 @@ package advise
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/mqtt"
 )
 
-var jobRequest = regexp.MustCompile(
+var jobRequest = lazyregexp.New(
 	`^(\$aws/things/[^/]{1,128})/jobs/(?:(get|start-next)|([^/]{1,64})/(get|update))$`)
 
 // execution is the execution of the test's job.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -16,7 +16,7 @@ const (
 	maxShadows = 32
 )
 
-var shadowRequest = regexp.MustCompile(
+var shadowRequest = lazyregexp.New(
 	`^(\$aws/things/[^/]{1,128}/shadow(?:/name/[^/]{1,64})?)/(get|update|delete)$`)
 
 // shadow is a shadow. Its maps are replaced, never changed.

@@ -7,13 +7,12 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
@@ -23,11 +22,9 @@ const maxName = 64
 var (
 	// hostName is the form of a host name. The first label may be an asterisk. The last one is not
 	// a number: 1.2.3.256 is a wrong IP address.
-	hostName = regexp.MustCompile(`^(\*\.)?([a-zA-Z0-9_-]+\.)*[0-9]*[a-zA-Z_-][a-zA-Z0-9_-]*$`)
+	hostName = lazyregexp.New(`^(\*\.)?([a-zA-Z0-9_-]+\.)*[0-9]*[a-zA-Z_-][a-zA-Z0-9_-]*$`)
 	// clientName is the form of a client's name, which is a user name and the name of a file.
-	clientName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\pL\pN_]([\pL\pN ._@-]*[\pL\pN_-])?$`)
-	})
+	clientName = lazyregexp.New(`^[\pL\pN_]([\pL\pN ._@-]*[\pL\pN_-])?$`)
 )
 
 // fileName returns the name of a server's files. It replaces what Windows does not allow there.
@@ -106,7 +103,7 @@ Then a client connects like this:
 // clients makes the certificates of clients.
 func (c *call) clients(names []string) error {
 	for _, name := range names {
-		if !clientName().MatchString(name) || len([]rune(name)) > maxName {
+		if !clientName.MatchString(name) || len([]rune(name)) > maxName {
 			return exit.With(exit.Invalid, fmt.Errorf("expected a name of at most %d letters, "+
 				"digits, spaces and characters . _ @ -, not %q", maxName, name))
 		}

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/migrate/awsiot"
 )
 
@@ -170,7 +170,7 @@ func keepConnections(t *http.Transport) { t.MaxIdleConnsPerHost = 2 * awsiot.Wor
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // keyLine matches the two variables in the output of 'unio thing key add'.
-var keyLine = regexp.MustCompile(
+var keyLine = lazyregexp.New(
 	`(?m)^[^#\n]*\bAWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY) *= *["']?([^\s"']+)`)
 
 // unioEndpoint returns the side that is written to.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"slices"
 
 	"github.com/uniomq/unio/internal/admin"
@@ -13,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/errortext"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -169,7 +169,7 @@ func hideQuotes(f *flow.Status) {
 }
 
 // aboutMessage matches a line of the log about a flow or a validation, up to its error.
-var aboutMessage = regexp.MustCompile(`\b(?:Flow|Validation) .*?: `)
+var aboutMessage = lazyregexp.New(`\b(?:Flow|Validation) .*?: `)
 
 // Redact returns a line of the log without such an error.
 func (Feature) Redact(line string) string {

@@ -3,10 +3,10 @@ package convert
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 func (f *File) addAWS(rule object, name, region string) {
@@ -50,7 +50,7 @@ func (f *File) addAWSAction(name, region, kind string, a object) keys {
 	return to.action
 }
 
-var server = regexp.MustCompile(`^\w+://(?:\$\{[^}]*\}|[^/?])*`)
+var server = lazyregexp.New(`^\w+://(?:\$\{[^}]*\}|[^/?])*`)
 
 // awsAction is an action of AWS IoT after its conversion.
 type awsAction struct {

@@ -9,9 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // keys are those of a connector, a flow or an action, as in flow_file.
@@ -79,7 +80,7 @@ func isOfAWS(rule object) bool {
 		})
 }
 
-var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+var notInNames = lazyregexp.New(`[^A-Za-z0-9_-]`)
 
 // converter returns an action, or nil if Unio has none like it. name is free for a connector.
 type converter func(name string, action object) keys

@@ -3,10 +3,11 @@ package flowfile
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // Size is a number of bytes as people write it, such as "500M". As in the limits of a rules file,
@@ -19,7 +20,7 @@ func (s *Size) UnmarshalTOML(v any) error {
 	return nil
 }
 
-var sizeText = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])(I?))?B?$`)
+var sizeText = lazyregexp.New(`^(\d+(?:\.\d+)?) ?(?:([KMGT])(I?))?B?$`)
 
 // Bytes returns the number of bytes.
 func (s Size) Bytes() (int64, error) {
@@ -62,7 +63,7 @@ func (a Age) Duration() (time.Duration, error) {
 	return d, nil
 }
 
-var daysOrWeeks = regexp.MustCompile(`^(\d{1,4})([dw])$`)
+var daysOrWeeks = lazyregexp.New(`^(\d{1,4})([dw])$`)
 
 // ParseDuration is like time.ParseDuration, and also accepts whole days and weeks, such as "7d".
 func ParseDuration(text string) (time.Duration, error) {

@@ -21,7 +21,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +32,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // File is a file with flows and test cases.
@@ -197,7 +197,7 @@ func (r *reader) read(text []byte) (*File, error) {
 }
 
 // wrongType finds the parts of the library's message about a value of the wrong type.
-var wrongType = regexp.MustCompile(`^line (\d+) \(last key "(.*?)"\): (.*)`)
+var wrongType = lazyregexp.New(`^line (\d+) \(last key "(.*?)"\): (.*)`)
 
 // syntaxMistake returns the mistake in a file that is not TOML, or has a value of the wrong type.
 func syntaxMistake(name string, err error) *mistake.Error {

@@ -2,9 +2,10 @@ package flowfile
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // lines are the lines of tables and keys, such as flow.hot.sql. The third [[case]] is case#3. The
@@ -18,9 +19,9 @@ type place struct {
 }
 
 var (
-	tableLine   = regexp.MustCompile(`^\s*\[(\[?)\s*([^\[\]]+?)\s*\]+\s*(#.*)?$`)
-	tableNumber = regexp.MustCompile(`#\d+`)
-	keyLine     = regexp.MustCompile(`^\s*([A-Za-z0-9_.-]+)\s*=\s*(.*)$`)
+	tableLine   = lazyregexp.New(`^\s*\[(\[?)\s*([^\[\]]+?)\s*\]+\s*(#.*)?$`)
+	tableNumber = lazyregexp.New(`#\d+`)
+	keyLine     = lazyregexp.New(`^\s*([A-Za-z0-9_.-]+)\s*=\s*(.*)$`)
 )
 
 func findLines(text string) lines {

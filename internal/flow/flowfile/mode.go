@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/mode"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // ModeKeys are the keys that give a flow state, in a file and in the API.
@@ -65,7 +66,7 @@ const (
 	defaultForget  = 30 * 24 * time.Hour
 )
 
-var bareName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+var bareName = lazyregexp.New(`^[A-Za-z_]\w*$`)
 
 // KeysByTopic reports whether the key is the topic of the message.
 func (m *Mode) KeysByTopic() bool { return m.key == nil && m.keyField == "" }

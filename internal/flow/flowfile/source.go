@@ -3,15 +3,14 @@ package flowfile
 import (
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // A table [source.NAME] becomes a flow with that name. Its messages are the records that the broker
@@ -51,16 +50,14 @@ type sourceOptions struct {
 	User      *string  `toml:"user"`
 }
 
-var sourceName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[\w-]{1,64}$`)
-})
+var sourceName = lazyregexp.New(`^[\w-]{1,64}$`)
 
 // source reads the table of a source, and adds its flow.
 func (r *reader) source(id string, options toml.Primitive) {
 	table := "source." + id
 	t := r.table(table, nil, options)
 	defer t.end()
-	if _, taken := r.file.Flows[id]; taken || !sourceName().MatchString(id) {
+	if _, taken := r.file.Flows[id]; taken || !sourceName.MatchString(id) {
 		r.wrong(r.lines.of(table), "", "expected a name of at most 64 letters, digits, _ and - "+
 			"that no flow has")
 		t.free = true
@@ -110,7 +107,7 @@ func (r *reader) checkSource(t *table, o sourceOptions) {
 		t.Wrong("topics", `expected the topics of Kafka to read, such as ["commands"]`)
 	}
 	for _, name := range o.Topics {
-		if !sink.KafkaTopic().MatchString(name) {
+		if !sink.KafkaTopic.MatchString(name) {
 			t.Wrong("topics", "expected names of 1 to 249 letters, digits, dots, _ and -, not "+
 				"%.60q", name)
 		}

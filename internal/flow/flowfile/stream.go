@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -150,7 +150,7 @@ func checkLogFilter(filter string) error {
 	return nil
 }
 
-var logName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
+var logName = lazyregexp.New(`^[A-Za-z0-9_.-]{1,64}$`)
 
 // CheckLogName returns an error if a stream or a queue cannot have a name. A URL could not have a
 // name that consists of dots.

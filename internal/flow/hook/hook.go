@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/share"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
@@ -159,7 +159,7 @@ func (m *message) decode(answer []byte) error {
 }
 
 // ofBroker finds the topics of the broker. A mount point may be any text, so it looks everywhere.
-var ofBroker = regexp.MustCompile(`\$(SYS|CONTROL|share)(/|$)`)
+var ofBroker = lazyregexp.New(`\$(SYS|CONTROL|share)(/|$)`)
 
 // change applies an answer to p.
 func (m message) change(p mqtt.Publish, answer []byte) (*mqtt.Publish, error) {

@@ -1,13 +1,13 @@
 package lang
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // Template is a text with placeholders, which stand for values of a result: ${payload.temp}.
@@ -127,7 +127,7 @@ func (t *Template) HasRaw() bool {
 }
 
 // plainName finds placeholders that are names with dots, which may be keywords and numbers, too.
-var plainName = regexp.MustCompile(`^(?:\.?([\w.]*)|(?i:raw)\(\.?([\w.]*)\))\}`)
+var plainName = lazyregexp.New(`^(?:\.?([\w.]*)|(?i:raw)\(\.?([\w.]*)\))\}`)
 
 // placeholder compiles the placeholder that begins at a position, and returns where the text after
 // it begins.

@@ -11,12 +11,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -119,10 +119,10 @@ func (o *TLS) For(t Table, u *url.URL, on bool) *tls.Config {
 const tlsParameter = `^(tls|ssl|usessl|ssl[-_]?mode)=`
 
 var (
-	aboutTLS      = regexp.MustCompile(`(?i)tls|ssl`)
-	withoutTLS    = regexp.MustCompile(tlsParameter + `(false|0|disabled?)$`)
-	unverifiedTLS = regexp.MustCompile(tlsParameter + `(skip-verify|required?)$`)
-	verifiedTLS   = regexp.MustCompile(tlsParameter + `(true|1|verify[-_](ca|full|identity))$`)
+	aboutTLS      = lazyregexp.New(`(?i)tls|ssl`)
+	withoutTLS    = lazyregexp.New(tlsParameter + `(false|0|disabled?)$`)
+	unverifiedTLS = lazyregexp.New(tlsParameter + `(skip-verify|required?)$`)
+	verifiedTLS   = lazyregexp.New(tlsParameter + `(true|1|verify[-_](ca|full|identity))$`)
 )
 
 // Client is the HTTP client of a connector. It follows no redirect, because that could lead

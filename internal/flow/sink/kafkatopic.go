@@ -1,11 +1,6 @@
 package sink
 
-import (
-	"regexp"
-	"sync"
-)
+import "github.com/uniomq/unio/internal/lib/lazyregexp"
 
-// KafkaTopic returns the pattern of the names of Kafka's topics, for actions and sources.
-var KafkaTopic = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[\w.-]{1,249}$`)
-})
+// KafkaTopic is the pattern of the names of Kafka's topics, for actions and sources.
+var KafkaTopic = lazyregexp.New(`^[\w.-]{1,249}$`)

@@ -3,10 +3,10 @@
 package errortext
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // maxSentence is the length in bytes from which a sentence is shortened.
@@ -15,46 +15,46 @@ const maxSentence = 200
 // known has the frequent errors, the most specific first. A sentence may use the groups of its
 // pattern.
 var known = []struct {
-	pattern  *regexp.Regexp
+	pattern  *lazyregexp.Regexp
 	sentence string
 }{
-	{regexp.MustCompile(`(?:ERROR|FATAL): (.+?) \(SQLSTATE`), "the database reports: $1"},
-	{regexp.MustCompile(`lookup ([^\s:]+).*no such host`), "the host name $1 is unknown"},
-	{regexp.MustCompile(`lookup ([^\s:]+)( on \S+)?: `), "the host name $1 could not be resolved"},
+	{lazyregexp.New(`(?:ERROR|FATAL): (.+?) \(SQLSTATE`), "the database reports: $1"},
+	{lazyregexp.New(`lookup ([^\s:]+).*no such host`), "the host name $1 is unknown"},
+	{lazyregexp.New(`lookup ([^\s:]+)( on \S+)?: `), "the host name $1 could not be resolved"},
 	{
-		regexp.MustCompile(`dial \w+ (\S+): connect\w*: (connection refused|.*actively refused)`),
+		lazyregexp.New(`dial \w+ (\S+): connect\w*: (connection refused|.*actively refused)`),
 		"$1 refuses the connection",
 	},
 	{
-		regexp.MustCompile(`dial \w+ (\S+): connect: (no route to host|network is unreachable)`),
+		lazyregexp.New(`dial \w+ (\S+): connect: (no route to host|network is unreachable)`),
 		"there is no route to $1",
 	},
 	{
-		regexp.MustCompile(`dial \w+ (\S+): (i/o timeout|connect: connection timed out)`),
+		lazyregexp.New(`dial \w+ (\S+): (i/o timeout|connect: connection timed out)`),
 		"$1 does not respond",
 	},
 	{
-		regexp.MustCompile(`x509: certificate signed by unknown authority`),
+		lazyregexp.New(`x509: certificate signed by unknown authority`),
 		"the server's certificate is not from a trusted CA",
 	},
 	{
-		regexp.MustCompile(`x509: certificate has expired or is not yet valid`),
+		lazyregexp.New(`x509: certificate has expired or is not yet valid`),
 		"the server's certificate has expired, or is not valid yet",
 	},
 	{
-		regexp.MustCompile(`x509: certificate is valid for .*, not ([^\s)]+)`),
+		lazyregexp.New(`x509: certificate is valid for .*, not ([^\s)]+)`),
 		"the server's certificate is not for the name $1",
 	},
 	{
-		regexp.MustCompile(`first record does not look like a TLS handshake`),
+		lazyregexp.New(`first record does not look like a TLS handshake`),
 		"the server does not use TLS on this port",
 	},
 	{
-		regexp.MustCompile(`->(\S+): \w+: (connection reset by peer|broken pipe)`),
+		lazyregexp.New(`->(\S+): \w+: (connection reset by peer|broken pipe)`),
 		"$1 has closed the connection",
 	},
 	{
-		regexp.MustCompile(`i/o timeout|context deadline exceeded`),
+		lazyregexp.New(`i/o timeout|context deadline exceeded`),
 		"the server has not responded in time",
 	},
 }

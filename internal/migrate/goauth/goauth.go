@@ -9,12 +9,12 @@ package goauth
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/uniomq/unio/config/mistake"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // An Option is a line of Mosquitto's configuration.
@@ -141,7 +141,7 @@ func (c *converter) checkNames() {
 }
 
 // unrelatedPlugin matches the files of Mosquitto's plugins that decide nothing about logins.
-var unrelatedPlugin = regexp.MustCompile(
+var unrelatedPlugin = lazyregexp.New(
 	`mosquitto_(persist_sqlite|sparkplug_aware|connection_state|message_timestamp|wildcard_temp)`)
 
 // checkNeighbors refuses what Mosquitto asks instead of go-auth. Unio would ask both, and so allow

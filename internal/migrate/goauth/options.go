@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"net"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/lib/hasher"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // authPlugOption matches options that only mosquitto-auth-plug has. That older plugin has the
 // option backends, too, but other rules.
-var authPlugOption = regexp.MustCompile(`^(host|port|dbname|dbpath|user|pass|userquery|superquery|` +
+var authPlugOption = lazyregexp.New(`^(host|port|dbname|dbpath|user|pass|userquery|superquery|` +
 	`aclquery|sqliteuserquery|password_file|acl_file|superusers|anonusername|http_ip|` +
 	`http_hostname|redis_userquery|redis_aclquery|ldap_uri|binddn|cdbname|\w*cacheseconds)$`)
 
@@ -194,7 +194,7 @@ func (c *converter) noteAt(o Option, format string, args ...any) {
 }
 
 // tuningOption matches the options of go-auth that do not change who may do what.
-var tuningOption = regexp.MustCompile(`^(log_|cache|retry_count$|exhaust_backend_first$)|` +
+var tuningOption = lazyregexp.New(`^(log_|cache|retry_count$|exhaust_backend_first$)|` +
 	`hasher_(cost|salt_size|iterations|keylen|algorithm|memory|parallelism)$|` +
 	`_(cache_seconds|jitter_seconds|connect_tries|max_life_time|allow_native_passwords)$`)
 

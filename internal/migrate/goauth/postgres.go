@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // postgresAt reads the options of a PostgreSQL server that begin with prefix.
@@ -45,10 +46,10 @@ const (
 )
 
 var (
-	postgresSetting  = regexp.MustCompile(settingForm)
-	valueAndSettings = regexp.MustCompile(
+	postgresSetting  = lazyregexp.New(settingForm)
+	valueAndSettings = lazyregexp.New(
 		`(?s)^(` + quotedValue + `|.*?)((?:` + settingForm + `)*)$`)
-	backslashEscape = regexp.MustCompile(`\\(.)`)
+	backslashEscape = lazyregexp.New(`\\(.)`)
 )
 
 // portableSettings mean the same in go-auth's connection string and in Unio's URL.

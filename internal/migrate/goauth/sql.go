@@ -3,10 +3,10 @@ package goauth
 import (
 	"cmp"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sqltext"
 )
 
@@ -102,13 +102,13 @@ func (c *converter) rightsQueries(db database, from, to string, asked checks) []
 }
 
 // parameterForms matches a parameter at the beginning of a text, for each kind of database.
-var parameterForms = map[string]*regexp.Regexp{
-	"pg":     regexp.MustCompile(`^\$\d+`),
-	"mysql":  regexp.MustCompile(`^\?`),
-	"sqlite": regexp.MustCompile(`^(\?\d*|[$:@]\w+)`),
+var parameterForms = map[string]*lazyregexp.Regexp{
+	"pg":     lazyregexp.New(`^\$\d+`),
+	"mysql":  lazyregexp.New(`^\?`),
+	"sqlite": lazyregexp.New(`^(\?\d*|[$:@]\w+)`),
 }
 
-var startsWithWord = regexp.MustCompile(`^\w`)
+var startsWithWord = lazyregexp.New(`^\w`)
 
 // query replaces the parameters of a query by the placeholders for the values that go-auth passes.
 // Text in quotes stays as it is.

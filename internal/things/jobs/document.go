@@ -3,12 +3,13 @@ package jobs
 import (
 	"cmp"
 	"encoding/json"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -30,7 +31,7 @@ const (
 
 // placeholder matches what is replaced by a presigned URL. Its group is the link to the object. It
 // cannot reach beyond a string of JSON.
-var placeholder = regexp.MustCompile(`\$\{aws:iot:s3-presigned-url(?:-v2)?:([^}"\\]*)\}`)
+var placeholder = lazyregexp.New(`\$\{aws:iot:s3-presigned-url(?:-v2)?:([^}"\\]*)\}`)
 
 // document is the stored form of a job's document.
 type document struct {
@@ -155,7 +156,7 @@ func hasBraceInLink(text string) bool {
 }
 
 // unescape removes the needless escapes that the author of a document may have used.
-func unescape(document string) string { return string(iot.Unescape([]byte(document))) }
+func unescape(document string) string { return string(plainjson.Unescape([]byte(document))) }
 
 // cachedDocument is what is needed to give a job's document to a device.
 type cachedDocument struct {

@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/policy"
@@ -134,7 +134,7 @@ func credentialsOf(c *broker.Client) (certificate, signature string) {
 }
 
 // principalID matches the id of a certificate or an access key.
-var principalID = regexp.MustCompile(`^([0-9a-f]{64}|UNIO[A-Z2-7]{16}(\..+)?)$`)
+var principalID = lazyregexp.New(`^([0-9a-f]{64}|UNIO[A-Z2-7]{16}(\..+)?)$`)
 
 // Foresee implements auth.Foreseer. As for Explain, the username may stand for a principal.
 func (*Logins) Foresee(c *broker.Client) (auth.Answer, bool) {

@@ -2,10 +2,10 @@ package s3
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 	"unicode"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -49,7 +49,7 @@ func (o Object) check() error {
 }
 
 // awsHost matches the hosts of Amazon S3. Its group is the bucket, if the host names it.
-var awsHost = regexp.MustCompile(`^(?:(.+)\.)?s3(?:[.-][a-z0-9-]+)*\.amazonaws\.com(?:\.cn)?$`)
+var awsHost = lazyregexp.New(`^(?:(.+)\.)?s3(?:[.-][a-z0-9-]+)*\.amazonaws\.com(?:\.cn)?$`)
 
 // parseLink returns the object that a URL names. The host only says where the URL has the bucket:
 // the object is always in the configured store.

@@ -4,11 +4,11 @@ package tags
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -19,7 +19,7 @@ const (
 	maxValueLength = 256
 )
 
-var validKey = regexp.MustCompile(`^[\pL\pZ\pN_.:/=+@-]{1,128}$`)
+var validKey = lazyregexp.New(`^[\pL\pZ\pN_.:/=+@-]{1,128}$`)
 
 // Tag is a tag as AWS's API has it.
 type Tag struct {

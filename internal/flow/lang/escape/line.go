@@ -1,9 +1,10 @@
 package escape
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // Line is the line protocol of InfluxDB:
@@ -93,7 +94,7 @@ func putLine(dst []byte, v value) ([]byte, error) {
 	return dst, nil
 }
 
-var quoted = regexp.MustCompile(`^"([^"\\]|\\.)*"$`)
+var quoted = lazyregexp.New(`^"([^"\\]|\\.)*"$`)
 
 // isPartOfLine reports whether a value is whole tags, whole fields or a line without its timestamp,
 // and the template is no line without that.

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // quotes returns the step of a syntax with strings, in which a backslash escapes. The place in a
@@ -32,9 +33,9 @@ var JSON = &Syntax{step: quotes(`"`), put: putJSON}
 
 // A digit in these may be a Mark.
 var (
-	beginsAsJSON = regexp.MustCompile(
+	beginsAsJSON = lazyregexp.New(
 		`^[\s\[]*\{(\s*"|\s*1\s*[:,](?s:.*)[}\]]\s*$|\s*1\s*}[\s\]]*$)`)
-	hasJSON = regexp.MustCompile(`[{\[][\s\d:,{\[]*"`)
+	hasJSON = lazyregexp.New(`[{\[][\s\d:,{\[]*"`)
 )
 
 // Guess returns a syntax for the outline of a template that looks like JSON, or has some in it.
@@ -134,7 +135,7 @@ var Code = &Syntax{step: quotes(`"'`), put: func(dst []byte, v value) ([]byte, e
 
 var (
 	inCode  = strings.NewReplacer(`\`, `\\`, `'`, `\'`, `"`, `\"`, "\n", `\n`, "\r", `\r`)
-	literal = regexp.MustCompile(`^(-?\d+(\.\d+)?([eE][-+]?\d+)?|\w*|\[(-?[\d.]+,?)*\])$`)
+	literal = lazyregexp.New(`^(-?\d+(\.\d+)?([eE][-+]?\d+)?|\w*|\[(-?[\d.]+,?)*\])$`)
 )
 
 // CSV is rows of cells, as in RFC 4180. The first comma, semicolon or tab of the template says

@@ -2,10 +2,10 @@ package escape
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
-	"sync"
 	"unicode/utf8"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
@@ -21,8 +21,8 @@ var xml = &Syntax{put: func(dst []byte, v value) ([]byte, error) {
 			return nil, v.refuse("in a comment, because it has two dashes in a row there")
 		}
 	case tag:
-		if !xmlName().MatchString(v.text) ||
-			v.follows("</ \t\r\n") && !xmlStart().MatchString(v.text) {
+		if !xmlName.MatchString(v.text) ||
+			v.follows("</ \t\r\n") && !xmlStart.MatchString(v.text) {
 			return nil, v.refuse("in a tag without quotation marks, because it is no name")
 		}
 	}
@@ -60,12 +60,8 @@ var entities = strings.NewReplacer(
 	"\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
 var (
-	xmlName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\pL\pM\pN_:.-]*$`)
-	})
-	xmlStart = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[\pL_:]`)
-	})
+	xmlName  = lazyregexp.New(`^[\pL\pM\pN_:.-]*$`)
+	xmlStart = lazyregexp.New(`^[\pL_:]`)
 )
 
 // The beginnings of the parts of XML in which a value is not just text.

@@ -1,9 +1,8 @@
 package function
 
 import (
-	"regexp"
-
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 var thingFunctions = []Function{
@@ -12,8 +11,8 @@ var thingFunctions = []Function{
 
 // Messages choose these names, and they become levels of a topic.
 var (
-	thingName  = regexp.MustCompile(`^[\w:-]{1,128}$`)
-	shadowName = regexp.MustCompile(`^[\w:$-]{0,64}$`)
+	thingName  = lazyregexp.New(`^[\w:-]{1,128}$`)
+	shadowName = lazyregexp.New(`^[\w:$-]{0,64}$`)
 )
 
 // thingShadow ignores its last argument, a role of AWS.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 func (f *avroFormat) encode(b *value.Budget, v value.Value, _ string) ([]byte, error) {
@@ -82,7 +82,7 @@ func (w avroWriter) logical(dst []byte, n *avro.SchemaNode, v value.Value) ([]by
 }
 
 // isoDuration finds years, months, days, hours, minutes and seconds.
-var isoDuration = regexp.MustCompile(
+var isoDuration = lazyregexp.New(
 	`^P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$`)
 
 // durationOf reads a duration of ISO 8601.

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 type connector struct {
@@ -82,13 +82,13 @@ func (c *connector) Action(t sink.Table) sink.Action {
 
 // aboutData finds the errors that are about what was sent. The status does not tell: a missing
 // table and too many requests have 400, too.
-var aboutData = regexp.MustCompile(`ValidationException|SerializationException|` +
+var aboutData = lazyregexp.New(`ValidationException|SerializationException|` +
 	`InvalidArgumentException|InvalidMessageContents|InvalidParameterValue|BatchRequestTooLong|` +
 	`EntityTooLarge|KeyTooLong|InvalidURI|Invalid(Object|Resource)Name|ObjectExistsAsDirectory|` +
 	`ParentIsObject|InvalidRequestContent|ParameterValueInvalid`)
 
 // aboutService finds those that are not.
-var aboutService = regexp.MustCompile(`Throttl|Throughput|LimitExceeded|SlowDown|NotFound|` +
+var aboutService = lazyregexp.New(`Throttl|Throughput|LimitExceeded|SlowDown|NotFound|` +
 	`NonExistent|DoesNotExist|NoSuchBucket|Token|Signature|AccessKey|Unrecognized|Skew|KMS|Timeout|` +
 	`Function not found`)
 

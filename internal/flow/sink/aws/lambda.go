@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"regexp"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // lambda invokes a function asynchronously, as AWS IoT does. Lambda queues the event, and retries
@@ -17,7 +17,7 @@ import (
 type lambda struct{ destination }
 
 // functionName matches the name or the ARN of a function, also with a version or an alias.
-var functionName = regexp.MustCompile(`^\w[\w.:$-]*$`)
+var functionName = lazyregexp.New(`^\w[\w.:$-]*$`)
 
 func newLambda(c *connector, t sink.Table) *lambda {
 	if name := t.Text("function"); name != "" && !functionName.MatchString(name) {

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // An answer may quote a payload. So the patterns here that make messages wait without end begin at
@@ -45,9 +45,9 @@ func (a answer) judge() error {
 
 var (
 	// the first form is that of InfluxDB 1, the second one that of 2
-	influxBusy = regexp.MustCompile(`^\{("error":"|"code":"internal error","message":"` +
+	influxBusy = lazyregexp.New(`^\{("error":"|"code":"internal error","message":"` +
 		`unexpected error writing points to database: )(timeout|engine: |retention policy not)`)
-	influxLimit = regexp.MustCompile(`^\{"error":"(partial write: )?max-(series|values)-per-`)
+	influxLimit = lazyregexp.New(`^\{"error":"(partial write: )?max-(series|values)-per-`)
 )
 
 // readInfluxDB treats a partial write as a refusal of the request, because the answer does not name
@@ -65,10 +65,10 @@ func readInfluxDB(a answer, _ int) error {
 var (
 	// From src/Common/ErrorCodes.cpp: no column, table or database; read-only; login; quota; too
 	// many queries; memory; disk; too many parts; privilege; Keeper; the quorum of replicas.
-	clickHouseFault = regexp.MustCompile(
+	clickHouseFault = lazyregexp.New(
 		`^Code: (16|60|81|164|242|19[2-5]|516|201|202|241|243|252|291|497|225|999|285|286)\b`)
 	// it cannot read a row, or a constraint is violated
-	clickHouseRow = regexp.MustCompile(`\(at row \d+\)|^Code: 469\b`)
+	clickHouseRow = lazyregexp.New(`\(at row \d+\)|^Code: 469\b`)
 )
 
 func readClickHouse(a answer, _ int) error {
@@ -156,10 +156,10 @@ func (b bulkItem) cause() string {
 }
 
 var (
-	indexFault = regexp.MustCompile(`^(index_closed|index_not_found|cluster_block)_exception:|` +
+	indexFault = lazyregexp.New(`^(index_closed|index_not_found|cluster_block)_exception:|` +
 		`^(validation|illegal_argument)_exception: (Validation Failed: 1: this action would add|` +
 		`no write index|pipeline with id)`)
-	documentFault = regexp.MustCompile(
+	documentFault = lazyregexp.New(
 		`^(mapper_parsing|document_parsing|strict_dynamic_mapping|invalid_index_name)_exception:|` +
 			`^illegal_argument_exception: (mapper \[|Document contains)`)
 )

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 const jsonType = "application/json"
@@ -68,7 +68,7 @@ var formats = map[string]*format{
 	},
 }
 
-var rowFormat = regexp.MustCompile(`(?s)^.*\b(?:format\s+(\w+)|(values)\s*$)`)
+var rowFormat = lazyregexp.New(`(?s)^.*\b(?:format\s+(\w+)|(values)\s*$)`)
 
 // rowsOf returns the format of the rows that the INSERT of a URL expects, in lower case.
 func rowsOf(u *url.URL) string {

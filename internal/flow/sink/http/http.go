@@ -15,7 +15,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // options are the keys of a connector.
@@ -97,7 +97,7 @@ func newConnector(t sink.Table, o *options, f *format) *connector {
 }
 
 // longWord finds the parts of a URL that may be secrets.
-var longWord = regexp.MustCompile(`[\w-]{12,}`)
+var longWord = lazyregexp.New(`[\w-]{12,}`)
 
 func (c *connector) authorize(t sink.Table, o *options) {
 	switch token, password := t.Secret("token"), t.Secret("password"); {
@@ -282,8 +282,8 @@ func (a *action) isItem(body []byte) bool {
 
 // Segments that a server may resolve, also after it has decoded the path.
 var (
-	dotSegment = regexp.MustCompile(`(^|/)\.(/|\?|$)`)
-	upSegment  = regexp.MustCompile(`[/\\]\.\.([/\\;]|$)`)
+	dotSegment = lazyregexp.New(`(^|/)\.(/|\?|$)`)
+	upSegment  = lazyregexp.New(`[/\\]\.\.([/\\;]|$)`)
 )
 
 // locate returns the URL for a result.

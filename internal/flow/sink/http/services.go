@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net/http"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // secretURL takes the URL from url_file or url_env, if the table has one of them.
@@ -28,7 +28,7 @@ func secretURL(t sink.Table, o *options) {
 // ntfy publishes to a topic of an ntfy server. The body is the text itself.
 type ntfy struct{}
 
-var ntfyTopic = regexp.MustCompile(`^[-\w]{1,64}$`)
+var ntfyTopic = lazyregexp.New(`^[-\w]{1,64}$`)
 
 func newNtfy(t sink.Table, o *options) *notifier {
 	secretURL(t, o)
@@ -112,8 +112,8 @@ const TelegramURL = "https://api.telegram.org"
 type telegram struct{ chat string }
 
 var (
-	telegramToken = regexp.MustCompile(`^\d+:[-\w]+$`)
-	telegramChat  = regexp.MustCompile(`^(-?\d+|@\w+)$`)
+	telegramToken = lazyregexp.New(`^\d+:[-\w]+$`)
+	telegramChat  = lazyregexp.New(`^(-?\d+|@\w+)$`)
 )
 
 func newTelegram(t sink.Table, o *options) *notifier {
@@ -176,4 +176,4 @@ func (telegram) judge(a sink.Answer) error {
 }
 
 // telegramTextFault finds the refusals of a text, such as one that has only invisible characters.
-var telegramTextFault = regexp.MustCompile(`(?i)\btext\b|message is too long`)
+var telegramTextFault = lazyregexp.New(`(?i)\btext\b|message is too long`)

@@ -3,12 +3,12 @@ package http
 import (
 	"bytes"
 	"hash/crc32"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // stride spreads the results of one message over a millisecond. Of the numbers near its golden
@@ -39,11 +39,11 @@ var precisions = map[string]time.Duration{
 }
 
 // coarseTime finds the time that the manual of earlier releases has recommended.
-var coarseTime = regexp.MustCompile(` \$\{timestamp(\(\))?\}000000\b`)
+var coarseTime = lazyregexp.New(` \$\{timestamp(\(\))?\}000000\b`)
 
 // point finds a point of the line protocol: all up to the end of its fields, and what follows. Only
 // the value of a field may be in quotation marks, and then it may have line breaks.
-var point = regexp.MustCompile(`(?m)^[ \t]*([^#\s](?:[^ \\\n]|\\.)* +` +
+var point = lazyregexp.New(`(?m)^[ \t]*([^#\s](?:[^ \\\n]|\\.)* +` +
 	`(?:="(?:[^"\\]|\\(?s:.))*"|[^ \\\n]|\\.)+)([^\n]*)`)
 
 // stamp gives a time to the points that have none. With coarse it also does to those that have the

@@ -99,7 +99,7 @@ func (f *footprint) addMetadata(version int16, body []byte) error {
 		if topic.Topic == nil {
 			continue
 		}
-		if !sink.KafkaTopic().MatchString(*topic.Topic) {
+		if !sink.KafkaTopic.MatchString(*topic.Topic) {
 			return bounded.ErrMalformed
 		}
 		if err := f.addTopic(*topic.Topic, len(topic.Partitions)); err != nil {

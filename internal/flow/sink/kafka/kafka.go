@@ -213,7 +213,7 @@ func (a *action) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	if err == nil && a.key != nil {
 		r.Key, err = a.key.Append(nil, o)
 	}
-	if err == nil && !sink.KafkaTopic().Match(name) {
+	if err == nil && !sink.KafkaTopic.Match(name) {
 		err = fmt.Errorf("expected 1 to 249 letters, digits, dots, _ and - as the topic for "+
 			"Kafka, not %.300q", name)
 	}

@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/failover"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // options are the keys of a connector.
@@ -195,7 +195,7 @@ func (c *connector) Action(t sink.Table) sink.Action {
 }
 
 // systemSubject finds requests to the server, such as $JS.API.STREAM.DELETE.
-var systemSubject = regexp.MustCompile(`^\$[A-Z]+\.`)
+var systemSubject = lazyregexp.New(`^\$[A-Z]+\.`)
 
 // Most implements sink.Action.
 func (*action) Most() int { return 500 }

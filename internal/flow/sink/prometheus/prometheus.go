@@ -9,16 +9,15 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // Type is the key type of the connector.
@@ -35,9 +34,7 @@ const (
 	reservedPrefix    = "unio_"
 )
 
-var namePattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
-})
+var namePattern = lazyregexp.New(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
 
 type connector struct{}
 
@@ -122,7 +119,7 @@ func (connector) Action(t sink.Table) sink.Action {
 }
 
 func isName(text string) bool {
-	return len(text) <= maxNameBytes && namePattern().MatchString(text)
+	return len(text) <= maxNameBytes && namePattern.MatchString(text)
 }
 
 // check reports the mistakes in the keys.

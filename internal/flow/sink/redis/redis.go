@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // options are the keys of a connector.
@@ -207,10 +207,10 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 
 // The codes begin an error, or follow a dash in that of a script.
 var (
-	isReplica   = regexp.MustCompile(`(^|-)(READONLY|MASTERDOWN)\b`)
-	aboutServer = regexp.MustCompile(`(^|-)(READONLY|MASTERDOWN|LOADING|OOM|BUSY|MISCONF|` +
+	isReplica   = lazyregexp.New(`(^|-)(READONLY|MASTERDOWN)\b`)
+	aboutServer = lazyregexp.New(`(^|-)(READONLY|MASTERDOWN|LOADING|OOM|BUSY|MISCONF|` +
 		`NOREPLICAS|NOAUTH|WRONGPASS|DENIED|CLUSTERDOWN|TRYAGAIN|MOVED|ASK)\b|^ERR max number of`)
-	aboutCommand = regexp.MustCompile(`^(ERR|WRONGTYPE)\b`)
+	aboutCommand = lazyregexp.New(`^(ERR|WRONGTYPE)\b`)
 )
 
 func classify(answer redigo.Error) error {

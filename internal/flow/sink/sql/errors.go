@@ -2,7 +2,6 @@ package sql
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // classify marks an error of a statement with values by who can mend it. An error that the database
@@ -97,8 +97,8 @@ func endsConnection(err error) bool {
 
 // SQLite has one code for errors of functions and for a schema that has changed.
 var (
-	badArgument = regexp.MustCompile(`error: (malformed JSON|JSON cannot hold|integer overflow)`)
-	badSchema   = regexp.MustCompile(`error: (no such|table \S+ has)`)
+	badArgument = lazyregexp.New(`error: (malformed JSON|JSON cannot hold|integer overflow)`)
+	badSchema   = lazyregexp.New(`error: (no such|table \S+ has)`)
 )
 
 func ofSQLite(e *sqlite3.Error, err error) error {

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -26,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sqldriver"
 )
 
@@ -96,7 +96,7 @@ func New(t sink.Table) sink.Connector {
 var withoutFiles = []string{"host", "port", "user", "database", "sslmode"}
 
 // onlyMode finds the URLs in which the driver sees the same host and port as operators do.
-var onlyMode = regexp.MustCompile(`^[^?#]*(\?(sslmode=[a-z-]+)?)?$`)
+var onlyMode = lazyregexp.New(`^[^?#]*(\?(sslmode=[a-z-]+)?)?$`)
 
 func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 	var parse pgx.ParseConfigOptions

@@ -3,14 +3,14 @@ package sql
 import (
 	"context"
 	"errors"
-	"regexp"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sqldriver"
 )
 
-var createTable = regexp.MustCompile(`(?i)^\s*CREATE\s+TABLE\s`)
+var createTable = lazyregexp.New(`(?i)^\s*CREATE\s+TABLE\s`)
 
 // CreateTable implements sink.TableCreator. The statement is prepared, so that the database refuses
 // a second statement after the first.

@@ -5,13 +5,13 @@ import (
 	"encoding/base64"
 	"encoding/csv"
 	"encoding/json"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -136,7 +136,7 @@ func (t *lines) write(row []string) {
 	t.csv.Flush()
 }
 
-var plainNumber = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
+var plainNumber = lazyregexp.New(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 
 // cell returns a text so that a spreadsheet does not take it for a formula: with an apostrophe
 // before it, if necessary. A number stays as it is.
