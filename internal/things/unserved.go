@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/mqtt"
@@ -50,8 +52,8 @@ type unserved struct {
 
 	// mu guards the following fields.
 	mu sync.Mutex
-	// loggedAt has the time of the last log line about each service.
-	loggedAt map[string]time.Time
+	// logLimits limits the log lines about each service.
+	logLimits map[string]*rate.Sometimes
 	// subscribedAt says when a subscriber was last found, by tenant and service.
 	subscribedAt map[[2]string]time.Time
 }
@@ -59,7 +61,8 @@ type unserved struct {
 func newUnserved(o Options, s *shard.Service) *unserved {
 	return &unserved{
 		log: o.Log, broker: o.Broker, shards: s,
-		loggedAt: make(map[string]time.Time), subscribedAt: make(map[[2]string]time.Time),
+		logLimits:    make(map[string]*rate.Sometimes),
+		subscribedAt: make(map[[2]string]time.Time),
 		subscribedRequest: fanout.Add(o.Machines, "things-subscribed",
 			func(_ context.Context, topic string) (bool, error) {
 				return len(o.Broker.MatchingFilters(topic)) > 0, nil
@@ -97,14 +100,14 @@ func (u *unserved) Intercept(from broker.Source, p *mqtt.Publish) error {
 		return nil
 	}
 	u.count.Add(1)
-	if u.isTimeToLog(request.service) {
+	u.logLimitOf(request.service).Do(func() {
 		u.log.Warn("things: a client has sent a request that Unio does not serve; further ones "+
 			"are only counted for a minute", slog.String("service", request.service),
 			slog.String("client", from.Client.ID), slog.String("tenant", tenant),
 			slog.String("topic", clip.End(topic, 256)))
-	}
+	})
 	if request.rejectedTopic != "" {
-		marshal := iot.Marshal
+		marshal := plainjson.Marshal
 		if strings.HasSuffix(topic, "/cbor") {
 			marshal = cbor.Marshal
 		}
@@ -116,14 +119,14 @@ func (u *unserved) Intercept(from broker.Source, p *mqtt.Publish) error {
 	return nil
 }
 
-func (u *unserved) isTimeToLog(service string) bool {
+// logLimitOf returns what limits the log lines about a service.
+func (u *unserved) logLimitOf(service string) *rate.Sometimes {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if time.Since(u.loggedAt[service]) < unservedLogInterval {
-		return false
+	if u.logLimits[service] == nil {
+		u.logLimits[service] = &rate.Sometimes{Interval: unservedLogInterval}
 	}
-	u.loggedAt[service] = time.Now()
-	return true
+	return u.logLimits[service]
 }
 
 // maybeSubscribed returns false only if it is certain that no node has a subscription for a topic.

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -51,8 +53,9 @@ type Store struct {
 	faults int
 	// lastFault is the last of those failures, or nil.
 	lastFault error
-	// loggedAt is when a failure was last logged.
-	loggedAt time.Time
+
+	// faultLog limits the log lines about failures.
+	faultLog rate.Sometimes
 }
 
 // settings are a parsed configuration.
@@ -67,7 +70,7 @@ type settings struct {
 
 // New returns a Store without a configuration.
 func New(log *slog.Logger) *Store {
-	s := &Store{log: log}
+	s := &Store{log: log, faultLog: rate.Sometimes{Interval: time.Minute}}
 	s.readSlots.SetLimits(maxReads, maxTenantReads)
 	s.client = http.Client{
 		Transport: &http.Transport{
@@ -187,13 +190,9 @@ func (s *Store) setFault(err error) {
 		s.faults = 0
 	}
 	s.lastFault = err
-	isDue := err != nil && time.Since(s.loggedAt) >= time.Minute
-	if isDue {
-		s.loggedAt = time.Now()
-	}
 	s.mu.Unlock()
-	if isDue {
-		s.log.Error("things: the S3 store fails: " + err.Error())
+	if err != nil {
+		s.faultLog.Do(func() { s.log.Error("things: the S3 store fails: " + err.Error()) })
 	}
 }
 
