@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/docs"
 	"github.com/uniomq/unio/internal/cli"
+	_ "github.com/uniomq/unio/internal/lib/firstgc" // Short commands collect no garbage.
 )
 
 // version is set by the linker when a release is built: -ldflags "-X main.version=1.2.3". Without
