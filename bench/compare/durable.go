@@ -69,7 +69,8 @@ func rateScenario(rate int) scenario {
 		timed: true, stored: true, metrics: []metric{cpu("per message", "publish")},
 	}
 	if rate < unsharedRate {
-		s.length = 2 * time.Second
+		// In the warm-up, each pair sends its first message.
+		s.warmUp, s.length = time.Second, 2*time.Second
 	}
 	return s
 }

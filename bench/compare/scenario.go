@@ -40,6 +40,7 @@ type scenario struct {
 
 	timed  bool          // runs for a time, see lab.duration, and not for a number of messages
 	length time.Duration // the time of a timed run, if it is longer than usual
+	warmUp time.Duration // the warm-up of a timed run, if it is longer than usual
 	repeat repetition
 	// settle is the flag of unio bench that makes it wait before it measures memory.
 	settle string
@@ -152,7 +153,8 @@ func (l *lab) measure(ctx context.Context, p *peer, s *scenario) outcome {
 	}
 	a := slices.Clone(s.args)
 	if s.timed {
-		a = append(a, "--for", l.duration(s.length).String(), "--warmup", warmUp.String())
+		a = append(a, "--for", l.duration(s.length).String(),
+			"--warmup", max(s.warmUp, usualWarmUp).String())
 	}
 	if s.settle != "" {
 		a = append(a, s.settle, l.settleTime().String())
@@ -178,8 +180,8 @@ func (l *lab) settleTime() time.Duration {
 }
 
 const (
-	warmUp     = 200 * time.Millisecond // precedes a timed run
-	runTimeout = 150 * time.Second      // is how long a run may take
+	usualWarmUp = 200 * time.Millisecond // precedes a timed run
+	runTimeout  = 150 * time.Second      // is how long a run may take
 )
 
 // load runs unio bench against a running broker, on the core for the load.

@@ -25,7 +25,7 @@ type trial struct {
 }
 
 func trials(quick bool) []trial {
-	lines, users, many := 20_000, 2000, 100_000
+	lines, users, many := 6000, 600, 100_000
 	if quick {
 		lines, users, many = 2000, 200, 2000
 	}
